@@ -174,7 +174,7 @@ function(steppe_precompile)
   set(standard <algorithm> <array> <charconv> <chrono> <coroutine> <cstdint> <deque> <filesystem> <format> <functional>
       <map> <memory> <optional> <set> <span> <stop_token> <string> <string_view> <variant> <vector>)
   file(GLOB protos ${CMAKE_SOURCE_DIR}/agent/schema/*.proto)
-  list(FILTER protos EXCLUDE REGEX "/(machine|cluster|api)\\.proto$")  # for few files
+  list(FILTER protos INCLUDE REGEX "/(alloc|job|log|node|options|plan|rpc|stats|value)\\.proto$")  # others: for few files
   set(messages)
   foreach(proto IN LISTS protos)
     get_filename_component(stem ${proto} NAME_WE)
