@@ -102,6 +102,15 @@ model::Reschedule decide_disconnecting(const ReconcileInput& input, const JobAll
   return out;
 }
 
+// A deployment's watcher says when a failed alloc of it is replaced. It says nothing of one that was healthy before it failed,
+// nor after the deployment's end, which this very evaluation may bring.
+bool waits_for_watcher(const schema::Deployment& deployment, const schema::Allocation& alloc) {
+  if (!deployment_active(deployment) || alloc.deployment_id() != deployment.id()) return false;
+  if (alloc.desired_transition().reschedule() || alloc.deployment_status().healthy()) return false;
+  const auto group = deployment.task_groups().find(alloc.task_group());
+  return group != deployment.task_groups().end() && group->second.healthy_allocs() < group->second.desired_total();
+}
+
 model::Reschedule decide(const ReconcileInput& input, const schema::Deployment* deployment, const JobAlloc& item,
                          RescheduleOf what) {
   const schema::Allocation& alloc = *item.alloc;
@@ -112,9 +121,7 @@ model::Reschedule decide(const ReconcileInput& input, const schema::Deployment* 
   if (alloc.client_status() != "failed") return {};
   const auto& transition = alloc.desired_transition();
   if (transition.force_reschedule()) return model::reschedule_decision(alloc, policy, failed_at(alloc, input.now), input.now);
-  const bool waits = deployment != nullptr && deployment_active(*deployment) &&
-                     alloc.deployment_id() == deployment->id() && !transition.reschedule();
-  if (waits) return {};
+  if (deployment != nullptr && waits_for_watcher(*deployment, alloc)) return {};
   model::Reschedule out = model::reschedule_decision(alloc, policy, failed_at(alloc, input.now), input.now);
   if (out.verdict != model::RescheduleVerdict::kLater) return out;
   // This evaluation is the one that was to come when the delay is over: it counts as due even if clocks differ a little.

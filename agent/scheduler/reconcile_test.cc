@@ -491,6 +491,25 @@ TEST(Reconcile, Reconnecting) {
   });
 }
 
+TEST(Reconcile, WhatFailsInADeploymentIsNotForgottenAtItsEnd) {
+  struct Case {
+    bool was_healthy;
+    int64_t healthy;
+    size_t replaced;
+  };
+  for (const Case& one : {Case{true, 3, 1}, Case{true, 1, 1}, Case{false, 3, 1}, Case{false, 2, 0}}) {
+    World w;
+    w.rolling(1);
+    w.deploy(0);
+    w.state().set_healthy_allocs(one.healthy);
+    w.running(2);
+    schema::Allocation& failed = w.alloc("f", 2, 0, "failed");
+    failed.set_deployment_id("dep");
+    failed.mutable_deployment_status()->set_healthy(one.was_healthy);
+    EXPECT_EQ(w.run().place.size(), one.replaced) << one.was_healthy << " " << one.healthy;
+  }
+}
+
 TEST(Reconcile, Rescheduling) {
   const auto failed = [](World& w, int64_t seconds_ago) -> schema::Allocation& {
     w.running(3);
