@@ -37,7 +37,8 @@ struct OutgoingMessage {
 
 // What must happen now. In this order: install `snapshot`, write `entries` (replacing any suffix from
 // the first one's index) and `hard`; make them durable when must_sync; then Engine::persisted(), then
-// send `messages_after_persist`, then apply `committed`. `messages` need not wait (thesis 10.2.1).
+// send `messages_after_persist`, then apply `committed`. `messages` need not wait (thesis 10.2.1); nor need
+// `committed` on a leader, which are durable here from an earlier Ready.
 struct Ready {
   uint64_t number = 0;
   bool must_sync = false;

@@ -139,6 +139,12 @@ io::Task<Result<>> Node::handle(Ready ready) {
   send(std::move(ready.messages));
   if (!ready.has_snapshot) incoming_->accepted = false;
   const std::optional<SnapshotPoint> snapshot = ready.has_snapshot ? std::optional(ready.snapshot) : std::nullopt;
+  const bool changes_members = std::ranges::any_of(ready.committed, [](const Entry& entry) { return entry.type != EntryType::kNormal; });
+  // What the engine hands out as committed is on this disk already: its proposers need not wait for the next entries' sync.
+  if (leadership_.established && !changes_members) {
+    STEPPE_CO_TRY_VOID(apply(std::exchange(ready.committed, {})));
+    resolve_applied();
+  }
   STEPPE_CO_TRY_VOID(co_await persist(ready, meanwhile));
   engine_->persisted(ready.number);
   if (snapshot) {
@@ -149,7 +155,6 @@ io::Task<Result<>> Node::handle(Ready ready) {
   }
   send(std::move(ready.messages_after_persist));
   // A member must not wake up with older members than those it acted with.
-  const bool changes_members = std::ranges::any_of(ready.committed, [](const Entry& entry) { return entry.type != EntryType::kNormal; });
   if (changes_members && unwritten_hard_) {
     LogBatch batch;
     batch.hard = unwritten_hard_;
