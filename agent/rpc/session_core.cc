@@ -460,6 +460,7 @@ void Session::Core::watch_silence() {
       end(Error(Code::kTimeout, std::format("{}: nothing heard for {} s", peer_, quiet.count())));
       return;
     }
+    next = std::min(next, now + limits_.keepalive);  // the answer may come at once, and the next silence begin
   }
   silence_timer_ = loop_.start_timer(next, [this] { watch_silence(); });
 }
