@@ -1,10 +1,13 @@
 # Whole clusters on simulated disks and a simulated network.
 steppe_room(tests/cluster
   ROOMS init/base init/io agent/schema agent/model agent/state agent/scheduler agent/raft agent/endpoint agent/tls agent/mesh
-        agent/server agent/client agent/telemetry tests/sim)
+        agent/server agent/client agent/telemetry drivers/api tests/sim)
 
-# Functions of the product in place of which planted bugs may be linked: mutants.cc has them.
+# Functions of the product in place of which planted bugs may be linked (mutants.cc), or which a simulated machine lacks
+# (whole_client.cc).
 foreach(symbol
+    _ZN6steppe6kernel11mount_tmpfsERKNS0_7BeneathESt17basic_string_viewIcSt11char_traitsIcEENS_5BytesEj
+    _ZN6steppe2io20make_posix_processesERNS0_4LoopE
     _ZN6steppe9scheduler13evaluate_planERKNS_5state8SnapshotERKNS_6schema4PlanE
     _ZN6steppe5model10allocs_fitERKNS_6schema4NodeESt4spanIKPKNS1_10AllocationELm18446744073709551615EE
     _ZN6steppe5state5Store5applyEmjSt4spanIKSt4byteLm18446744073709551615EE

@@ -118,6 +118,9 @@ void Judge::look_at_state(const state::Snapshot& snapshot) {
   std::map<std::string, int64_t> cpu;
   std::map<std::string, std::string> holders;
   snapshot.each_alloc({}, Order::kForward, [&](const state::AllocView& alloc) {
+    // Lost is the servers' word; any other end was told by its client.
+    if (alloc.client_terminal() && alloc.client_status() != state::ClientStatus::kLost)
+      world_.ground.is_over(alloc.id().text());
     if (alloc.client_terminal()) return true;
     const std::string id = alloc.id().text();
     const std::string node = alloc.node_id().text();
@@ -234,7 +237,18 @@ std::string Judge::unrest_of_job(const state::Snapshot& snapshot, const state::J
   const auto deployment = snapshot.latest_deployment(job.ns(), job.id());
   if (deployment && deployment->status() == state::DeploymentStatus::kFailed && live < wanted) return {};
   if (live == wanted) return {};
-  return std::format("{} has {} instances and wants {}", job.id(), live, wanted);
+  std::string why =
+      std::format("version {} of {} has {} instances and wants {}", job.version(), job.id(), live, wanted);
+  if (deployment)
+    why += std::format("; deployment {} is {}", deployment->id().text(), state::text(deployment->status()));
+  for (const state::AllocView& alloc : snapshot.allocs_by_job(job.ns(), job.id(), state::Incarnation::kCurrent)) {
+    if (alloc.desired_status() != state::DesiredStatus::kRun) continue;
+    const schema::Allocation all = alloc.decode(state::WithJob::kNo);
+    why += std::format("{}, next {}, follow-up {}", origin(snapshot, alloc), all.next_allocation(),
+                       all.followup_eval_id());
+    for (const auto& [name, task] : all.task_states()) why += std::format(", {} ended at {}", name, task.finished_at());
+  }
+  return why;
 }
 
 std::string Judge::unrest_on_the_ground(const state::Snapshot& snapshot) const {

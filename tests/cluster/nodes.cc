@@ -8,6 +8,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/assert.h"
+#include "tests/cluster/whole_client.h"
 
 namespace steppe::cluster {
 namespace {
@@ -53,7 +54,11 @@ SimNode::SimNode(sim::SimLoop& loop, Rng& rng, sim::SimNetwork& network, Ground&
     : loop_(loop), own_loop_(loop), rng_(rng), network_(network), ground_(ground), ip_(std::move(ip)), mutant_(mutant) {
   id_ = NodeId::random(rng).text();
   secret_ = Uuid::random(rng).text();
+  if (mutant < Mutant::kClientForgetsAnAlloc)
+    whole_ = std::make_unique<WholeClient>(*this, rng, ground, client::NodeIdentity{id_, secret_});
 }
+
+MonoTime SimNode::last_beat() const { return whole_ != nullptr ? whole_->last_beat() : last_beat_; }
 
 SimNode::~SimNode() {
   end(End::kKilled);
@@ -82,6 +87,10 @@ void SimNode::boot(const std::vector<std::string>& servers, bool trace) {
   for (const std::string& server : servers) addresses.push_back({server, 4647});
   held->mesh->hold_one(std::move(addresses));
   program_ = held;
+  if (whole_ != nullptr) {
+    held->scope.spawn(whole_->run(*held->link, *node(), machine_log(ip_, own_loop_, trace), held->scope.token()));
+    return;
+  }
   restore(held);
   held->scope.spawn(serve_registration(held));
   held->scope.spawn(watch_allocs(held));
@@ -91,6 +100,7 @@ void SimNode::boot(const std::vector<std::string>& servers, bool trace) {
 void SimNode::end(End how) {
   if (program_ == nullptr) return;
   program_->over = true;
+  if (whole_ != nullptr) whole_->end(how);
   network_.end_processes(ip_, how == End::kPowerCut ? sim::SimNetwork::End::kSilence : sim::SimNetwork::End::kReset);
   if (how == End::kPowerCut) {
     for (const auto& [id, run] : processes_) ground_.ends(id);

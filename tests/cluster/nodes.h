@@ -49,8 +49,10 @@ class Ground {
   uint64_t begun_ = 0;
 };
 
-// A machine with a client on it: what agent/client does, with tasks that are but time. It reaches the servers as the real
-// one does (Mesh, Router, EndpointLink). Tasks outlive the program, not the machine's power; so does what it wrote down.
+class WholeClient;
+
+// A machine with the product's client on it (whole_client.h). For bugs that are planted inside a client, a model of one
+// runs instead. Both reach the servers by Mesh, Router and EndpointLink. Tasks outlive the program, not the machine's power.
 class SimNode {
  public:
   SimNode(sim::SimLoop& loop, Rng& rng, sim::SimNetwork& network, Ground& ground, std::string ip, Mutant mutant);
@@ -64,7 +66,7 @@ class SimNode {
   const std::string& ip() const { return ip_; }
   const std::string& node_id() const { return id_; }
   sim::MachineLoop& loop() { return own_loop_; }
-  MonoTime last_beat() const { return last_beat_; }  // the last heartbeat that a server answered was sent then
+  MonoTime last_beat() const;  // the last heartbeat that a server answered was sent then
   bool tasks_fail = true;
 
  private:
@@ -113,6 +115,7 @@ class SimNode {
   const std::shared_ptr<int> here_ = std::make_shared<int>();  // for timers that may outlive the machine
   MonoTime last_beat_{};
   std::shared_ptr<Program> program_;
+  std::unique_ptr<WholeClient> whole_;  // null: the model
   size_t dying_ = 0;
 };
 

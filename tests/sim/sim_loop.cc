@@ -1,19 +1,40 @@
 #include "tests/sim/sim_loop.h"
 
+#include <limits>
+#include <utility>
+
+#include "init/base/assert.h"
+
 namespace steppe::sim {
 
+constexpr int kSlotBits = 24;  // of a timer's id; the rest is its order
+
 io::Loop::TimerId SimLoop::add(MonoTime at, io::Work work) {
-  const TimerId id = ++order_;
-  queue_.emplace(Key{at, id}, std::move(work));
-  times_.emplace(id, at);
-  return id;
+  if (free_.empty()) {
+    STEPPE_ASSERT(slots_.size() < (1U << kSlotBits));
+    free_.push_back(static_cast<uint32_t>(slots_.size()));
+    slots_.emplace_back();
+  }
+  const uint32_t slot = free_.back();
+  free_.pop_back();
+  slots_[slot] = {++order_, std::move(work)};
+  timers_.push({at, order_, slot});
+  return order_ << kSlotBits | slot;
+}
+
+io::Work SimLoop::free_slot(uint32_t slot) {
+  free_.push_back(slot);
+  return std::exchange(slots_[slot], {}).second;
 }
 
 void SimLoop::cancel_timer(TimerId id) {
-  const auto found = times_.find(id);
-  if (found == times_.end()) return;
-  queue_.erase(Key{found->second, id});
-  times_.erase(found);
+  const auto slot = static_cast<uint32_t>(id & ((1U << kSlotBits) - 1));
+  if (id != 0 && slots_[slot].first == id >> kSlotBits) free_slot(slot);
+}
+
+bool SimLoop::due_by(MonoTime until) {
+  while (!timers_.empty() && slots_[timers_.top().slot].first != timers_.top().order) timers_.pop();
+  return !posted_.empty() || (!timers_.empty() && timers_.top().at <= until);
 }
 
 void SimLoop::run_on_pool(io::Work work, io::Work done) {
@@ -25,25 +46,31 @@ void SimLoop::run_on_pool(io::Work work, io::Work done) {
 }
 
 bool SimLoop::turn() {
-  if (queue_.empty()) return false;
-  auto next = queue_.extract(queue_.begin());
-  times_.erase(next.key().second);
-  now_ = next.key().first;
+  if (!due_by({std::numeric_limits<int64_t>::max()})) return false;
+  io::Work work;
+  if (!posted_.empty() && (timers_.empty() || timers_.top() > Timer{now_, posted_.front().first})) {
+    work = std::move(posted_.front().second);
+    posted_.pop_front();
+  } else {
+    now_ = timers_.top().at;
+    work = free_slot(timers_.top().slot);
+    timers_.pop();
+  }
   ++turns_;
-  next.mapped()();
+  work();
   return true;
 }
 
 void SimLoop::run_for(Duration duration) {
   const MonoTime until = now_ + duration;
-  while (!queue_.empty() && queue_.begin()->first.first <= until) turn();
+  while (due_by(until)) turn();
   now_ = until;
 }
 
 bool SimLoop::run_until(const std::function<bool()>& done, Duration limit) {
   const MonoTime until = now_ + limit;
   while (!done()) {
-    if (queue_.empty() || queue_.begin()->first.first > until) return false;
+    if (!due_by(until)) return false;
     turn();
   }
   return true;

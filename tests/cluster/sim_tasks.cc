@@ -1,0 +1,138 @@
+#include "tests/cluster/sim_tasks.h"
+
+#include <csignal>
+#include <optional>
+
+#include "init/base/assert.h"
+#include "init/base/text.h"
+
+namespace steppe::cluster {
+namespace {
+
+drivers::ExitResult by_signal(int signal) { return {.code = 128 + signal, .signal = signal}; }
+Error program_is_gone() { return {Code::kIo, "this program has ended"}; }
+
+}  // namespace
+
+struct SimTasks::Process {
+  drivers::TaskHandle handle;
+  std::string alloc;
+  int fd = -1;  // of the MachineLoop
+  std::optional<drivers::ExitResult> exit;
+};
+
+class SimTasks::Handle final : public drivers::Task {
+ public:
+  Handle(SimTasks& tasks, std::shared_ptr<Process> process)
+      : tasks_(tasks), life_(tasks.life_), process_(std::move(process)) {}
+
+  const drivers::TaskHandle& handle() const override { return process_->handle; }
+  const std::vector<std::string>& warnings() const override { return warnings_; }
+  int wait_fd() const override { return process_->fd; }
+  Result<drivers::ExitResult> reap() override {
+    if (!process_->exit) return Error(Code::kUnavailable, "it runs");
+    return *process_->exit;
+  }
+  Result<> stop(int signal, Duration) override {
+    if (life_ != tasks_.life_) return program_is_gone();
+    tasks_.exit_after(process_, std::chrono::milliseconds(5 + tasks_.rng_.below(500)), by_signal(signal));
+    return {};
+  }
+  Result<> kill() override {
+    if (life_ != tasks_.life_) return program_is_gone();
+    tasks_.exit_now(*process_, by_signal(SIGKILL));
+    return {};
+  }
+  Result<> signal(int) override { return {}; }
+  Result<drivers::TaskStats> stats() override { return drivers::TaskStats{}; }
+  Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest) override {
+    return Error(Code::kUnsupported, "nothing runs inside a simulated task");
+  }
+  Result<> destroy() override {
+    STEPPE_TRY_VOID(kill());
+    tasks_.processes_.erase(process_->handle.id);
+    return {};
+  }
+
+ private:
+  SimTasks& tasks_;
+  const uint64_t life_;
+  const std::shared_ptr<Process> process_;
+  const std::vector<std::string> warnings_;
+};
+
+class SimTasks::Driver final : public drivers::Driver {
+ public:
+  using Held = Result<std::unique_ptr<drivers::Task>>;
+  explicit Driver(SimTasks& tasks) : tasks_(tasks), life_(tasks.life_) {}
+
+  std::string_view name() const override { return "mock"; }
+  drivers::Capabilities capabilities() const override { return {}; }
+  drivers::Fingerprint fingerprint() override { return {drivers::Health::kHealthy, "Healthy", {}}; }
+  Result<> validate(const drivers::ConfigMap&) const override { return {}; }
+  Held start(drivers::TaskConfig config) override {
+    if (life_ != tasks_.life_) return program_is_gone();
+    return std::make_unique<Handle>(tasks_, tasks_.begin(config));
+  }
+  Held recover(const drivers::TaskHandle& handle) override { return recover_attempt(handle.id); }
+  Held recover_attempt(std::string_view id) override {
+    const auto found = tasks_.processes_.find(id);
+    if (life_ != tasks_.life_ || found == tasks_.processes_.end()) return Error(Code::kNotFound, "no such task");
+    return std::make_unique<Handle>(tasks_, found->second);
+  }
+  Result<std::vector<std::string>> attempts() override {
+    std::vector<std::string> out;
+    out.reserve(tasks_.processes_.size());
+    for (const auto& [id, process] : tasks_.processes_) out.push_back(id);
+    return out;
+  }
+
+ private:
+  SimTasks& tasks_;
+  const uint64_t life_;
+};
+
+std::unique_ptr<drivers::Driver> SimTasks::driver() { return std::make_unique<Driver>(*this); }
+
+std::shared_ptr<SimTasks::Process> SimTasks::begin(const drivers::TaskConfig& config) {
+  Ground::Process seen{.node = machine_.ip(), .job = config.job_id};
+  for (const std::string& entry : config.env) {
+    if (entry.starts_with("NOMAD_HOST_PORT_"))
+      seen.ports.push_back(static_cast<int64_t>(*parse_uint(entry.substr(entry.find('=') + 1))));
+  }
+  STEPPE_ASSERT(config.group != "group" || seen.ports.size() == 1);  // simulated_job()
+  ground_.begins(config.alloc_id, std::move(seen));
+  auto process =
+      std::make_shared<Process>(Process{.handle = {.driver = "mock", .id = config.id, .run_dir = "/run/" + config.id},
+                                        .alloc = config.alloc_id,
+                                        .fd = machine_.loop().new_descriptor()});
+  processes_[config.id] = process;
+  // Nobody places a failed instance of a system job anew before something else changes.
+  const bool fails = machine_.tasks_fail && config.job_id != "every" && rng_.chance(1, 6);
+  if (fails || config.job_id == "batch")
+    exit_after(process, std::chrono::milliseconds(100 + rng_.below(8000)), {.code = fails ? 1 : 0});
+  return process;
+}
+
+void SimTasks::exit_after(const std::shared_ptr<Process>& process, Duration time, drivers::ExitResult how) {
+  machine_.loop().start_timer(machine_.loop().now() + time,
+                              [this, weak = std::weak_ptr(process), how = std::move(how)] {
+                                if (const std::shared_ptr<Process> still = weak.lock()) exit_now(*still, how);
+                              });
+}
+
+void SimTasks::exit_now(Process& process, drivers::ExitResult how) {
+  if (process.exit) return;
+  how.at = machine_.loop().wall();
+  process.exit = std::move(how);
+  ground_.ends(process.alloc);
+  machine_.loop().make_ready(process.fd);
+}
+
+void SimTasks::end(End how) {
+  ++life_;
+  if (how != End::kPowerCut) return;
+  for (const auto& [id, process] : std::exchange(processes_, {})) exit_now(*process, by_signal(SIGKILL));
+}
+
+}  // namespace steppe::cluster

@@ -1,0 +1,97 @@
+#include "tests/cluster/whole_client.h"
+
+#include <cstdlib>
+#include <fstream>
+
+#include "agent/schema/node.pb.h"
+#include "init/base/assert.h"
+#include "init/io/child.h"
+
+namespace steppe::cluster {
+namespace {
+
+namespace fs = std::filesystem;
+
+class NoArtifacts final : public client::ArtifactFetcher {
+ public:
+  io::Task<Result<Notes>> fetch(const kernel::Beneath&, Request, io::Deadline) override {
+    co_return Error(Code::kUnsupported, "no artifacts in simulation");
+  }
+};
+
+class NoProcesses final : public io::Processes {
+ public:
+  Result<std::unique_ptr<io::Child>> spawn(const io::SpawnOptions&) override {
+    return Error(Code::kUnsupported, "no processes in simulation");
+  }
+};
+
+}  // namespace
+
+// Linked in place of the product's (CMakeLists.txt).
+Result<> mount_nothing(const kernel::Beneath&, std::string_view, Bytes, uint32_t) asm(
+    "__wrap__ZN6steppe6kernel11mount_tmpfsERKNS0_7BeneathESt17basic_string_viewIcSt11char_traitsIcEENS_5BytesEj");
+Result<> mount_nothing(const kernel::Beneath&, std::string_view, Bytes, uint32_t) { return {}; }
+std::unique_ptr<io::Processes> start_nothing(io::Loop&) asm("__wrap__ZN6steppe2io20make_posix_processesERNS0_4LoopE");
+std::unique_ptr<io::Processes> start_nothing(io::Loop&) { return std::make_unique<NoProcesses>(); }
+
+struct WholeClient::Program {
+  std::unique_ptr<drivers::Driver> driver;
+  client::DriverTable drivers;
+  NoArtifacts artifacts;
+  std::unique_ptr<client::Client> client;
+};
+
+WholeClient::WholeClient(SimNode& machine, Rng& rng, Ground& ground, const client::NodeIdentity& identity)
+    : machine_(machine), rng_(rng), tasks_(machine, rng, ground) {
+  std::string name = fs::temp_directory_path() / "steppe-sim-XXXXXX";
+  STEPPE_ASSERT(mkdtemp(name.data()) != nullptr);
+  base_ = name;
+  fs::create_directories(folder() / "state");
+  fs::create_directories(folder() / "alloc");
+  std::ofstream(folder() / "state/identity") << client::encode_node(identity);
+}
+
+WholeClient::~WholeClient() {
+  std::error_code ignored;
+  fs::remove_all(base_, ignored);
+}
+
+io::Task<void> WholeClient::run(client::ServerLink& servers, const schema::Node& node, log::Logger logger,
+                                std::stop_token stop) {
+  auto program = std::make_unique<Program>();
+  program->driver = tasks_.driver();
+  program->drivers = {{"mock", program->driver.get()}};
+  client::ClientConfig config{.state_dir = folder() / "state", .alloc_dir = folder() / "alloc", .gc_max_allocs = 8};
+  config.disk_usage = [](const kernel::Fd&) {
+    return kernel::FileSystemUsage{.total = Bytes::gib(100).count, .available = Bytes::gib(100).count};
+  };
+  program->client =
+      std::make_unique<client::Client>(machine_.loop(), rng_, std::move(logger), std::move(config), servers,
+                                       program->drivers, program->artifacts, std::make_unique<schema::Node>(node));
+  client_ = program->client.get();
+  return live(std::move(program), std::move(stop));
+}
+
+io::Task<void> WholeClient::live(std::unique_ptr<Program> program, std::stop_token stop) {
+  const Result<> ran = co_await program->client->run(std::move(stop), client::Client::Leave::kKeepTasks, {});
+  STEPPE_ASSERT(ran.ok() && client_ != program->client.get());
+}
+
+MonoTime WholeClient::last_beat() const {
+  return client_ != nullptr && client_->ready() ? client_->last_heartbeat() : last_beat_;
+}
+
+void WholeClient::end(End how) {
+  last_beat_ = last_beat();
+  client_ = nullptr;
+  tasks_.end(how);
+  const fs::path left = folder();
+  ++life_;
+  fs::create_directories(folder() / "alloc");
+  fs::copy(left / "state", folder() / "state");
+  for (const auto& alloc : std::vector(fs::directory_iterator(left / "alloc"), fs::directory_iterator()))
+    fs::rename(alloc, folder() / "alloc" / alloc.path().filename());
+}
+
+}  // namespace steppe::cluster
