@@ -126,7 +126,7 @@ Result<http::Target> Context::target() {
 }
 
 http::Request Context::make_request(std::string method, std::string path, http::Query query, std::string body) const {
-  if (!options_.region.empty()) query.add("region", options_.region);
+  if (!options_.region.empty() && !query.has("region")) query.add("region", options_.region);
   if (!options_.space.empty() && !query.has("namespace")) query.add("namespace", options_.space);
   http::Request request;
   request.method = std::move(method);

@@ -75,6 +75,10 @@ class Context {
   Rng& rng() { return rng_; }
   const Environment& environment() const { return environment_; }
   const Options& options() const { return options_; }
+  // What follows is asked in the region of a job, if that names one.
+  void go_to_region(const std::string& of_job) {
+    if (!of_job.empty() && of_job != "global") options_.region = of_job;
+  }
   int64_t now_ns() const { return loop_.wall().unix_ns; }
 
   // One request; a status other than 2xx is an error: "Unexpected response code: 404 (job not found)".

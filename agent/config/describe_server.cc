@@ -59,6 +59,11 @@ void describe_server(Fields& f, Server& server) {
   f.flag("enabled", server.enabled);
   f.integer("bootstrap_expect", server.bootstrap_expect, 0, 9);
   f.flag("as_needed", server.as_needed);
+  f.integer("server_target", server.server_target, 1, 9);
+  f.flag("discard_alone", server.discard_alone);
+  f.text("redundancy_zone", server.redundancy_zone);
+  f.duration("suspect_after", server.suspect_after);
+  f.duration("site_heartbeat_grace", server.site_heartbeat_grace);
   f.text("authoritative_region", server.authoritative_region);
   f.text("data_dir", server.data_dir);
   f.optional_integer("num_schedulers", server.num_schedulers, 0, 4096);
@@ -88,7 +93,7 @@ void describe_server(Fields& f, Server& server) {
     in.duration("default_identity_ttl", server.introduction.default_identity_ttl);
     in.duration("max_identity_ttl", server.introduction.max_identity_ttl);
   });
-  ignore_all(f, {"non_voting_server", "redundancy_zone", "upgrade_version", "license_path", "deploy_query_rate_limit",
+  ignore_all(f, {"non_voting_server", "upgrade_version", "license_path", "deploy_query_rate_limit",
                  "oidc_issuer", "log_file", "non_production"});
 }
 

@@ -34,6 +34,7 @@ Failure bad_request(std::string message) { return {400, Code::kInvalid, std::mov
 Failure rpc_error(std::string message) { return {500, Code::kInvalid, std::move(message)}; }
 Failure too_large(std::string message) { return {413, Code::kExhausted, std::move(message)}; }
 Failure too_many(std::string message) { return {429, Code::kExhausted, std::move(message)}; }
+Failure no_path_to_region() { return {500, Code::kUnavailable, "No path to region"}; }
 Failure no_cluster_leader() { return {500, Code::kNotHere, "No cluster leader"}; }
 
 }  // namespace steppe::endpoint

@@ -32,6 +32,7 @@ Failure rpc_error(std::string message);           // 500: what a server method r
 Failure too_large(std::string message);           // 413
 Failure too_many(std::string message);            // 429
 Failure no_cluster_leader();                      // 500 "No cluster leader"
+Failure no_path_to_region();                      // 500 "No path to region"
 
 // Result with a Failure in place of the Error; the STEPPE_TRY macros take both, and an Outcome's error converts to Error.
 template <class T = void>

@@ -57,8 +57,9 @@ enum class NamespaceSource : uint8_t {
              // Call::authorise() with the object's namespace before it answers
 };
 
-// The least role that a peer's certificate must name when a request comes over RPC. A server may do what a client may.
-enum class CertificateRole : uint8_t { kAnyone, kClient, kServer };
+// The least role that a peer's certificate must name when a request comes over RPC. A server may do what a client may;
+// one of another region may gossip beside that, and has no say in this one's consensus.
+enum class CertificateRole : uint8_t { kAnyone, kClient, kOtherRegion, kServer };
 
 // What is refused: a request above `body` (encoded) with 413; more than `in_flight` at once, or more than `per_second`
 // (0: no such limit), with 429.

@@ -62,6 +62,15 @@
   X(ServerBarrier, "Server.Barrier", kRead, kPeer, EmptyRequest, ServerBarrierReply, kNone, kServer, kSmall, kAgentRead) \
   X(ServerJoinOthers, "Server.JoinOthers", kWrite, kHere, ServerJoinOthersRequest, ServerJoinOthersReply, kNone, kServer, kSmall, kAgentWrite) \
   X(ServerForceLeave, "Server.ForceLeave", kWrite, kLeader, ServerForceLeaveRequest, GenericReply, kNone, kClient, kSmall, kAgentWrite) \
+  X(ServerHearing, "Server.Hearing", kRead, kPeer, ServerHearingRequest, ServerHearingReply, kNone, kServer, kSmall, kAgentRead) \
+  X(GossipExchange, "Gossip.Exchange", kWrite, kPeer, GossipExchangeRequest, GossipExchangeReply, kNone, kOtherRegion, kJob, kAgentWrite) \
+  X(GossipForget, "Gossip.Forget", kWrite, kPeer, ServerForceLeaveRequest, GenericReply, kNone, kOtherRegion, kSmall, kAgentWrite) \
+  X(GossipKeyOrder, "Gossip.KeyOrder", kWrite, kPeer, GossipKeyOrder, GossipKeyList, kNone, kOtherRegion, kSmall, kAgentWrite) \
+  X(GossipKeyWatch, "Gossip.KeyWatch", kRead, kPeer, GossipKeyWatch, GossipKeyList, kNone, kServer, kSmall, kAgentWrite) \
+  X(AgentKeyringList, "Agent.KeyringList", kWrite, kServer, AgentKeyringRequest, AgentKeyringReply, kNone, kServer, kScarce, kAgentWrite) \
+  X(AgentKeyringInstall, "Agent.KeyringInstall", kWrite, kServer, AgentKeyringRequest, AgentKeyringReply, kNone, kServer, kScarce, kAgentWrite) \
+  X(AgentKeyringUse, "Agent.KeyringUse", kWrite, kServer, AgentKeyringRequest, AgentKeyringReply, kNone, kServer, kScarce, kAgentWrite) \
+  X(AgentKeyringRemove, "Agent.KeyringRemove", kWrite, kServer, AgentKeyringRequest, AgentKeyringReply, kNone, kServer, kScarce, kAgentWrite) \
   X(KeyringList, "Keyring.List", kRead, kFresh, EmptyRequest, KeyringListReply, kNone, kClient, kSmall, kManagement) \
   X(KeyringRotate, "Keyring.Rotate", kWrite, kLeader, KeyringRotateRequest, KeyringRotateReply, kNone, kClient, kSmall, kManagement) \
   X(KeyringDelete, "Keyring.Delete", kWrite, kLeader, KeyringDeleteRequest, GenericReply, kNone, kClient, kSmall, kManagement) \

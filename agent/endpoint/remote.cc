@@ -187,7 +187,8 @@ io::Task<Outcome<Asked>> read_request(io::Loop& loop, Peer peer, rpc::Channel& c
     if (part == nullptr) {
       if (asked.row == nullptr)
         co_return Failure(501, Code::kUnsupported, std::format("unknown method {}", channel.name()));
-      if (asked.row->place == Place::kHere) co_return permission_denied();
+      // Here, not only where it is answered: an agent that passes a call on does so in its own role.
+      if (asked.row->place == Place::kHere || peer.role < asked.row->certificate) co_return permission_denied();
       asked.request = new_request(asked.row->method);
       part = asked.request.get();
     }

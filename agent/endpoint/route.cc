@@ -124,6 +124,11 @@ constexpr HttpRoute kRoutes[] = {
     {kPutOnly, "/v1/system/reconcile/summaries", kSystemReconcileJobSummaries, kNone, kEmpty},
     {kGet, "/v1/operator/scheduler/configuration", kOperatorSchedulerGetConfiguration},
     {kWrites, "/v1/agent/join", kServerJoinOthers, kNone, kReply, "", "", "address"},
+    {kGet, "/v1/agent/keyring/list", kAgentKeyringList},
+    {kWrites, "/v1/agent/keyring/list", kAgentKeyringList},
+    {kWrites, "/v1/agent/keyring/install", kAgentKeyringInstall, kJson},
+    {kWrites, "/v1/agent/keyring/use", kAgentKeyringUse, kJson},
+    {kWrites, "/v1/agent/keyring/remove", kAgentKeyringRemove, kJson},
     {kWrites, "/v1/agent/force-leave", kServerForceLeave, kNone, kEmpty, "", "", "node prune"},
     {kPutOnly, "/v1/operator/cluster/finalize", kOperatorClusterFinalize, kNone, kEmpty},
     {kGet, "/v1/operator/keyring/keys", kKeyringList, kNone, kField, "keys"},
@@ -176,7 +181,7 @@ constexpr std::string_view kEnterprise[] = {
 
 // What Nomad answers and nothing here does yet: these paths and all below them.
 constexpr std::string_view kUnbuilt[] = {
-    "/.well-known/jwks.json", "/v1/acl",             "/v1/agent/keyring",    "/v1/agent/monitor/export",
+    "/.well-known/jwks.json", "/v1/acl",             "/v1/agent/monitor/export",
     "/v1/agent/pprof",        "/v1/agent/reload",    "/v1/client/identity",
     "/v1/operator/upgrade-check", "/v1/plugin",
     "/v1/plugins",            "/v1/service",         "/v1/services",         "/v1/var",

@@ -11,7 +11,7 @@
 namespace steppe::endpoint {
 namespace {
 
-// Asker, its server, the leader, the server that holds the node's connection, the node.
+// Asker, its server, a server of the region, the leader or the server that holds the node's connection, the node.
 constexpr uint32_t kMostHops = 4;
 constexpr Duration kCatchUp = std::chrono::seconds(2);
 constexpr Duration kHoldForLeader = std::chrono::seconds(5);
@@ -23,6 +23,29 @@ Failure too_far(const Row& row) {
 
 Failure no_path_to_node() { return {404, Code::kNotHere, "No path to node"}; }
 
+// The request's own options, of type QueryOptions or WriteRequest.
+template <class Options>
+const Options* options_of(const Message& request) {
+  const auto* type = request.GetDescriptor();
+  for (int i = 0; i < type->field_count(); ++i) {
+    if (type->field(i)->message_type() == Options::descriptor())
+      return &static_cast<const Options&>(request.GetReflection()->GetMessage(request, type->field(i)));
+  }
+  return nullptr;
+}
+
+std::string_view asked_region(const Message& request) {
+  if (const auto* query = options_of<schema::QueryOptions>(request)) return query->region();
+  if (const auto* write = options_of<schema::WriteRequest>(request)) return write->region();
+  return {};
+}
+
+std::string_view region_of_job(Method method, const Message& request) {
+  if (method == Method::kJobRegister) return static_cast<const schema::JobRegisterRequest&>(request).job().region();
+  if (method == Method::kJobPlan) return static_cast<const schema::JobPlanRequest&>(request).job().region();
+  return {};
+}
+
 }  // namespace
 
 std::string text_field(const Message& request, std::string_view name) {
@@ -33,10 +56,32 @@ std::string text_field(const Message& request, std::string_view name) {
 }
 
 bool takes_stale(const Message& request) {
-  const auto* field = request.GetDescriptor()->FindFieldByName("query");
-  if (field == nullptr || field->message_type() != schema::QueryOptions::descriptor()) return false;
-  const auto& query = static_cast<const schema::QueryOptions&>(request.GetReflection()->GetMessage(request, field));
-  return query.allow_stale();
+  const auto* query = options_of<schema::QueryOptions>(request);
+  return query != nullptr && query->allow_stale();
+}
+
+// "global" is what programs fill in where nobody named a region: it means another one only where there is one of that name,
+// and never in a job. A job for a region that nobody knows is refused here, with that region's name.
+std::string Router::other_region(Method method, const Message& request) const {
+  constexpr std::string_view kDefault = "global";
+  const std::string_view asked = asked_region(request);
+  const std::string_view name = asked.empty() ? region_of_job(method, request) : asked;
+  if (name.empty() || (asked.empty() && name == kDefault)) return {};
+  const Reach::Region where = reach_.region(name);
+  const bool insists = !asked.empty() && name != kDefault;
+  return std::string(where == Reach::Region::kKnown || (where == Reach::Region::kUnknown && insists) ? name : "");
+}
+
+template <class Ask>
+auto Router::ask_region(std::string region, Ask ask, io::Deadline deadline) -> std::invoke_result_t<Ask&, Caller&> {
+  if (!reach_.serves()) co_return co_await ask_leader(ask, std::move(deadline));
+  STEPPE_CO_TRY(const std::shared_ptr<Caller> there, co_await reach_.way_to_region(region, deadline));
+  auto reply = co_await ask(*there);
+  if (reply.ok() || reply.error().code() != Code::kNotHere) co_return reply;
+  // The connection may have died since the last call.
+  STEPPE_CO_TRY(const std::shared_ptr<Caller> next, co_await reach_.way_to_region(region, deadline));
+  if (next == there) co_return reply;
+  co_return co_await ask(*next);
 }
 
 io::Task<Outcome<std::unique_ptr<Message>>> Router::call(Method method, const Message& request, CallContext context) {
@@ -57,6 +102,10 @@ io::Task<Outcome<std::unique_ptr<Message>>> Router::call(Method method, const Me
 io::Task<Outcome<std::unique_ptr<Message>>> Router::route(Method method, const Message& request, CallContext context) {
   const Row& at = row(method);
   if (context.hops > kMostHops) co_return too_far(at);
+  if (std::string region = other_region(method, request); !region.empty()) {
+    auto ask = [&](Caller& there) { return there.call(method, request, context); };
+    co_return co_await ask_region(std::move(region), ask, context.deadline);
+  }
   if (at.place != Place::kNode) {
     const bool any_server = at.place == Place::kServer || takes_stale(request);
     if (reach_.serves() && any_server) co_return co_await here_.call(method, request, std::move(context));
@@ -128,10 +177,15 @@ Outcome<Router::Way> Router::way_to_node(const Message& request, const CallConte
 io::Task<Outcome<std::unique_ptr<Stream>>> Router::open(Method method, const Message& request, CallContext context) {
   const Row& at = row(method);
   const bool any_server = at.place == Place::kServer || (at.place != Place::kNode && takes_stale(request));
-  if (at.place == Place::kHere || at.place == Place::kPeer || (any_server && reach_.serves()))
+  if (at.place == Place::kHere || at.place == Place::kPeer)
     co_return co_await here_.open(method, request, std::move(context));
   STEPPE_ASSERT(context.home == &loop_);
   if (context.hops > kMostHops) co_return too_far(at);
+  if (std::string region = other_region(method, request); !region.empty()) {
+    auto ask = [&](Caller& there) { return there.open(method, request, context); };
+    co_return co_await ask_region(std::move(region), ask, context.deadline);
+  }
+  if (any_server && reach_.serves()) co_return co_await here_.open(method, request, std::move(context));
   if (at.place != Place::kNode) {
     const io::Deadline deadline = context.deadline;
     auto ask = [&](Caller& leader) { return leader.open(method, request, context); };

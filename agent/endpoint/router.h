@@ -33,9 +33,14 @@ class Reach {
   virtual std::shared_ptr<Caller> node(std::string_view node_id) = 0;
   // Those that may have it.
   virtual std::vector<std::shared_ptr<Caller>> other_servers() = 0;
+
+  enum class Region : uint8_t { kOwn, kKnown, kUnknown };
+  virtual Region region(std::string_view name) const = 0;
+  // Any server of another region. Only where serves().
+  virtual io::Task<Outcome<std::shared_ptr<Caller>>> way_to_region(std::string name, io::Deadline deadline) = 0;
 };
 
-// Brings each call to the agent that answers it, by its row's Place: to the Dispatcher of this process, or over a session
+// Brings each call to the agent that answers it, by its region and its row's Place: to the Dispatcher of this process, or over a session
 // to another agent's Router. Any loop's thread may call; the ways are looked up on `loop`. What was surely not done is
 // tried again while a leader is missing, for as long as Nomad's servers hold a call (5 s); what may have been done is not.
 class Router final : public Caller {
@@ -54,6 +59,10 @@ class Router final : public Caller {
   // Asks whoever leads, here or there, until one of them has taken the question.
   template <class Ask>
   auto ask_leader(Ask ask, io::Deadline deadline) -> std::invoke_result_t<Ask&, Caller&>;
+  // The region that the request is for; empty: this one.
+  std::string other_region(Method method, const Message& request) const;
+  template <class Ask>
+  auto ask_region(std::string region, Ask ask, io::Deadline deadline) -> std::invoke_result_t<Ask&, Caller&>;
   struct Way {
     std::vector<std::shared_ptr<Caller>> callers;  // to be tried in turn; holds them
     Caller* here = nullptr;  // instead

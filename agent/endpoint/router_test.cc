@@ -63,6 +63,10 @@ class FakeReach final : public Reach {
     return found == nodes.end() ? nullptr : found->second;
   }
   std::vector<std::shared_ptr<Caller>> other_servers() override { return others; }
+  Region region(std::string_view) const override { return Region::kOwn; }
+  io::Task<Outcome<std::shared_ptr<Caller>>> way_to_region(std::string, io::Deadline) override {
+    co_return no_path_to_region();
+  }
 
   bool server = true;
   bool leading = false;

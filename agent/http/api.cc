@@ -159,8 +159,8 @@ io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
     response = Response::text(404, "This agent has no web interface yet. Its HTTP API is below /v1/, for example /v1/jobs?pretty\n");
   } else if (match.route == nullptr) {
     response = Response{404, {}, ""};
-  } else if (const std::string region = request.query.value("region"); !region.empty() && region != "global" && region != region_) {
-    response = Response::text(500, "No path to region");
+  } else if (const std::string region = request.query.value("region"); !region.empty() && region != "global" && region != region_ && path->starts_with("/v1/machine")) {
+    response = Response::text(500, "No path to region: a machine's verbs act on the machine that is asked");
   } else {
     auto message = build_request(match, request);
     if (message.ok()) {

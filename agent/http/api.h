@@ -14,7 +14,7 @@ namespace steppe::http {
 // it, and shows the reply. Knows no endpoint by name. Loop thread of the HTTP server.
 class Api {
  public:
-  // `caller` and `loop` outlive it. `region` is what an empty ?region= means; another one cannot be reached yet.
+  // `caller` and `loop` outlive it. `region` is this agent's.
   Api(endpoint::Caller& caller, io::Loop& loop, log::Logger logger, std::string region)
       : caller_(caller), loop_(loop), logger_(std::move(logger)), region_(std::move(region)) {}
 

@@ -147,7 +147,7 @@ void AgentEndpoint::write_stats(json::Writer& writer) const {
     member(writer, "leader", server_->leading() ? "true" : "false");
     member(writer, "leader_addr", leader == nullptr ? "" : leader->rpc_address);
     member(writer, "bootstrap", server_->members().voters.size() == 1 ? "true" : "false");
-    member(writer, "known_regions", "1");  // this version has one
+    stat(writer, "known_regions", server::known_regions(server_->core()).size());
     writer.end_object();
     writer.key("raft");
     write_raft_stats(writer, *server_);

@@ -6,6 +6,7 @@
 #include <format>
 
 #include "agent/discover/neighbours.h"
+#include "agent/server/federation.h"
 #include "agent/server/introduction.h"
 #include "agent/state/table.h"
 #include "init/base/assert.h"
@@ -37,7 +38,7 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
   STEPPE_TRY(tls::Credentials credentials, make_credentials(join));
   mesh::Mesh::Settings connections{.credentials = std::move(credentials)};
   connections.trust.authority = !join.authority.empty();
-  connections.trust.key = join.key;
+  if (!join.key.empty()) connections.trust.keys = {join.key};
   if (settings.client) role->introduced_ = access((settings.state_dir + kIntroduced).c_str(), F_OK) == 0;
   if (settings.server) {
     connections.trust.rule.nodes_prove = join.introduction.enforcement == server::Introduction::Enforcement::kStrict;
@@ -49,6 +50,7 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
   connections.connections_per_address = join.connections_per_address;
   connections.handshake = join.handshake;
   const Parts& with = role->parts_;
+  connections.refused = [&metrics = with.metrics] { metrics.count(telemetry::Metric::kPeersRefused); };
   role->mesh_ = std::make_unique<mesh::Mesh>(with.loop, with.network, io::system_rng(), with.logger, with.router,
                                              std::move(connections));
   if (settings.server) STEPPE_TRY_VOID(role->open_server(std::move(failed)));
@@ -79,6 +81,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   const JoinSettings& join = settings_.join;
   server.heartbeats = {join.min_heartbeat_ttl, join.heartbeat_grace, std::max(0.1, join.max_heartbeats_per_second),
                        join.failover_heartbeat_ttl};
+  server.suspects = join.suspects;
   server.introduction = join.introduction;
   server::ServerInfo own{.name = server.name,
                          .region = server.region,
@@ -88,8 +91,11 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   own.version = kProgramVersion;
   own.newest_cluster_version = state::newest_cluster_version();
   own.as_needed = join.as_needed;
+  own.zone = join.zone;
   server::Replica::Joining joining{
       .expects = join.bootstrap_expect, .others = join.servers, .as_needed = join.as_needed};
+  joining.target = join.server_target;
+  joining.discard_alone = join.discard_alone;
   joining.pause = std::min<Duration>(joining.pause, join.retry_interval);
   // A server that is told of no others is a cluster by itself.
   if (joining.expects == 0 && joining.others.empty()) joining.expects = 1;
@@ -131,7 +137,8 @@ Result<> ClusterRole::listen() {
   if (listens.ok() && settings_.serf_port != settings_.rpc_port) {
     listens = listen_at(join.serf_bind, settings_.serf_port, "port for joining servers (see ports.serf)");
   }
-  if (listens.ok() && join.key.empty() && join.authority.empty() && !join.rpc_bind.starts_with("127.") &&
+  if (listens.ok()) gossip();
+  if (listens.ok() && mesh_->keys().empty() && join.authority.empty() && !join.rpc_bind.starts_with("127.") &&
       join.rpc_bind != "::1") {
     parts_.logger.warn(
         "other agents are let in without a key: whoever reaches this port may join as a server. `encrypt` in the "
@@ -142,6 +149,20 @@ Result<> ClusterRole::listen() {
   if (listens.ok() || !alone) return listens;
   parts_.logger.warn("other agents cannot join this one", {{"error", listens.error()}});
   return {};
+}
+
+// A cluster does its work without.
+void ClusterRole::gossip() {
+  const JoinSettings& join = settings_.join;
+  auto socket = parts_.network.bind_datagram({.ip = join.serf_bind, .port = settings_.serf_port});
+  if (!socket.ok()) {
+    parts_.logger.warn("no gossip, and so no other regions (see ports.serf)", {{"error", socket.error()}});
+    return;
+  }
+  mesh::ServerAddress advertised = join.advertise_serf;
+  if (advertised.host.empty() && join.serf_bind != join.rpc_bind && !any_address(join.serf_bind))
+    advertised.host = join.serf_bind;
+  server_->federation().start(*std::move(socket), std::move(advertised));
 }
 
 // A token proves the first time; from then on the servers know the node's own secret.

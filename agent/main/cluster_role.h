@@ -59,6 +59,7 @@ class ClusterRole {
   ClusterRole(const Settings& settings, Parts parts) : settings_(settings), parts_(std::move(parts)) {}
   Result<> open_server(std::function<void(const Error&)> failed);
   Result<> listen();
+  void gossip();
   std::string rpc_address() const;
   mesh::NodeStanding standing_of(const ClientRole::Standing& node) const;
   void remember_introduction();

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/discover/neighbours.h"
+#include "agent/gossip/keyring.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -26,14 +27,9 @@ Result<> add_addresses(const config::TextList& from, uint16_t port, std::string_
   return {};
 }
 
-// As Nomad takes it: 16, 24 or 32 bytes in base64.
 Result<Secret> key_of(const Secret& encrypt) {
   if (encrypt.empty()) return Secret();
-  const Result<std::string> bytes = unbase64(encrypt.reveal());
-  const size_t size = bytes.ok() ? bytes->size() : 0;
-  if (size == 16 || size == 24 || size == 32) return Secret(*bytes);
-  return Error(Code::kInvalid,
-               "server.encrypt: expected 32 random bytes in base64, as `openssl rand -base64 32` prints them");
+  return gossip::parse_key(encrypt.reveal()).wrap("server.encrypt");
 }
 
 Result<server::Introduction> introduction_of(const config::ClientIntroduction& config) {
@@ -67,6 +63,13 @@ Result<JoinSettings> join_settings(const config::AgentConfig& config) {
   JoinSettings out;
   out.bootstrap_expect = config.server.bootstrap_expect;
   out.as_needed = config.server.as_needed;
+  out.discard_alone = config.server.discard_alone;
+  out.server_target = static_cast<size_t>(std::max(config.server.server_target, config.server.bootstrap_expect));
+  out.zone = config.server.redundancy_zone;
+  out.suspects = {.after = config.server.suspect_after, .site_grace = config.server.site_heartbeat_grace};
+  if (out.suspects.after != Duration::zero() &&
+      (out.suspects.after < std::chrono::seconds(1) || out.suspects.after > std::chrono::hours(1)))
+    return Error(Code::kInvalid, "server.suspect_after: expected \"1s\" to \"1h\", or \"0s\" for never");
   out.min_heartbeat_ttl = config.server.min_heartbeat_ttl;
   out.heartbeat_grace = config.server.heartbeat_grace;
   out.failover_heartbeat_ttl = config.server.failover_heartbeat_ttl;
@@ -86,7 +89,6 @@ Result<JoinSettings> join_settings(const config::AgentConfig& config) {
       add_addresses(config.client.join.retry_join, rpc, "client.server_join.retry_join", out.client_servers));
   STEPPE_TRY(out.key, key_of(config.server.encrypt));
   STEPPE_TRY(out.introduction, introduction_of(config.server.introduction));
-  out.introduction.key = out.key;
   if (config.tls.rpc) {
     STEPPE_TRY(out.authority, read_pem("ca_file", config.tls.ca_file));
     STEPPE_TRY(out.certificate, read_pem("cert_file", config.tls.cert_file));

@@ -21,7 +21,10 @@ struct ApiTls {
 // How an agent comes to others, as its configuration says it.
 struct JoinSettings {
   int64_t bootstrap_expect = 0;
-  bool as_needed = false;
+  bool as_needed = false, discard_alone = false;
+  size_t server_target = 3;
+  std::string zone;
+  server::Suspects::Settings suspects;
   std::vector<mesh::ServerAddress> servers;         // that a server joins
   std::vector<mesh::ServerAddress> client_servers;  // that a client without a server of its own works for
   Duration min_heartbeat_ttl = std::chrono::seconds(10), heartbeat_grace = std::chrono::seconds(10),
@@ -34,6 +37,7 @@ struct JoinSettings {
   Secret key;                                        // that servers share; decoded
   std::string certificate, private_key, authority;   // PEM; empty: made at the start, and proven by the key alone
   std::string rpc_bind, serf_bind;                   // IP addresses
+  mesh::ServerAddress advertise_serf;  // no host: none is configured
   size_t connections_per_address = 100;
   Duration handshake = std::chrono::seconds(5);
 };

@@ -121,6 +121,8 @@ Result<> set_places(config::AgentConfig& config, Settings& settings) {
   STEPPE_TRY(settings.join.serf_bind, config::listen_address(config, &machine, config::Service::kSerf));
   STEPPE_TRY(const config::Advertised rpc, config::advertised_place(config, &machine, config::Service::kRpc));
   if (!rpc.host.empty()) settings.advertise_rpc = authority(rpc.host, rpc.port);
+  STEPPE_TRY(const config::Advertised serf, config::advertised_place(config, &machine, config::Service::kSerf));
+  settings.join.advertise_serf = {.host = serf.host, .port = serf.port};
   settings.http_port = static_cast<uint16_t>(config.ports.http);
   settings.rpc_port = static_cast<uint16_t>(config.ports.rpc);
   settings.serf_port = static_cast<uint16_t>(config.ports.serf);

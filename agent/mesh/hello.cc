@@ -40,6 +40,16 @@ Result<bool> proves(const tls::Link& link, const Secret& key, End end, std::stri
   return proof.size() == right.size() && CRYPTO_memcmp(proof.data(), right.data(), right.size()) == 0;
 }
 
+// One of `keys` that the other end has shown; empty: none.
+Result<Secret> common_key(const tls::Link& link, const std::vector<Secret>& keys, End end, const schema::Hello& hello) {
+  for (const Secret& key : keys) {
+    STEPPE_TRY(const std::string right, proof_of(link, key, end));
+    const auto is_right = [&](const std::string& proof) { return equal_in_constant_time(proof, right); };
+    if (is_right(hello.proof()) || std::ranges::any_of(hello.more_proofs(), is_right)) return key;
+  }
+  return Secret();
+}
+
 // A client's word that it is the node it names, and a server's that it knows that node.
 Result<> add_node_proofs(const tls::Link& link, const NodeKeys& keys, End end, schema::Hello& hello) {
   if (!keys.own.empty()) {
@@ -106,11 +116,13 @@ schema::Hello hello_of(const Card& card) {
   hello.set_server_id(card.server_id);
   hello.set_cluster_id(card.cluster_id);
   hello.set_node_id(card.node_id);
+  hello.set_pings_ms(static_cast<uint32_t>(card.pings / std::chrono::milliseconds(1)));
   return hello;
 }
 
 Card card_of(const schema::Hello& hello) {
-  return {hello.region(), hello.name(), hello.server_id(), hello.cluster_id(), hello.node_id()};
+  return {hello.region(),     hello.name(),    hello.server_id(),
+          hello.cluster_id(), hello.node_id(), std::chrono::milliseconds(hello.pings_ms())};
 }
 
 Result<Peer> meet(const tls::Link& link, const schema::Hello& hello, const Card& own, const Trust& trust, End end) {
@@ -122,12 +134,12 @@ Result<Peer> meet(const tls::Link& link, const schema::Hello& hello, const Card&
   Peer peer{.card = card_of(hello), .purpose = static_cast<Purpose>(hello.purpose())};
   const bool self = !own.server_id.empty() && peer.card.server_id == own.server_id;
   if (self) return Error(Code::kExists, "that is this agent itself");
-  if (peer.card.region != own.region) {
+  if (peer.card.region != own.region && (own.server_id.empty() || peer.card.server_id.empty())) {
     return Error(Code::kDenied,
                  std::format("it is of region \"{}\", this agent of region \"{}\"", peer.card.region, own.region));
   }
-  STEPPE_TRY(const bool proved, proves(link, trust.key, end, hello.proof()));
-  STEPPE_TRY(peer.role, judge(link.peer_certificate(), peer.card, own, trust, proved));
+  STEPPE_TRY(const Secret proved, common_key(link, trust.keys, end, hello));
+  STEPPE_TRY(peer.role, judge(link.peer_certificate(), peer.card, own, trust, !proved.empty()));
   return peer;
 }
 
@@ -147,22 +159,23 @@ Result<endpoint::CertificateRole> judge(const tls::PeerCertificate& certificate,
                                         const Trust& trust, bool proved) {
   using Role = endpoint::CertificateRole;
   const bool server = !peer.server_id.empty();
+  const Role of_server = peer.region == own.region ? Role::kServer : Role::kOtherRegion;
   if (trust.authority) {
     const auto has = [&](std::string_view role) {
-      return std::ranges::contains(certificate.names, std::format("{}.{}.nomad", role, own.region));
+      return std::ranges::contains(certificate.names, std::format("{}.{}.nomad", role, peer.region));
     };
-    if (has("server")) return server ? Role::kServer : Role::kClient;
+    if (has("server")) return server ? of_server : Role::kClient;
     if (server)
       return Error(Code::kDenied,
-                   std::format("a server's certificate has the name server.{}.nomad; this one has {}", own.region,
+                   std::format("a server's certificate has the name server.{}.nomad; this one has {}", peer.region,
                                certificate.names.empty() ? "none" : certificate.names.front()));
     if (has("client")) return Role::kClient;
     return Error(Code::kDenied,
-                 std::format("a client's certificate has the name client.{}.nomad; this one has {}", own.region,
+                 std::format("a client's certificate has the name client.{}.nomad; this one has {}", peer.region,
                              certificate.names.empty() ? "none" : certificate.names.front()));
   }
   if (!server) return Role::kClient;
-  if (trust.key.empty() || proved) return Role::kServer;
+  if (trust.keys.empty() || proved) return of_server;
   return Error(Code::kDenied,
                "the servers of this cluster share a key, and the other one does not have it: set the same `encrypt` in "
                "the server block of each");
@@ -172,8 +185,9 @@ io::Task<Result<Peer>> greet(tls::Link& link, const Card& own, Purpose purpose, 
                              io::Deadline deadline) {
   schema::Hello hello = hello_of(own);
   hello.set_purpose(static_cast<schema::Hello::Purpose>(purpose));
-  if (!trust.key.empty()) {
-    STEPPE_CO_TRY(*hello.mutable_proof(), proof_of(link, trust.key, End::kDialled));
+  for (const Secret& key : trust.keys) {
+    std::string& proof = hello.proof().empty() ? *hello.mutable_proof() : *hello.add_more_proofs();
+    STEPPE_CO_TRY(proof, proof_of(link, key, End::kDialled));
   }
   hello.set_introduction(trust.node.introduction);
   STEPPE_CO_TRY_VOID(add_node_proofs(link, trust.node.keys, End::kDialled, hello));
@@ -185,7 +199,8 @@ io::Task<Result<Peer>> greet(tls::Link& link, const Card& own, Purpose purpose, 
   STEPPE_CO_TRY(const NodeKeys known, shown_keys(link, trust.node.keys, End::kWasDialled, answer));
   peer.knows_node = any(known);
   peer.nodes_prove = answer.nodes_prove();
-  const bool vouched = trust.authority || !trust.key.empty();
+  peer.takes_doors = answer.takes_doors() && !hello.node_id().empty();
+  const bool vouched = trust.authority || !trust.keys.empty();
   if (trust.node.insists && !vouched && !peer.knows_node) co_return stranger(answer.name());
   co_return peer;
 }
@@ -194,19 +209,20 @@ io::Task<Result<Peer>> welcome(tls::Link& link, const Card& own, const Trust& tr
   STEPPE_CO_TRY(const schema::Hello hello, co_await receive_hello(link, deadline));
   Result<Peer> peer = meet(link, hello, own, trust, End::kDialled);
   schema::Hello answer = hello_of(own);
+  answer.set_takes_doors(true);
+  STEPPE_CO_TRY(const Secret key, common_key(link, trust.keys, End::kDialled, hello));
   if (peer.ok() && trust.rule.keys_of && peer->role == endpoint::CertificateRole::kClient) {
     NodeKeys keys = trust.rule.keys_of(peer->card.node_id, hello.introduction());
     STEPPE_CO_TRY(const NodeKeys shown, shown_keys(link, std::move(keys), End::kDialled, hello));
     STEPPE_CO_TRY_VOID(add_node_proofs(link, shown, End::kWasDialled, answer));
-    STEPPE_CO_TRY(const bool has_key, proves(link, trust.key, End::kDialled, hello.proof()));
-    peer->knows_node = any(shown) || has_key || trust.authority;
+    peer->knows_node = any(shown) || !key.empty() || trust.authority;
     answer.set_nodes_prove(trust.rule.nodes_prove);
     if (trust.rule.nodes_prove && !peer->knows_node) peer = not_introduced();
   }
   if (!peer.ok() && peer.error().code() != Code::kExists) answer.set_refusal(peer.error().message());
   // Only to one that has shown the key itself: else anybody could collect proofs to guess at.
-  if (peer.ok() && !trust.key.empty() && !hello.proof().empty()) {
-    STEPPE_CO_TRY(*answer.mutable_proof(), proof_of(link, trust.key, End::kWasDialled));
+  if (peer.ok() && !key.empty()) {
+    STEPPE_CO_TRY(*answer.mutable_proof(), proof_of(link, key, End::kWasDialled));
   }
   STEPPE_CO_TRY_VOID(co_await send_hello(link, answer, deadline));
   co_return peer;

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "agent/endpoint/method.h"
 #include "agent/mesh/node_proof.h"
@@ -20,6 +21,8 @@
 //                         none, and says that it is a server      refused
 //   neither               anything                                server, or client, as it says
 //
+// Between regions only servers talk, as kOtherRegion; REGION is the peer's. Of a keyring, any key that both have will do.
+//
 // The proof is an HMAC by the key over a secret that only the two ends of this very connection know (RFC 8446 7.5): nobody
 // in between can pass it on. The end that was dialled proves the key as well, before anything is asked of it.
 //
@@ -33,6 +36,7 @@ struct Card {
   std::string server_id;  // empty: no server
   std::string cluster_id;  // of a server that belongs to one
   std::string node_id;  // of its client, once that has one
+  Duration pings{};  // of a server: after so much silence it asks a node for a word; zero: by SessionLimits
 };
 
 // Which end calls methods on the connection.
@@ -40,7 +44,7 @@ enum class Purpose : uint8_t { kCalls = 0, kCalled = 1 };  // the one that diall
 
 struct Trust {
   bool authority = false;  // certificates are checked against the owner's own authority
-  Secret key;  // that servers share; empty: none
+  std::vector<Secret> keys;  // that servers share, the one in use first
   NodeRule rule;  // of a server
   NodeStanding node;  // of a client
 };
@@ -51,6 +55,7 @@ struct Peer {
   endpoint::CertificateRole role = endpoint::CertificateRole::kAnyone;
   bool knows_node = false;  // a server that proved that it knows this node, or a node that proved itself
   bool nodes_prove = false;  // it takes only nodes that do
+  bool takes_doors = false;  // a server that calls this node over this very connection (mesh_doors.cc)
 };
 
 // Errors: kDenied for a peer that may not do this, kExists when it is this agent itself, kUnsupported for a newer protocol,

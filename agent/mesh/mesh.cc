@@ -21,11 +21,20 @@ Duration pause_after(int failures, Rng& rng) {
   return base + Duration(static_cast<int64_t>(rng.below(static_cast<uint64_t>(base.count()) / 2 + 1)));
 }
 
-// Servers notice each other's silence soon: who asks one that is gone waits for as long.
-constexpr rpc::SessionLimits between_servers() {
+// `dialled` is the card of the end that did; `called` of the server at the other.
+enum class Ours : uint8_t { kDialled, kCalled };
+rpc::SessionLimits limits_between(const Card& dialled, const Card& called, Ours ours) {
   rpc::SessionLimits limits;
-  limits.keepalive = std::chrono::seconds(1);
-  limits.silence = std::chrono::seconds(4);
+  if (!dialled.cluster_id.empty()) {
+    // Servers notice each other's silence soon: who asks one that is gone waits for as long.
+    const bool near = dialled.region == called.region;
+    limits.keepalive = std::chrono::seconds(near ? 1 : 3);
+    limits.silence = std::chrono::seconds(near ? 4 : 10);
+  } else if (called.pings != Duration::zero()) {
+    // The server asks. A node that misses this has found another server before its heartbeat is overdue.
+    limits.keepalive = ours == Ours::kCalled ? called.pings : called.pings * 3 / 2;
+    limits.silence = called.pings * (ours == Ours::kCalled ? 8 : 4);
+  }
   return limits;
 }
 
@@ -86,88 +95,96 @@ io::Task<void> Mesh::accept(std::shared_ptr<io::Listener> listener) {
 }
 
 io::Task<void> Mesh::receive(std::unique_ptr<io::Stream> stream) {
-  const std::string address = stream->peer().text();
   const std::string ip = stream->peer().ip;
   size_t& count = from_[ip];
   const bool too_many = settings_.connections_per_address != 0 && count >= settings_.connections_per_address;
   if (too_many) {
+    settings_.refused();
     tell(ip, Error(Code::kExhausted,
                    std::format("it has {} connections here already (limits.rpc_max_conns_per_client)", count)));
     co_return;
   }
   ++count;
   ++incoming_;
-  const io::Deadline soon = io::Deadline::in(loop_, settings_.handshake, scope_.token());
-  Result<ConnectionPtr> met = Error(Code::kIo, "");
-  if (auto link = co_await settings_.credentials.accept(std::move(stream), soon); !link.ok()) {
-    met = link.error();
-  } else if (auto peer = co_await welcome(**link, settings_.card, settings_.trust, soon); !peer.ok()) {
-    met = peer.error();
-  } else {
-    const bool we_open = peer->purpose == Purpose::kCalled;
-    met = join_up(*std::move(link), *std::move(peer), address, we_open);
-  }
+  const Result<ConnectionPtr> met = co_await let_in(std::move(stream));
   if (met.ok()) {
-    const ConnectionPtr connection = *met;
-    const std::string node = connection->peer.purpose == Purpose::kCalled ? connection->peer.card.node_id : "";
-    if (!node.empty()) nodes_[node] = connection;
+    const Peer& peer = (*met)->peer;
+    const bool of_node = !peer.card.node_id.empty() && peer.role != endpoint::CertificateRole::kOtherRegion;
+    if (peer.purpose == Purpose::kCalled && of_node) nodes_[peer.card.node_id] = *met;
     changed_.pulse();
-    co_await carry(connection);
-    if (const auto at = nodes_.find(node); at != nodes_.end() && at->second == connection) nodes_.erase(at);
+    co_await carry(*met);
     changed_.pulse();
   } else if (met.error().code() != Code::kExists && !scope_.token().stop_requested()) {
+    settings_.refused();
     tell(ip, met.error());
   }
   --incoming_;
   if (--from_[ip] == 0) from_.erase(ip);
 }
 
+io::Task<Result<ConnectionPtr>> Mesh::let_in(std::unique_ptr<io::Stream> stream) {
+  std::string address = stream->peer().text();
+  const io::Deadline soon = io::Deadline::in(loop_, settings_.handshake, scope_.token());
+  STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, co_await settings_.credentials.accept(std::move(stream), soon));
+  STEPPE_CO_TRY(Peer peer, co_await welcome(*link, settings_.card, settings_.trust, soon));
+  const auto side = peer.purpose == Purpose::kCalled ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
+  const rpc::SessionLimits limits = limits_between(peer.card, settings_.card, Ours::kCalled);
+  co_return join_up(std::move(link), std::move(peer), std::move(address), side, limits);
+}
+
 // Said once for each address until something else is wrong with it, or nothing.
 void Mesh::tell(const std::string& address, const Error& error) {
-  std::string& last = told_[address];
-  if (last == error.message()) return;
-  last = error.message();
+  // Without its numbers: a port or a time in it is another one at each try.
+  std::string what = error.message();
+  std::erase_if(what, [](char c) { return c >= '0' && c <= '9'; });
+  if (std::exchange(told_[address], what) == what) return;
   if (told_.size() > 1000) told_.clear();
   logger_.warn("no connection with another agent", {{"address", address}, {"error", error}});
 }
 
-ConnectionPtr Mesh::join_up(std::unique_ptr<tls::Link> link, Peer peer, std::string address, bool we_open) {
+ConnectionPtr Mesh::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, rpc::Session::Side side,
+                            const rpc::SessionLimits& limits) {
   auto connection = std::make_shared<Connection>();
   connection->peer = std::move(peer);
   connection->address = std::move(address);
   connection->since = loop_.now();
-  met_server_ = met_server_ || connection->peer.role == endpoint::CertificateRole::kServer;
-  const bool both_serve = !settings_.card.server_id.empty() && !connection->peer.card.server_id.empty();
+  connection->node = NodeId::parse(connection->peer.card.node_id).value_or(NodeId());
+  met_server_ = met_server_ || connection->peer.role > endpoint::CertificateRole::kClient;
   rpc::Session::Serve serve_it;
-  if (!we_open) {
-    auto who = std::make_shared<const Peer>(connection->peer);
-    serve_it = [this, who, from = connection->address](std::unique_ptr<rpc::Channel> channel) {
-      return serve(who, from, std::move(channel));
+  if (side == rpc::Session::Side::kServes) {
+    // carry() holds the connection for as long as any of its channels is served.
+    serve_it = [this, from = connection.get()](std::unique_ptr<rpc::Channel> channel) {
+      return serve(*from, std::move(channel));
     };
   }
-  const auto side = we_open ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
-  connection->session = std::make_shared<rpc::Session>(
-      loop_, std::move(link), side, both_serve ? between_servers() : rpc::SessionLimits{}, std::move(serve_it));
-  if (we_open) connection->caller = std::make_shared<endpoint::Remote>(loop_, connection->session);
+  connection->session = std::make_shared<rpc::Session>(loop_, std::move(stream), side, limits, std::move(serve_it));
+  if (side == rpc::Session::Side::kOpens)
+    connection->caller = std::make_shared<endpoint::Remote>(loop_, connection->session);
   return connection;
 }
 
-io::Task<void> Mesh::serve(std::shared_ptr<const Peer> peer, std::string address,
-                           std::unique_ptr<rpc::Channel> channel) {
-  if (const auto raw = raw_.find(channel->name()); raw != raw_.end()) {
-    if (peer->role == endpoint::CertificateRole::kServer) co_await raw->second(*peer, std::move(channel));
-    co_return;
+io::Task<void> Mesh::serve(const Connection& from, std::unique_ptr<rpc::Channel> channel) {
+  if (channel->name() == kDoor) {
+    take_door(from, std::move(channel));
+  } else if (const auto raw = raw_.find(channel->name()); raw == raw_.end()) {
+    co_await endpoint::serve_call(loop_, target_, {.role = from.peer.role, .address = from.address},
+                                  std::move(channel));
+  } else if (from.peer.role == endpoint::CertificateRole::kServer) {
+    co_await raw->second(from.peer, std::move(channel));
   }
-  endpoint::Peer caller{.role = peer->role, .address = std::move(address)};
-  co_await endpoint::serve_call(loop_, target_, std::move(caller), std::move(channel));
 }
 
 io::Task<void> Mesh::carry(ConnectionPtr connection) {
-  if (scope_.token().stop_requested()) co_return;
+  if (scope_.token().stop_requested()) connection->session->close({});
   const uint64_t number = next_session_++;
   sessions_.emplace(number, connection);
   const Error end = co_await connection->session->run();
   sessions_.erase(number);
+  forget_ways_over(*connection);
+  if (end.code() == Code::kCorrupt) {
+    settings_.refused();
+    tell(connection->peer.card.name, end);
+  }
   logger_.debug("a connection ended",
                 {{"address", connection->address}, {"peer", connection->peer.card.name}, {"why", end}});
 }
@@ -178,11 +195,22 @@ io::Task<Result<ConnectionPtr>> Mesh::connect(const ServerAddress& address, Purp
                 co_await io::connect_any(loop_, network_, std::move(places), deadline));
   STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, co_await settings_.credentials.connect(std::move(stream), deadline));
   STEPPE_CO_TRY(Peer peer, co_await greet(*link, settings_.card, purpose, settings_.trust, deadline));
-  if (peer.role != endpoint::CertificateRole::kServer)
+  if (peer.role <= endpoint::CertificateRole::kClient)
     co_return Error(Code::kDenied, std::format("{} is no server", peer.card.name));
   peer.purpose = purpose;
   met_strict_server_ = met_strict_server_ || (peer.nodes_prove && peer.knows_node);
-  co_return join_up(std::move(link), std::move(peer), address.text(), purpose == Purpose::kCalls);
+  const auto side = purpose == Purpose::kCalls ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
+  const rpc::SessionLimits limits = limits_between(settings_.card, peer.card, Ours::kDialled);
+  co_return join_up(std::move(link), std::move(peer), address.text(), side, limits);
+}
+
+io::Task<Result<ConnectionPtr>> Mesh::connect_in_region(const ServerAddress& address, Purpose purpose,
+                                                        std::stop_token stop) {
+  const io::Deadline soon = io::Deadline::in(loop_, settings_.handshake, std::move(stop));
+  STEPPE_CO_TRY(ConnectionPtr made, co_await connect(address, purpose, soon));
+  if (made->peer.role == endpoint::CertificateRole::kServer) co_return made;
+  co_return Error(Code::kDenied, std::format("it is of region \"{}\", this agent of region \"{}\"",
+                                             made->peer.card.region, settings_.card.region));
 }
 
 io::Task<Result<ConnectionPtr>> Mesh::dial(ServerAddress address, io::Deadline deadline) {
@@ -216,7 +244,7 @@ io::Task<void> Mesh::keep(std::shared_ptr<Held> held) {
   const std::stop_token stop = held->stop.get_token();
   int failures = 0;
   while (!stop.stop_requested()) {
-    auto made = co_await connect(held->address, Purpose::kCalls, io::Deadline::in(loop_, settings_.handshake, stop));
+    auto made = co_await connect_in_region(held->address, Purpose::kCalls, stop);
     if (stop.stop_requested()) co_return;
     if (made.ok()) {
       failures = 0;
@@ -249,9 +277,13 @@ io::Task<void> Mesh::keep_one(std::stop_token stop) {
     const Result<> changed = co_await changed_.wait(known);
     if (!changed.ok()) break;
   }
+  ServerAddress address;
   while (!stop.stop_requested()) {
-    const ServerAddress address = any_of_[rng_.below(any_of_.size())];
-    auto made = co_await connect(address, Purpose::kCalls, io::Deadline::in(loop_, settings_.handshake, stop));
+    // Not the one that has just failed: a dead machine takes seconds to say so.
+    const size_t drawn = rng_.below(any_of_.size());
+    const size_t other = any_of_.size() > 1 && any_of_[drawn] == address ? 1 + rng_.below(any_of_.size() - 1) : 0;
+    address = any_of_[(drawn + other) % any_of_.size()];
+    auto made = co_await connect_in_region(address, Purpose::kCalls, stop);
     if (stop.stop_requested()) co_return;
     // A machine that is a server as needed, or one that waits for others, has no cluster to work for.
     if (made.ok() && (*made)->peer.card.cluster_id.empty()) {
@@ -270,7 +302,8 @@ io::Task<void> Mesh::keep_one(std::stop_token stop) {
     std::stop_source with_it;
     const std::stop_callback end(stop, [&] { (*made)->session->close(); });
     io::Scope beside(loop_);
-    beside.spawn(be_called(address, with_it.get_token()));
+    beside.spawn(one_->peer.takes_doors ? offer_doors(one_, with_it.get_token())
+                                        : be_called(address, with_it.get_token()));
     changed_.pulse();
     co_await carry(*made);
     with_it.request_stop();
@@ -278,17 +311,19 @@ io::Task<void> Mesh::keep_one(std::stop_token stop) {
     if (!stop.stop_requested()) logger_.warn("the connection to the server ended", {{"server", one_->peer.card.name}});
     one_.reset();
     changed_.pulse();
+    (void)co_await io::sleep_for(loop_, pause_after(0, rng_), stop);
   }
 }
 
-// The way by which servers reach this node's files, logs and tasks, wherever it stands.
+// A second connection with turned roles, for a server that takes no door: an older one, or one that was greeted before this
+// node had its id.
 io::Task<void> Mesh::be_called(ServerAddress address, std::stop_token stop) {
   while (!stop.stop_requested()) {
     if (settings_.card.node_id.empty()) {
       (void)co_await changed_.wait({.stop = stop});
       continue;
     }
-    auto made = co_await connect(address, Purpose::kCalled, io::Deadline::in(loop_, settings_.handshake, stop));
+    auto made = co_await connect_in_region(address, Purpose::kCalled, stop);
     if (made.ok() && !stop.stop_requested()) {
       const std::stop_callback end(stop, [&] { (*made)->session->close({}); });
       co_await carry(*made);
@@ -313,9 +348,13 @@ std::vector<ConnectionPtr> Mesh::servers() const {
   return out;
 }
 
-ConnectionPtr Mesh::node(std::string_view node_id) const {
-  const auto found = nodes_.find(node_id);
-  return found == nodes_.end() ? nullptr : found->second;
+void Mesh::each_node(const std::function<void(const NodeId& node, MonoTime heard)>& visit) const {
+  if (!settings_.card.node_id.empty()) visit(NodeId::parse(settings_.card.node_id).value_or(NodeId()), loop_.now());
+  for (const auto& [number, connection] : sessions_) {
+    // A tunnel that this end has just begun has heard nothing yet.
+    const bool spoke = connection->session->counters().bytes_in != 0;
+    if (spoke && !connection->node.nil()) visit(connection->node, connection->session->last_heard());
+  }
 }
 
 io::Task<void> Mesh::stop() {

@@ -223,7 +223,13 @@ class FeasibleFinder {
 }  // namespace
 
 Feasible find_feasible(Cluster& cluster, model::ConstraintChecker& checker, const GroupAsk& ask) {
-  return FeasibleFinder(cluster, checker, ask).run();
+  Feasible out = FeasibleFinder(cluster, checker, ask).run();
+  if (cluster.silent.empty()) return out;
+  const auto is_silent = [&](uint32_t ordinal) { return std::ranges::binary_search(cluster.silent, ordinal); };
+  const auto count = static_cast<int64_t>(std::erase_if(out.nodes, is_silent));
+  out.counts.filtered += count;
+  if (count != 0) out.counts.by_constraint["node is silent"] += count;
+  return out;
 }
 
 }  // namespace steppe::scheduler

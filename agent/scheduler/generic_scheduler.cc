@@ -204,6 +204,15 @@ class GenericRun {
 
 }  // namespace
 
-void run_generic(EvalRun& run) { GenericRun run_once(run); run_once(); }
+void run_generic(EvalRun& run) {
+  if (run.options.silent != nullptr) {
+    for (const NodeId& id : *run.options.silent) {
+      if (const auto ordinal = run.cluster.columns().ordinal(id)) run.cluster.silent.push_back(*ordinal);
+    }
+    std::ranges::sort(run.cluster.silent);
+  }
+  GenericRun run_once(run);
+  run_once();
+}
 
 }  // namespace steppe::scheduler

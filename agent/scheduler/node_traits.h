@@ -58,6 +58,8 @@ class Cluster {
   const TraitCache& traits() const { return traits_; }
   uint32_t limit() const { return columns_.chunks() * state::kChunkRows; }
 
+  std::vector<uint32_t> silent;  // ordinals of Options::silent, sorted
+
   // Capacity net of the reserved part, and use by allocs that are not client-terminal, as of the snapshot.
   struct Room {
     int64_t cpu = 0, memory = 0, disk = 0;

@@ -21,6 +21,8 @@ struct Options {
   schema::SchedulerConfiguration config;  // the cluster's; a node pool's own overrides its algorithm and oversubscription
   // Fill the plan's annotations (`job plan`); also on when the evaluation asks for it.
   bool annotate = false;
+  // Nodes that get no new alloc of a service or batch job, which could run elsewhere. What they have stays. Null: none.
+  std::shared_ptr<const std::vector<NodeId>> silent;
 };
 
 // What one look at the cluster came to. The caller, in this order:

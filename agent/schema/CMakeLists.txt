@@ -8,10 +8,11 @@ set(schema_sources)
 foreach(proto IN LISTS schema_protos)
   get_filename_component(stem ${proto} NAME_WE)
   set(base ${CMAKE_BINARY_DIR}/agent/schema/${stem}.pb)
+  # Generated code names the messages of what it imports, and includes their headers: only its own file changes it.
   add_custom_command(
     OUTPUT ${base}.cc ${base}.h
     COMMAND ${PROTOC} --proto_path=${CMAKE_SOURCE_DIR} --cpp_out=${CMAKE_BINARY_DIR} ${proto}
-    DEPENDS ${schema_protos}
+    DEPENDS ${proto} ${schema_dir}/options.proto
     COMMENT "protoc agent/schema/${stem}.proto"
     VERBATIM)
   list(APPEND schema_sources ${base}.cc ${base}.h)

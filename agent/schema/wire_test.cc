@@ -10,6 +10,7 @@
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/gossip.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
@@ -32,7 +33,8 @@ std::vector<std::string> lines() {
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), AgentRequest::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),
-                           ServerRecord::descriptor()->file(), KeyringFile::descriptor()->file()}) {
+                           ServerRecord::descriptor()->file(), KeyringFile::descriptor()->file(),
+                           RegionsFile::descriptor()->file()}) {
     for (int i = 0; i < file->message_type_count(); ++i) {
       const auto* message = file->message_type(i);
       for (int j = 0; j < message->field_count(); ++j) {

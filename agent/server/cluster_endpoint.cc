@@ -59,6 +59,7 @@ void show_member(const ServerInfo& server, bool reached, schema::ServerMember& m
   tags["rpc_addr"] = host;
   tags["port"] = server.rpc_address.substr(colon + 1);
   tags["revision"] = "";
+  if (!server.zone.empty()) tags["ap_zone"] = server.zone;
 }
 
 io::Task<Outcome<>> ClusterEndpoint::members(const schema::EmptyRequest&, const Call&, schema::ServerMembersReply& reply) {
@@ -71,11 +72,12 @@ io::Task<Outcome<>> ClusterEndpoint::members(const schema::EmptyRequest&, const 
     (*reply.mutable_members(0)->mutable_tags())["bootstrap"] = "1";
     (*reply.mutable_members(0)->mutable_tags())["expect"] = "1";
   }
+  for (const FarServer& far : core_.abroad) show_member(far.server, far.alive, *reply.add_members());
   co_return Outcome<>();
 }
 
 io::Task<Outcome<>> ClusterEndpoint::regions(const schema::EmptyRequest&, const Call&, schema::RegionListReply& reply) {
-  reply.add_regions(core_.settings.region);
+  for (const std::string& region : known_regions(core_)) reply.add_regions(region);
   co_return Outcome<>();
 }
 

@@ -20,6 +20,7 @@ Core::Core(io::Loop& loop, Rng& rng, log::Logger log, telemetry::Registry& metri
       commands(loop, rng, store, metrics),
       broker(settings.broker, rng),
       heartbeats(settings.heartbeats, rng),
+      suspects(settings.suspects),
       keyring(std::make_unique<Keyring>(store, rng)),
       leads(loop),
       evals_ready(loop),
@@ -108,6 +109,12 @@ void enqueue_unblocked(Core& core, const std::vector<EvalId>& ids) {
     if (!view || view->terminal()) continue;
     enqueue(core, view->decode(), view->type(), id);
   }
+}
+
+std::set<std::string> known_regions(const Core& core) {
+  std::set<std::string> out{core.settings.region};
+  for (const FarServer& far : core.abroad) out.insert(far.server.region);
+  return out;
 }
 
 schema::SchedulerConfiguration scheduler_config(const state::Snapshot& snapshot) {

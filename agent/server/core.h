@@ -8,12 +8,14 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/gossip/keyring.h"
 #include "agent/raft/node.h"
 #include "agent/server/blocked_evals.h"
 #include "agent/server/commands.h"
 #include "agent/server/eval_broker.h"
 #include "agent/server/heartbeat_table.h"
 #include "agent/server/servers.h"
+#include "agent/server/suspects.h"
 #include "agent/state/store.h"
 #include "agent/telemetry/registry.h"
 #include "init/base/log.h"
@@ -36,7 +38,6 @@ struct Introduction {
   enum class Enforcement : uint8_t { kNone, kWarn, kStrict } enforcement = Enforcement::kNone;
   Duration time_to_live = std::chrono::minutes(5);
   Duration longest = std::chrono::minutes(30);
-  Secret key;  // that servers share (`encrypt`): a node whose agent has it needs no token
 };
 
 // After how long garbage collection removes what is over, and how often it looks.
@@ -65,6 +66,7 @@ struct Settings {
   state::Limits state;
   EvalBroker::Settings broker;
   HeartbeatTable::Settings heartbeats;
+  Suspects::Settings suspects;
   GcThresholds gc;
   Introduction introduction;
   raft::NodeSettings raft;          // but who it is and with whom it was founded
@@ -86,12 +88,15 @@ struct Core {
   EvalBroker broker;
   BlockedEvals blocked;
   HeartbeatTable heartbeats;
+  Suspects suspects;
   const std::unique_ptr<Keyring> keyring;
+  gossip::Keyring shared_keys;  // shared_keys.h; a node whose agent has one needs no introduction
 
   bool leader = false;        // the leader's duties run here
   bool leader_known = false;  // somebody is the leader
   std::string leader_address;
   std::vector<ServerInfo> servers;  // of the cluster, as last known; this one alone while there is no other
+  std::vector<FarServer> abroad;    // of other regions (federation.h)
   std::function<bool(const ServerInfo&)> reaches = [](const ServerInfo&) { return true; };
   // Asks the other servers whether this one still leads; empty: there are none. "No cluster leader" when it does not.
   std::function<io::Task<endpoint::Outcome<>>(io::Deadline)> still_leads;
@@ -108,6 +113,8 @@ struct Core {
 void track_eval(Core& core, const schema::Evaluation& eval);
 // Moves unblocked evaluations to the broker.
 void enqueue_unblocked(Core& core, const std::vector<EvalId>& ids);
+// This one and those of `abroad`.
+std::set<std::string> known_regions(const Core& core);
 // The stored configuration, or the default one.
 schema::SchedulerConfiguration scheduler_config(const state::Snapshot& snapshot);
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/schema/cluster.pb.h"
+
 namespace steppe::server {
 
 FoundingStep next_step(const ServerInfo& own, int64_t expects, const std::vector<SeenServer>& seen) {
@@ -10,7 +12,9 @@ FoundingStep next_step(const ServerInfo& own, int64_t expects, const std::vector
   for (size_t i = 0; i < seen.size(); ++i) {
     if (seen[i].cluster_id.empty()) continue;
     const ServerInfo* place = find_server(seen[i].known, own.id);
-    return {.kind = place != nullptr && place->raft_id != 0 ? Kind::kTakePlace : Kind::kJoin, .at = i};
+    // One that joined and missed the answer asks again: it must not begin a log as the founders did.
+    const bool founder = place != nullptr && place->raft_id != 0 && place->raft_id < kFirstAssignedRaftId;
+    return {.kind = founder ? Kind::kTakePlace : Kind::kJoin, .at = i};
   }
   if (expects == 0)
     return {.why = "no server that was asked is in a cluster, and this one may not found any (bootstrap_expect)"};
@@ -32,6 +36,17 @@ FoundingStep next_step(const ServerInfo& own, int64_t expects, const std::vector
   if (founders.front().id != own.id) return {.why = std::format("{} founds the cluster", founders.front().name)};
   for (size_t i = 0; i < founders.size(); ++i) founders[i].raft_id = i + 1;
   return {.kind = Kind::kFound, .founders = std::move(founders)};
+}
+
+Result<ServerIdentity> identity_by(const schema::ServerJoinReply& reply, const std::string& own_id) {
+  if (reply.servers_size() > kMostServers)
+    return Error(Code::kInvalid, std::format("a cluster has at most {} servers", kMostServers));
+  ServerIdentity out{.id = own_id, .cluster_id = reply.cluster_id(), .raft_id = reply.raft_id()};
+  for (const schema::ServerRecord& server : reply.servers()) out.servers.push_back(server_info(server));
+  const ServerInfo* own = find_server(out.servers, own_id);
+  if (!out.enrolled() || out.raft_id == 0 || own == nullptr || own->raft_id != out.raft_id)
+    return Error(Code::kInvalid, "the cluster's answer gives this server no place");
+  return out;
 }
 
 bool Promise::give(const std::string& cluster_id, MonoTime now) {

@@ -7,6 +7,10 @@
 #include "agent/server/servers.h"
 #include "init/base/clock.h"
 
+namespace steppe::schema {
+class ServerJoinReply;
+}
+
 // How servers that are in no cluster yet come into one. Pure: what was seen goes in, what to do comes out.
 //
 //   seen                                             to do
@@ -34,6 +38,10 @@ struct FoundingStep {
 };
 
 FoundingStep next_step(const ServerInfo& own, int64_t expects, const std::vector<SeenServer>& seen);
+
+// Who a server is by the answer to its wish to join. kInvalid for one that no leader gives.
+inline constexpr int kMostServers = 64;
+Result<ServerIdentity> identity_by(const schema::ServerJoinReply& reply, const std::string& own_id);
 
 // To whom this server has promised itself, for a moment.
 class Promise {

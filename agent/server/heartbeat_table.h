@@ -29,6 +29,7 @@ class HeartbeatTable {
   // This server just became leader: the node may have been heard of by the one before, and has until the longest TTL that it
   // can have been given is over, with the grace and time to find its way here. `nodes`: how many there are.
   void give_time(const NodeId& node, MonoTime now, size_t nodes);
+  void set(const NodeId& node, MonoTime at);
   void forget(const NodeId& node);
   void clear();
 
@@ -39,7 +40,6 @@ class HeartbeatTable {
   size_t size() const { return due_.size(); }
 
  private:
-  void set(const NodeId& node, MonoTime at);
   Duration base_ttl(size_t nodes) const;
 
   Settings settings_;

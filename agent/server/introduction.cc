@@ -26,9 +26,9 @@ constexpr std::string_view kByKey = "key:";  // in the place of a token
 // Empty: the token lets the node in.
 std::string fault_of(Core& core, const schema::Node& node, const std::string& token) {
   if (token.starts_with(kByKey)) {
-    const Secret& key = core.settings.introduction.key;
-    const bool right =
-        !key.empty() && equal_in_constant_time(token, introduction_by_key(key, node.id(), node.secret_id()));
+    const bool right = std::ranges::any_of(core.shared_keys.keys(), [&](const Secret& key) {
+      return equal_in_constant_time(token, introduction_by_key(key, node.id(), node.secret_id()));
+    });
     return right ? "" : "its agent has another key than the servers (`encrypt`)";
   }
   schema::IntroductionClaims claims;

@@ -4,8 +4,8 @@
 #include <format>
 #include <utility>
 
+#include "agent/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
-#include "agent/server/cipher.h"
 #include "init/frame/frame.h"
 
 namespace steppe::server {
@@ -62,7 +62,7 @@ io::Task<Result<>> KeyKeeper::read() {
 // On disk first: what a key encrypted may be in the log by the time that this returns.
 io::Task<Result<>> KeyKeeper::keep(Secret key) {
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take());
-  STEPPE_CO_TRY(const std::string id, fingerprint(key));
+  STEPPE_CO_TRY(const std::string id, cipher::fingerprint(key));
   if (ring_.has(id)) co_return Result<>();
   schema::KeyringFile file;
   for (const auto& [known_id, known] : ring_.recovery_keys()) *file.add_keys() = shown(known_id, known);
@@ -123,7 +123,7 @@ io::Task<Outcome<>> KeyKeeper::write(std::vector<schema::ItemWrite> writes) {
 
 // One that most servers have. What was drawn is offered again: a leader that tries more than once leaves one key, not many.
 io::Task<Result<Secret>> KeyKeeper::shared_key() {
-  if (drawn_.empty()) drawn_ = random_key(parts_.rng);
+  if (drawn_.empty()) drawn_ = cipher::random_key(parts_.rng);
   STEPPE_CO_TRY_VOID(co_await keep(drawn_));
   const size_t have = 1 + co_await give_to_others(drawn_);
   if (have <= parts_.core.servers.size() / 2)
@@ -138,7 +138,7 @@ io::Task<Outcome<>> KeyKeeper::found_keyring() {
   const auto row = snapshot.item(state::kClusterItems, "cluster");
   schema::ClusterRecord cluster;
   if (!row || !cluster.ParseFromString(row->value()) || !cluster.recovery_key().empty()) co_return Outcome<>();
-  STEPPE_CO_TRY(const std::string id, fingerprint(*key));
+  STEPPE_CO_TRY(const std::string id, cipher::fingerprint(*key));
   cluster.set_recovery_key(id);
   schema::ItemWrite named;
   named.set_kind(std::string(state::kClusterItems));
@@ -228,7 +228,7 @@ io::Task<Outcome<>> KeyKeeper::answer_fetch(const schema::KeyringFetchRequest& r
 
 io::Task<Outcome<>> KeyKeeper::answer_keep(const schema::KeyringKeepRequest& request, const Call&,
                                            schema::GenericReply&) {
-  if (request.key().size() != kCipherKeyBytes) co_return endpoint::bad_request("no recovery key");
+  if (request.key().size() != cipher::kKeyBytes) co_return endpoint::bad_request("no recovery key");
   STEPPE_CO_TRY_VOID(co_await keep(Secret(request.key())));
   co_return Outcome<>();
 }
@@ -237,11 +237,11 @@ io::Task<Outcome<>> KeyKeeper::answer_keep(const schema::KeyringKeepRequest& req
 io::Task<Outcome<>> KeyKeeper::answer_recover(const schema::KeyringKeepRequest& request, const Call&,
                                               schema::GenericReply&) {
   const Secret key(request.key());
-  if (key.reveal().size() != kCipherKeyBytes) {
+  if (key.reveal().size() != cipher::kKeyBytes) {
     co_return endpoint::bad_request(std::format(
-        "a recovery key is {} bytes in base64, as `operator root keyring recovery-key` prints it", kCipherKeyBytes));
+        "a recovery key is {} bytes in base64, as `operator root keyring recovery-key` prints it", cipher::kKeyBytes));
   }
-  STEPPE_CO_TRY(const std::string id, fingerprint(key));
+  STEPPE_CO_TRY(const std::string id, cipher::fingerprint(key));
   const std::vector<std::string> missing = ring_.missing();
   if (!std::ranges::contains(missing, id)) {
     if (ring_.has(id)) co_return Outcome<>();

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
-#include "agent/server/cipher.h"
 #include "init/base/ids.h"
 
 namespace steppe::server {
@@ -28,10 +28,10 @@ std::string Keyring::recovery_key() const {
 }
 
 Result<std::string> Keyring::learn(const Secret& key) {
-  if (key.reveal().size() != kCipherKeyBytes)
+  if (key.reveal().size() != cipher::kKeyBytes)
     return Error(Code::kInvalid,
-                 std::format("a recovery key has {} bytes, this one {}", kCipherKeyBytes, key.reveal().size()));
-  STEPPE_TRY(std::string id, fingerprint(key));
+                 std::format("a recovery key has {} bytes, this one {}", cipher::kKeyBytes, key.reveal().size()));
+  STEPPE_TRY(std::string id, cipher::fingerprint(key));
   recovery_keys_.insert_or_assign(id, key);
   return id;
 }
@@ -84,9 +84,9 @@ Result<schema::RootKeySecrets*> Keyring::secrets_of(const std::string& key_id) {
                     "server has it, give it back by `operator root keyring recover`",
                     record.recovery_key()));
   }
-  STEPPE_TRY(const Secret clear, decrypt(recovery->second, record.secrets(), root_key_place(key_id)));
+  STEPPE_TRY(const Secret clear, cipher::decrypt(recovery->second, record.secrets(), root_key_place(key_id)));
   schema::RootKeySecrets secrets;
-  if (!secrets.ParseFromString(clear.reveal()) || secrets.cipher().size() != kCipherKeyBytes)
+  if (!secrets.ParseFromString(clear.reveal()) || secrets.cipher().size() != cipher::kKeyBytes)
     return Error(Code::kCorrupt, std::format("root key {} does not decode", key_id));
   return &opened_.insert_or_assign(key_id, std::move(secrets)).first->second;
 }
@@ -95,14 +95,14 @@ Result<std::string> Keyring::seal(std::string_view secret, std::string_view boun
   const std::optional<RootKey> key = active();
   if (!key) return Error(Code::kUnavailable, "the cluster's root keys are not made yet: try again");
   STEPPE_TRY(schema::RootKeySecrets * secrets, secrets_of(key->id));
-  STEPPE_TRY(const std::string encrypted, encrypt(Secret(secrets->cipher()), rng_, secret, bound_to));
+  STEPPE_TRY(const std::string encrypted, cipher::encrypt(Secret(secrets->cipher()), rng_, secret, bound_to));
   return key->id + encrypted;
 }
 
 Result<Secret> Keyring::open(std::string_view sealed, std::string_view bound_to) {
   if (sealed.size() < kKeyIdBytes) return Error(Code::kCorrupt, "no root key encrypted this");
   STEPPE_TRY(schema::RootKeySecrets * secrets, secrets_of(std::string(key_of(sealed))));
-  return decrypt(Secret(secrets->cipher()), sealed.substr(kKeyIdBytes), bound_to);
+  return cipher::decrypt(Secret(secrets->cipher()), sealed.substr(kKeyIdBytes), bound_to);
 }
 
 Result<schema::ItemWrite> Keyring::seal_item(std::string_view kind, std::string_view id, std::string shown,
@@ -157,8 +157,8 @@ Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key,
   if (recovery == recovery_keys_.end())
     return Error(Code::kUnavailable, "this server does not have the cluster's recovery key yet: try again");
   schema::RootKeySecrets secrets;
-  secrets.set_cipher(random_key(rng_).reveal());
-  secrets.set_signing(random_key(rng_).reveal());
+  secrets.set_cipher(cipher::random_key(rng_).reveal());
+  secrets.set_signing(cipher::random_key(rng_).reveal());
   schema::ItemWrite write;
   write.set_kind(std::string(kRootKeyItems));
   write.set_id(Uuid::random(rng_).text());
@@ -169,7 +169,8 @@ Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key,
   record.set_publish_time(publish_time);
   record.set_recovery_key(recovery_key);
   const Secret clear(secrets.SerializeAsString());
-  STEPPE_TRY(*record.mutable_secrets(), encrypt(recovery->second, rng_, clear.reveal(), root_key_place(write.id())));
+  STEPPE_TRY(*record.mutable_secrets(),
+             cipher::encrypt(recovery->second, rng_, clear.reveal(), root_key_place(write.id())));
   write.set_value(record.SerializeAsString());
   return write;
 }
@@ -195,7 +196,7 @@ Result<schema::ItemWrite> Keyring::encrypt_anew(const RootKey& key) {
   RootKey changed = key;
   const Secret clear(secrets->SerializeAsString());
   STEPPE_TRY(*changed.record.mutable_secrets(),
-             encrypt(recovery->second, rng_, clear.reveal(), root_key_place(key.id)));
+             cipher::encrypt(recovery->second, rng_, clear.reveal(), root_key_place(key.id)));
   changed.record.set_recovery_key(current);
   return with_state(changed, key.record.state());
 }

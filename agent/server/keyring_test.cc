@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "agent/cipher/cipher.h"
 #include "agent/schema/keyring.pb.h"
-#include "agent/server/cipher.h"
 #include "agent/server/introduction.h"
 #include "agent/server/test_cluster.h"
 #include "agent/server/tokens.h"
@@ -16,18 +16,19 @@ using endpoint::Method;
 
 TEST(Cipher, OpensOnlyWhatWasEncryptedSo) {
   SeededRng rng(1);
-  const Secret key = random_key(rng);
+  const Secret key = cipher::random_key(rng);
   for (const size_t size : {0, 1, 15, 16, 17, 100, 70000}) {
-    const std::string text = random_key(rng, size).reveal();
-    const std::string encrypted = *encrypt(key, rng, text, "place");
-    EXPECT_NE(encrypted, *encrypt(key, rng, text, "place"));
-    EXPECT_EQ(decrypt(key, encrypted, "place")->reveal(), text);
-    EXPECT_EQ(decrypt(key, encrypted, "elsewhere").error().code(), Code::kDenied);
-    EXPECT_EQ(decrypt(random_key(rng), encrypted, "place").error().code(), Code::kDenied);
+    const std::string text = cipher::random_key(rng, size).reveal();
+    const std::string encrypted = *cipher::encrypt(key, rng, text, "place");
+    EXPECT_NE(encrypted, *cipher::encrypt(key, rng, text, "place"));
+    EXPECT_EQ(cipher::decrypt(key, encrypted, "place")->reveal(), text);
+    EXPECT_EQ(cipher::decrypt(key, encrypted, "elsewhere").error().code(), Code::kDenied);
+    EXPECT_EQ(cipher::decrypt(cipher::random_key(rng), encrypted, "place").error().code(), Code::kDenied);
     std::string changed = encrypted;
     changed[rng.below(changed.size())] ^= 1;
-    EXPECT_EQ(decrypt(key, changed, "place").error().code(), Code::kDenied);
-    EXPECT_EQ(decrypt(key, encrypted.substr(0, rng.below(encrypted.size())), "place").error().code(), Code::kDenied);
+    EXPECT_EQ(cipher::decrypt(key, changed, "place").error().code(), Code::kDenied);
+    EXPECT_EQ(cipher::decrypt(key, encrypted.substr(0, rng.below(encrypted.size())), "place").error().code(),
+              Code::kDenied);
   }
 }
 

@@ -223,6 +223,11 @@ io::Task<void> Leader::node_missed(NodeId node) {
     const Snapshot snapshot = core_.store.snapshot();
     const auto view = snapshot.node(node);
     if (!view || view->status() == NodeStatus::kDown) co_return;
+    if (const auto until = core_.suspects.respite(node, view->datacenter(), core_.loop.now())) {
+      core_.heartbeats.set(node, *until);
+      core_.beats_changed.pulse();
+      co_return;
+    }
     before = view->status();
     after = status_after_silence(snapshot, *view, core_.loop.wall());
   }

@@ -118,6 +118,7 @@ io::Task<Outcome<>> NodeEndpoint::answer_update(NodeId node, bool matters, uint6
   }
   if (core_.leader && view->status() != NodeStatus::kDown) {
     reply.set_heartbeat_ttl(core_.heartbeats.reset(node, core_.loop.now()).count());
+    core_.suspects.spoke(node);
     core_.beats_changed.pulse();
   }
   reply.mutable_meta()->set_index(index);

@@ -8,6 +8,7 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core.h"
+#include "agent/server/federation.h"
 #include "init/base/text.h"
 #include "init/base/version.h"
 
@@ -204,6 +205,8 @@ io::Task<Outcome<>> RaftEndpoint::force_leave(const schema::ServerForceLeaveRequ
                       request.node(), server.id));
     co_return co_await replica_.remove(server);
   }
+  STEPPE_CO_TRY(const bool abroad, co_await replica_.federation().force_leave(request.node()));
+  if (abroad) co_return Outcome<>();
   co_return endpoint::rpc_error(std::format("agent: No node found with name '{}'", request.node()));
 }
 

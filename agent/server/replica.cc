@@ -5,7 +5,9 @@
 
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/core.h"
+#include "agent/server/hearing.h"
 #include "agent/server/key_keeper.h"
+#include "agent/server/shared_keys.h"
 #include "agent/server/state_image.h"
 #include "agent/state/persist.h"
 #include "agent/state/writer.h"
@@ -111,6 +113,12 @@ Replica::Replica(Parts parts, Settings settings, ServerInfo own, Joining joining
                                                        .mesh = parts_.mesh,
                                                        .core = server_->core()});
   server_->core().still_leads = [this](io::Deadline deadline) { return still_leads(std::move(deadline)); };
+  Federation::Parts of_regions{.core = core(), .mesh = parts_.mesh, .directory = parts_.directory, .own = own_};
+  // What a machine joins are its like, perhaps thousands.
+  if (!joining_.as_needed) of_regions.to_join = [this] { return places(); };
+  federation_ = std::make_unique<Federation>(std::move(of_regions));
+  shared_keys_ = std::make_unique<SharedKeys>(core(), parts_.mesh, parts_.directory, *federation_);
+  hearing_ = std::make_unique<Hearing>(core(), parts_.mesh);
 }
 
 Replica::~Replica() = default;
@@ -128,6 +136,9 @@ void Replica::add_methods(endpoint::Dispatcher& dispatcher) {
   using endpoint::Method;
   server_->add_methods(dispatcher);
   keys_->add_methods(dispatcher);
+  federation_->add_methods(dispatcher);
+  shared_keys_->add_methods(dispatcher);
+  hearing_->add_methods(dispatcher);
   const auto add = [&]<Method M>(auto member) {
     dispatcher.add<M>(parts_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
       return (this->*member)(request, call, reply);
@@ -190,10 +201,12 @@ io::Task<Result<>> Replica::find_identity() {
 io::Task<Result<>> Replica::start() {
   STEPPE_CO_TRY_VOID(co_await find_identity());
   STEPPE_CO_TRY_VOID(co_await keys_->read());
+  STEPPE_CO_TRY_VOID(co_await shared_keys_->read());
   parts_.mesh.set_server(identity_.id, identity_.cluster_id);
   scope_.spawn(follow_leadership());
   if (identity_.enrolled()) co_return co_await begin();
   scope_.spawn(look_for_cluster());
+  if (joining_.as_needed) scope_.spawn(shared_keys_->follow(scope_.token()));
   co_return Result<>();
 }
 
@@ -234,6 +247,7 @@ io::Task<Result<>> Replica::begin() {
   scope_.spawn(announce());
   scope_.spawn(keys_->fetch_missing(scope_.token()));
   scope_.spawn(watch_membership());
+  scope_.spawn(hearing_->listen(scope_.token()));
   co_return Result<>();
 }
 
@@ -319,9 +333,10 @@ io::Task<void> Replica::stop() {
   scope_.request_stop();
   enrolled_.set();
   co_await scope_.join();
+  co_await federation_->stop();
+  if (office_) office_->request_stop();
   if (established_) co_await server_->revoke();
   established_ = false;
-  if (office_) office_->request_stop();
   co_await duties_.join();
   co_await server_->stop();
   if (node_ != nullptr) co_await node_->stop();
@@ -426,6 +441,7 @@ io::Task<void> Replica::follow_leadership() {
         server_->establish();
         office_ = std::make_unique<std::stop_source>();
         duties_.spawn(tend_members(office_->get_token()));
+        duties_.spawn(hearing_->judge(office_->get_token()));
       } else {
         if (wanted_) parts_.logger.info("the leader's duties end, to begin anew on a restored state");
         else parts_.logger.warn("cluster leadership lost");

@@ -25,7 +25,10 @@ class LogRestore;
 namespace steppe::server {
 
 struct HowFar;
+class Federation;
+class Hearing;
 class KeyKeeper;
+class SharedKeys;
 
 // A server as a member of its cluster: who it is, how it comes into a cluster, consensus, state and leader duties tied
 // together. Loop thread only.
@@ -56,9 +59,9 @@ class Replica {
     // them or not. Where it is not needed the agent works as a client and asks again after `not_needed`.
     bool as_needed = false;
     Duration not_needed = std::chrono::minutes(1);
+    size_t target = 3;  // servers that the cluster keeps while this one leads (seats.h)
+    bool discard_alone = false;  // a machine that ran alone joins others though it has jobs
   };
-  // How many servers a cluster takes of those that are one as needed.
-  static constexpr size_t kServersWanted = 3;
 
   // `own` without its ids. What is handed in outlives the replica.
   Replica(Parts parts, Settings settings, ServerInfo own, Joining joining);
@@ -88,6 +91,7 @@ class Replica {
   const ServerInfo& own() const { return own_; }
   state::Snapshot snapshot();
   Core& core();  // for those who answer for this server
+  Federation& federation() { return *federation_; }
   raft::NodeMetrics metrics() const;
   raft::ConfState members() const;
   bool reaches(const ServerInfo& server) const;
@@ -106,7 +110,7 @@ class Replica {
   io::Task<void> forget_slices();
   io::Task<endpoint::Outcome<>> request(uint32_t log_type, const google::protobuf::Message& command);
   // A server that is in no cluster yet asks these, too; returns when it has joined, or what keeps it from that. One that is in
-  // a cluster only looks whether they are of the same.
+  // a cluster only looks whether they are of the same. With those of other regions it federates.
   struct Joined {
     int64_t count = 0;
     std::string error;
@@ -147,6 +151,8 @@ class Replica {
   io::Task<Result<>> found(std::vector<ServerInfo> founders);
   io::Task<Result<>> ask_founders(const std::vector<ServerInfo>& founders, const std::string& cluster_id, bool commit);
   io::Task<Result<>> join(const SeenServer& through);
+  io::Task<Result<>> take_seat(const schema::ServerJoinReply& reply);
+  io::Task<bool> still_not_needed();
   io::Task<Result<>> enrol(ServerIdentity identity);
   Done answer_look(const schema::ServerLookRequest& request, const Call& call, schema::ServerLookReply& reply);
   Done answer_found(const schema::ServerFoundRequest& request, const Call& call, schema::ServerFoundReply& reply);
@@ -165,6 +171,9 @@ class Replica {
   io::Task<Result<std::string>> put_state_aside();
   io::Task<bool> gives_up_alone();
   io::Task<void> forget_the_gone();
+  Done strike_out(ServerInfo server);
+  bool all_vote(const std::vector<ServerInfo>& rows) const;
+  io::Task<void> dismiss_one_too_many();
   io::Task<Result<>> start_anew();
   io::Task<Result<>> drop_log();
   Done answer_join(const schema::ServerJoinRequest& request, const Call& call, schema::ServerJoinReply& reply);
@@ -180,6 +189,9 @@ class Replica {
   std::unique_ptr<raft::Node> node_;
   std::unique_ptr<Proposals> proposals_;
   std::unique_ptr<KeyKeeper> keys_;
+  std::unique_ptr<Federation> federation_;
+  std::unique_ptr<SharedKeys> shared_keys_;
+  std::unique_ptr<Hearing> hearing_;
   io::Scope scope_;
   io::Event changed_;
   io::Event enrolled_;

@@ -4,6 +4,7 @@
 
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/core.h"
+#include "agent/server/federation.h"
 #include "agent/server/replica.h"
 
 namespace steppe::server {
@@ -15,13 +16,18 @@ namespace {
 
 constexpr Duration kAnswer = std::chrono::seconds(5);
 
-// One call on a connection of its own, which is closed behind it.
+// One call on a connection of its own, which is closed behind it. kNotFound: that server is of another region.
 template <Method M>
 io::Task<Outcome<std::unique_ptr<typename endpoint::Messages<M>::Reply>>> ask(
     io::Loop& loop, mesh::Mesh& mesh, mesh::ServerAddress address,
     const typename endpoint::Messages<M>::Request& request, std::stop_token stop) {
   const io::Deadline soon = io::Deadline::in(loop, kAnswer, std::move(stop));
   STEPPE_CO_TRY(const mesh::ConnectionPtr connection, co_await mesh.dial(std::move(address), soon));
+  if (connection->peer.role == endpoint::CertificateRole::kOtherRegion) {
+    connection->session->close();
+    co_return Error(Code::kNotFound, std::format("it is of region \"{}\", this server of region \"{}\"",
+                                                 connection->peer.card.region, mesh.card().region));
+  }
   auto reply = co_await connection->caller->call<M>(request, {.home = &loop, .deadline = soon});
   connection->session->close();
   co_return reply;
@@ -58,7 +64,8 @@ io::Task<std::vector<SeenServer>> Replica::look_around() {
     if (!reply.ok()) {
       const bool ourselves = reply.error().code() == Code::kExists;
       named_ = named_ || ourselves;
-      if (reply.error().code() == Code::kDenied) refused_ = reply.error().message();
+      if (reply.error().code() == Code::kDenied || reply.error().code() == Code::kNotFound)
+        refused_ = reply.error().message();
       if (!ourselves)
         parts_.logger.debug("a server does not answer", {{"address", asked[at].text()}, {"error", reply.error()}});
       continue;
@@ -80,6 +87,11 @@ io::Task<std::vector<SeenServer>> Replica::look_around() {
 io::Task<void> Replica::look_for_cluster() {
   std::string said;
   while (!scope_.token().stop_requested() && !identity_.enrolled()) {
+    if (co_await still_not_needed()) {
+      (void)co_await enrolled_.wait(io::Deadline::in(parts_.loop, joining_.not_needed, scope_.token()));
+      continue;
+    }
+    if (identity_.enrolled()) break;
     const std::vector<SeenServer> seen = co_await look_around();
     if (identity_.enrolled() || scope_.token().stop_requested()) break;  // a founder asked us meanwhile
     const bool may_found = !joining_.as_needed || named_;
@@ -95,7 +107,7 @@ io::Task<void> Replica::look_for_cluster() {
     if (identity_.enrolled()) break;
     const auto jitter =
         Duration(static_cast<int64_t>(parts_.rng.below(static_cast<uint64_t>(joining_.pause.count()) / 2 + 1)));
-    const Duration pause = std::exchange(enough_, false) ? joining_.not_needed : joining_.pause / 2;
+    const Duration pause = enough_ ? joining_.not_needed : joining_.pause / 2;
     (void)co_await enrolled_.wait(io::Deadline::in(parts_.loop, pause + jitter, scope_.token()));
   }
   if (scope_.token().stop_requested()) co_return;
@@ -184,14 +196,30 @@ io::Task<Result<>> Replica::join(const SeenServer& through) {
   auto reply = co_await ask<Method::kServerJoin>(parts_.loop, parts_.mesh, std::move(address), request, scope_.token());
   if (!reply.ok())
     co_return Error(reply.error()).wrap(std::format("{} does not take this server in", through.info.name));
-  enough_ = (*reply)->enough();
+  co_return co_await take_seat(**reply);
+}
+
+io::Task<Result<>> Replica::take_seat(const schema::ServerJoinReply& reply) {
+  enough_ = reply.enough();
   if (enough_)
     co_return Error(Code::kExists,
                     std::format("the cluster has {} servers and needs no other: this machine is a client of theirs",
-                                (*reply)->servers_size()));
-  ServerIdentity identity{.id = own_.id, .cluster_id = (*reply)->cluster_id(), .raft_id = (*reply)->raft_id()};
-  for (const schema::ServerRecord& server : (*reply)->servers()) identity.servers.push_back(server_info(server));
+                                reply.servers_size()));
+  STEPPE_CO_TRY(ServerIdentity identity, identity_by(reply, own_.id));
   co_return co_await enrol(std::move(identity));
+}
+
+// Over the connection that it has as a client: thousands of machines ask this each minute.
+io::Task<bool> Replica::still_not_needed() {
+  const std::vector<mesh::ConnectionPtr> held = parts_.mesh.servers();
+  if (!std::exchange(enough_, false) || held.empty()) co_return false;
+  schema::ServerJoinRequest request;
+  fill_record(own_, *request.mutable_server());
+  const io::Deadline soon = io::Deadline::in(parts_.loop, kAnswer, scope_.token());
+  auto reply =
+      co_await held.front()->caller->call<Method::kServerJoin>(request, {.home = &parts_.loop, .deadline = soon});
+  if (reply.ok() && !identity_.enrolled()) (void)co_await take_seat(**reply);  // looking around says what is wrong
+  co_return enough_;
 }
 
 // The others say nothing to who was removed: it asks them. Its log goes only after Raft's members are without it: until
@@ -252,14 +280,21 @@ io::Task<bool> Replica::gives_up_alone() {
   if (other == seen.end()) co_return false;
   // Of two that are alone and told to join each other, one has to stay.
   if (other->known.size() <= 1 && other->cluster_id > identity_.cluster_id) co_return false;
-  if (const size_t jobs = snapshot().job_count(); jobs != 0) {
+  if (const size_t jobs = snapshot().job_count(); jobs != 0 && !joining_.discard_alone) {
     parts_.logger.warn(
         "this machine is told to join others, and has jobs of its own: it stays alone until they are stopped and "
-        "purged",
+        "purged, or its join block says discard = true",
         {{"jobs", jobs}, {"others", other->cluster_id}});
     (void)co_await io::sleep_for(parts_.loop, std::chrono::minutes(1), scope_.token());
     co_return false;
   }
+  const Result<std::string> kept = co_await put_state_aside();
+  if (!kept.ok()) {
+    parts_.logger.warn("this machine stays alone, as its state cannot be put aside", {{"error", kept.error()}});
+    (void)co_await io::sleep_for(parts_.loop, std::chrono::minutes(1), scope_.token());
+    co_return false;
+  }
+  parts_.logger.warn("what this machine had alone is kept as a snapshot in the server's directory", {{"file", *kept}});
   for (const ServerInfo& server : other->known) server_->core().servers.push_back(server);
   co_return true;
 }
@@ -278,7 +313,7 @@ io::Task<void> Replica::watch_membership() {
     signs = removed ? signs + 1 : 0;
     if (signs < 2 && !joins) continue;
     const std::string_view why =
-        joins ? "this machine ran alone, without jobs, and is told to join others: it does when it starts again"
+        joins ? "this machine ran alone, and is told to join others: it does when it starts again"
               : "this server was removed from its cluster: its log is dropped, and when it starts again it joins as a "
                 "new one";
     Result<> anew = co_await start_anew();
@@ -294,7 +329,10 @@ io::Task<Replica::Joined> Replica::join_others(std::vector<mesh::ServerAddress> 
   for (const mesh::ServerAddress& address : others) {
     auto reply = co_await ask<Method::kServerLook>(parts_.loop, parts_.mesh, address, request, scope_.token());
     std::string wrong;
-    if (!reply.ok()) wrong = reply.error().message();
+    if (!reply.ok() && reply.error().code() == Code::kNotFound && identity_.enrolled()) {
+      const Outcome<> federated = co_await federation_->join(address);
+      if (!federated.ok()) wrong = federated.error().message();
+    } else if (!reply.ok()) wrong = reply.error().message();
     else if (identity_.enrolled() && (*reply)->cluster_id() != identity_.cluster_id)
       wrong = (*reply)->cluster_id().empty()
                   ? "it is in no cluster yet: have it join this one"

@@ -9,6 +9,7 @@
 #include "agent/server/led.h"
 #include "agent/server/raft_endpoint.h"
 #include "agent/server/replica.h"
+#include "agent/server/seats.h"
 
 namespace steppe::server {
 
@@ -91,6 +92,7 @@ io::Task<void> Replica::tend_members(std::stop_token stop) {
       parts_.logger.warn("the servers are not written down yet", {{"error", written.error()}});
     } else if (!may_go_back && !stop.stop_requested()) {
       co_await forget_the_gone();
+      co_await dismiss_one_too_many();
       co_await change_one_member();
       (void)co_await keys_->tend();
     }
@@ -117,10 +119,24 @@ io::Task<void> Replica::forget_the_gone() {
   const bool helps = quorum(here) < quorum(rows.size());
   const bool replaced = waiting_ && now - *waiting_ < std::chrono::minutes(3) && gone.front().as_needed;
   if (!helps && !replaced) co_return;
-  Outcome<> removed = co_await remove(gone.front());
+  Outcome<> removed = co_await strike_out(gone.front());
   if (!removed.ok())
     parts_.logger.warn("a server that is gone is not removed",
                        {{"server", gone.front().name}, {"error", removed.error()}});
+}
+
+bool Replica::all_vote(const std::vector<ServerInfo>& rows) const {
+  const raft::ConfState now = members();
+  return now.voters.size() == rows.size() && std::ranges::all_of(rows, [&](const ServerInfo& server) {
+           return reaches(server) && std::ranges::contains(now.voters, server.raft_id);
+         });
+}
+
+io::Task<void> Replica::dismiss_one_too_many() {
+  const ServerInfo* spare = one_too_many(servers(), joining_.target, own_.id);
+  if (spare == nullptr || servers() != stored_servers(snapshot()) || !all_vote(servers())) co_return;
+  const Outcome<> removed = co_await strike_out(*spare);
+  if (!removed.ok()) parts_.logger.warn("a server that is not needed stays one", {{"error", removed.error()}});
 }
 
 // Who was removed may be elected before Raft's members are without it. Only another leader can take it out.
@@ -195,12 +211,17 @@ io::Task<Outcome<>> Replica::answer_join(const schema::ServerJoinRequest& reques
   STEPPE_CO_TRY_VOID(co_await write_founders());
   const std::vector<ServerInfo> before = stored_servers(snapshot());
   const ServerInfo* known = find_server(before, server.id);
-  if (known == nullptr && server.as_needed && before.size() >= kServersWanted) {
+  const bool needed =
+      before.size() < joining_.target || (all_vote(before) && has_seat_for(before, joining_.target, server));
+  if (known == nullptr && server.as_needed && !needed) {
     waiting_ = parts_.loop.now();
     reply.set_enough(true);
     for (const ServerInfo& one : before) fill_record(one, *reply.add_servers());
     co_return Outcome<>();
   }
+  if (known == nullptr && std::ssize(before) >= kMostServers)
+    co_return endpoint::rpc_error(
+        std::format("a cluster has at most {} servers: make this one a client", kMostServers));
   if (known != nullptr) server.raft_id = known->raft_id;
   else server.raft_id = 0;
   if (known == nullptr || *known != server) {
@@ -250,7 +271,7 @@ io::Task<Outcome<>> Replica::request(uint32_t log_type, const google::protobuf::
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> Replica::remove(ServerInfo server) {
+io::Task<Outcome<>> Replica::strike_out(ServerInfo server) {
   if (servers().size() == 1) co_return endpoint::rpc_error("it is the only server");
   if (server.id == identity_.id)
     co_return endpoint::rpc_error(
@@ -263,6 +284,11 @@ io::Task<Outcome<>> Replica::remove(ServerInfo server) {
   command.set_unix_ns(parts_.loop.wall().unix_ns);
   STEPPE_CO_TRY_VOID(co_await server_->core().commands.request(schema::LOG_ITEMS, command));
   parts_.logger.warn("a server is removed", {{"server", server.name}, {"id", server.id}});
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Replica::remove(ServerInfo server) {
+  STEPPE_CO_TRY_VOID(co_await strike_out(server));
   // Raft's configuration follows the rows within moments.
   const MonoTime limit = parts_.loop.now() + std::chrono::seconds(10);
   const auto gone = [&] {

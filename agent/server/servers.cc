@@ -4,14 +4,12 @@
 #include <format>
 
 #include "agent/schema/cluster.pb.h"
-#include "init/frame/frame.h"
+#include "agent/server/kept_file.h"
 
 namespace steppe::server {
 namespace {
 
 constexpr const char* kIdentityFile = "identity";
-constexpr uint16_t kIdentityVersion = 1;
-constexpr uint16_t kIdentityTag = 1;
 
 }  // namespace
 
@@ -25,7 +23,8 @@ ServerInfo server_info(const schema::ServerRecord& record) {
           .serf_port = static_cast<uint16_t>(record.serf_port()),
           .version = record.version(),
           .newest_cluster_version = record.newest_cluster_version(),
-          .as_needed = record.as_needed()};
+          .as_needed = record.as_needed(),
+          .zone = record.zone()};
 }
 
 void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
@@ -39,6 +38,7 @@ void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
   record.set_version(server.version);
   record.set_newest_cluster_version(server.newest_cluster_version);
   record.set_as_needed(server.as_needed);
+  record.set_zone(server.zone);
 }
 
 std::vector<ServerInfo> stored_servers(const state::Snapshot& snapshot) {
@@ -65,16 +65,11 @@ const ServerInfo* find_raft_member(const std::vector<ServerInfo>& servers, raft:
 }
 
 io::Task<Result<std::optional<ServerIdentity>>> read_identity(io::Directory& directory) {
-  auto bytes = co_await io::read_file(directory, kIdentityFile, Bytes::mib(1));
-  if (!bytes.ok() && bytes.error().code() == Code::kNotFound) co_return std::nullopt;
-  if (!bytes.ok()) co_return std::move(bytes).error().wrap("who this server is");
-  const auto frame = frame::decode(as_bytes(*bytes), frame::kServerIdentity, kIdentityVersion);
   schema::ServerIdentityFile file;
-  const bool whole = frame.ok() && file.ParseFromString(std::string(frame->text(kIdentityTag))) && !file.id().empty();
-  if (!frame.ok() && frame.error().code() == Code::kUnsupported)
-    co_return Error(Code::kUnsupported,
-                    "the server's file \"identity\" was written by a newer version: start that one");
-  if (!whole) {
+  const Result<bool> there = co_await read_kept(directory, kIdentityFile, file);
+  if (there.ok() && !*there) co_return std::nullopt;
+  if (!there.ok() && there.error().code() != Code::kCorrupt) co_return there.error();
+  if (!there.ok() || file.id().empty()) {
     co_return Error(Code::kCorrupt,
                     "the server's file \"identity\" is damaged: restore it from a backup, or move the whole directory "
                     "away to have this server join as a new one");
@@ -102,9 +97,7 @@ io::Task<Result<>> write_identity(io::Directory& directory, ServerIdentity ident
   file.set_drops_log(identity.drops_log);
   file.set_recovering(identity.recovering);
   for (const ServerInfo& server : identity.servers) fill_record(server, *file.add_servers());
-  std::string bytes =
-      frame::Builder(frame::kServerIdentity, kIdentityVersion).text(kIdentityTag, file.SerializeAsString()).finish();
-  co_return (co_await io::replace_file(directory, kIdentityFile, std::move(bytes))).wrap("write who this server is");
+  co_return (co_await write_kept(directory, kIdentityFile, file)).wrap("write who this server is");
 }
 
 }  // namespace steppe::server

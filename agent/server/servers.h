@@ -30,8 +30,18 @@ struct ServerInfo {
   std::string version;
   uint32_t newest_cluster_version = 0;
   bool as_needed = false;  // a server only while the cluster has too few
+  std::string zone;  // servers of one may fail together; empty: not known
   friend bool operator==(const ServerInfo&, const ServerInfo&) = default;
 };
+
+// A server of another region, as gossip has it.
+struct FarServer {
+  ServerInfo server;
+  bool alive = false;
+  friend bool operator==(const FarServer&, const FarServer&) = default;
+};
+
+inline std::string member_name(const ServerInfo& server) { return server.name + "." + server.region; }
 
 // Founders have 1 and up, at most as many as bootstrap_expect takes.
 inline constexpr raft::PeerId kFirstAssignedRaftId = 16;

@@ -3,7 +3,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
-#include "agent/server/cipher.h"
+#include "agent/cipher/cipher.h"
 #include "agent/server/keyring.h"
 #include "agent/state/table.h"
 
@@ -48,7 +48,7 @@ void TestCluster::make_keys() {
   Keyring& ring = *server->core().keyring;
   schema::ClusterRecord cluster;
   cluster.set_id("cluster");
-  cluster.set_recovery_key(*ring.learn(random_key(rng)));
+  cluster.set_recovery_key(*ring.learn(cipher::random_key(rng)));
   schema::LogClusterVersion version;
   version.set_version(state::newest_cluster_version());
   run(commit(*server, schema::LOG_CLUSTER_VERSION, version));

@@ -1,5 +1,7 @@
 #include "agent/server/ways.h"
 
+#include "agent/server/federation.h"
+
 namespace steppe::server {
 
 std::shared_ptr<endpoint::Caller> Ways::leader() {
@@ -35,6 +37,16 @@ std::vector<std::shared_ptr<endpoint::Caller>> Ways::other_servers() {
   std::vector<std::shared_ptr<endpoint::Caller>> out;
   for (const mesh::ConnectionPtr& server : mesh_->servers()) out.push_back(server->caller);
   return out;
+}
+
+Ways::Region Ways::region(std::string_view name) const {
+  if (name == mesh_->card().region) return Region::kOwn;
+  return serves() && replica_->federation().knows(name) ? Region::kKnown : Region::kUnknown;
+}
+
+io::Task<endpoint::Outcome<std::shared_ptr<endpoint::Caller>>> Ways::way_to_region(std::string name,
+                                                                                   io::Deadline deadline) {
+  return replica_->federation().way_to(std::move(name), std::move(deadline));
 }
 
 }  // namespace steppe::server

@@ -30,6 +30,9 @@ class Ways final : public endpoint::Reach {
   bool is_own_node(std::string_view node_id) override { return own_node_() == node_id; }
   std::shared_ptr<endpoint::Caller> node(std::string_view node_id) override;
   std::vector<std::shared_ptr<endpoint::Caller>> other_servers() override;
+  Region region(std::string_view name) const override;
+  io::Task<endpoint::Outcome<std::shared_ptr<endpoint::Caller>>> way_to_region(std::string name,
+                                                                               io::Deadline deadline) override;
 
  private:
   std::function<std::string()> own_node_;

@@ -28,6 +28,9 @@
   X(RaftPropose, kSample, "nomad.nomad.raft.commit_time", "Time from proposal to applied") \
   X(HeartbeatActive, kGauge, "nomad.nomad.heartbeat.active", "Nodes with a heartbeat timer") \
   X(HeartbeatMissed, kCounter, "nomad.nomad.heartbeat.invalidate", "Nodes that missed their heartbeat") \
+  X(NodesSuspected, kGauge, "nomad.nomad.heartbeat.suspected", "Ready nodes that no server hears") \
+  X(PeersRefused, kCounter, "nomad.nomad.rpc.refused", "Connections of other agents that were refused, or broke the protocol") \
+  X(GossipRefused, kCounter, "nomad.serf.refused", "Gossip datagrams that were cut, changed, replayed or of another key") \
   X(ClientUpdates, kCounter, "nomad.nomad.client.update_alloc", "Allocation updates received from nodes") \
   X(BlockingQueries, kGauge, "nomad.nomad.rpc.query.blocking", "Blocking queries that wait") \
   X(RpcRequest, kCounter, "nomad.nomad.rpc.request", "Requests to server methods") \

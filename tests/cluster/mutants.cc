@@ -283,6 +283,11 @@ class Reach final : public endpoint::Reach {
   bool is_own_node(std::string_view node_id) override { return real_.is_own_node(node_id); }
   std::shared_ptr<endpoint::Caller> node(std::string_view node_id) override { return real_.node(node_id); }
   std::vector<std::shared_ptr<endpoint::Caller>> other_servers() override { return real_.other_servers(); }
+  Region region(std::string_view name) const override { return real_.region(name); }
+  io::Task<endpoint::Outcome<std::shared_ptr<endpoint::Caller>>> way_to_region(std::string name,
+                                                                               io::Deadline deadline) override {
+    return real_.way_to_region(std::move(name), std::move(deadline));
+  }
 
  private:
   static io::Task<Result<>> at_once() { co_return Result<>(); }

@@ -23,7 +23,7 @@ struct Asker {
         const std::string& key)
       : network(fabric.host(ip)), resolver(endpoint::open_resolver()), dispatcher(*resolver, loop) {
     mesh::Mesh::Settings settings{.credentials = *tls::Credentials::generate(card.name)};
-    settings.trust.key = Secret(key);
+    if (!key.empty()) settings.trust.keys = {Secret(key)};
     settings.card = std::move(card);
     mesh = std::make_unique<mesh::Mesh>(loop, *network, rng, log::Logger(), dispatcher, std::move(settings));
   }
@@ -74,6 +74,8 @@ TEST(Roles, EachMethodAnswersWhomItIsFor) {
   const auto server = answers(
       servers, "10.0.0.8", {.region = "global", .name = "server", .server_id = "0f0e8b1e-9d2c-4a59-9c3e-1d2f3a4b5c6d"},
       "the servers' key");
+  const auto abroad =
+      answers(servers, "10.0.0.9", {.region = "other", .name = "far", .server_id = "far"}, "the servers' key");
   std::map<std::string, std::string> expected;
   std::ifstream file(kExpected);
   for (std::string line; std::getline(file, line);) {
@@ -82,16 +84,32 @@ TEST(Roles, EachMethodAnswersWhomItIsFor) {
   std::ostringstream written;
   for (const endpoint::Row& row : endpoint::rows()) {
     const std::string name(row.name);
-    const std::string got = client.at(name) + "\t" + server.at(name);
+    const std::string got = client.at(name) + "\t" + server.at(name) + "\t" + abroad.at(name);
     written << name << "\t" << got << "\n";
     if (std::getenv("STEPPE_WRITE_ROLES") != nullptr) continue;
     ASSERT_TRUE(expected.contains(name)) << name << " has no line in " << kExpected;
-    EXPECT_EQ(got, expected[name]) << name << " (client, server)";
+    EXPECT_EQ(got, expected[name]) << name << " (client, server, server of another region)";
     expected.erase(name);
   }
   if (std::getenv("STEPPE_WRITE_ROLES") != nullptr)
-    std::ofstream(kExpected) << "# method, what a client gets, what a server gets\n" << written.str();
+    std::ofstream(kExpected) << "# method, what a client gets, a server, a server of another region\n" << written.str();
   for (const auto& [name, answer] : expected) ADD_FAILURE() << kExpected << " names " << name << ", which is no method";
+}
+
+TEST(Roles, AFollowerLendsNobodyItsOwn) {
+  SimServers servers(2, 3);
+  servers.start_all({.key = "the servers' key"});
+  servers.loop.run_for(10s);
+  servers[0].stop();
+  ASSERT_NE(servers.wait_for_leader(), nullptr);
+  ASSERT_TRUE(servers[0].start({.key = "the servers' key"}));
+  servers.loop.run_for(10s);
+  ASSERT_FALSE(servers[0].replica().leading());
+  const auto client = answers(servers, "10.0.0.7", {.region = "global", .name = "client"}, "");
+  for (const endpoint::Row& row : endpoint::rows()) {
+    if (row.certificate > endpoint::CertificateRole::kClient)
+      EXPECT_EQ(client.at(std::string(row.name)), "denied") << row.name;
+  }
 }
 
 }  // namespace

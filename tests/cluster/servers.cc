@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <format>
 
+#include "agent/server/federation.h"
 #include "agent/state/table.h"
 #include "init/base/assert.h"
 
@@ -65,25 +66,29 @@ void SimServer::boot(const Options& options) {
   program->router = std::make_unique<endpoint::Router>(own_loop_, *answers, *reach);
   const std::string name = "server-" + ip_.substr(ip_.rfind('.') + 1);
   mesh::Mesh::Settings connections{.credentials = *tls::Credentials::generate(name)};
-  connections.trust.key = Secret(options.key);
-  connections.card = {.region = "global", .name = name};
+  if (!options.key.empty()) connections.trust.keys = {Secret(options.key)};
+  connections.card = {.region = options.region, .name = name};
   program->mesh = std::make_unique<mesh::Mesh>(own_loop_, *program->network, rng_, logger, *program->router,
                                                std::move(connections));
   server::Settings settings;
   settings.name = name;
+  settings.region = options.region;
   settings.rpc_address = ip_ + ":4647";
   settings.node_address = ip_;
   if (options.seams.settings) options.seams.settings(settings);
   const server::ServerInfo own{.name = name,
-                               .region = "global",
+                               .region = options.region,
                                .datacenter = "dc1",
                                .rpc_address = settings.rpc_address,
                                .serf_port = 4648,
                                .version = "test",
                                .newest_cluster_version = state::newest_cluster_version(),
-                               .as_needed = options.as_needed};
+                               .as_needed = options.as_needed,
+                               .zone = options.zone};
   server::Replica::Joining joining{.expects = options.expects};
   joining.as_needed = options.as_needed;
+  joining.target = options.target;
+  joining.discard_alone = options.discard_alone;
   for (const std::string& other : options.join) joining.others.push_back({other, 4647});
   server::Replica::Parts parts{
       own_loop_, rng_, logger, program->metrics, *program->directory, *program->raft_directory, *program->mesh};
@@ -109,6 +114,8 @@ io::Task<void> SimServer::bring_up(std::shared_ptr<Program> program) {
   if (started.ok()) {
     const auto listens = program->mesh->listen({.ip = ip_, .port = 4647});
     if (!listens.ok()) started = listens.error();
+    else
+      program->replica->federation().start(*program->network->bind_datagram({.ip = ip_, .port = 4648}), {.port = 4648});
   }
   if (!started.ok() && program_ == program) failure = started.error().message();
   program->begun = true;

@@ -40,7 +40,11 @@ class SimServer {
     int64_t expects = 3;
     std::vector<std::string> join;  // IP addresses
     std::string key;
+    std::string region = "global";
     bool as_needed = false;
+    std::string zone;
+    size_t target = 3;
+    bool discard_alone = false;
     bool trace = false;
     Seams seams = {};
   };

@@ -10,6 +10,8 @@ set(sources_executor ${CMAKE_SOURCE_DIR}/drivers/executor/program/control.cc)  #
 set(rooms_extension init/upgrade/verify)
 set(rooms_fat init/machine/nocloud)
 set(rooms_frame init/frame)
+set(rooms_gossip agent/gossip)
+set(rooms_greeting agent/mesh agent/server tests/sim)
 set(rooms_hardening init/machine/hardening init/boot)
 set(rooms_hcl agent/jobspec)
 set(rooms_image_archive image/fs)

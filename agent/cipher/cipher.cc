@@ -1,6 +1,7 @@
-#include "agent/server/cipher.h"
+#include "agent/cipher/cipher.h"
 
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 
 #include <array>
 #include <limits>
@@ -10,7 +11,7 @@
 #include "init/base/assert.h"
 #include "init/base/bytes.h"
 
-namespace steppe::server {
+namespace steppe::cipher {
 namespace {
 
 constexpr size_t kNonceBytes = 12;
@@ -28,7 +29,7 @@ unsigned char* room_in(std::string& text, size_t at) { return reinterpret_cast<u
 }  // namespace
 
 Result<std::string> encrypt(const Secret& key, Rng& rng, std::string_view text, std::string_view bound_to) {
-  STEPPE_ASSERT(key.reveal().size() == kCipherKeyBytes);
+  STEPPE_ASSERT(key.reveal().size() == kKeyBytes);
   if (text.size() > kLargestText) return Error(Code::kInvalid, "too long to be encrypted in one");
   std::string out(kNonceBytes + text.size() + kTagBytes, '\0');
   rng.fill(std::as_writable_bytes(std::span(out.data(), kNonceBytes)));
@@ -48,7 +49,7 @@ Result<std::string> encrypt(const Secret& key, Rng& rng, std::string_view text, 
 }
 
 Result<Secret> decrypt(const Secret& key, std::string_view encrypted, std::string_view bound_to) {
-  STEPPE_ASSERT(key.reveal().size() == kCipherKeyBytes);
+  STEPPE_ASSERT(key.reveal().size() == kKeyBytes);
   const Error refused(Code::kDenied, "it was not encrypted by this key, or was changed since");
   if (encrypted.size() < kNonceBytes + kTagBytes || encrypted.size() > kLargestText) return refused;
   const std::string_view text = encrypted.substr(kNonceBytes, encrypted.size() - kNonceBytes - kTagBytes);
@@ -68,6 +69,15 @@ Result<Secret> decrypt(const Secret& key, std::string_view encrypted, std::strin
   return opened;
 }
 
+Result<Secret> derive(const Secret& first, const Secret& second) {
+  std::string key(kKeyBytes, '\0');
+  if (HMAC(EVP_sha256(), first.reveal().data(), static_cast<int>(first.reveal().size()), bytes_of(second.reveal()),
+           second.reveal().size(), room_in(key, 0), nullptr) == nullptr) {
+    return Error(Code::kIo, "HMAC failed");
+  }
+  return Secret(std::move(key));
+}
+
 Result<std::string> fingerprint(const Secret& key) {
   const std::string text = "steppe key id " + key.reveal();
   std::array<std::byte, EVP_MAX_MD_SIZE> sum;
@@ -85,4 +95,4 @@ Secret random_key(Rng& rng, size_t bytes) {
   return Secret(std::move(out));
 }
 
-}  // namespace steppe::server
+}  // namespace steppe::cipher
