@@ -1,0 +1,148 @@
+// Clients of one server, as many as asked for: each has the connections, heartbeats and long polls of a real one, and
+// nothing to run. Says "ready SECONDS" once all are, and goes on until its standard input ends.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <format>
+#include <string_view>
+#include <vector>
+
+#include "agent/client/endpoint_link.h"
+#include "agent/endpoint/dispatcher.h"
+#include "agent/endpoint/router.h"
+#include "agent/mesh/mesh.h"
+#include "agent/schema/node.pb.h"
+#include "agent/server/ways.h"
+#include "init/base/ids.h"
+#include "init/base/text.h"
+#include "init/io/epoll_loop.h"
+#include "init/io/posix_net.h"
+#include "init/sys/kernel/process.h"
+
+namespace steppe::bench {
+namespace {
+
+constexpr Duration kCall = std::chrono::seconds(60);
+constexpr Duration kLongPoll = std::chrono::minutes(6);
+
+std::shared_ptr<const schema::Node> small_node(const std::string& id, const std::string& secret, size_t number) {
+  auto out = std::make_shared<schema::Node>();
+  out->set_id(id);
+  out->set_secret_id(secret);
+  out->set_name(std::format("client-{}", number));
+  out->set_datacenter("dc1");
+  for (const char* name : {"kernel.name", "kernel.version", "cpu.arch", "cpu.modelname", "os.name", "os.version"})
+    (*out->mutable_attributes())[name] = std::format("the {} of this node", name);
+  out->mutable_node_resources()->mutable_cpu()->set_cpu_shares(3000);
+  out->mutable_node_resources()->mutable_memory()->set_memory_mb(8000);
+  return out;
+}
+
+class Client {
+ public:
+  Client(io::Loop& loop, io::Network& network, const tls::Credentials& credentials, size_t number)
+      : loop_(loop), id_(NodeId::random(io::system_rng()).text()), secret_(Uuid::random(io::system_rng()).text()) {
+    node_ = small_node(id_, secret_, number);
+    resolver_ = endpoint::open_resolver();
+    dispatcher_ = std::make_unique<endpoint::Dispatcher>(*resolver_, loop);
+    router_ = std::make_unique<endpoint::Router>(loop, *dispatcher_, ways_);
+    mesh::Mesh::Settings settings{.credentials = credentials};
+    settings.card = {.region = "global", .name = node_->name(), .node_id = id_};
+    mesh_ = std::make_unique<mesh::Mesh>(loop, network, io::system_rng(), log::Logger(), *router_, std::move(settings));
+    ways_.attach(*mesh_, nullptr);
+    link_ = std::make_unique<client::EndpointLink>(*router_, loop, "global");
+  }
+
+  void connect(const mesh::ServerAddress& server) { mesh_->hold_one({server}); }
+
+  io::Task<void> beat(size_t& ready, std::stop_token stop) {
+    Duration ttl{};
+    while (ttl == Duration::zero() && !stop.stop_requested()) {
+      auto known = co_await link_->register_node(node_, io::Deadline::in(loop_, kCall, stop));
+      if (known.ok())
+        known = co_await link_->update_status(id_, secret_, "ready", io::Deadline::in(loop_, kCall, stop));
+      if (known.ok()) ttl = known->heartbeat_ttl;
+      else (void)co_await io::sleep_for(loop_, std::chrono::seconds(1), stop);
+    }
+    ++ready;
+    while (!stop.stop_requested()) {
+      const auto half = static_cast<uint64_t>(ttl.count()) / 2;
+      (void)co_await io::sleep_for(loop_, Duration(static_cast<int64_t>(half + io::system_rng().below(half / 2 + 1))),
+                                   stop);
+      auto beat = co_await link_->update_status(id_, secret_, "ready", io::Deadline::in(loop_, kCall, stop));
+      if (beat.ok()) ttl = beat->heartbeat_ttl;
+    }
+  }
+
+  io::Task<void> poll(std::stop_token stop) {
+    uint64_t index = 0;
+    while (!stop.stop_requested()) {
+      const auto allocs =
+          co_await link_->get_client_allocs(id_, secret_, index, io::Deadline::in(loop_, kLongPoll, stop));
+      if (allocs.ok()) index = allocs->index;
+      else (void)co_await io::sleep_for(loop_, std::chrono::seconds(1), stop);
+    }
+  }
+
+  io::Task<void> stop() { return mesh_->stop(); }
+
+ private:
+  io::Loop& loop_;
+  const std::string id_, secret_;
+  std::shared_ptr<const schema::Node> node_;
+  std::unique_ptr<endpoint::Resolver> resolver_;
+  std::unique_ptr<endpoint::Dispatcher> dispatcher_;
+  server::Ways ways_{[this] { return id_; }};
+  std::unique_ptr<endpoint::Router> router_;
+  std::unique_ptr<mesh::Mesh> mesh_;
+  std::unique_ptr<client::EndpointLink> link_;
+};
+
+io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string address) {
+  const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
+  const auto credentials = tls::Credentials::generate("fleet");
+  const auto server = mesh::ServerAddress::parse(address, 4647);
+  if (!credentials.ok() || !server.ok()) co_return;
+  constexpr size_t kAtOnce = 50;  // that are on their way in
+  std::vector<std::unique_ptr<Client>> clients;
+  io::Scope scope(loop);
+  size_t ready = 0;
+  const MonoTime begun = loop.now();
+  while (ready < count) {
+    while (clients.size() < count && clients.size() < ready + kAtOnce) {
+      clients.push_back(std::make_unique<Client>(loop, *network, *credentials, clients.size() + 1));
+      clients.back()->connect(*server);
+      scope.spawn(clients.back()->beat(ready, scope.token()));
+      scope.spawn(clients.back()->poll(scope.token()));
+    }
+    (void)co_await io::sleep_for(loop, std::chrono::milliseconds(5), {});
+  }
+  std::printf("ready %.1f\n", static_cast<double>((loop.now() - begun).count()) / 1e9);
+  std::fflush(stdout);
+  (void)fcntl(STDIN_FILENO, F_SETFL, O_NONBLOCK);
+  char byte = 0;
+  while (read(STDIN_FILENO, &byte, 1) != 0) (void)co_await io::sleep_for(loop, std::chrono::milliseconds(200), {});
+  scope.request_stop();
+  for (const auto& client : clients) co_await client->stop();
+  co_await scope.join();
+}
+
+int main_of(int count, char** words) {
+  const size_t clients = count > 1 ? parse_uint(words[1]).value_or(0) : 0;
+  if (count != 3 || clients == 0) {
+    std::fputs("raft-fleet CLIENTS SERVER:PORT\n", stderr);
+    return 2;
+  }
+  if (!kernel::raise_open_files().ok()) return 1;
+  auto loop = io::EpollLoop::create(1);
+  if (!loop.ok()) return 1;
+  io::start_root(**loop, run_fleet(**loop, clients, words[2]), [&loop] { (*loop)->stop(); });
+  (*loop)->run();
+  return 0;
+}
+
+}  // namespace
+}  // namespace steppe::bench
+
+int main(int count, char** words) { return steppe::bench::main_of(count, words); }
