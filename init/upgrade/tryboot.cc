@@ -112,7 +112,7 @@ Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade dow
   Record record = settled(facts);
   if (side.complete && side.digest == candidate.digest && record.trial && record.trial->digest == candidate.digest && record.trial->left > 0)
     return Plan{.reboot = Reboot::kTryboot, .summary = "version " + candidate.manifest.version + " is staged"};
-  uint64_t need = 2 * candidate.size + kRoom;
+  uint64_t need = 2 * candidate.size + facts.sides[1 - idle].board_bytes + kRoom;
   if (side.free_bytes + side.used_bytes < need)
     return {Code::kExhausted, "the image needs " + std::to_string(need) + " bytes on partition " + std::to_string(side.partition) + ", " +
                                   std::to_string(side.free_bytes + side.used_bytes) + " are there"};
@@ -129,6 +129,7 @@ Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade dow
                                  .digest = candidate.digest,
                                  .size = candidate.size}});
   plan.acts.push_back({.kind = ActKind::kUnpack, .side = idle});
+  plan.acts.push_back({.kind = ActKind::kEquip, .side = idle});
   plan.acts.push_back({.kind = ActKind::kActivate, .side = idle});
   record.trial = CountedTrial{candidate.digest, kTries};
   plan.acts.push_back(record_act(std::move(record)));
@@ -218,6 +219,44 @@ std::vector<std::string> our_names() {
   return names;
 }
 
+bool is_board_file(std::string_view name) {
+  const auto like = [name](std::string_view begin, std::string_view end) {
+    return name.size() >= begin.size() + end.size() && equals_ignoring_case(name.substr(0, begin.size()), begin) &&
+           equals_ignoring_case(name.substr(name.size() - end.size()), end);
+  };
+  return like("start", ".elf") || like("fixup", ".dat") || like("", ".dtb");
+}
+
+Result<std::vector<DirectoryEntry>> board_files(SlotDirectory& directory) {
+  STEPPE_TRY(std::vector<DirectoryEntry> entries, directory.list());
+  std::erase_if(entries, [](const DirectoryEntry& entry) { return !is_board_file(entry.name); });
+  return entries;
+}
+
+// Read back past the caches, as an image is.
+Result<> copy_board_file(SlotDirectory& from, const DirectoryEntry& file, SlotDirectory& to) {
+  STEPPE_TRY_VOID(to.create(file.name));
+  std::vector<std::byte> piece(std::min<uint64_t>(file.size, 256 << 10));
+  for (uint64_t offset = 0; offset < file.size;) {
+    STEPPE_TRY(size_t got, from.read(file.name, offset, piece));
+    if (got == 0) return {Code::kIo, "it ends before its size"};
+    STEPPE_TRY_VOID(to.append(file.name, ByteView(piece).first(got)));
+    offset += got;
+  }
+  STEPPE_TRY_VOID(to.sync_file(file.name));
+  STEPPE_TRY_VOID(to.drop_caches(file.name));
+  STEPPE_TRY(Digest original, digest_of(from, file.name, file.size));
+  STEPPE_TRY(Digest copy, digest_of(to, file.name, file.size));
+  if (copy != original) return {Code::kIo, "the copy reads back with other bytes"};
+  return {};
+}
+
+Result<> equip(SlotDirectory& usual, SlotDirectory& idle) {
+  STEPPE_TRY(std::vector<DirectoryEntry> files, board_files(usual));
+  for (const DirectoryEntry& file : files) STEPPE_TRY_VOID(copy_board_file(usual, file, idle).wrap("copy " + file.name));
+  return idle.sync_directory();
+}
+
 Result<> clear(SlotDirectory& directory) {
   for (const std::string& name : our_names()) {
     STEPPE_TRY(std::optional<DirectoryEntry> entry, entry_of(directory, name));
@@ -226,6 +265,8 @@ Result<> clear(SlotDirectory& directory) {
     // config.txt comes first: without it the firmware takes nothing of this side.
     if (name == kConfig) STEPPE_TRY_VOID(directory.sync_directory());
   }
+  STEPPE_TRY(std::vector<DirectoryEntry> files, board_files(directory));
+  for (const DirectoryEntry& file : files) STEPPE_TRY_VOID(directory.remove(file.name).wrap("remove " + file.name));
   return directory.sync_directory();
 }
 
@@ -255,6 +296,7 @@ Result<> carry_act(const Act& act, Store& store, ImageSource* source) {
       STEPPE_TRY_VOID(side.rename(act.write.name, act.write.to));
       return side.sync_directory();
     case ActKind::kUnpack: return store.unpacker.unpack(side, std::string(kImage)).wrap("unpack the image");
+    case ActKind::kEquip: return equip(*store.sides[1 - act.side], side);
     case ActKind::kActivate: return write_named(side, kConfig, kConfigText).wrap("write config.txt");
     case ActKind::kAutoboot: return set_autoboot(store.boot, act.autoboot);
     case ActKind::kRecord: return write_record(store.record, act.record).wrap("write the slot record");
@@ -264,7 +306,7 @@ Result<> carry_act(const Act& act, Store& store, ImageSource* source) {
 
 Result<Side> look_at(Store& store, size_t index, uint32_t partition) {
   SlotDirectory& directory = *store.sides[index];
-  Side side{.partition = partition, .complete = true};
+  Side side{.partition = partition};
   STEPPE_TRY(Space space, directory.space());
   side.free_bytes = space.free_bytes;
   STEPPE_TRY(std::vector<DirectoryEntry> entries, directory.list());
@@ -273,6 +315,12 @@ Result<Side> look_at(Store& store, size_t index, uint32_t partition) {
     return found == entries.end() ? 0 : found->size;
   };
   for (const std::string& name : our_names()) side.used_bytes += size_of(name);
+  // In whole clusters: there are dozens of small ones.
+  const uint64_t cluster = std::max<uint64_t>(space.cluster_bytes, 1);
+  for (const DirectoryEntry& entry : entries)
+    if (is_board_file(entry.name)) side.board_bytes += (entry.size + cluster - 1) / cluster * cluster;
+  side.used_bytes += side.board_bytes;
+  side.complete = side.board_bytes > 0;  // no model starts without a device tree
   for (std::string_view name : kUnpacked) side.complete = side.complete && size_of(name) > 0;
   uint64_t size = size_of(kImage);
   side.complete = side.complete && size > 0 && size <= kMaxImage && size_of(kConfig) == kConfigText.size();

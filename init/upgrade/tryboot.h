@@ -17,6 +17,10 @@
 //   the side that autoboot.txt names stays whole  | only the other one is ever written
 //   a half-written side is never started          | its config.txt goes first and comes last
 //   autoboot.txt is old or new                    | one sector, overwritten in place
+//   a side has all that the board needs to start  | the board's files are copied from the usual side, before config.txt
+//
+// The board's files are no part of an image: device trees (*.dtb), and up to the Pi 4 the firmware itself (start*.elf,
+// fixup*.dat). The boot loader reads them from the side that it starts.
 namespace steppe::upgrade::tryboot {
 
 inline constexpr size_t kAutobootBytes = 512;  // one sector, padded
@@ -34,6 +38,7 @@ Result<Autoboot> parse_autoboot(std::string_view text); // kInvalid: not exactly
 struct Side {
   uint32_t partition = 0;
   uint64_t free_bytes = 0, used_bytes = 0;  // used: by files of ours
+  uint64_t board_bytes = 0;                 // of the board's files; part of used_bytes
   bool complete = false;                    // config.txt and all that it needs
   Digest digest{}, section{};
   std::optional<Manifest> manifest;
@@ -50,6 +55,7 @@ enum class ActKind : uint8_t {
   kClear,     // config.txt of the side first, durably, then all of ours
   kWrite,     // the image, verified, then named kImage
   kUnpack,    // kUnpacked
+  kEquip,     // the board's files, from the other side
   kActivate,  // config.txt
   kAutoboot,
   kRecord,

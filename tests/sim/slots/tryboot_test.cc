@@ -20,6 +20,8 @@ using upgrade::Judged;
 using upgrade::SlotDirectory;
 
 constexpr uint32_t kPartitions[2] = {2, 3};
+// Of a Pi 4. Each holds its own name.
+constexpr const char* kBoardFiles[] = {"start4.elf", "FIXUP4.DAT", "bcm2711-rpi-4-b.dtb"};
 
 Result<Judged> judge_text(const std::string& content) {
   size_t cut = content.find("BODY");
@@ -89,6 +91,11 @@ class Board {
     empty.sides[1] = {.partition = 3};
     Source source(make("1", true));
     (void)carry_out(*stage(empty, made_.begin()->second.first, Downgrade::kAllow), store, &source);
+    for (const std::string name : kBoardFiles) {  // the other side is empty
+      (void)left_.create(name);
+      (void)left_.append(name, as_bytes(name));
+      (void)left_.sync_file(name);
+    }
     left_.faults.file_sync_lies = right_.faults.file_sync_lies = mutant_.file_sync_lies;
   }
 
@@ -120,6 +127,8 @@ class Board {
     partition_ = once ? autoboot->once : autoboot->always;
     FatDisk& side = partition_ == 2 ? left_ : right_;
     if (!side.content("config.txt").ok()) return std::nullopt;
+    for (const char* name : kBoardFiles)
+      if (Result<std::string> content = side.content(name); !content.ok() || *content != name) return std::nullopt;
     Result<std::string> kernel = side.content("kernel.img"), initrd = side.content("initrd.img");
     if (!kernel.ok() || !initrd.ok() || *kernel != *initrd) return std::nullopt;
     std::string image(kernel->rbegin(), kernel->rend());
@@ -220,6 +229,16 @@ TEST(Tryboot, TheUsualSideStaysHealthyUnderEveryPowerCut) {
   EXPECT_GT(cuts, 300u);
   EXPECT_GT(refused, 100u);
   std::printf("%lu blessed, %lu cuts, %lu failed trials\n", blessed, cuts, refused);
+}
+
+TEST(Tryboot, ASideStartsOnlyWithTheBoardsFiles) {
+  auto bare = [](pi::Plan& plan) {
+    std::erase_if(plan.acts, [](const pi::Act& act) { return act.kind == pi::ActKind::kEquip; });
+  };
+  Board with(1, {}), without(1, {.plan = bare});
+  EXPECT_EQ(with.run(100) + without.run(100), "");
+  EXPECT_GT(with.blessed, 0u);
+  EXPECT_EQ(without.blessed, 0u);
 }
 
 TEST(Tryboot, FindsEveryPlantedFault) {
