@@ -131,7 +131,7 @@ void validate_identity(const schema::Job& job, const JobLimits& limits, Findings
 
 void validate_group_list(const schema::Job& job, const JobLimits& limits, Findings* out) {
   out->require(!job.task_groups().empty(), "Missing job task groups");
-  const bool system = job.type() == "system" || job.type() == "sysbatch";
+  const bool system = job.type() == "system";
   std::map<std::string_view, int> first;
   int64_t total = 0;
   for (int i = 0; i < job.task_groups_size(); ++i) {

@@ -263,7 +263,7 @@ void Reconciler::commit_destructive(GroupState& g, uint64_t limit) {
   const uint64_t now = std::min<uint64_t>(limit, g.destructive.size());
   for (uint64_t i = 0; i < now; ++i) {
     DestructiveAsk ask;
-    ask.stop = {g.destructive[i], kAllocNotNeeded, {}, {}};
+    ask.stop = {g.destructive[i], kAllocUpdating, {}, {}};
     ask.place.group = g.name;
     ask.place.name = g.destructive[i].alloc->name();
     ask.place.previous = g.destructive[i];
@@ -293,17 +293,20 @@ void Reconciler::finish_deployments(bool complete) {
     update.set_status_description("Deployment completed successfully");
     update.set_updated_at(in_.now.unix_ns);
   }
-  if (!out_.new_deployment) return;
+  if (out_.new_deployment) describe_promotion(out_.deployment);
+}
+
+void describe_promotion(schema::Deployment& deployment) {
   bool promotion = false;
   bool automatic = true;
-  for (const auto& [name, state] : out_.deployment.task_groups()) {
+  for (const auto& [name, state] : deployment.task_groups()) {
     if (state.desired_canaries() == 0) continue;
     promotion = true;
     automatic = automatic && state.auto_promote();
   }
   if (!promotion) return;
-  out_.deployment.set_status_description(automatic ? "Deployment is running pending automatic promotion"
-                                                   : "Deployment is running but requires manual promotion");
+  deployment.set_status_description(automatic ? "Deployment is running pending automatic promotion"
+                                              : "Deployment is running but requires manual promotion");
 }
 
 }  // namespace steppe::scheduler

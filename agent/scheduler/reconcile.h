@@ -30,6 +30,7 @@ namespace steppe::scheduler {
 
 // Texts that programs match on.
 inline constexpr std::string_view kAllocNotNeeded = "alloc not needed due to job update";
+inline constexpr std::string_view kAllocUpdating = "alloc is being updated due to job update";
 inline constexpr std::string_view kAllocMigrating = "alloc is being migrated";
 inline constexpr std::string_view kAllocRescheduled = "alloc was rescheduled because it failed";
 inline constexpr std::string_view kAllocLost = "alloc is lost since its node is down";
@@ -101,5 +102,8 @@ ReconcileResult reconcile(const ReconcileInput& input, Rng& rng);
 
 // A deployment that still does something: running, paused, pending, initializing, blocked, unblocking.
 bool deployment_active(const schema::Deployment& deployment);
+
+// A new deployment with canaries says in its description how they are promoted.
+void describe_promotion(schema::Deployment& deployment);
 
 }  // namespace steppe::scheduler

@@ -1,6 +1,10 @@
-// system and sysbatch: one alloc of each group on every feasible node, none of a group whose count is 0.
+// system and sysbatch: `count` allocs of each group on every feasible node. Only sysbatch has more than one.
+//
+// A system job's canary replaces the old alloc on its node. `canary` is a percentage of the allocs to replace, rounded
+// up, and at most `max_parallel`; the others wait for the promotion.
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
@@ -43,13 +47,64 @@ class SystemRun {
   }
 
  private:
+  // The place of one alloc: a node, and the index in the alloc's name.
+  struct Seat {
+    uint32_t ordinal;
+    uint64_t index;
+    auto operator<=>(const Seat&) const = default;
+  };
+
   struct GroupWork {
-    std::set<uint32_t> occupied;       // nodes that need no new alloc of the group
+    std::set<Seat> occupied;           // those that need no new alloc of the group
     std::vector<JobAlloc> destructive;
     bool had_current = false;          // some alloc already runs this version
     bool changed = false;
     int64_t unhealthy = 0, unknown = 0;
+    int64_t canaries = 0, desired_canaries = 0;  // both 0 after the promotion
   };
+
+  static uint64_t index_of(const JobAlloc& item) { return model::alloc_index(item.alloc->name()).value_or(0); }
+
+  bool rolls(const schema::TaskGroup& group) const { return !sysbatch_ && group.update().max_parallel() > 0; }
+
+  // Null: the group is in no deployment yet.
+  const schema::DeploymentState* state_of(const schema::TaskGroup& group) const {
+    if (!deployment_) return nullptr;
+    const auto found = deployment_->task_groups().find(group.name());
+    return found == deployment_->task_groups().end() ? nullptr : &found->second;
+  }
+
+  int64_t desired_canaries(const schema::TaskGroup& group, const GroupWork& work) const {
+    if (const auto* state = state_of(group)) return state->promoted() ? 0 : state->desired_canaries();
+    if (!rolls(group) || deployment_ || was_deployed_) return 0;
+    const int64_t percent = std::clamp<int64_t>(group.update().canary(), 0, 100);
+    return std::min((percent * std::ssize(work.destructive) + 99) / 100, group.update().max_parallel());
+  }
+
+  // The alloc that was placed last becomes a canary, if one is lacking.
+  void count_canary(const schema::TaskGroup& group, GroupWork& work) {
+    if (work.canaries >= work.desired_canaries) return;
+    ++work.canaries;
+    placed_.back()->mutable_deployment_status()->set_canary(true);
+    auto& desired = desired_[group.name()];
+    desired.set_canary(desired.canary() + 1);
+  }
+
+  // Nodes that left during the deployment are not waited for.
+  bool deployed(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) const {
+    const auto* state = state_of(group);
+    if (state == nullptr) return true;
+    const int64_t nodes = std::max<int64_t>(std::ssize(table.feasible().nodes), 1);
+    return work.desired_canaries == 0 && work.unknown + work.unhealthy == 0 &&
+           state->healthy_allocs() >= std::min(state->desired_total(), nodes);
+  }
+
+  // A sysbatch job runs on the nodes that were there when it was registered, and on later ones only when it is asked
+  // to. The trigger alone does not tell: a node's evaluation may stand in for that of the registration.
+  bool came_late(uint32_t ordinal) const {
+    return sysbatch_ && run_.eval.triggered_by() == "node-update" &&
+           run_.snapshot.node(ordinal)->create_index() > run_.job->job_modify_index();
+  }
 
   void load_deployment() {
     if (const auto latest = run_.snapshot.latest_deployment(run_.eval.namespace_(), run_.eval.job_id())) {
@@ -98,9 +153,11 @@ class SystemRun {
       if (item.alloc->task_group() == group.name()) sort_alloc(item, group, work);
     }
     GroupTable& table = run_.table(*run_.job, group);
-    replace(group, table, work);
+    work.desired_canaries = desired_canaries(group, work);
     place_missing(group, table, work);
+    replace(group, table, work);
     record_deployment(group, table, work);
+    unfinished_ = unfinished_ || !deployed(group, table, work);
   }
 
   // Decides what becomes of an alloc that exists.
@@ -112,7 +169,7 @@ class SystemRun {
       // A sysbatch run that ended, well or not, is over for this version.
       const bool ran = !model::server_terminal(alloc) || model::ran_successfully(alloc);
       if (sysbatch_ && ran && ordinal && of_current_version(item) && alloc.client_status() != "lost") {
-        work.occupied.insert(*ordinal);
+        work.occupied.insert({*ordinal, index_of(item)});
         desired.set_ignore(desired.ignore() + 1);
       }
       return;
@@ -129,9 +186,11 @@ class SystemRun {
     if (!ordinal) return;
     const auto node = run_.snapshot.node(*ordinal);
     work.had_current = work.had_current || of_current_version(item);
+    work.canaries += deployment_ && alloc.deployment_id() == deployment_->id() && alloc.deployment_status().canary();
+    const Seat seat{*ordinal, index_of(item)};
     if (!node->placeable()) {
       // What runs on a node that takes nothing new stays as it is.
-      work.occupied.insert(*ordinal);
+      work.occupied.insert(seat);
       desired.set_ignore(desired.ignore() + 1);
       return;
     }
@@ -139,7 +198,7 @@ class SystemRun {
       stop(item, kAllocNotNeeded, "");
       return;
     }
-    if (!work.occupied.insert(*ordinal).second) {
+    if (std::cmp_greater_equal(seat.index, group.count()) || !work.occupied.insert(seat).second) {
       stop(item, kAllocNotNeeded, "");
       return;
     }
@@ -192,27 +251,29 @@ class SystemRun {
   }
 
   int64_t limit_of(const schema::TaskGroup& group, const GroupWork& work) const {
-    const bool rolling = group.has_update() && group.update().max_parallel() > 0;
-    if (!rolling || sysbatch_) return static_cast<int64_t>(work.destructive.size());
+    if (!rolls(group)) return static_cast<int64_t>(work.destructive.size());
     if (deployment_ && (deployment_->status() == "failed" || deployment_->status() == "paused")) return 0;
     if (work.unhealthy > 0) return 0;
+    if (work.desired_canaries > 0) return std::max<int64_t>(work.desired_canaries - work.canaries, 0);
     return std::max<int64_t>(group.update().max_parallel() - work.unknown, 0);
   }
 
-  void replace(const schema::TaskGroup& group, GroupTable& table, const GroupWork& work) {
+  void replace(const schema::TaskGroup& group, GroupTable& table, GroupWork& work) {
     auto& desired = desired_[group.name()];
     int64_t left = limit_of(group, work);
-    held_back_ = held_back_ || left < static_cast<int64_t>(work.destructive.size());
+    unfinished_ = unfinished_ || left < static_cast<int64_t>(work.destructive.size());
     for (const JobAlloc& item : work.destructive) {
-      if (left-- <= 0) {
+      if (left <= 0) {
         desired.set_ignore(desired.ignore() + 1);
         continue;
       }
       const state::AllocView& view = run_.view_of(*item.alloc);
       const uint32_t ordinal = *run_.cluster.columns().ordinal(view.node_id());
-      run_.stop({item, kAllocNotNeeded, {}, {}});
+      run_.stop({item, kAllocUpdating, {}, {}});
       run_.touch(ordinal, group.name(), -1);
-      if (place_on(group, table, ordinal, &item)) {
+      if (place_on(group, table, {ordinal, index_of(item)}, &item)) {
+        --left;
+        count_canary(group, work);
         desired.set_destructive_update(desired.destructive_update() + 1);
         continue;
       }
@@ -222,33 +283,43 @@ class SystemRun {
     }
   }
 
-  void place_missing(const schema::TaskGroup& group, GroupTable& table, const GroupWork& work) {
+  void place_missing(const schema::TaskGroup& group, GroupTable& table, GroupWork& work) {
     // A datacenter without nodes may get some; nodes that are all filtered out are most often a mistake.
     if (table.feasible().nodes.empty() && work.occupied.empty() && table.failure().nodes_filtered() > 0) {
       nowhere_.emplace(group.name(), table.failure());
     }
     auto& desired = desired_[group.name()];
     for (const uint32_t ordinal : table.feasible().nodes) {
-      if (work.occupied.contains(ordinal)) continue;
-      desired.set_place(desired.place() + 1);
-      // What ran there before, so that its data and its history are found.
-      const JobAlloc* previous = nullptr;
-      for (const JobAlloc& item : allocs_) {
-        if (item.alloc->task_group() == group.name() && item.alloc->client_status() == "failed" &&
-            run_.view_of(*item.alloc).node_id() == run_.cluster.columns().id(ordinal)) {
-          previous = &item;
-        }
+      if (came_late(ordinal)) continue;
+      for (Seat seat{ordinal, 0}; std::cmp_less(seat.index, group.count()); ++seat.index) {
+        if (work.occupied.contains(seat)) continue;
+        desired.set_place(desired.place() + 1);
+        // A canary that was stopped comes back on its node, and costs no further node its old alloc.
+        const bool placed = place_on(group, table, seat, failed_at(group, seat));
+        if (placed && deployment_ && deployment_active(*deployment_)) count_canary(group, work);
       }
-      place_on(group, table, ordinal, previous);
     }
   }
 
-  bool place_on(const schema::TaskGroup& group, GroupTable& table, uint32_t ordinal, const JobAlloc* previous) {
+  // What ran there before, so that its data and its history are found.
+  const JobAlloc* failed_at(const schema::TaskGroup& group, Seat seat) const {
+    const JobAlloc* previous = nullptr;
+    for (const JobAlloc& item : allocs_) {
+      if (item.alloc->task_group() == group.name() && item.alloc->client_status() == "failed" &&
+          run_.view_of(*item.alloc).node_id() == run_.cluster.columns().id(seat.ordinal) &&
+          index_of(item) == seat.index) {
+        previous = &item;
+      }
+    }
+    return previous;
+  }
+
+  bool place_on(const schema::TaskGroup& group, GroupTable& table, Seat seat, const JobAlloc* previous) {
     GroupTable::Request request;
-    const std::string name = model::alloc_name(run_.job->id(), group.name(), 0);
+    const std::string name = model::alloc_name(run_.job->id(), group.name(), seat.index);
     request.alloc_name = name;
     request.preempt_below = run_.preempt_below();
-    auto chosen = table.select_on(ordinal, request, run_.rng);
+    auto chosen = table.select_on(seat.ordinal, request, run_.rng);
     ++run_.out.scored;
     if (!chosen) {
       auto& queued = (*run_.out.eval.mutable_queued_allocations())[group.name()];
@@ -258,7 +329,7 @@ class SystemRun {
       } else {
         run_.fail_group(group.name(), table.failure());
       }
-      full_nodes_.insert(ordinal);
+      full_nodes_.insert(seat.ordinal);
       return false;
     }
     schema::Allocation alloc;
@@ -270,8 +341,7 @@ class SystemRun {
 
   // One deployment per new version that has something to do.
   void record_deployment(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) {
-    const bool wanted = !sysbatch_ && group.has_update() && group.update().max_parallel() > 0;
-    if (!wanted || deployment_ || was_deployed_ || (work.had_current && !work.changed)) return;
+    if (!rolls(group) || deployment_ || was_deployed_ || (work.had_current && !work.changed)) return;
     if (table.feasible().nodes.empty()) return;
     auto& d = *run_.out.plan.mutable_deployment();
     if (d.id().empty()) {
@@ -293,6 +363,8 @@ class SystemRun {
     state.set_auto_promote(group.update().auto_promote());
     state.set_progress_deadline(group.update().progress_deadline());
     state.set_desired_total(static_cast<int64_t>(table.feasible().nodes.size()));
+    state.set_desired_canaries(work.desired_canaries);
+    describe_promotion(d);
   }
 
   void finish_deployment() {
@@ -311,11 +383,8 @@ class SystemRun {
       run_.plan.add(std::move(update));
     }
     if (!id.empty()) run_.out.eval.set_deployment_id(id);
-    if (!deployment_ || !active || held_back_ || !placed_.empty() || !in_place_.empty()) return;
-    const bool healthy = std::ranges::all_of(deployment_->task_groups(), [](const auto& entry) {
-      return entry.second.healthy_allocs() >= entry.second.desired_total();
-    });
-    if (healthy) update_deployment("successful", "Deployment completed successfully");
+    if (!deployment_ || !active || unfinished_ || !placed_.empty() || !in_place_.empty()) return;
+    update_deployment("successful", "Deployment completed successfully");
   }
 
   // A system job waits node by node: each blocked evaluation names the node that had no room.
@@ -343,7 +412,7 @@ class SystemRun {
   std::vector<schema::Allocation*> placed_;
   std::set<uint32_t> full_nodes_;
   std::map<std::string, schema::AllocMetric> nowhere_;  // groups that no node may run
-  bool held_back_ = false;
+  bool unfinished_ = false;  // some group's deployment
 };
 
 }  // namespace

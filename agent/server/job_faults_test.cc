@@ -80,5 +80,15 @@ TEST(JobFaults, consulAndVaultAreWaitedFor) {
   EXPECT_EQ(stored.task_groups(0).constraints(0).l_target(), "${attr.consul.version}");
 }
 
+// As in Nomad: an active deployment makes a job "running", whether or not anything of it has a node.
+TEST(JobFaults, whatCannotBePlacedIsPendingUnlessItIsBeingDeployed) {
+  TestCluster cluster;
+  for (const char* type : {"service", "batch"})
+    cluster.call<Method::kJobRegister>(registration(test_job(type, 1, type)));
+  cluster.settle();
+  EXPECT_EQ(cluster.snapshot().job("default", "service")->decode().status(), "running");
+  EXPECT_EQ(cluster.snapshot().job("default", "batch")->decode().status(), "pending");
+}
+
 }  // namespace
 }  // namespace steppe::server

@@ -23,10 +23,9 @@ bool node_change_matters(NodeStatus before, NodeStatus after) {
 
 namespace {
 
-// Runs on every node that it may.
+// Runs on every node that it may, whenever that comes. A sysbatch job does not follow nodes.
 bool everywhere(const state::JobView& job) {
-  const bool system = job.type() == JobType::kSystem || job.type() == JobType::kSysBatch;
-  return system && !job.stop() && !job.periodic() && !job.parameterized();
+  return job.type() == JobType::kSystem && !job.stop();
 }
 
 }  // namespace
