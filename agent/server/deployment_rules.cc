@@ -37,7 +37,9 @@ void judge_alloc(const DeploymentLook& look, const schema::Allocation& alloc, De
   const uint64_t changed = alloc.deployment_status().modify_index();
   if (changed > look.seen_index && alloc.deployment_status().has_healthy()) {
     verdict.seen_index = std::max(verdict.seen_index, changed);
-    if (verdict.act == Act::kNone) verdict.act = Act::kEvaluate;
+    // A healthy canary lets nothing go on: its promotion does, which has an evaluation of its own.
+    const bool waits = alloc.deployment_status().canary() && !unhealthy(alloc) && !group->second.promoted();
+    if (verdict.act == Act::kNone && !waits) verdict.act = Act::kEvaluate;
   }
   if (!unhealthy(alloc)) return;
   const schema::DeploymentState& state = group->second;

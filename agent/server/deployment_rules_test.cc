@@ -65,6 +65,7 @@ DeploymentVerdict judge(const Case& at) {
   if (at.alloc_health) {
     alloc.mutable_deployment_status()->set_healthy(*at.alloc_health);
     alloc.mutable_deployment_status()->set_modify_index(at.health_index);
+    alloc.mutable_deployment_status()->set_canary(at.canaries > 0 && !at.promoted);
   }
   ProgressClock progress;
   progress.look(deployment, {at.due - at.progress_deadline});
@@ -75,6 +76,8 @@ TEST(DeploymentRulesTest, Table) {
   const Case cases[] = {
       {.name = "nothing yet"},
       {.name = "healthy alloc is news", .alloc_health = true, .act = Act::kEvaluate},
+      {.name = "a healthy canary is not", .canaries = 1, .alloc_health = true},
+      {.name = "until it is promoted", .canaries = 1, .promoted = true, .alloc_health = true, .act = Act::kEvaluate},
       {.name = "old news", .alloc_health = true, .seen = 10},
       {.name = "over", .status = "failed", .alloc_health = false},
       {.name = "unhealthy is replaced", .alloc_health = false, .act = Act::kEvaluate, .reschedule = 1},
