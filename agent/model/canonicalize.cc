@@ -190,7 +190,36 @@ bool is_reduced(const schema::UpdateStrategy& update) {
          update.progress_deadline() == 0 && update.healthy_deadline() == 0 && update.min_healthy_time() == 0;
 }
 
+void name_task(const std::string& task, schema::Service* service) {
+  if (service->task_name().empty()) service->set_task_name(task);
+  for (auto& check : *service->mutable_checks()) {
+    if (check.task_name().empty()) check.set_task_name(service->task_name());
+  }
+}
+
+// What the servers add to a policy when they show it.
+void forget_shown(schema::ScalingPolicy* policy) {
+  policy->clear_id();
+  policy->clear_create_index();
+  policy->clear_modify_index();
+}
+
 }  // namespace
+
+void canonicalize_as_stored(schema::Job* job) {
+  for (auto& group : *job->mutable_task_groups()) {
+    group.clear_max_client_disconnect();
+    group.clear_stop_after_client_disconnect();
+    group.set_prevent_reschedule_on_lost(false);
+    if (group.has_scaling()) forget_shown(group.mutable_scaling());
+    for (auto& service : *group.mutable_services()) name_task("", &service);
+    for (auto& task : *group.mutable_tasks()) {
+      task.mutable_resources()->set_disk_mb(0);
+      for (auto& scaling : *task.mutable_scaling_policies()) forget_shown(&scaling);
+      for (auto& service : *task.mutable_services()) name_task(task.name(), &service);
+    }
+  }
+}
 
 schema::UpdateStrategy whole_update(const schema::UpdateStrategy& update) {
   schema::UpdateStrategy whole = default_update();

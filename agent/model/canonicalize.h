@@ -26,6 +26,10 @@ void canonicalize(schema::Job* job, const JobDefaults& defaults = {});
 // datacenters, identities and targets are left to the servers.
 void canonicalize_as_sent(schema::Job* job);
 
+// Makes of a canonical job what the servers store, after validate() has warned of it: keys that Nomad no longer reads are
+// dropped, and services and checks name their task. Idempotent.
+void canonicalize_as_stored(schema::Job* job);
+
 // `update` over the default.
 schema::UpdateStrategy whole_update(const schema::UpdateStrategy& update);
 

@@ -241,5 +241,32 @@ TEST(UpdateKind, Table) {
   EXPECT_EQ(update_kind(base, hidden, "g"), kInPlace);
 }
 
+TEST(Canonicalize, AsSentHasWholePoliciesAndLeavesPlacesToTheServers) {
+  schema::Job job = read(kSmall);
+  canonicalize_as_sent(&job);
+  EXPECT_EQ(job.update().health_check(), "checks");
+  EXPECT_EQ(job.task_groups(0).migrate().max_parallel(), 1);
+  EXPECT_EQ(job.task_groups(0).reschedule_policy().delay_function(), "exponential");
+  EXPECT_EQ(job.region(), "global");
+  EXPECT_EQ(job.node_pool(), "");
+  EXPECT_TRUE(job.datacenters().empty());
+}
+
+TEST(Canonicalize, AsStoredNamesTasksAndDropsWhatIsIgnored) {
+  const schema::Job given = canonical(R"({"ID":"web","TaskGroups":[{"Name":"g","MaxClientDisconnect":5,
+      "Services":[{"TaskName":"t","Checks":[{}]},{"Checks":[{}]}],
+      "Tasks":[{"Name":"t","Resources":{"DiskMB":64},"Services":[{"Checks":[{}]}]}]}]})");
+  schema::Job stored = given;
+  canonicalize_as_stored(&stored);
+  const schema::TaskGroup& kept = stored.task_groups(0);
+  EXPECT_FALSE(kept.has_max_client_disconnect());
+  EXPECT_EQ(kept.tasks(0).resources().disk_mb(), 0);
+  EXPECT_EQ(kept.tasks(0).services(0).task_name(), "t");
+  EXPECT_EQ(kept.tasks(0).services(0).checks(0).task_name(), "t");
+  EXPECT_EQ(kept.services(0).checks(0).task_name(), "t");
+  EXPECT_EQ(kept.services(1).checks(0).task_name(), "");
+  EXPECT_EQ(update_kind(given, stored, "g"), UpdateKind::kNone) << "the same file after an upgrade restarts nothing";
+}
+
 }  // namespace
 }  // namespace steppe::model

@@ -3,18 +3,12 @@
 #include <map>
 #include <string>
 
+#include "agent/model/canonicalize.h"
 #include "agent/model/equality.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::model {
 namespace {
-
-// What the servers add to a policy when they store it.
-void forget_stored(schema::ScalingPolicy* policy) {
-  policy->clear_id();
-  policy->clear_create_index();
-  policy->clear_modify_index();
-}
 
 // The job as its author wrote it.
 schema::Job specification(const schema::Job& job) {
@@ -29,12 +23,7 @@ schema::Job specification(const schema::Job& job) {
   spec.clear_modify_index();
   spec.clear_job_modify_index();
   spec.clear_nomad_token_id();
-  for (auto& group : *spec.mutable_task_groups()) {
-    if (group.has_scaling()) forget_stored(group.mutable_scaling());
-    for (auto& task : *group.mutable_tasks()) {
-      for (auto& scaling : *task.mutable_scaling_policies()) forget_stored(&scaling);
-    }
-  }
+  canonicalize_as_stored(&spec);  // servers of another version may have stored it otherwise
   return spec;
 }
 
@@ -74,6 +63,7 @@ schema::Task fixed_part(const schema::Job& job, const schema::TaskGroup& group, 
   if (task.has_csi_plugin_config()) *fixed.mutable_csi_plugin_config() = task.csi_plugin_config();
   *fixed.mutable_volume_mounts() = task.volume_mounts();
   if (task.has_resources()) *fixed.mutable_resources() = task.resources();
+  fixed.mutable_resources()->clear_disk_mb();  // nothing reads it
   if (task.has_identity()) *fixed.mutable_identity() = task.identity();
   *fixed.mutable_identities() = task.identities();
   fixed.mutable_log_config()->set_disabled(task.log_config().disabled());

@@ -86,11 +86,12 @@ void validate_limited(const schema::ReschedulePolicy& policy, bool delay_valid, 
     if (needed <= policy.interval() - reserve) possible = attempt;
   }
   if (possible == policy.attempts()) return;
-  const std::string ceiling = policy.delay_function() == "constant"
-                                  ? std::string()
-                                  : std::format(", and delay ceiling {}", duration_text(policy.max_delay()));
-  out->add("Nomad can only make {} attempts in {} with initial delay {}, delay function {}{}", possible,
-           duration_text(policy.interval()), duration_text(policy.delay()), go_quoted(policy.delay_function()), ceiling);
+  const std::string function = "delay function " + go_quoted(policy.delay_function());
+  const std::string growth = policy.delay_function() == "constant"
+                                 ? " and " + function
+                                 : std::format(", {}, and delay ceiling {}", function, duration_text(policy.max_delay()));
+  out->add("Nomad can only make {} attempts in {} with initial delay {}{}", possible, duration_text(policy.interval()),
+           duration_text(policy.delay()), growth);
   out->add("Set the interval to at least {} to accommodate {} attempts", duration_text(needed), policy.attempts());
 }
 
@@ -378,7 +379,7 @@ void validate_group(const schema::Job& job, const schema::TaskGroup& group, Find
 void warn_group(const schema::Job& job, const schema::TaskGroup& group, Findings* out) {
   const schema::UpdateStrategy& update = group.update();
   if (group.has_update() && job.type() == "service") {
-    if (update.max_parallel() > group.count() && group.count() != 0 && update.canary() == 0) {
+    if (update.max_parallel() > group.count() && group.count() > 1) {
       out->add("Update max parallel count is greater than task group count ({} > {}). A destructive change would result in "
                "the simultaneous replacement of all allocations.", update.max_parallel(), group.count());
     }

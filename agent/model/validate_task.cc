@@ -308,7 +308,7 @@ void validate_service(const schema::Service& service, Findings* out) {
 }
 
 // A port is a number, or the label of a port of the group or of the task's own networks.
-void validate_port_labels(const schema::TaskGroup& group, const schema::Task* task, const schema::Service& service,
+void validate_port_labels(const schema::TaskGroup& group, const schema::Task& task, const schema::Service& service,
                           Findings* out) {
   std::set<std::string_view> labels;
   const auto add = [&labels](const schema::NetworkResource& network) {
@@ -317,9 +317,7 @@ void validate_port_labels(const schema::TaskGroup& group, const schema::Task* ta
     }
   };
   for (const auto& network : group.networks()) add(network);
-  if (task != nullptr) {
-    for (const auto& network : task->resources().networks()) add(network);
-  }
+  for (const auto& network : task.resources().networks()) add(network);
   const auto check = [&](const std::string& label) {
     if (label.empty() || labels.contains(label) || label.find("${") != std::string::npos) return;
     const auto number = parse_uint(label);
@@ -341,7 +339,8 @@ void validate_services(const schema::TaskGroup& group, const schema::Task* task,
     const schema::Service& service = services[i];
     Findings inner;
     validate_service(service, &inner);
-    validate_port_labels(group, task, service, &inner);
+    // A group's service may name a port that the job does not have, such as that of a Connect proxy.
+    if (task != nullptr) validate_port_labels(group, *task, service, &inner);
     if (task != nullptr && service.has_connect()) inner.add("Connect blocks are only allowed in group services");
     out->nest(std::format("Service[{}] {} validation failed", i, service.name()), inner);
     if (!seen.insert(std::format("{}\n{}\n{}", service.provider(), service.name(), service.port_label())).second) {

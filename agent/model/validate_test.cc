@@ -140,7 +140,7 @@ const std::vector<Bad> kTable = {
     {"Delay cannot be less than 5s (got 1s)", [](schema::Job& j) { group(j).mutable_reschedule_policy()->set_delay(kSecond); }},
     {"Invalid delay function \"linear\"", [](schema::Job& j) { group(j).mutable_reschedule_policy()->set_delay_function("linear"); }},
     {"is ambiguous", [](schema::Job& j) { group(j).mutable_reschedule_policy()->set_attempts(2); }},
-    {"Nomad can only make 2 attempts in 1m0s with initial delay 30s, delay function \"constant\"",
+    {"Nomad can only make 2 attempts in 1m0s with initial delay 30s and delay function \"constant\"",
      [](schema::Job& j) {
        auto* r = group(j).mutable_reschedule_policy();
        r->set_unlimited(false);
@@ -249,7 +249,8 @@ const std::vector<Bad> kTable = {
     {"Volume Mount (0) references undefined volume other", [](schema::Job& j) { task(j).mutable_volume_mounts(0)->set_volume("other"); }},
     {"Task group volume validation for data failed", [](schema::Job& j) { (*group(j).mutable_volumes())["data"].set_type("nfs"); }},
     {"Service name must be valid per RFC 1123", [](schema::Job& j) { group(j).mutable_services(0)->set_name("a_b"); }},
-    {"port label \"nope\" referenced by services s does not exist", [](schema::Job& j) { group(j).mutable_services(0)->set_port_label("nope"); }},
+    {"port label \"nope\" referenced by services s does not exist",
+     [](schema::Job& j) { (*task(j).add_services() = group(j).services(0)).set_port_label("nope"); }},
     {"invalid check type (\"udp\"), must be one of", [](schema::Job& j) { group(j).mutable_services(0)->mutable_checks(0)->set_type("udp"); }},
     {"http type must have http path", [](schema::Job& j) { group(j).mutable_services(0)->mutable_checks(0)->set_path(""); }},
     {"timeout (1ms) is lower than required minimum timeout 1s", [](schema::Job& j) { group(j).mutable_services(0)->mutable_checks(0)->set_timeout(1'000'000); }},
@@ -398,6 +399,29 @@ TEST(ValidateUpdate, WhatMayNotChange) {
   EXPECT_EQ(text([](schema::Job& j) { j.mutable_parameterized_job(); }),
             "cannot update non-parameterized job to being parameterized");
   EXPECT_NE(text([](schema::Job& j) { j.set_namespace_("other"); }), "");
+}
+
+TEST(Validate, GrowingDelaysCountByTheLastOne) {
+  const auto fits = [](const char* function, int64_t interval) {
+    schema::Job job = good_job("batch");
+    schema::ReschedulePolicy& policy = *group(job).mutable_reschedule_policy();
+    policy.set_attempts(4);
+    policy.set_delay(10 * kSecond);
+    policy.set_max_delay(3600 * kSecond);
+    policy.set_delay_function(function);
+    policy.set_interval(interval * kSecond);
+    return validate(job).ok();
+  };
+  EXPECT_TRUE(fits("exponential", 81));  // 10, 20, 40, 80
+  EXPECT_FALSE(fits("exponential", 80));
+  EXPECT_TRUE(fits("fibonacci", 30));  // 10, 10, 20, 30
+  EXPECT_FALSE(fits("fibonacci", 29));
+}
+
+TEST(Validate, AGroupsServiceMayNameAPortThatComesLater) {
+  schema::Job job = good_job();
+  group(job).mutable_services(0)->set_port_label("connect-proxy-s");
+  EXPECT_EQ(validate(job).error_text(), "");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/update_kind.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
@@ -93,6 +94,36 @@ io::Task<Outcome<>> note_scaling(Core& core, std::string ns, std::string job_id,
 
 schema::JobScalingEvents scaling_events(const Snapshot& snapshot, const state::JobView& job) {
   return read_job_item<schema::JobScalingEvents>(snapshot, kScalingItems, job);
+}
+
+bool has_tags(const Snapshot& snapshot, const state::JobView& job) {
+  return !read_job_item<schema::JobTags>(snapshot, kTagItems, job).versions().empty();
+}
+
+std::optional<schema::Job> kept_version(const Snapshot& snapshot, const state::JobView& job, uint64_t version) {
+  if (const auto view = snapshot.job_version(job.ns(), job.id(), version)) return view->decode();
+  const schema::JobTags tags = read_job_item<schema::JobTags>(snapshot, kTagItems, job);
+  const schema::Job* tagged = find_version(tags, version);
+  return tagged == nullptr ? std::nullopt : std::optional(*tagged);
+}
+
+std::optional<schema::JobSubmission> job_source(const Snapshot& snapshot, std::string_view ns, std::string_view job_id,
+                                                uint64_t version) {
+  if (auto own = snapshot.job_submission(ns, job_id, version)) return own;
+  const auto view = snapshot.job_version(ns, job_id, version);
+  if (!view) return std::nullopt;
+  const schema::Job job = view->decode();
+  for (const state::JobVersionView& other : snapshot.job_versions(ns, job_id)) {
+    schema::Job earlier = other.decode();
+    earlier.set_stop(job.stop());
+    if (earlier.version() >= version || model::spec_changed(earlier, job)) continue;
+    auto source = snapshot.job_submission(ns, job_id, earlier.version());
+    if (!source) continue;
+    source->set_version(version);
+    source->set_job_modify_index(job.job_modify_index());
+    return source;
+  }
+  return std::nullopt;
 }
 
 void show_tags(const Snapshot& snapshot, std::initializer_list<schema::Job*> jobs) {

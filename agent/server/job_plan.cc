@@ -49,6 +49,7 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   reply.set_warnings(admission.warnings);
   if (existing) {
     old = existing->decode();
+    model::canonicalize_as_stored(&old);
     reply.set_job_modify_index(existing->job_modify_index());
     job.set_create_index(old.create_index());
   }

@@ -105,6 +105,12 @@ void each_policy(const Snapshot& snapshot, const endpoint::Call& call,
 
 }  // namespace
 
+void show_policies(schema::Job* job) {
+  for (schema::TaskGroup& group : *job->mutable_task_groups()) {
+    if (group.has_scaling()) *group.mutable_scaling() = shown_policy(*job, group);
+  }
+}
+
 io::Task<Outcome<>> JobEndpoint::scale(const schema::JobScaleRequest& request, const Call& call,
                                        schema::JobRegisterReply& reply) {
   STEPPE_CO_TRY_VOID(check_scale_request(request));
@@ -135,6 +141,9 @@ io::Task<Outcome<>> JobEndpoint::scale(const schema::JobScaleRequest& request, c
     }
     STEPPE_CO_TRY_VOID(check_scale(snapshot, *view, *group, request));
     group->set_count(request.count());
+    if (auto source = job_source(snapshot, view->ns(), view->id(), view->version())) {
+      *command.mutable_submission() = *std::move(source);
+    }
     command.set_expected_index(view->job_modify_index());
     if (has_own_work(job)) {
       *command.mutable_eval() = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), "job-scaling");

@@ -12,6 +12,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/job_endpoint.h"
+#include "agent/server/job_items.h"
 
 namespace steppe::server {
 
@@ -106,6 +107,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
     if (!may.ok()) return rpc_error(may.error().message());
   }
   warn_of_waiting(*job, &verdict);
+  model::canonicalize_as_stored(job);
   return Admission{verdict.warning_text()};
 }
 
@@ -264,17 +266,17 @@ io::Task<Outcome<>> JobEndpoint::revert(const schema::JobRevertRequest& request,
     if (request.has_enforce_prior_version() && request.enforce_prior_version() != current->version()) {
       co_return rpc_error(std::format("Current job has version {}; enforcing version {}", current->version(), request.enforce_prior_version()));
     }
-    const auto old = snapshot.job_version(call.space(), request.job_id(), request.job_version());
+    std::optional<schema::Job> old = kept_version(snapshot, *current, request.job_version());
     if (!old) {
       co_return rpc_error(std::format("job \"{}\" in namespace \"{}\" at version {} not found", request.job_id(), call.space(), request.job_version()));
     }
-    job = old->decode();
+    job = *std::move(old);
     job.clear_version_tag();
     job.set_stable(false);
     job.set_stop(false);
     registration.set_enforce_index(true);
     registration.set_job_modify_index(current->job_modify_index());
-    if (auto source = snapshot.job_submission(call.space(), request.job_id(), request.job_version())) *registration.mutable_submission() = *std::move(source);
+    if (auto source = job_source(snapshot, call.space(), request.job_id(), request.job_version())) *registration.mutable_submission() = *std::move(source);
   }
   co_return co_await register_prepared(std::move(job), registration, call, reply);
 }
