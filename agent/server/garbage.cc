@@ -10,6 +10,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/job_items.h"
 #include "agent/server/periodic.h"
 #include "agent/state/job_key.h"
 
@@ -96,7 +97,7 @@ class Collector {
     const bool batch = job.type() == state::JobType::kBatch || job.type() == state::JobType::kSysBatch;
     const bool parent = job.periodic() || job.parameterized();
     if (!job.stop() && (!batch || parent)) return;
-    if (!aged(job.submit_time(), thresholds_.job)) return;
+    if (!aged(job.submit_time(), thresholds_.job) || has_tags(snapshot_, job)) return;
     std::vector<EvalId> evals;
     std::vector<AllocId> allocs;
     for (const state::EvalView& eval : snapshot_.evals_by_job(job.ns(), job.id())) {

@@ -125,6 +125,27 @@ TEST(Scale, policiesKeepTheirIds) {
   schema::ScalingPolicySpecificRequest which;
   which.set_id(before.policies(0).id());
   EXPECT_EQ(cluster.call<Method::kScalingGetPolicy>(which).policy().max(), 3);
+  schema::JobSpecificRequest web;
+  web.set_job_id("web");
+  EXPECT_EQ(cluster.call<Method::kJobGetJob>(web).job().task_groups(0).scaling().id(), which.id());
+}
+
+TEST(JobSource, outlastsScalingAndAStop) {
+  TestCluster cluster;
+  schema::JobRegisterRequest first = registration(test_job("web", 1, "batch"));
+  first.mutable_submission()->set_source("text");
+  cluster.call<Method::kJobRegister>(first);
+  cluster.call<Method::kJobScale>(scale_to(2));
+  schema::JobDeregisterRequest stop;
+  stop.set_job_id("web");
+  cluster.call<Method::kJobDeregister>(stop);
+  cluster.call<Method::kJobRegister>(registration(test_job("web", 7, "batch")));
+  schema::JobSubmissionRequest which;
+  which.set_job_id("web");
+  for (const uint64_t version : {1, 2, 3}) {
+    which.set_version(version);
+    EXPECT_EQ(cluster.call<Method::kJobGetJobSubmission>(which).submission().source(), version < 3 ? "text" : "");
+  }
 }
 
 // Items are kept since cluster version 2.
@@ -180,9 +201,21 @@ TEST(JobTags, keepAVersion) {
   const auto oldest = [&] { return *std::prev(cluster.call<Method::kJobGetJobVersions>(which).versions().end()); };
   EXPECT_EQ(oldest().version(), 0);
   EXPECT_EQ(oldest().version_tag().name(), "good");
+  schema::JobRevertRequest revert;
+  revert.set_job_id("web");
+  cluster.call<Method::kJobRevert>(revert);
+  EXPECT_EQ(cluster.call<Method::kJobGetJobVersions>(which).versions(0).task_groups(0).count(), 1);
+  schema::JobDeregisterRequest stop;
+  stop.set_job_id("web");
+  cluster.call<Method::kJobDeregister>(stop);
+  cluster.run_for(std::chrono::seconds(5));
+  cluster.call<Method::kSystemGarbageCollect>({});
+  ASSERT_TRUE(cluster.snapshot().job("default", "web"));
   cluster.call<Method::kJobUntagVersion>(tag);
   EXPECT_NE(oldest().version(), 0);
   EXPECT_EQ(cluster.failure<Method::kJobUntagVersion>(tag).message(), "tag \"good\" not found on job \"web\"");
+  cluster.call<Method::kSystemGarbageCollect>({});
+  EXPECT_FALSE(cluster.snapshot().job("default", "web"));
 }
 
 TEST(NodePools, comeAndGo) {

@@ -38,6 +38,7 @@ io::Task<Outcome<>> JobEndpoint::get_job(const schema::JobSpecificRequest& reque
     if (!job) return snapshot.table_index(Table::kJobs);
     *reply.mutable_job() = job->decode();
     show_tags(snapshot, {reply.mutable_job()});
+    show_policies(reply.mutable_job());
     return job->modify_index();
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
@@ -109,7 +110,7 @@ io::Task<Outcome<>> JobEndpoint::submission(const schema::JobSubmissionRequest& 
   auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::of_job(Table::kJobSubmission, call.space(), request.job_id())};
     reply.clear_submission();
-    if (auto found = snapshot.job_submission(call.space(), request.job_id(), request.version())) *reply.mutable_submission() = *std::move(found);
+    if (auto found = job_source(snapshot, call.space(), request.job_id(), request.version())) *reply.mutable_submission() = *std::move(found);
     return snapshot.table_index(Table::kJobSubmission);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
