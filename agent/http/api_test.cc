@@ -35,6 +35,21 @@ TEST(BuildRequest, AParameterWithoutAValueIsNotWritten) {
   EXPECT_FALSE(built<schema::FsReadRequest>("GET", "/v1/client/fs/stream/x?path=/a&follow=false").value().follow());
 }
 
+TEST(BuildRequest, BodyAndPathNameTheSame) {
+  const auto why = [](const char* path, const char* body) {
+    const Request request{.method = "PUT", .path = path, .body = body};
+    const auto made = build_request(endpoint::match_route(endpoint::parse_verb("PUT").value(), request.path), request);
+    return made.ok() ? "" : std::string(made.error().message());
+  };
+  EXPECT_EQ(why("/v1/job/a/revert", "{}"), "JobID must be specified");
+  EXPECT_EQ(why("/v1/job/a/stable", R"({"JobID":"b"})"), "Job ID does not match");
+  EXPECT_EQ(why("/v1/job/a/evaluate", R"({"JobID":"b"})"), "JobID not same as job name");
+  for (const char* path : {"/v1/deployment/pause/a", "/v1/deployment/promote/a", "/v1/deployment/allocation-health/a"}) {
+    EXPECT_EQ(why(path, R"({"DeploymentID":"b"})"), "Deployment ID does not match");
+    EXPECT_EQ(why(path, R"({"DeploymentID":"a"})"), "");
+  }
+}
+
 TEST(BuildRequest, AJobWithoutItsWrapperIsToldOfIt) {
   const auto why = [](const char* body) { return std::string(built<schema::JobRegisterRequest>("POST", "/v1/jobs", body).error().message()); };
   EXPECT_EQ(why(R"({"ID": "web", "Type": "batch"})"), "Job must be specified: it stands in \"Job\", as in {\"Job\": {\"ID\": ...}}");

@@ -178,9 +178,23 @@ Outcome<> check_same(pb::Message& root, const endpoint::RouteMatch& match) {
   const endpoint::Method method = match.route->method;
   const bool may_be_left_out = match.route->body == endpoint::RequestBody::kOptional || method == endpoint::Method::kJobDispatch;
   if (body == match.parameters.front().value || (body.empty() && may_be_left_out)) return {};
-  if (method == endpoint::Method::kNodePoolUpsertNodePools) return endpoint::bad_request("Node pool name does not match request path");
-  const bool short_text = method == endpoint::Method::kJobPlan || method == endpoint::Method::kJobDispatch;
-  return endpoint::bad_request(short_text ? "Job ID does not match" : "Job ID does not match name");
+  switch (method) {
+    using enum endpoint::Method;
+    case kNodePoolUpsertNodePools: return endpoint::bad_request("Node pool name does not match request path");
+    case kJobRegister: return endpoint::bad_request("Job ID does not match name");
+    case kJobEvaluate: return endpoint::bad_request("JobID not same as job name");
+    default: return endpoint::bad_request(body.empty() ? "JobID must be specified" : "Job ID does not match");
+  }
+}
+
+// Of two deployments, one in the path and one in the body, neither is known to be meant.
+Outcome<> check_deployment(pb::Message& root, const endpoint::RouteMatch& match) {
+  if (match.parameters.empty() || match.parameters.front().name != "deployment_id") return {};
+  const Place place = find_place(root, "deployment_id");
+  if (place.field == nullptr) return {};
+  const std::string body = place.message->GetReflection()->GetString(*place.message, place.field);
+  if (body.empty() || body == match.parameters.front().value) return {};
+  return endpoint::bad_request("Deployment ID does not match");
 }
 
 }  // namespace
@@ -201,6 +215,7 @@ Outcome<std::unique_ptr<endpoint::Message>> build_request(const endpoint::RouteM
   }
   STEPPE_TRY_VOID(check_job(route.method, *message, request.body));
   STEPPE_TRY_VOID(check_same(*message, match));
+  STEPPE_TRY_VOID(check_deployment(*message, match));
   for (const endpoint::Parameter& parameter : match.parameters) {
     // A body that holds the whole object names it itself (`same` was checked).
     if (find_place(*message, parameter.name).field == nullptr) continue;
