@@ -291,6 +291,12 @@ bool Decoder::decode_block(const BlockVisit& block, const BlockTable& table, Mes
   Message* target = target_of(block, *row, into);
   if (!target) return false;
   decode(block, *row->block, target);
+  if (row->proto == "scaling_policies") {
+    const std::string& type = static_cast<schema::ScalingPolicy*>(target)->type();
+    if (!type.empty() && !seen.emplace(type, block.range).second) {
+      context_.error(block.range, "Duplicate scaling block", std::format("Only one policy of type {} is allowed.", type));
+    }
+  }
   return true;
 }
 

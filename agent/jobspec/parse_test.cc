@@ -236,6 +236,7 @@ TEST(Decode, WrongTypesAreErrors) {
   expect_error(in_group("meta = { a = 1 }\nmeta {\n  b = 2\n}"), "Duplicate meta block");
   expect_error(in_group("update {}\nupdate {}"), "Only one update block is allowed. Another was defined at t.hcl:3");
   expect_error(in_group("volume \"a\" {}\nvolume \"a\" {}"), "Another volume block is named \"a\"");
+  expect_error(in_group("task \"t\" {\n  scaling \"cpu\" {}\n  scaling \"CPU\" {}\n}"), "Duplicate scaling block");
   expect_error(in_group("scaling {}"), "\"max\" is required in a scaling block");
   expect_error(in_group("task \"t\" {\n  logs {\n    enabled = true\n    disabled = false\n  }\n}"),
                "Only one of \"enabled\" and \"disabled\"");
