@@ -232,6 +232,9 @@ done
 says "a configuration with a data directory and a role is valid" 0 '^Configuration is valid!$' steppe config validate "$work/agent.hcl" <(printf 'data_dir = "/tmp/x"\nserver {\n  enabled = true\n}\n')
 mkdir "$work/in.d"; cp "$work/agent.hcl" "$work/in.d/a.hcl"; printf 'data_dir = "/tmp/x"\nclinet {\n}\n' >"$work/in.d/b.hcl"
 says "a directory with a mistake in one file is not" 1 "$work/in.d/b.hcl:2,1-7: .*clinet" steppe config validate "$work/in.d"
+for warning in 'mTLS is not configured' 'an odd number'; do
+  says "two servers with an open API are warned: $warning" 0 "^WARNING: .*$warning" steppe config validate <(printf 'data_dir = "/tmp/x"\nserver {\n  enabled = true\n  bootstrap_expect = 2\n}\n')
+done
 says "without a data directory neither" 1 'data_dir' steppe config validate "$work/agent.hcl"
 says "nor one that is not there" 1 'Error reading configuration: .*/nowhere' steppe config validate "$work/nowhere"
 says "nor an address that is none, which would not start either" 1 'bind_addr "192.168.1.500": expected an IP address' steppe config validate "$work/agent.hcl" <(printf 'data_dir = "/tmp/x"\nbind_addr = "192.168.1.500"\nserver {\n  enabled = true\n}\n')
