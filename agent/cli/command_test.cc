@@ -55,6 +55,7 @@ class CommandTest : public testing::Test {
   std::map<std::string, std::string> answers_;  // "GET /v1/jobs" -> JSON
   std::function<std::string(const http::Request&)> log_;
   std::vector<std::string> asked_, bodies_;
+  std::string next_token_;
 
  private:
   io::Task<void> answer(http::Request& request, http::ResponseWriter& writer) {
@@ -63,6 +64,7 @@ class CommandTest : public testing::Test {
     const auto found = answers_.find(asked_.back());
     http::Response response = found == answers_.end() ? http::Response::text(404, "not found") : http::Response::json(found->second);
     if (log_ && request.path.contains("/logs")) response = http::Response::text(200, log_(request));
+    if (!next_token_.empty()) response.headers.emplace_back("X-Nomad-NextToken", next_token_);
     static_cast<void>(co_await writer.send(std::move(response)));
   }
 
@@ -329,6 +331,60 @@ TEST_F(CommandTest, ChangesANamespaceAndKeepsWhatItIsNotTold) {
   EXPECT_NE(bodies_.back().find("\"owner\": \"sre\""), std::string::npos);
   EXPECT_EQ(run({"namespace", "list"}), 0);
   EXPECT_EQ(said(), "Successfully applied namespace \"two\"!\nName     Description\ndefault  Default shared namespace\ntwo      new\n");
+}
+
+constexpr const char* kSomeId = "12345678-1234-1234-1234-123456789012";
+
+TEST_F(CommandTest, RevertsToAVersionByItsTag) {
+  answers_ = {{"GET /v1/jobs", kJobs},
+              {"GET /v1/job/web-prod/versions", R"({"Versions":[{"Version":4},{"Version":3,"VersionTag":{"Name":"good"}}]})"},
+              {"PUT /v1/job/web-prod/revert", R"({"EvalID":"e"})"}};
+  EXPECT_EQ(run({"job", "revert", "-detach", "web-prod", "good"}), 0);
+  EXPECT_TRUE(bodies_.back().contains(R"("JobVersion":3)")) << bodies_.back();
+  EXPECT_EQ(said(), "Evaluation ID: e\n");
+  EXPECT_EQ(run({"job", "revert", "web-prod", "best"}), 1);
+  EXPECT_TRUE(said().contains("version tag best not found"));
+}
+
+TEST_F(CommandTest, ListsWholeIdsWhenQuietAndNamesTheNextPage) {
+  const std::string list = std::format(R"([{{"ID":"{}"}}])", kSomeId);
+  answers_ = {{"GET /v1/nodes", list}, {"GET /v1/evaluations", list}};
+  EXPECT_EQ(run({"node", "status", "-quiet"}), 0);
+  EXPECT_EQ(said(), std::format("{}\n", kSomeId));
+  next_token_ = "b";
+  EXPECT_EQ(run({"eval", "list", "-page-token", "a", "-per-page", "1"}), 0);
+  EXPECT_TRUE(said().ends_with("\nsteppe eval list -per-page 1 -page-token b\n")) << said();
+  EXPECT_EQ(run({"node", "status", "-per-page=1"}), 0);
+  EXPECT_TRUE(said().ends_with("\nsteppe node status -per-page=1 -page-token b\n")) << said();
+}
+
+TEST_F(CommandTest, SaysWhenAFailedAllocationIsTriedAgain) {
+  const std::string alloc = std::format(R"({{"ID":"{}","TaskGroup":"g","FollowupEvalID":"e"}})", kSomeId);
+  const std::string eval = R"({"ID":"e","WaitUntil":"2200-01-01T00:00:00Z"})";
+  answers_ = {{"GET /v1/jobs", kJobs},
+              {"GET /v1/job/web-prod", "{}"},
+              {"GET /v1/job/web-prod/summary", "{}"},
+              {"GET /v1/job/web-prod/deployment", "null"},
+              {"GET /v1/job/web-prod/allocations", "[" + alloc + "]"},
+              {"GET /v1/job/web-prod/evaluations", "[" + eval + "]"},
+              {"GET /v1/allocations", "[" + alloc + "]"},
+              {std::format("GET /v1/allocation/{}", kSomeId), alloc},
+              {"GET /v1/evaluation/e", eval}};
+  EXPECT_EQ(run({"job", "status", "web-prod"}), 0);
+  EXPECT_TRUE(said().contains("Future Rescheduling Attempts\nTask Group  Eval ID  Eval Time\ng ")) << said();
+  EXPECT_EQ(run({"alloc", "status", kSomeId}), 0);
+  EXPECT_TRUE(said().contains("Reschedule Eligibility = ")) << said();
+}
+
+TEST_F(CommandTest, ShowsAHostsStatisticsWhenAsked) {
+  const std::string node = std::format(R"({{"ID":"{}","Status":"ready"}})", kSomeId);
+  answers_ = {{"GET /v1/nodes", "[" + node + "]"},
+              {std::format("GET /v1/node/{}", kSomeId), node},
+              {std::format("GET /v1/node/{}/allocations", kSomeId), "[]"},
+              {"GET /v1/client/stats", R"({"CPU":[{"CPU":"cpu0","User":12.5}],"Memory":{"Total":1024}})"}};
+  EXPECT_EQ(run({"node", "status", "-stats", kSomeId}), 0);
+  EXPECT_TRUE(said().contains("CPU Stats\nCPU    = cpu0\nUser   = 12.50%\n")) << said();
+  EXPECT_TRUE(said().contains("Memory Stats\nTotal     = 1.0 KiB\n")) << said();
 }
 
 }  // namespace

@@ -38,6 +38,8 @@ refuses "a disk that there is not: refused" '404 .*has no disk /dev/vdx; it has 
 refuses "the disk that it runs from: refused" '409 .*was started from' install -wipe /dev/vda
 answers "the second disk is installed" 'steppe-0\.0\.7\.efi is installed on /dev/vdb with its configuration' install /dev/vdb
 grep -q '^The machine starts from there once the medium .* is out: steppe machine reboot$' "$work/out" && ok "and what to do next is said" || { bad "what to do next"; cat "$work/out"; }
+answers "the list of disks has its first partition at once" 'vdb1 .* STEPPE-' disks
+answers "and its last" 'vdb3 .* STEPPE-' disks
 refuses "what is there is not overwritten unasked" '409 .*an installation of Steppe: say -wipe' install /dev/vdb
 power_off "it powers off" || exit 1
 

@@ -67,6 +67,9 @@ job account 'driver = "exec"
       }'
 until_text "a task has the variables of its account" '^USER=www-data LOGNAME=www-data HOME=/var/www$' log_of account
 expect_text "and so has what is run in it" '^www-data /var/www$' steppe alloc exec -task t "$(alloc_of account)" /bin/sh -c 'echo $USER $HOME'
+expect_text "what a running task has not had yet is null, and details and network are objects" '^\[null,null,"object","object"\]$' \
+  sh -c "curl -s $STEPPE_ADDR/v1/allocation/$(alloc_of account) | jq -c '[(.TaskStates.t | .FinishedAt, .LastRestart, (.Events[0].Details | type)), (.NetworkStatus | type)]'"
+expect_text "an empty list has an index to wait on" '^X-Nomad-Index: 1\b' curl -si "$STEPPE_ADDR/v1/deployments"
 
 job script 'driver = "exec"
       config {
