@@ -135,6 +135,23 @@ job volume 'driver = "raw_exec"
     }'
 until_text "a volume that does not fit is named" 'host_volume library is read-only, and volume books is not' steppe job status volume
 
+steppe job stop -detach volume >/dev/null
+expect_text "a stopped job still has its file" '^job "volume"' steppe job inspect -hcl volume
+steppe job inspect volume >"$work/stopped.json"
+expect_text "its JSON is run with a word" '"Stop": true: left out' steppe job run -detach -json "$work/stopped.json"
+expect_text "and it is stopped no more" '"Stop": *false' steppe operator api /v1/job/volume
+
+printf 'variable "v" {}\njob "marked" {\n  name = var.v\n}\n' >"$work/marked.hcl"
+printf '\xef\xbb\xbf{"v": "read"}' >"$work/marked.json"
+expect_text "variables in JSON may begin with a byte-order mark" '"Name": *"read"' steppe job run -output -var-file "$work/marked.json" "$work/marked.hcl"
+
+job vault 'driver = "raw_exec"
+      vault {}
+      config {
+        command = "/bin/true"
+      }'
+until_text "a job with Vault waits for a node that has it" 'Constraint .*attr.vault.version' steppe job status vault
+
 quiet=$(steppe operator api "/v1/client/fs/logs/$(alloc_of account)?task=t&type=stdout&origin=end&offset=0&plain=true")
 [ "$quiet" = "USER=www-data LOGNAME=www-data HOME=/var/www" ] && ok "a log from its end begins with what is there" || bad "a log from its end begins with what is there: $quiet"
 
