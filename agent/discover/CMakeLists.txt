@@ -1,2 +1,2 @@
-# Servers that no configuration names: those on this network say where they are (multicast DNS).
+# Servers that no configuration names: the text of a provider, multicast DNS, SRV records.
 steppe_room(agent/discover ROOMS init/base init/io SYSTEM resolv)

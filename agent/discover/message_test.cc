@@ -58,7 +58,7 @@ TEST(Provider, IsReadAsGoDiscoverWritesIt) {
   ASSERT_TRUE(other.ok()) << other.error().message();
   EXPECT_EQ(other->type, "_nomad._tcp.example");
   EXPECT_EQ(other->timeout, std::chrono::seconds(5));
-  EXPECT_EQ(parse_provider("provider=aws tag_key=a").error().code(), Code::kUnsupported);
+  EXPECT_EQ(parse_provider("provider=linode tag_name=a").error().code(), Code::kUnsupported);
   for (const char* wrong : {"provider=mdns service=", "provider=mdns timeout=soon", "provider=mdns timeout=-1s",
                             "provider=mdns colour=red", "provider=mdns mdns"})
     EXPECT_EQ(parse_provider(wrong).error().code(), Code::kInvalid) << wrong;

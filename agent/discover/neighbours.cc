@@ -5,7 +5,6 @@
 #include <format>
 #include <utility>
 
-#include "init/base/text.h"
 #include "init/io/multicast.h"
 #include "init/io/scope.h"
 #include "init/io/wait.h"
@@ -19,7 +18,6 @@ constexpr Duration kQuiet = std::chrono::milliseconds(300);  // nobody new for a
 constexpr Duration kLookAtCards = std::chrono::seconds(10);  // some come later, others get their address later
 constexpr size_t kLargest = 9000;                            // RFC 6762, 17
 constexpr int kAtOnce = 32;                                  // packets: then others have their turn on the loop
-constexpr size_t kMostServers = 64;                          // that are found; a network may say anything
 
 // What was sent to this machine alone may come from anywhere, in anybody's name: it gets no answer (RFC 6762, 11).
 void answer_all(const io::MulticastSocket& socket, std::string_view type,
@@ -47,52 +45,7 @@ io::Task<void> serve(io::Loop& loop, io::MulticastSocket socket, std::string typ
   }
 }
 
-Result<> set(Provider& provider, std::string_view key, std::string_view value, std::string& service,
-             std::string& domain) {
-  if (key == "provider") {
-    if (value == "mdns") return {};
-    return Error(Code::kUnsupported,
-                 std::format("provider={}: only provider=mdns is there yet: name addresses, or a DNS name that has all "
-                             "of them",
-                             value));
-  }
-  const bool names = key == "service" || key == "domain";
-  if (names && (value.empty() || value.size() > 100))
-    return Error(Code::kInvalid, std::format("{}= names nothing", key));
-  if (names) {
-    (key == "service" ? service : domain) = value;
-    return {};
-  }
-  if (key == "timeout") {
-    STEPPE_TRY(provider.timeout, parse_duration(value).wrap("timeout"));
-    if (provider.timeout > Duration::zero() && provider.timeout <= std::chrono::minutes(1)) return {};
-    return Error(Code::kInvalid, std::format("timeout={}: expected more than nothing, up to 1m", value));
-  }
-  if (key == "v4" || key == "v6") return {};  // both are asked
-  return Error(Code::kInvalid,
-               std::format("provider=mdns has no \"{}\"; it has service, domain and timeout", std::string(key)));
-}
-
 }  // namespace
-
-bool is_provider(std::string_view text) { return text.contains("provider="); }
-
-Result<Provider> parse_provider(std::string_view text) {
-  Provider out;
-  std::string service = "_steppe._tcp", domain = "local";
-  for (std::string_view word : split(text, ' ')) {
-    word = trim(word);
-    if (word.empty()) continue;
-    const size_t equals = word.find('=');
-    if (equals == std::string_view::npos)
-      return Error(Code::kInvalid, std::format("\"{}\" in \"{}\": expected key=value", word, text));
-    std::string_view value = word.substr(equals + 1);
-    if (value.size() >= 2 && value.front() == '"' && value.back() == '"') value = value.substr(1, value.size() - 2);
-    STEPPE_TRY_VOID(set(out, word.substr(0, equals), value, service, domain));
-  }
-  out.type = service + "." + domain;
-  return out;
-}
 
 Result<std::vector<io::Address>> find_neighbours(const Provider& provider, const Clock& clock) {
   std::vector<io::MulticastSocket> sockets;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/discover/message.h"
+#include "agent/discover/provider.h"
 #include "init/base/clock.h"
 #include "init/base/log.h"
 #include "init/base/result.h"
@@ -15,16 +16,6 @@
 #include "init/io/task.h"
 
 namespace steppe::discover {
-
-// Whom to ask for servers, as go-discover writes it: "provider=mdns", with service=_TYPE._tcp, domain=local, timeout=1s
-// behind it where these are other ones.
-struct Provider {
-  std::string type = "_steppe._tcp.local";
-  Duration timeout = std::chrono::seconds(1);
-};
-bool is_provider(std::string_view text);
-// kUnsupported: another provider than mdns. kInvalid says which word is wrong.
-Result<Provider> parse_provider(std::string_view text);
 
 // (blocks, for the timeout at most) All that answer on the networks of this machine. kNotFound: nobody does.
 Result<std::vector<io::Address>> find_neighbours(const Provider& provider, const Clock& clock);
