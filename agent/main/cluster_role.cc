@@ -6,6 +6,7 @@
 #include <format>
 
 #include "agent/discover/neighbours.h"
+#include "agent/discover/srv.h"
 #include "agent/server/introduction.h"
 #include "agent/state/table.h"
 #include "init/base/assert.h"
@@ -94,9 +95,11 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   // A server that is told of no others is a cluster by itself.
   if (joining.expects == 0 && joining.others.empty()) joining.expects = 1;
   // Alone among others that are told the same, each would found a cluster of its own.
-  const auto on_this_network = [](const mesh::ServerAddress& one) { return discover::is_provider(one.host); };
+  const auto names_many = [](const mesh::ServerAddress& one) {
+    return one.source != nullptr || discover::is_srv_name(one.host);
+  };
   const bool many =
-      static_cast<int64_t>(joining.others.size()) >= kFounders || std::ranges::any_of(joining.others, on_this_network);
+      static_cast<int64_t>(joining.others.size()) >= kFounders || std::ranges::any_of(joining.others, names_many);
   if (joining.as_needed && joining.expects <= 1) joining.expects = many ? kFounders : 1;
   server::Replica::Parts parts{loop,        io::system_rng(), parts_.logger, parts_.metrics,
                                *directory_, *raft_directory_, *mesh_};
@@ -202,15 +205,14 @@ io::Task<void> ClusterRole::watch_nodes(std::stop_token stop) {
 io::Task<void> ClusterRole::be_found(std::stop_token stop) {
   if (server_ == nullptr) co_return;
   for (const mesh::ServerAddress& other : settings_.join.servers) {
-    if (!discover::is_provider(other.host)) continue;
-    STEPPE_ASSERT(discover::parse_provider(other.host).ok());  // as the configuration was read
+    const Result<discover::Provider> provider = discover::parse_provider(other.host);
+    if (!provider.ok() || provider->kind != discover::Provider::Kind::kMdns) continue;
     const auto offer = [this]() -> std::optional<discover::Offer> {
       const Result<io::Address> at = io::Address::parse(server_->own().rpc_address);
       if (!at.ok()) return std::nullopt;
       return discover::Offer{.name = settings_.name, .at = *at};
     };
-    co_await discover::answer_neighbours(parts_.loop, parts_.logger, discover::parse_provider(other.host)->type, offer,
-                                         stop);
+    co_await discover::answer_neighbours(parts_.loop, parts_.logger, provider->type, offer, stop);
     co_return;
   }
 }

@@ -2,7 +2,6 @@
 
 #include <format>
 
-#include "agent/discover/neighbours.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -16,11 +15,7 @@ constexpr Duration kLongestPatience = std::chrono::years(100);  // more does not
 Result<> add_addresses(const config::TextList& from, uint16_t port, std::string_view key,
                        std::vector<mesh::ServerAddress>& into) {
   for (const std::string& text : from) {
-    if (discover::is_provider(text)) {
-      into.push_back({.host = text, .port = 0});
-      continue;
-    }
-    STEPPE_TRY(mesh::ServerAddress address, mesh::ServerAddress::parse(text, port).wrap(key));
+    STEPPE_TRY(mesh::ServerAddress address, mesh::ServerAddress::configured(text, port).wrap(key));
     into.push_back(std::move(address));
   }
   return {};

@@ -173,16 +173,18 @@ io::Task<void> Mesh::carry(ConnectionPtr connection) {
 }
 
 io::Task<Result<ConnectionPtr>> Mesh::connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline) {
-  STEPPE_CO_TRY(std::vector<io::Address> places, co_await look_up(loop_, address));
+  STEPPE_CO_TRY(std::vector<io::Address> places, co_await look_up(loop_, address, deadline.stop));
+  const bool several = places.size() > 1 || address.source != nullptr;
   STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream,
-                co_await io::connect_any(loop_, network_, std::move(places), deadline));
+                co_await io::connect_any(loop_, network_, some_at_random(std::move(places), rng_), deadline));
+  const std::string dialled = several ? stream->peer().text() : address.text();
   STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, co_await settings_.credentials.connect(std::move(stream), deadline));
   STEPPE_CO_TRY(Peer peer, co_await greet(*link, settings_.card, purpose, settings_.trust, deadline));
   if (peer.role != endpoint::CertificateRole::kServer)
     co_return Error(Code::kDenied, std::format("{} is no server", peer.card.name));
   peer.purpose = purpose;
   met_strict_server_ = met_strict_server_ || (peer.nodes_prove && peer.knows_node);
-  co_return join_up(std::move(link), std::move(peer), address.text(), purpose == Purpose::kCalls);
+  co_return join_up(std::move(link), std::move(peer), dialled, purpose == Purpose::kCalls);
 }
 
 io::Task<Result<ConnectionPtr>> Mesh::dial(ServerAddress address, io::Deadline deadline) {
@@ -270,7 +272,9 @@ io::Task<void> Mesh::keep_one(std::stop_token stop) {
     std::stop_source with_it;
     const std::stop_callback end(stop, [&] { (*made)->session->close(); });
     io::Scope beside(loop_);
-    beside.spawn(be_called(address, with_it.get_token()));
+    // To the same server, where the address stands for several.
+    beside.spawn(
+        be_called(ServerAddress::parse((*made)->address, address.port).value_or(address), with_it.get_token()));
     changed_.pulse();
     co_await carry(*made);
     with_it.request_stop();

@@ -33,7 +33,7 @@ io::Task<Outcome<std::unique_ptr<typename endpoint::Messages<M>::Reply>>> ask(
 io::Task<std::vector<mesh::ServerAddress>> Replica::places() {
   std::vector<mesh::ServerAddress> out;
   for (const mesh::ServerAddress& other : std::vector(joining_.others)) {
-    auto found = co_await mesh::look_up(parts_.loop, other);
+    auto found = co_await mesh::look_up(parts_.loop, other, scope_.token(), parts_.logger);
     if (!found.ok()) {
       parts_.logger.debug("no server is found there", {{"address", other.text()}, {"error", found.error()}});
       continue;
