@@ -115,6 +115,17 @@ constexpr const char* kJson = R"({
   "consul": {"address": "1.2.3.4:8500"}, "limits": {"http_max_conns_per_client": 0}
 })";
 
+TEST(Config, AProvidersCredentialsAreNotShown) {
+  const std::string list = " = [\"provider=digitalocean tag_name=a api_token=MARK\"]\n";
+  const std::string block = "server_join {\nretry_join" + list + "start_join" + list + "}\n}\n";
+  const Loaded loaded = load_texts({"server {\nretry_join" + list + block + "client {\nservers" + list + block});
+  ASSERT_EQ(loaded.error, "");
+  const std::string shown = show_as_nomad(loaded.config, {});
+  EXPECT_TRUE(shown.contains("tag_name=a api_token=") && !shown.contains("MARK")) << shown;
+  for (const auto& [key, value] : flatten(loaded.config)) EXPECT_FALSE(value.contains("MARK")) << key;
+  EXPECT_TRUE(check_text("x", "server { retry_join = [\"provider=mdns\"] }").ok());
+}
+
 TEST(Config, ReadsHcl) {
   Loaded loaded = load_texts({kHcl});
   ASSERT_EQ(loaded.error, "");

@@ -7,6 +7,7 @@
 #include "agent/config/judge.h"
 #include "agent/config/places.h"
 #include "agent/config/section.h"
+#include "agent/config/join_credentials.h"
 #include "agent/discover/neighbours.h"
 #include "init/base/text.h"
 #include "init/hcl/parser.h"
@@ -250,7 +251,7 @@ Changes compare(const AgentConfig& before, const AgentConfig& after) {
 
 TextMap flatten(const AgentConfig& config) {
   std::set<std::string> secrets;
-  TextMap values = list_all(config, secrets);
+  TextMap values = list_all(without_join_credentials(config), secrets);
   for (const std::string& path : secrets) values[path] = "<redacted>";
   return values;
 }

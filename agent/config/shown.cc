@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/config/fields.h"
+#include "agent/config/join_credentials.h"
 #include "init/base/text.h"
 #include "init/base/version.h"
 #include "init/json/writer.h"
@@ -540,7 +541,7 @@ void write_host_volumes(json::Writer& writer, const Client& client) {
 
 void write_rows(json::Writer& writer, const AgentConfig& config) {
   static const ConfigMap defaults = tree_of({});
-  const ConfigMap settings = tree_of(config);
+  const ConfigMap settings = tree_of(without_join_credentials(config));
   // What nobody changed, or said: null.
   const auto changed = [&](std::string_view key) -> const ConfigValue* {
     if (key.empty()) return nullptr;

@@ -38,6 +38,14 @@ std::string without_controls(std::string_view line) {
   return out;
 }
 
+// Where a cloud's credential begins in a line of retry_join; the line's size without one.
+size_t credential_in(std::string_view line) {
+  size_t first = line.size();
+  if (!line.contains("provider")) return first;
+  for (const std::string_view key : {"access_key", "_token"}) first = std::min(first, line.find('=', line.find(key)));
+  return first;
+}
+
 std::string excerpt_of(const Source& source, Range range, uint32_t line_number) {
   std::string_view text = source.text;
   size_t at = std::min<size_t>(range.start, text.size());
@@ -45,6 +53,7 @@ std::string excerpt_of(const Source& source, Range range, uint32_t line_number) 
   while (begin > 0 && text[begin - 1] != '\n') --begin;
   size_t end = at;
   while (end < text.size() && text[end] != '\n' && text[end] != '\r') ++end;
+  const size_t credential = begin + credential_in(text.substr(begin, end - begin));
   // A very long line is cut around the place, at code point borders.
   if (at - begin > kMaxExcerptBytes / 2) {
     begin = at - kMaxExcerptBytes / 2;
@@ -56,7 +65,8 @@ std::string excerpt_of(const Source& source, Range range, uint32_t line_number) 
   }
   std::string_view line = text.substr(begin, end - begin);
   std::string number = std::format("{:5} | ", line_number);
-  const std::string printable = without_controls(line);
+  std::string printable = without_controls(line);
+  for (size_t i = std::max(begin, credential + 1); i < end; ++i) printable[i - begin] = '*';
   size_t from = std::min(at - begin, line.size());
   size_t to = std::clamp<size_t>(range.end > begin ? range.end - begin : 0, from, line.size());
   return number + printable + "\n      | " + carets_under(printable, from, to);

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+
+#include "agent/config/agent_config.h"
+#include "agent/discover/provider.h"
+
+namespace steppe::config {
+
+// For whoever prints a configuration: a provider's text may hold the keys to a cloud.
+inline AgentConfig without_join_credentials(AgentConfig config) {
+  for (TextList* list : {&config.server.join.start_join, &config.server.join.retry_join, &config.client.servers,
+                         &config.client.join.start_join, &config.client.join.retry_join}) {
+    for (std::string& text : *list) text = discover::without_credentials(text);
+  }
+  return config;
+}
+
+}  // namespace steppe::config
