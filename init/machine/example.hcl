@@ -51,10 +51,15 @@ network {
 
 # The cluster to join: the same block on each machine, the first ones included. servers = ["provider=mdns"] names nobody: machines of
 # one network find each other. Three of those named here found it, or the one where there are
-# fewer; the cluster keeps three servers, and every other machine works for them.
+# fewer; the cluster keeps three servers, and every other machine works for them. Names of SRV records and the providers of clouds stand here too
+# (agent/discover/README.md).
 join {
   servers = ["10.0.0.3", "server.example.org:4648", "[fd00::3]:4648"]
   key     = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=" # without: whoever reaches a machine may join as a server. openssl rand -base64 32
+
+  server_target = 3     # servers that the cluster keeps: 1, 3, 5, 7 or 9. The same on each machine
+  rack          = "r1"  # where this one stands; servers are spread over racks. Without: anywhere
+  discard       = false # false: a machine that ran alone and has jobs does not join. true gives them up; signed or applied documents only
 }
 
 time {

@@ -59,12 +59,6 @@ Result<> check_pem(std::string_view text) {
   bool fit = text.starts_with("-----BEGIN CERTIFICATE-----") && text.ends_with("-----END CERTIFICATE-----") && text.size() < 64 << 10;
   return fit ? Result<>() : Result<>(Code::kInvalid, "is no PEM certificate (-----BEGIN CERTIFICATE-----)");
 }
-Result<> check_join_key(std::string_view text) {
-  const Result<std::string> bytes = unbase64(text);
-  const size_t size = bytes.ok() ? bytes->size() : 0;
-  if (size == 16 || size == 24 || size == 32) return {};
-  return {Code::kInvalid, "is no key: 32 random bytes in base64, as `openssl rand -base64 32` prints them"};  // not shown: it may nearly be one
-}
 Result<> check_sha256(std::string_view text) {
   return text.size() == 64 && hex_digits(text) ? Result<>() : Result<>(unfit(text, "the 64 hex digits of a SHA-256"));
 }
@@ -206,11 +200,20 @@ void read_identity(BodyReader& reader, Identity& identity) {
     if (key.contains('\0') || value.contains('\0')) reader.error("meta", "a name or value has a zero byte");
 }
 
+void read_join(BodyReader& reader, Join& join) {
+  const bool named = reader.texts("servers", join.servers, check_join_server);
+  reader.text("key", join.key, check_join_key);
+  reader.flag("discard", join.discard);
+  reader.integer("server_target", join.server_target, 1, 9);
+  reader.text("rack", join.rack, check_word);
+  if (join.server_target != 0 && join.server_target % 2 == 0)
+    reader.error("server_target", "is even, expected 1, 3, 5, 7 or 9: one server fewer survives as many losses");
+  if (!named && (join.discard || join.server_target != 0 || !join.rack.empty()))
+    reader.error("servers", "is missing: discard, server_target and rack are about the cluster that it names");
+}
+
 void read_rest(BodyReader& reader, MachineConfig& config, const std::function<void(Section, const hcl::Block*)>& given) {
-  given(Section::kJoin, reader.block("join", [&](BodyReader& inner) {
-    inner.texts("servers", config.join.servers, check_server);
-    inner.text("key", config.join.key, check_join_key);
-  }));
+  given(Section::kJoin, reader.block("join", [&](BodyReader& inner) { read_join(inner, config.join); }));
   given(Section::kTime, reader.block("time", [&](BodyReader& inner) { inner.texts("servers", config.time.servers, check_server); }));
   given(Section::kDisks, reader.block("disks", [&](BodyReader& inner) {
     inner.block("system", [&](BodyReader& disk) { read_disk(disk, config.disks.system); });
@@ -301,6 +304,41 @@ Result<> check_server(std::string_view text) {
   return fit ? Result<>() : Result<>(unfit(text, "a host, host:port or [IPv6]:port"));
 }
 
+Result<> check_join_server(std::string_view text) {
+  if (text.contains('=')) {
+    const bool printable = std::ranges::none_of(text, [](unsigned char c) { return c < 0x20 || c == 0x7f; });
+    if (printable && (text.starts_with("provider=") || text.contains(" provider="))) return {};
+    // Not shown: it may hold a credential.
+    return {Code::kInvalid, "is no provider: expected one line of provider=NAME key=value …"};
+  }
+  std::string name(text);
+  std::ranges::replace(name, '_', 'x');
+  const std::vector<std::string_view> labels = split(text, '.');
+  const bool srv = labels.size() >= 3 && labels[0].starts_with('_') && labels[1].starts_with('_');
+  return srv && check_hostname(name).ok() ? Result<>() : check_server(text);
+}
+
+Result<> check_join_key(std::string_view text) {
+  const Result<std::string> bytes = unbase64(text);
+  const size_t size = bytes.ok() ? bytes->size() : 0;
+  if (size == 16 || size == 24 || size == 32) return {};
+  return {Code::kInvalid, "is no key: 32 random bytes in base64, as `openssl rand -base64 32` prints them"};  // not shown: it may nearly be one
+}
+
+std::string hcl_text(std::string_view text) {
+  std::string out = "\"";
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '"' || c == '\\') out += '\\';
+    if ((c == '$' || c == '%') && i + 1 < text.size() && text[i + 1] == '{') out += c;  // "$${" is "${"
+    if (c == '\n') out += "\\n";
+    else if (c == '\t') out += "\\t";
+    else if (c == '\r') out += "\\r";
+    else out += c;
+  }
+  return out + '"';
+}
+
 Result<> check_url(std::string_view text) {
   bool safe = text.starts_with("https://"), plain = text.starts_with("http://");
   std::string_view rest = text.substr(safe ? 8 : plain ? 7 : 0);
@@ -363,6 +401,10 @@ Result<MachineConfig> validate_machine_config(std::string name, std::string text
   if (diagnostics.has_errors()) return diagnostics.to_error();
   if (agent && config.given.contains(Section::kAgent))
     STEPPE_TRY_VOID(agent(name, std::string(config.agent_line - 1, '\n') + config.agent));
+  for (const std::string& server : config.join.servers) {
+    if (agent && server.contains('='))
+      STEPPE_TRY_VOID(agent(name, "server { retry_join = [" + hcl_text(server) + "] }").wrap("join.servers"));
+  }
   return config;
 }
 

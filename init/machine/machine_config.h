@@ -31,8 +31,11 @@ struct Identity {
   bool operator==(const Identity&) const = default;
 };
 struct Join {
-  std::vector<std::string> servers;  // "host", "host:port"
+  std::vector<std::string> servers;  // "host", "host:port", "_service._tcp.domain", "provider=…"
   std::string key;                   // that the cluster's servers share: 32 bytes in base64
+  bool discard = false;              // a machine that ran alone joins although it has jobs, which end
+  int64_t server_target = 0;         // servers that the cluster keeps; 0: the agent's default
+  std::string rack;                  // servers are spread over racks
   bool operator==(const Join&) const = default;
 };
 struct Time {
@@ -104,8 +107,14 @@ Result<> check_hostname(std::string_view text);
 Result<> check_word(std::string_view text);        // at most 128 bytes without spaces
 Result<> check_datacenter(std::string_view text);  // a word that is no pattern
 Result<> check_server(std::string_view text);  // "host", "host:port", "[v6]:port"
+// The same, a name of SRV records, or a provider. A provider's keys are the agent's to check.
+Result<> check_join_server(std::string_view text);
+Result<> check_join_key(std::string_view text);
 // "https://…", or "http://…#sha256=HEX": what is fetched without TLS must be known beforehand.
 Result<> check_url(std::string_view text);
 Result<> check_proxy_url(std::string_view text);
+
+// As a string of HCL: quotes, backslashes, line ends and template openings escaped.
+std::string hcl_text(std::string_view text);
 
 }  // namespace steppe::machine

@@ -128,6 +128,24 @@ TEST(MachineConfig, ItsExampleHasEveryName) {
   EXPECT_EQ(reference::unexplained_names(without, faults, like), (std::vector<std::string>{"bond: mtu", "link: mtu", "vlan: mtu"}));
 }
 
+TEST(MachineConfig, JoinIsChecked) {
+  const auto block = [](const std::string& inside) { return "version = 1\njoin {\n" + inside + "\n}\n"; };
+  for (const std::string server : {"provider=mdns", "_steppe._tcp.example.org", "tag_value=a provider=gce"})
+    EXPECT_EQ(faults(block("servers = [\"" + server + "\"]")), "");
+  for (const std::string wrong : {"server_target = 4", "server_target = 0", "server_target = 11", "rack = \"a b\""})
+    EXPECT_TRUE(faults(block("servers = [\"a\"]\n" + wrong)).contains("steppe.hcl:4")) << wrong;
+  EXPECT_TRUE(faults(block("discard = true")).contains("is missing"));
+  EXPECT_NE(faults(block("servers = [\"_a.b\"]")), "");
+  for (const char* line : {R"(servers = ["provider=hetzner api_token=MARK", "a b"])",
+                           R"(servers = ["provider=hetzner api_token=MARK])"}) {
+    const std::string said = faults(block(line));
+    EXPECT_TRUE(said.contains("api_token=****") && !said.contains("MARK")) << said;
+  }
+  const auto echo = [](const std::string&, const std::string& text) { return Result<>(Code::kInvalid, text); };
+  EXPECT_EQ(validate_machine_config("x", block(R"(servers = ["a", "provider=x k=\"v\""])"), echo).error().message(),
+            R"(join.servers: server { retry_join = ["provider=x k=\"v\""] })");
+}
+
 TEST(MachineConfig, SaysWhatIsWrongAndWhere) {
   struct Case {
     const char* text;
@@ -354,6 +372,8 @@ TEST(Sources, UnsignedOnesSetNoKeysNoWipeNoSecurityVersion) {
       {"disks {\n system {\n serial = \"x\"\n wipe = true\n }\n}", false, false}, {"disks {\n data {\n serial = \"x\"\n wipe = true\n }\n}", false, false},
       {"keys {\n trusted = " + pem + "\n}", false, false}, {"ca {\n certificates = " + pem + "\n}", false, false},
       {"security { version = 1 }", false, false},
+      {"join {\n servers = [\"a\"]\n discard = true\n}", false, false},
+      {"join {\n servers = [\"a\"]\n discard = false\n rack = \"r\"\n server_target = 5\n}", true, true},
   };
   for (const Case& c : cases) {
     for (Trust trust : {Trust::kSigned, Trust::kLocal, Trust::kRemote}) {

@@ -77,7 +77,7 @@ std::optional<Result<>> take(const Setting& setting, MachineConfig& config) {
   if (name == "datacenter") return in(Section::kIdentity, set_text(setting.value, identity.datacenter, check_datacenter));
   if (name == "node_class") return in(Section::kIdentity, set_text(setting.value, identity.node_class, check_word));
   if (name == "node_pool") return in(Section::kIdentity, set_text(setting.value, identity.node_pool, check_word));
-  if (name == "retry_join") return in(Section::kJoin, add_list(setting.value, config.join.servers, check_server));
+  if (name == "retry_join") return in(Section::kJoin, add_list(setting.value, config.join.servers, check_join_server));
   if (name == "ntp") return in(Section::kTime, add_list(setting.value, config.time.servers, check_server));
   if (name == "dns") {
     std::vector<std::string> servers;
@@ -220,9 +220,10 @@ Merged merge(const std::vector<Fragment>& fragments, hcl::Diagnostics& diagnosti
       if (!fragment->config.given.contains(section)) continue;
       std::string name(section_name(section));
       bool wipe = section == Section::kDisks && wipes(fragment->config.disks);
-      if (!may_set(fragment->trust, section) || (wipe && fragment->trust != Trust::kSigned)) {
+      const bool discard = section == Section::kJoin && fragment->config.join.discard;
+      if (!may_set(fragment->trust, section) || ((wipe || discard) && fragment->trust != Trust::kSigned)) {
         diagnostics.error(fragment->name, "Not allowed here",
-                          "\"" + std::string(wipe ? "wipe" : name) + "\" is not taken from an unsigned source (" +
+                          "\"" + std::string(wipe ? "wipe" : discard ? "discard" : name) + "\" is not taken from an unsigned source (" +
                               std::string(origin_name(fragment->origin)) +
                               "): sign the document with a key of this machine's image (steppe-image sign), or apply it over its API");
         continue;

@@ -30,7 +30,7 @@ enum class Trust : uint8_t { kSigned, kLocal, kRemote };
 // What an unsigned source of that kind has by nature.
 Trust trust_of(Origin origin);
 // Identity, network and join may come from anywhere; time, proxy, agent and a choice of disks without `wipe` also from
-// local sources; keys, ca, wipe and the security version only from signed ones.
+// local sources; keys, ca, wipe, discard and the security version only from signed ones.
 bool may_set(Trust trust, Section section);
 
 struct Fragment {

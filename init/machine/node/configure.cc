@@ -81,26 +81,15 @@ std::string identity_settings(const machine::MachineConfig& config) {
 std::string joining(const machine::Join& join) {
   std::string list;
   for (const std::string& server : join.servers) list += (list.empty() ? "" : ", ") + hcl_text(server);
-  std::string key;
-  if (!join.key.empty()) key = std::format("  encrypt   = {}\n", hcl_text(join.key));
-  return std::format("addresses {{\n  rpc  = \"0.0.0.0\"\n  serf = \"0.0.0.0\"\n}}\nserver {{\n  enabled   = true\n  as_needed = true\n{}  server_join {{\n    retry_join = [{}]\n  }}\n}}\n", key, list);
+  std::string more;
+  if (!join.key.empty()) more = std::format("  encrypt   = {}\n", hcl_text(join.key));
+  if (join.discard) more += "  discard_alone = true\n";
+  if (join.server_target != 0) more += std::format("  server_target = {}\n", join.server_target);
+  set(more, "  ", "redundancy_zone", join.rack);
+  return std::format("addresses {{\n  rpc  = \"0.0.0.0\"\n  serf = \"0.0.0.0\"\n}}\nserver {{\n  enabled   = true\n  as_needed = true\n{}  server_join {{\n    retry_join = [{}]\n  }}\n}}\n", more, list);
 }
 
 }  // namespace
-
-std::string hcl_text(std::string_view text) {
-  std::string out = "\"";
-  for (size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (c == '"' || c == '\\') out += '\\';
-    if ((c == '$' || c == '%') && i + 1 < text.size() && text[i + 1] == '{') out += c;  // "$${" is "${"
-    if (c == '\n') out += "\\n";
-    else if (c == '\t') out += "\\t";
-    else if (c == '\r') out += "\\r";
-    else out += c;
-  }
-  return out + '"';
-}
 
 RawSources read_sources(const std::string& root, std::vector<std::string>& problems) {
   RawSources out;

@@ -89,7 +89,6 @@ inline constexpr std::string_view kTimePool = "2.pool.ntp.org";
 // Pure.
 std::string time_servers(const machine::Time& configured, const std::vector<network::Lease>& leases);
 
-// As a string of HCL: quotes, backslashes, line ends and template openings escaped.
-std::string hcl_text(std::string_view text);
+using machine::hcl_text;
 
 }  // namespace steppe::node

@@ -56,6 +56,14 @@ TEST(Configure, TheKernelsArgumentsComeBeforeTheDocument) {
   EXPECT_FALSE(agent_files(found.config, "/run/steppe", false).contains("30-agent.hcl"));
 }
 
+TEST(Configure, JoinBecomesTheAgentsServerBlock) {
+  machine::MachineConfig config;
+  config.join = {.servers = {"provider=mdns"}, .key = "", .discard = true, .server_target = 5, .rack = "r1"};
+  const std::string text = agent_files(config, "/run/steppe", true)["15-alone.hcl"];
+  EXPECT_TRUE(text.contains("  discard_alone = true\n  server_target = 5\n  redundancy_zone = \"r1\"\n  server_join {"))
+      << text;
+}
+
 TEST(Configure, WhoeverSaysWhereAMachineBelongsDoesNotOpenIt) {
   const Configuration found = configure({"steppe.retry_join=10.0.0.1", {}, std::nullopt, {}, {}});
   EXPECT_TRUE(found.complete);
