@@ -63,6 +63,7 @@ Result<> make_disk_image(const spec::Spec& spec, const DiskContent& content, Byt
     return bench.run(
         {.program = std::move(program), .arguments = std::move(words), .input = input, .environment = fixed});
   };
+  if (!content.config.empty()) STEPPE_TRY_VOID(work.write("disk.raw", {}, 0600));
   STEPPE_TRY_VOID(run("truncate", {"-s", std::to_string(layout.size.count), raw}));
   STEPPE_TRY_VOID(run("sfdisk", {"--quiet", "--no-reread", "--no-tell-kernel", raw}, disk::sfdisk_script(layout)));
   STEPPE_TRY_VOID(
@@ -81,6 +82,11 @@ Result<> make_disk_image(const spec::Spec& spec, const DiskContent& content, Byt
   if (!content.extensions.empty()) STEPPE_TRY_VOID(run("mmd", {"-i", fat, "::/EFI/steppe", "::/EFI/steppe/extensions"}));
   for (const auto& [digest, file] : content.extensions)
     STEPPE_TRY_VOID(run("mcopy", {"-i", fat, file, std::format("::/EFI/steppe/extensions/{}.ext", digest)}));
+  if (!content.config.empty()) {
+    STEPPE_TRY_VOID(work.write("config.part", as_bytes(content.config), 0600));
+    STEPPE_TRY_VOID(run("mcopy", {"-i", fat, scratch + "/config.part", "::/steppe.hcl"}));
+    STEPPE_TRY_VOID(work.remove_tree("config.part"));
+  }
   STEPPE_TRY_VOID(run("mv", {"-f", raw, path}));
   return {};
 }
@@ -92,6 +98,8 @@ Result<> make_qcow2(const std::string& raw, const std::string& path, Compress co
   std::vector<std::string> words = {"convert", "-f", "raw", "-O", "qcow2", "-m", "1", "-o", "compat=1.1"};
   if (compress == Compress::kYes) words.emplace_back("-c");
   words.insert(words.end(), {raw, made});
+  // With the disk image's permissions from the start: it may hold a cluster's key.
+  STEPPE_TRY_VOID(bench.run({.program = "cp", .arguments = {"--attributes-only", "--preserve=mode", raw, made}}));
   STEPPE_TRY_VOID(bench.run({.program = "qemu-img", .arguments = words, .input = {}, .environment = {}}));
   STEPPE_TRY_VOID(bench.run({.program = "mv", .arguments = {"-f", made, path}, .input = {}, .environment = {}}));
   return {};

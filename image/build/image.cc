@@ -330,7 +330,7 @@ Result<> write_media(const spec::Spec& spec, const std::string& image, const Par
   const Options& options = results.options;
   if (options.disk_size) {
     report.step("disk image");
-    const DiskContent content{outcome.image, image, parts.boot.loader, outcome.extension_files};
+    const DiskContent content{outcome.image, image, parts.boot.loader, outcome.extension_files, options.disk_config};
     STEPPE_TRY_VOID(make_disk_image(spec, content, *options.disk_size, results.path(".raw"), shop.scratch, shop.bench, report));
     outcome.files.push_back(results.path(".raw"));
   }

@@ -4,6 +4,7 @@
 
 #include "image/build/image.h"
 #include "image/cli/commands.h"
+#include "image/cli/disk_config.h"
 #include "image/cli/progress.h"
 #include "image/cli/words.h"
 #include "init/base/byte_size.h"
@@ -186,11 +187,12 @@ Result<Material> take_material(const spec::Spec& spec, Pinned wanted, const std:
 
 Result<int> build_command(Context& context, const std::vector<std::string>& arguments) {
   STEPPE_TRY(const Words words, Words::parse(arguments, {"netboot", "iso", "qcow2", "compress", "only-extensions", "unpinned", "json"},
-                                               {"o", "var", "disk", "store", "sign"}));
+                                               {"o", "var", "disk", "store", "sign", "config", "join", "join-key"}));
   if (words.has("qcow2") && !words.value("disk"))
     return Error(Code::kInvalid, "-qcow2 is the disk image in another form: it needs -disk SIZE");
   if (words.has("compress") && !words.has("qcow2"))
     return Error(Code::kInvalid, "-compress is about the qcow2 alone: it needs -qcow2");
+  STEPPE_TRY(const std::string config, disk_config(context, words));
   STEPPE_TRY(const Start begin, start(context, words, words.has("sign") ? spec::Keys::kElsewhere : spec::Keys::kOfSpec));
   const build::Report report = make_report(context);
   STEPPE_TRY(const auto bench, build::Workbench::create());
@@ -201,7 +203,8 @@ Result<int> build_command(Context& context, const std::vector<std::string>& argu
                          .qcow2 = words.has("qcow2"),
                          .compress = words.has("compress") ? build::Compress::kYes : build::Compress::kNo,
                          .iso = words.has("iso"),
-                         .netboot = words.has("netboot")};
+                         .netboot = words.has("netboot"),
+                         .disk_config = config};
   if (const auto size = words.value("disk")) {
     STEPPE_TRY(options.disk_size, parse_byte_size(*size));
   }

@@ -89,6 +89,16 @@ expect "the disk holds the image" cmp "$work/from-esp" "$work/first/steppe-0.0.7
 
 expect "the qcow2 is the same disk" qemu-img compare -f raw -F qcow2 "$work/first/steppe-0.0.7-amd64.raw" "$work/first/steppe-0.0.7-amd64.qcow2"
 expect "and whole" qemu-img check -f qcow2 "$work/first/steppe-0.0.7-amd64.qcow2"
+joined=$work/joined/steppe-0.0.7-amd64
+printf 'version = 1\nidentity { region = "eu" }' >"$work/machine.hcl"
+expect "a disk that joins" image build "$work/a.hcl" -o "$work/joined" -disk 128MiB -qcow2 -iso -config "$work/machine.hcl" -join provider=mdns -join-key "$work/join.key"
+expect "has the key in its steppe.hcl" sh -c "mtype -i '$joined.raw@@1M' ::/steppe.hcl | grep -qFf '$work/join.key'"
+for name in efi iso; do expect "and not in its .$name" cmp "$joined.$name" "$work/first/steppe-0.0.7-amd64.$name"; done
+expect "only their owner reads key and disks" test "$(stat -c %a "$work/join.key" "$joined.raw" "$joined.qcow2" | sort -u)" = 600
+refused "a key without a disk" 'never into the image' image build "$work/a.hcl" -o "$work/none" -join a -join-key "$work/join.key"
+refused "a file that is no key" 'is no key' image build "$work/a.hcl" -o "$work/none" -disk 128MiB -join a -join-key "$work/machine.hcl"
+printf 'version = 1\njoin {\nservers = ["a"]\ndiscard = true\n}\n' >"$work/machine.hcl"
+refused "what an ESP may not say" 'unsigned source' image build "$work/a.hcl" -o "$work/none" -disk 128MiB -config "$work/machine.hcl"
 for name in one two; do expect "a compressed one" image build "$work/a.hcl" -o "$work/$name" -disk 128MiB -qcow2 -compress; done
 expect "is the same disk, too" qemu-img compare -f raw -F qcow2 "$work/first/steppe-0.0.7-amd64.raw" "$work/one/steppe-0.0.7-amd64.qcow2"
 expect "and the same each time" cmp "$work/one/steppe-0.0.7-amd64.qcow2" "$work/two/steppe-0.0.7-amd64.qcow2"
