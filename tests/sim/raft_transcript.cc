@@ -13,6 +13,8 @@ using namespace steppe::raft;
 
 namespace {
 
+constexpr uint64_t kScenarioElectionTicks = 3;
+
 // "cfg=(1, 2)" and the like become one word.
 std::string join_parentheses(std::string_view line) {
   std::string out;
@@ -156,7 +158,7 @@ void TranscriptGroup::add_nodes(const TranscriptStep& step) {
     saved.snapshot.term = saved.snapshot.index == 0 ? 0 : 1;
     saved.snapshot.conf.voters = parse_ids(step.option("voters"));
     saved.snapshot.conf.learners = parse_ids(step.option("learners"));
-    EngineSettings settings{.id = id, .election_ticks = 3, .heartbeat_ticks = 1, .max_message = {UINT64_MAX >> 1}, .join_appends = false};
+    EngineSettings settings{.id = id, .election_ticks = kScenarioElectionTicks, .heartbeat_ticks = 1, .max_message = {UINT64_MAX >> 1}, .join_appends = false};
     settings.max_uncommitted = {UINT64_MAX};
     settings.max_inflight_messages = parse_uint(step.option("inflight", "1024")).value_or(0);
     settings.max_apply = {parse_uint(step.option("max-committed-size-per-ready", "1000000000")).value_or(0)};
@@ -272,7 +274,7 @@ void TranscriptGroup::status(PeerId id) {
     if (peer.paused) line += " paused";
     if (peer.pending_snapshot != 0) line += std::format(" pendingSnap={}", peer.pending_snapshot);
     if (!peer.recently_active && peer.peer != id) line += " inactive";
-    if (peer.inflight != 0 && peer.inflight_full) line += std::format(" inflight={}[full]", peer.inflight);
+    if (peer.inflight != 0) line += std::format(" inflight={}{}", peer.inflight, peer.inflight_full ? "[full]" : "");
     answer("status", line);
   }
 }
@@ -313,6 +315,12 @@ bool TranscriptGroup::act(const TranscriptStep& step) {
   } else if (step.command == "deliver-msgs") {
     for (const uint64_t id : ids) deliver(id, false);
     for (const uint64_t id : parse_ids(step.option("drop"))) deliver(id, true);
+  } else if (step.command == "tick-election") {
+    for (uint64_t i = 0; i < kScenarioElectionTicks; ++i) engine().tick();
+  } else if (step.command == "process-append-thread" || step.command == "process-apply-thread") {
+    // Done with the Ready itself.
+  } else if (step.command == "forget-leader") {
+    // This engine never forgets one. The scenarios' table says which facts follow from that.
   } else if (step.command == "compact") {
     Member& member = members_[ids.at(0)];
     (void)member.engine->compact(ids.at(1));
@@ -350,6 +358,8 @@ void TranscriptGroup::read_ready_line(const std::string& line, PeerId id, std::s
     expected_.of[std::format("{} commits", id)].push_back(one_change_type(line));
   } else if (section == "Messages:") {
     const std::string link = line.substr(0, line.find(' '));
+    // What a member tells itself and its storage threads is no message here.
+    if (link == "]" || link.contains("Thread") || link == std::format("{0}->{0}", id)) return;
     expected_.of[link].push_back(one_change_type(line));
     expected_.of["last link"] = {link};
   }

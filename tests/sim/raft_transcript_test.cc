@@ -34,7 +34,10 @@ struct Scenario {
   // Facts that this engine states otherwise, and why that is right too. Everything else must be equal.
   std::vector<std::string> differs;
   const char* why = "";
-  const char* skip = nullptr;
+  // A part of a fact, from this word to the next space, that is not compared.
+  const char* without = nullptr;
+  // Facts that are equal but for their last line, which does not come about here.
+  std::vector<std::string> one_less;
 };
 
 void PrintTo(const Scenario& scenario, std::ostream* out) { *out << scenario.file; }
@@ -43,7 +46,6 @@ class RaftScenario : public testing::TestWithParam<Scenario> {};
 
 TEST_P(RaftScenario, StatesTheSameFacts) {
   const Scenario& scenario = GetParam();
-  if (scenario.skip != nullptr) GTEST_SKIP() << "SKIPPED " << scenario.file << ": " << scenario.skip;
   READ_CASE_OR_SKIP(text, scenario.file);
   TranscriptGroup group;
   for (const TranscriptStep& step : parse_transcript(text)) {
@@ -51,7 +53,11 @@ TEST_P(RaftScenario, StatesTheSameFacts) {
   }
   // An append without entries only tells a commit index: who learned of which commit is stated by the
   // commits. The two engines choose different moments for them, and for the answers to them.
-  const auto without_announcements = [](const std::string& key, std::vector<std::string> list) {
+  const auto without_announcements = [&scenario](const std::string& key, std::vector<std::string> list) {
+    for (std::string& line : list) {
+      const size_t at = scenario.without == nullptr ? line.npos : line.find(scenario.without);
+      if (at != line.npos) line.erase(at, line.find(' ', at + 1) - at);
+    }
     if (key.find("->") == key.npos) return list;
     std::set<std::string> answered;
     std::erase_if(list, [&answered](const std::string& line) {
@@ -70,18 +76,20 @@ TEST_P(RaftScenario, StatesTheSameFacts) {
     const auto want = group.expected().of.find(key);
     const auto have = group.found().of.find(key);
     const std::vector<std::string> none;
-    const auto wanted = without_announcements(key, want == group.expected().of.end() ? none : want->second);
+    auto wanted = without_announcements(key, want == group.expected().of.end() ? none : want->second);
     const auto found = without_announcements(key, have == group.found().of.end() ? none : have->second);
     if (std::ranges::find(scenario.differs, key) != scenario.differs.end()) {
       EXPECT_NE(wanted, found) << scenario.file << ": \"" << key << "\" is listed as different and is not: " << scenario.why;
       continue;
     }
+    if (std::ranges::contains(scenario.one_less, key) && !wanted.empty()) wanted.pop_back();
     EXPECT_EQ(wanted, found) << scenario.file << ": " << key << "\nwanted:\n  " << join(wanted, "\n  ") << "\nfound:\n  " << join(found, "\n  ");
     equal += static_cast<int>(wanted.size());
   }
   EXPECT_GT(equal, 0);
   std::cout << scenario.file << ": " << equal << " facts equal";
-  if (!scenario.differs.empty()) std::cout << "; stated otherwise: " << join(scenario.differs, ", ") << " (" << scenario.why << ")";
+  if (!scenario.differs.empty()) std::cout << "; stated otherwise: " << join(scenario.differs, ", ");
+  if (*scenario.why != 0) std::cout << " (" << scenario.why << ")";
   std::cout << "\n";
 }
 
@@ -107,12 +115,25 @@ const Scenario kScenarios[] = {
     {.file = "testdata_single_node", .differs = {"1 roles"}, .why = kOneVoter},
     {.file = "testdata_slow_follower_after_compaction"},
     {.file = "testdata_snapshot_succeed_via_app_resp", .differs = {"status"}, .why = "next of a follower that gets a snapshot is printed as before the snapshot"},
+    {.file = "testdata_checkquorum"},
+    {.file = "testdata_prevote_checkquorum"},
+    {.file = "testdata_lagging_commit"},
     {.file = "testdata_confchange_v1_remove_leader",
-     .skip = "a leader that was removed steps down at once here; remove_leader_stepdown is the scenario for that"},
-    {.file = "testdata_confchange_disable_validation", .skip = "validation of membership changes cannot be switched off"},
-    {.file = "testdata_async_storage_writes", .skip = "storage threads as message peers: here ready(), persisted() and applied() are that interface"},
-    {.file = "testdata_forget_leader", .skip = "no operation to forget a leader"},
-    {.file = "testdata_forget_leader_read_only_lease_based", .skip = "no operation to forget a leader, no lease reads"},
+     .differs = {"1 roles", "raft-state"},
+     .why = "a leader that was removed steps down at once: no further commit, no heartbeat",
+     .one_less = {"1 commits", "2 commits", "3 commits", "1->2", "1->3", "2->1", "3->1"}},
+    {.file = "testdata_confchange_disable_validation",
+     .differs = {"1->2", "1->3"},
+     .why = "validation cannot be switched off: the second change is refused while the first is not applied",
+     .one_less = {"1 entries", "1 commits"}},
+    {.file = "testdata_async_storage_writes",
+     .why = "each Ready is durable before the next, so appends tell of newer commits",
+     .without = " Commit:"},
+    {.file = "testdata_forget_leader",
+     .differs = {"2 roles", "4 roles"},
+     .why = "no member forgets its leader: roles, terms and messages are compared, but not whom each follows",
+     .without = " Lead:"},
+    {.file = "testdata_forget_leader_read_only_lease_based", .why = "there forgetting is refused, here it does not exist"},
 };
 INSTANTIATE_TEST_SUITE_P(Files, RaftScenario, testing::ValuesIn(kScenarios),
                          [](const auto& info) { return std::string(info.param.file).substr(9); });
@@ -195,12 +216,14 @@ std::string vote_by(const TranscriptStep& step) {
   auto engine = judge_of({kJudge, 98});
   EXPECT_TRUE(engine->campaign().ok());
   drain(*engine);
-  configure(*engine, voters, {});
+  const std::vector<PeerId> outgoing = parse_ids(step.option("cfgj"));
+  configure(*engine, voters, outgoing);
+  const std::vector<PeerId> order = named_order(voters, outgoing);
   const std::string votes = step.option("votes");
   const std::vector<std::string_view> named = split(std::string_view(votes).substr(1, votes.size() - 2), ',');
-  for (size_t i = 0; i < voters.size(); ++i) {
+  for (size_t i = 0; i < order.size(); ++i) {
     if (named.at(i) == "_") continue;
-    Message vote = from_peer(MessageType::kRequestVoteResponse, voters[i], 1);
+    Message vote = from_peer(MessageType::kRequestVoteResponse, order[i], 1);
     vote.reject = named[i] == "n";
     EXPECT_TRUE(engine->step(as_bytes(encode_message(vote))).ok());
   }
@@ -227,7 +250,8 @@ TEST_P(RaftQuorum, DecidesTheSame) {
   std::cout << GetParam() << ": " << judged << " decisions equal, " << skipped << " SKIPPED (no voters)\n";
 }
 INSTANTIATE_TEST_SUITE_P(Files, RaftQuorum,
-                         testing::Values("quorum_testdata_majority_commit", "quorum_testdata_majority_vote", "quorum_testdata_joint_commit"),
+                         testing::Values("quorum_testdata_majority_commit", "quorum_testdata_majority_vote", "quorum_testdata_joint_commit",
+                                         "quorum_testdata_joint_vote"),
                          [](const auto& info) { return std::string(info.param).substr(16); });
 
 std::string print_configuration(const Engine& engine) {
@@ -266,7 +290,7 @@ std::vector<ConfChange> changes_of(const TranscriptStep& step) {
     }
   }
   if (step.command == "leave-joint") return {all};
-  if (step.command == "enter-joint") return all.changes.empty() ? std::vector<ConfChange>{} : std::vector<ConfChange>{all};
+  if (step.command == "enter-joint") return {all};
   std::vector<ConfChange> singles;
   for (const auto& single : all.changes) singles.push_back({.changes = {single}});
   return singles;
@@ -303,14 +327,14 @@ TEST_P(RaftConfChange, ConfiguresTheSame) {
     ASSERT_TRUE(engine->step(as_bytes(encode_message(append))).ok());
     drain(*engine);
   }
-  std::cout << GetParam() << ": " << equal << " configurations equal, " << skipped << " SKIPPED (refusals of several members at once outside a joint change; empty joint changes)\n";
+  std::cout << GetParam() << ": " << equal << " configurations equal, " << skipped << " SKIPPED (refusals of several members at once outside a joint change; updates)\n";
   EXPECT_GT(equal, 0);
 }
 INSTANTIATE_TEST_SUITE_P(Files, RaftConfChange,
                          testing::Values("confchange_testdata_joint_autoleave", "confchange_testdata_joint_idempotency",
                                          "confchange_testdata_joint_learners_next", "confchange_testdata_simple_idempotency",
                                          "confchange_testdata_simple_promote_demote", "confchange_testdata_simple_safety",
-                                         "confchange_testdata_update", "confchange_testdata_zero"),
+                                         "confchange_testdata_update", "confchange_testdata_zero", "confchange_testdata_joint_safety"),
                          [](const auto& info) { return std::string(info.param).substr(20); });
 
 }  // namespace
