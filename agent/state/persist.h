@@ -45,6 +45,9 @@ class PersistWriter {
 class PersistReader {
  public:
   PersistReader();
+  // Allocs and job versions that `known` has unchanged are shared with it, so that a server which fell behind does not
+  // hold its state twice. Only on the thread of the store that `known` is from, and for that store.
+  explicit PersistReader(Snapshot known);
   ~PersistReader();
   PersistReader(const PersistReader&) = delete;
   PersistReader& operator=(const PersistReader&) = delete;

@@ -50,10 +50,38 @@ Result<Message> parse(std::string_view bytes, std::string_view what) {
   return message;
 }
 
+JobSpec* same_spec(const Snapshot& known, const JobSpec& spec) {
+  const JobRow* job = known ? known.root().jobs.find(job_key(spec.ns, spec.id)) : nullptr;
+  if (job == nullptr) return nullptr;
+  for (const JobVersion& version : job->versions) {
+    if (version.spec->digest == spec.digest && version.spec->bytes == spec.bytes) return version.spec;
+  }
+  return nullptr;
+}
+
+// For what nothing refers to yet.
+void discard_unused(Reclaimer& reclaimer, Counted* object) { reclaimer.release(Reclaimer::retain(object)); }
+
+// The row of a draft, made of what `known` has as far as that is the same.
+AllocRow* seal_sharing(AllocDraft& draft, const Snapshot& known, Reclaimer& reclaimer) {
+  const Placement& placed = *draft.placement;
+  const AllocRow* old = known ? known.root().allocs.find(placed.id) : nullptr;
+  if (old == nullptr || old->placement->spec != placed.spec || old->placement->digest != placed.digest ||
+      old->placement->tail() != placed.tail()) {
+    return seal(draft);
+  }
+  discard_unused(reclaimer, std::exchange(draft.placement, old->placement));
+  AllocRow* row = seal(draft);
+  if (row->digest != old->digest || row->tail() != old->tail()) return row;
+  discard_unused(reclaimer, row);
+  return const_cast<AllocRow*>(old);  // only its count changes
+}
+
 }  // namespace
 
 struct PersistReader::Progress {
   std::unique_ptr<Writer> writer = std::make_unique<Writer>(Writer::Start::kEmpty);
+  Snapshot known;
   std::string buffer;
   uint64_t sequence = 0;
   uint16_t last_section = 0;
@@ -154,6 +182,7 @@ Result<> PersistReader::Progress::read_spec(RecordIn in) {
   uint64_t create_index = job.create_index();
   uint64_t modify_index = job.job_modify_index();
   JobSpec* spec = make_spec(std::move(job), version, create_index, modify_index);
+  if (JobSpec* same = same_spec(known, *spec)) discard_unused(writer->reclaimer(), std::exchange(spec, same));
   specs.emplace(number, Reclaimer::retain(spec));
   return {};
 }
@@ -254,7 +283,8 @@ Result<> PersistReader::Progress::read_alloc(RecordIn in) {
   draft.modify_index = alloc.modify_index();
   draft.alloc_modify_index = alloc.alloc_modify_index();
   draft.modify_time = alloc.modify_time();
-  writer->put_alloc(seal(draft));
+  writer->put_alloc(seal_sharing(draft, known, writer->reclaimer()));
+  writer->reclaimer().step(SIZE_MAX);
   return {};
 }
 
@@ -310,6 +340,7 @@ std::vector<PersistReader::Counted> PersistReader::counted() const {
 }
 
 PersistReader::PersistReader() : progress_(std::make_unique<Progress>()) {}
+PersistReader::PersistReader(Snapshot known) : PersistReader() { progress_->known = std::move(known); }
 PersistReader::~PersistReader() = default;
 
 Result<> PersistReader::feed(ByteView bytes) {
@@ -333,6 +364,7 @@ Result<> PersistReader::feed(ByteView bytes) {
 
 Result<std::unique_ptr<Writer>> PersistReader::finish() {
   Progress& p = *progress_;
+  p.known = Snapshot();
   if (!p.buffer.empty() || !p.ended) return damaged("the end is missing");
   Root& root = p.writer->root();
   for (auto c = root.jobs.keys.first(); c.valid(); c.next()) {

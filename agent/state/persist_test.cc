@@ -1,0 +1,61 @@
+#include "agent/state/persist.h"
+
+#include <gtest/gtest.h>
+
+#include "agent/state/sample_test.h"
+#include "agent/state/writer.h"
+
+namespace steppe::state {
+namespace {
+
+std::string persisted_bytes(Store& store) {
+  PersistWriter writer(store.snapshot());
+  std::string out;
+  for (std::string chunk; !(chunk = writer.next_chunk()).empty();) out += chunk;
+  return out;
+}
+
+Result<> install_beside(Store& store, std::string_view bytes) {
+  PersistReader reader(store.snapshot());
+  STEPPE_TRY_VOID(reader.feed(as_bytes(bytes)));
+  STEPPE_TRY(std::unique_ptr<Writer> restored, reader.finish());
+  store.install(std::move(restored));
+  return {};
+}
+
+TEST(PersistReader, SharesWhatDidNotChange) {
+  SeededRng rng(1);
+  Store leader, behind;
+  schema::LogJobRegister job;
+  *job.mutable_job() = sample::job("web");
+  ASSERT_FALSE(sample::apply(leader, 10, schema::LOG_JOB_REGISTER, job)->refused);
+  schema::LogPlanApply plan;
+  *plan.mutable_job() = leader.snapshot().job("default", "web")->decode();
+  const std::string node = sample::uuid(rng), eval = sample::uuid(rng);
+  for (uint64_t i = 0; i < 2; ++i) *plan.add_allocs_updated() = sample::alloc(rng, "web", "group0", i, node, eval);
+  ASSERT_FALSE(sample::apply(leader, 11, schema::LOG_PLAN_APPLY, plan)->refused);
+  const std::string earlier = persisted_bytes(leader);
+  ASSERT_TRUE(install_beside(behind, earlier).ok());
+  const auto row = [&](int i) {
+    return behind.snapshot().root().allocs.find(*Uuid::parse(plan.allocs_updated(i).id()));
+  };
+  const AllocRow *same = row(0), *changed = row(1);
+  const Placement* placement = changed->placement;
+
+  schema::LogAllocClientUpdate update;
+  *update.add_allocs() = sample::running(plan.allocs_updated(1).id(), 5);
+  ASSERT_FALSE(sample::apply(leader, 12, schema::LOG_ALLOC_CLIENT_UPDATE, update)->refused);
+  const std::string later = persisted_bytes(leader);
+  EXPECT_FALSE(install_beside(behind, later.substr(0, later.size() - 1)).ok());
+  EXPECT_EQ(persisted_bytes(behind), earlier);
+  ASSERT_TRUE(install_beside(behind, later).ok());
+  EXPECT_EQ(row(0), same);
+  EXPECT_NE(row(1), changed);
+  EXPECT_EQ(row(1)->placement, placement);
+  behind.reclaim(SIZE_MAX);
+  EXPECT_FALSE(row(0)->shared() || placement->shared()) << "the state before is gone";
+  EXPECT_EQ(persisted_bytes(behind), later);
+}
+
+}  // namespace
+}  // namespace steppe::state
