@@ -41,7 +41,7 @@ class Replica::Machine final : public raft::StateMachine {
   }
 
   io::Task<Result<>> restore(raft::SnapshotSource& image) override {
-    state::PersistReader reader;
+    state::PersistReader reader(server_.store().snapshot());
     while (true) {
       STEPPE_CO_TRY(const std::string piece, co_await image.next());
       if (piece.empty()) break;
