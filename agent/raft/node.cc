@@ -423,11 +423,13 @@ io::Task<Result<>> Node::save_snapshot(SnapshotPoint point) {
   bytes_since_snapshot_ -= std::min(bytes, bytes_since_snapshot_);
   ++snapshots_taken_;
   const Index first = engine_->status().first_index;
-  const Index keep_from = point.index > settings_.keep_entries ? point.index - settings_.keep_entries : 0;
+  const Index keep_from = spare_for_peers(point.index - std::min(point.index, settings_.keep_entries), bytes);
   if (keep_from >= first) STEPPE_CO_TRY_VOID(engine_->compact(keep_from));
   // On disk nothing behind the snapshot is ever read again.
   STEPPE_CO_TRY_VOID(co_await log_->compact(point.index));
-  co_return co_await remove_old_snapshots(parts_.directory, point.index);
+  Index oldest = point.index;
+  for (const auto& [peer, transfer] : transfers_) oldest = std::min(oldest, transfer->index);
+  co_return co_await remove_old_snapshots(parts_.directory, oldest);
 }
 
 ConfState Node::members() const { return engine_ ? engine_->conf_state() : ConfState{}; }

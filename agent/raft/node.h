@@ -146,6 +146,7 @@ class Node {
   Result<> apply(std::vector<Entry> committed);
   void send(std::vector<OutgoingMessage> messages);
   io::Task<void> send_snapshot(OutgoingMessage message);
+  Index spare_for_peers(Index compact_to, uint64_t log_bytes);
   io::Task<bool> send_chunks(PeerId to, Transfer& transfer, io::File& file, ChunkFrame head);
   io::Task<void> receive_chunks();
   io::Task<Result<>> take_chunk(PeerId from, ChunkFrame frame);
@@ -179,6 +180,12 @@ class Node {
   std::optional<HardState> unwritten_hard_;  // a commit index that needs no sync of its own
   Index applied_ = 0;
   Term applied_term_ = 0;
+  struct CatchingUp {
+    Index index = 0;         // of the snapshot that the peer is sent
+    MonoTime until;          // when it should have installed it
+    uint64_t log_bytes = 0;  // kept for it so far
+  };
+  std::map<PeerId, CatchingUp> catching_up_;
   Index snapshot_index_ = 0;
   uint64_t bytes_since_snapshot_ = 0;
   bool snapshotting_ = false;

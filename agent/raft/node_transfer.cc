@@ -4,6 +4,12 @@
 #include "agent/raft/wire.h"
 
 namespace steppe::raft {
+namespace {
+
+// What a slow machine takes to check or install a snapshot: 4 MB a second.
+Duration time_to_read(uint64_t bytes) { return std::chrono::microseconds(bytes / 4); }
+
+}  // namespace
 
 std::string encode_frame(const ChunkFrame& frame) {
   WireWriter writer;
@@ -62,11 +68,15 @@ io::Task<void> Node::send_snapshot(OutgoingMessage message) {
   const auto decoded = decode_message(as_bytes(message.bytes));
   if (decoded.ok()) {
     const SnapshotPoint point = decoded->snapshot;
+    transfer.index = point.index;
+    catching_up_[message.to] = {.index = point.index};
     auto file = co_await parts_.directory.open(SnapshotName{point.index, point.term}.text(), io::OpenMode::kRead);
     if (file.ok()) {
       const auto size = co_await (*file)->size();
       ChunkFrame head{.transfer = transfer.id, .index = point.index, .term = point.term, .total = size.ok() ? *size : 0};
-      if (head.total != 0) sent = co_await send_chunks(message.to, transfer, **file, std::move(head));
+      if (head.total != 0) sent = co_await send_chunks(message.to, transfer, **file, head);
+      if (const auto need = catching_up_.find(message.to); sent && need != catching_up_.end())
+        need->second.until = parts_.loop.now() + time_to_read(head.total);
     }
   }
   transfers_.erase(message.to);
@@ -80,25 +90,58 @@ io::Task<void> Node::send_snapshot(OutgoingMessage message) {
   kick();
 }
 
+// Go-back-N: the receiver takes pieces in order only. Each answer that brings progress widens the window; a timeout
+// narrows it to one piece, so a slow link is not flooded with repetitions.
 io::Task<bool> Node::send_chunks(PeerId to, Transfer& transfer, io::File& file, ChunkFrame head) {
   const uint64_t total = head.total;
-  uint64_t offset = 0;
-  int attempts = 0;
-  while (offset < total) {
-    if (++attempts > kChunkAttempts || leadership_.role != Role::kLeader) co_return false;
-    ChunkFrame frame = head;
-    frame.offset = offset;
-    frame.bytes.resize(std::min<uint64_t>(kChunkBytes, total - offset));
-    const auto count = co_await file.read_at(offset, std::as_writable_bytes(std::span(frame.bytes)));
-    if (!count.ok() || *count != frame.bytes.size()) co_return false;
-    transfer.changed.reset();
-    parts_.transport.send(to, encode_frame(frame));
-    (void)co_await transfer.changed.wait(io::Deadline::in(parts_.loop, settings_.snapshot_chunk_timeout, scope_.token()));
+  uint64_t next = 0, window = 1;
+  int64_t timeouts = 0;
+  while (transfer.acked < total) {
+    if (leadership_.role != Role::kLeader) co_return false;
+    const uint64_t acked = transfer.acked;
+    for (next = std::max(next, acked); next < std::min(total, acked + window * kChunkBytes); next += kChunkBytes) {
+      head.offset = next;
+      head.bytes.resize(std::min<uint64_t>(kChunkBytes, total - next));
+      const auto count = co_await file.read_at(next, std::as_writable_bytes(std::span(head.bytes)));
+      if (!count.ok() || *count != head.bytes.size()) co_return false;
+      parts_.transport.send(to, encode_frame(head));
+    }
+    const io::Deadline deadline = io::Deadline::in(parts_.loop, settings_.snapshot_chunk_timeout, scope_.token());
+    for (Result<> heard; heard.ok() && transfer.acked == acked && !transfer.refused;) {
+      transfer.changed.reset();
+      heard = co_await transfer.changed.wait(deadline);
+    }
     if (transfer.refused || failed_ || scope_.token().stop_requested()) co_return false;
-    if (transfer.acked > offset) attempts = 0;
-    offset = std::min(transfer.acked, total);
+    if (transfer.acked > acked) {
+      timeouts = 0;
+      window = std::min(window + 1, kChunksInFlight);
+      continue;
+    }
+    // The last piece is answered once the whole file is checked.
+    const Duration check = total - acked <= kChunkBytes ? time_to_read(total) : Duration::zero();
+    if (++timeouts >= kChunkAttempts + check / settings_.snapshot_chunk_timeout) co_return false;
+    next = acked;
+    window = 1;
   }
   co_return true;
+}
+
+// A peer goes on from the snapshot that it was sent. Were the entries behind that one dropped meanwhile, it would need
+// another, and under steady writes a large state would never arrive.
+Index Node::spare_for_peers(Index compact_to, uint64_t log_bytes) {
+  for (auto& [peer, need] : catching_up_) need.log_bytes += log_bytes;
+  std::erase_if(catching_up_, [this](const auto& one) {
+    const bool late = !transfers_.contains(one.first) && parts_.loop.now() >= one.second.until;
+    return late || one.second.log_bytes > kMaxSparedLog || leadership_.role != Role::kLeader;
+  });
+  for (const PeerProgress& peer : engine_->progress()) {
+    const auto need = catching_up_.find(peer.peer);
+    if (need == catching_up_.end()) continue;
+    // A peer is silent while it installs; afterwards silence means that it is gone.
+    if (peer.match >= need->second.index && !peer.recently_active) catching_up_.erase(need);
+    else compact_to = std::min(compact_to, std::max(need->second.index, peer.match));
+  }
+  return compact_to;
 }
 
 void Node::receive(PeerId from, std::string bytes) {

@@ -35,6 +35,9 @@ std::optional<ChunkAckFrame> decode_chunk_ack(std::string_view bytes);
 inline constexpr size_t kChunkBytes = 256 << 10;
 // Of a snapshot file, written or received: one sync of a gigabyte would hold up the log's own on the same disk.
 inline constexpr uint64_t kSyncedAtOnce = 4 << 20;
+inline constexpr uint64_t kChunksInFlight = 8;  // to one peer; fewer than its queue holds
+// Of log in the leader's memory for a peer that is sent a snapshot; beyond it the peer gets another snapshot.
+inline constexpr uint64_t kMaxSparedLog = 256 << 20;
 inline constexpr int kChunkAttempts = 30;
 inline constexpr uint64_t kMaxSnapshotFile = uint64_t{64} << 30;
 inline constexpr const char* kReceivePart = "receive.part";
@@ -44,6 +47,7 @@ struct Node::Transfer {
   explicit Transfer(io::Loop& loop) : changed(loop) {}
   io::Event changed;
   uint64_t id = 0;
+  Index index = 0;  // of the snapshot, whose file stays meanwhile
   uint64_t acked = 0;
   bool refused = false;
 };

@@ -33,6 +33,18 @@ std::string encode_header(const SnapshotPoint& point) {
   return header.take() + body.bytes();
 }
 
+// Freeing hundreds of megabytes in one call holds up the log's syncs on the same disk for tenths of a second.
+io::Task<Result<>> shrink_in_steps(io::Directory& directory, std::string name) {
+  STEPPE_CO_TRY(const std::unique_ptr<io::File> file, co_await directory.open(std::move(name), io::OpenMode::kReadWrite));
+  STEPPE_CO_TRY(uint64_t size, co_await file->size());
+  while (size > kSyncedAtOnce) {
+    size -= kSyncedAtOnce;
+    STEPPE_CO_TRY_VOID(co_await file->truncate(size));
+    STEPPE_CO_TRY_VOID(co_await file->sync());
+  }
+  co_return {};
+}
+
 }  // namespace
 
 std::string SnapshotName::text() const { return std::format("snap-{:016x}-{:016x}", index, term); }
@@ -174,7 +186,9 @@ io::Task<Result<SnapshotPoint>> find_newest_snapshot(io::Directory& directory) {
 io::Task<Result<>> remove_old_snapshots(io::Directory& directory, Index keep) {
   STEPPE_CO_TRY(const auto names, co_await list_snapshots(directory));
   for (const SnapshotName& name : names) {
-    if (name.index < keep) STEPPE_CO_TRY_VOID(co_await directory.remove(name.text()));
+    if (name.index >= keep) continue;
+    (void)co_await shrink_in_steps(directory, name.text());  // what is left goes at once
+    STEPPE_CO_TRY_VOID(co_await directory.remove(name.text()));
   }
   co_return {};
 }
