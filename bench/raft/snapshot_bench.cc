@@ -1,6 +1,8 @@
-// raft_snapshot_bench DIRECTORY [ALLOCS]: how long writes wait while a snapshot of a large state is taken, beside writes
-// without one in the same run; then what installing it takes of memory beside the state itself.
-#include <sys/wait.h>
+// raft_snapshot_bench DIRECTORY [ALLOCS [MEGABYTES]]: how long writes wait while snapshots of ALLOCS allocs are taken,
+// beside writes without one in the same run. Then the state grows to MEGABYTES of heap (0: no further) and is sent to
+// a second member, once while that is empty and once after it fell behind. Both members live in this process, so the
+// memory is the sender's and the receiver's together.
+#include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -29,6 +31,7 @@ using namespace steppe;
 constexpr uint64_t kPlan = 1000;  // allocs of one job
 constexpr Duration kPause = std::chrono::microseconds(500);  // between writes
 constexpr double kLongest = 50;  // milliseconds that a write may wait
+constexpr double kMostMemory = 256;  // MB that an install may take beyond the state
 
 double millis(Duration d) { return static_cast<double>(d.count()) / 1e6; }
 
@@ -40,8 +43,22 @@ uint64_t memory_kb(const std::string& name) {
   return 0;
 }
 
-struct NoNetwork final : raft::Transport {
-  void send(raft::PeerId, std::string) override {}
+double heap_mb() {
+  const struct mallinfo2 heap = mallinfo2();
+  return static_cast<double>(heap.uordblks + heap.hblkhd) / 1e6;
+}
+
+// To the other member, while there is one.
+struct Wire final : raft::Transport {
+  Wire(io::Loop& on, raft::PeerId own) : loop(on), from(own) {}
+  void send(raft::PeerId, std::string bytes) override {
+    loop.post([this, bytes = std::move(bytes)]() mutable {
+      if (other != nullptr) other->receive(from, std::move(bytes));
+    });
+  }
+  io::Loop& loop;
+  raft::PeerId from;
+  raft::Node* other = nullptr;
 };
 
 // As servers have it: the state behind the log.
@@ -51,7 +68,7 @@ class Machine final : public raft::StateMachine {
 
   Result<> apply(std::span<const raft::Entry> committed) override {
     for (const raft::Entry& entry : committed) {
-      const auto done = store.apply(entry.index + base, schema::LOG_ITEMS, as_bytes(entry.data));
+      const auto done = store.apply(next_index(), schema::LOG_ITEMS, as_bytes(entry.data));
       if (!done.ok()) return done.error();
     }
     return {};
@@ -60,7 +77,7 @@ class Machine final : public raft::StateMachine {
     return std::make_unique<server::StateImage>(store.snapshot(), loop_);
   }
   io::Task<Result<>> restore(raft::SnapshotSource& image) override {
-    state::PersistReader reader;
+    state::PersistReader reader(store.snapshot());
     while (true) {
       STEPPE_CO_TRY(const std::string piece, co_await image.next());
       if (piece.empty()) break;
@@ -68,11 +85,14 @@ class Machine final : public raft::StateMachine {
     }
     STEPPE_CO_TRY(std::unique_ptr<state::Writer> restored, reader.finish());
     store.install(std::move(restored));
+    while (store.reclaim(4096)) co_await io::yield(loop_);
     co_return Result<>();
   }
 
+  // Not the log's: the store is filled past it.
+  uint64_t next_index() { return store.writer().root().index + 1; }
+
   state::Store store;
-  uint64_t base = 0;  // entries that filled the store before the log began
 
  private:
   io::Loop& loop_;
@@ -80,41 +100,61 @@ class Machine final : public raft::StateMachine {
 
 template <class Command>
 void put(Machine& machine, schema::LogType type, const Command& command) {
-  const auto done = state::sample::apply(machine.store, ++machine.base, type, command);
+  const auto done = state::sample::apply(machine.store, machine.next_index(), type, command);
   if (done.ok() && !done->refused) return;
   std::fprintf(stderr, "the state is not filled: %s\n", (done.ok() ? *done->refused : done.error()).message().c_str());
   std::exit(1);
 }
 
-void fill(Machine& machine, Rng& rng, uint64_t allocs) {
-  namespace sample = state::sample;
-  schema::LogClusterVersion version;
-  version.set_version(state::newest_cluster_version());
-  put(machine, schema::LOG_CLUSTER_VERSION, version);
-  std::vector<std::string> nodes;
-  for (int i = 0; i < 1000; ++i) {
-    schema::LogNodeRegister node;
-    nodes.push_back(sample::uuid(rng));
-    *node.mutable_node() = sample::node(nodes.back(), std::format("node{}", i));
-    put(machine, schema::LOG_NODE_REGISTER, node);
+class Filler {
+ public:
+  explicit Filler(Machine& machine) : machine_(machine) {
+    schema::LogClusterVersion version;
+    version.set_version(state::newest_cluster_version());
+    put(machine_, schema::LOG_CLUSTER_VERSION, version);
+    for (int i = 0; i < 1000; ++i) {
+      schema::LogNodeRegister node;
+      nodes_.push_back(state::sample::uuid(rng_));
+      *node.mutable_node() = state::sample::node(nodes_.back(), std::format("node{}", i));
+      put(machine_, schema::LOG_NODE_REGISTER, node);
+    }
   }
-  for (uint64_t placed = 0; placed < allocs; placed += kPlan) {
-    const std::string id = std::format("service-{}", placed / kPlan);
+
+  void add_job() {
+    const std::string id = std::format("service-{}", jobs_++);
     schema::LogJobRegister job;
-    *job.mutable_job() = sample::job(id, 1, kPlan);
-    put(machine, schema::LOG_JOB_REGISTER, job);
+    *job.mutable_job() = state::sample::job(id, 1, kPlan);
+    put(machine_, schema::LOG_JOB_REGISTER, job);
     schema::LogPlanApply plan;
-    *plan.mutable_job() = machine.store.snapshot().job("default", id)->decode();
+    *plan.mutable_job() = machine_.store.snapshot().job("default", id)->decode();
     plan.set_unix_ns(1);
-    const std::string eval = sample::uuid(rng);
-    for (uint64_t i = 0; i < kPlan; ++i)
-      *plan.add_allocs_updated() = sample::alloc(rng, id, "group0", i, nodes[rng.below(nodes.size())], eval);
-    put(machine, schema::LOG_PLAN_APPLY, plan);
+    const std::string eval = state::sample::uuid(rng_);
+    for (uint64_t i = 0; i < kPlan; ++i) {
+      schema::Allocation& alloc = *plan.add_allocs_updated();
+      alloc = state::sample::alloc(rng_, id, "group0", i, nodes_[rng_.below(nodes_.size())], eval);
+      if (i % 20 == 0) some_.push_back(alloc.id());
+    }
+    put(machine_, schema::LOG_PLAN_APPLY, plan);
   }
-}
+
+  void change_one_in_twenty() {
+    for (const std::string& id : some_) {
+      schema::LogAllocClientUpdate update;
+      *update.add_allocs() = state::sample::running(id, 2);
+      put(machine_, schema::LOG_ALLOC_CLIENT_UPDATE, update);
+    }
+  }
+
+ private:
+  Machine& machine_;
+  SeededRng rng_{1};
+  std::vector<std::string> nodes_, some_;
+  uint64_t jobs_ = 0;
+};
 
 struct Waits {
   std::vector<double> ms;
+  bool failed = false;
   double at(double share) {
     std::ranges::sort(ms);
     return ms.empty() ? 0 : ms[std::min(ms.size() - 1, static_cast<size_t>(share * static_cast<double>(ms.size())))];
@@ -133,110 +173,141 @@ io::Task<void> keep_writing(io::Loop& loop, raft::Node& node, Waits& waits, std:
     write.set_id(std::to_string(i % 1000));
     const MonoTime began = loop.now();
     const auto done = co_await node.propose(command.SerializeAsString());
-    if (!done.ok()) co_return;
+    waits.failed = !done.ok();
+    if (waits.failed) co_return;
     waits.ms.push_back(millis(loop.now() - began));
     (void)co_await io::sleep_for(loop, kPause, stop);
   }
 }
 
-raft::NodeSettings settings() {
+raft::NodeSettings settings(raft::PeerId id) {
   raft::NodeSettings out;
-  out.id = 1;
-  out.boot = {1};
+  out.id = id;
+  if (id == 1) out.boot = {1};
   out.snapshot_entries = UINT64_MAX;  // when this program says so
   out.snapshot_bytes = Bytes::gib(100);
+  out.keep_entries = 0;
   return out;
 }
 
-struct Measured {
-  Waits alone, beside;
-  double seconds = 0;
-  bool done = false;
+struct Member {
+  Member(io::Loop& loop, io::Directory& directory, raft::PeerId id)
+      : rng(id),
+        wire(loop, id),
+        machine(loop),
+        node({.loop = loop, .rng = rng, .directory = directory, .transport = wire, .machine = machine, .logger = {}},
+             settings(id)) {}
+  SeededRng rng;
+  Wire wire;
+  Machine machine;
+  raft::Node node;
 };
 
-io::Task<void> measure(io::Loop& loop, io::Directory& directory, uint64_t allocs, Measured& out) {
-  NoNetwork network;
-  SeededRng rng(1);
-  auto machine = std::make_unique<Machine>(loop);
-  fill(*machine, rng, allocs);
-  raft::Node node(
-      {.loop = loop, .rng = rng, .directory = directory, .transport = network, .machine = *machine, .logger = {}},
-      settings());
-  if (!(co_await node.start()).ok()) co_return;
-  while (!node.leadership().established) (void)co_await io::sleep_for(loop, std::chrono::milliseconds(10), {});
-  for (const bool with_snapshot : {false, true}) {
-    io::Scope scope(loop);
-    scope.spawn(keep_writing(loop, node, with_snapshot ? out.beside : out.alone, scope.token()));
-    (void)co_await io::sleep_for(loop, std::chrono::seconds(3), {});
-    const MonoTime began = loop.now();
-    if (with_snapshot) {
-      const Result<> taken = co_await node.take_snapshot();
-      out.done = taken.ok();
-      out.seconds = millis(loop.now() - began) / 1000;
-      (void)co_await io::sleep_for(loop, std::chrono::seconds(2), {});
-    }
-    scope.request_stop();
-    co_await scope.join();
+// Two snapshots, as the second removes the first one's file; then writes alone, for as long.
+io::Task<Result<bench::Goal>> measure_waits(io::Loop& loop, Member& leader) {
+  Waits alone, beside;
+  io::Scope first(loop), second(loop);
+  first.spawn(keep_writing(loop, leader.node, beside, first.token()));
+  const MonoTime began = loop.now();
+  Result<> taken;
+  for (int i = 0; i < 2 && taken.ok(); ++i) {
+    taken = co_await leader.node.take_snapshot();
+    (void)co_await io::sleep_for(loop, std::chrono::seconds(2), {});
   }
-  co_await node.stop();
+  const Duration took = loop.now() - began;
+  first.request_stop();
+  co_await first.join();
+  second.spawn(keep_writing(loop, leader.node, alone, second.token()));
+  (void)co_await io::sleep_for(loop, took, {});
+  second.request_stop();
+  co_await second.join();
+  STEPPE_CO_TRY_VOID(std::move(taken));
+  if (alone.failed || beside.failed) co_return Error(Code::kIo, "a write failed");
+  std::printf("writes beside two snapshots (%.1f s): %s\nalone: %s\n", millis(took) / 1000, beside.text().c_str(),
+              alone.text().c_str());
+  const size_t allocs = leader.machine.store.snapshot().alloc_count();
+  bench::Goal goal =
+      bench::at_most(std::format("longest write, snapshot of {} allocs, ms", allocs), beside.at(1), kLongest);
+  goal.floor = std::format("{:.1f} ms", alone.at(1));
+  co_return goal;
 }
 
-io::Task<void> install(io::Loop& loop, io::Directory& directory, int& code) {
-  NoNetwork network;
-  SeededRng rng(1);
-  Machine machine(loop);
-  raft::Node node(
-      {.loop = loop, .rng = rng, .directory = directory, .transport = network, .machine = machine, .logger = {}},
-      settings());
-  const Result<> started = co_await node.start();
-  if (started.ok()) {
-    std::printf("install: %zu allocs, %llu MB resident, %llu MB more at the highest\n",
-                machine.store.snapshot().alloc_count(), static_cast<unsigned long long>(memory_kb("VmRSS:") >> 10),
-                static_cast<unsigned long long>((memory_kb("VmHWM:") - memory_kb("VmRSS:")) >> 10));
-    code = 0;
+// The highest resident memory on the way, less what there was before and what the state grew by.
+io::Task<Result<bench::Goal>> measure_install(io::Loop& loop, Member& leader, Member& other, std::string name) {
+  schema::LogItems missed;
+  missed.add_writes()->set_kind("bench");
+  STEPPE_CO_TRY_VOID(co_await leader.node.propose(missed.SerializeAsString()));
+  STEPPE_CO_TRY_VOID(co_await leader.node.take_snapshot());
+  malloc_trim(0);
+  std::ofstream("/proc/self/clear_refs") << "5";  // VmHWM starts anew
+  const uint64_t resident = memory_kb("VmRSS:"), installed = other.node.metrics().snapshots_installed;
+  const double heap = heap_mb();
+  const MonoTime began = loop.now();
+  leader.wire.other = &other.node;
+  while (other.node.metrics().applied != leader.node.metrics().applied) {
+    if (loop.now() - began > std::chrono::minutes(10)) co_return Error(Code::kTimeout, "no snapshot was installed");
+    (void)co_await io::sleep_for(loop, std::chrono::milliseconds(50), {});
   }
-  co_await node.stop();
+  leader.wire.other = nullptr;
+  const Duration took = loop.now() - began;
+  (void)co_await io::sleep_for(loop, std::chrono::seconds(5), {});  // the leader finds it gone, and keeps no log for it
+  if (other.node.metrics().snapshots_installed == installed) co_return Error(Code::kInvalid, "it needed no snapshot");
+  if (other.machine.store.writer().root().digests != leader.machine.store.writer().root().digests)
+    co_return Error(Code::kCorrupt, "the two states differ");
+  const double peak = static_cast<double>(memory_kb("VmHWM:") - resident) * 1024 / 1e6, grown = heap_mb() - heap;
+  std::printf("%s: %zu allocs in %.1f s, %.0f MB more at the highest, of which %.0f MB stay as state\n", name.c_str(),
+              other.machine.store.snapshot().alloc_count(), millis(took) / 1000, peak, grown);
+  co_return bench::at_most(name + ", MB beyond it", std::max(0.0, peak - grown), kMostMemory);
+}
+
+struct Sizes {
+  uint64_t allocs;
+  double megabytes;
+};
+
+io::Task<Result<bool>> measure(io::Loop& loop, Member& leader, Member& other, Sizes sizes) {
+  Filler filler(leader.machine);
+  for (uint64_t placed = 0; placed < sizes.allocs; placed += kPlan) filler.add_job();
+  STEPPE_CO_TRY_VOID(co_await leader.node.start());
+  while (!leader.node.leadership().established) (void)co_await io::sleep_for(loop, std::chrono::milliseconds(10), {});
+  STEPPE_CO_TRY(const bench::Goal waits, co_await measure_waits(loop, leader));
+  if (sizes.megabytes == 0) co_return bench::report("snapshot", {waits});
+  while (heap_mb() < sizes.megabytes) filler.add_job();
+  const std::string name = std::format("install {:.0f} MB", heap_mb());
+  STEPPE_CO_TRY_VOID(co_await other.node.start());
+  other.wire.other = &leader.node;
+  const raft::ConfChange join{.changes = {{raft::ChangeType::kAddLearner, 2}}};
+  STEPPE_CO_TRY_VOID(co_await leader.node.change_members(join));
+  STEPPE_CO_TRY(const bench::Goal empty, co_await measure_install(loop, leader, other, name + ", new server"));
+  filler.change_one_in_twenty();
+  STEPPE_CO_TRY(const bench::Goal behind, co_await measure_install(loop, leader, other, name + ", 5 % behind"));
+  co_return bench::report("snapshot", {waits, empty, behind});
+}
+
+io::Task<void> run(io::Loop& loop, Member& leader, Member& other, Sizes sizes, Result<bool>& met) {
+  met = co_await measure(loop, leader, other, sizes);
+  co_await other.node.stop();
+  co_await leader.node.stop();
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc < 2) return std::fprintf(stderr, "usage: raft_snapshot_bench DIRECTORY [ALLOCS]\n"), 2;
-  const uint64_t allocs = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1'000'000;
+  if (argc < 2) return std::fprintf(stderr, "usage: raft_snapshot_bench DIRECTORY [ALLOCS [MEGABYTES]]\n"), 2;
+  const Sizes sizes{argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1'000'000,
+                    argc > 3 ? std::strtod(argv[3], nullptr) : 2000};
   const std::string path = std::filesystem::absolute(argv[1]).string() + "/snapshot-bench";
   std::filesystem::remove_all(path);
-  // Each half in a process of its own: memory is measured as that has it.
-  int failed = 0;
-  for (const bool installs : {false, true}) {
-    std::fflush(stdout);
-    const pid_t child = fork();
-    if (child == 0) {
-      auto loop = io::EpollLoop::create(4);
-      auto directory = io::open_posix_directory(**loop, path, io::DiskCalls::kSyncWhileQuick);
-      int code = 1;
-      if (installs) {
-        io::start_root(**loop, install(**loop, **directory, code), [&] { (*loop)->stop(); });
-        (*loop)->run();
-      } else {
-        Measured out;
-        io::start_root(**loop, measure(**loop, **directory, allocs, out), [&] { (*loop)->stop(); });
-        (*loop)->run();
-        std::printf("writes alone: %s\nbeside a snapshot of %llu allocs (%.1f s): %s\n", out.alone.text().c_str(),
-                    static_cast<unsigned long long>(allocs), out.seconds, out.beside.text().c_str());
-        const double ratio = out.beside.at(1);
-        code =
-            out.done && bench::report(
-                            "raft", {bench::at_most("longest wait of a write beside a snapshot, ms", ratio, kLongest)})
-                ? 0
-                : 1;
-      }
-      std::fflush(stdout);
-      _exit(code);
-    }
-    int status = 0;
-    waitpid(child, &status, 0);
-    failed += status != 0;
-  }
+  std::filesystem::create_directories(path);
+  const auto loop = io::EpollLoop::create(4).value();
+  const auto first = io::open_posix_directory(*loop, path + "/1", io::DiskCalls::kSyncWhileQuick).value();
+  const auto second = io::open_posix_directory(*loop, path + "/2", io::DiskCalls::kSyncWhileQuick).value();
+  Member leader(*loop, *first, 1), other(*loop, *second, 2);
+  Result<bool> met;
+  io::start_root(*loop, run(*loop, leader, other, sizes, met), [&] { loop->stop(); });
+  loop->run();
+  if (!met.ok()) std::fprintf(stderr, "%s\n", met.error().message().c_str());
   std::filesystem::remove_all(path);
-  return failed == 0 ? 0 : 1;
+  std::fflush(stdout);
+  _exit(met.value_or(false) ? 0 : 1);  // freeing millions of rows takes seconds
 }
