@@ -23,7 +23,7 @@ uint64_t seed_of(std::string_view eval_id, uint64_t index) {
 }  // namespace
 
 EvalRun::EvalRun(const schema::Evaluation& of_eval, const schema::Job* of_job, const state::Snapshot& at,
-                 TraitCache& traits, model::ConstraintChecker& with, const Options& given)
+                 NodeMemo& traits, model::ConstraintChecker& with, const Options& given)
     : eval(of_eval),
       job(of_job),
       snapshot(at),
@@ -210,7 +210,7 @@ void EvalRun::fill_eligibility(schema::Evaluation& target) const {
   for (const auto& [key, table] : tables_) {
     const Feasible& feasible = table->feasible();
     escaped = escaped || feasible.escaped;
-    for (const auto& [name, eligible] : feasible.class_eligible) {
+    for (const auto& [name, eligible] : feasible.class_eligible(cluster.columns())) {
       bool& known = (*target.mutable_class_eligibility())[name];
       known = known || eligible;
     }

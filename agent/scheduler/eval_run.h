@@ -19,7 +19,7 @@ namespace steppe::scheduler {
 
 class EvalRun {
  public:
-  EvalRun(const schema::Evaluation& eval, const schema::Job* job, const state::Snapshot& snapshot, TraitCache& traits,
+  EvalRun(const schema::Evaluation& eval, const schema::Job* job, const state::Snapshot& snapshot, NodeMemo& traits,
           model::ConstraintChecker& checker, const Options& options);
 
   const schema::Evaluation& eval;

@@ -201,9 +201,9 @@ class FeasibleFinder {
       const std::string& computed = cluster_.traits().trait(trait).computed_class;
       if (computed.empty()) continue;
       if (verdict.ok()) {
-        out_.class_eligible[computed] = true;
+        out_.classes[computed] = true;
       } else if (verdict.by_class) {
-        out_.class_eligible.try_emplace(computed, false);
+        out_.classes.try_emplace(computed, false);
       }
       // Refused for a driver or a volume: the class stays unknown, so that a change of the node is looked at.
     }

@@ -46,7 +46,8 @@ struct FilterCounts {
 struct Feasible {
   std::vector<uint32_t> nodes;  // ordinals, ascending
   FilterCounts counts;
-  std::map<std::string, bool> class_eligible;
+  std::map<std::string, bool> classes;
+  std::map<std::string, bool> class_eligible(const state::NodeColumns&) const { return classes; }
   bool escaped = false;
 };
 

@@ -44,13 +44,13 @@ std::string signature(const schema::Node& node) {
 
 }  // namespace
 
-uint32_t TraitCache::intern(const schema::Node& node) {
+uint32_t NodeMemo::intern(const schema::Node& node) {
   const auto [it, added] = ids_.try_emplace(signature(node), static_cast<uint32_t>(traits_.size()));
   if (added) traits_.push_back({node.computed_class(), node.node_class()});
   return it->second;
 }
 
-void TraitCache::refresh(const state::Snapshot& snapshot) {
+void NodeMemo::refresh(const state::Snapshot& snapshot) {
   const uint64_t index = snapshot.table_index(state::Table::kNodes);
   if (fresh_ && index == nodes_index_) return;
   const state::NodeColumns columns = snapshot.node_columns();
@@ -72,7 +72,7 @@ void TraitCache::refresh(const state::Snapshot& snapshot) {
   fresh_ = true;
 }
 
-Cluster::Cluster(const state::Snapshot& snapshot, TraitCache& traits)
+Cluster::Cluster(const state::Snapshot& snapshot, NodeMemo& traits)
     : snapshot_(snapshot), columns_(snapshot.node_columns()), traits_(traits) {
   traits.refresh(snapshot);
 }

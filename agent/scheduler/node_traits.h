@@ -17,7 +17,7 @@ namespace steppe::scheduler {
 //
 // Finding a trait decodes the node, so the cache outlives evaluations: a node is decoded again only after it changed. A memo of pure
 // answers; one store, one thread.
-class TraitCache {
+class NodeMemo {
  public:
   struct Trait {
     std::string computed_class;
@@ -51,11 +51,11 @@ class TraitCache {
 // The nodes of one snapshot during one evaluation: columns by ordinal, and decoded nodes where columns do not suffice.
 class Cluster {
  public:
-  Cluster(const state::Snapshot& snapshot, TraitCache& traits);
+  Cluster(const state::Snapshot& snapshot, NodeMemo& traits);
 
   const state::Snapshot& snapshot() const { return snapshot_; }
   const state::NodeColumns& columns() const { return columns_; }
-  const TraitCache& traits() const { return traits_; }
+  const NodeMemo& traits() const { return traits_; }
   uint32_t limit() const { return columns_.chunks() * state::kChunkRows; }
 
   // Capacity net of the reserved part, and use by allocs that are not client-terminal, as of the snapshot.
@@ -71,7 +71,7 @@ class Cluster {
  private:
   const state::Snapshot& snapshot_;
   state::NodeColumns columns_;
-  const TraitCache& traits_;
+  const NodeMemo& traits_;
   std::unordered_map<uint32_t, schema::Node> decoded_;
 };
 

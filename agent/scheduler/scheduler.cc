@@ -39,7 +39,7 @@ Outcome refused(const schema::Evaluation& eval, std::string description, WallTim
 }  // namespace
 
 struct Scheduler::Memo {
-  TraitCache traits;
+  NodeMemo traits;
   model::ConstraintChecker checker;
 };
 
@@ -49,7 +49,7 @@ Scheduler::~Scheduler() = default;
 namespace {
 
 Outcome run_eval(const schema::Evaluation& eval, const schema::Job* job, const state::Snapshot& snapshot,
-                 TraitCache& traits, model::ConstraintChecker& checker, const Options& options) {
+                 NodeMemo& traits, model::ConstraintChecker& checker, const Options& options) {
   if (std::ranges::find(kTriggers, eval.triggered_by()) == kTriggers.end()) {
     return refused(eval, std::format("scheduler cannot handle '{}' evaluation reason", eval.triggered_by()), options.now);
   }
