@@ -1,6 +1,7 @@
 #include "agent/scheduler/candidate_table.h"
 
 #include <algorithm>
+#include <array>
 
 #include "agent/scheduler/multiversion.h"
 #include "agent/scheduler/pow10.h"
@@ -89,44 +90,47 @@ size_t padded(size_t count) { return (count + CandidateTable::kBlock - 1) / Cand
 
 void CandidateTable::reserve(size_t count) {
   const size_t room = padded(count);
-  node_.reserve(room);
-  bucket_.reserve(room);
-  for (auto* column : {&cpu_total_, &memory_total_, &disk_total_, &cpu_used_, &memory_used_, &disk_used_, &cpu_ask_,
-                       &fixed_sum_, &fixed_count_, &collisions_, &penalty_, &refused_}) {
-    column->reserve(room);
+  if (room <= node_.size()) return;
+  const std::array columns{&cpu_total_, &memory_total_, &disk_total_, &cpu_used_,    &memory_used_,
+                           &disk_used_, &cpu_ask_,      &fixed_sum_,  &fixed_count_, &collisions_,
+                           &penalty_,   &refused_,      &sum_,        &appended_,    &score_};
+  const size_t stride = room + kLanes;  // the cells of one node do not compete for one set of the cache
+  auto cells = std::make_unique_for_overwrite<double[]>(stride * columns.size());
+  for (size_t i = 0; i < columns.size(); ++i) {
+    const std::span<double> moved(cells.get() + i * stride, room);
+    std::ranges::copy(std::as_bytes(columns[i]->first(size_)), std::as_writable_bytes(moved).begin());
+    *columns[i] = moved;
   }
+  cells_ = std::move(cells);
+  node_.resize(room);
+  bucket_.resize(room);
 }
 
 void CandidateTable::add(const Candidate& candidate) {
-  node_.push_back(candidate.node);
-  cpu_total_.push_back(candidate.cpu_total);
-  memory_total_.push_back(candidate.memory_total);
-  disk_total_.push_back(candidate.disk_total);
-  cpu_used_.push_back(candidate.cpu_used);
-  memory_used_.push_back(candidate.memory_used);
-  disk_used_.push_back(candidate.disk_used);
-  cpu_ask_.push_back(candidate.cpu_ask);
-  fixed_sum_.push_back(candidate.fixed_sum);
-  fixed_count_.push_back(candidate.fixed_count);
-  collisions_.push_back(candidate.collisions);
-  penalty_.push_back(0);
-  refused_.push_back(0);
-  bucket_.push_back(candidate.bucket);
+  if (size_ == node_.size()) reserve(2 * size_ + 1);
+  node_[size_] = candidate.node;
+  cpu_total_[size_] = candidate.cpu_total;
+  memory_total_[size_] = candidate.memory_total;
+  disk_total_[size_] = candidate.disk_total;
+  cpu_used_[size_] = candidate.cpu_used;
+  memory_used_[size_] = candidate.memory_used;
+  disk_used_[size_] = candidate.disk_used;
+  cpu_ask_[size_] = candidate.cpu_ask;
+  fixed_sum_[size_] = candidate.fixed_sum;
+  fixed_count_[size_] = candidate.fixed_count;
+  collisions_[size_] = candidate.collisions;
+  penalty_[size_] = 0;
+  refused_[size_] = 0;
+  bucket_[size_] = candidate.bucket;
   ++size_;
 }
 
 void CandidateTable::seal() {
-  const size_t room = padded(size_);
-  for (auto* column : {&cpu_total_, &memory_total_, &disk_total_, &cpu_used_, &memory_used_, &disk_used_, &cpu_ask_,
-                       &fixed_sum_, &fixed_count_, &collisions_, &penalty_}) {
-    column->resize(room, 0);
-  }
-  refused_.resize(room, 1);  // the padding of the last block never fits
-  bucket_.resize(room, 0);
-  node_.resize(room, kNone);
-  sum_.resize(room);
-  appended_.resize(room);
-  score_.resize(room);
+  const size_t count = size_, room = padded(size_);
+  while (size_ < room) add({.node = kNone});
+  size_ = count;
+  std::ranges::fill(refused_.subspan(count, room - count), 1.0);  // the padding of the last block never fits
+  score_ = score_.first(room);
   block_best_.resize(room / kBlock);
   refresh_all();
 }
@@ -215,7 +219,7 @@ void CandidateTable::top(size_t count, std::vector<uint32_t>& out) const {
   // The best `count` nodes stand in the `count` blocks with the highest maxima: a node outside them is beaten, or tied by a lower
   // position, by one node of each.
   std::vector<uint32_t>& kept = out;
-  const auto insert = [&](uint32_t index, const std::vector<double>& value) {
+  const auto insert = [&](uint32_t index, std::span<const double> value) {
     const auto better = [&](uint32_t a, uint32_t b) {
       return value[a] > value[b] || (value[a] == value[b] && a < b);
     };

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -83,15 +84,17 @@ class CandidateTable {
 
   GroupDemand demand_;
   size_t size_ = 0;
-  std::vector<uint32_t> node_;
-  std::vector<double> cpu_total_, memory_total_, disk_total_;
-  std::vector<double> cpu_used_, memory_used_, disk_used_, cpu_ask_;
-  std::vector<double> fixed_sum_, fixed_count_, collisions_, penalty_;
-  std::vector<double> refused_;  // 0 or 1
-  std::vector<uint32_t> bucket_;
+  std::vector<uint32_t> node_, bucket_;  // as long as the columns
+  // All columns in one allocation: the allocator keeps that for the next evaluation, while it gives fifteen smaller
+  // ones back to the kernel, and every page is faulted in again.
+  std::unique_ptr<double[]> cells_;
+  std::span<double> cpu_total_, memory_total_, disk_total_;
+  std::span<double> cpu_used_, memory_used_, disk_used_, cpu_ask_;
+  std::span<double> fixed_sum_, fixed_count_, collisions_, penalty_;
+  std::span<double> refused_;         // 0 or 1
+  std::span<double> sum_, appended_;  // without the boost; sum_ is kNoFit where the node does not fit
+  std::span<double> score_;
   std::vector<double> boosts_;
-  std::vector<double> sum_, appended_;  // without the boost; sum_ is kNoFit where the node does not fit
-  std::vector<double> score_;
   std::vector<double> block_best_;
 };
 

@@ -126,12 +126,13 @@ class FeasibleFinder {
     for (size_t i = by_trait_.constraints.size(); i-- > 0;) {
       const schema::Constraint* c = by_trait_.constraints[i];
       if (!constraint_escapes(*c)) continue;
-      unique_.insert(unique_.begin(), c);
+      unique_.insert(unique_.begin(), {c, cluster.meeting(checker, *c)});
       by_trait_.constraints.erase(by_trait_.constraints.begin() + static_cast<ptrdiff_t>(i));
       if (i < by_trait_.job_constraints) --by_trait_.job_constraints;
     }
-    verdicts_.resize(cluster.traits().size());
-    tally_.resize(cluster.traits().size());
+    traits_.resize(cluster.columns().trait_limit());
+    out_.classes.resize(cluster.columns().class_limit());
+    out_.nodes.reserve(cluster.snapshot().node_count());
     in_datacenter_.resize(cluster.columns().datacenter_limit());
   }
 
@@ -143,6 +144,18 @@ class FeasibleFinder {
   }
 
  private:
+  struct Trait {
+    const schema::Node* sample = nullptr;  // null: no node of it was judged
+    Refusal verdict;
+    Feasible::OfClass of_class = Feasible::OfClass::kUnknown;
+    int64_t filtered = 0;
+  };
+  struct Unique {
+    const schema::Constraint* constraint;
+    NodeSet met;
+    int64_t filtered = 0;
+  };
+
   void scan(uint32_t chunk, const state::NodeFacts& facts) {
     for (uint32_t i = 0; i < state::kChunkRows; ++i) {
       const uint8_t flags = facts.flags[i];
@@ -152,41 +165,38 @@ class FeasibleFinder {
       if (!places_.allows(facts.datacenter[i], facts.pool[i])) continue;
       ++in_datacenter_[facts.datacenter[i]];
       ++out_.counts.evaluated;
-      judge(chunk * state::kChunkRows + i);
+      judge(chunk * state::kChunkRows + i, traits_[facts.trait[i]], out_.classes[facts.computed_class[i]]);
     }
   }
 
-  void judge(uint32_t ordinal) {
-    const uint32_t trait = cluster_.traits().of(ordinal);
-    if (!verdicts_[trait]) verdicts_[trait] = check_node(checker_, by_trait_, cluster_.node(ordinal));
-    if (!verdicts_[trait]->ok()) {
-      ++tally_[trait];
+  void judge(uint32_t ordinal, Trait& trait, Feasible::OfClass& of_class) {
+    if (trait.sample == nullptr) [[unlikely]] {
+      trait.sample = &cluster_.alike(ordinal);
+      trait.verdict = check_node(checker_, by_trait_, *trait.sample);
+      // Refused for a driver or a volume: the class stays unknown, so that a change of the node is looked at.
+      if (trait.verdict.ok()) trait.of_class = Feasible::OfClass::kEligible;
+      else if (trait.verdict.by_class) trait.of_class = Feasible::OfClass::kIneligible;
+    }
+    of_class = std::max(of_class, trait.of_class);
+    if (!trait.verdict.ok()) {
+      ++trait.filtered;
       return;
     }
     // What the trait cannot answer is asked of the node itself, after all that it can.
-    for (const schema::Constraint* c : unique_) {
-      if (node_meets(*c, ordinal)) continue;
-      count(trait, {constraint_text(*c), false}, 1);
+    for (Unique& unique : unique_) {
+      if (unique.met.contains(ordinal)) continue;
+      ++unique.filtered;
+      ++trait.filtered;
       return;
     }
     out_.nodes.push_back(ordinal);
   }
 
-  // Id and name are in the row; anything else needs the decoded node.
-  bool node_meets(const schema::Constraint& c, uint32_t ordinal) {
-    if (c.r_target().starts_with("${") || (c.l_target() != "${node.unique.id}" && c.l_target() != "${node.unique.name}")) {
-      return checker_.check(c, cluster_.node(ordinal));
-    }
-    const auto view = cluster_.snapshot().node(ordinal);
-    const std::string left = c.l_target() == "${node.unique.id}" ? view->id().text() : std::string(view->name());
-    return checker_.check(c.operand(), left, c.r_target());
-  }
-
-  void count(uint32_t trait, const Refusal& verdict, int64_t nodes) {
-    out_.counts.filtered += nodes;
-    out_.counts.by_constraint[verdict.reason] += nodes;
-    const std::string& node_class = cluster_.traits().trait(trait).node_class;
-    if (!node_class.empty()) out_.counts.by_class[node_class] += nodes;
+  void count(const Trait& trait) {
+    out_.counts.filtered += trait.filtered;
+    if (!trait.verdict.ok()) out_.counts.by_constraint[trait.verdict.reason] += trait.filtered;
+    const std::string& node_class = trait.sample->node_class();
+    if (!node_class.empty()) out_.counts.by_class[node_class] += trait.filtered;
   }
 
   void finish() {
@@ -194,33 +204,34 @@ class FeasibleFinder {
     for (uint32_t id = 0; id < in_datacenter_.size(); ++id) {
       if (in_datacenter_[id] > 0) out_.counts.available[std::string(columns.datacenter(id))] = in_datacenter_[id];
     }
-    for (uint32_t trait = 0; trait < verdicts_.size(); ++trait) {
-      if (!verdicts_[trait]) continue;
-      const Refusal& verdict = *verdicts_[trait];
-      if (tally_[trait] > 0) count(trait, verdict, tally_[trait]);
-      const std::string& computed = cluster_.traits().trait(trait).computed_class;
-      if (computed.empty()) continue;
-      if (verdict.ok()) {
-        out_.classes[computed] = true;
-      } else if (verdict.by_class) {
-        out_.classes.try_emplace(computed, false);
-      }
-      // Refused for a driver or a volume: the class stays unknown, so that a change of the node is looked at.
+    for (const Unique& unique : unique_) {
+      if (unique.filtered > 0) out_.counts.by_constraint[constraint_text(*unique.constraint)] += unique.filtered;
+    }
+    for (const Trait& trait : traits_) {
+      if (trait.filtered > 0) count(trait);
     }
   }
 
   Cluster& cluster_;
   model::ConstraintChecker& checker_;
   GroupAsk by_trait_;                               // without the constraints on unique attributes
-  std::vector<const schema::Constraint*> unique_;   // those
+  std::vector<Unique> unique_;                      // those
   PlaceFilter places_;
   Feasible out_;
-  std::vector<std::optional<Refusal>> verdicts_;
-  std::vector<int64_t> tally_;
+  std::vector<Trait> traits_;
   std::vector<int64_t> in_datacenter_;
 };
 
 }  // namespace
+
+std::map<std::string, bool> Feasible::class_eligible(const state::NodeColumns& columns) const {
+  std::map<std::string, bool> known;
+  for (uint32_t id = 0; id < classes.size(); ++id) {
+    if (classes[id] == OfClass::kUnknown || columns.computed_class(id).empty()) continue;
+    known.emplace(columns.computed_class(id), classes[id] == OfClass::kEligible);
+  }
+  return known;
+}
 
 Feasible find_feasible(Cluster& cluster, model::ConstraintChecker& checker, const GroupAsk& ask) {
   return FeasibleFinder(cluster, checker, ask).run();

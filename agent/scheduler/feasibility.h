@@ -46,9 +46,12 @@ struct FilterCounts {
 struct Feasible {
   std::vector<uint32_t> nodes;  // ordinals, ascending
   FilterCounts counts;
-  std::map<std::string, bool> classes;
-  std::map<std::string, bool> class_eligible(const state::NodeColumns&) const { return classes; }
+  enum class OfClass : uint8_t { kUnknown, kIneligible, kEligible };  // the highest of its nodes counts
+  std::vector<OfClass> classes;  // by the columns' id of a computed class
   bool escaped = false;
+
+  // Those that are known, by name. There may be as many as nodes: only an evaluation that blocks asks.
+  std::map<std::string, bool> class_eligible(const state::NodeColumns& columns) const;
 };
 
 // Judges every node of the job's datacenters and pool, once per trait (once per node where a constraint looks at unique

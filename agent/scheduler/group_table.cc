@@ -65,18 +65,55 @@ schema::NetworkResource granted_network(const schema::NetworkResource& ask, cons
   return out;
 }
 
+struct NodeRoom {
+  uint32_t ordinal;
+  int32_t cpu_total, memory_total, disk_total;
+  int32_t cpu_used, memory_used, disk_used;
+};
+
+// The columns are read in their own order, and the rows shuffled afterwards: read at random, each of a node's nine
+// cells misses the cache. The columns have 32 bits, and a plan adds only what fits into them.
+std::vector<NodeRoom> shuffled_rooms(Proposed& proposed, const std::vector<uint32_t>& ordinals, uint64_t seed) {
+  const auto narrow = [](int64_t amount) { return static_cast<int32_t>(amount); };
+  std::vector<NodeRoom> rooms(ordinals.size());
+  for (size_t i = 0; i < rooms.size(); ++i) {
+    const Cluster::Room total = proposed.cluster().capacity(ordinals[i]), used = proposed.used(ordinals[i]);
+    rooms[i] = {ordinals[i],      narrow(total.cpu),   narrow(total.memory), narrow(total.disk),
+                narrow(used.cpu), narrow(used.memory), narrow(used.disk)};
+  }
+  SeededRng rng(seed);
+  for (size_t i = rooms.size(); i > 1; --i) {
+    // Rng::below() without its division, for a bias of i in 2^64.
+    const auto other = static_cast<size_t>(static_cast<unsigned __int128>(rng.next()) * i >> 64);
+    std::swap(rooms[i - 1], rooms[other]);
+  }
+  return rooms;
+}
+
+bool is_unique(const schema::Affinity& affinity) {
+  return model::is_unique_target(affinity.l_target()) || model::is_unique_target(affinity.r_target());
+}
+
+schema::Constraint as_constraint(const schema::Affinity& affinity) {
+  schema::Constraint constraint;
+  constraint.set_l_target(affinity.l_target());
+  constraint.set_r_target(affinity.r_target());
+  constraint.set_operand(affinity.operand());
+  return constraint;
+}
+
 }  // namespace
 
 PropertyReader::PropertyReader(Cluster& cluster, std::string target)
     : cluster_(cluster), target_(std::move(target)), unique_(model::is_unique_target(target_)) {}
 
 std::optional<std::string> PropertyReader::value(uint32_t ordinal) {
-  const uint32_t trait = cluster_.traits().of(ordinal);
+  const uint32_t trait = cluster_.trait(ordinal);
   if (!unique_) {
     if (const auto it = by_trait_.find(trait); it != by_trait_.end()) return it->second;
   }
   std::optional<std::string> out;
-  if (const auto found = model::resolve_target(cluster_.node(ordinal), target_)) out = std::string(*found);
+  if (const auto found = cluster_.resolve(ordinal, target_)) out = std::string(*found);
   if (!unique_) by_trait_[trait] = out;
   return out;
 }
@@ -94,19 +131,31 @@ GroupTable::GroupTable(Proposed& proposed, model::ConstraintChecker& checker, co
               .algorithm = rules.algorithm}),
       base_metric_(metric_of(feasible_.counts)),
       plain_resources_(plain_resources(ask, rules.memory_oversubscription)) {
-  affinity_unique_ = std::ranges::any_of(ask_.affinities, [](const schema::Affinity* a) {
-    return model::is_unique_target(a->l_target()) || model::is_unique_target(a->r_target());
-  });
   for (const auto& property : ask_.distinct_properties) {
     properties_.push_back({PropertyReader(proposed_.cluster(), property.attribute), property.limit, property.job_wide,
                            std::format("distinct_property: {}={}", property.attribute, property.limit), {}, {}});
   }
+  add_affinities();
   add_spreads();
   add_members(members);
   add_candidates(seed);
   table_.seal();
-  for (uint32_t position = 0; position < table_.size(); ++position) refresh_refusal(position);
+  if (ask_.distinct_hosts.job || ask_.distinct_hosts.group || !properties_.empty()) {
+    for (uint32_t position = 0; position < table_.size(); ++position) refresh_refusal(position);
+  }
   refresh_spreads();
+}
+
+void GroupTable::add_affinities() {
+  if (ask_.affinities.empty()) return;
+  Cluster& cluster = proposed_.cluster();
+  affinity_by_trait_.resize(cluster.columns().trait_limit());
+  for (const auto* affinity : ask_.affinities) {
+    const auto weight = static_cast<double>(affinity->weight());
+    affinity_weights_ += std::abs(weight);
+    if (!is_unique(*affinity)) continue;
+    unique_affinities_.emplace_back(cluster.meeting(checker_, as_constraint(*affinity)), weight);
+  }
 }
 
 void GroupTable::add_spreads() {
@@ -134,31 +183,23 @@ void GroupTable::add_members(const std::vector<JobMember>& members) {
   }
 }
 
-std::optional<double> GroupTable::affinity_on(uint32_t ordinal) {
-  if (ask_.affinities.empty()) return std::nullopt;
-  const uint32_t trait = proposed_.cluster().traits().of(ordinal);
-  if (!affinity_unique_) {
-    if (const auto it = affinity_by_trait_.find(trait); it != affinity_by_trait_.end()) return it->second;
+double GroupTable::affinity_on(uint32_t ordinal) {
+  const uint32_t trait = proposed_.cluster().trait(ordinal);
+  std::optional<double>& of_trait = affinity_by_trait_[trait];
+  if (!of_trait) {
+    of_trait = 0;
+    for (const auto* affinity : ask_.affinities) {
+      if (!is_unique(*affinity) && checker_.check(as_constraint(*affinity), proposed_.cluster().alike(ordinal)))
+        *of_trait += static_cast<double>(affinity->weight());
+    }
   }
-  const schema::Node& node = proposed_.cluster().node(ordinal);
-  double matched = 0;
-  double total = 0;
-  schema::Constraint test;
-  for (const auto* affinity : ask_.affinities) {
-    total += std::abs(static_cast<double>(affinity->weight()));
-    test.set_l_target(affinity->l_target());
-    test.set_r_target(affinity->r_target());
-    test.set_operand(affinity->operand());
-    if (checker_.check(test, node)) matched += static_cast<double>(affinity->weight());
-  }
-  const std::optional<double> score = total > 0 ? matched / total : 0.0;
-  affinity_by_trait_[trait] = score;
-  return score;
+  double matched = *of_trait;
+  for (const auto& [nodes, weight] : unique_affinities_) matched += nodes.contains(ordinal) ? weight : 0;
+  return affinity_weights_ > 0 ? matched / affinity_weights_ : 0.0;
 }
 
 double GroupTable::cpu_ask_on(uint32_t ordinal) {
-  if (ask_.cores == 0) return static_cast<double>(ask_.cpu_mhz);
-  const uint32_t trait = proposed_.cluster().traits().of(ordinal);
+  const uint32_t trait = proposed_.cluster().trait(ordinal);
   auto it = cpu_ask_by_trait_.find(trait);
   if (it == cpu_ask_by_trait_.end()) {
     const double speed = CoreLedger(proposed_.cluster().node(ordinal)).mean_mhz();
@@ -168,7 +209,6 @@ double GroupTable::cpu_ask_on(uint32_t ordinal) {
 }
 
 uint32_t GroupTable::bucket_of(uint32_t ordinal) {
-  if (spreads_.empty()) return 0;
   std::vector<uint32_t> values;
   for (Spreading& spreading : spreads_) values.push_back(spreading.counter.intern(spreading.reader.value(ordinal)));
   const auto [it, added] = bucket_ids_.try_emplace(values, static_cast<uint32_t>(buckets_.size()));
@@ -176,23 +216,15 @@ uint32_t GroupTable::bucket_of(uint32_t ordinal) {
   return it->second;
 }
 
+// All but the node and its room.
 Candidate GroupTable::candidate_of(uint32_t ordinal) {
-  const Cluster::Room capacity = proposed_.cluster().capacity(ordinal);
-  const Cluster::Room used = proposed_.used(ordinal);
   Candidate out;
-  out.node = ordinal;
-  out.cpu_total = static_cast<double>(capacity.cpu);
-  out.memory_total = static_cast<double>(capacity.memory);
-  out.disk_total = static_cast<double>(capacity.disk);
-  out.cpu_used = static_cast<double>(used.cpu);
-  out.memory_used = static_cast<double>(used.memory);
-  out.disk_used = static_cast<double>(used.disk);
-  out.cpu_ask = cpu_ask_on(ordinal);
-  if (const auto affinity = affinity_on(ordinal)) {
-    out.fixed_sum += *affinity;
+  out.cpu_ask = ask_.cores == 0 ? static_cast<double>(ask_.cpu_mhz) : cpu_ask_on(ordinal);
+  if (!ask_.affinities.empty()) {
+    out.fixed_sum += affinity_on(ordinal);
     ++out.fixed_count;
   }
-  if (ask_.has_device_affinities()) {
+  if (!ask_.device_tasks.empty() && ask_.has_device_affinities()) {
     double matched = 0, total = 0;
     for (const schema::Task* task : ask_.device_tasks) {
       const auto pick = proposed_.ledger(ordinal).devices.pick(checker_, *task);
@@ -207,21 +239,31 @@ Candidate GroupTable::candidate_of(uint32_t ordinal) {
   if (const auto it = group_members_.find(ordinal); it != group_members_.end()) {
     out.collisions = static_cast<uint32_t>(std::max<int64_t>(it->second, 0));
   }
-  out.bucket = bucket_of(ordinal);
+  if (!spreads_.empty()) out.bucket = bucket_of(ordinal);
   return out;
 }
 
 void GroupTable::add_candidates(uint64_t seed) {
   // Equal scores go to the node that comes first: the order is drawn anew for every evaluation, so that evaluations that run at the
   // same time do not all want the same node.
-  std::vector<uint32_t> order = feasible_.nodes;
-  SeededRng rng(seed);
-  for (size_t i = order.size(); i > 1; --i) std::swap(order[i - 1], order[rng.below(i)]);
+  const std::vector<NodeRoom> order = shuffled_rooms(proposed_, feasible_.nodes, seed);
   table_.reserve(order.size());
-  positions_.reserve(order.size());
-  for (const uint32_t ordinal : order) {
-    positions_.emplace(ordinal, static_cast<uint32_t>(table_.size()));
-    table_.add(candidate_of(ordinal));
+  positions_.assign(proposed_.cluster().limit(), CandidateTable::kNone);
+  const bool by_room_alone = ask_.cores == 0 && ask_.affinities.empty() && !ask_.has_device_affinities() &&
+                             group_members_.empty() && spreads_.empty();
+  Candidate candidate{.cpu_ask = static_cast<double>(ask_.cpu_mhz)};
+  for (const NodeRoom& room : order) {
+    const uint32_t ordinal = room.ordinal;
+    positions_[ordinal] = static_cast<uint32_t>(table_.size());
+    if (!by_room_alone) candidate = candidate_of(ordinal);
+    candidate.node = ordinal;
+    candidate.cpu_total = room.cpu_total;
+    candidate.memory_total = room.memory_total;
+    candidate.disk_total = room.disk_total;
+    candidate.cpu_used = room.cpu_used;
+    candidate.memory_used = room.memory_used;
+    candidate.disk_used = room.disk_used;
+    table_.add(candidate);
     for (Property& property : properties_) property.of_position.push_back(property.reader.value(ordinal));
   }
 }
@@ -278,9 +320,8 @@ void GroupTable::touch(uint32_t ordinal, int64_t job_members, int64_t group_memb
     }
     refresh_spreads();
   }
-  const auto it = positions_.find(ordinal);
-  if (it == positions_.end()) return;
-  const uint32_t position = it->second;
+  if (!knows(ordinal)) return;
+  const uint32_t position = positions_[ordinal];
   const Cluster::Room used = proposed_.used(ordinal);
   table_.set_used(position, static_cast<double>(used.cpu), static_cast<double>(used.memory),
                   static_cast<double>(used.disk));
@@ -400,7 +441,7 @@ std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {
   for (const std::string& id : request.penalised) {
     const auto node = NodeId::parse(id);
     const auto ordinal = node.ok() ? proposed_.cluster().columns().ordinal(*node) : std::nullopt;
-    if (!ordinal || !positions_.contains(*ordinal)) continue;
+    if (!ordinal || !knows(*ordinal)) continue;
     penalised.push_back(positions_.at(*ordinal));
     table_.set_penalty(penalised.back(), -1.0);
   }
@@ -418,7 +459,7 @@ std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {
     table_.set_refused(position, true);
     if (refusal.starts_with(kMissingVolumes)) refused_here.push_back(position);
   };
-  if (request.preferred && positions_.contains(*request.preferred)) {
+  if (request.preferred && knows(*request.preferred)) {
     const uint32_t position = positions_.at(*request.preferred);
     if (table_.score(position) != CandidateTable::kNoFit) attempt(position);
   }
@@ -437,26 +478,26 @@ std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {
 }
 
 std::optional<Chosen> GroupTable::select_on(uint32_t ordinal, const Request& request, Rng& rng) {
-  const auto it = positions_.find(ordinal);
-  if (it == positions_.end()) return std::nullopt;
+  if (!knows(ordinal)) return std::nullopt;
+  const uint32_t position = positions_[ordinal];
   Chosen chosen;
-  if (table_.score(it->second) != CandidateTable::kNoFit) {
+  if (table_.score(position) != CandidateTable::kNoFit) {
     const std::string refusal = assign(ordinal, request, rng, nullptr, chosen);
     if (refusal.empty()) {
       chosen.metrics = base_metric_;
       auto& meta = *chosen.metrics.add_score_meta_data();
       meta.set_node_id(proposed_.cluster().columns().id(ordinal).text());
-      const CandidateTable::Parts parts = table_.explain(it->second);
+      const CandidateTable::Parts parts = table_.explain(position);
       (*meta.mutable_scores())["binpack"] = parts.fit;
       meta.set_norm_score(parts.fit);
       return chosen;
     }
-    ledger_refusals_[it->second] = refusal;
-    table_.set_refused(it->second, true);
+    ledger_refusals_[position] = refusal;
+    table_.set_refused(position, true);
   }
   if (!request.preempt_below) return std::nullopt;
   double score = 0;
-  return preempt_on(it->second, request, rng, score);
+  return preempt_on(position, request, rng, score);
 }
 
 void add_exhausted(const schema::TaskGroup& group, schema::AllocMetric* metric) {
@@ -475,7 +516,7 @@ schema::AllocMetric GroupTable::failure() const {
   Cluster& cluster = proposed_.cluster();
   for (uint32_t position = 0; position < table_.size(); ++position) {
     if (table_.score(position) != CandidateTable::kNoFit) continue;
-    const std::string& node_class = cluster.traits().trait(cluster.traits().of(table_.node(position))).node_class;
+    const std::string& node_class = cluster.alike(table_.node(position)).node_class();
     if (const std::string distinct = distinct_refusal(position); !distinct.empty()) {
       out.set_nodes_filtered(out.nodes_filtered() + 1);
       ++(*out.mutable_constraint_filtered())[distinct];

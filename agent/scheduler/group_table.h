@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "agent/schema/alloc.pb.h"
@@ -78,7 +78,9 @@ class GroupTable {
 
   const Feasible& feasible() const { return feasible_; }
   const GroupAsk& ask() const { return ask_; }
-  bool knows(uint32_t ordinal) const { return positions_.contains(ordinal); }
+  bool knows(uint32_t ordinal) const {
+    return ordinal < positions_.size() && positions_[ordinal] != CandidateTable::kNone;
+  }
   const CandidateTable& candidates() const { return table_; }
 
  private:
@@ -96,6 +98,7 @@ class GroupTable {
   };
 
   void add_candidates(uint64_t seed);
+  void add_affinities();
   void add_spreads();
   void add_members(const std::vector<JobMember>& members);
   void refresh_spreads();
@@ -104,7 +107,7 @@ class GroupTable {
   uint32_t bucket_of(uint32_t ordinal);
   double cpu_ask_on(uint32_t ordinal);
   Candidate candidate_of(uint32_t ordinal);
-  std::optional<double> affinity_on(uint32_t ordinal);
+  double affinity_on(uint32_t ordinal);
 
   // Everything that the columns do not know; the refusal in metrics' words, or empty and `out` filled.
   std::string assign(uint32_t ordinal, const Request& request, Rng& rng, NodeLedger* ledger, Chosen& out);
@@ -120,16 +123,17 @@ class GroupTable {
   PlacementRules rules_;
   Feasible feasible_;
   CandidateTable table_;
-  std::unordered_map<uint32_t, uint32_t> positions_;  // ordinal -> position
+  std::vector<uint32_t> positions_;                   // by ordinal
   std::map<uint32_t, std::string> ledger_refusals_;   // by position
   std::map<uint32_t, int64_t> job_members_, group_members_;  // by ordinal
   std::vector<Property> properties_;
   std::vector<Spreading> spreads_;
   std::map<std::vector<uint32_t>, uint32_t> bucket_ids_;
   std::vector<std::vector<uint32_t>> buckets_;
-  std::map<uint32_t, std::optional<double>> affinity_by_trait_;
+  std::vector<std::optional<double>> affinity_by_trait_;       // weights matched, without the unique ones
+  std::vector<std::pair<NodeSet, double>> unique_affinities_;  // who matches, and the weight
+  double affinity_weights_ = 0;
   std::map<uint32_t, double> cpu_ask_by_trait_;
-  bool affinity_unique_ = false;
   schema::AllocMetric base_metric_;
   schema::AllocatedResources plain_resources_;  // what an alloc gets where no ledger is needed
 };

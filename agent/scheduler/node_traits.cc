@@ -1,93 +1,69 @@
 #include "agent/scheduler/node_traits.h"
 
-#include <algorithm>
-
+#include "agent/model/interpolate.h"
+#include "agent/schema/job.pb.h"
 #include "init/base/assert.h"
 
 namespace steppe::scheduler {
-namespace {
 
-// Sorted, so that two nodes that differ in map order only get one text.
-template <class Map, class Describe>
-void append_sorted(std::string& out, const Map& map, Describe describe) {
-  std::vector<std::string> parts;
-  for (const auto& [name, value] : map) {
-    if (std::string part = describe(name, value); !part.empty()) parts.push_back(std::move(part));
+std::vector<NodeMemo::Verdicts>& NodeMemo::of(const schema::Constraint& constraint) {
+  Key key{constraint.l_target(), constraint.operand(), constraint.r_target()};
+  if (constraints_.size() >= kMostConstraints && !constraints_.contains(key)) constraints_.clear();
+  return constraints_[std::move(key)];
+}
+
+Cluster::Cluster(const state::Snapshot& snapshot, NodeMemo& memo)
+    : snapshot_(snapshot),
+      columns_(snapshot.node_columns()),
+      memo_(memo),
+      samples_(columns_.trait_limit(), nullptr) {
+  for (uint32_t chunk = 0; chunk < columns_.chunks(); ++chunk) {
+    facts_.push_back(&columns_.facts(chunk));
+    usage_.push_back(&columns_.usage(chunk));
   }
-  std::ranges::sort(parts);
-  for (const std::string& part : parts) out.append(part).push_back('\x1f');
-  out.push_back('\x1e');
 }
 
-std::string signature(const schema::Node& node) {
-  std::string out = node.computed_class();
-  // A node without a class is like no other.
-  if (out.empty()) out = node.id();
-  out.push_back('\x1e');
-  append_sorted(out, node.drivers(), [](const std::string& name, const schema::DriverInfo& driver) {
-    return driver.detected() && driver.healthy() ? name : std::string();
-  });
-  append_sorted(out, node.host_volumes(), [](const std::string& name, const schema::ClientHostVolumeConfig& volume) {
-    return name + (volume.read_only() ? ":ro" : ":rw");
-  });
-  std::vector<std::string> networks;
-  for (const auto& network : node.node_resources().networks()) networks.push_back("n" + network.mode());
-  for (const auto& network : node.node_resources().node_networks()) {
-    networks.push_back("m" + network.mode());
-    for (const auto& address : network.addresses()) networks.push_back("a" + address.alias());
-  }
-  std::ranges::sort(networks);
-  networks.erase(std::ranges::unique(networks).begin(), networks.end());
-  for (const std::string& network : networks) out.append(network).push_back('\x1f');
-  return out;
+const schema::Node& Cluster::alike(uint32_t ordinal) {
+  const schema::Node*& sample = samples_[trait(ordinal)];
+  if (sample == nullptr) sample = &node(ordinal);
+  return *sample;
 }
 
-}  // namespace
-
-uint32_t NodeMemo::intern(const schema::Node& node) {
-  const auto [it, added] = ids_.try_emplace(signature(node), static_cast<uint32_t>(traits_.size()));
-  if (added) traits_.push_back({node.computed_class(), node.node_class()});
-  return it->second;
+std::optional<std::string_view> Cluster::resolve(uint32_t ordinal, std::string_view target) {
+  if (!target.starts_with("${")) return target;
+  if (!model::is_unique_target(target)) return model::resolve_target(alike(ordinal), target);
+  return unique_values(ordinal)->column(target).at(ordinal % kBlockRows);
 }
 
-void NodeMemo::refresh(const state::Snapshot& snapshot) {
-  const uint64_t index = snapshot.table_index(state::Table::kNodes);
-  if (fresh_ && index == nodes_index_) return;
-  const state::NodeColumns columns = snapshot.node_columns();
-  entries_.resize(size_t{columns.chunks()} * state::kChunkRows);
-  for (uint32_t c = 0; c < columns.chunks(); ++c) {
-    const state::NodeFacts& facts = columns.facts(c);
-    for (uint32_t i = 0; i < state::kChunkRows; ++i) {
-      if ((facts.flags[i] & state::kNodeExists) == 0) continue;
-      const uint32_t ordinal = c * state::kChunkRows + i;
-      const auto view = snapshot.node(ordinal);
-      STEPPE_ASSERT(view.has_value());
-      Entry& entry = entries_[ordinal];
-      if (entry.id == facts.ids[i] && entry.modify_index == view->modify_index()) continue;
-      entry = {facts.ids[i], view->modify_index(), intern(view->decode())};
-      ++decoded_;
+const std::shared_ptr<const state::UniqueValues>& Cluster::unique_values(uint32_t ordinal) const {
+  return facts_[ordinal / state::kChunkRows]->unique[ordinal % state::kChunkRows / kBlockRows];
+}
+
+NodeSet Cluster::meeting(model::ConstraintChecker& checker, const schema::Constraint& constraint) {
+  const std::string_view left = constraint.l_target(), operand = constraint.operand(), right = constraint.r_target();
+  NodeSet nodes{std::vector<uint64_t>(limit() / kBlockRows)};
+  if (!model::is_unique_target(left) || right.starts_with("${")) {
+    for (uint32_t ordinal = 0; ordinal < limit(); ++ordinal) {
+      if ((facts_[ordinal / state::kChunkRows]->flags[ordinal % state::kChunkRows] & state::kNodeExists) == 0) continue;
+      const bool met = checker.check(operand, resolve(ordinal, left), resolve(ordinal, right));
+      nodes.blocks[ordinal / kBlockRows] |= uint64_t{met} << ordinal % kBlockRows;
     }
+    return nodes;
   }
-  nodes_index_ = index;
-  fresh_ = true;
-}
-
-Cluster::Cluster(const state::Snapshot& snapshot, NodeMemo& traits)
-    : snapshot_(snapshot), columns_(snapshot.node_columns()), traits_(traits) {
-  traits.refresh(snapshot);
-}
-
-Cluster::Room Cluster::capacity(uint32_t ordinal) const {
-  const state::NodeFacts& facts = columns_.facts(ordinal / state::kChunkRows);
-  const uint32_t i = ordinal % state::kChunkRows;
-  return {int64_t{facts.cpu_total[i]} - facts.cpu_reserved[i], int64_t{facts.memory_total[i]} - facts.memory_reserved[i],
-          int64_t{facts.disk_total[i]} - facts.disk_reserved[i]};
-}
-
-Cluster::Room Cluster::used(uint32_t ordinal) const {
-  const state::NodeUsage& usage = columns_.usage(ordinal / state::kChunkRows);
-  const uint32_t i = ordinal % state::kChunkRows;
-  return {usage.cpu[i], usage.memory[i], usage.disk[i]};
+  std::vector<NodeMemo::Verdicts>& known = memo_.of(constraint);
+  known.resize(nodes.blocks.size());
+  for (uint32_t block = 0; block < known.size(); ++block) {
+    const auto& values = unique_values(block * kBlockRows);
+    if (!values) continue;
+    if (known[block].values.lock() != values) {
+      known[block] = {values, 0};
+      const state::UniqueValues::Column& column = values->column(left);
+      for (uint32_t row = 0; row < kBlockRows; ++row)
+        known[block].met |= uint64_t{checker.check(operand, column.at(row), right)} << row;
+    }
+    nodes.blocks[block] = known[block].met;
+  }
+  return nodes;
 }
 
 const schema::Node& Cluster::node(uint32_t ordinal) {

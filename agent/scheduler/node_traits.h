@@ -1,77 +1,97 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
+#include "agent/model/constraint.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/snapshot.h"
 
 namespace steppe::scheduler {
 
-// Nodes that every check except one on a unique attribute treats alike share a trait: the computed class, and what the class does not
-// hash because it changes by itself: healthy drivers, host volumes, network modes and their aliases. One evaluation
-// judges one node per trait.
-//
-// Finding a trait decodes the node, so the cache outlives evaluations: a node is decoded again only after it changed. A memo of pure
-// answers; one store, one thread.
+inline constexpr uint32_t kBlockRows = state::UniqueValues::kRows;
+
+// Ordinals, a bit each.
+struct NodeSet {
+  std::vector<uint64_t> blocks;
+  bool contains(uint32_t ordinal) const { return (blocks[ordinal / kBlockRows] >> ordinal % kBlockRows & 1) != 0; }
+};
+
+// Which nodes met constraints on unique attributes. It outlives evaluations: a regular expression runs again only over
+// the blocks of nodes whose values changed. A memo of pure answers; one thread.
 class NodeMemo {
  public:
-  struct Trait {
-    std::string computed_class;
-    std::string node_class;
+  static constexpr size_t kMostConstraints = 128;  // one more, and all are forgotten
+
+  struct Verdicts {
+    std::weak_ptr<const state::UniqueValues> values;  // that were judged
+    uint64_t met = 0;
   };
-
-  // Brings the cache up to the snapshot. O(1) when no node changed since the last call.
-  void refresh(const state::Snapshot& snapshot);
-
-  uint32_t of(uint32_t ordinal) const { return entries_[ordinal].trait; }
-  const Trait& trait(uint32_t id) const { return traits_[id]; }
-  size_t size() const { return traits_.size(); }
-  uint64_t decoded() const { return decoded_; }  // nodes decoded so far: for tests and benches
+  // By block. Valid until the next call.
+  std::vector<Verdicts>& of(const schema::Constraint& constraint);
 
  private:
-  struct Entry {
-    NodeId id;
-    uint64_t modify_index = 0;
-    uint32_t trait = 0;
-  };
-  uint32_t intern(const schema::Node& node);
-
-  uint64_t nodes_index_ = 0;
-  bool fresh_ = false;
-  uint64_t decoded_ = 0;
-  std::vector<Entry> entries_;
-  std::vector<Trait> traits_;
-  std::unordered_map<std::string, uint32_t> ids_;
+  using Key = std::array<std::string, 3>;
+  std::map<Key, std::vector<Verdicts>> constraints_;
 };
 
 // The nodes of one snapshot during one evaluation: columns by ordinal, and decoded nodes where columns do not suffice.
 class Cluster {
  public:
-  Cluster(const state::Snapshot& snapshot, NodeMemo& traits);
+  Cluster(const state::Snapshot& snapshot, NodeMemo& memo);
 
   const state::Snapshot& snapshot() const { return snapshot_; }
   const state::NodeColumns& columns() const { return columns_; }
-  const NodeMemo& traits() const { return traits_; }
-  uint32_t limit() const { return columns_.chunks() * state::kChunkRows; }
+  uint32_t limit() const { return static_cast<uint32_t>(facts_.size()) * state::kChunkRows; }
+  // state::trait_of() as a number below columns().trait_limit(). One evaluation judges one node per trait.
+  uint32_t trait(uint32_t ordinal) const {
+    return facts_[ordinal / state::kChunkRows]->trait[ordinal % state::kChunkRows];
+  }
 
   // Capacity net of the reserved part, and use by allocs that are not client-terminal, as of the snapshot.
   struct Room {
     int64_t cpu = 0, memory = 0, disk = 0;
   };
-  Room capacity(uint32_t ordinal) const;
-  Room used(uint32_t ordinal) const;
+  Room capacity(uint32_t ordinal) const {
+    const state::NodeFacts& facts = *facts_[ordinal / state::kChunkRows];
+    const uint32_t i = ordinal % state::kChunkRows;
+    return {int64_t{facts.cpu_total[i]} - facts.cpu_reserved[i],
+            int64_t{facts.memory_total[i]} - facts.memory_reserved[i],
+            int64_t{facts.disk_total[i]} - facts.disk_reserved[i]};
+  }
+  Room used(uint32_t ordinal) const {
+    const state::NodeUsage& usage = *usage_[ordinal / state::kChunkRows];
+    const uint32_t i = ordinal % state::kChunkRows;
+    return {usage.cpu[i], usage.memory[i], usage.disk[i]};
+  }
 
   // The whole node; kept until the evaluation ends. Requires that the ordinal exists.
   const schema::Node& node(uint32_t ordinal);
+  // Some node of the same trait.
+  const schema::Node& alike(uint32_t ordinal);
+  size_t decoded() const { return decoded_.size(); }  // nodes so far: for tests
+
+  // model::resolve_target() for that node, without decoding more than one node of its trait.
+  std::optional<std::string_view> resolve(uint32_t ordinal, std::string_view target);
+  // The nodes that meet a constraint, in the same way. Says anything of an ordinal that has no node.
+  NodeSet meeting(model::ConstraintChecker& checker, const schema::Constraint& constraint);
 
  private:
+  const std::shared_ptr<const state::UniqueValues>& unique_values(uint32_t ordinal) const;
+
   const state::Snapshot& snapshot_;
   state::NodeColumns columns_;
-  const NodeMemo& traits_;
+  NodeMemo& memo_;
+  std::vector<const state::NodeFacts*> facts_;  // by chunk
+  std::vector<const state::NodeUsage*> usage_;
+  std::vector<const schema::Node*> samples_;  // by trait, in decoded_
   std::unordered_map<uint32_t, schema::Node> decoded_;
 };
 

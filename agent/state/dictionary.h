@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -39,6 +40,7 @@ class Dictionary {
     if (--entry->uses > 0) return;
     ids_.erase(reclaimer, entry->name);
     names_.set(reclaimer, id, nullptr);
+    taken_below_ = std::min(taken_below_, id);
   }
 
   Tree<std::string, uint32_t>& ids() { return ids_; }
@@ -51,8 +53,8 @@ class Dictionary {
   };
   // The lowest number that is free: the numbers in use stay dense without a list of holes beside the versions.
   uint32_t take_id() {
-    for (uint32_t id = 0; id < limit_; ++id) {
-      if (names_.get(id) == nullptr) return id;
+    for (; taken_below_ < limit_; ++taken_below_) {
+      if (names_.get(taken_below_) == nullptr) return taken_below_;
     }
     return limit_++;
   }
@@ -60,6 +62,7 @@ class Dictionary {
   Tree<std::string, uint32_t> ids_;
   Trie names_;
   uint32_t limit_ = 0;
+  uint32_t taken_below_ = 0;
 };
 
 }  // namespace steppe::state

@@ -3,10 +3,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "agent/state/counted.h"
+#include "agent/state/unique_values.h"
 #include "init/base/ids.h"
 
 namespace steppe::state {
@@ -22,6 +25,11 @@ inline constexpr uint8_t kNodePlaceable = kNodeExists | kNodeReady | kNodeEligib
 
 // Rows of a chunk. Ordinal o is row o % kChunkRows of chunk o / kChunkRows.
 inline constexpr uint32_t kChunkRows = 1024;
+
+// Nodes that every check except one on a unique attribute treats alike share a trait: the computed class, and what the
+// class does not hash because it changes by itself: healthy drivers, host volumes, network modes and their aliases.
+// Without the free disk space, which the class hashes and hardly two machines have in common.
+std::string trait_of(schema::Node node);
 
 // What changes when a node registers or changes status. CPU in MHz, sizes in MB. Totals are gross: the reserved part
 // is to be subtracted.
@@ -39,8 +47,11 @@ struct NodeFacts final : Counted {
   alignas(64) Column<uint32_t> datacenter{};    // ids of NodeColumns::datacenter() and so on
   alignas(64) Column<uint32_t> pool{};
   alignas(64) Column<uint32_t> computed_class{};
+  alignas(64) Column<uint32_t> trait{};
   alignas(64) Column<uint8_t> flags{};
   Column<NodeId> ids{};
+  // Null where no node has been yet.
+  std::array<std::shared_ptr<const UniqueValues>, kChunkRows / UniqueValues::kRows> unique;
 };
 
 // What the allocs on each node hold: the sum over allocs that are not client-terminal (one told to stop still holds
@@ -78,6 +89,7 @@ class NodeColumns {
   uint32_t datacenter_limit() const;
   uint32_t pool_limit() const;
   uint32_t class_limit() const;
+  uint32_t trait_limit() const;
   std::string_view datacenter(uint32_t id) const;
   std::string_view pool(uint32_t id) const;
   std::string_view computed_class(uint32_t id) const;

@@ -65,7 +65,7 @@ struct Root {
   Trie node_facts;  // chunks, see node_columns.h
   Trie node_usage;
   uint32_t node_limit = 0;  // ordinals in use lie below
-  Dictionary datacenters, pools, classes;
+  Dictionary datacenters, pools, classes, traits;
 
   Rows<JobRow, std::string> jobs;  // by job_key()
   Postings jobs_by_parent;
@@ -88,7 +88,7 @@ struct Root {
   template <class F>
   void each_handle(F f) {
     f(nodes.keys), f(nodes.rows), f(node_facts), f(node_usage);
-    for (Dictionary* d : {&datacenters, &pools, &classes}) f(d->ids()), f(d->names());
+    for (Dictionary* d : {&datacenters, &pools, &classes, &traits}) f(d->ids()), f(d->names());
     f(jobs.keys), f(jobs.rows), f(jobs_by_parent);
     f(evals.keys), f(evals.rows), f(evals_by_job), f(evals_by_index);
     f(allocs.keys), f(allocs.rows);

@@ -112,6 +112,7 @@ struct NodeRow final : Counted {
   std::string secret;
   std::string node_class;
   uint32_t datacenter = 0, pool = 0, computed_class = 0;  // dictionary ids
+  uint32_t trait = 0;                                     // the same
   int64_t port_low = 0, port_high = 0;                    // dynamic port range, both included
   NodeStatus status = NodeStatus::kInitializing;
   bool eligible = true;

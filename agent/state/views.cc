@@ -46,6 +46,7 @@ uint64_t JobView::job_modify_index() const { return row_->spec().job_modify_inde
 int64_t JobView::submit_time() const { return row_->spec().submit_time; }
 JobSpecView JobView::spec() const { return JobSpecView(row_->spec()); }
 uint64_t JobView::summary_modify_index() const { return row_->summary_modify_index; }
+uint64_t JobView::digest() const { return row_->digest; }
 schema::Job JobView::decode() const {
   schema::Job job = JobVersionView(*row_, 0).decode();
   job.set_status_description(row_->status_description);
@@ -122,6 +123,7 @@ uint64_t AllocView::modify_index() const { return row_->modify_index; }
 uint64_t AllocView::alloc_modify_index() const { return row_->alloc_modify_index; }
 int64_t AllocView::create_time() const { return row_->placement->create_time; }
 int64_t AllocView::modify_time() const { return row_->modify_time; }
+uint64_t AllocView::digest() const { return row_->digest; }
 schema::AllocatedResources AllocView::decode_resources() const { return state::decode_resources(*row_->placement); }
 schema::Allocation AllocView::decode(WithJob with_job) const {
   schema::Allocation alloc = decode_alloc(*row_);

@@ -103,6 +103,7 @@ class JobView {
   schema::Job decode() const;
   schema::JobSummary summary() const;
   uint64_t summary_modify_index() const;
+  uint64_t digest() const;  // of all that the row holds (digest.h)
 
  private:
   const JobRow* row_;
@@ -167,6 +168,7 @@ class AllocView {
   uint64_t alloc_modify_index() const;  // changes by the servers: what the client fetches for
   int64_t create_time() const;          // Unix nanoseconds
   int64_t modify_time() const;
+  uint64_t digest() const;  // of all that the row holds (digest.h)
   // Ports, devices and cores of each task.
   schema::AllocatedResources decode_resources() const;
   schema::Allocation decode(WithJob with_job) const;

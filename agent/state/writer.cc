@@ -17,6 +17,11 @@ void count(int32_t& sum, int32_t by, int sign) {
   sum = static_cast<int32_t>(static_cast<uint32_t>(sum) + static_cast<uint32_t>(by * sign));
 }
 
+void set_unique(NodeFacts& facts, uint32_t row, const schema::Node* node) {
+  auto& values = facts.unique[row / UniqueValues::kRows];
+  values = UniqueValues::with(values, row % UniqueValues::kRows, node);
+}
+
 }  // namespace
 
 Writer::Writer(Start start) {
@@ -61,6 +66,7 @@ void Writer::put_node(NodeRow* row) {
     root_.datacenters.drop(reclaimer_, old->datacenter);
     root_.pools.drop(reclaimer_, old->pool);
     root_.classes.drop(reclaimer_, old->computed_class);
+    root_.traits.drop(reclaimer_, old->trait);
   } else {
     root_.nodes.keys.insert(reclaimer_, row->id, row->ordinal);
     root_.node_limit = std::max(root_.node_limit, row->ordinal + 1);
@@ -69,6 +75,8 @@ void Writer::put_node(NodeRow* row) {
   digest(Table::kNodes) += row->digest;
   root_.nodes.rows.set(reclaimer_, row->ordinal, row);
   set_facts(*row, node);
+  row->trait = root_.traits.use(reclaimer_, trait_of(std::move(node)));
+  root_.node_facts.edit<NodeFacts>(reclaimer_, row->ordinal / kChunkRows)->trait[row->ordinal % kChunkRows] = row->trait;
   if (old == nullptr) count_all_usage(*row);
   touch(Table::kNodes, Change::Kind::kUpsert, row->id, {});
 }
@@ -93,6 +101,7 @@ void Writer::set_facts(const NodeRow& row, const schema::Node& node) {
   facts.datacenter[i] = row.datacenter;
   facts.pool[i] = row.pool;
   facts.computed_class[i] = row.computed_class;
+  set_unique(facts, i, &node);
   facts.flags[i] = static_cast<uint8_t>(kNodeExists | (row.status == NodeStatus::kReady ? kNodeReady : 0) |
                                         (row.eligible ? kNodeEligible : 0) | (row.draining ? kNodeDraining : 0));
   facts.ids[i] = row.id;
@@ -129,9 +138,11 @@ void Writer::erase_node(const NodeRow& row) {
   root_.datacenters.drop(reclaimer_, row.datacenter);
   root_.pools.drop(reclaimer_, row.pool);
   root_.classes.drop(reclaimer_, row.computed_class);
+  root_.traits.drop(reclaimer_, row.trait);
   auto& facts = *root_.node_facts.edit<NodeFacts>(reclaimer_, ordinal / kChunkRows);
   facts.flags[ordinal % kChunkRows] = 0;
   facts.ids[ordinal % kChunkRows] = NodeId();
+  set_unique(facts, ordinal % kChunkRows, nullptr);
   auto& usage = *root_.node_usage.edit<NodeUsage>(reclaimer_, ordinal / kChunkRows);
   for (auto* column :
        {&usage.cpu, &usage.memory, &usage.memory_max, &usage.disk, &usage.cores, &usage.ports, &usage.allocs}) {
