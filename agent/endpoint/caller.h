@@ -12,6 +12,8 @@
 
 namespace steppe::endpoint {
 
+struct Listing;
+
 // How a request reached us. In-process callers are trusted with their role as a mutually authenticated peer would be.
 struct Peer {
   CertificateRole role = CertificateRole::kAnyone;
@@ -27,6 +29,7 @@ struct CallContext {
   io::Deadline deadline = {};
   uint32_t hops = 0;  // agents that passed the call on
   bool fresh = false;  // this server has caught up for the call: it need not lead to answer it
+  Listing* listing = nullptr;  // a handler in this process may put the reply's list here instead
 };
 
 // One end of a streaming method's conversation. Used by one coroutine a direction, on the loop it was opened for.

@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <utility>
 
+#include "agent/endpoint/listing.h"
 #include "agent/endpoint/stream_pipe.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/assert.h"
@@ -203,9 +204,11 @@ io::Task<Outcome<std::unique_ptr<Message>>> Dispatcher::call(Method method, cons
   DeadlineBridge bridge(*context.home, there, context.deadline);
   auto admitted = admit(at, request, context, bridge.deadline());
   if (!admitted.ok()) co_return std::move(admitted).error();
+  (*admitted)->set_listing(context.listing);
   const Call& call = **admitted;
   std::unique_ptr<Message> reply = new_reply(method);
   Outcome<> done = co_await io::call_on(there, *context.home, run_handler(at.handler, request, call, *reply));
+  if (!done.ok() && context.listing != nullptr) *context.listing = {};
   if (!done.ok()) co_return std::move(done).error();
   // A handler that answered about an object without asking for its namespace would leak it.
   STEPPE_ASSERT(at.row->source != NamespaceSource::kObject || call.checked());

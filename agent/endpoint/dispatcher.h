@@ -25,6 +25,8 @@ class Call {
   const std::string& space() const { return space_; }
   const io::Deadline& deadline() const { return deadline_; }
   bool fresh() const { return fresh_; }  // CallContext::fresh
+  Listing* listing() const { return listing_; }  // CallContext::listing
+  void set_listing(Listing* listing) { listing_ = listing; }
 
   // True when the row's capabilities are held in `space`: what a list over all namespaces keeps.
   bool allows(std::string_view space) const;
@@ -40,6 +42,7 @@ class Call {
   std::string space_;
   io::Deadline deadline_;
   bool fresh_;
+  Listing* listing_ = nullptr;
   mutable bool checked_ = false;
 };
 

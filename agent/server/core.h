@@ -102,6 +102,7 @@ struct Core {
   io::Event evals_ready;    // the broker has something for a worker, or its deadlines changed
   io::Event failed_ready;   // something reached its delivery limit
   io::Event beats_changed;  // heartbeat deadlines changed
+  io::Permits long_lists{loop, 1};  // threads of the pool that readers may take from the log and the workers
 };
 
 // Adds an evaluation that the state holds to the broker or the blocked ones, by its status. Leader only.
