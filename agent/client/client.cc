@@ -18,6 +18,10 @@ namespace {
 
 // What changes within a moment goes to the servers together.
 constexpr Duration kUpdateLeast = std::chrono::milliseconds(40), kUpdateMost = std::chrono::milliseconds(200);
+// After kUpdateMost with nothing to say, so many reports wait only for what happens in the same moment: those of one
+// alloc's start.
+constexpr int kPromptReports = 6;
+constexpr Duration kPromptPause = std::chrono::milliseconds(1);
 constexpr Duration kCallLimit = std::chrono::seconds(30);
 constexpr Duration kLastReport = std::chrono::seconds(3);
 constexpr Duration kBlockingQuery = std::chrono::minutes(5);
@@ -440,15 +444,20 @@ io::Task<Result<>> Client::flush_updates(Duration limit) {
 io::Task<void> Client::send_updates() {
   int failures = 0;
   Duration pause = kUpdateLeast;
+  int prompt = kPromptReports;
   (void)co_await registered_.wait({.stop = scope_.token()});
   while (!scope_.token().stop_requested()) {
+    const MonoTime quiet_since = loop_.now();
     Result<> waited = co_await dirty_event_.wait({.stop = scope_.token()});
     if (!waited.ok()) co_return;
+    if (loop_.now() - quiet_since >= kUpdateMost) prompt = kPromptReports;
+    if (prompt > 0) pause = kPromptPause;
     (void)co_await io::sleep_for(loop_, pause, scope_.token());
     const auto begin = loop_.now();
     Result<> sent = co_await flush_updates(kCallLimit);
     // Servers that take long are asked less often, for more at once.
     pause = std::clamp<Duration>(loop_.now() - begin, kUpdateLeast, kUpdateMost);
+    prompt = pause > kUpdateLeast ? 0 : std::max(prompt - 1, 0);
     if (sent.ok()) {
       failures = 0;
       continue;

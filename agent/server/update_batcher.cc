@@ -1,5 +1,6 @@
 #include "agent/server/update_batcher.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <utility>
@@ -24,6 +25,8 @@ namespace {
 
 // A batch is closed early when it holds this much: it must fit one log entry, with its evaluations.
 constexpr size_t kMaxBatchBytes = size_t{2} << 20;
+// Enough for all that one alloc reports while it starts.
+constexpr int kSavedPeriods = 8;
 
 // What of an alloc a client may say.
 schema::Allocation reported(const schema::Allocation& from, int64_t now) {
@@ -100,7 +103,11 @@ io::Task<Outcome<uint64_t>> UpdateBatcher::add(const schema::AllocUpdateRequest&
 }
 
 io::Task<void> UpdateBatcher::flush_later(std::shared_ptr<Batch> batch) {
-  static_cast<void>(co_await batch->closed.wait(io::Deadline::in(core_.loop, core_.settings.update_batch, scope_.token())));
+  const MonoTime now = core_.loop.now();
+  const Duration period = core_.settings.update_batch;
+  const io::Deadline due{std::clamp(next_period_, now + -kSavedPeriods * period, now + period), scope_.token()};
+  next_period_ = due.at + period;
+  if (due.at > now) static_cast<void>(co_await batch->closed.wait(due));
   if (open_ == batch) open_.reset();
   if (batch->command.allocs().empty()) {
     batch->outcome = core_.commands.applied_index();

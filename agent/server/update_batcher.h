@@ -1,5 +1,6 @@
 #pragma once
 
+#include <limits>
 #include <memory>
 #include <vector>
 
@@ -15,6 +16,7 @@ namespace steppe::server {
 
 // Gathers what clients report of their allocs, so that a thousand nodes cost a log entry each 50 ms and not one each. An
 // update whose failure calls for rescheduling, or whose alloc was thought lost, brings an evaluation of its job along.
+// Periods without a batch are saved up, a few of them: in a quiet cluster a report is committed at once.
 class UpdateBatcher {
  public:
   explicit UpdateBatcher(Core& core) : core_(core), scope_(core.loop) {}
@@ -34,6 +36,7 @@ class UpdateBatcher {
   io::Scope scope_;
   std::shared_ptr<Batch> open_;  // takes more; null: the next update starts one
   size_t waiting_ = 0;           // updates not yet applied
+  MonoTime next_period_{std::numeric_limits<int64_t>::min()};  // the first that no batch has used
 };
 
 }  // namespace steppe::server
