@@ -5,6 +5,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/led.h"
+#include "agent/server/list_answer.h"
 #include "agent/server/object_endpoint.h"
 #include "agent/server/page.h"
 #include "agent/server/query.h"
@@ -23,50 +24,63 @@ using Keys = std::vector<WatchKey>;
 namespace {
 
 // By age, oldest first: what a list without prefix shows.
-std::vector<state::AllocView> by_age(const Snapshot& snapshot, const endpoint::Call& call) {
-  const bool everywhere = call.space() == "*";
-  std::vector<state::AllocView> allocs;
+std::vector<state::AllocView> by_age(const Snapshot& snapshot, ShownSpaces spaces, Page& page) {
+  using Aged = std::pair<uint64_t, state::AllocView>;
+  std::vector<Aged> all;
   snapshot.each_alloc({}, state::Order::kForward, [&](const state::AllocView& alloc) {
-    if ((everywhere || alloc.ns() == call.space()) && call.allows(alloc.ns())) allocs.push_back(alloc);
+    if (spaces.contains(alloc.ns())) all.emplace_back(alloc.create_index(), alloc);
     return true;
   });
-  std::ranges::stable_sort(allocs, {}, [](const state::AllocView& alloc) { return alloc.create_index(); });
+  std::stable_sort(all.begin(), all.end(), [](const Aged& a, const Aged& b) { return a.first < b.first; });
+  if (page.reverse()) std::ranges::reverse(all);
+  const state::WithJob job = page.shows("Job") ? state::WithJob::kYes : state::WithJob::kNo;
+  std::vector<state::AllocView> allocs;
+  for (const auto& [age, alloc] : all) {
+    const auto decode = [&] { return alloc.decode(job); };
+    if (page.takes_all() || page.take(age_key(age, alloc.id()), age_token(age, alloc.id()), decode))
+      allocs.push_back(alloc);
+    if (page.done()) break;
+  }
+  return allocs;
+}
+
+std::vector<state::AllocView> by_prefix(const Snapshot& snapshot, ShownSpaces spaces, const IdPrefix& prefix,
+                                        Page& page) {
+  const state::WithJob job = page.shows("Job") ? state::WithJob::kYes : state::WithJob::kNo;
+  std::vector<state::AllocView> allocs;
+  const auto visit = [&](const state::AllocView& alloc) {
+    if (!prefix.matches(alloc.id())) return page.reverse();
+    if (!spaces.contains(alloc.ns())) return true;
+    if (page.take(alloc.id().text(), [&] { return alloc.decode(job); })) allocs.push_back(alloc);
+    return !page.done();
+  };
+  if (page.reverse()) snapshot.each_alloc({}, state::Order::kReverse, visit);
+  else snapshot.each_alloc(AllocId(prefix.first()), state::Order::kForward, visit);
   return allocs;
 }
 
 }  // namespace
 
 io::Task<Outcome<>> ObjectEndpoint::list_allocs(const schema::AllocListRequest& request, const Call& call, schema::AllocListReply& reply) {
-  const AllocStubParts parts{.resources = request.resources(), .task_states = !request.has_task_states() || request.task_states()};
-  auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
+  ListQuery query;
+  query.look = [&request](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
+    STEPPE_TRY_VOID(IdPrefix::parse(request.query().prefix()));
+    STEPPE_TRY_VOID(Page::open(request.query(), *schema::Allocation::descriptor()));
     keys = {WatchKey::whole(Table::kAllocs)};
-    reply.clear_allocations();
-    STEPPE_TRY(const IdPrefix prefix, IdPrefix::parse(request.query().prefix()));
-    if (prefix.hex.empty()) {
-      STEPPE_TRY(Page page, Page::open(request.query(), *schema::Allocation::descriptor(), age_key_of_token));
-      const state::WithJob job = page.shows("Job") ? state::WithJob::kYes : state::WithJob::kNo;
-      std::vector<state::AllocView> allocs = by_age(snapshot, call);
-      if (page.reverse()) std::ranges::reverse(allocs);
-      for (const state::AllocView& alloc : allocs) {
-        if (page.take(age_key(alloc.create_index(), alloc.id()), age_token(alloc.create_index(), alloc.id()), [&] { return alloc.decode(job); })) alloc_stub(alloc, parts, reply.add_allocations());
-        if (page.done()) break;
-      }
-      STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
-      return snapshot.table_index(Table::kAllocs);
-    }
-    STEPPE_TRY(Page page, Page::open(request.query(), *schema::Allocation::descriptor()));
-    const state::WithJob job = page.shows("Job") ? state::WithJob::kYes : state::WithJob::kNo;
-    const auto visit = [&](const state::AllocView& alloc) {
-      if (!prefix.matches(alloc.id())) return page.reverse();
-      if ((call.space() != "*" && alloc.ns() != call.space()) || !call.allows(alloc.ns())) return true;
-      if (page.take(alloc.id().text(), [&] { return alloc.decode(job); })) alloc_stub(alloc, parts, reply.add_allocations());
-      return !page.done();
-    };
-    snapshot.each_alloc(page.reverse() ? AllocId() : AllocId(prefix.first()), page.reverse() ? state::Order::kReverse : state::Order::kForward, visit);
-    STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
     return snapshot.table_index(Table::kAllocs);
   };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  query.choose = [&request, &call, &reply](const Snapshot& snapshot) -> Outcome<endpoint::Listing> {
+    STEPPE_TRY(const IdPrefix prefix, IdPrefix::parse(request.query().prefix()));
+    const auto to_key = prefix.hex.empty() ? age_key_of_token : nullptr;
+    STEPPE_TRY(Page page, Page::open(request.query(), *schema::Allocation::descriptor(), to_key));
+    const ShownSpaces spaces(call);
+    auto allocs = prefix.hex.empty() ? by_age(snapshot, spaces, page) : by_prefix(snapshot, spaces, prefix, page);
+    STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
+    const bool task_states = !request.has_task_states() || request.task_states();
+    return alloc_stubs(snapshot, std::move(allocs), {.resources = request.resources(), .task_states = task_states});
+  };
+  if (request.query().prefix().empty() || request.query().reverse()) query.visits = &Snapshot::alloc_count;
+  return answer_list(core_, request.query(), call, reply, std::move(query));
 }
 
 io::Task<Outcome<>> ObjectEndpoint::get_alloc(const schema::AllocSpecificRequest& request, const Call& call, schema::SingleAllocReply& reply) {

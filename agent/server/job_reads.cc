@@ -8,6 +8,7 @@
 #include "agent/server/job_endpoint.h"
 #include "agent/server/job_items.h"
 #include "agent/server/led.h"
+#include "agent/server/list_answer.h"
 #include "agent/server/page.h"
 #include "agent/server/query.h"
 #include "agent/server/stubs.h"
@@ -44,24 +45,32 @@ io::Task<Outcome<>> JobEndpoint::get_job(const schema::JobSpecificRequest& reque
 }
 
 io::Task<Outcome<>> JobEndpoint::list(const schema::JobListRequest& request, const Call& call, schema::JobListReply& reply) {
-  const bool everywhere = call.space() == "*";
-  auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
+  ListQuery query{.visits = &Snapshot::job_count};
+  query.look = [&request](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
+    STEPPE_TRY_VOID(Page::open(request.query(), *schema::Job::descriptor()));
     keys = {WatchKey::whole(Table::kJobs), WatchKey::whole(Table::kJobSummary)};
-    reply.clear_jobs();
+    return std::max(snapshot.table_index(Table::kJobs), snapshot.table_index(Table::kJobSummary));
+  };
+  query.choose = [&request, &call, &reply](const Snapshot& snapshot) -> Outcome<endpoint::Listing> {
+    const bool everywhere = call.space() == "*";
+    ShownSpaces spaces(call);
+    std::vector<state::JobView> jobs;
     STEPPE_TRY(Page page, Page::open(request.query(), *schema::Job::descriptor(), key_of_job_token));
     const auto visit = [&](const state::JobView& job) {
       if (!everywhere && job.ns() != call.space()) return page.reverse() ? job.ns() > call.space() : job.ns() < call.space();
-      if (!job.id().starts_with(request.query().prefix()) || !call.allows(job.ns())) return true;
-      if (page.take(state::job_key(job.ns(), job.id()), job_token(job), [&] { return job.decode(); })) job_stub(job, request.meta_fields(), reply.add_jobs());
+      if (!job.id().starts_with(request.query().prefix()) || !spaces.contains(job.ns())) return true;
+      const auto decode = [&] { return job.decode(); };
+      if (page.takes_all() || page.take(state::job_key(job.ns(), job.id()), job_token(job), decode))
+        jobs.push_back(job);
       return !page.done();
     };
     const bool from_namespace = !everywhere && !page.reverse();
     const std::string from = from_namespace ? state::job_key(call.space(), request.query().prefix()) : std::string();
     snapshot.each_job(from, page.reverse() ? state::Order::kReverse : state::Order::kForward, visit);
     STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
-    return std::max(snapshot.table_index(Table::kJobs), snapshot.table_index(Table::kJobSummary));
+    return job_stubs(snapshot, std::move(jobs), request.meta_fields());
   };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  return answer_list(core_, request.query(), call, reply, std::move(query));
 }
 
 namespace {
@@ -116,17 +125,15 @@ io::Task<Outcome<>> JobEndpoint::submission(const schema::JobSubmissionRequest& 
 }
 
 io::Task<Outcome<>> JobEndpoint::allocations(const schema::JobSpecificRequest& request, const Call& call, schema::JobAllocationsReply& reply) {
-  auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
+  ListQuery query;
+  query.look = [&request, &call](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::of_job(Table::kAllocs, call.space(), request.job_id())};
-    reply.clear_allocations();
-    uint64_t index = 0;
-    for (const state::AllocView& alloc : snapshot.allocs_by_job(call.space(), request.job_id(), incarnation(request))) {
-      alloc_stub(alloc, {}, reply.add_allocations());
-      index = std::max(index, alloc.modify_index());
-    }
-    return reply.allocations().empty() ? snapshot.table_index(Table::kAllocs) : index;
+    return index_of_allocs(snapshot, snapshot.allocs_by_job(call.space(), request.job_id(), incarnation(request)));
   };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  query.choose = [&request, &call](const Snapshot& snapshot) -> Outcome<endpoint::Listing> {
+    return alloc_stubs(snapshot, snapshot.allocs_by_job(call.space(), request.job_id(), incarnation(request)), {});
+  };
+  return answer_list(core_, request.query(), call, reply, std::move(query));
 }
 
 io::Task<Outcome<>> JobEndpoint::evaluations(const schema::JobSpecificRequest& request, const Call& call, schema::JobEvaluationsReply& reply) {

@@ -2,6 +2,7 @@
 
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/list_answer.h"
 #include "agent/server/node_endpoint.h"
 #include "agent/server/page.h"
 #include "agent/server/query.h"
@@ -46,41 +47,51 @@ io::Task<Outcome<>> NodeEndpoint::get_node(const schema::NodeSpecificRequest& re
 }
 
 io::Task<Outcome<>> NodeEndpoint::list(const schema::NodeListRequest& request, const Call& call, schema::NodeListReply& reply) {
-  auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
+  ListQuery query;
+  if (request.query().prefix().empty() || request.query().reverse()) query.visits = &Snapshot::node_count;
+  query.look = [&request](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
+    STEPPE_TRY_VOID(IdPrefix::parse(request.query().prefix()));
+    STEPPE_TRY_VOID(Page::open(request.query(), *schema::Node::descriptor()));
     keys = {WatchKey::whole(Table::kNodes)};
-    reply.clear_nodes();
+    return snapshot.table_index(Table::kNodes);
+  };
+  query.choose = [&request, &reply](const Snapshot& snapshot) -> Outcome<endpoint::Listing> {
+    std::vector<state::NodeView> nodes;
     STEPPE_TRY(const IdPrefix prefix, IdPrefix::parse(request.query().prefix()));
     STEPPE_TRY(Page page, Page::open(request.query(), *schema::Node::descriptor()));
     const auto visit = [&](const state::NodeView& node) {
       if (!prefix.matches(node.id())) return page.reverse() || prefix.hex.empty();
-      if (page.take(node.id().text(), [&] { return shown_node(node); })) node_stub(node.decode(), request.resources(), request.os(), reply.add_nodes());
+      if (page.takes_all() || page.take(node.id().text(), [&] { return shown_node(node); })) nodes.push_back(node);
       return !page.done();
     };
     const NodeId from = page.reverse() ? NodeId() : NodeId(prefix.first());
     snapshot.each_node(from, page.reverse() ? state::Order::kReverse : state::Order::kForward, visit);
     STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
-    return snapshot.table_index(Table::kNodes);
+    return node_stubs(snapshot, std::move(nodes), request.resources(), request.os());
   };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  return answer_list(core_, request.query(), call, reply, std::move(query));
 }
 
 io::Task<Outcome<>> NodeEndpoint::allocs(const schema::NodeSpecificRequest& request, const Call& call, schema::NodeAllocsReply& reply) {
-  auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
+  // Reading a node's allocs asks for read-job in each of their namespaces.
+  const auto readable = [&call](const Snapshot& snapshot, const Uuid& node) {
+    std::vector<state::AllocView> allocs = snapshot.allocs_by_node(NodeId(node));
+    std::erase_if(allocs, [&](const state::AllocView& alloc) {
+      return !call.identity().allows(endpoint::Capability::kReadJob, alloc.ns());
+    });
+    return allocs;
+  };
+  ListQuery query;
+  query.look = [&request, readable](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
     STEPPE_TRY(const Uuid id, parse_id("node", request.node_id()));
     keys = {WatchKey::allocs_of_node(id)};
-    reply.clear_allocs();
-    uint64_t index = 0;
-    for (const state::AllocView& alloc : snapshot.allocs_by_node(NodeId(id))) {
-      // Reading a node's allocs asks for read-job in each of their namespaces.
-      const bool readable = call.identity().allows(endpoint::Capability::kReadJob, alloc.ns());
-      if (!readable) continue;
-      *reply.add_allocs() = alloc.decode(state::WithJob::kYes);
-      show_alloc(&*reply.mutable_allocs()->rbegin());
-      index = std::max(index, alloc.modify_index());
-    }
-    return reply.allocs().empty() ? snapshot.table_index(Table::kAllocs) : index;
+    return index_of_allocs(snapshot, readable(snapshot, id));
   };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  query.choose = [&request, readable](const Snapshot& snapshot) -> Outcome<endpoint::Listing> {
+    STEPPE_TRY(const Uuid id, parse_id("node", request.node_id()));
+    return whole_allocs(snapshot, readable(snapshot, id));
+  };
+  return answer_list(core_, request.query(), call, reply, std::move(query));
 }
 
 }  // namespace steppe::server

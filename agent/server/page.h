@@ -38,6 +38,8 @@ class Page {
   bool take(std::string_view key, Decode decode) {
     return take(key, key, std::move(decode));
   }
+  // Every item belongs to it: nobody need make keys for take().
+  bool takes_all() const { return !filter_ && per_page_ == 0 && from_.empty(); }
   bool done() const { return done_; }
   bool reverse() const { return reverse_; }
   // Whether the filter looks at this field: decode() may leave out others that are costly.

@@ -21,14 +21,14 @@ Duration wait_of(const schema::QueryOptions& options, Rng& rng) {
   return wait + Duration(static_cast<int64_t>(rng.below(static_cast<uint64_t>(wait.count()) / 16 + 1)));
 }
 
+}  // namespace
+
 // An asker that was told 0 could not wait for the first change: it would ask again at once. No table changes at index 1,
 // which is the first leader's own entry.
 void set_meta(const Core& core, uint64_t index, schema::QueryMeta* meta) {
   meta->set_index(std::max<uint64_t>(index, 1));
   meta->set_known_leader(core.leader || core.leader_known);
 }
-
-}  // namespace
 
 io::Task<Outcome<>> answer(Core& core, const schema::QueryOptions& options, const endpoint::Call& call, schema::QueryMeta* meta, Look look) {
   const uint64_t after = options.min_query_index();

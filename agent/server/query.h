@@ -32,6 +32,9 @@ using Look = std::function<endpoint::Outcome<uint64_t>(const state::Snapshot& sn
 // More waits than the state takes is 429.
 io::Task<endpoint::Outcome<>> answer(Core& core, const schema::QueryOptions& options, const endpoint::Call& call, schema::QueryMeta* meta, Look look);
 
+// What answer() says of an answer at `index`.
+void set_meta(const Core& core, uint64_t index, schema::QueryMeta* meta);
+
 // What a Look does for one row, which is authorised by its own namespace: `show` gets it, its index is the answer's. No row
 // is the table's index, and an empty reply.
 template <class View, class Show>
