@@ -23,6 +23,8 @@ using endpoint::ResponseShape;
 namespace {
 
 constexpr size_t kCompressAbove = 1 << 10;
+constexpr size_t kEncodeOnLoop = 16 << 10;  // bytes of a reply as protobuf
+constexpr Duration kLongestWait = std::chrono::minutes(5);  // the servers', and what a query gets that names none
 
 // Lists of errors end in empty lines, which a body has no use for.
 Response to_response(const Failure& failure) {
@@ -113,12 +115,38 @@ Response show(const endpoint::HttpRoute& route, const pb::Message& reply, const 
   }
 }
 
-void compress(const Request& request, Response& response) {
+Coding coding_for(const Request& request) {
   const std::string* accept = find_header(request.headers, "Accept-Encoding");
-  if (accept == nullptr || accept->find("gzip") == std::string::npos || response.body.size() < kCompressAbove) return;
-  response.body = gzip(response.body);
-  response.headers.emplace_back("Content-Encoding", "gzip");
-  response.headers.emplace_back("Vary", "Accept-Encoding");
+  return accept != nullptr && accept->contains("gzip") ? Coding::kGzip : Coding::kIdentity;
+}
+
+void add_gzip_headers(Headers& headers) {
+  headers.emplace_back("Content-Encoding", "gzip");
+  headers.emplace_back("Vary", "Accept-Encoding");
+}
+
+std::shared_ptr<const SharedResponse> compressed(const Request& request, Response response) {
+  if (response.body.size() >= kCompressAbove && coding_for(request) == Coding::kGzip) {
+    response.body = gzip(response.body);
+    add_gzip_headers(response.headers);
+  }
+  return std::make_shared<const SharedResponse>(SharedResponse::of(std::move(response)));
+}
+
+// The options of a read of the cluster's state that waits for an index; null for any other request.
+schema::QueryOptions* blocking_options(const Request& request, const endpoint::Row& row, pb::Message& message) {
+  if (request.method != "GET" || !request.body.empty() || !request.query.has("index")) return nullptr;
+  const bool of_state = row.place == endpoint::Place::kFresh || row.place == endpoint::Place::kLeader;
+  if (row.kind != endpoint::Kind::kRead || !of_state) return nullptr;
+  const pb::FieldDescriptor* field = message.GetDescriptor()->FindFieldByName("query");
+  if (field == nullptr || field->message_type() != schema::QueryOptions::descriptor()) return nullptr;
+  auto* options = static_cast<schema::QueryOptions*>(message.GetReflection()->MutableMessage(&message, field));
+  return options->min_query_index() > 0 ? options : nullptr;
+}
+
+bool is_news(const SharedResponse& response, uint64_t after) {
+  const std::string* index = find_header(response.headers, "X-Nomad-Index");
+  return index == nullptr || parse_uint(*index).value_or(0) > after;
 }
 
 bool plain(const Request& request) { return request.query.value("plain") == "true"; }
@@ -132,12 +160,15 @@ struct Api::Exchange {
   std::unique_ptr<endpoint::Message> message;
   Secret token;
   std::stop_token stop;
+  uint64_t after = 0;  // the index that a blocking query waits to see passed
+  endpoint::Listing listing;
 };
 
 endpoint::CallContext Api::context(const Exchange& exchange, std::stop_token stop) const {
   return {.home = &loop_, .token = exchange.token, .peer = {.role = endpoint::CertificateRole::kServer, .address = exchange.request.remote}, .deadline = {.stop = std::move(stop)}};
 }
 
+// No coroutine: nothing of what routing needs is kept while a query waits.
 io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
   Response response;
   Result<std::string> path = percent_decode(request.path, false);
@@ -165,27 +196,82 @@ io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
     auto message = build_request(match, request);
     if (message.ok()) {
       Exchange exchange{request, *match.route, std::move(*message), token_of(request), writer.stop()};
-      const ResponseShape shape = match.route->shape;
-      if (match.route->body == endpoint::RequestBody::kStream) co_return co_await answer_upload(exchange, writer);
-      if (shape == ResponseShape::kFrames || shape == ResponseShape::kBytes || shape == ResponseShape::kFile)
-        co_return co_await answer_stream(exchange, writer);
-      if (match.route->shape == ResponseShape::kWebSocket) co_return co_await answer_websocket(exchange, writer);
-      response = co_await answer(exchange);
-    } else {
-      response = to_response(message.error());
+      return serve(std::make_unique<Exchange>(std::move(exchange)), writer);
     }
+    response = to_response(message.error());
   }
-  logger_.debug("request complete", {{"method", request.method}, {"path", request.path}, {"status", response.status}});
-  compress(request, response);
+  return send(request, compressed(request, std::move(response)), writer);
+}
+
+io::Task<void> Api::send(const Request& request, std::shared_ptr<const SharedResponse> response,
+                         ResponseWriter& writer) {
+  logger_.debug("request complete", {{"method", request.method}, {"path", request.path}, {"status", response->status}});
   static_cast<void>(co_await writer.send(std::move(response)));
 }
 
-io::Task<Response> Api::answer(Exchange& exchange) {
-  auto reply = co_await caller_.call(exchange.route.method, *exchange.message, context(exchange, exchange.stop));
-  if (!reply.ok()) co_return to_response(reply.error());
-  Response response = show(exchange.route, **reply, exchange.request);
-  add_meta(**reply, response.headers);
-  co_return response;
+io::Task<void> Api::serve(std::unique_ptr<Exchange> exchange, ResponseWriter& writer) {
+  const ResponseShape shape = exchange->route.shape;
+  if (exchange->route.body == endpoint::RequestBody::kStream) co_return co_await answer_upload(*exchange, writer);
+  if (shape == ResponseShape::kFrames || shape == ResponseShape::kBytes || shape == ResponseShape::kFile)
+    co_return co_await answer_stream(*exchange, writer);
+  if (shape == ResponseShape::kWebSocket) co_return co_await answer_websocket(*exchange, writer);
+  Answer answered = co_await answer(*exchange);
+  co_await send(exchange->request, std::move(answered.response), writer);
+}
+
+io::Task<Api::Answer> Api::answer(Exchange& exchange) {
+  const Request& request = exchange.request;
+  schema::QueryOptions* options = blocking_options(request, endpoint::row(exchange.route.method), *exchange.message);
+  if (options == nullptr) return ask(exchange);
+  exchange.after = options->min_query_index();
+  Duration wait(options->max_query_time_ns());
+  if (wait <= Duration::zero() || wait > kLongestWait) wait = kLongestWait;
+  // Path and query are percent-encoded: they hold no space.
+  std::string key = std::format("{}?{} {:d} {}", request.path, request.query.text(),
+                                coding_for(request) == Coding::kGzip, exchange.token.reveal());
+  const auto ask_for = [this, &exchange, options](Duration rest) {
+    options->set_max_query_time_ns(rest.count());
+    return ask(exchange);
+  };
+  return parked_.answer(std::move(key), io::Deadline::in(loop_, wait, exchange.stop), ask_for);
+}
+
+io::Task<Api::Answer> Api::ask(Exchange& exchange) {
+  const auto call = [&] {
+    endpoint::CallContext with = context(exchange, exchange.stop);
+    const bool bare_list = exchange.route.shape == ResponseShape::kField && !exchange.request.query.has("pretty");
+    if (bare_list) with.listing = &exchange.listing;
+    return caller_.call(exchange.route.method, *exchange.message, std::move(with));
+  };
+  auto reply = co_await call();
+  co_return co_await encode(exchange, reply);
+}
+
+io::Task<Api::Answer> Api::encode(Exchange& exchange, Outcome<std::unique_ptr<endpoint::Message>>& reply) {
+  if (!reply.ok()) co_return Answer{compressed(exchange.request, to_response(reply.error()))};
+  const auto whole = [&] {
+    const std::unique_ptr<endpoint::Message> message = std::move(*reply);  // freeing a long one takes time, too
+    Response response = show(exchange.route, *message, exchange.request);
+    add_meta(*message, response.headers);
+    return compressed(exchange.request, std::move(response));
+  };
+  std::shared_ptr<const SharedResponse> response;
+  if (!exchange.listing.runs.empty()) {
+    // Its snapshot is not held for a slow reader.
+    const endpoint::Listing listing = std::exchange(exchange.listing, {});
+    const Coding coding = coding_for(exchange.request);
+    SharedResponse list{.headers = Response::json("").headers};
+    add_meta(**reply, list.headers);
+    if (coding == Coding::kGzip) add_gzip_headers(list.headers);
+    list.body = co_await lists_.encode(listing, coding);
+    response = std::make_shared<const SharedResponse>(std::move(list));
+  } else if ((*reply)->ByteSizeLong() > kEncodeOnLoop) {
+    const Result<io::Permits::Held> turn = co_await pool_turns_.take();
+    response = co_await io::run_blocking(loop_, whole);
+  } else {
+    response = whole();
+  }
+  co_return Answer{response, is_news(*response, exchange.after)};
 }
 
 io::Task<void> Api::answer_stream(Exchange& exchange, ResponseWriter& writer) {

@@ -4,7 +4,9 @@
 
 #include "agent/endpoint/caller.h"
 #include "agent/endpoint/route.h"
+#include "agent/http/list_encoder.h"
 #include "agent/http/message.h"
+#include "agent/http/parked_queries.h"
 #include "agent/http/server.h"
 #include "init/base/log.h"
 
@@ -26,7 +28,13 @@ class Api {
  private:
   struct Exchange;
 
-  io::Task<Response> answer(Exchange& exchange);
+  using Answer = ParkedQueries::Answer;
+
+  io::Task<void> send(const Request& request, std::shared_ptr<const SharedResponse> response, ResponseWriter& writer);
+  io::Task<void> serve(std::unique_ptr<Exchange> exchange, ResponseWriter& writer);
+  io::Task<Answer> answer(Exchange& exchange);
+  io::Task<Answer> ask(Exchange& exchange);
+  io::Task<Answer> encode(Exchange& exchange, endpoint::Outcome<std::unique_ptr<endpoint::Message>>& reply);
   io::Task<void> answer_stream(Exchange& exchange, ResponseWriter& writer);
   io::Task<void> answer_upload(Exchange& exchange, ResponseWriter& writer);
   io::Task<void> answer_websocket(Exchange& exchange, ResponseWriter& writer);
@@ -36,6 +44,9 @@ class Api {
   io::Loop& loop_;
   log::Logger logger_;
   const std::string region_;
+  io::Permits pool_turns_{loop_, 1};  // the other threads of the pool are the log's, the workers' and the tasks'
+  ListEncoder lists_{loop_, pool_turns_};
+  ParkedQueries parked_{loop_};
 };
 
 // Fills a method's request from what came over HTTP. Exposed for tests.

@@ -13,8 +13,9 @@ namespace steppe::http {
 
 namespace {
 
-constexpr size_t kFirstRead = 4 << 10;  // holds most requests
+constexpr size_t kFirstRead = 1000;  // holds most requests; what an idle connection costs
 constexpr size_t kLaterReads = 16 << 10;
+constexpr size_t kSendSlice = 120 << 10;  // of a long body; between two, other connections have their turn
 constexpr size_t kWebSocketKey = 24;  // base64 of 16 bytes, RFC 6455
 
 
@@ -72,19 +73,7 @@ class Server::Connection final : public ResponseWriter {
 
   io::Task<void> run() {
     while (!stop().stop_requested()) {
-      let_go();
-      Result<Request> request = co_await read_request();
-      if (!request.ok()) {
-        co_await answer_broken(request.error());
-        co_return;
-      }
-      answered_ = finished_ = false;
-      request_ = std::move(*request);
-      if (Response refusal = check(); refusal.status != 200) {
-        keep_alive_ = false;
-        static_cast<void>(co_await send(std::move(refusal)));
-        co_return;
-      }
+      if (!co_await next_request()) co_return;
       co_await server_.handler_(request_, *this);
       if (!stream_) co_return;  // upgraded
       STEPPE_ASSERT(answered_);
@@ -97,14 +86,34 @@ class Server::Connection final : public ResponseWriter {
   }
 
   io::Task<Result<>> send(Response response) override {
+    return send(std::make_shared<const SharedResponse>(SharedResponse::of(std::move(response))));
+  }
+
+  io::Task<Result<>> send(std::shared_ptr<const SharedResponse> response) override {
     STEPPE_ASSERT(!answered_);
     answered_ = true;
-    std::string head = start_line(response.status, response.headers);
-    const bool bodiless = response.status == 204 || response.status == 304;
-    if (!bodiless) head.append(std::format("Content-Length: {}\r\n", response.body.size()));
-    head.append("\r\n");
-    if (request_.method != "HEAD" && !bodiless) head.append(response.body);
-    Result<> sent = co_await stream_->write(as_bytes(head), write_deadline());
+    size_t size = 0;
+    for (const auto& part : response->body) size += part->size();
+    std::string slice = start_line(response->status, response->headers);
+    const bool bodiless = response->status == 204 || response->status == 304;
+    if (!bodiless) slice.append("Content-Length: ").append(std::to_string(size)).append("\r\n");
+    slice.append("\r\n");
+    slice.reserve(std::min(slice.size() + size, kSendSlice));
+    const io::Deadline until = write_deadline();
+    const size_t parts = request_.method == "HEAD" || bodiless ? 0 : response->body.size();
+    for (const auto& part : std::span(response->body).first(parts)) {
+      for (std::string_view rest = *part; !rest.empty();) {
+        if (slice.size() >= kSendSlice) {
+          STEPPE_CO_TRY_VOID(co_await stream_->write(as_bytes(slice), until));
+          slice.clear();
+          co_await io::yield(server_.loop_);
+        }
+        const std::string_view fits = rest.substr(0, kSendSlice - slice.size());
+        slice.append(fits);
+        rest.remove_prefix(fits.size());
+      }
+    }
+    Result<> sent = co_await stream_->write(as_bytes(slice), until);
     finished_ = sent.ok();
     co_return sent;
   }
@@ -173,6 +182,24 @@ class Server::Connection final : public ResponseWriter {
   // A stopping server still finishes its answers.
   io::Deadline write_deadline() const { return io::Deadline::in(server_.loop_, server_.options_.write_deadline); }
 
+  // Whether there is a request for the handler; any other has got its refusal. Not part of run(), whose frame lives
+  // while a query waits.
+  io::Task<bool> next_request() {
+    let_go();
+    Result<Request> request = co_await read_request();
+    if (!request.ok()) {
+      co_await answer_broken(request.error());
+      co_return false;
+    }
+    answered_ = finished_ = false;
+    request_ = std::move(*request);
+    Response refusal = check();
+    if (refusal.status == 200) co_return true;
+    keep_alive_ = false;
+    static_cast<void>(co_await send(std::move(refusal)));
+    co_return false;
+  }
+
   io::Task<Result<Request>> read_request() {
     body_.reset();
     RequestParser parser(server_.options_.limits, server_.options_.in_pieces);
@@ -188,7 +215,6 @@ class Server::Connection final : public ResponseWriter {
         until = deadline(server_.options_.body_deadline);
         if (parser.expects_continue()) STEPPE_CO_TRY_VOID(co_await stream_->write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n"), write_deadline()));
       }
-      // Into the buffer itself, whose memory stays for the next request.
       const size_t there = buffer_.size();
       buffer_.resize_and_overwrite(there + room, [](char*, size_t size) { return size; });
       const Result<size_t> read = co_await stream_->read(std::as_writable_bytes(std::span(buffer_)).subspan(there), until);
@@ -203,6 +229,7 @@ class Server::Connection final : public ResponseWriter {
       hold(count);
       if (server_.held_ > server_.options_.bodies.count) co_return Error(Code::kUnavailable, "too many bytes of requests at once: try again later");
     }
+    if (buffer_.empty()) buffer_.shrink_to_fit();  // the handler may wait for minutes
     STEPPE_CO_TRY(Request request, parser.take());
     request.remote = stream_->peer().text();
     keep_alive_ = request.keep_alive && !parser.in_pieces();

@@ -9,6 +9,7 @@
 
 #include "agent/http/message.h"
 #include "agent/http/parser.h"
+#include "agent/http/shared_response.h"
 #include "agent/http/websocket.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"
@@ -22,6 +23,7 @@ class ResponseWriter {
  public:
   virtual ~ResponseWriter() = default;
   virtual io::Task<Result<>> send(Response response) = 0;
+  virtual io::Task<Result<>> send(std::shared_ptr<const SharedResponse> response) = 0;
   // A body of unknown length: in chunks, or, for HTTP/1.0, up to the end of the connection.
   virtual io::Task<Result<>> start(int status, Headers headers) = 0;
   // Nothing to write asks whether the reader is still there: an error when it went away.
