@@ -1,6 +1,7 @@
 // bench-scheduler [--quick] [--json FILE]: the cases of Nomad's BenchmarkServiceScheduler (nodes x racks x allocs x
 // spread), planned by our scheduler, beside the array scan of the same run. A plan is made, never applied: every round plans the
 // whole job against empty nodes, as there.
+// bench-scheduler --one: one alloc on 10,000 nodes, where the cost of an evaluation itself shows.
 #include <time.h>
 
 #include <algorithm>
@@ -29,13 +30,14 @@ namespace {
 struct Case {
   uint32_t nodes, racks, allocs;
   bool spread;
+  std::string host_operand = {}, host = {};  // a constraint on the host name, in place of that on the rack
 };
 
 struct Measured {
   Case of;
   uint32_t placed = 0;
   uint64_t feasible = 0;      // nodes scored for each placement
-  double first_us = 0;        // the first evaluation of a worker: nodes are decoded
+  double first_us = 0;        // the first evaluation of a worker
   double ours_us = 0;         // per placement that succeeded, median of the rounds
   double floor_us = 0;        // array scan per placement
   double eval_us = 0;         // whole evaluation, median
@@ -101,13 +103,14 @@ class World {
     (*node.mutable_attributes())["kernel.name"] = "linux";
     (*node.mutable_attributes())["arch"] = "x86";
     (*node.mutable_attributes())["nomad.version"] = "2.0.6";
+    (*node.mutable_attributes())["unique.hostname"] = std::format("host-{}.example.com", i);
     (*node.mutable_meta())["rack"] = std::format("r{}", i % racks);
     auto& driver = (*node.mutable_drivers())["exec"];
     driver.set_detected(true);
     driver.set_healthy(true);
     node.mutable_node_resources()->mutable_cpu()->set_cpu_shares(14000);
     node.mutable_node_resources()->mutable_memory()->set_memory_mb(32000);
-    node.mutable_node_resources()->mutable_disk()->set_disk_mb(100 * 1024);
+    node.mutable_node_resources()->mutable_disk()->set_disk_mb(100 * 1024 + i);  // what is free differs
     node.mutable_reserved_resources()->mutable_cpu()->set_cpu_shares(100);
     node.mutable_reserved_resources()->mutable_memory()->set_memory_mb(256);
     node.set_computed_class(model::computed_class(node));
@@ -140,6 +143,11 @@ class World {
     std::string racks;
     for (uint32_t r = 0; r < c.racks / 2; ++r) racks += std::format("{}r{}", r == 0 ? "" : ",", r);
     constraint.set_r_target(racks);
+    if (!c.host.empty()) {
+      constraint.set_l_target("${attr.unique.hostname}");
+      constraint.set_operand(c.host_operand);
+      constraint.set_r_target(c.host);
+    }
     if (c.spread) {
       auto& spread = *job.add_spreads();
       spread.set_attribute("${meta.rack}");
@@ -203,6 +211,30 @@ std::string json_line(const Measured& m) {
       m.ours_us / m.floor_us, m.eval_us, m.first_us);
 }
 
+// Nomad's scheduler cannot be given 10,000 nodes through its program, so these goals are times. They come from 2.0.6
+// on two cores: a fifth of its 3.7 ms for such an evaluation, and its 8.7 ms for a worker's first.
+int run_one() {
+  std::vector<Goal> goals;
+  const auto add = [&goals](std::string name, double us, double limit_ms) {
+    goals.push_back({.name = std::move(name),
+                     .ours = std::format("{:.2f} ms", us / 1000),
+                     .goal = std::format("<= {} ms", limit_ms),
+                     .met = us / 1000 <= limit_ms});
+  };
+  double slowest_first = 0;
+  for (const auto& [operand, host] :
+       {std::pair{"=", "host-7777.example.com"}, {"!=", "host-7777.example.com"}, {"regexp", "^host-[0-9]+"}}) {
+    const Case c{10000, 25, 1, false, operand, host};
+    World world(c);
+    const Measured m = measure(world, c, 201);
+    add(std::format("1 alloc, 10000 nodes, unique.hostname {}", operand), m.eval_us, 0.74);
+    if (m.placed != 1) goals.back().met = false;
+    slowest_first = std::max(slowest_first, m.first_us);
+  }
+  add("a worker's first of these, the slowest", slowest_first, 8.7);
+  return report("nomad", goals) ? 0 : 1;
+}
+
 int run(bool quick, const std::string& json_path) {
   const std::vector<uint32_t> nodes = quick ? std::vector<uint32_t>{1000, 10000} : std::vector<uint32_t>{500, 1000, 5000, 10000};
   const std::vector<uint32_t> racks = quick ? std::vector<uint32_t>{25} : std::vector<uint32_t>{25, 50, 75};
@@ -257,12 +289,13 @@ int main(int argc, char** argv) {
   std::string json;
   for (int i = 1; i < argc; ++i) {
     const std::string_view argument = argv[i];
+    if (argument == "--one") return steppe::bench::run_one();
     if (argument == "--quick") {
       quick = true;
     } else if (argument == "--json" && i + 1 < argc) {
       json = argv[++i];
     } else {
-      std::cerr << "usage: bench-scheduler [--quick] [--json FILE]\n";
+      std::cerr << "usage: bench-scheduler [--quick] [--json FILE] | --one\n";
       return 2;
     }
   }
