@@ -50,6 +50,7 @@ void mend_checksums(std::string& bytes) {
 // A persisted state with bytes changed (two of the input say where, one to what) and its checksums right, read beside
 // the state that it came from. That one stays as it was.
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  google::protobuf::SetLogHandler(nullptr);  // it reports each text that is no UTF-8
   state::Store store;
   fill(store);
   const std::string original = bytes_of(store);
