@@ -876,8 +876,10 @@ TEST_F(DiskLimit, MoreThanTheJobSaysIsToldAndGoesOn) {
   auto body = [&]() -> io::Task<void> {
     server_->put(alloc);
     co_await until([&] { return std::ranges::contains(events(alloc.id(), "work"), "Disk Resources Exceeded"); }, "told");
-    EXPECT_EQ(server_->status(alloc.id()), "running");
-    EXPECT_EQ(client_->find(alloc.id())->disk_over(), Bytes::mib(2).count);
+    // It may be told while the task still starts and writes.
+    co_await until([&] { return client_->find(alloc.id())->disk_over() == Bytes::mib(2).count; }, "all is counted");
+    co_await until([&] { return server_->status(alloc.id()) == "running"; }, "goes on");
+    EXPECT_TRUE(driver_.stopped().empty());
   };
   live(body);
 }

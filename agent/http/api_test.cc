@@ -116,5 +116,36 @@ TEST(Exec, WhyItFailedIsHeardByWhoStillWrites) {
   loop->run();
 }
 
+TEST(SharedResponse, ComesWholeHoweverItsPartsFallIntoSlices) {
+  struct Body {
+    static io::Task<void> send(std::shared_ptr<const SharedResponse> response, ResponseWriter& writer) {
+      EXPECT_TRUE((co_await writer.send(std::move(response))).ok());
+    }
+    static io::Task<void> run(io::Loop& loop) {
+      auto response = std::make_shared<SharedResponse>();
+      std::string whole;
+      SeededRng rng(1);
+      for (const size_t size : {1, 0, 700'000, 120 << 10, 3, 0}) {
+        std::string part(size, ' ');
+        rng.fill(std::as_writable_bytes(std::span(part)));
+        whole += part;
+        response->body.push_back(std::make_shared<const std::string>(part));
+      }
+      const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
+      Server server(loop, rng, {}, {}, [response](Request&, ResponseWriter& writer) { return send(response, writer); });
+      auto listener = network->listen(io::Address::parse("127.0.0.1:0").value()).value();
+      Client client(loop, *network, rng, {{listener->local()}, listener->local().text()});
+      server.serve(std::move(listener));
+      Request request{.method = "GET", .path = "/"};
+      const auto got = co_await client.call(std::move(request), io::Deadline::in(loop, std::chrono::minutes(1)));
+      EXPECT_TRUE(got.ok() && got->body == whole);
+      co_await server.stop();
+    }
+  };
+  const std::unique_ptr<io::EpollLoop> loop = io::EpollLoop::create(1).value();
+  io::start_root(*loop, Body::run(*loop), [&loop] { loop->stop(); });
+  loop->run();
+}
+
 }  // namespace
 }  // namespace steppe::http

@@ -87,6 +87,7 @@ TEST(UniqueColumns, SayWhatTheDecodedNodesSayWhileNodesComeChangeAndGo) {
 TEST(UniqueColumns, AFirstEvaluationFindsOneNodeOfManyWithoutDecodingThem) {
   TestCluster world;
   std::vector<std::string> ids;
+  ids.reserve(state::kChunkRows + 10);
   for (uint32_t i = 0; i < state::kChunkRows + 10; ++i) {
     ids.push_back(world.add_node([i](schema::Node& node) {
       node.set_node_class("small");
