@@ -1,7 +1,7 @@
 // bench-scheduler [--quick] [--json FILE]: the cases of Nomad's BenchmarkServiceScheduler (nodes x racks x allocs x
 // spread), planned by our scheduler, beside the array scan of the same run. A plan is made, never applied: every round plans the
 // whole job against empty nodes, as there.
-// bench-scheduler --one: one alloc on 10,000 nodes, where the cost of an evaluation itself shows.
+// bench-scheduler --one [PEER_US...]: one alloc on 10,000 nodes, where the cost of an evaluation itself shows.
 #include <time.h>
 
 #include <algorithm>
@@ -211,15 +211,18 @@ std::string json_line(const Measured& m) {
       m.ours_us / m.floor_us, m.eval_us, m.first_us);
 }
 
-// Nomad's scheduler cannot be given 10,000 nodes through its program, so these goals are times. They come from 2.0.6
-// on two cores: a fifth of its 3.7 ms for such an evaluation, and its 8.7 ms for a worker's first.
-int run_one() {
+// `peer_us`: what bench/nomad/one_alloc.go printed. Without it nothing is judged.
+int run_one(const std::vector<std::string>& peer_us) {
   std::vector<Goal> goals;
-  const auto add = [&goals](std::string name, double us, double limit_ms) {
-    goals.push_back({.name = std::move(name),
-                     .ours = std::format("{:.2f} ms", us / 1000),
-                     .goal = std::format("<= {} ms", limit_ms),
-                     .met = us / 1000 <= limit_ms});
+  const auto add = [&](const std::string& name, double us, double ahead) {
+    Goal goal{.name = name};
+    if (goals.size() < peer_us.size()) {
+      const double peer = std::strtod(peer_us[goals.size()].c_str(), nullptr);
+      goal = at_least(name, peer / us, ahead);
+      goal.peer = std::format("Nomad {:.2f} ms", peer / 1000);
+    }
+    goal.ours = std::format("{:.2f} ms", us / 1000);
+    goals.push_back(goal);
   };
   double slowest_first = 0;
   for (const auto& [operand, host] :
@@ -227,11 +230,11 @@ int run_one() {
     const Case c{10000, 25, 1, false, operand, host};
     World world(c);
     const Measured m = measure(world, c, 201);
-    add(std::format("1 alloc, 10000 nodes, unique.hostname {}", operand), m.eval_us, 0.74);
+    add(std::format("1 alloc, 10000 nodes, unique.hostname {}", operand), m.eval_us, 5);
     if (m.placed != 1) goals.back().met = false;
     slowest_first = std::max(slowest_first, m.first_us);
   }
-  add("a worker's first of these, the slowest", slowest_first, 8.7);
+  add("a worker's first of these, the slowest", slowest_first, 1);
   return report("nomad", goals) ? 0 : 1;
 }
 
@@ -289,13 +292,13 @@ int main(int argc, char** argv) {
   std::string json;
   for (int i = 1; i < argc; ++i) {
     const std::string_view argument = argv[i];
-    if (argument == "--one") return steppe::bench::run_one();
+    if (argument == "--one") return steppe::bench::run_one({argv + i + 1, argv + argc});
     if (argument == "--quick") {
       quick = true;
     } else if (argument == "--json" && i + 1 < argc) {
       json = argv[++i];
     } else {
-      std::cerr << "usage: bench-scheduler [--quick] [--json FILE] | --one\n";
+      std::cerr << "usage: bench-scheduler [--quick] [--json FILE] | --one [PEER_US...]\n";
       return 2;
     }
   }
