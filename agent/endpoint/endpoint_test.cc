@@ -424,7 +424,7 @@ TEST(RouteTest, RoutesNameRealFields) {
     EXPECT_EQ(streams, at.kind == Kind::kStream) << route.pattern;
   }
   for (const Row& at : rows()) {
-    const bool internal = at.any_of.has(Capability::kNodeSelf) || at.name == "Status.Ping" || at.name.starts_with("Server.");
+    const bool internal = at.any_of.has(Capability::kNodeSelf) || at.place == Place::kPeer || at.name.starts_with("Server.");
     EXPECT_TRUE(internal || served.contains(at.name)) << at.name;
   }
 }

@@ -337,6 +337,7 @@ TEST(Servers, WhoIsBehindHearsALeaderThatItHasNotHeardOf) {
   }
   SimServer* leader = servers.wait_for_leader();
   ASSERT_NE(leader, nullptr);
+  ASSERT_TRUE(servers.run_until([&] { return leader->replica().members().voters.size() == 6; }, 10s));
   schema::RaftPeerRequest peer;
   peer.set_id(servers[5].replica().identity().id);
   const auto handed = leader->call<Method::kOperatorTransferLeadershipToPeer>(peer);

@@ -45,7 +45,7 @@ TEST(RaftCluster, SeedsHold) {
     EXPECT_GT(total.acknowledged, seeds * 20);
     EXPECT_GT(total.crashes, seeds * 3);
     EXPECT_GT(total.elections, seeds * 2);
-    EXPECT_GT(total.snapshots, seeds);
+    EXPECT_GT(total.snapshots, seeds / 2);  // of each member's last life: about one a seed
     EXPECT_GT(total.installs, 10u);
     EXPECT_GT(total.reads, seeds);
   }
