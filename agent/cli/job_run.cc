@@ -70,9 +70,9 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   request.set_eval_priority(*priority);
   request.set_preserve_counts(flags.on("preserve-counts"));
   request.set_preserve_resources(flags.on("preserve-resources"));
-  context.go_to_region(request.job().region());
   schema::JobRegisterReply reply;
   Result<> put = co_await context.put_into("/v1/jobs", in_space(request.job().namespace_()), request, &reply);
+  if (context.options().region.empty()) context.go_to_region(request.job().region());  // where the servers sent it
   static constexpr std::string_view kConflict = "Enforcing job modify index ";
   if (const size_t at = put.ok() ? std::string::npos : put.error().message().find(kConflict); at != std::string::npos) {
     std::string why = put.error().message().substr(at);
@@ -195,7 +195,6 @@ io::Task<int> job_plan(Context& context, const Flags& flags) {
     co_return kPlanError;
   }
   warn_of(context, "Job file warnings:", file->warnings);
-  context.go_to_region(request.job().region());
   request.set_diff(true);  // which says whether there are changes, shown or not
   const std::string path = std::format("/v1/job/{}/plan", http::percent_encode(request.job().id()));
   schema::WriteOptions whole;
