@@ -92,6 +92,13 @@ io::Task<int> gossip_keyring_list(Context& context, const Flags& flags) {
   std::vector<Row> rows{{"Key"}};
   for (const auto& [key, count] : map_in(*answer, "Keys")) rows.push_back({key});
   context.ui().line(table(rows));
+  const auto servers = number_in(*answer, "NumNodes");
+  for (const auto& [key, count] : map_in(*answer, "Keys")) {
+    if (const auto have = number_in(field(*answer, "Keys"), key); have < servers)
+      context.ui().warn(std::format("{} is known to {} of {} servers", key, have, servers));
+  }
+  for (const auto& [server, why] : map_in(*answer, "Messages"))
+    context.ui().warn(std::format("{}: {}", server, text_in(field(*answer, "Messages"), server)));
   co_return 0;
 }
 

@@ -325,6 +325,8 @@ TEST(Config, WhereItListensOnAMachine) {
 TEST(Config, AppliancesBlocks) {
   for (const char* fit : {"", "log_level = \"DEBUG\"", "data_dir = \"/data/agent\"", "client {\n  enabled = false\n}"}) EXPECT_TRUE(check_text("machine.hcl", fit).ok()) << fit;
   const std::pair<const char*, const char*> faulty[] = {{"clinet {}", "clinet"},
+                                                        {"server {\n  encrypt = \"abc\"\n}", "server.encrypt"},
+                                                        {"server {\n  suspect_after = 4\n}", "server.suspect_after"},
                                                         {"acl {\n  enabled = true\n}", "acl.enabled"},
                                                         {"log_level = \"LOUD\"", "LOUD"},
                                                         {"client {\n  enabled = false\n}\nserver {\n  enabled = false\n}", "either server, client"},

@@ -9,6 +9,7 @@
 #include "agent/config/section.h"
 #include "agent/config/join_credentials.h"
 #include "agent/discover/neighbours.h"
+#include "agent/gossip/keyring.h"
 #include "init/base/text.h"
 #include "init/hcl/parser.h"
 #include "init/io/host_address.h"
@@ -165,6 +166,9 @@ Result<> check(const AgentConfig& config, bool dev) {
   if (!config.server.enabled && !config.client.enabled && !dev)
     fault("Must specify either server, client or dev mode for the agent.");
   judge(judge_text("log_level", config.log_level));
+  if (!config.server.encrypt.empty()) judge(gossip::parse_key(config.server.encrypt.reveal()).wrap("server.encrypt"));
+  if (const Duration after = config.server.suspect_after; after != Duration::zero() && (after < seconds(1) || after > hours(1)))
+    fault(R"(server.suspect_after: expected "1s" to "1h", or "0s" for never)");
   if (config.client.min_dynamic_port > config.client.max_dynamic_port) {
     fault(std::format("client.min_dynamic_port {} is above client.max_dynamic_port {}", config.client.min_dynamic_port,
                       config.client.max_dynamic_port));

@@ -62,9 +62,6 @@ Result<JoinSettings> join_settings(const config::AgentConfig& config) {
   out.server_target = static_cast<size_t>(std::max(config.server.server_target, config.server.bootstrap_expect));
   out.zone = config.server.redundancy_zone;
   out.suspects = {.after = config.server.suspect_after, .site_grace = config.server.site_heartbeat_grace};
-  if (out.suspects.after != Duration::zero() &&
-      (out.suspects.after < std::chrono::seconds(1) || out.suspects.after > std::chrono::hours(1)))
-    return Error(Code::kInvalid, "server.suspect_after: expected \"1s\" to \"1h\", or \"0s\" for never");
   out.min_heartbeat_ttl = config.server.min_heartbeat_ttl;
   out.heartbeat_grace = config.server.heartbeat_grace;
   out.failover_heartbeat_ttl = config.server.failover_heartbeat_ttl;

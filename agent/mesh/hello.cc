@@ -178,7 +178,7 @@ Result<endpoint::CertificateRole> judge(const tls::PeerCertificate& certificate,
   if (trust.keys.empty() || proved) return of_server;
   return Error(Code::kDenied,
                "the servers of this cluster share a key, and the other one does not have it: set the same `encrypt` in "
-               "the server block of each");
+               "the server block of each; after `operator gossip keyring use`, the new key");
 }
 
 io::Task<Result<Peer>> greet(tls::Link& link, const Card& own, Purpose purpose, const Trust& trust,

@@ -16,6 +16,7 @@ namespace {
 constexpr const char* kRegionsFile = "regions";
 constexpr Duration kLookAtPool = std::chrono::seconds(1);
 constexpr Duration kFarAnswer = std::chrono::seconds(5);
+constexpr Duration kRumoursLast = std::chrono::minutes(10);
 constexpr Duration kSlowestPace = std::chrono::minutes(1);
 
 bool listens_at(const ServerInfo& server, const mesh::ServerAddress& place) {
@@ -123,12 +124,14 @@ io::Task<Result<>> Federation::describe() {
 void Federation::learn() {
   std::vector<FarServer> now;
   heard_.clear();
+  std::erase_if(left_, [this](const auto& entry) { return core_.loop.now() - entry.second > kRumoursLast; });
   for (const gossip::Member& member : pool_->others()) {
     schema::ServerRecord tags;
     if (!tags.ParseFromString(member.tags)) continue;
     tags.set_id(member.name);
     if (member.alive) heard_.insert(member.name);
-    if (tags.region() != parts_.own.region) now.push_back({server_info(tags), member.alive});
+    if (!member.alive && left_.contains(member_name(server_info(tags)))) pool_->forget(member.name);
+    else if (tags.region() != parts_.own.region) now.push_back({server_info(tags), member.alive});
   }
   std::set<std::string> regions;
   std::set<std::string> names;
@@ -141,6 +144,7 @@ void Federation::learn() {
   }
   const auto id_of = [](const FarServer& far) -> const std::string& { return far.server.id; };
   for (const FarServer& far : core_.abroad) {
+    if (left_.contains(member_name(far.server))) continue;
     if (!regions.contains(far.server.region) && !std::ranges::contains(now, far.server.id, id_of))
       now.push_back({.server = far.server, .alive = false});
   }
@@ -242,11 +246,8 @@ io::Task<Outcome<>> Federation::answer_exchange(const schema::GossipExchangeRequ
 }
 
 void Federation::forget(const std::string& name) {
-  std::erase_if(core_.abroad, [&](const FarServer& far) {
-    if (far.alive || member_name(far.server) != name) return false;
-    pool_->forget(far.server.id);
-    return true;
-  });
+  left_[name] = core_.loop.now();
+  if (!described_.id.empty()) learn();
 }
 
 io::Task<Outcome<>> Federation::answer_forget(const schema::ServerForceLeaveRequest& request) {

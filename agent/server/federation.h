@@ -103,6 +103,7 @@ class Federation {
   ServerInfo described_;  // no id: the pool cannot meet others yet
   std::set<std::string> heard_;  // ids of the servers that gossip holds for alive
   std::map<std::string, Pace> missing_;  // the others
+  std::map<std::string, MonoTime> left_;  // names that were forced to leave, while gossip may still tell of them
   std::vector<ServerInfo> kept_;  // on disk
   std::map<std::string, Way> ways_;  // by region
 };

@@ -157,6 +157,9 @@ io::Task<Outcome<>> SharedKeys::answer_operator(Verb verb, const schema::AgentKe
   if (verb == GossipKeyOrder::USE || verb == GossipKeyOrder::REMOVE) {
     const Answers before = co_await order_all(GossipKeyOrder::LIST, key);
     STEPPE_CO_TRY_VOID(all_agree(verb, key, before));
+    const auto has_it = [&](const auto& one) { return std::ranges::contains(one.second->keys(), key.reveal()); };
+    if (std::ranges::none_of(before, has_it))
+      co_return endpoint::bad_request("no server has that key: nothing was removed");
   }
   const Answers answers = co_await order_all(verb, key);
   reply.set_num_nodes(static_cast<int64_t>(answers.size()));

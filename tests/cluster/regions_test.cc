@@ -116,7 +116,9 @@ TEST_F(Regions, OneThatIsGoneIsForcedToLeave) {
   request.set_node("server-4.west");
   EXPECT_FALSE(servers[0].call<Method::kServerForceLeave>(request).ok());
   for (size_t i = 3; i < 6; ++i) servers[i].cut_power();
-  servers.loop.run_for(3min);
+  // At once: the others may not have heard of the last death, and still spread the first.
+  const size_t leader = servers.wait_for_leader() == &servers[0] ? 0 : servers.wait_for_leader() == &servers[1] ? 1 : 2;
+  ASSERT_TRUE(servers.run_until([&] { return alive_abroad(leader) == 0; }, 3min));
   for (const char* name : {"server-4.west", "server-5.west", "server-6.west"}) {
     request.set_node(name);
     EXPECT_TRUE(servers[0].call<Method::kServerForceLeave>(request).ok());
@@ -153,6 +155,7 @@ TEST_F(Regions, NoStepLocksOutAServerThatIsAway) {
   servers.loop.run_for(15s);
   EXPECT_TRUE(change<Method::kAgentKeyringUse>(new_key).contains("server-6.west: it does not have that key"));
   EXPECT_TRUE(change<Method::kAgentKeyringRemove>(old_key).starts_with("6/6"));
+  EXPECT_TRUE(change<Method::kAgentKeyringRemove>(std::string(32, 'x')).contains("no server has"));
   EXPECT_TRUE(change<Method::kAgentKeyringInstall>("short").contains("base64"));
   rotate();
 }

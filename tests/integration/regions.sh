@@ -54,7 +54,9 @@ expect_text "a key is installed before it is used" 'install it first' on 1 stepp
 expect "install" on 1 steppe operator gossip keyring install "$new_key"
 expect "use" on 2 steppe operator gossip keyring use "$new_key"
 expect "remove" on 1 steppe operator gossip keyring remove "$cluster_key"
-end KILL server2; start server2
+end KILL server2
+expect_text "the list says who is missing" 'known to 1 of 2 servers' on 1 steppe operator gossip keyring list
+start server2
 until_text "a restarted server knows the other region" 'client-3' on 2 steppe node status -region east
 holders() { steppe operator api /v1/agent/keyring/list | jq -c --arg key "$new_key" '[.Keys[$key], (.Keys | length)]'; }
 expect_text "and the new key alone" '^\[2,1\]$' on 2 holders
