@@ -174,7 +174,7 @@ TEST_F(World, TheNextClientTakesHoldOfRunningTasksAndLearnsExitsThatItMissed) {
   std::string id = alloc.id();
   auto first = [&]() -> io::Task<void> {
     server_->put(alloc);
-    co_await until([&] { return driver_.process("a") && driver_.process("b") && server_->status(id) == "running"; }, "running");
+    co_await until([&] { return std::ranges::contains(events(id, "a"), "Started") && std::ranges::contains(events(id, "b"), "Started"); }, "running");
   };
   live(first, Leave::kKeepTasks);
   ASSERT_NE(driver_.process("a"), nullptr) << "leaving must not end tasks";
@@ -263,7 +263,7 @@ TEST_F(World, TasksEndWithTheirMachineAsTheyAskForItAndRunAgain) {
   std::shared_ptr<FakeProcess> process;
   auto first = [&]() -> io::Task<void> {
     server_->put(alloc);
-    co_await until([&] { return server_->status(id) == "running"; }, "running");
+    co_await until([&] { return std::ranges::contains(events(id, "web"), "Started"); }, "both run");
     process = driver_.process("web");
   };
   live(first, Leave::kWithMachine);
