@@ -43,6 +43,8 @@ std::string_view capability_name(Capability capability) {
     case Capability::kAgentWrite: return "agent:write";
     case Capability::kOperatorRead: return "operator:read";
     case Capability::kOperatorWrite: return "operator:write";
+    case Capability::kQuotaRead: return "quota:read";
+    case Capability::kQuotaWrite: return "quota:write";
     case Capability::kNodeSelf: return "node-self";
     case Capability::kManagement: return "management";
     case Capability::kCount: break;

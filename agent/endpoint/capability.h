@@ -46,6 +46,8 @@ enum class Capability : uint8_t {
   kAgentWrite,
   kOperatorRead,
   kOperatorWrite,
+  kQuotaRead,
+  kQuotaWrite,
   // A client node acting for itself: it proved to be one (certificate, node identity or, in process, its role).
   kNodeSelf,
   // Everything. Rows that name only this one are for management tokens.

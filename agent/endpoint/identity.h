@@ -11,6 +11,13 @@
 
 namespace steppe::endpoint {
 
+enum class VariableAccess : uint8_t { kList, kRead, kWrite, kDestroy };
+
+// The task that a workload identity was signed for. `job_id` is the parent's of a dispatched or periodic job.
+struct Workload {
+  std::string space, job_id, group, task, alloc_id;
+};
+
 // Who asks, and what that one may do. Immutable, shared between threads.
 class Identity {
  public:
@@ -21,6 +28,11 @@ class Identity {
   virtual bool allows(Capability capability, std::string_view space) const = 0;
   // `capability` in one namespace at least.
   virtual bool allows_somewhere(Capability capability) const = 0;
+  // Any right at all in `space`: whether it may know that this namespace exists.
+  virtual bool sees_namespace(std::string_view space) const { return allows(Capability::kReadJob, space); }
+  virtual bool allows_variable(VariableAccess, std::string_view /*space*/, std::string_view /*path*/) const { return allows(Capability::kManagement, {}); }
+  // Null unless a task asks by its workload identity.
+  virtual const Workload* workload() const { return nullptr; }
 };
 
 // May do all. Everybody, as long as there are no ACLs.

@@ -2,13 +2,18 @@
 
 #include <array>
 
+#include "agent/schema/acl.pb.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/machine.pb.h"
+#include "agent/schema/netboot.pb.h"
+#include "agent/schema/nodes.pb.h"
+#include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/tenancy.pb.h"
 #include "init/base/assert.h"
 
 namespace steppe::endpoint {

@@ -1,5 +1,11 @@
 #pragma once
 
+#include "agent/endpoint/methods_acl.h"
+#include "agent/endpoint/methods_netboot.h"
+#include "agent/endpoint/methods_nodes.h"
+#include "agent/endpoint/methods_rollout.h"
+#include "agent/endpoint/methods_tenancy.h"
+
 // The authorisation table: one row a method, named as Nomad's RPCs. A method exists only by its row.
 //   X(Enumerator, "Name", Kind, Place, Request, Reply, NamespaceSource, CertificateRole, Limits, capabilities: any one suffices...)
 // Requests and replies are messages of agent/schema/rpc.proto. Limits: kSmall for identifiers and options, kJob for a job
@@ -154,5 +160,10 @@
   X(MachineInstall, "Machine.Install", kWrite, kHere, MachineInstallRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
   X(MachineWipe, "Machine.Wipe", kWrite, kHere, MachineWipeRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
   X(MachineConfigGet, "Machine.ConfigGet", kRead, kHere, MachineRequest, MachineConfigReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineConfigApply, "Machine.ConfigApply", kWrite, kHere, MachineConfigApplyRequest, MachineConfigApplyReply, kNone, kServer, kUpload, kAgentWrite)
+  X(MachineConfigApply, "Machine.ConfigApply", kWrite, kHere, MachineConfigApplyRequest, MachineConfigApplyReply, kNone, kServer, kUpload, kAgentWrite) \
+  STEPPE_ACL_METHODS(X) \
+  STEPPE_TENANCY_METHODS(X) \
+  STEPPE_NODES_METHODS(X) \
+  STEPPE_ROLLOUT_METHODS(X) \
+  STEPPE_NETBOOT_METHODS(X)
 // clang-format on

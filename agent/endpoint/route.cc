@@ -169,6 +169,11 @@ constexpr HttpRoute kRoutes[] = {
     {kWrites, "/v1/machine/config", kMachineConfigApply, kData},
     {kGet, "/v1/agent/servers", kStatusPeers, kNone, kField, "peers"},
     {kWrites, "/v1/operator/scheduler/configuration", kOperatorSchedulerSetConfiguration, kJson},
+#include "agent/endpoint/routes_acl.inc"
+#include "agent/endpoint/routes_tenancy.inc"
+#include "agent/endpoint/routes_nodes.inc"
+#include "agent/endpoint/routes_rollout.inc"
+#include "agent/endpoint/routes_netboot.inc"
 };
 // clang-format on
 

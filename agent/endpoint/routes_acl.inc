@@ -1,0 +1,1 @@
+// Rows of route.cc: tokens, policies, roles and logins.

@@ -1,0 +1,1 @@
+// Rows of route.cc: machines that start over the network.

@@ -1,0 +1,1 @@
+// Rows of route.cc: a node's identity, and what it hands on when it leaves.

@@ -1,0 +1,1 @@
+// Rows of route.cc: images and rollouts.

@@ -1,0 +1,1 @@
+// Rows of route.cc: namespaces, quotas, variables and workload identities.
