@@ -8,7 +8,7 @@ namespace steppe::cli {
 #define STEPPE_CLI_COMMANDS(X)                                                                                              \
   X(job_run) X(job_validate) X(job_plan) X(job_status) X(job_stop) X(job_history) X(job_inspect) X(job_revert) X(job_init)  \
   X(job_allocs) X(job_deployments) X(job_eval) X(job_periodic_force) X(alloc_status) X(alloc_logs) X(alloc_fs) X(alloc_exec) \
-  X(alloc_restart) X(alloc_signal) X(alloc_stop) X(node_status) X(node_drain) X(node_eligibility) X(eval_status) X(eval_list) \
+  X(alloc_restart) X(alloc_signal) X(alloc_stop) X(node_status) X(node_drain) X(node_replace) X(node_eligibility) X(eval_status) X(eval_list) \
   X(deployment_fail) X(deployment_list) X(deployment_pause) X(deployment_promote) X(deployment_resume) X(deployment_status) \
   X(job_promote) X(job_start) X(config_validate) X(machine_info) X(machine_dmesg) X(machine_logs) X(machine_services) X(machine_disks) X(machine_mounts) \
   X(machine_processes) X(machine_time) X(machine_slots) X(machine_reboot) X(machine_poweroff) X(machine_stage) X(machine_try) X(machine_bless) \

@@ -7,6 +7,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
 
@@ -83,6 +84,16 @@ class DrainTeller {
     return ending;
   }
 
+  // Allocations that are held for one reason share a line.
+  void look(const schema::NodeDrainStatusReply& reply) {
+    std::map<std::string, std::vector<std::string>> news;
+    for (const schema::DrainWait& wait : reply.waits()) {
+      if (std::exchange(reasons_[wait.alloc_id()], wait.reason()) == wait.reason()) continue;
+      news[wait.reason()].push_back(wait.alloc_id().empty() ? "?" : std::format("{} ({})", wait.name(), short_id(wait.alloc_id(), false)));
+    }
+    for (const auto& [reason, names] : news) tell(std::format("Waiting for {}: {}", join(names, ", "), reason));
+  }
+
  private:
   struct Known {
     std::string status;
@@ -90,6 +101,7 @@ class DrainTeller {
   };
   Context& context_;
   std::map<std::string, Known> known_;
+  std::map<std::string, std::string> reasons_;
 };
 
 // The node's allocations once they differ from those at `index`, or after a while; moves the index on.
@@ -119,7 +131,12 @@ io::Task<int> follow_drain(Context& context, std::string node_id) {
     if (over && !drained) teller.tell(status == "complete" ? std::format("Drain complete for node {}", node_id) : status == "canceled" ? std::format("Drain canceled for node {}", node_id) : std::format("No drain strategy set for node {}", node_id));
     const bool known = std::exchange(drained, over);
     const size_t ending = teller.look(allocs);
-    if (!over) continue;
+    if (!over) {
+      schema::NodeDrainStatusReply waits;
+      got = co_await context.get_into(std::format("/v1/node/{}/drain", node_id), {}, &waits);
+      if (got.ok()) teller.look(waits);  // Nomad and older servers do not say
+      continue;
+    }
     if (status != "complete") co_return 0;
     if (ending > 0 || !known) continue;  // what was looked at may be older than the drain's end
     teller.tell(std::format("All allocations on node \"{}\" have stopped", node_id));

@@ -8,6 +8,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
 #include "init/base/text.h"
@@ -93,6 +94,7 @@ class NodeView {
     if (!short_) co_await fetch_stats();
     show_basics();
     if (!short_) {
+      if (node_.has_drain_strategy()) co_await show_drain_waits();
       if (verbose_) show_parts();
       show_events();
       show_allocated();
@@ -115,6 +117,16 @@ class NodeView {
     const Result<> got = co_await context_.get_into("/v1/client/stats", std::move(query), &stats_);
     has_stats_ = got.ok();
     if (!got.ok()) context_.ui().error("\nerror fetching node stats: " + got.error().message());
+  }
+
+  io::Task<void> show_drain_waits() {
+    schema::NodeDrainStatusReply drain;
+    const Result<> got = co_await context_.get_into(std::format("/v1/node/{}/drain", node_.id()), {}, &drain);
+    if (!got.ok() || drain.waits().empty()) co_return;  // Nomad and older servers do not say
+    std::vector<Row> rows{{"ID", "Name", "Why"}};
+    for (const schema::DrainWait& wait : drain.waits())
+      rows.push_back({short_id(wait.alloc_id(), verbose_), wait.name(), wait.reason()});
+    section("Drain Waits For", table(rows));
   }
 
   void show_basics() {

@@ -196,6 +196,7 @@ std::vector<Command> node_commands() {
       {"node pool jobs", "<pool>", "list the jobs of a pool", {kJson, kTemplate, kFilter, kPerPage, kPageToken}, node_pool_jobs},
       {"node pool list", "", "list pools", {kJson, kTemplate, kFilter, kPerPage, kPageToken}, node_pool_list},
       {"node pool nodes", "<pool>", "list the nodes of a pool", {kVerbose, kJson, kTemplate, kFilter, kPerPage, kPageToken}, node_pool_nodes},
+      {"node replace", "<node>", "let the next new machine of a node's name become that node", {{"cancel", kSwitch, "take that back"}}, node_replace},
       {"node status", "[node]", "list nodes, or show one", {kVerbose, kJson, kTemplate, {"short", kSwitch, "only the outline"}, {"os", kSwitch, "with the operating system"}, {"quiet", kSwitch, "ids only"}, {"allocs", kSwitch, "count running allocations"}, {"self", kSwitch, "the agent's own node"}, {"stats", kSwitch, "resource usage"}, {"filter", kText, "filter expression"}, {"per-page", kText, "page size"}, {"page-token", kText, "where to go on"}, kUi}, node_status, "node-status"},
   };
 }

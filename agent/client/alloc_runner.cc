@@ -4,6 +4,7 @@
 #include <format>
 #include <map>
 
+#include "agent/client/disk_migration.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -27,7 +28,9 @@ TaskRole role_of(const schema::Task& task) {
   return role;
 }
 
-HealthPolicy health_policy(const schema::UpdateStrategy& update) {
+// Of an `update` or a `migrate` block.
+template <class Strategy>
+HealthPolicy health_policy(const Strategy& update) {
   HealthPolicy out;
   out.manual = update.health_check() == "manual";
   if (update.has_min_healthy_time()) out.min_healthy_time = Duration(update.min_healthy_time());
@@ -123,13 +126,16 @@ io::Task<void> AllocRunner::run(std::optional<StoredAlloc> stored) {
   std::string id = alloc_->id();
   std::string sticky_from;
   bool begun = stored && std::ranges::any_of(stored->tasks, [](const StoredTask& task) { return task.snapshot.attempt > 0; });
-  if (group->ephemeral_disk().sticky() && !begun && !seen_running(*alloc_)) sticky_from = alloc_->previous_allocation();
+  const bool migrates = group->ephemeral_disk().migrate();
+  if ((group->ephemeral_disk().sticky() || migrates) && !begun && !seen_running(*alloc_)) sticky_from = alloc_->previous_allocation();
   // Before it takes a place: the one before may need one to be recovered.
   if (!sticky_from.empty()) co_await wait_for_previous();
+  bool fetched = false;
+  if (!sticky_from.empty() && migrates) fetched = co_await fetch_previous_disk();
   auto place = co_await context_.setting_up.take({.stop = scope_.token()});
-  if (!place.ok()) co_return;  // detached
+  if (!place.ok() || detached_) co_return;  // detached
   const bool was_here = stored || seen_running(*alloc_);
-  auto build = [this, id, specs = std::move(specs), sticky_from, was_here]() -> Result<AllocDir> {
+  auto build = [this, id, specs = std::move(specs), sticky_from, was_here, fetched]() -> Result<AllocDir> {
     Result<AllocDir> built = AllocDir::build(context_.alloc_root, context_.alloc_root_path, id, specs);
     // Tasks without isolation do with their directories what they like. Those that still run there must not lose their owner.
     if (!built.ok() && was_here) {
@@ -137,6 +143,7 @@ io::Task<void> AllocRunner::run(std::optional<StoredAlloc> stored) {
     }
     STEPPE_TRY(AllocDir made, std::move(built));
     if (!sticky_from.empty()) STEPPE_TRY_VOID(AllocDir::take_over(context_.alloc_root, sticky_from, id, specs));
+    if (fetched) STEPPE_TRY_VOID(AllocDir::remove(context_.alloc_root, sticky_from));
     return made;
   };
   Result<AllocDir> built = co_await io::run_blocking(context_.loop, std::move(build));
@@ -165,6 +172,7 @@ io::Task<void> AllocRunner::run(std::optional<StoredAlloc> stored) {
   }
   for (auto& task : tasks_) {
     if (task->snapshot().events.empty()) task->record(event::plain(event::kReceived));
+    if (!disk_note_.empty()) task->record(event::with_message(event::kTaskSetup, disk_note_));
   }
   ready_ = true;
   recovering_ = false;
@@ -182,6 +190,37 @@ io::Task<void> AllocRunner::wait_for_previous() {
     if (!slept.ok()) co_return;
   }
 }
+
+// True: the disk of the alloc before lies here now. Without it the tasks begin with an empty one, and their events say why.
+io::Task<bool> AllocRunner::fetch_previous_disk() {
+  const std::string id = alloc_->id(), previous = alloc_->previous_allocation();
+  const std::stop_token stop = fetching_.get_token();
+  auto look = [this, id, previous] { return std::pair(context_.alloc_root.stat(id).ok(), context_.alloc_root.stat(previous + "/alloc").ok()); };
+  // Its own directory is made afterwards: where that stands, an agent before has done this.
+  const auto [done, here] = co_await io::run_blocking(context_.loop, std::move(look));
+  while (!done && !context_.disk_tokens && !stop.stop_requested()) (void)co_await io::sleep_for(context_.loop, kPreviousPeriod, stop);
+  if (done || stop.stop_requested()) co_return false;
+  const std::string from = previous.substr(0, 8);
+  if (!context_.disk_tokens->contains(id)) {
+    if (!here) disk_note_ = std::format("The ephemeral disk of alloc {} is gone, or its node is: beginning with an empty one", from);
+    co_return false;
+  }
+  DiskFetch what{.previous = previous, .token = context_.disk_tokens->at(id), .tasks = {}, .size = Bytes::mib(disk_limit_mb(*alloc_))};
+  for (const AllocDir::TaskSpec& task : task_specs(*alloc_)) what.tasks.push_back(task.name);
+  fetches_ = true;
+  changed_();
+  const Result<Bytes> copied = co_await fetch_disk(context_, std::move(what), stop);
+  fetches_ = false;
+  if (stop.stop_requested()) co_return copied.ok();
+  disk_note_ = copied.ok() ? std::format("Copied the ephemeral disk of alloc {} from its node: {} KiB", from, copied->count >> 10)
+                           : std::format("The ephemeral disk of alloc {} was not copied, beginning with an empty one: {}", from, to_utf8(copied.error().message()));
+  if (copied.ok()) logger_.info(disk_note_);
+  else logger_.warn(disk_note_);
+  co_return copied.ok();
+}
+
+void AllocRunner::note_disk_wanted() { disk_asked_ = context_.loop.now(); }
+bool AllocRunner::disk_wanted() const { return disk_asked_ && context_.loop.now() - *disk_asked_ < context_.disk_patience; }
 
 // Each task by its record; one without a record by what the servers know of it.
 io::Task<void> AllocRunner::recover_tasks(StoredAlloc stored) {
@@ -206,6 +245,8 @@ void AllocRunner::start_timers() {
   if (!finished()) scope_.spawn(watch_disk());
   if (!alloc_->deployment_id().empty() && group->has_update() && !healthy_) {
     health_.emplace(health_policy(group->update()), machine_->roles(), context_.loop.now());
+  } else if (alloc_->deployment_id().empty() && group->has_migrate() && !healthy_) {
+    health_.emplace(health_policy(group->migrate()), machine_->roles(), context_.loop.now());  // for drains
   }
   limit_run_time();
 }
@@ -321,6 +362,7 @@ void AllocRunner::fail_tasks(const Error& error) {
 
 void AllocRunner::step_health() {
   if (!health_ || healthy_) return;
+  if (stop_asked_ && alloc_->deployment_id().empty()) return;  // no drain asks any more
   std::vector<uint64_t> restarts;
   for (const auto& task : tasks_) restarts.push_back(task->snapshot().restarts);
   std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now());
@@ -424,8 +466,27 @@ void AllocRunner::update_tasks() {
 
 void AllocRunner::request_stop(TaskMachine::KillMode mode) {
   stop_asked_ = mode;
+  fetching_.request_stop();
   if (!ready_) return;
+  const schema::TaskGroup* group = group_of(*alloc_);
+  const Duration delay(group != nullptr ? group->shutdown_delay() : 0);
+  const std::vector<TaskView> now = views();
+  if (mode == TaskMachine::KillMode::kOrderly && delay > Duration::zero() && !machine_->stopping() && std::ranges::any_of(now, &TaskView::running)) {
+    if (!std::exchange(stop_delayed_, true)) scope_.spawn(stop_after(delay));
+    return;
+  }
   machine_->request_stop(mode);
+  schedule_step();
+}
+
+// The group's shutdown_delay: its tasks go on serving, and their own delays come after it.
+io::Task<void> AllocRunner::stop_after(Duration delay) {
+  for (auto& task : tasks_) {
+    if (task->snapshot().state() == "running") task->record(event::shutdown_delay(delay));
+  }
+  Result<> slept = co_await io::sleep_for(context_.loop, delay, scope_.token());
+  if (!slept.ok() || detached_) co_return;
+  machine_->request_stop(TaskMachine::KillMode::kOrderly);
   schedule_step();
 }
 
@@ -451,6 +512,7 @@ io::Task<Result<>> AllocRunner::wait_finished(io::Deadline deadline) { return fi
 
 io::Task<Result<>> AllocRunner::destroy(std::stop_token stop) {
   if (destroyed_) co_return Result<>();
+  fetching_.request_stop();
   while (!ready_ && !setup_error_) STEPPE_CO_TRY_VOID(co_await io::sleep_for(context_.loop, std::chrono::milliseconds(5), stop));
   if (ready_ && !finished()) {
     machine_->destroy();
@@ -470,6 +532,7 @@ io::Task<Result<>> AllocRunner::destroy(std::stop_token stop) {
 
 io::Task<void> AllocRunner::detach() {
   detached_ = true;
+  fetching_.request_stop();
   for (auto& task : tasks_) task->detach();
   scope_.request_stop();
   co_await scope_.join();
@@ -532,6 +595,9 @@ std::unique_ptr<schema::Allocation> AllocRunner::status() const {
   out->set_client_description(std::string(client_status_description(status)));
   if (machine_ && machine_->timed_out()) out->set_client_description("allocation exceeded max_run_duration");
   if (machine_ && machine_->was_cut_off()) out->set_client_description("no server was heard for longer than stop_on_client_after");
+  if (fetches_) out->set_client_description("Copying the ephemeral disk of the allocation before");
+  // Empty, it tells the servers that a verdict will come: they take running for healthy otherwise.
+  if (health_ && alloc_->deployment_id().empty()) out->mutable_deployment_status();
   for (const auto& task : tasks_) task->snapshot().to_schema((*out->mutable_task_states())[task->name()]);
   if (healthy_) {
     out->mutable_deployment_status()->set_healthy(*healthy_);

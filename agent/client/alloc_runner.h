@@ -64,6 +64,11 @@ class AllocRunner final : public TaskOwner {
   // Fails its tasks for that. `shortage` says why now.
   void end_for_disk(std::string_view shortage);
 
+  // Another node fetches its ephemeral disk, or waits to: the alloc is no garbage until that one has not asked for a while.
+  void note_disk_wanted();
+  bool disk_wanted() const;
+  bool destroyed() const { return destroyed_; }
+
   TaskRunner* task(std::string_view name);
   const std::vector<std::unique_ptr<TaskRunner>>& tasks() const { return tasks_; }
   // Dead tasks too. kInvalid once the servers want the alloc to be over.
@@ -73,6 +78,8 @@ class AllocRunner final : public TaskOwner {
   io::Task<void> run(std::optional<StoredAlloc> stored);
   io::Task<void> recover_tasks(StoredAlloc stored);
   io::Task<void> wait_for_previous();
+  io::Task<bool> fetch_previous_disk();
+  io::Task<void> stop_after(Duration delay);
   io::Task<void> watch_disk();
   void judge_disk(const kernel::TreeUsage& usage);
   io::Task<void> wake_health(uint64_t serial, MonoTime at);
@@ -116,6 +123,11 @@ class AllocRunner final : public TaskOwner {
   uint64_t run_limit_serial_ = 0;
   std::optional<TaskMachine::KillMode> stop_asked_;
   bool cut_off_ = false;  // while it was being set up
+  bool stop_delayed_ = false;  // by the group's shutdown_delay, now or before
+  std::stop_source fetching_;  // of the disk
+  bool fetches_ = false;
+  std::string disk_note_;  // what came of that, for the tasks' events
+  std::optional<MonoTime> disk_asked_;
 };
 
 // The group of an alloc in its job; null when the job has no such group.

@@ -22,7 +22,6 @@ constexpr Duration kUpdateLeast = std::chrono::milliseconds(40), kUpdateMost = s
 // alloc's start.
 constexpr int kPromptReports = 6;
 constexpr Duration kPromptPause = std::chrono::milliseconds(1);
-constexpr Duration kCallLimit = std::chrono::seconds(30);
 constexpr Duration kLastReport = std::chrono::seconds(3);
 constexpr Duration kBlockingQuery = std::chrono::minutes(5);
 constexpr Duration kRetryBase = std::chrono::seconds(1);
@@ -78,6 +77,8 @@ io::Task<Result<>> Client::open() {
                           config_.region, config_.host_env, config_.max_kill_timeout, config_.host_volumes,
                           std::shared_ptr<const schema::Node>(std::move(draft_))});
   context_->users = config_.users;
+  context_->servers = &servers_;
+  context_->disk_patience = config_.disk_patience;
   context_->hold_to_disk = config_.hold_to_disk;
   context_->disk_interval = config_.disk_interval;
   context_->unfinished = [this](std::string_view id) {
@@ -119,7 +120,8 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   leave_ = how;
   last_heartbeat_ = loop_.now();  // who was never heard has as long as others
   STEPPE_CO_TRY_VOID(co_await open());
-  co_await restore();
+  co_await look_at_home();
+  if (!doubted_) co_await restore();
   scope_.spawn(serve_registration());
   scope_.spawn(end_cut_off());
   scope_.spawn(watch_network());
@@ -200,8 +202,9 @@ io::Task<void> Client::restore() {
 // ---- Registration and heartbeats ----
 
 io::Task<Result<>> Client::register_and_report() {
-  STEPPE_CO_TRY(ServerLink::Registered registered,
-                co_await servers_.register_node(context_->node, io::Deadline::in(loop_, kCallLimit, scope_.token())));
+  Result<ServerLink::Registered> taken = co_await register_as_whom_we_are();
+  if (!taken.ok() && taken.error().code() == Code::kExists) co_await stand_refused(taken.error());
+  STEPPE_CO_TRY(ServerLink::Registered registered, std::move(taken));
   ttl_ = registered.heartbeat_ttl;
   registered_.set();
   // Ready only after the servers know what our allocs are doing: else they would act on an old picture.
@@ -225,6 +228,7 @@ io::Task<void> Client::serve_registration() {
     node_changed_.reset();
     if (!known) {
       done = co_await register_and_report();
+      if (refused_) co_return;
       known = done.ok();
     } else {
       const MonoTime asked = loop_.now();
@@ -237,6 +241,11 @@ io::Task<void> Client::serve_registration() {
         done = beat.error();
         // The servers forgot us (purged, or their state was lost): start over.
         if (beat.error().code() == Code::kNotFound) known = false;
+        // A copy of this node has spoken for it, and for its allocs.
+        if (beat.error().code() == Code::kExists) {
+          for (const auto& [id, alloc] : allocs_) mark(id);
+          node_changed_.set();
+        }
       }
     }
     heartbeat_ok_ = done.ok();
@@ -300,7 +309,7 @@ void Client::add(std::unique_ptr<schema::Allocation> alloc) {
     allocs_changed_.pulse();
     return;
   }
-  if (leaving_) return;
+  if (leaving_ || refused_) return;
   if (!Uuid::parse(id).ok()) {
     logger_.error("alloc with an id that is no UUID", {{"alloc_id", id.substr(0, 64)}});
     return;
@@ -329,6 +338,7 @@ io::Task<void> Client::watch_allocs() {
   while (!scope_.token().stop_requested()) {
     auto changed = co_await servers_.get_client_allocs(identity_.id, identity_.secret, index,
                                                        io::Deadline::in(loop_, kBlockingQuery + kCallLimit, scope_.token()));
+    if (refused_) co_return;
     if (!changed.ok()) {
       if (scope_.token().stop_requested()) co_return;
       logger_.warn("allocs cannot be watched", {{"error", changed.error()}});
@@ -336,6 +346,7 @@ io::Task<void> Client::watch_allocs() {
       continue;
     }
     failures = 0;
+    context_->disk_tokens = std::move(changed->disk_tokens);
     std::vector<std::string> wanted;
     std::set<std::string> all;
     for (const auto& [id, modified] : changed->allocs) {
@@ -430,7 +441,7 @@ io::Task<Result<>> Client::flush_updates(Duration limit) {
     if (alloc != nullptr && !alloc->recovering()) states.push_back(alloc->status());  // it marks itself once it is recovered
   }
   Result<> sent;
-  if (!states.empty()) {
+  if (!states.empty() && !refused_) {
     io::Deadline deadline = io::Deadline::in(loop_, limit);
     sent = co_await servers_.update_allocs(identity_.id, identity_.secret, std::move(states), deadline);
   }
@@ -475,7 +486,7 @@ bool Client::reported(const std::string& alloc_id) const { return !dirty_.contai
 std::vector<std::string> Client::finished_oldest_first() const {
   std::vector<std::pair<int64_t, std::string>> found;
   for (const auto& [id, alloc] : allocs_) {
-    if (alloc->finished() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
+    if (alloc->finished() && !alloc->disk_wanted() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
   }
   std::ranges::sort(found);
   std::vector<std::string> out;

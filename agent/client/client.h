@@ -44,6 +44,9 @@ struct ClientConfig {
   std::function<bool(schema::Node&)> refresh_network;
   Duration network_interval = std::chrono::seconds(10);
   Duration heartbeat_held = std::chrono::seconds(5);  // at most, by a server that waits for a leader (endpoint::Router)
+  Duration disk_patience = std::chrono::minutes(2);  // with a node that does not answer for the disk that it has
+  // Which agent and which machine this is (node_home.h). Without a run nobody looks for copies of the node.
+  std::string run, hardware;
 };
 
 // Little enough room that the next writer may find none: under 5 %, and under 1 GiB.
@@ -71,6 +74,8 @@ class Client {
   // True once the servers know the node as ready.
   bool ready() const { return ready_; }
   bool heartbeating() const { return heartbeat_ok_; }
+  // The servers take this node for a copy of another: it runs nothing, and has no more to say to them.
+  bool refused() const { return refused_; }
   Duration heartbeat_ttl() const { return ttl_; }
   MonoTime last_heartbeat() const { return last_heartbeat_; }  // that the servers took: when it was sent
   // True once run() lets go of the allocs: nobody asks anything of them any more.
@@ -91,6 +96,14 @@ class Client {
   const ClientContext& context() const { return *context_; }
 
  private:
+  static constexpr Duration kCallLimit = std::chrono::seconds(30);
+
+  // client_identity.cc
+  io::Task<void> look_at_home();
+  io::Task<void> note_home();
+  io::Task<Result<ServerLink::Registered>> register_as_whom_we_are();
+  io::Task<void> stand_refused(Error why);
+
   io::Task<Result<>> open();
   io::Task<void> restore();
   void fill_meta(schema::Node& node) const;
@@ -147,6 +160,8 @@ class Client {
   bool left_ = false;
   bool heartbeat_ok_ = false;
   bool leftovers_cleared_ = false;
+  bool doubted_ = false;  // its state may be a copy: the allocs in it wait for the servers' word
+  bool refused_ = false;
 };
 
 }  // namespace steppe::client

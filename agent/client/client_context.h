@@ -25,6 +25,8 @@ class TaskArtifact;
 
 namespace steppe::client {
 
+class ServerLink;
+
 // Whom tasks may not run as on this node (client options user.denylist and user.checked_drivers).
 struct UserRules {
   std::set<std::string, std::less<>> denied, checked_drivers;
@@ -123,6 +125,10 @@ struct ClientContext {
   bool machine_ends = false;  // no task is started any more
   // Whether an alloc is here and has not ended: its successor waits for its disk.
   std::function<bool(std::string_view alloc_id)> unfinished;
+  // Disks on other nodes (disk_migration.h): the tokens by the alloc that is to fetch one; absent until the servers have said.
+  ServerLink* servers = nullptr;
+  std::optional<std::map<std::string, std::string>> disk_tokens = {};
+  Duration disk_patience = std::chrono::minutes(2);
   UserRules users = {};
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes

@@ -13,6 +13,7 @@
 #include <mutex>
 
 #include "agent/client/client.h"
+#include "agent/client/client_test_server.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -154,89 +155,6 @@ class FakeDriver final : public drivers::Driver {
   int starts_ = 0, recoveries_ = 0;
 };
 
-class FakeServer final : public ServerLink {
- public:
-  explicit FakeServer(io::Loop& loop) : loop_(loop), changed_(loop) {}
-
-  void put(schema::Allocation alloc) {
-    alloc.set_alloc_modify_index(++index_);
-    std::string id = alloc.id();
-    allocs_[id] = std::move(alloc);
-    changed_.pulse();
-  }
-  void stop(const std::string& id) {
-    schema::Allocation alloc = allocs_.at(id);
-    alloc.set_desired_status("stop");
-    put(alloc);
-  }
-  void remove(const std::string& id) {
-    allocs_.erase(id);
-    ++index_;
-    changed_.pulse();
-  }
-  const schema::Allocation* reported(const std::string& id) {
-    auto found = reports_.find(id);
-    return found == reports_.end() ? nullptr : &found->second;
-  }
-  void forget_reports() { reports_.clear(); }
-  std::string status(const std::string& id) {
-    auto* alloc = reported(id);
-    return alloc == nullptr ? "" : alloc->client_status();
-  }
-  int registrations = 0, failing_calls = 0, failing_updates = 0;
-  bool forgot = false, silent = false;  // silent: nobody is answered
-  std::shared_ptr<const schema::Node> node;
-  std::vector<std::string> statuses;
-
-  io::Task<Result<Registered>> register_node(std::shared_ptr<const schema::Node> who, io::Deadline) override {
-    if (silent || (failing_calls > 0 && failing_calls--)) co_return Error(Code::kUnavailable, "No cluster leader");
-    ++registrations;
-    forgot = false;
-    node = who;
-    co_return Registered{200ms};
-  }
-  io::Task<Result<Registered>> update_status(std::string, std::string, std::string status, io::Deadline) override {
-    if (silent) co_return Error(Code::kUnavailable, "No cluster leader");
-    if (forgot) co_return Error(Code::kNotFound, "node not found");
-    statuses.push_back(status);
-    co_return Registered{200ms};
-  }
-  io::Task<Result<AllocIndexes>> get_client_allocs(std::string, std::string, uint64_t min_index, io::Deadline deadline) override {
-    while (index_ <= min_index) STEPPE_CO_TRY_VOID(co_await changed_.wait(deadline));
-    AllocIndexes out;
-    out.index = index_;
-    for (auto& [id, alloc] : allocs_) out.allocs[id] = alloc.alloc_modify_index();
-    co_return out;
-  }
-  io::Task<Result<std::vector<std::unique_ptr<schema::Allocation>>>> get_allocs(std::string, std::vector<std::string> ids,
-                                                                                io::Deadline) override {
-    std::vector<std::unique_ptr<schema::Allocation>> out;
-    for (const std::string& id : ids) {
-      if (allocs_.contains(id)) out.push_back(std::make_unique<schema::Allocation>(allocs_.at(id)));
-    }
-    co_return out;
-  }
-  io::Task<Result<>> update_allocs(std::string, std::string, std::vector<std::unique_ptr<schema::Allocation>> allocs,
-                                   io::Deadline) override {
-    if (silent || (failing_updates > 0 && failing_updates--)) co_return Error(Code::kUnavailable, "No cluster leader");
-    for (auto& alloc : allocs) {
-      reports_[alloc->id()] = *alloc;
-      if (!allocs_.contains(alloc->id())) continue;
-      schema::Allocation& own = allocs_[alloc->id()];
-      own.set_client_status(alloc->client_status());
-      *own.mutable_task_states() = alloc->task_states();
-    }
-    co_return Result<>();
-  }
-
- private:
-  io::Loop& loop_;
-  io::Event changed_;
-  uint64_t index_ = 1;
-  std::map<std::string, schema::Allocation> allocs_;
-  std::map<std::string, schema::Allocation> reports_;
-};
-
 class NoArtifacts final : public ArtifactFetcher {
  public:
   std::vector<Request> requests;
@@ -337,6 +255,7 @@ class World : public testing::Test {
     config.hold_to_disk = hold_to_disk_;
     config.disk_interval = disk_interval_;
     if (disk_usage_) config.disk_usage = disk_usage_;
+    if (configure_) configure_(config);
     client_ = std::make_unique<Client>(*loop_, io::system_rng(), log::Logger(), config, *server_, drivers_, artifacts_, make_node());
     io::start_root(*loop_, both(*this, std::move(body), leave), [this] { loop_->stop(); });
     loop_->run();
@@ -371,6 +290,7 @@ class World : public testing::Test {
   bool hold_to_disk_ = false;
   Duration disk_interval_ = 1h;
   std::function<Result<kernel::FileSystemUsage>(const kernel::Fd&)> disk_usage_;
+  std::function<void(ClientConfig&)> configure_;
   UserRules users_;
   std::map<std::string, HostVolume> host_volumes_;
   std::function<bool(schema::Node&)> refresh_network_;

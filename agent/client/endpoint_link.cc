@@ -3,6 +3,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/schema/rpc.pb.h"
 
 namespace steppe::client {
@@ -36,6 +37,13 @@ io::Task<Result<ServerLink::Registered>> EndpointLink::register_node(std::shared
   schema::NodeRegisterRequest request;
   request.mutable_write()->set_region(region_);
   *request.mutable_node() = *node;
+  schema::NodeHello said;
+  said.set_run(hello.run);
+  said.set_hardware(hello.hardware);
+  said.set_fresh(hello.fresh);
+  said.set_blank(hello.blank);
+  said.set_doubted(hello.doubted);
+  if (!hello.run.empty()) request.set_identity(said.SerializeAsString());
   if (introduces_itself && introduction.empty() && !introduction_by_key) STEPPE_CO_TRY_VOID(co_await introduce(*node, deadline));
   const bool by_key = introduction.empty() && introduction_by_key;
   request.mutable_write()->set_auth_token(by_key ? introduction_by_key(*node) : introduction.reveal());
@@ -44,6 +52,9 @@ io::Task<Result<ServerLink::Registered>> EndpointLink::register_node(std::shared
     if (introduces_itself) introduction = Secret();  // it may have expired
     co_return Error(reply.error());
   }
+  schema::NodeWelcome welcome;
+  if (welcome.ParseFromString((*reply)->identity()) && !welcome.node_id().empty())
+    co_return Registered{.other_id = welcome.node_id(), .other_secret = welcome.secret_id()};
   co_return heard(**reply);
 }
 
@@ -74,6 +85,9 @@ io::Task<Result<ServerLink::Registered>> EndpointLink::update_status(std::string
   request.set_node_id(node_id);
   request.set_secret_id(secret);
   request.set_status(status);
+  schema::NodeHello said;
+  said.set_run(hello.run);
+  request.set_identity(said.SerializeAsString());
   auto reply = co_await caller_.call<endpoint::Method::kNodeUpdateStatus>(request, context(std::move(deadline), secret));
   if (!reply.ok()) co_return Error(reply.error());
   co_return heard(**reply);
@@ -92,6 +106,7 @@ io::Task<Result<ServerLink::AllocIndexes>> EndpointLink::get_client_allocs(std::
   AllocIndexes out;
   out.index = (*reply)->meta().index();
   for (const auto& [id, index] : (*reply)->allocs()) out.allocs[id] = index;
+  for (const auto& [id, token] : (*reply)->migrate_tokens()) out.disk_tokens[id] = token;
   co_return out;
 }
 
@@ -125,6 +140,14 @@ io::Task<Result<>> EndpointLink::update_allocs(std::string node_id, std::string 
     auto reply = co_await caller_.call<endpoint::Method::kNodeUpdateAlloc>(request, context(deadline, secret));
     if (!reply.ok()) co_return Error(reply.error());
   }
+  co_return Result<>();
+}
+
+// Without this node's secret: another node reads the call.
+io::Task<Result<>> EndpointLink::disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply, io::Deadline deadline) {
+  auto piece = co_await caller_.call<endpoint::Method::kAllocationsDiskPiece>(request, context(std::move(deadline), {}));
+  if (!piece.ok()) co_return Error(piece.error());
+  reply = std::move(**piece);
   co_return Result<>();
 }
 

@@ -30,6 +30,7 @@ class EndpointLink final : public ServerLink {
                                                                                 io::Deadline deadline) override;
   io::Task<Result<>> update_allocs(std::string node_id, std::string secret,
                                    std::vector<std::unique_ptr<schema::Allocation>> allocs, io::Deadline deadline) override;
+  io::Task<Result<>> disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply, io::Deadline deadline) override;
 
  private:
   io::Task<Result<>> introduce(const schema::Node& node, io::Deadline deadline);

@@ -13,6 +13,8 @@
 
 namespace steppe::schema {
 class Allocation;
+class DiskPieceReply;
+class DiskPieceRequest;
 class Node;
 }
 
@@ -24,11 +26,21 @@ class ServerLink {
  public:
   virtual ~ServerLink() = default;
 
+  // What registrations and heartbeats say of this agent: NodeHello of nodes.proto. Nothing without a run.
+  struct Hello {
+    std::string run, hardware;
+    bool fresh = false, blank = false, doubted = false;
+  };
+  Hello hello;
+
   struct Registered {
     Duration heartbeat_ttl{};
+    std::string other_id = {}, other_secret = {};  // not empty: nothing was registered, the machine is to be this node
   };
+  // kExists: another machine is this node.
   virtual io::Task<Result<Registered>> register_node(std::shared_ptr<const schema::Node> node, io::Deadline deadline) = 0;
   // `status`: "init" or "ready". kNotFound: the servers do not know this node (any more): register again.
+  // kExists: another agent has registered as this node since.
   virtual io::Task<Result<Registered>> update_status(std::string node_id, std::string secret, std::string status,
                                                      io::Deadline deadline) = 0;
 
@@ -36,6 +48,7 @@ class ServerLink {
   struct AllocIndexes {
     uint64_t index = 0;
     std::map<std::string, uint64_t> allocs;
+    std::map<std::string, std::string> disk_tokens = {};  // of those that are to fetch a disk from another node
   };
   virtual io::Task<Result<AllocIndexes>> get_client_allocs(std::string node_id, std::string secret, uint64_t min_index,
                                                            io::Deadline deadline) = 0;
@@ -45,6 +58,10 @@ class ServerLink {
   virtual io::Task<Result<>> update_allocs(std::string node_id, std::string secret,
                                            std::vector<std::unique_ptr<schema::Allocation>> allocs,
                                            io::Deadline deadline) = 0;
+  // Of an alloc on another node. Request and reply outlive the call.
+  virtual io::Task<Result<>> disk_piece(const schema::DiskPieceRequest&, schema::DiskPieceReply&, io::Deadline) {
+    co_return Error(Code::kUnsupported, "no other node is reached from here");
+  }
 };
 
 }  // namespace steppe::client

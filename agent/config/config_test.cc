@@ -156,7 +156,7 @@ TEST(Config, ReadsHcl) {
   EXPECT_FALSE(std::get<bool>(std::get<drivers::ConfigMap>(gc.at("dangling_containers").value).at("enabled").value));
   EXPECT_EQ(loaded.warnings,
             (std::vector<std::string>{
-                "acl.enabled", "client.cpu_disable_dmidecode", "client.drain_on_shutdown.deadline", "client.fingerprint",
+                "acl.enabled", "client.cpu_disable_dmidecode", "client.fingerprint",
                 "client.host_network.private.cidr", "consul.address", "plugin.docker.config",
                 "server.default_scheduler_config.preemption_config.batch_scheduler_enabled", "server.default_scheduler_config.scheduler_algorithm",
                 "server.node_gc_threshold", "telemetry.prometheus_metrics", "telemetry.statsd_address"}));

@@ -87,7 +87,8 @@ TEST(TableTest, MessagesFitTheirKind) {
 
 // Only these answer whom nobody knows.
 TEST(TableTest, OpenRowsAreTheListedOnes) {
-  const std::set<std::string_view> open = {"Status.Leader", "Status.Peers", "Status.Ping", "Region.List", "Agent.Health", "Agent.Metrics"};
+  const std::set<std::string_view> open = {"Status.Leader", "Status.Peers", "Status.Ping", "Region.List", "Agent.Health", "Agent.Metrics",
+                                           "Allocations.DiskPiece"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name)) << row.name;
 }
 
@@ -424,7 +425,7 @@ TEST(RouteTest, RoutesNameRealFields) {
     EXPECT_EQ(streams, at.kind == Kind::kStream) << route.pattern;
   }
   for (const Row& at : rows()) {
-    const bool internal = at.any_of.has(Capability::kNodeSelf) || at.place == Place::kPeer || at.name.starts_with("Server.");
+    const bool internal = at.any_of.has(Capability::kNodeSelf) || at.method == Method::kAllocationsDiskPiece || at.place == Place::kPeer || at.name.starts_with("Server.");
     EXPECT_TRUE(internal || served.contains(at.name)) << at.name;
   }
 }

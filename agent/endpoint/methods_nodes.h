@@ -1,6 +1,13 @@
 #pragma once
 
 // Rows of methods.h: a node's identity, and what it hands on when it leaves.
+// Allocations.DiskPiece asks for no capability: its request has a token for this one disk, which the servers gave to the
+// node that takes it over.
 // clang-format off
-#define STEPPE_NODES_METHODS(X)
+#define STEPPE_NODES_METHODS(X) \
+  X(NodeDrainStatus, "Node.DrainStatus", kRead, kFresh, NodeSpecificRequest, NodeDrainStatusReply, kNone, kClient, kSmall, kNodeRead) \
+  X(NodeDrainSelf, "Node.DrainSelf", kWrite, kLeader, NodeDrainSelfRequest, NodeDrainStatusReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(NodeReplace, "Node.Replace", kWrite, kLeader, NodeReplaceRequest, NodeReplaceReply, kNone, kClient, kSmall, kNodeWrite) \
+  X(AllocationsDiskPiece, "Allocations.DiskPiece", kRead, kNode, DiskPieceRequest, DiskPieceReply, kNone, kAnyone, kSmall) \
+  X(ServerLeave, "Server.Leave", kWrite, kLeader, RaftPeerRequest, GenericReply, kNone, kServer, kSmall, kOperatorWrite)
 // clang-format on

@@ -23,7 +23,6 @@ struct Waiting {
 constexpr Waiting kWaiting[] = {
     {"Job", "multiregion", "multiregion"},
     {"TaskGroup", "consul", "consul"},
-    {"TaskGroup", "shutdown_delay", "shutdown_delay"},
     {"Task", "consul", "consul"},
     {"Task", "csi_plugin_config", "csi_plugin"},
     {"Task", "identity", "identity"},
@@ -38,7 +37,6 @@ constexpr Waiting kWaiting[] = {
     {"NetworkResource", "dns", "dns"},
     {"NetworkResource", "hostname", "hostname"},
     {"NetworkResource", "cni", "cni"},
-    {"EphemeralDisk", "migrate", "migrate"},
 };
 
 // Texts of which only these values are acted on.

@@ -463,7 +463,7 @@ TEST(Waiting, NamesMountsThatAreMadeOtherwise) {
                                                              "group  > task  > volume_mount > selinux_label"}));
 }
 
-TEST(Waiting, NamesWaysToEndThatNobodyTakes) {
+TEST(Waiting, NamesNoWayToEnd) {
   auto job = parse("t.hcl", R"(
 job "j" {
   group "g" {
@@ -479,9 +479,7 @@ job "j" {
 })",
                    {});
   ASSERT_TRUE(job.ok()) << job.error().message();
-  std::vector<std::string> named = not_yet_acted_on(*job);
-  std::ranges::sort(named);
-  EXPECT_EQ(named, (std::vector<std::string>{"group g > shutdown_delay"}));
+  EXPECT_EQ(not_yet_acted_on(*job), std::vector<std::string>());
 }
 
 // What a server adds to a job that it keeps is no wish of its author.

@@ -17,6 +17,7 @@
 #include "agent/main/client_role.h"
 #include "agent/main/cluster_role.h"
 #include "agent/main/host_endpoint.h"
+#include "agent/main/leaving.h"
 #include "agent/main/service_notices.h"
 #include "agent/main/signals.h"
 #include "agent/server/ways.h"
@@ -82,6 +83,8 @@ class Agent {
   void announce();
   void report(io::Scope& scope);
   io::Task<void> wait_for_the_end();
+  io::Task<void> drain_node();
+  io::Task<void> hear_hurry(io::Scope& draining);
   io::Task<void> shut_down();
   io::Task<void> watch_failure();
   void fail(const Error& error);
@@ -113,6 +116,7 @@ class Agent {
   std::optional<tls::ServerIdentity> identity_;  // of the API
   io::Address http_address_;
   bool failing_ = false;
+  bool leaves_ = false;  // the cluster, by the signal that ends it
 };
 
 Result<> Agent::make_places() {
@@ -211,6 +215,9 @@ void Agent::announce() {
   if (!settings_.ignored.empty()) {
     for (const std::string& key : settings_.ignored) logger_.warn("configuration is known but not acted on by this version", {{"key", key}});
   }
+  if (settings_.drain_deadline && !settings_.leave_on_interrupt && !settings_.leave_on_terminate) {
+    logger_.warn("drain_on_shutdown does nothing without leave_on_terminate or leave_on_interrupt");
+  }
   if (!loopback(http_address_.ip) && settings_.tls.client_authority.empty()) {
     logger_.warn("!!! THE API LISTENS BEYOND THIS MACHINE WITHOUT ACCESS CONTROL: whoever reaches it runs commands here as root. Bind to 127.0.0.1 or keep the port behind a firewall !!!", {{"http", http_address_.text()}});
   }
@@ -289,22 +296,52 @@ io::Task<void> Agent::wait_for_the_end() {
       continue;
     }
     if (!failing_) logger_.info("signal received, stopping", {{"signal", *signal == SIGINT ? "interrupt" : "terminated"}});
+    leaves_ = !failing_ && (*signal == SIGINT ? settings_.leave_on_interrupt : settings_.leave_on_terminate);
     co_return;
   }
 }
 
+io::Task<void> Agent::hear_hurry(io::Scope& draining) {
+  Result<int> signal = SIGHUP;
+  while (signal.ok() && *signal == SIGHUP) signal = co_await signals_->next(*loop_, {.stop = draining.token()});
+  draining.request_stop();
+}
+
+io::Task<void> Agent::drain_node() {
+  const ClientRole::Standing node = client_->standing();
+  if (node.node_id.empty() || !node.registered) co_return;  // it may be a copy, which would drain the original
+  logger_.info("draining this node; another signal ends the agent at once");
+  io::Scope draining(*loop_);
+  draining.spawn(hear_hurry(draining));
+  const OwnDrain drain{node.node_id, node.node_secret, *settings_.drain_deadline, settings_.drain_ignore_system_jobs};
+  const Result<> drained = co_await drain_own_node(*loop_, router_, logger_, drain, draining.token());
+  if (drained.ok()) logger_.info("this node is drained");
+  else logger_.warn("the agent ends before its node is drained", {{"error", drained.error()}});
+  if (draining.token().stop_requested()) leaves_ = false;
+  draining.request_stop();
+  co_await draining.join();
+}
+
 io::Task<void> Agent::shut_down() {
   sd_notify(0, "STOPPING=1");
+  const bool with_machine = (client_ || leaves_) && co_await machine_->going_down();
+  // PID 1 has no time for a drain, and a machine that restarts is the same server afterwards.
+  if (with_machine && std::exchange(leaves_, false)) logger_.info("the machine goes down: this agent does not leave its cluster");
+  if (leaves_ && client_ && settings_.drain_deadline) co_await drain_node();
   if (cluster_->server() != nullptr) cluster_->server()->refuse_without_space();
   // The client reports its last states through the servers: it goes first. Its end blocks, so it is waited for elsewhere.
   if (client_) {
     std::optional<client::Client::Leave> leave;
-    if (co_await machine_->going_down()) leave = client::Client::Leave::kWithMachine;
+    if (with_machine) leave = client::Client::Leave::kWithMachine;
     auto work = [this, leave] {
       client_->end(leave);
       return true;
     };
     static_cast<void>(co_await io::run_blocking(*loop_, std::move(work)));
+  }
+  if (leaves_ && cluster_->server() != nullptr) {
+    const Result<> left = co_await cluster_->server()->leave();
+    if (!left.ok()) logger_.warn("this server has not left its cluster", {{"error", left.error()}});
   }
   co_await http_->stop();
   // Whoever serves a stream hears after its reader that it is over.

@@ -2,11 +2,14 @@
 
 #include <pthread.h>
 
+#include <filesystem>
 #include <format>
 
 #include "agent/client/artifact_fetcher.h"
+#include "agent/client/node_home.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/introduction.h"
+#include "agent/server/node_drains.h"
 #include "drivers/api/refusing_driver.h"
 #include "drivers/exec/exec_driver.h"
 #include "drivers/mock/mock_driver.h"
@@ -19,6 +22,13 @@ namespace steppe::agent {
 namespace {
 
 constexpr size_t kClientPoolThreads = 4;
+
+// One directory may be written in many ways.
+std::string real_path(const std::string& path) {
+  std::error_code failed;
+  const std::string real = std::filesystem::canonical(path, failed);
+  return failed ? path : real;
+}
 
 }  // namespace
 
@@ -51,7 +61,9 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   auto node = client::fingerprint_node(about, machine, role->table_, io::system_clock().wall());
   role->node_name_ = node->name();
   client::ClientConfig config;
-  config.state_dir = places.state_dir;
+  config.state_dir = real_path(places.state_dir);
+  config.run = Uuid::random(io::system_rng()).text();
+  config.hardware = client::hardware_digest("");
   config.state_reader = {settings.program, {std::string(client::kStateReadCommand)}};
   config.alloc_dir = places.alloc_dir;
   config.region = settings.region;
@@ -81,6 +93,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->client_ = std::make_unique<client::Client>(*role->loop_, io::system_rng(), role->logger_, std::move(config), *role->link_, role->table_, *role->artifacts_, std::move(node));
   role->api_ = std::make_unique<client::ClientApi>(*role->client_, *role->loop_);
   role->meta_ = std::make_unique<client::NodeMeta>(*role->client_);
+  role->disks_ = std::make_unique<client::DiskGiver>(*role->client_, server::disk_token);
   return role;
 }
 
@@ -89,6 +102,7 @@ ClientRole::~ClientRole() { STEPPE_ASSERT(!thread_.joinable()); }
 void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   api_->serve(dispatcher);
   meta_->serve(dispatcher);
+  disks_->serve(dispatcher);
 }
 
 ClientRole::Standing ClientRole::standing() const {
@@ -112,9 +126,10 @@ io::Task<void> ClientRole::watch_health(std::stop_token stop) {
     turned_ = true;
     heartbeating_ = client_->heartbeating();
     const std::lock_guard lock(standing_mutex_);
-    standing_.node_id = client_->node().id();
+    standing_.node_id = client_->refused() ? "" : client_->node().id();
     standing_.node_secret = Secret(client_->node().secret_id());
-    known = !standing_.node_id.empty();
+    known = !client_->node().id().empty();
+    standing_.registered = client_->ready();
     standing_.allocs = client_->allocs().size();
     standing_.heartbeat_ttl = client_->heartbeat_ttl();
     standing_.since_heartbeat = loop_->now() - client_->last_heartbeat();

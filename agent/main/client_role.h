@@ -7,6 +7,7 @@
 
 #include "agent/client/client.h"
 #include "agent/client/client_api.h"
+#include "agent/client/disk_migration.h"
 #include "agent/client/node_meta.h"
 #include "agent/client/endpoint_link.h"
 #include "agent/endpoint/dispatcher.h"
@@ -43,10 +44,11 @@ class ClientRole {
   const std::string& node_name() const { return node_name_; }
   // Any thread. As the client's loop left it a moment ago.
   struct Standing {
-    std::string node_id;  // empty until the store told who we are
+    std::string node_id;  // empty until the store told who we are, and once the servers have refused that
     Secret node_secret;
     std::vector<std::string> servers;
     size_t allocs = 0;
+    bool registered = false;  // once at least
     Duration heartbeat_ttl{}, since_heartbeat{};
   };
   Standing standing() const;
@@ -71,6 +73,7 @@ class ClientRole {
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::ClientApi> api_;
   std::unique_ptr<client::NodeMeta> meta_;
+  std::unique_ptr<client::DiskGiver> disks_;
   std::string node_name_;
   std::atomic<bool> heartbeating_ = false;
   std::atomic<bool> turned_ = true, ended_ = false;

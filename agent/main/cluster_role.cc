@@ -194,9 +194,11 @@ io::Task<void> ClusterRole::introduce(std::function<ClientRole::Standing()> node
   const bool address_may_change =
       server_ != nullptr && settings_.advertise_rpc.empty() && any_address(settings_.join.rpc_bind);
   bool known = !settings_.client;
+  MonoTime address_due = parts_.loop.now();
   while (!stop.stop_requested()) {
-    const ClientRole::Standing standing = known ? ClientRole::Standing() : node();
-    if (!standing.node_id.empty()) {
+    // The servers may tell a new machine that it is a node of theirs, or a copy that it is none.
+    const ClientRole::Standing standing = node();
+    if (standing.node_id != mesh_->card().node_id) {
       known = true;
       mesh_->set_node(standing.node_id, standing_of(standing));
     }
@@ -204,11 +206,12 @@ io::Task<void> ClusterRole::introduce(std::function<ClientRole::Standing()> node
       remember_introduction();
       mesh_->set_node(mesh_->card().node_id, standing_of(node()));
     }
-    if (address_may_change) {
+    if (address_may_change && parts_.loop.now() >= address_due) {
+      address_due = parts_.loop.now() + (known ? kLookAtAddress : kLookForNode);
       auto work = [this] { return rpc_address(); };
       server_->set_address(co_await io::run_blocking(parts_.loop, std::move(work)));
     }
-    (void)co_await io::sleep_for(parts_.loop, known ? kLookAtAddress : kLookForNode, stop);
+    (void)co_await io::sleep_for(parts_.loop, known ? kLookAtNodes : kLookForNode, stop);
   }
 }
 

@@ -170,6 +170,13 @@ Result<client::ArtifactSettings> artifact_of(const config::ArtifactLimits& artif
   return out;
 }
 
+void set_leaving(const config::AgentConfig& config, Settings& settings) {
+  settings.leave_on_interrupt = config.leave_on_interrupt;
+  settings.leave_on_terminate = config.leave_on_terminate;
+  if (config.client.drain_on_shutdown) settings.drain_deadline = config.client.drain_force ? Duration(-1) : config.client.drain_deadline;
+  settings.drain_ignore_system_jobs = config.client.drain_ignore_system_jobs;
+}
+
 // With the places that were found for those that the files leave open.
 std::string shown_of(config::AgentConfig config, const Settings& settings, const std::vector<config::File>& files) {
   const std::string& own = settings.advertise_address.empty() ? settings.bind_address : settings.advertise_address;
@@ -247,6 +254,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.gc_inode_usage_threshold = config.client.gc_inode_usage_threshold;
   settings.gc_interval = std::max<Duration>(config.client.gc_interval, std::chrono::seconds(1));
   settings.max_kill_timeout = config.client.max_kill_timeout;
+  set_leaving(config, settings);
   STEPPE_TRY(settings.artifact, artifact_of(config.client.artifact, environment));
   if (const auto plugin = config.plugins.find("exec"); plugin != config.plugins.end()) {
     STEPPE_TRY(settings.exec_plugin, drivers::ExecOptions::parse(plugin->second.config));

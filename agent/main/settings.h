@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -47,6 +48,9 @@ struct Settings {
   double gc_disk_usage_threshold = 80, gc_inode_usage_threshold = 70;
   Duration gc_interval = std::chrono::minutes(1);
   Duration max_kill_timeout = std::chrono::seconds(30);
+  bool leave_on_interrupt = false, leave_on_terminate = false;
+  std::optional<Duration> drain_deadline;  // of drain_on_shutdown, as the API has it; absent: no drain
+  bool drain_ignore_system_jobs = false;
   client::ArtifactSettings artifact;
   drivers::ExecOptions exec_plugin;
   drivers::RawExecOptions raw_exec_plugin;  // enabled with -dev, and by an option of old files, too

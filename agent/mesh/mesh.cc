@@ -61,6 +61,8 @@ Mesh::Mesh(io::Loop& loop, io::Network& network, Rng& rng, log::Logger logger, e
 Mesh::~Mesh() { STEPPE_ASSERT(sessions_.empty()); }
 
 void Mesh::set_node(std::string node_id, NodeStanding standing) {
+  // A server knows a connection by the node that greeted it.
+  if (one_ != nullptr && !settings_.card.node_id.empty() && settings_.card.node_id != node_id) one_->session->close({});
   settings_.card.node_id = std::move(node_id);
   settings_.trust.node = std::move(standing);
   changed_.pulse();

@@ -396,9 +396,6 @@ void warn_group(const schema::Job& job, const schema::TaskGroup& group, Findings
       out->add("mbits has been deprecated as of Nomad 0.12.0. Please remove mbits from the network block");
     }
   }
-  if (group.ephemeral_disk().migrate() && !group.ephemeral_disk().sticky()) {
-    out->add("ephemeral_disk.migrate has no effect without ephemeral_disk.sticky");
-  }
   int64_t logs = 0;
   for (const auto& task : group.tasks()) logs += log_mb(task);
   if (const int64_t disk = group.ephemeral_disk().size_mb(); group.tasks_size() > 1 && disk <= logs) {

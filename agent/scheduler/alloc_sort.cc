@@ -75,6 +75,8 @@ struct Filter {
 };
 Filter filter_batch(const schema::Allocation& alloc) {
   if (model::server_terminal(alloc)) {
+    // Ended by a drain's deadline: it is not run again.
+    if (alloc.desired_transition().migrate_disable_placement()) return {.untainted = true};
     // Stopped before any task started is not done.
     const bool done = !alloc.task_states().empty() && model::ran_successfully(alloc);
     return done ? Filter{.untainted = true} : Filter{.ignored = true};

@@ -133,7 +133,7 @@ class GenericRun {
       if (previous->client_status() == "failed") request.penalised.insert(previous->node_id());
       for (const auto& event : previous->reschedule_tracker().events()) request.penalised.insert(event.prev_node_id());
     }
-    if (group.ephemeral_disk().sticky()) {
+    if (group.ephemeral_disk().sticky() || group.ephemeral_disk().migrate()) {
       const auto node = run_.snapshot.node(run_.view_of(*previous).node_id());
       if (node && node->placeable()) request.preferred = node->ordinal();
     }

@@ -16,6 +16,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/machine.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
@@ -32,6 +33,7 @@ std::vector<std::string> lines() {
   for (const auto* file : {Value::descriptor()->file(), Job::descriptor()->file(), Node::descriptor()->file(),
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), AgentRequest::descriptor()->file(),
+                           NodeHello::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),
                            ServerRecord::descriptor()->file(), KeyringFile::descriptor()->file(),
                            RegionsFile::descriptor()->file()}) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "agent/state/snapshot.h"
@@ -38,10 +39,19 @@ struct DrainStep {
 };
 
 // One look at all draining nodes.
-//   deadline passed, or none given (force)   everything on the node goes
-//   service alloc     goes while its group keeps count - migrate.max_parallel healthy ones, over all nodes
-//   batch alloc       stays to its end
-//   system alloc      goes after all others of the node are over; stays with ignore_system_jobs
+//   deadline passed, or force   everything on the node goes
+//   service alloc               goes while its group keeps count - migrate.max_parallel healthy ones, over all nodes. An
+//                               unhealthy one counts as decided, unless it came for one that was moved (decision 0045)
+//   batch and sysbatch alloc    stays to its end
+//   system alloc                goes after all others of the node are over; stays with ignore_system_jobs
+// A node is done when its allocs have stopped, and until the deadline not before their ephemeral disks were fetched.
 DrainStep plan_drains(const state::Snapshot& snapshot, const DrainClock& clock, MonoTime now);
+
+struct DrainWait {
+  state::AllocView alloc;  // of the snapshot
+  std::string reason;      // for people
+};
+// What keeps the node's drain from its end; nothing when it does not drain.
+std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId& id);
 
 }  // namespace steppe::server

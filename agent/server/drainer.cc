@@ -21,7 +21,8 @@ constexpr size_t kMaxMarks = 1000;  // in one log entry; the rest goes with the 
 }  // namespace
 
 void Drainer::note_node(const Snapshot& snapshot, const NodeId& id) {
-  if (!clock_.look(snapshot, id, core_.loop.now())) return;
+  // Whether another node is heard decides which of its allocs count.
+  if (!clock_.look(snapshot, id, core_.loop.now()) && clock_.drains().empty()) return;
   pending_ = true;
   changed_.pulse();
 }
@@ -63,9 +64,12 @@ io::Task<Outcome<>> Drainer::step() {
     for (const AllocId& id : step.migrate) {
       const auto alloc = snapshot.alloc(id);
       if (!alloc) continue;
-      (*command.mutable_transitions())[id.text()].set_migrate(true);
-      if (!jobs.insert(state::job_key(alloc->ns(), alloc->job_id())).second) continue;
       const state::JobSpecView job = alloc->job();
+      schema::DesiredTransition& transition = (*command.mutable_transitions())[id.text()];
+      transition.set_migrate(true);
+      // Half of a batch job's work is done: whether it may be done again is for its owner to say.
+      if (job.type() == state::JobType::kBatch || job.type() == state::JobType::kSysBatch) transition.set_migrate_disable_placement(true);
+      if (!jobs.insert(state::job_key(alloc->ns(), alloc->job_id())).second) continue;
       schema::Evaluation eval = new_eval(core_, alloc->ns(), alloc->job_id(), state::text(job.type()), job.priority(), "node-drain");
       eval.set_node_id(alloc->node_id().text());
       *command.add_evals() = std::move(eval);
@@ -80,6 +84,8 @@ io::Task<Outcome<>> Drainer::step() {
 }
 
 io::Task<Outcome<>> Drainer::finish(NodeId node) {
+  // An operator may have ended the drain since the look, and the node may have got new allocs.
+  if (!clock_.drains().contains(node)) co_return Outcome<>();
   schema::LogNodeDrain command;
   command.set_node_id(node.text());
   command.set_drain_completed(true);

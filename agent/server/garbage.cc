@@ -10,6 +10,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/node_identities.h"
 #include "agent/server/job_items.h"
 #include "agent/server/periodic.h"
 #include "agent/state/job_key.h"
@@ -199,6 +200,7 @@ io::Task<endpoint::Outcome<uint64_t>> collect_garbage(Core& core, GcScope scope)
   for (const schema::LogGcReap& command : commands) {
     STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.propose(schema::LOG_GC_REAP, command));
     index = done.index;
+    if (!command.node_ids().empty()) STEPPE_CO_TRY_VOID(co_await forget_nodes(core, {command.node_ids().begin(), command.node_ids().end()}));
     core.metrics.count(telemetry::Metric::kGcEvals, static_cast<uint64_t>(command.eval_ids_size()));
     core.metrics.count(telemetry::Metric::kGcAllocs, static_cast<uint64_t>(command.alloc_ids_size()));
     core.log.info("garbage collected", {{"evals", command.eval_ids_size()}, {"allocs", command.alloc_ids_size()}, {"jobs", command.jobs_size()},

@@ -25,12 +25,8 @@ constexpr std::string_view kByKey = "key:";  // in the place of a token
 
 // Empty: the token lets the node in.
 std::string fault_of(Core& core, const schema::Node& node, const std::string& token) {
-  if (token.starts_with(kByKey)) {
-    const bool right = std::ranges::any_of(core.shared_keys.keys(), [&](const Secret& key) {
-      return equal_in_constant_time(token, introduction_by_key(key, node.id(), node.secret_id()));
-    });
-    return right ? "" : "its agent has another key than the servers (`encrypt`)";
-  }
+  if (token.starts_with(kByKey))
+    return brings_key(core, node, token) ? "" : "its agent has another key than the servers (`encrypt`)";
   schema::IntroductionClaims claims;
   Result<> signed_here = verify_token(*core.keyring, token, claims);
   if (!signed_here.ok()) return std::string(signed_here.error().message());
@@ -123,14 +119,23 @@ mesh::NodeKeys keys_of_node(Core& core, const std::string& node_id, std::string_
 }
 
 std::string introduction_by_key(const Secret& key, const std::string& node_id, const std::string& secret_id) {
-  const std::string text = std::format("introduction of {} {}", node_id, secret_id);
+  return std::string(kByKey) + keyed_digest(key, std::format("introduction of {} {}", node_id, secret_id));
+}
+
+bool brings_key(const Core& core, const schema::Node& node, const std::string& token) {
+  return std::ranges::any_of(core.shared_keys.keys(), [&](const Secret& key) {
+    return equal_in_constant_time(token, introduction_by_key(key, node.id(), node.secret_id()));
+  });
+}
+
+std::string keyed_digest(const Secret& key, std::string_view text) {
   std::string sum(EVP_MAX_MD_SIZE, '\0');
   unsigned size = 0;
   const std::string& secret = key.reveal();
   (void)HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
              reinterpret_cast<const unsigned char*>(text.data()), text.size(),
              reinterpret_cast<unsigned char*>(sum.data()), &size);
-  return std::string(kByKey) + hex(as_bytes(sum).first(size));
+  return hex(as_bytes(sum).first(size));
 }
 
 io::Task<Outcome<>> forget_introduction(Core& core, const std::string& node_id) {

@@ -29,5 +29,9 @@ endpoint::Outcome<std::string> introduction_token(Core& core, const std::string&
 mesh::NodeKeys keys_of_node(Core& core, const std::string& node_id, std::string_view introduction);
 // For a node whose agent has the key that servers share: it introduces itself.
 std::string introduction_by_key(const Secret& key, const std::string& node_id, const std::string& secret_id);
+// Whether `token` is such an introduction of this node, by a key that the servers have.
+bool brings_key(const Core& core, const schema::Node& node, const std::string& token);
+// HMAC-SHA-256, hexadecimal.
+std::string keyed_digest(const Secret& key, std::string_view text);
 
 }  // namespace steppe::server

@@ -5,6 +5,7 @@
 #include "agent/model/node_class.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/eval_writes.h"
@@ -75,6 +76,12 @@ io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterReques
   if (node.scheduling_eligibility().empty()) node.set_scheduling_eligibility("eligible");
   STEPPE_CO_TRY_VOID(check_registration(node));
   STEPPE_CO_TRY_VOID(co_await admit_node(core_, node, request.write().auth_token()));
+  schema::NodeHello hello;
+  if (!hello.ParseFromString(request.identity())) co_return rpc_error("invalid identity for client registration");
+  schema::NodeWelcome welcome;
+  STEPPE_CO_TRY_VOID(co_await identities_.meet(node, hello, request.write().auth_token(), welcome));
+  reply.set_identity(welcome.SerializeAsString());
+  if (!welcome.node_id().empty()) co_return Outcome<>();
   STEPPE_CO_TRY_VOID(co_await make_pool(node.node_pool()));
   const NodeId id = *NodeId::parse(node.id());
   const NodeStatus status = *state::parse_node_status(node.status());
@@ -153,6 +160,7 @@ io::Task<Outcome<>> NodeEndpoint::update_status(const schema::NodeUpdateStatusRe
     const state::Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
     id = node.id();
+    STEPPE_CO_TRY_VOID(identities_.beat(snapshot, id, request.identity()));
     before = node.status();
     after = next_status(snapshot, node, *wanted);
     if (request.has_node_event()) *command.mutable_event() = request.node_event();
@@ -204,6 +212,7 @@ io::Task<Outcome<>> NodeEndpoint::deregister(const schema::NodeDeregisterRequest
   for (const std::string& id : request.node_ids()) {
     STEPPE_CO_TRY_VOID(co_await forget_introduction(core_, id));
   }
+  STEPPE_CO_TRY_VOID(co_await forget_nodes(core_, {request.node_ids().begin(), request.node_ids().end()}));
   STEPPE_CO_TRY(state::Outcome done, co_await core_.commands.request(schema::LOG_NODE_DEREGISTER, command));
   reply.set_node_modify_index(done.index);
   if (!evals.empty()) {
@@ -234,6 +243,8 @@ io::Task<Outcome<>> NodeEndpoint::evaluate(const schema::NodeEvaluateRequest& re
 
 io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& request, const Call&, schema::NodeDrainReply& reply) {
   STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
+  if (request.drain_spec().deadline() > INT64_MAX / 4) co_return endpoint::bad_request("the drain's deadline is too far away: 0 sets none");
+  STEPPE_CO_TRY_VOID(co_await forget_shutdown_drain(core_, NodeId(id)));
   schema::LogNodeDrain command;
   const int64_t now = core_.loop.wall().unix_ns;
   bool eligible_again = false;
@@ -275,6 +286,7 @@ io::Task<Outcome<>> NodeEndpoint::eligibility(const schema::NodeUpdateEligibilit
   STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
   const bool eligible = request.eligibility() == "eligible";
   if (!eligible && request.eligibility() != "ineligible") co_return rpc_error(std::format("invalid scheduling eligibility \"{}\"", request.eligibility()));
+  STEPPE_CO_TRY_VOID(co_await forget_shutdown_drain(core_, NodeId(id)));
   bool was_eligible = false;
   uint64_t index = 0;
   {
@@ -320,6 +332,8 @@ void NodeEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kNodeGetNode>(&NodeEndpoint::get_node);
   add.operator()<Method::kNodeList>(&NodeEndpoint::list);
   add.operator()<Method::kNodeGetAllocs>(&NodeEndpoint::allocs);
+  drains_.add_methods(dispatcher);
+  identities_.add_methods(dispatcher);
 }
 
 }  // namespace steppe::server

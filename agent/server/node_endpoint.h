@@ -5,6 +5,8 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core.h"
+#include "agent/server/node_drains.h"
+#include "agent/server/node_identities.h"
 
 namespace steppe::server {
 
@@ -13,7 +15,7 @@ class UpdateBatcher;
 // The Node.* methods.
 class NodeEndpoint {
  public:
-  NodeEndpoint(Core& core, UpdateBatcher& updates) : core_(core), updates_(updates) {}
+  NodeEndpoint(Core& core, UpdateBatcher& updates) : core_(core), updates_(updates), drains_(core), identities_(core) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
 
  private:
@@ -38,6 +40,8 @@ class NodeEndpoint {
 
   Core& core_;
   UpdateBatcher& updates_;
+  NodeDrains drains_;
+  NodeIdentities identities_;
 };
 
 // kDenied unless `secret` is the node's. An unknown node is 500 "node not found", which makes the client register again.

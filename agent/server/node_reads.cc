@@ -19,12 +19,14 @@ using Keys = std::vector<WatchKey>;
 io::Task<Outcome<>> NodeEndpoint::client_allocs(const schema::NodeSpecificRequest& request, const Call& call, schema::NodeClientAllocsReply& reply) {
   auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
     reply.clear_allocs();
+    reply.clear_migrate_tokens();
     STEPPE_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
     keys = {WatchKey::allocs_of_node(node.id())};
     uint64_t index = 0;
     for (const state::AllocView& alloc : snapshot.allocs_by_node(node.id())) {
       // After a restore the node looks at all of them again: it may know a later one's end.
       (*reply.mutable_allocs())[alloc.id().text()] = std::max(alloc.alloc_modify_index(), snapshot.restored_index());
+      if (std::string token = disk_token_for(snapshot, alloc); !token.empty()) (*reply.mutable_migrate_tokens())[alloc.id().text()] = std::move(token);
       index = std::max(index, alloc.modify_index());
     }
     return reply.allocs().empty() ? snapshot.table_index(Table::kAllocs) : index;

@@ -223,6 +223,7 @@ void RaftEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kOperatorRaftGetConfiguration>(&RaftEndpoint::configuration);
   add.operator()<Method::kOperatorClusterFinalize>(&RaftEndpoint::finalize);
   add.operator()<Method::kOperatorRaftRemovePeerByID>(&RaftEndpoint::remove_peer);
+  add.operator()<Method::kServerLeave>(&RaftEndpoint::remove_peer);
   add.operator()<Method::kOperatorTransferLeadershipToPeer>(&RaftEndpoint::transfer);
   add.operator()<Method::kOperatorServerHealth>(&RaftEndpoint::health);
   add.operator()<Method::kOperatorAutopilotGetConfiguration>(&RaftEndpoint::get_autopilot);

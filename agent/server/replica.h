@@ -74,6 +74,9 @@ class Replica {
   // To be called when the agent begins to end: what waits for space in the log fails from now on. The client's end and
   // stop() would wait with it.
   void refuse_without_space();
+  // Before stop(): this server is a member no more, and its log is dropped. The only server stays one. So does one without
+  // which the others would have no quorum, which is an error.
+  io::Task<Result<>> leave();
   io::Task<void> stop();
 
   bool leading() const { return established_; }
@@ -197,6 +200,7 @@ class Replica {
   io::Event enrolled_;
   io::Permits writing_;  // the file "identity"
   bool yielding_ = false;  // to a cluster that took the place of ours
+  bool leaving_ = false;  // of its own will
   bool left_ = false;  // its cluster: who it was there is written no more
   std::shared_ptr<HowFar> next_question_;  // that has not been sent: whoever asks now is served by it
   bool asking_ = false;

@@ -303,7 +303,7 @@ io::Task<void> Replica::watch_membership() {
   int signs = 0, without_leader = 0;
   while (!scope_.token().stop_requested()) {
     (void)co_await io::sleep_for(parts_.loop, std::chrono::seconds(2), scope_.token());
-    if (scope_.token().stop_requested()) co_return;
+    if (scope_.token().stop_requested() || leaving_) co_return;
     if (co_await yields()) co_return;
     without_leader = leader() == nullptr ? without_leader + 1 : 0;
     if (without_leader % 15 == 3) elsewhere_ = co_await places();
@@ -311,7 +311,7 @@ io::Task<void> Replica::watch_membership() {
     const bool joins = co_await gives_up_alone();
     const bool removed = !joins && co_await was_removed();
     signs = removed ? signs + 1 : 0;
-    if (signs < 2 && !joins) continue;
+    if ((signs < 2 && !joins) || leaving_) continue;
     const std::string_view why =
         joins ? "this machine ran alone, and is told to join others: it does when it starts again"
               : "this server was removed from its cluster: its log is dropped, and when it starts again it joins as a "

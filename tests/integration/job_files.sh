@@ -78,7 +78,7 @@ exactly database 'group shop > task database > driver = "docker"' 'group shop > 
   'group shop > task database > template > nomadService "shop"' 'group shop > task database > template > nomadVar "nomad/jobs/shop"'
 waits rolling-service 'Constraint .*consul.version.*: 1 nodes excluded by filter'
 exactly rolling-service 'group frontend > network > mode = "bridge"' 'group frontend > network > dns' \
-  'group frontend > task server > artifact > chown' 'group frontend > shutdown_delay'
+  'group frontend > task server > artifact > chown'
 waits spread 'No nodes were eligible for evaluation'
 exactly spread 'group cache > task redis > driver = "docker"'
 runs dispatch
