@@ -248,6 +248,10 @@ Result<std::string> Store::unpack_once(const spec::LockedPackage& package) {
   return tar;
 }
 
+Result<std::string> Store::field(const spec::LockedPackage& package, const std::string& name) {
+  return workbench_.run({.program = "dpkg-deb", .arguments = {"--field", deb_path(package.digest), name}});
+}
+
 Result<fs::Tree> Store::open(const spec::LockedPackage& package) {
   STEPPE_TRY(const std::string tar, keeps_unpacked_ ? unpack_once(package) : unpack(package));
   return fs::read_tar(as_bytes(tar), kMaxUnpacked).wrap(package.name);

@@ -32,6 +32,8 @@ class Store {
   Result<std::vector<spec::LockedPackage>> fetch(const spec::Lock& lock);
   // The files of one package. Needs it to be there.
   Result<fs::Tree> open(const spec::LockedPackage& package);
+  // A field of its control file; empty where it has none. Needs it to be there.
+  Result<std::string> field(const spec::LockedPackage& package, const std::string& name);
   // From now on what a package unpacks to is kept beside it (SHA256.CHECKSUM.tar) and taken from there the next time: a third of a
   // quick build was unpacking the kernel's. A checksum finds damage, not malice, so not for an image that anybody signs.
   void keep_unpacked() { keeps_unpacked_ = true; }

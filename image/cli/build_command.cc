@@ -6,9 +6,11 @@
 #include "image/cli/commands.h"
 #include "image/cli/disk_config.h"
 #include "image/cli/progress.h"
+#include "image/cli/update_reasons.h"
 #include "image/cli/words.h"
 #include "init/base/byte_size.h"
 #include "init/base/text.h"
+#include "init/io/epoll_loop.h"
 #include "init/io/path_file.h"
 #include "init/json/writer.h"
 
@@ -17,7 +19,7 @@ namespace {
 
 constexpr Bytes kMaxSpec = Bytes::mib(4);
 
-// What both commands start from.
+// What the commands start from.
 struct Start {
   spec::Spec spec;
   std::string store;
@@ -157,16 +159,21 @@ struct Material {
   Pinned pinned = Pinned::kYes;
 };
 
-// What the lock beside the spec pins. Where the archive has that no more and `wanted` is kNo: what there is now, with a lock of it beside the results.
-Result<Material> take_material(const spec::Spec& spec, Pinned wanted, const std::string& directory, build::Store& store, const build::Report& report) {
-  Material out;
-  if (spec::wanted_packages(spec).empty()) return out;
+Result<spec::Lock> read_lock_file(const spec::Spec& spec) {
   const std::string path = spec::lock_path(spec);
   const auto text = io::read_path(path, kMaxSpec);
   if (!text.ok() && text.error().code() == Code::kNotFound)
     return Error(Code::kNotFound, std::format("{}: no such file: run steppe-image lock {} first", path, spec.file));
   if (!text.ok()) return text.error();
-  STEPPE_TRY(out.lock, spec::parse_lock(*text, path));
+  return spec::parse_lock(*text, path);
+}
+
+// What the lock beside the spec pins. Where the archive has that no more and `wanted` is kNo: what there is now, with a lock of it beside the results.
+Result<Material> take_material(const spec::Spec& spec, Pinned wanted, const std::string& directory, build::Store& store, const build::Report& report) {
+  Material out;
+  if (spec::wanted_packages(spec).empty()) return out;
+  const std::string path = spec::lock_path(spec);
+  STEPPE_TRY(out.lock, read_lock_file(spec));
   STEPPE_TRY_VOID(spec::check_lock(spec, out.lock, path));
   spec::leave_out(spec.task_root, out.lock);
   STEPPE_TRY(const std::vector<spec::LockedPackage> gone, store.fetch(out.lock));
@@ -181,6 +188,33 @@ Result<Material> take_material(const spec::Spec& spec, Pinned wanted, const std:
   out.pinned = Pinned::kNo;
   STEPPE_TRY_VOID(write_lock_file(std::format("{}/{}.lock", directory, spec::file_stem(spec.image)), out.lock));
   return out;
+}
+
+// "1.2.3^20261121.111605": newer than 1.2.3 and each update before, older than 1.2.3.1 and 1.2.4.
+Result<std::string> version_of_update(const std::string& base) {
+  constexpr size_t kLongestVersion = 64;
+  std::string time = format_rfc3339(io::system_clock().wall()).substr(0, 19);
+  std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
+  std::ranges::replace(time, 'T', '.');
+  if (base.size() + 1 + time.size() > kLongestVersion)
+    return Error(Code::kInvalid, std::format("the version {} leaves no room for the time of an update behind it", base));
+  return base + "^" + time;
+}
+
+Result<std::vector<update::Change>> changes_with_reasons(Context& context, const Words& words, const Start& begin, const spec::Lock& before,
+                                                         const spec::Lock& after, build::Store& store, build::Workbench& bench) {
+  std::vector<update::Change> changes = update::changes_between(before, after);
+  if (const auto older = std::ranges::find_if(changes, &update::Change::goes_back); older != changes.end()) {
+    return Error(Code::kDenied, std::format("the archive has {} {}, which is older than the lock's {}: a mirror may be behind, or without "
+                                            "security updates. steppe-image lock takes it all the same",
+                                            older->name(), older->after->version, older->before->version));
+  }
+  if (changes.empty()) return changes;
+  SecurityData data{words.value("security-data").value_or(""), words.value("release").value_or(""), begin.store + "/apt/incoming"};
+  if (!data.place.empty() && !data.place.starts_with("http://") && !data.place.starts_with("https://"))
+    data.place = build::absolute_path(data.place, context.working_directory);
+  STEPPE_TRY_VOID(find_reasons(changes, data, store, bench, make_report(context)));
+  return changes;
 }
 
 }  // namespace
@@ -239,6 +273,38 @@ Result<int> lock_command(Context& context, const std::vector<std::string>& argum
   STEPPE_TRY_VOID(write_lock_file(path, lock));
   if (context.terminal) context.error("\r\x1b[K");
   context.out(std::format("{}: {} packages\n", path, lock.packages.size()));
+  return 0;
+}
+
+// The lock is written last: an update that failed is still to be made.
+Result<int> update_command(Context& context, const std::vector<std::string>& arguments) {
+  STEPPE_TRY(const Words words, Words::parse(arguments, {"dry-run", "json"}, {"o", "var", "store", "sign", "security-data", "release"}));
+  if (words.has("release") && !words.has("security-data")) return Error(Code::kInvalid, "-release is about -security-data alone");
+  const bool builds = !words.has("dry-run");
+  STEPPE_TRY(Start begin, start(context, words, words.has("sign") || !builds ? spec::Keys::kElsewhere : spec::Keys::kOfSpec));
+  if (builds && begin.spec.signing.certificate.empty())
+    return Error(Code::kInvalid, "no machine takes an update that is not signed: say -sign KEYS, or -dry-run to see what would change");
+  STEPPE_TRY(begin.spec.image.version, version_of_update(begin.spec.image.version));
+  STEPPE_TRY(spec::Lock before, read_lock_file(begin.spec));
+  spec::leave_out(begin.spec.task_root, before);
+  const build::Report report = make_report(context);
+  STEPPE_TRY(const auto bench, build::Workbench::create());
+  build::Store store(begin.store, begin.spec.image.architecture, begin.spec.archive, *bench, report);
+  STEPPE_TRY(const spec::Lock after, store.resolve(begin.spec));
+  STEPPE_TRY(const auto changes, changes_with_reasons(context, words, begin, before, after, store, *bench));
+  if (context.terminal) context.error("\r\x1b[K");
+  const std::string path = spec::lock_path(begin.spec);
+  if (!words.has("json")) context.out(changes.empty() ? path + ": nothing is newer, no image is made\n" : update::changes_text(changes));
+  if (changes.empty() || !builds) {
+    if (words.has("json")) context.out(update_json(changes, "", ""));
+    return 0;
+  }
+  const build::Options options{.directory = build::absolute_path(words.value("o").value_or("."), context.working_directory), .disk_size = {}};
+  STEPPE_TRY(const build::Outcome outcome, build::build_image(begin.spec, after, options, store, *bench, report));
+  STEPPE_TRY_VOID(write_lock_file(path, after));
+  if (context.terminal) context.error("\r\x1b[K");
+  if (words.has("json")) context.out(update_json(changes, begin.spec.image.version, as_json(outcome, Pinned::kYes)));
+  else context.out(std::format("\n{}: pins these now\n{}", path, as_text(outcome)));
   return 0;
 }
 

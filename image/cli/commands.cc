@@ -28,6 +28,16 @@ constexpr Command kCommands[] = {
     {"lock", "SPEC [-var NAME=VALUE]… [-store DIR]", "pin the newest packages that the spec asks for in the lock beside it", lock_command,
      "-var NAME=VALUE  for a `variable` of the spec; may be repeated\n"
      "-store DIR       where packages are kept; steppe-image below $XDG_CACHE_HOME or ~/.cache unless said\n"},
+    {"update", "SPEC [-sign KEYS] [-o DIR] [-var NAME=VALUE]… [-security-data FILE|URL [-release NAME]] [-dry-run] [-store DIR] [-json]",
+     "pin the newest packages, say which changed and why, and make a signed image of them that machines take for newer", update_command,
+     "-sign KEYS               sign with KEYS.key and KEYS.crt in place of the spec's `sign { key, certificate }`\n"
+     "-o DIR                   where the image is written; here unless said\n"
+     "-var NAME=VALUE          for a `variable` of the spec; may be repeated\n"
+     "-security-data FILE|URL  Debian's, as at https://security-tracker.debian.org/tracker/data/json; changelogs say why without it\n"
+     "-release NAME            which release of that data is meant: the build host's unless said\n"
+     "-dry-run                 only say what would change: no lock and no image is written\n"
+     "-store DIR               where packages are kept; steppe-image below $XDG_CACHE_HOME or ~/.cache unless said\n"
+     "-json                    all changes with all reasons, and what was built, as JSON\n"},
     {"inspect", "IMAGE|EXTENSION [-json | -hardening]", "sections, manifest, hardening table and files of an image; record and files of an extension", inspect_command,
      "-json       the same as JSON\n"
      "-hardening  the hardening table alone, as `steppe-node hardening -record` has it on a machine\n"},

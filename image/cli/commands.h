@@ -31,6 +31,7 @@ struct Command {
 
 Result<int> build_command(Context& context, const std::vector<std::string>& words);
 Result<int> lock_command(Context& context, const std::vector<std::string>& words);
+Result<int> update_command(Context& context, const std::vector<std::string>& words);
 Result<int> inspect_command(Context& context, const std::vector<std::string>& words);
 Result<int> verify_command(Context& context, const std::vector<std::string>& words);
 Result<int> diff_command(Context& context, const std::vector<std::string>& words);

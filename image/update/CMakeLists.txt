@@ -1,0 +1,1 @@
+steppe_room(image/update ROOMS init/base init/json image/spec)
