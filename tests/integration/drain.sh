@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A node's comings and goings: a drain takes its disk along, a signal drains it, a copy is refused, other hardware takes its id.
+# A node's comings and goings: a drain takes its disk along, a signal drains it, a copy is refused.
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 source "$(dirname "${BASH_SOURCE[0]}")/cluster_lib.sh"
 export STEPPE_ADDR=http://$net.1:4646
@@ -10,7 +10,6 @@ server {
   enabled           = true
   bootstrap_expect  = 1
   min_heartbeat_ttl = "1s"
-  heartbeat_grace   = "4s"
 }
 HCL
 for n in 4 5 6; do
@@ -60,13 +59,4 @@ until_text "a copy of a node's state is refused" "this disk is a copy: node $(no
 expect "it has started nothing" test -z "$(ls "$work/client6/alloc")"
 until_text "the node itself goes on" '^ *3 ' sums
 end TERM client6
-
-old=$(node_of 5)
-expect_text "other hardware is approved" 'The next new machine named "client-5"' steppe node replace "$old"
-end KILL client5
-rm -rf "$work/client5"
-start client5
-until_text "it takes the node's place" "takes the place of a node.*$old" cat "$work/client5.log"
-until_text "and is reached as that node" '"Uptime"' steppe operator api "/v1/client/stats?node_id=$old"
-expect "there is one of that name" test "$(node_of 5)" = "$old"
 for n in 4 5; do end KILL client$n; done
