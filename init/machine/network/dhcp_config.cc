@@ -18,7 +18,7 @@ bool is_plain(std::string_view name) {
 
 }  // namespace
 
-std::string dhcp_config(const std::vector<std::string>& links, std::string_view host_name) {
+std::string dhcp_config(const std::vector<std::string>& links, std::string_view host_name, Probing probing) {
   std::vector<std::string> plain;
   std::ranges::copy_if(links, std::back_inserter(plain), is_plain);
   std::string out = "script \"\"\n";
@@ -29,13 +29,12 @@ std::string dhcp_config(const std::vector<std::string>& links, std::string_view 
       "clientid\n"                      // the card's address: the same client at each start, under each slot and kernel
       "persistent\n"                    // addresses stay when it is started anew
       "nodelay\n"                       // no wait of up to a second before the first question
-      "noarp\n"                         // nor five to see whether the address is taken
       "timeout 0\n"                     // it never gives up: cables are plugged in later
       "slaac hwaddr\n"
       "require dhcp_server_identifier\n"
       "option domain_name_servers, domain_name, domain_search, classless_static_routes, interface_mtu, ntp_servers\n"
       "option dhcp6_name_servers, dhcp6_domain_search, dhcp6_sntp_servers, dhcp6_ntp_server, dhcp6_fqdn\n";
-  return out;
+  return out + (probing == Probing::kYes ? "noipv4ll\n" : "noarp\n");  // an address of nobody's network helps nobody
 }
 
 std::string client_duid(const Settings& settings, const Observed& observed) {

@@ -9,11 +9,14 @@
 
 namespace steppe::network {
 
+// Whether dhcpcd looks if an address is another machine's before it takes it, and declines it then (RFC 5227). That takes up to 7 s.
+enum class Probing : uint8_t { kNo, kYes };
+
 // The configuration file of dhcpcd(8) for exactly these links, which it serves side by side. It sets addresses and routes
 // itself; no script of anybody's runs, what else a lease says is asked for with `dhcpcd -U` (lease.h). `host_name` is told to
 // the servers; "": none. Names that hold more than letters, digits, '.', '-' and '_' are left out: they would be another
 // setting of the file.
-std::string dhcp_config(const std::vector<std::string>& links, std::string_view host_name);
+std::string dhcp_config(const std::vector<std::string>& links, std::string_view host_name, Probing probing = Probing::kNo);
 
 // Where dhcpcd has its files. A machine keeps them in memory.
 inline constexpr const char* kDhcpState = "/var/lib/dhcpcd";

@@ -9,6 +9,7 @@
 
 #include "init/base/text.h"
 #include "init/io/wait.h"
+#include "init/machine/network/address_check.h"
 #include "init/machine/network/dhcp_config.h"
 #include "init/machine/network/program_output.h"
 #include "init/sys/kernel/descriptor_io.h"
@@ -23,6 +24,7 @@ constexpr Duration kFirstPause = 1s;       // before dhcpcd is started again tha
 constexpr Duration kSettle = 50ms;         // news come in bursts
 constexpr Duration kLeasesLimit = 10s;     // for one `dhcpcd -U`
 constexpr Duration kEndLimit = 5s;         // for dhcpcd to end
+constexpr Duration kOtherAddress = 60s;    // for a server to offer one that nobody has
 constexpr int kMaxRounds = 8;              // actions on actions before the kernel is left to settle
 
 bool is_link_local(const kernel::IpAddress& ip) {
@@ -140,7 +142,7 @@ io::Task<Result<>> NetworkService::serve_dhcp(const std::vector<std::string>& li
     dhcp_pause_ = std::clamp<Duration>(dhcp_pause_ * 2, kFirstPause, kLookAgain);
     dhcp_not_before_ = loop_.now() + dhcp_pause_;
   }
-  std::string config = dhcp_config(links, options_.host_name);
+  std::string config = dhcp_config(links, options_.host_name, looking_ == Looking::kFirst ? Probing::kYes : Probing::kNo);
   const bool same = config == dhcp_config_;
   if (same && (dhcp_ || links.empty() || loop_.now() < dhcp_not_before_)) co_return Result<>();
   co_await end_dhcp();
@@ -177,6 +179,41 @@ io::Task<void> NetworkService::refresh_leases(const Observed& observed, const st
   else logger_.warn("resolv.conf is not written", {{"error", written.error()}});
 }
 
+void NetworkService::check_addresses(const Observed& observed) {
+  std::vector<kernel::IpAddress> leased;
+  for (const kernel::LinkAddress& have : observed.addresses) {
+    const kernel::IpAddress& ip = have.prefix.address;
+    const auto gave = [&](const Lease& lease) { return std::ranges::contains(lease.addresses, ip); };
+    if (ip.size != 4 || std::ranges::none_of(options_.leases, gave)) continue;
+    leased.push_back(ip);
+    if (looking_ == Looking::kAfterwards && !std::ranges::contains(checked_, ip)) scope_.spawn(check_address(observed, have));
+    if (looking_ == Looking::kFirst && contested_ && contested_->link == have.link) contested_.reset();
+  }
+  checked_ = std::move(leased);
+  if (looking_ != Looking::kFirst || !contested_ || loop_.now() < patient_until_) return;
+  logger_.error("DHCP gives no address that is free: taking the one that it offers");
+  looking_ = Looking::kNoMore;
+  contested_.reset();
+  news_.set();
+}
+
+io::Task<void> NetworkService::check_address(Observed observed, kernel::LinkAddress address) {
+  const Result<std::string> holder = co_await other_holder(loop_, std::move(observed), address, scope_.token());
+  if (!holder.ok() || holder->empty() || looking_ != Looking::kAfterwards) co_return;
+  logger_.warn("another machine has the address that DHCP gave: asking for another", {{"address", address.prefix.text()}, {"card", *holder}});
+  contested_ = address;
+  news_.set();
+}
+
+// dhcpcd does not look at an address that its link has already.
+io::Task<void> NetworkService::give_up_contested() {
+  if (!contested_ || looking_ != Looking::kAfterwards) co_return;
+  looking_ = Looking::kFirst;
+  patient_until_ = loop_.now() + kOtherAddress;
+  co_await end_dhcp();
+  act({RemoveAddress{contested_->link, contested_->prefix}});
+}
+
 // The kernel's reports are not read for what they say: any of them means "look again".
 io::Task<void> NetworkService::read_news() {
   std::byte buffer[8192];
@@ -197,12 +234,14 @@ io::Task<Result<>> NetworkService::run(Settings settings, std::stop_token stop) 
   STEPPE_CO_TRY(reports_, kernel::watch_network());  // before the first look: nothing falls between
   scope_.spawn(read_news());
   Result<> result;
+  for (const Lease& lease : options_.leases) checked_.insert(checked_.end(), lease.addresses.begin(), lease.addresses.end());
   if (const Result<Observed> found = observe(); found.ok()) {
     act(leftovers(options_.before, settings_, *found));
     act(given_up_leases(options_.leases, dhcp_links(settings_, *found), *found));
   }
   while (!stop.stop_requested()) {
     news_.reset();
+    co_await give_up_contested();
     Result<Observed> observed = observe();
     for (int round = 0; observed.ok() && round < kMaxRounds && act(next_actions(settings_, *observed)); ++round) observed = observe();
     if (!observed.ok()) {
@@ -215,12 +254,14 @@ io::Task<Result<>> NetworkService::run(Settings settings, std::stop_token stop) 
     }
     if (Result<> served = co_await serve_dhcp(links); !served.ok()) logger_.error("DHCP is not asked", {{"error", served.error()}});
     co_await refresh_leases(*observed, links, stop);
+    check_addresses(*observed);
     if (Status now = status_of(*observed); now != status_) {
       status_ = std::move(now);
       if (options_.changed) options_.changed(status_);
     }
     MonoTime again = loop_.now() + kLookAgain;
     if (!dhcp_ && !dhcp_config_.empty()) again = std::min(again, dhcp_not_before_);
+    if (contested_ && looking_ == Looking::kFirst) again = std::min(again, patient_until_);
     (void)co_await news_.wait({again, stop});
   }
   co_await end_dhcp();

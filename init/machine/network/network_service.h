@@ -44,6 +44,10 @@ std::vector<Lease> leases_in_force(std::vector<Lease> now, const std::vector<Lea
 // an address that goes), runs dhcpcd as its child, and writes resolv.conf. A link that cannot be set up is named in the log
 // once and tried again when something changes, at the latest after a minute; the others go on.
 //
+// An IPv4 address by DHCP is taken at once, and then looked at (address_check.h): to look first would add seconds to every start.
+// One that another machine has is given up, and from then on dhcpcd looks first. Where that leaves the link without an address for
+// a minute, what the server offers is taken all the same.
+//
 // Runs in the network namespace of its thread. Needs CAP_NET_ADMIN. Loop thread only.
 class NetworkService {
  public:
@@ -67,6 +71,9 @@ class NetworkService {
   io::Task<Result<>> serve_dhcp(const std::vector<std::string>& links);
   io::Task<void> watch_dhcp();
   io::Task<void> end_dhcp();
+  void check_addresses(const Observed& observed);
+  io::Task<void> check_address(Observed observed, kernel::LinkAddress address);
+  io::Task<void> give_up_contested();
   io::Task<void> read_news();
   io::Task<void> refresh_leases(const Observed& observed, const std::vector<std::string>& links, std::stop_token stop);
 
@@ -84,6 +91,10 @@ class NetworkService {
   std::unique_ptr<io::Child> dhcp_;
   MonoTime dhcp_not_before_;     // one that keeps ending is not started at once again
   Duration dhcp_pause_{};
+  enum class Looking : uint8_t { kAfterwards, kFirst, kNoMore } looking_ = Looking::kAfterwards;
+  std::vector<kernel::IpAddress> checked_;        // of the leases in force
+  std::optional<kernel::LinkAddress> contested_;  // until its link has another address
+  MonoTime patient_until_;                        // with that
   std::string dhcp_config_, resolv_;
   std::vector<std::string> complaints_;  // of the last round, so that each is said once
   Status status_;
