@@ -1,9 +1,13 @@
 // `acl`: policies and the tokens that have them.
+#include "agent/cli/acl_commands.h"
+
 #include <algorithm>
 #include <format>
 
 #include "agent/cli/commands.h"
 #include "agent/cli/show.h"
+#include "agent/schema/acl.pb.h"
+#include "agent/schema/codec.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/json/writer.h"
@@ -36,7 +40,21 @@ std::string show_token(const gotemplate::Value& token) {
   return out + "\n\nRoles\n" + (roles.size() == 1 ? "<none>" : table(roles));
 }
 
-// Prints the token that an answer holds.
+std::string policy_path(const std::string& name) { return "/v1/acl/policy/" + http::percent_encode(name); }
+
+std::string token_path(const std::string& accessor) { return "/v1/acl/token/" + http::percent_encode(accessor); }
+
+// What -policy, -role-id and -role-name name takes the place of what the token had.
+void link_token(const Flags& flags, schema::ACLToken& token) {
+  if (flags.given("policy")) token.clear_policies();
+  if (flags.given("role-id") || flags.given("role-name")) token.clear_roles();
+  for (const std::string& policy : flags.list("policy")) token.add_policies(policy);
+  for (const std::string& id : flags.list("role-id")) token.add_roles()->set_id(id);
+  for (const std::string& name : flags.list("role-name")) token.add_roles()->set_name(name);
+}
+
+}  // namespace
+
 int print_token(Context& context, const Flags& flags, const std::string& body) {
   const Result<gotemplate::Value> token = read_api_data(body, "ACLToken", data_use(context));
   if (!token.ok()) return fail(context, "reading the answer", token.error());
@@ -44,12 +62,6 @@ int print_token(Context& context, const Flags& flags, const std::string& body) {
   context.ui().line(show_token(*token));
   return 0;
 }
-
-std::string policy_path(const std::string& name) { return "/v1/acl/policy/" + http::percent_encode(name); }
-
-std::string token_path(const std::string& accessor) { return "/v1/acl/token/" + http::percent_encode(accessor); }
-
-}  // namespace
 
 io::Task<int> acl_bootstrap(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes up to one argument");
@@ -106,7 +118,7 @@ io::Task<int> acl_policy_apply(Context& context, const Flags& flags) {
     writer.key(key);
     writer.text(value);
   }
-  if (flags.given("job")) {
+  if (flags.given("job") || flags.given("namespace") || flags.given("group") || flags.given("task")) {
     writer.key("JobACL");
     writer.begin_object();
     for (const auto& [key, value] : {std::pair{"Namespace", context.options().space},
@@ -134,9 +146,21 @@ io::Task<int> acl_policy_delete(Context& context, const Flags& flags) {
 }
 
 io::Task<int> acl_token_list(Context& context, const Flags& flags) {
-  return print_list(context, flags, "listing ACL tokens", "/v1/acl/tokens", "[*ACLTokenListStub",
-                    {{"Name", "Name"}, {"Type", "Type"}, {"Global", "Global"}, {"Accessor ID", "AccessorID"}},
-                    "No tokens found");
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  const std::string path = "/v1/acl/tokens";
+  if (flags.on("json")) co_return co_await print_api(context, "listing ACL tokens", path, {}, "[*ACLTokenListStub");
+  schema::ACLReply all;
+  const Result<> listed = co_await context.get_into(path, {}, &all, "Tokens");
+  if (!listed.ok()) co_return fail(context, "listing ACL tokens", listed.error());
+  std::sort(all.mutable_tokens()->pointer_begin(), all.mutable_tokens()->pointer_end(),
+            [](const schema::ACLToken* a, const schema::ACLToken* b) { return a->create_index() < b->create_index(); });
+  std::vector<Row> rows{{"Name", "Type", "Global", "Accessor ID", "Expired"}};
+  for (const schema::ACLToken& token : all.tokens()) {
+    const bool expired = token.expiration_time() != 0 && token.expiration_time() <= context.now_ns();
+    rows.push_back({token.name(), token.type(), show_flag(token.global()), token.accessor_id(), show_flag(expired)});
+  }
+  context.ui().line(rows.size() == 1 ? "No tokens found" : table(rows));
+  co_return 0;
 }
 
 io::Task<int> acl_token_self(Context& context, const Flags& flags) {
@@ -156,30 +180,67 @@ io::Task<int> acl_token_info(Context& context, const Flags& flags) {
 }
 
 io::Task<int> acl_token_create(Context& context, const Flags& flags) {
-  if (!flags.words().empty()) co_return misused(context, kNoArguments);
-  std::string body;
-  json::Writer writer(&body);
-  writer.begin_object();
-  writer.key("Name");
-  writer.text(flags.text("name"));
-  writer.key("Type");
-  writer.text(flags.text("type", "client"));
-  writer.key("Global");
-  writer.boolean(flags.on("global"));
-  writer.key("Policies");
-  writer.begin_array();
-  for (const std::string& policy : flags.list("policy")) writer.text(policy);
-  writer.end_array();
+  const bool brought = flags.given("accessor");
+  if (flags.words().size() != (brought ? 1U : 0U))
+    co_return misused(context,
+                      brought ? "With -accessor this command takes one argument: <path of the secret>" : kNoArguments);
+  schema::ACLToken token;
+  token.set_name(flags.text("name"));
+  token.set_type(flags.text("type", "client"));
+  token.set_global(flags.on("global"));
+  link_token(flags, token);
+  if (brought) {
+    const Result<std::string> secret = io::read_path(flags.words()[0], kLongestPolicy);
+    if (!secret.ok()) co_return fail(context, "reading provided token", secret.error());
+    token.set_accessor_id(flags.text("accessor"));
+    token.set_secret_id(std::string(trim(*secret)));
+  }
   if (flags.given("ttl")) {
     const Result<Duration> ttl = parse_duration(flags.text("ttl"));
     if (!ttl.ok()) co_return fail(context, "parsing TTL", ttl.error());
-    writer.key("ExpirationTTL");
-    writer.integer(ttl->count());
+    token.set_expiration_ttl(std::to_string(ttl->count()));
   }
-  writer.end_object();
-  const Result<http::Response> done = co_await context.request("PUT", "/v1/acl/token", {}, std::move(body));
+  const Result<http::Response> done = co_await context.request("PUT", "/v1/acl/token", {}, schema::write_json(token));
   if (!done.ok()) co_return fail(context, "creating token", done.error());
   co_return print_token(context, flags, done->body);
+}
+
+io::Task<int> acl_token_update(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <token_accessor_id>");
+  const std::string path = token_path(flags.words()[0]);
+  schema::ACLToken token;
+  const Result<> known = co_await context.get_into(path, {}, &token);
+  if (!known.ok()) co_return fail(context, "fetching token", known.error());
+  token.set_name(flags.text("name", token.name()));
+  token.set_type(flags.text("type", token.type()));
+  if (token.type() == "management") {
+    token.clear_policies();
+    token.clear_roles();
+  }
+  link_token(flags, token);
+  const Result<http::Response> done = co_await context.request("PUT", path, {}, schema::write_json(token));
+  if (!done.ok()) co_return fail(context, "updating token", done.error());
+  co_return print_token(context, flags, done->body);
+}
+
+io::Task<int> acl_policy_self(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  const std::string path = "/v1/acl/policy/self";
+  if (flags.on("json")) co_return co_await print_api(context, "fetching policies", path, {}, "[*ACLPolicyListStub");
+  schema::ACLReply own;
+  const Result<> listed = co_await context.get_into(path, {}, &own, "Policies");
+  if (!listed.ok()) co_return fail(context, "fetching policies", listed.error());
+  std::vector<Row> rows{{"Name", "Job ID", "Group Name", "Task Name"}};
+  for (const schema::ACLPolicy& policy : own.policies()) {
+    Row& row = rows.emplace_back(Row{policy.name()});
+    for (const std::string* part : {&policy.job().job_id(), &policy.job().group(), &policy.job().task()})
+      row.push_back(!policy.has_job() ? "<unavailable>" : part->empty() ? "<not specified>" : *part);
+  }
+  if (rows.size() == 1) (void)co_await context.get_into("/v1/acl/token/self", {}, own.mutable_token());
+  if (own.token().type() == "management")
+    context.ui().line("This is a management token. No individual policies are assigned.");
+  else context.ui().line(rows.size() == 1 ? "No policies found." : table(rows));
+  co_return 0;
 }
 
 io::Task<int> acl_token_delete(Context& context, const Flags& flags) {

@@ -128,6 +128,7 @@ Result<http::Target> Context::target() {
 http::Request Context::make_request(std::string method, std::string path, http::Query query, std::string body) const {
   if (!options_.region.empty() && !query.has("region")) query.add("region", options_.region);
   if (!options_.space.empty() && !query.has("namespace")) query.add("namespace", options_.space);
+  if (!machine_.empty() && path.starts_with("/v1/machine/")) path.replace(0, 3, "/v1/node/" + machine_);
   http::Request request;
   request.method = std::move(method);
   request.path = std::move(path);

@@ -60,6 +60,8 @@ class Context {
   // With -t: what print_json() fills in instead of printing.
   void set_output_template(std::string text) { output_template_ = std::move(text); }
   const std::string& output_template() const { return output_template_; }
+  // The machine's verbs act on this node from now on, not on the agent that is asked.
+  void set_machine(std::string node_id) { machine_ = std::move(node_id); }
   // Goes with every request from now on.
   void add_header(std::string name, std::string value) { headers_.emplace_back(std::move(name), std::move(value)); }
   // Of the last answer: where its next page begins; "" after the last page.
@@ -115,6 +117,7 @@ class Context {
   http::Target target_;  // without addresses until host_ was looked up
   std::string program_ = "steppe";
   std::string command_;
+  std::string machine_;
   std::vector<std::string> line_;
   std::string next_token_;
   http::Headers headers_;

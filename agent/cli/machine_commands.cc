@@ -4,10 +4,13 @@
 #include <format>
 #include <span>
 
+#include "agent/cli/acl_commands.h"
 #include "agent/cli/commands.h"
 #include "agent/cli/show.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/machine.pb.h"
+#include "agent/schema/rpc.pb.h"
+#include "init/base/ids.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/io/wait.h"
@@ -403,6 +406,25 @@ io::Task<int> machine_config_apply(Context& context, const Flags& flags) {
   if (reply.live_size() > 0) context.ui().line("Counts now: " + join(std::vector<std::string>(reply.live().begin(), reply.live().end()), ", "));
   if (reply.need_reboot_size() > 0) context.ui().line(std::format("The rest takes effect at the next start: {} machine reboot", context.program()));
   co_return 0;
+}
+
+io::Task<Result<>> aim_at_machine(Context& context, std::string node) {
+  // A whole id needs no right to list nodes.
+  if (const Result<Uuid> id = Uuid::parse(node); id.ok()) {
+    context.set_machine(id->text());
+    co_return Result<>();
+  }
+  if (node.size() < 2) co_return Error(Code::kInvalid, "-node takes a name, or two characters of an id at least");
+  schema::NodeListReply all;
+  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/nodes", {}, &all, "Nodes"));
+  std::vector<std::string> meant;
+  for (const schema::NodeListStub& stub : all.nodes()) {
+    if (stub.name() == node || stub.id().starts_with(node)) meant.push_back(stub.id());
+  }
+  if (meant.empty()) co_return Error(Code::kNotFound, std::format("no node has the name or id \"{}\"", node));
+  if (meant.size() > 1) co_return Error(Code::kInvalid, std::format("\"{}\" may be any of {}", node, join(meant, ", ")));
+  context.set_machine(meant[0]);
+  co_return Result<>();
 }
 
 }  // namespace steppe::cli

@@ -2,6 +2,7 @@
 #include <format>
 #include <iterator>
 
+#include "agent/cli/acl_commands.h"
 #include "agent/cli/commands.h"
 #include "agent/cli/job_file.h"
 #include "init/base/text.h"
@@ -111,16 +112,19 @@ std::vector<Command> job_commands() {
 }
 
 std::vector<Command> acl_commands() {
+  const Spec role_id{"role-id", kList, "a role that it has; may be repeated"}, role_name{"role-name", kList, "the same by name"};
   return {
-      {"acl", "", "access control: policies and tokens"},
+      {"acl", "", "access control: tokens, policies, roles and logins"},
       {"acl bootstrap", "[path]", "make the first token, which may do everything", {kJson, kTemplate}, acl_bootstrap},
       {"acl policy", "", "what tokens may do"},
       {"acl policy apply", "<name> <path>", "make or change a policy", {{"description", kText, "what it is for"}, {"job", kText, "it is for this job's tasks"}, {"group", kText, "only of this group"}, {"task", kText, "only this task"}}, acl_policy_apply},
       {"acl policy delete", "<name>", "delete a policy", {}, acl_policy_delete},
       {"acl policy info", "<name>", "show a policy", {}, acl_policy_info},
       {"acl policy list", "", "list policies", {kJson, kTemplate}, acl_policy_list},
+      {"acl policy self", "", "list the policies of this command's token", {kJson, kTemplate}, acl_policy_self},
       {"acl token", "", "who may ask the API"},
-      {"acl token create", "", "make a token", {kJson, kTemplate, {"name", kText, "what it is called"}, {"type", kText, "client (default) or management"}, {"global", kSwitch, "in all regions"}, {"policy", kList, "a policy that it has; may be repeated"}, {"ttl", kText, "how long it holds"}}, acl_token_create},
+      {"acl token create", "", "make a token", {kJson, kTemplate, {"name", kText, "what it is called"}, {"type", kText, "client (default) or management"}, {"global", kSwitch, "in all regions"}, {"policy", kList, "a policy that it has; may be repeated"}, {"ttl", kText, "how long it holds"}, role_id, role_name, {"accessor", kText, "its id; the argument is then a file with its secret"}}, acl_token_create},
+      {"acl token update", "<accessor id>", "change a token", {kJson, kTemplate, {"name", kText, "what it is called"}, {"type", kText, "client or management"}, {"policy", kList, "a policy that it has; may be repeated"}, role_id, role_name}, acl_token_update},
       {"acl token delete", "<accessor id>", "delete a token", {}, acl_token_delete},
       {"acl token info", "<accessor id>", "show a token", {kJson, kTemplate}, acl_token_info},
       {"acl token list", "", "list tokens", {kJson, kTemplate}, acl_token_list},
@@ -291,8 +295,12 @@ std::vector<Command> cluster_commands() {
 // In the order of their names: a group stands before its subcommands.
 std::vector<Command> make_commands() {
   std::vector<Command> all;
-  for (std::vector<Command> part : {cluster_commands(), operator_commands(), machine_commands(), node_commands(), tls_commands(), job_commands(), acl_commands(), resource_commands(), volume_commands()}) {
+  for (std::vector<Command> part : {cluster_commands(), operator_commands(), machine_commands(), node_commands(), tls_commands(), job_commands(), acl_commands(), login_commands(), resource_commands(), volume_commands()}) {
     all.insert(all.end(), std::make_move_iterator(part.begin()), std::make_move_iterator(part.end()));
+  }
+  for (Command& command : all) {
+    const bool asks_agent = command.run != nullptr && command.run != machine_configure && command.run != machine_validate;
+    if (command.name.starts_with("machine ") && asks_agent) command.flags.push_back({"node", kText, "the machine of this node, by name or id"});
   }
   std::ranges::sort(all, {}, &Command::name);
   return all;
@@ -354,7 +362,7 @@ namespace {
 
 // Of Nomad's, so that nobody looks for a typing error.
 constexpr std::string_view kNotBuilt[] = {
-    "acl auth-method", "acl binding-rule", "acl policy self", "acl role", "acl token update", "check", "deployment unblock", "login", "operator client-state",
+    "check", "deployment unblock", "operator client-state",
     "operator debug", "operator utilization", "quota apply", "quota delete", "quota init", "quota inspect", "quota status", "setup",
     "volume claim", "volume create", "volume deregister", "volume detach", "volume register", "volume snapshot"};
 
@@ -406,6 +414,13 @@ Found find_command(const std::vector<std::string>& words) {
 io::Task<int> run_command(Context& context, std::string program, std::vector<std::string> words) {
   context.set_program(program);
   context.set_line(words);
+  // `machine -node NODE VERB` is `machine VERB -node NODE`.
+  std::vector<std::string> aim;
+  if (words.size() > 2 && words[0] == "machine" && (words[1] == "-node" || words[1].starts_with("-node="))) {
+    const auto end = words.begin() + (words[1] == "-node" ? 3 : 2);
+    aim.assign(words.begin() + 1, end);
+    words.erase(words.begin() + 1, end);
+  }
   const Found found = find_command(words);
   if (found.command == nullptr) {
     context.ui().error(words.empty() ? help_of_all(program) : no_such_command(program, "", words[0]));
@@ -427,6 +442,7 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     context.ui().line(help_of(command, program));
     co_return 0;
   }
+  words.insert(words.begin(), aim.begin(), aim.end());
   Result<Flags> flags = Flags::parse(with(common_flags(), command.flags), words);
   if (!flags.ok()) {
     context.ui().error(flags.error().message() + "\n" + help_of(command, program));
@@ -441,6 +457,10 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     flags->turn_on(json);
   }
   if (Result<> configured = context.configure(*flags); !configured.ok()) co_return fail(context, "initializing client", configured.error());
+  if (command.name.starts_with("machine ") && flags->given("node")) {
+    const Result<> aimed = co_await aim_at_machine(context, flags->text("node"));
+    if (!aimed.ok()) co_return fail(context, "finding the node", aimed.error());
+  }
   co_return co_await command.run(context, *flags);
 }
 

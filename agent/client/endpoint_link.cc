@@ -66,7 +66,10 @@ io::Task<Result<>> EndpointLink::introduce(const schema::Node& node, io::Deadlin
   while (true) {
     endpoint::CallContext as_server = context(deadline, {});
     as_server.peer.role = endpoint::CertificateRole::kServer;
-    auto reply = co_await caller_.call<endpoint::Method::kACLCreateClientIntroductionToken>(request, std::move(as_server));
+    auto reply = co_await caller_.call<endpoint::Method::kACLCreateClientIntroductionToken>(request, as_server);
+    // With ACLs that method asks for a token. The other one is not known to an older leader, which has none.
+    if (!reply.ok() && reply.error().code() == Code::kDenied)
+      reply = co_await caller_.call<endpoint::Method::kServerIntroduceOwnNode>(request, std::move(as_server));
     if (reply.ok()) {
       introduction = Secret((*reply)->jwt());
       co_return Result<>();

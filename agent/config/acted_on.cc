@@ -8,6 +8,7 @@ namespace {
 
 // Sorted. One that ends with a dot stands for all below it.
 constexpr auto kActedOn = std::to_array<std::string_view>({
+    "acl.",
     "addresses.http",
     "addresses.rpc",
     "addresses.serf",
@@ -63,6 +64,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "limits.rpc_max_conns_per_client",
     "log_json",
     "log_level",
+    "machine_api",
     "name",
     "plugin.exec.",
     "plugin.raw_exec.",
@@ -70,7 +72,9 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "ports.rpc",
     "ports.serf",
     "region",
+    "server.acl_token_gc_threshold",
     "server.as_needed",
+    "server.authoritative_region",
     "server.bootstrap_expect",
     "server.client_introduction.",
     "server.data_dir",

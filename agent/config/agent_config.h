@@ -64,6 +64,7 @@ struct Server {
   Duration node_gc_threshold = hours(24), job_gc_interval = minutes(5), job_gc_threshold = hours(4),
            eval_gc_threshold = hours(1), batch_eval_gc_threshold = hours(24), deployment_gc_threshold = hours(1);
   Duration heartbeat_grace = seconds(10), min_heartbeat_ttl = seconds(10), failover_heartbeat_ttl = seconds(300);
+  Duration acl_token_gc_threshold = hours(1);
   double max_heartbeats_per_second = 50;
   bool rejoin_after_leave = false;
   Secret encrypt;
@@ -140,6 +141,7 @@ struct Acl {
   Duration token_ttl = seconds(30), policy_ttl = seconds(30), role_ttl = seconds(30),
            token_min_expiration_ttl = minutes(1), token_max_expiration_ttl = hours(24);
   Secret replication_token;
+  int64_t bootstrap_reset = 0;  // ours: what the file acl-bootstrap-reset would hold
 };
 
 struct Tls {
@@ -176,6 +178,7 @@ struct AgentConfig {
   bool enable_debug = false, leave_on_interrupt = false, leave_on_terminate = false;
   TextMap http_api_response_headers;
   TextList http_api_host_names;  // ours: names that the API is reached by, beside those that only its network knows
+  std::string machine_api = "closed";  // ours: "open" lets other agents pass verbs on to this machine without ACLs
   Ports ports;
   Addresses addresses, advertise;
   Server server;

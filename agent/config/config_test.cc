@@ -156,7 +156,7 @@ TEST(Config, ReadsHcl) {
   EXPECT_FALSE(std::get<bool>(std::get<drivers::ConfigMap>(gc.at("dangling_containers").value).at("enabled").value));
   EXPECT_EQ(loaded.warnings,
             (std::vector<std::string>{
-                "acl.enabled", "client.cpu_disable_dmidecode", "client.fingerprint",
+                "client.cpu_disable_dmidecode", "client.fingerprint",
                 "client.host_network.private.cidr", "consul.address", "plugin.docker.config",
                 "server.default_scheduler_config.preemption_config.batch_scheduler_enabled", "server.default_scheduler_config.scheduler_algorithm",
                 "server.node_gc_threshold", "telemetry.prometheus_metrics", "telemetry.statsd_address"}));
@@ -251,9 +251,9 @@ TEST(Config, Check) {
   config.log_level = "LOUD";
   config.client.min_dynamic_port = 40000;
   config.datacenter = "dc*";
-  config.acl.enabled = true;
+  config.acl.token_min_expiration_ttl = std::chrono::hours(25);
   std::string faults = check(config, true).error().message();
-  for (const char* part : {"absolute path: got relative", "LOUD", "min_dynamic_port 40000", "wildcard", "acl.enabled: this version has no ACLs"})
+  for (const char* part : {"absolute path: got relative", "LOUD", "min_dynamic_port 40000", "wildcard", "acl.token_min_expiration_ttl"})
     EXPECT_NE(faults.find(part), std::string::npos) << faults;
 }
 
@@ -323,11 +323,11 @@ TEST(Config, WhereItListensOnAMachine) {
 }
 
 TEST(Config, AppliancesBlocks) {
-  for (const char* fit : {"", "log_level = \"DEBUG\"", "data_dir = \"/data/agent\"", "client {\n  enabled = false\n}"}) EXPECT_TRUE(check_text("machine.hcl", fit).ok()) << fit;
+  for (const char* fit : {"", "acl {\n  enabled = true\n}", "log_level = \"DEBUG\"", "data_dir = \"/data/agent\"", "client {\n  enabled = false\n}"}) EXPECT_TRUE(check_text("machine.hcl", fit).ok()) << fit;
   const std::pair<const char*, const char*> faulty[] = {{"clinet {}", "clinet"},
                                                         {"server {\n  encrypt = \"abc\"\n}", "server.encrypt"},
                                                         {"server {\n  suspect_after = 4\n}", "server.suspect_after"},
-                                                        {"acl {\n  enabled = true\n}", "acl.enabled"},
+                                                        {"machine_api = \"yes\"", "machine_api"},
                                                         {"log_level = \"LOUD\"", "LOUD"},
                                                         {"client {\n  enabled = false\n}\nserver {\n  enabled = false\n}", "either server, client"},
                                                         {"server {\n  enabled = false\n}", "a client without a server"},

@@ -23,6 +23,7 @@ void describe_acl(Fields& f, Acl& acl) {
   f.duration("token_min_expiration_ttl", acl.token_min_expiration_ttl);
   f.duration("token_max_expiration_ttl", acl.token_max_expiration_ttl);
   f.secret("replication_token", acl.replication_token);
+  f.integer("bootstrap_reset", acl.bootstrap_reset);
 }
 
 void describe_tls(Fields& f, Tls& tls) {
@@ -177,6 +178,7 @@ void describe(Fields& f, AgentConfig& config) {
   f.flag("leave_on_terminate", config.leave_on_terminate);
   f.map("http_api_response_headers", config.http_api_response_headers);
   f.texts("http_api_host_names", config.http_api_host_names);
+  f.text("machine_api", config.machine_api);
   // We phone home neither way.
   ignore_all(f, {"disable_update_check", "disable_anonymous_signature"});
   f.block("ports", [&](Fields& in) { describe_ports(in, config.ports); });

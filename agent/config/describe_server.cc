@@ -5,6 +5,7 @@ namespace {
 
 void describe_gc(Fields& f, Server& server) {
   f.duration("node_gc_threshold", server.node_gc_threshold);
+  f.duration("acl_token_gc_threshold", server.acl_token_gc_threshold);
   f.duration("job_gc_interval", server.job_gc_interval);
   f.duration("job_gc_threshold", server.job_gc_threshold);
   f.duration("eval_gc_threshold", server.eval_gc_threshold);
@@ -12,7 +13,7 @@ void describe_gc(Fields& f, Server& server) {
   f.duration("deployment_gc_threshold", server.deployment_gc_threshold);
   ignore_all(
       f, {"csi_volume_claim_gc_interval", "csi_volume_claim_gc_threshold", "csi_plugin_gc_threshold",
-          "acl_token_gc_threshold", "root_key_gc_interval", "root_key_gc_threshold", "root_key_rotation_threshold"});
+          "root_key_gc_interval", "root_key_gc_threshold", "root_key_rotation_threshold"});
 }
 
 void describe_raft(Fields& f, Server& server) {

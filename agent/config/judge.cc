@@ -24,6 +24,9 @@ Result<> judge_text(std::string_view path, std::string_view value) {
     return Error(Code::kInvalid,
                  std::format("log_level \"{}\" is unknown: expected TRACE, DEBUG, INFO, WARN or ERROR", value));
   }
+  if (path == "machine_api" && value != "open" && value != "closed") {
+    return Error(Code::kInvalid, std::format("machine_api \"{}\" is unknown: expected open or closed", value));
+  }
   if (path == "datacenter" && value.find_first_of("*?[]") != std::string_view::npos) {
     return Error(Code::kInvalid, "datacenter must not contain a wildcard");
   }

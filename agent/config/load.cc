@@ -180,9 +180,8 @@ Result<> check(const AgentConfig& config, bool dev) {
   for (auto& [name, volume] : config.client.host_volumes) {
     if (volume.path.empty()) fault(std::format("client.host_volume \"{}\" has no path", name));
   }
-  // Whoever asks for these counts on being protected: to go on without would be the worst answer.
-  if (config.acl.enabled)
-    fault("acl.enabled: this version has no ACLs, so whoever reaches the API may do everything: take it out to accept that");
+  if (config.acl.token_min_expiration_ttl > config.acl.token_max_expiration_ttl)
+    fault("acl.token_min_expiration_ttl is above acl.token_max_expiration_ttl");
   const std::string& algorithm = config.server.scheduler.algorithm;
   if (algorithm != "binpack" && algorithm != "spread")
     fault(std::format("scheduler_algorithm \"{}\" is unknown: expected binpack or spread", algorithm));

@@ -30,6 +30,7 @@ struct CallContext {
   uint32_t hops = 0;  // agents that passed the call on
   bool fresh = false;  // this server has caught up for the call: it need not lead to answer it
   Listing* listing = nullptr;  // a handler in this process may put the reply's list here instead
+  std::string token_digest = {};  // what a server hands a node in the place of the token (token_digest())
 };
 
 // One end of a streaming method's conversation. Used by one coroutine a direction, on the loop it was opened for.
@@ -54,6 +55,10 @@ class Caller {
   virtual io::Task<Outcome<std::unique_ptr<Message>>> call(Method method, const Message& request, CallContext context) = 0;
   // For rows of kind kStream. The stream belongs to context.home's thread.
   virtual io::Task<Outcome<std::unique_ptr<Stream>>> open(Method method, const Message& request, CallContext context) = 0;
+
+  // Whether the call would be let in here, without making it: a server asks before it passes a call on to a node. `space` is
+  // that of the object which the request names; empty: not known.
+  virtual io::Task<Outcome<>> judge(Method, const Message&, CallContext, std::string /*space*/) { co_return Outcome<>(); }
 
   // The same, typed: caller.call<Method::kJobGetJob>(request, context) gives a SingleJobReply.
   template <Method M>

@@ -43,6 +43,11 @@ std::string_view capability_name(Capability capability) {
     case Capability::kAgentWrite: return "agent:write";
     case Capability::kOperatorRead: return "operator:read";
     case Capability::kOperatorWrite: return "operator:write";
+    case Capability::kSnapshotSave: return "operator:snapshot-save";
+    case Capability::kKeyringRead: return "operator:keyring-read";
+    case Capability::kKeyringRotate: return "operator:keyring-rotate";
+    case Capability::kKeyringDelete: return "operator:keyring-delete";
+    case Capability::kAnyToken: return "any-token";
     case Capability::kQuotaRead: return "quota:read";
     case Capability::kQuotaWrite: return "quota:write";
     case Capability::kNodeSelf: return "node-self";

@@ -46,8 +46,14 @@ enum class Capability : uint8_t {
   kAgentWrite,
   kOperatorRead,
   kOperatorWrite,
+  kSnapshotSave,
+  kKeyringRead,
+  kKeyringRotate,
+  kKeyringDelete,
   kQuotaRead,
   kQuotaWrite,
+  // Every valid token and workload identity has it; the handler shows each what is its own.
+  kAnyToken,
   // A client node acting for itself: it proved to be one (certificate, node identity or, in process, its role).
   kNodeSelf,
   // Everything. Rows that name only this one are for management tokens.

@@ -19,6 +19,9 @@ namespace {
 
 constexpr std::string_view kDefaultNamespace = "default";
 constexpr std::string_view kAllNamespaces = "*";
+constexpr Duration kJudgeStreams = std::chrono::milliseconds(500);
+// A read that took longer has waited for a change: its caller's rights may have ended before that came.
+constexpr Duration kReadHasWaited = std::chrono::milliseconds(20);
 
 // Tokens that refill at `per_second` and hold one second's worth.
 class Bucket {
@@ -128,6 +131,15 @@ bool Call::allows(std::string_view space) const {
 
 Outcome<> Call::authorise(std::string_view space) const {
   if (!allows(space)) return permission_denied();
+  if (row_.kind == Kind::kStream) object_space_ = space;
+  return {};
+}
+
+Outcome<> Call::judge_anew(std::shared_ptr<const Identity> identity) {
+  const auto runs_on_node = [this](const Identity& who) { return who.allows(Capability::kAllocNodeExec, object_space_); };
+  const bool lost_node = row_.method == Method::kAllocationsExec && runs_on_node(*identity_) && !runs_on_node(*identity);
+  if (lost_node || !authorised(row_, *identity, object_space_.empty() ? space_ : object_space_)) return permission_denied();
+  identity_ = std::move(identity);
   return {};
 }
 
@@ -167,22 +179,43 @@ void Dispatcher::add_stream_handler(Method method, io::Loop& loop, StreamHandler
   at.stream_handler = std::move(handler);
 }
 
-Outcome<std::unique_ptr<Call>> Dispatcher::admit(Slot& slot, const Message& request, const CallContext& context, io::Deadline deadline) {
+Outcome<> Dispatcher::admit_to_machine(const Identity& identity) const {
+  if (resolver_.enforces()) return identity.allows(Capability::kAgentWrite, {}) ? Outcome<>() : permission_denied();
+  if (machine_open_) return {};
+  return Failure(403, Code::kDenied,
+                 "Permission denied: without ACLs a machine takes verbs through other agents only where its agent's "
+                 "configuration has machine_api = \"open\"");
+}
+
+io::Task<Outcome<std::unique_ptr<Call>>> Dispatcher::admit(Slot& slot, const Message& request, const CallContext& context, io::Deadline deadline) {
   const Row& row = *slot.row;
-  if (context.peer.role < row.certificate) return permission_denied();
+  if (context.peer.role < row.certificate) co_return permission_denied();
   if (request.ByteSizeLong() > row.limits.body.count) {
-    return too_large(std::format("{} request is larger than {} bytes", row.name, row.limits.body.count));
+    co_return too_large(std::format("{} request is larger than {} bytes", row.name, row.limits.body.count));
   }
-  if (row.limits.per_second != 0 && !slot.bucket.take(row.limits.per_second, clock_.now())) {
-    return too_many(std::format("{} is called more than {} times a second", row.name, row.limits.per_second));
-  }
-  auto identity = resolver_.resolve(context.token);
-  if (!identity.ok()) return std::move(identity).error();
+  const Asking asking{row, request, context};
+  auto identity = resolver_.known(asking);
+  if (identity.ok() && *identity == nullptr) identity = co_await resolver_.find(asking);
+  if (!identity.ok()) co_return std::move(identity).error();
   std::string space = request_space(row, request);
-  if (!authorised(row, **identity, space)) return permission_denied();
+  if (!authorised(row, **identity, space)) co_return permission_denied();
+  if (context.hops > 0 && is_machine_verb(row)) STEPPE_CO_TRY_VOID(admit_to_machine(**identity));
+  // Only those count who may call it: others could use up the rate.
+  if (row.limits.per_second != 0 && !slot.bucket.take(row.limits.per_second, clock_.now())) {
+    co_return too_many(std::format("{} is called more than {} times a second", row.name, row.limits.per_second));
+  }
   // Last: whether a method is served is nobody's business who may not call it.
-  if (slot.loop == nullptr) return Failure(501, Code::kUnsupported, std::format("{} is not served by this agent", row.name));
-  return std::make_unique<Call>(row, *std::move(identity), std::move(space), std::move(deadline), context.fresh);
+  if (slot.loop == nullptr) co_return Failure(501, Code::kUnsupported, std::format("{} is not served by this agent", row.name));
+  co_return std::make_unique<Call>(row, *std::move(identity), std::move(space), std::move(deadline), context.fresh);
+}
+
+io::Task<Outcome<>> Dispatcher::judge(Method method, const Message& request, CallContext context, std::string space) {
+  if (!resolver_.enforces()) co_return Outcome<>();
+  const Row& at = *slot(method).row;
+  STEPPE_CO_TRY(const auto identity, co_await resolver_.find({at, request, context}));
+  if (at.source != NamespaceSource::kObject) space = request_space(at, request);
+  if (!authorised(at, *identity, space)) co_return permission_denied();
+  co_return is_machine_verb(at) ? admit_to_machine(*identity) : Outcome<>();
 }
 
 namespace {
@@ -202,17 +235,26 @@ io::Task<Outcome<std::unique_ptr<Message>>> Dispatcher::call(Method method, cons
   if (before >= at.row->limits.in_flight) co_return too_many(std::format("more than {} calls of {} at once", at.row->limits.in_flight, at.row->name));
   io::Loop& there = at.loop == nullptr ? *context.home : *at.loop;
   DeadlineBridge bridge(*context.home, there, context.deadline);
-  auto admitted = admit(at, request, context, bridge.deadline());
-  if (!admitted.ok()) co_return std::move(admitted).error();
-  (*admitted)->set_listing(context.listing);
-  const Call& call = **admitted;
-  std::unique_ptr<Message> reply = new_reply(method);
-  Outcome<> done = co_await io::call_on(there, *context.home, run_handler(at.handler, request, call, *reply));
-  if (!done.ok() && context.listing != nullptr) *context.listing = {};
-  if (!done.ok()) co_return std::move(done).error();
-  // A handler that answered about an object without asking for its namespace would leak it.
-  STEPPE_ASSERT(at.row->source != NamespaceSource::kObject || call.checked());
-  co_return reply;
+  while (true) {
+    STEPPE_CO_TRY(const std::unique_ptr<Call> call, co_await admit(at, request, context, bridge.deadline()));
+    call->set_listing(context.listing);
+    const bool revocable = at.row->kind == Kind::kRead && resolver_.enforces();
+    const MonoTime began = revocable ? clock_.now() : MonoTime();
+    std::unique_ptr<Message> reply = new_reply(method);
+    Outcome<> done = co_await io::call_on(there, *context.home, run_handler(at.handler, request, *call, *reply));
+    bool outdated = false;
+    if (done.ok() && revocable && clock_.now() - began > kReadHasWaited) {
+      const auto identity = co_await resolver_.find({*at.row, request, context});
+      if (!identity.ok()) done = identity.error();
+      else outdated = (*identity)->edition() != call->identity().edition();
+    }
+    if ((!done.ok() || outdated) && context.listing != nullptr) *context.listing = {};
+    if (!done.ok()) co_return std::move(done).error();
+    if (outdated) continue;
+    // A handler that answered about an object without asking for its namespace would leak it.
+    STEPPE_ASSERT(at.row->source != NamespaceSource::kObject || call->checked());
+    co_return reply;
+  }
 }
 
 namespace {
@@ -223,10 +265,31 @@ struct Conversation {
   std::unique_ptr<Call> call;
   std::unique_ptr<PipeEnd> end;
   InFlight counted;
+  CallContext context;  // at home on the handler's loop
+  std::optional<Failure> revoked = {};
 };
 
-io::Task<void> converse(Dispatcher::StreamHandler& handler, std::unique_ptr<Conversation> conversation) {
+// Ends the handler's work once its caller may no longer ask for it.
+io::Task<void> watch_rights(const Resolver& resolver, Conversation& conversation, std::stop_token stop) {
+  while (true) {
+    const Result<> slept = co_await io::sleep_for(*conversation.context.home, kJudgeStreams, stop);
+    if (!slept.ok()) co_return;
+    auto identity = co_await resolver.find({conversation.call->row(), *conversation.request, conversation.context});
+    const Outcome<> allowed = identity.ok() ? conversation.call->judge_anew(*std::move(identity)) : identity.error();
+    if (allowed.ok() || stop.stop_requested()) continue;
+    conversation.revoked = allowed.error();
+    conversation.end->interrupt();
+    co_return;
+  }
+}
+
+io::Task<void> converse(Dispatcher::StreamHandler& handler, const Resolver& resolver, std::unique_ptr<Conversation> conversation) {
+  io::Scope beside(*conversation->context.home);
+  if (resolver.enforces()) beside.spawn(watch_rights(resolver, *conversation, beside.token()));
   Outcome<> done = co_await handler(*conversation->request, *conversation->call, *conversation->end);
+  beside.request_stop();
+  co_await beside.join();
+  if (conversation->revoked) done = *conversation->revoked;
   if (done.ok()) {
     STEPPE_ASSERT(conversation->call->row().source != NamespaceSource::kObject || conversation->call->checked());
     conversation->end->finish();
@@ -246,14 +309,16 @@ io::Task<Outcome<std::unique_ptr<Stream>>> Dispatcher::open(Method method, const
   if (before >= at.row->limits.in_flight) co_return too_many(std::format("more than {} streams of {} at once", at.row->limits.in_flight, at.row->name));
   io::Loop& there = at.loop == nullptr ? *context.home : *at.loop;
   StreamPipe pipe = make_stream_pipe(*context.home, there);
-  auto admitted = admit(at, request, context, pipe.handler->deadline());
+  auto admitted = co_await admit(at, request, context, pipe.handler->deadline());
   if (!admitted.ok()) co_return std::move(admitted).error();
   std::unique_ptr<Message> copy(request.New());
   copy->CopyFrom(request);
-  auto conversation = std::make_unique<Conversation>(std::move(copy), *std::move(admitted), std::move(pipe.handler), std::move(counted));
+  context.home = &there;
+  context.deadline = {};
+  auto conversation = std::make_unique<Conversation>(std::move(copy), *std::move(admitted), std::move(pipe.handler), std::move(counted), std::move(context));
   // The conversation outlives this call: it ends when either side goes, which the pipe tells the other.
-  auto begin = [&handler = at.stream_handler, &there, conversation = std::move(conversation)]() mutable {
-    io::start_root(there, converse(handler, std::move(conversation)), [] {});
+  auto begin = [&handler = at.stream_handler, &resolver = resolver_, &there, conversation = std::move(conversation)]() mutable {
+    io::start_root(there, converse(handler, resolver, std::move(conversation)), [] {});
   };
   there.post(std::move(begin));
   co_return std::unique_ptr<Stream>(std::move(pipe.caller));

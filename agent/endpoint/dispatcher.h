@@ -35,6 +35,9 @@ class Call {
   // There is no such object, so there is no namespace to ask in.
   void absent() const { checked_ = true; }
   bool checked() const { return checked_; }
+  // For the Dispatcher, on the handler's loop: the caller's rights have changed while its stream is open. 403 when they no
+  // longer cover it. A stream's handler keeps no reference to identity() across an await.
+  Outcome<> judge_anew(std::shared_ptr<const Identity> identity);
 
  private:
   const Row& row_;
@@ -44,6 +47,7 @@ class Call {
   bool fresh_;
   Listing* listing_ = nullptr;
   mutable bool checked_ = false;
+  mutable std::string object_space_;  // the last one that authorise() was asked for
 };
 
 // Holds the handlers of this process and calls them by the table: certificate role, limits, identity, capability, then
@@ -75,12 +79,15 @@ class Dispatcher final : public Caller {
       return handler(static_cast<const Request&>(request), call, stream);
     });
   }
+  // Without ACLs, other agents may call the machine's verbs only after this.
+  void open_machine_verbs() { machine_open_ = true; }
   bool has(Method method) const;
   // Any thread. Whether a handler is at work. Loops with handlers turn until it is not.
   bool busy() const;
 
   io::Task<Outcome<std::unique_ptr<Message>>> call(Method method, const Message& request, CallContext context) override;
   io::Task<Outcome<std::unique_ptr<Stream>>> open(Method method, const Message& request, CallContext context) override;
+  io::Task<Outcome<>> judge(Method method, const Message& request, CallContext context, std::string space) override;
   using Caller::call;
 
  private:
@@ -90,10 +97,12 @@ class Dispatcher final : public Caller {
   void add_stream_handler(Method method, io::Loop& loop, StreamHandler handler);
   Slot& slot(Method method) const;
   // Everything before the handler: role, limits, identity, capability. Gives what the handler is called with.
-  Outcome<std::unique_ptr<Call>> admit(Slot& slot, const Message& request, const CallContext& context, io::Deadline deadline);
+  io::Task<Outcome<std::unique_ptr<Call>>> admit(Slot& slot, const Message& request, const CallContext& context, io::Deadline deadline);
+  Outcome<> admit_to_machine(const Identity& identity) const;
 
   const Resolver& resolver_;
   const Clock& clock_;
+  bool machine_open_ = false;
   std::array<std::unique_ptr<Slot>, static_cast<size_t>(Method::kCount)> slots_;
 };
 

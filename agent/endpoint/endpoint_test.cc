@@ -89,7 +89,8 @@ TEST(TableTest, MessagesFitTheirKind) {
 TEST(TableTest, OpenRowsAreTheListedOnes) {
   const std::set<std::string_view> open = {"Status.Leader", "Status.Peers", "Status.Ping", "Region.List", "Agent.Health", "Agent.Metrics",
                                            "Allocations.DiskPiece"};
-  for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name)) << row.name;
+  const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
+  for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name)) << row.name;
 }
 
 // Endpoint x identity, generated from the table: every method is called by every identity through the dispatcher, and the
@@ -376,7 +377,9 @@ constexpr RouteCase kRouteCases[] = {
     {Verb::kDelete, "/v1/service/web/id", "unserved"},
     {Verb::kPut, "/v1/volumes", "unserved"},
     {Verb::kGet, "/v1/client/allocation/a1/checks", "unserved"},
-    {Verb::kPost, "/v1/acl/bootstrap", "ACL support disabled"},
+    {Verb::kPost, "/v1/acl/bootstrap", "ACL.Bootstrap"},
+    {Verb::kPost, "/v1/acl/token/onetime", "unserved"},
+    {Verb::kPut, "/v1/node/n1/machine/reboot", "Machine.Reboot", "n1"},
     {Verb::kGet, "/v1/quotas", "501"},
     {Verb::kGet, "/v1/quota/x", "501"},
     {Verb::kGet, "/v1/nope", ""},

@@ -1,7 +1,13 @@
 #include "agent/endpoint/identity.h"
 
+#include <openssl/evp.h>
+
 #include <algorithm>
+#include <array>
 #include <utility>
+
+#include "init/base/assert.h"
+#include "init/base/bytes.h"
 
 namespace steppe::endpoint {
 namespace {
@@ -51,5 +57,13 @@ std::shared_ptr<const Identity> granted_identity(std::string name, std::map<std:
   return std::make_shared<Granted>(std::move(name), std::move(grants));
 }
 std::unique_ptr<Resolver> open_resolver() { return std::make_unique<OpenResolver>(); }
+
+std::string token_digest(std::string_view token) {
+  constexpr size_t kKeptBytes = 24;
+  std::array<unsigned char, EVP_MAX_MD_SIZE> sum{};
+  const int done = EVP_Digest(token.data(), token.size(), sum.data(), nullptr, EVP_sha256(), nullptr);
+  STEPPE_ASSERT(done == 1);
+  return url_base64(std::as_bytes(std::span(sum)).first(kKeptBytes));
+}
 
 }  // namespace steppe::endpoint

@@ -87,6 +87,9 @@ struct Row {
   CapabilitySet any_of;
 };
 
+// A verb of the machine itself, which a request may name another node for.
+constexpr bool is_machine_verb(const Row& row) { return row.place == Place::kNode && row.name.starts_with("Machine."); }
+
 const Row& row(Method method);
 std::span<const Row> rows();  // by Method
 // Null when there is no such method.

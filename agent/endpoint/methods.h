@@ -77,9 +77,9 @@
   X(AgentKeyringInstall, "Agent.KeyringInstall", kWrite, kServer, AgentKeyringRequest, AgentKeyringReply, kNone, kServer, kScarce, kAgentWrite) \
   X(AgentKeyringUse, "Agent.KeyringUse", kWrite, kServer, AgentKeyringRequest, AgentKeyringReply, kNone, kServer, kScarce, kAgentWrite) \
   X(AgentKeyringRemove, "Agent.KeyringRemove", kWrite, kServer, AgentKeyringRequest, AgentKeyringReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(KeyringList, "Keyring.List", kRead, kFresh, EmptyRequest, KeyringListReply, kNone, kClient, kSmall, kManagement) \
-  X(KeyringRotate, "Keyring.Rotate", kWrite, kLeader, KeyringRotateRequest, KeyringRotateReply, kNone, kClient, kSmall, kManagement) \
-  X(KeyringDelete, "Keyring.Delete", kWrite, kLeader, KeyringDeleteRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
+  X(KeyringList, "Keyring.List", kRead, kFresh, EmptyRequest, KeyringListReply, kNone, kClient, kSmall, kKeyringRead) \
+  X(KeyringRotate, "Keyring.Rotate", kWrite, kLeader, KeyringRotateRequest, KeyringRotateReply, kNone, kClient, kSmall, kKeyringRotate) \
+  X(KeyringDelete, "Keyring.Delete", kWrite, kLeader, KeyringDeleteRequest, GenericReply, kNone, kClient, kSmall, kKeyringDelete) \
   X(ServerFetchKeyring, "Server.FetchKeyring", kRead, kPeer, KeyringFetchRequest, KeyringFetchReply, kNone, kServer, kSmall, kManagement) \
   X(ServerKeepKeyring, "Server.KeepKeyring", kWrite, kPeer, KeyringKeepRequest, GenericReply, kNone, kServer, kSmall, kManagement) \
   X(KeyringRecover, "Keyring.Recover", kWrite, kLeader, KeyringKeepRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
@@ -91,7 +91,7 @@
   X(OperatorServerHealth, "Operator.ServerHealth", kRead, kLeader, EmptyRequest, AgentReply, kNone, kClient, kSmall, kOperatorRead) \
   X(OperatorAutopilotGetConfiguration, "Operator.AutopilotGetConfiguration", kRead, kFresh, EmptyRequest, AutopilotConfiguration, kNone, kClient, kSmall, kOperatorRead) \
   X(OperatorAutopilotSetConfiguration, "Operator.AutopilotSetConfiguration", kWrite, kLeader, AutopilotSetRequest, AutopilotSetReply, kNone, kClient, kSmall, kOperatorWrite) \
-  X(OperatorSnapshotSave, "Operator.SnapshotSave", kStream, kLeader, SnapshotSaveRequest, StreamReply, kNone, kClient, kScarce, kOperatorWrite) \
+  X(OperatorSnapshotSave, "Operator.SnapshotSave", kStream, kLeader, SnapshotSaveRequest, StreamReply, kNone, kClient, kScarce, kOperatorWrite, kSnapshotSave) \
   X(OperatorSnapshotRestore, "Operator.SnapshotRestore", kStream, kLeader, SnapshotRestoreRequest, StreamReply, kNone, kClient, kScarce, kManagement) \
   X(RegionList, "Region.List", kRead, kServer, EmptyRequest, RegionListReply, kNone, kAnyone, kSmall) \
   X(SystemGarbageCollect, "System.GarbageCollect", kWrite, kLeader, SystemRequest, GenericReply, kNone, kClient, kScarce, kManagement) \
@@ -139,28 +139,28 @@
   X(AgentSchedulersConfig, "Agent.SchedulersConfig", kRead, kHere, AgentRequest, SchedulerWorkersConfigReply, kNone, kClient, kSmall, kAgentRead) \
   X(AgentHost, "Agent.Host", kRead, kHere, AgentRequest, AgentReply, kNone, kClient, kScarce, kAgentRead) \
   X(AgentMonitor, "Agent.Monitor", kStream, kHere, MonitorRequest, StreamReply, kNone, kClient, kScarce, kAgentRead) \
-  X(MachineInfo, "Machine.Info", kRead, kHere, MachineRequest, MachineInfoReply, kNone, kServer, kSmall, kAgentRead) \
-  X(MachineDmesg, "Machine.Dmesg", kRead, kHere, MachineRequest, MachineDmesgReply, kNone, kServer, kScarce, kAgentRead) \
-  X(MachineLogs, "Machine.Logs", kRead, kHere, MachineRequest, MachineLogsReply, kNone, kServer, kScarce, kAgentRead) \
-  X(MachineServices, "Machine.Services", kRead, kHere, MachineRequest, MachineServicesReply, kNone, kServer, kScarce, kAgentRead) \
-  X(MachineDisks, "Machine.Disks", kRead, kHere, MachineRequest, MachineDisksReply, kNone, kServer, kScarce, kAgentRead) \
-  X(MachineMounts, "Machine.Mounts", kRead, kHere, MachineRequest, MachineMountsReply, kNone, kServer, kScarce, kAgentRead) \
-  X(MachineProcesses, "Machine.Processes", kRead, kHere, MachineRequest, MachineProcessesReply, kNone, kServer, kScarce, kAgentRead) \
-  X(MachineTime, "Machine.Time", kRead, kHere, MachineRequest, MachineTimeReply, kNone, kServer, kSmall, kAgentRead) \
-  X(MachineSlots, "Machine.Slots", kRead, kHere, MachineRequest, MachineSlotsReply, kNone, kServer, kScarce, kAgentRead) \
-  X(MachineReboot, "Machine.Reboot", kWrite, kHere, MachineEndRequest, MachineEndReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachinePoweroff, "Machine.Poweroff", kWrite, kHere, MachineEndRequest, MachineEndReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineUpload, "Machine.Upload", kWrite, kHere, MachineUploadRequest, MachineUploadReply, kNone, kServer, kUpload, kAgentWrite) \
-  X(MachineStage, "Machine.Stage", kWrite, kHere, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineTry, "Machine.Try", kWrite, kHere, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineBless, "Machine.Bless", kWrite, kHere, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineRevert, "Machine.Revert", kWrite, kHere, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineForgive, "Machine.Forgive", kWrite, kHere, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineKexec, "Machine.Kexec", kWrite, kHere, MachineEndRequest, MachineEndReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineInstall, "Machine.Install", kWrite, kHere, MachineInstallRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineWipe, "Machine.Wipe", kWrite, kHere, MachineWipeRequest, MachineSlotsChangeReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineConfigGet, "Machine.ConfigGet", kRead, kHere, MachineRequest, MachineConfigReply, kNone, kServer, kScarce, kAgentWrite) \
-  X(MachineConfigApply, "Machine.ConfigApply", kWrite, kHere, MachineConfigApplyRequest, MachineConfigApplyReply, kNone, kServer, kUpload, kAgentWrite) \
+  X(MachineInfo, "Machine.Info", kRead, kNode, MachineRequest, MachineInfoReply, kNone, kClient, kSmall, kAgentRead) \
+  X(MachineDmesg, "Machine.Dmesg", kRead, kNode, MachineRequest, MachineDmesgReply, kNone, kClient, kScarce, kAgentRead) \
+  X(MachineLogs, "Machine.Logs", kRead, kNode, MachineRequest, MachineLogsReply, kNone, kClient, kScarce, kAgentRead) \
+  X(MachineServices, "Machine.Services", kRead, kNode, MachineRequest, MachineServicesReply, kNone, kClient, kScarce, kAgentRead) \
+  X(MachineDisks, "Machine.Disks", kRead, kNode, MachineRequest, MachineDisksReply, kNone, kClient, kScarce, kAgentRead) \
+  X(MachineMounts, "Machine.Mounts", kRead, kNode, MachineRequest, MachineMountsReply, kNone, kClient, kScarce, kAgentRead) \
+  X(MachineProcesses, "Machine.Processes", kRead, kNode, MachineRequest, MachineProcessesReply, kNone, kClient, kScarce, kAgentRead) \
+  X(MachineTime, "Machine.Time", kRead, kNode, MachineRequest, MachineTimeReply, kNone, kClient, kSmall, kAgentRead) \
+  X(MachineSlots, "Machine.Slots", kRead, kNode, MachineRequest, MachineSlotsReply, kNone, kClient, kScarce, kAgentRead) \
+  X(MachineReboot, "Machine.Reboot", kWrite, kNode, MachineEndRequest, MachineEndReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachinePoweroff, "Machine.Poweroff", kWrite, kNode, MachineEndRequest, MachineEndReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineUpload, "Machine.Upload", kWrite, kNode, MachineUploadRequest, MachineUploadReply, kNone, kClient, kUpload, kAgentWrite) \
+  X(MachineStage, "Machine.Stage", kWrite, kNode, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineTry, "Machine.Try", kWrite, kNode, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineBless, "Machine.Bless", kWrite, kNode, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineRevert, "Machine.Revert", kWrite, kNode, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineForgive, "Machine.Forgive", kWrite, kNode, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineKexec, "Machine.Kexec", kWrite, kNode, MachineEndRequest, MachineEndReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineInstall, "Machine.Install", kWrite, kNode, MachineInstallRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineWipe, "Machine.Wipe", kWrite, kNode, MachineWipeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineConfigGet, "Machine.ConfigGet", kRead, kNode, MachineRequest, MachineConfigReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineConfigApply, "Machine.ConfigApply", kWrite, kNode, MachineConfigApplyRequest, MachineConfigApplyReply, kNone, kClient, kUpload, kAgentWrite) \
   STEPPE_ACL_METHODS(X) \
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \

@@ -1,8 +1,10 @@
 #include "agent/endpoint/remote.h"
 
+#include <algorithm>
 #include <format>
 #include <optional>
 
+#include "agent/endpoint/router.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/assert.h"
@@ -14,6 +16,8 @@ namespace {
 // The first byte of a message behind the request. On the wire: append only.
 enum class Part : char { kContent = 0, kFailure = 1, kOpened = 2 };
 
+// A call over a session was passed on once at least, whatever it says, and its count must not wrap around to none.
+constexpr uint32_t kMostHopsTold = 255;
 constexpr char kOpened = static_cast<char>(Part::kOpened);
 constexpr Duration kFirstWords = std::chrono::seconds(10);  // for a caller that opens a channel and falls silent
 
@@ -96,6 +100,7 @@ io::Task<Outcome<std::unique_ptr<rpc::Channel>>> Remote::begin(Method method, co
   }
   schema::CallHead head;
   head.set_token(std::string(context.token.reveal()));
+  head.set_token_digest(context.token_digest);
   head.set_hops(context.hops + 1);
   if (context.deadline.finite()) head.set_timeout_ns((context.deadline.at - loop_.now()).count());
   Result<> sent = co_await (*channel)->send(head.SerializeAsString(), context.deadline);
@@ -194,11 +199,15 @@ io::Task<Outcome<Asked>> read_request(io::Loop& loop, Peer peer, rpc::Channel& c
     }
     if (!part->ParseFromString(**bytes)) co_return bad_request(std::format("{} does not decode", part->GetTypeName()));
   }
+  if (stays_here(*asked.row, *asked.request)) co_return permission_denied();
+  // Nodes see the digests of those who ask them: from a node, one proves nothing.
+  if (peer.role != CertificateRole::kServer) head.clear_token_digest();
   asked.context = {.home = &loop,
                    .token = Secret(head.token()),
                    .peer = std::move(peer),
                    .deadline = {.stop = channel.stop()},
-                   .hops = head.hops()};
+                   .hops = std::clamp(head.hops(), 1U, kMostHopsTold),
+                   .token_digest = head.token_digest()};
   if (head.timeout_ns() > 0) asked.context.deadline.at = loop.now() + Duration(head.timeout_ns());
   co_return asked;
 }

@@ -193,12 +193,10 @@ constexpr std::string_view kUnbuilt[] = {
     "/v1/vars",               "/v1/volume",          "/v1/volumes",
 };
 
-// What the community edition of Nomad says to these without ACLs, whatever the cluster is like.
+// What the community edition of Nomad says to these, whatever the cluster is like.
 constexpr FixedAnswer kFixed[] = {
     {kGet, "/v1/operator/license", 204},
     {kWrites, "/v1/client/allocation/:alloc_id/pause", 500, "Enterprise only"},
-    {kAny, "/v1/acl/:kind", 400, "ACL support disabled"},
-    {kAny, "/v1/acl/:kind/:id", 400, "ACL support disabled"},
 };
 
 // The same below single jobs and allocations. Without their own lines those of jobs would be taken for the ends of greedy
@@ -206,6 +204,7 @@ constexpr FixedAnswer kFixed[] = {
 constexpr std::string_view kUnserved[] = {
     "/v1/job/:job_id/services",               "/v1/allocation/:alloc_id/services",        "/v1/allocation/:alloc_id/checks",
     "/v1/client/allocation/:alloc_id/checks", "/v1/client/allocation/:alloc_id/snapshot", "/v1/client/allocation/:alloc_id/pause",
+    "/v1/acl/token/onetime",
 };
 
 struct Found {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/identity.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/assert.h"
 
@@ -46,7 +47,20 @@ std::string_view region_of_job(Method method, const Message& request) {
   return {};
 }
 
+// Requires a request with a `write`.
+std::unique_ptr<Message> addressed_to(const std::string& region, const Message& request) {
+  std::unique_ptr<Message> copy(request.New());
+  copy->CopyFrom(request);
+  const auto* field = copy->GetDescriptor()->FindFieldByName("write");
+  static_cast<schema::WriteRequest*>(copy->GetReflection()->MutableMessage(copy.get(), field))->set_region(region);
+  return copy;
+}
+
 }  // namespace
+
+bool stays_here(const Row& row, const Message& request) {
+  return row.place == Place::kHere || (is_machine_verb(row) && text_field(request, "node_id").empty());
+}
 
 std::string text_field(const Message& request, std::string_view name) {
   const auto* field = request.GetDescriptor()->FindFieldByName(std::string(name));
@@ -85,8 +99,7 @@ auto Router::ask_region(std::string region, Ask ask, io::Deadline deadline) -> s
 }
 
 io::Task<Outcome<std::unique_ptr<Message>>> Router::call(Method method, const Message& request, CallContext context) {
-  const Place place = row(method).place;
-  if (place == Place::kHere || place == Place::kPeer)
+  if (stays_here(row(method), request) || row(method).place == Place::kPeer)
     co_return co_await here_.call(method, request, std::move(context));
   io::Loop& home = *context.home;
   if (&home == &loop_) co_return co_await route(method, request, std::move(context));
@@ -106,6 +119,11 @@ io::Task<Outcome<std::unique_ptr<Message>>> Router::route(Method method, const M
     auto ask = [&](Caller& there) { return there.call(method, request, context); };
     co_return co_await ask_region(std::move(region), ask, context.deadline);
   }
+  if (std::string region = reach_.authority_for(method, request); !region.empty()) {
+    const std::unique_ptr<Message> addressed = addressed_to(region, request);
+    auto ask = [&](Caller& there) { return there.call(method, *addressed, context); };
+    co_return co_await ask_region(std::move(region), ask, context.deadline);
+  }
   if (at.place != Place::kNode) {
     const bool any_server = at.place == Place::kServer || takes_stale(request);
     if (reach_.serves() && any_server) co_return co_await here_.call(method, request, std::move(context));
@@ -119,7 +137,7 @@ io::Task<Outcome<std::unique_ptr<Message>>> Router::route(Method method, const M
     auto ask = [&](Caller& leader) { return leader.call(method, request, context); };
     co_return co_await ask_leader(ask, deadline);
   }
-  STEPPE_CO_TRY(const Way way, way_to_node(request, context));
+  STEPPE_CO_TRY(const Way way, co_await way_to_node(at, request, context));
   if (way.here != nullptr) co_return co_await way.here->call(method, request, std::move(context));
   for (const auto& caller : way.callers) {
     auto reply = co_await caller->call(method, request, context);
@@ -148,7 +166,7 @@ auto Router::ask_leader(Ask ask, io::Deadline deadline) -> std::invoke_result_t<
   }
 }
 
-Outcome<Router::Way> Router::way_to_node(const Message& request, const CallContext& context) {
+io::Task<Outcome<Router::Way>> Router::way_to_node(const Row& at, const Message& request, CallContext& context) {
   Way way;
   std::string node = text_field(request, "node_id");
   if (node.empty() && reach_.serves()) {
@@ -158,20 +176,30 @@ Outcome<Router::Way> Router::way_to_node(const Message& request, const CallConte
   const bool own = node.empty() ? reach_.serves() || text_field(request, "alloc_id").empty() : reach_.is_own_node(node);
   if (own) {
     way.here = &here_;
-    return way;
+    co_return way;
   }
   if (!reach_.serves()) {
     // A node's own files are read without the servers, too.
     if (std::shared_ptr<Caller> server = reach_.leader(); server != nullptr && context.hops == 0)
       way.callers.push_back(std::move(server));
-    else way.here = &here_;
-    return way;
+    else if (!is_machine_verb(at)) way.here = &here_;
+    co_return way;
   }
+  // The node judges it, too, unless its own configuration has no ACLs.
+  std::string space = reach_.space_of_alloc(text_field(request, "alloc_id"));
+  STEPPE_CO_TRY_VOID(co_await here_.judge(at.method, request, context, std::move(space)));
   // Another server that asks has looked at all of them.
   const bool from_server = context.hops > 0 && context.peer.role == CertificateRole::kServer;
-  if (std::shared_ptr<Caller> direct = reach_.node(node); direct != nullptr) way.callers.push_back(std::move(direct));
-  else if (!from_server) way.callers = reach_.other_servers();
-  return way;
+  if (std::shared_ptr<Caller> direct = reach_.node(node); direct != nullptr) {
+    way.callers.push_back(std::move(direct));
+    if (!context.token.empty() && !is_jwt(context.token.reveal())) {
+      context.token_digest = token_digest(context.token.reveal());
+      context.token = Secret();
+    }
+  } else if (!from_server) {
+    way.callers = reach_.other_servers();
+  }
+  co_return way;
 }
 
 io::Task<Outcome<std::unique_ptr<Stream>>> Router::open(Method method, const Message& request, CallContext context) {
@@ -191,7 +219,7 @@ io::Task<Outcome<std::unique_ptr<Stream>>> Router::open(Method method, const Mes
     auto ask = [&](Caller& leader) { return leader.open(method, request, context); };
     co_return co_await ask_leader(ask, deadline);
   }
-  STEPPE_CO_TRY(const Way way, way_to_node(request, context));
+  STEPPE_CO_TRY(const Way way, co_await way_to_node(at, request, context));
   if (way.here != nullptr) co_return co_await way.here->open(method, request, std::move(context));
   for (const auto& caller : way.callers) {
     auto stream = co_await caller->open(method, request, context);

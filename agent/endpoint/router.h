@@ -28,6 +28,7 @@ class Reach {
 
   // A node's id, by the state that this server has; nullopt: there is no such alloc here.
   virtual std::optional<std::string> node_of_alloc(std::string_view alloc_id) = 0;
+  virtual std::string space_of_alloc(std::string_view /*alloc_id*/) { return {}; }  // empty: likewise
   virtual bool is_own_node(std::string_view node_id) = 0;
   // The node's agent over a connection that ends here, if there is one.
   virtual std::shared_ptr<Caller> node(std::string_view node_id) = 0;
@@ -36,6 +37,8 @@ class Reach {
 
   enum class Region : uint8_t { kOwn, kKnown, kUnknown };
   virtual Region region(std::string_view name) const = 0;
+  // The other region that makes this write for all regions; empty: this one makes it.
+  virtual std::string authority_for(Method, const Message&) { return {}; }
   // Any server of another region. Only where serves().
   virtual io::Task<Outcome<std::shared_ptr<Caller>>> way_to_region(std::string name, io::Deadline deadline) = 0;
 };
@@ -67,7 +70,8 @@ class Router final : public Caller {
     std::vector<std::shared_ptr<Caller>> callers;  // to be tried in turn; holds them
     Caller* here = nullptr;  // instead
   };
-  Outcome<Way> way_to_node(const Message& request, const CallContext& context);
+  // What goes on to a node is judged first, and goes without the token: `context` is changed for it.
+  io::Task<Outcome<Way>> way_to_node(const Row& row, const Message& request, CallContext& context);
 
   io::Loop& loop_;
   Caller& here_;
@@ -76,6 +80,8 @@ class Router final : public Caller {
 
 // The text field `name` of a request; empty when it has none.
 std::string text_field(const Message& request, std::string_view name);
+// Whether the request is for the agent that was asked alone, and so for nobody who calls over a session.
+bool stays_here(const Row& row, const Message& request);
 // Whether the request is a read that takes what any server has applied.
 bool takes_stale(const Message& request);
 

@@ -49,6 +49,8 @@ PipeEnd::~PipeEnd() {
   });
 }
 
+void PipeEnd::interrupt() { state_->sides[side_].stop.request_stop(); }
+
 io::Deadline PipeEnd::deadline() const { return {.stop = state_->sides[side_].stop.get_token()}; }
 
 io::Task<Outcome<std::unique_ptr<schema::StreamReply>>> PipeEnd::receive(io::Deadline deadline) {

@@ -20,6 +20,9 @@ class PipeEnd final : public Stream {
   // Ends our direction with a failure that the peer receives after what was sent.
   void fail(Failure failure);
 
+  // Stops deadline() as if the peer had gone. On this end's loop.
+  void interrupt();
+
   // Never ends by itself; stopped, on this end's loop, when the peer goes.
   io::Deadline deadline() const;
 

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/acl/resolver.h"
 #include "agent/client/artifact_fetcher.h"
 #include "agent/http/api.h"
 #include "agent/http/server.h"
@@ -20,6 +21,7 @@
 #include "agent/main/leaving.h"
 #include "agent/main/service_notices.h"
 #include "agent/main/signals.h"
+#include "agent/server/acl_records.h"
 #include "agent/server/ways.h"
 #include "agent/tls/server_identity.h"
 #include "init/base/version.h"
@@ -65,7 +67,8 @@ class Agent {
         signals_(std::move(signals)),
         metrics_(io::system_clock()),
         resolver_(endpoint::open_resolver()),
-        dispatcher_(*resolver_, io::system_clock()),
+        tokens_(*loop_, settings_.acl.outage),
+        dispatcher_(settings_.acl.enabled ? tokens_ : *resolver_, io::system_clock()),
         network_(io::make_posix_network(*loop_)),
         ways_([this] { return client_ ? client_->node_id() : std::string(); }),
         router_(*loop_, dispatcher_, ways_),
@@ -98,6 +101,7 @@ class Agent {
   std::unique_ptr<Signals> signals_;
   telemetry::Registry metrics_;
   std::unique_ptr<endpoint::Resolver> resolver_;
+  acl::Resolver tokens_;  // instead, with ACLs
   endpoint::Dispatcher dispatcher_;
   std::unique_ptr<io::Network> network_;
   server::Ways ways_;
@@ -105,6 +109,7 @@ class Agent {
   io::Event failed_;
   kernel::Fd lock_;  // of the data directory
   std::unique_ptr<ClusterRole> cluster_;
+  std::optional<server::AclRecords> acl_records_;
   std::unique_ptr<ClientRole> client_;
   std::unique_ptr<AgentEndpoint> endpoint_;
   std::unique_ptr<HostEndpoint> host_;
@@ -162,6 +167,9 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   if (settings_.client) STEPPE_TRY_VOID(find_introduction(settings_.join, settings_.state_dir));
   const auto failed = [this](const Error& error) { fail(error); };
   STEPPE_TRY(cluster_, ClusterRole::create(settings_, {*loop_, *network_, logger_, metrics_, dispatcher_, router_, ways_}, failed));
+  if (cluster_->server() != nullptr) acl_records_.emplace(cluster_->server()->core(), [this] { return ways_.serves(); });
+  tokens_.attach(router_, acl_records_ ? &*acl_records_ : nullptr);
+  if (settings_.machine_open) dispatcher_.open_machine_verbs();
   if (settings_.client) {
     const ClientRole::Places places{settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run"};
     STEPPE_TRY(client_, ClientRole::create(settings_, places, host_environment(environment, settings_.options), logger_, router_).wrap("client"));
@@ -218,7 +226,7 @@ void Agent::announce() {
   if (settings_.drain_deadline && !settings_.leave_on_interrupt && !settings_.leave_on_terminate) {
     logger_.warn("drain_on_shutdown does nothing without leave_on_terminate or leave_on_interrupt");
   }
-  if (!loopback(http_address_.ip) && settings_.tls.client_authority.empty()) {
+  if (!loopback(http_address_.ip) && settings_.tls.client_authority.empty() && !settings_.acl.enabled) {
     logger_.warn("!!! THE API LISTENS BEYOND THIS MACHINE WITHOUT ACCESS CONTROL: whoever reaches it runs commands here as root. Bind to 127.0.0.1 or keep the port behind a firewall !!!", {{"http", http_address_.text()}});
   }
 }

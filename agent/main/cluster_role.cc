@@ -7,6 +7,7 @@
 
 #include "agent/discover/neighbours.h"
 #include "agent/discover/srv.h"
+#include "agent/main/provider_link.h"
 #include "agent/server/federation.h"
 #include "agent/server/introduction.h"
 #include "agent/state/table.h"
@@ -79,6 +80,9 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server.rpc_address = rpc_address();
   server.node_address = settings_.advertise_address;
   server.serf_port = settings_.serf_port;
+  server.acl = settings_.acl;
+  server.acl.reset_file = settings_.server_dir + "/acl-bootstrap-reset";
+  server.acl.fetch = std::bind_front(ask_provider, std::ref(loop), std::ref(parts_.network));
   const JoinSettings& join = settings_.join;
   server.heartbeats = {join.min_heartbeat_ttl, join.heartbeat_grace, std::max(0.1, join.max_heartbeats_per_second),
                        join.failover_heartbeat_ttl};

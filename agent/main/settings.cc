@@ -31,6 +31,7 @@ constexpr auto kList = Spec::Kind::kList;
 const std::vector<Spec>& agent_flags() {
   static const std::vector<Spec> all{
       {"dev", kSwitch, "server and client in one, in a directory that is removed at the end"},
+      {"acl-enabled", kSwitch, "requests need a token"},
       {"server", kSwitch, "be a server"},
       {"client", kSwitch, "be a client"},
       {"config", kList, "configuration file, or directory of *.hcl and *.json; may be repeated"},
@@ -76,6 +77,7 @@ Result<> apply_flags(const Flags& flags, config::AgentConfig& config) {
   const auto set = [&](std::string_view flag, std::string& into) {
     if (flags.given(flag)) into = flags.text(flag);
   };
+  if (flags.on("acl-enabled")) config.acl.enabled = true;
   set("bind", config.bind_addr);
   set("data-dir", config.data_dir);
   set("region", config.region);
@@ -132,6 +134,19 @@ Result<> set_places(config::AgentConfig& config, Settings& settings) {
     if (!name.empty()) settings.host_names.push_back(name);
   }
   return {};
+}
+
+acl::Settings acl_of(const config::AgentConfig& config) {
+  acl::Settings out;
+  out.enabled = config.acl.enabled;
+  out.outage = std::min({config.acl.token_ttl, config.acl.policy_ttl, config.acl.role_ttl});
+  out.shortest_life = config.acl.token_min_expiration_ttl;
+  out.longest_life = config.acl.token_max_expiration_ttl;
+  out.keep_expired = config.server.acl_token_gc_threshold;
+  out.authoritative_region = config.server.authoritative_region;
+  out.replication_token = config.acl.replication_token;
+  out.reset_index = static_cast<uint64_t>(config.acl.bootstrap_reset);
+  return out;
 }
 
 client::NodeConfig node_of(const config::AgentConfig& config) {
@@ -244,6 +259,8 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.log_format = config.log_json ? LogFormat::kJson : LogFormat::kText;
   settings.shown = shown_of(config, settings, files);
   settings.encrypted = !config.server.encrypt.empty();
+  settings.acl = acl_of(config);
+  settings.machine_open = config.machine_api == "open";
   settings.node = node_of(config);
   settings.node.tls_enabled = config.tls.http;
   settings.chroot_env.insert(config.client.chroot_env.begin(), config.client.chroot_env.end());

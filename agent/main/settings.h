@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/acl/settings.h"
 #include "agent/cli/flags.h"
 #include "agent/client/artifact_fetcher.h"
 #include "agent/client/fingerprint.h"
@@ -36,6 +37,8 @@ struct Settings {
   uint16_t serf_port = 4648;
   std::string advertise_rpc;        // "HOST:PORT" by which other agents reach this one; empty: as advertise_address
   JoinSettings join;
+  acl::Settings acl;
+  bool machine_open = false;        // machine_api = "open"
   log::Level log_level = log::Level::kInfo;
   LogFormat log_format = LogFormat::kText;
   client::NodeConfig node;

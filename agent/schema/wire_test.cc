@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/schema/acl.pb.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/cluster.pb.h"
@@ -32,7 +33,7 @@ std::vector<std::string> lines() {
   std::vector<std::string> out;
   for (const auto* file : {Value::descriptor()->file(), Job::descriptor()->file(), Node::descriptor()->file(),
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
-                           QueryOptions::descriptor()->file(), AgentRequest::descriptor()->file(),
+                           QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),
                            ServerRecord::descriptor()->file(), KeyringFile::descriptor()->file(),

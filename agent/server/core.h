@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/acl/settings.h"
 #include "agent/gossip/keyring.h"
 #include "agent/raft/node.h"
 #include "agent/server/blocked_evals.h"
@@ -23,6 +24,10 @@
 #include "init/base/secret.h"
 #include "init/io/scope.h"
 #include "init/io/wait.h"
+
+namespace steppe::endpoint {
+class Caller;
+}
 
 namespace steppe::schema {
 class Evaluation;
@@ -67,6 +72,7 @@ struct Settings {
   EvalBroker::Settings broker;
   HeartbeatTable::Settings heartbeats;
   Suspects::Settings suspects;
+  acl::Settings acl;
   GcThresholds gc;
   Introduction introduction;
   raft::NodeSettings raft;          // but who it is and with whom it was founded
@@ -100,6 +106,8 @@ struct Core {
   std::function<bool(const ServerInfo&)> reaches = [](const ServerInfo&) { return true; };
   // Asks the other servers whether this one still leads; empty: there are none. "No cluster leader" when it does not.
   std::function<io::Task<endpoint::Outcome<>>(io::Deadline)> still_leads;
+  // Federation::way_to(), on a server that has one.
+  std::function<io::Task<endpoint::Outcome<std::shared_ptr<endpoint::Caller>>>(std::string, io::Deadline)> way_to_region;
   size_t blocking_queries = 0;
   bool broker_overflowed = false;  // an enqueue was refused: scan the state when there is room
 

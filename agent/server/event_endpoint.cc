@@ -82,6 +82,12 @@ void write_event(const EventLog::Entry& entry, const StateEvent& event, json::Wr
   writer.end_object();
 }
 
+bool may_see_event(const endpoint::Call& call, const StateEvent& event) {
+  if (!event.space.empty()) return (call.space() == "*" || call.space() == event.space) && call.allows(event.space);
+  if (event.topic == "NodePool") return call.identity().allows_pool(endpoint::Capability::kNodePoolRead, event.key);
+  return call.identity().allows(endpoint::Capability::kNodeRead, "");
+}
+
 // One line, or nothing when the reader wants none of it.
 std::string write_entry(const EventLog::Entry& entry, const EventFilter& filter, const endpoint::Call& call) {
   std::string line;
@@ -93,10 +99,7 @@ std::string write_entry(const EventLog::Entry& entry, const EventFilter& filter,
   writer.key("Events");
   writer.begin_array();
   for (const StateEvent& event : events_of(entry)) {
-    const bool here = event.space.empty()
-                          ? call.identity().allows(endpoint::Capability::kNodeRead, "")
-                          : (call.space() == "*" || call.space() == event.space) && call.allows(event.space);
-    if (!here || !filter.wants(event)) continue;
+    if (!may_see_event(call, event) || !filter.wants(event)) continue;
     write_event(entry, event, writer);
     any = true;
   }

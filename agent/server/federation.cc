@@ -41,6 +41,7 @@ bool Federation::Pace::due(MonoTime now) {
 Federation::Federation(Parts parts) : parts_(std::move(parts)), core_(parts_.core), scope_(core_.loop) {}
 
 void Federation::add_methods(endpoint::Dispatcher& dispatcher) {
+  core_.way_to_region = std::bind_front(&Federation::way_to, this);
   dispatcher.add<Method::kGossipExchange>(
       core_.loop, [this](const auto& request, const auto&, auto& reply) { return answer_exchange(request, reply); });
   dispatcher.add<Method::kGossipForget>(

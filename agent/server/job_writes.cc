@@ -11,6 +11,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/acl_endpoint.h"
 #include "agent/server/job_endpoint.h"
 #include "agent/server/job_items.h"
 
@@ -121,6 +122,7 @@ void preserve_counts(const std::optional<state::JobView>& existing, schema::Job*
 
 io::Task<Outcome<>> JobEndpoint::register_job(const schema::JobRegisterRequest& request, const Call& call, schema::JobRegisterReply& reply) {
   if (!request.has_job()) co_return rpc_error("missing job for registration");
+  STEPPE_CO_TRY_VOID(authorise_volumes(call, request.job()));
   schema::Job job = request.job();
   job.set_namespace_(call.space());
   co_return co_await register_prepared(std::move(job), request, call, reply);
@@ -190,6 +192,8 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
 
 io::Task<Outcome<>> JobEndpoint::deregister(const schema::JobDeregisterRequest& request, const Call& call, schema::JobDeregisterReply& reply) {
   if (request.job_id().empty()) co_return rpc_error("missing job ID for deregistering");
+  const auto holds = [&call](endpoint::Capability capability) { return call.identity().allows(capability, call.space()); };
+  if (request.purge() && !holds(endpoint::Capability::kSubmitJob) && !holds(endpoint::Capability::kPurgeJob)) co_return endpoint::permission_denied();
   schema::LogJobDeregister command;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
@@ -278,6 +282,7 @@ io::Task<Outcome<>> JobEndpoint::revert(const schema::JobRevertRequest& request,
     registration.set_job_modify_index(current->job_modify_index());
     if (auto source = job_source(snapshot, call.space(), request.job_id(), request.job_version())) *registration.mutable_submission() = *std::move(source);
   }
+  STEPPE_CO_TRY_VOID(authorise_volumes(call, job));
   co_return co_await register_prepared(std::move(job), registration, call, reply);
 }
 

@@ -26,8 +26,10 @@ namespace steppe::server {
 
 inline constexpr std::string_view kRootKeyItems = "root_key";  // RootKeyRecord by key id
 inline constexpr std::string_view kVariableItems = "variable";  // SealedItem
+inline constexpr std::string_view kTokenItems = "acl_token";  // SealedItem (acl_records.h)
+inline constexpr std::string_view kAuthMethodItems = "acl_method";  // likewise
 // All kinds whose rows are SealedItem: a full rotation encrypts them anew, and a key that one of them needs is not removed.
-inline constexpr std::string_view kSealedKinds[] = {kVariableItems};
+inline constexpr std::string_view kSealedKinds[] = {kVariableItems, kTokenItems, kAuthMethodItems};
 
 namespace root_key {
 inline constexpr std::string_view kActive = "active";

@@ -7,6 +7,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/acl_endpoint.h"
 #include "agent/server/eval_writes.h"
 #include "agent/server/garbage.h"
 #include "agent/server/node_evals.h"
@@ -51,6 +52,7 @@ void Leader::start() {
   scope_.spawn(run_heartbeats());
   scope_.spawn(run_failed_reaper());
   scope_.spawn(run_cancel_reaper());
+  if (core_.settings.acl.enabled) scope_.spawn(run_acl_duties(core_, stop_->get_token()));
   scope_.spawn(run_minute());
   scope_.spawn(evaluate_missed_nodes());
   scope_.spawn(run_garbage_collection());

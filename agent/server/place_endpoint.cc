@@ -102,6 +102,7 @@ io::Task<Outcome<>> PlaceEndpoint::list(const schema::NodePoolRequest& request, 
     const auto order = page.reverse() ? state::Order::kReverse : state::Order::kForward;
     snapshot.each_node_pool(page.reverse() ? "" : prefix, order, [&](const schema::NodePool& pool) {
       if (!pool.name().starts_with(prefix)) return page.reverse();
+      if (!call.identity().allows_pool(endpoint::Capability::kNodePoolRead, pool.name())) return true;
       if (page.take(pool.name(), [&]() -> const schema::NodePool& { return pool; }))
         show_pool(pool, reply.add_node_pools());
       return !page.done();
@@ -114,6 +115,8 @@ io::Task<Outcome<>> PlaceEndpoint::list(const schema::NodePoolRequest& request, 
 
 io::Task<Outcome<>> PlaceEndpoint::get(const schema::NodePoolRequest& request, const Call& call,
                                        schema::SingleNodePoolReply& reply) {
+  if (!call.identity().allows_pool(endpoint::Capability::kNodePoolRead, request.name()))
+    co_return endpoint::permission_denied();
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::row(Table::kNodePools, request.name())};
     reply.clear_node_pool();
@@ -127,6 +130,8 @@ io::Task<Outcome<>> PlaceEndpoint::get(const schema::NodePoolRequest& request, c
 
 io::Task<Outcome<>> PlaceEndpoint::nodes(const schema::NodePoolRequest& request, const Call& call,
                                          schema::NodeListReply& reply) {
+  if (!call.identity().allows_pool(endpoint::Capability::kNodePoolRead, request.name()))
+    co_return endpoint::permission_denied();
   if (!request.query().prefix().empty()) co_return bad_request("prefix argument not allowed");
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::whole(Table::kNodes)};
@@ -168,8 +173,10 @@ io::Task<Outcome<>> PlaceEndpoint::jobs(const schema::NodePoolRequest& request, 
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
 
-io::Task<Outcome<>> PlaceEndpoint::upsert(const schema::NodePoolUpsertRequest& request, const Call&,
+io::Task<Outcome<>> PlaceEndpoint::upsert(const schema::NodePoolUpsertRequest& request, const Call& call,
                                           schema::GenericReply& reply) {
+  if (!call.identity().allows_pool(endpoint::Capability::kNodePoolWrite, request.pool().name()))
+    co_return endpoint::permission_denied();
   STEPPE_CO_TRY_VOID(check_pool(request.pool()));
   schema::LogNodePoolUpsert command;
   schema::NodePool& pool = *command.add_pools();
@@ -184,8 +191,10 @@ io::Task<Outcome<>> PlaceEndpoint::upsert(const schema::NodePoolUpsertRequest& r
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> PlaceEndpoint::remove(const schema::NodePoolDeleteRequest& request, const Call&,
+io::Task<Outcome<>> PlaceEndpoint::remove(const schema::NodePoolDeleteRequest& request, const Call& call,
                                           schema::GenericReply& reply) {
+  if (!call.identity().allows_pool(endpoint::Capability::kNodePoolDelete, request.name()))
+    co_return endpoint::permission_denied();
   const std::string& name = request.name();
   if (name == "all" || name == "default") {
     co_return endpoint::rpc_error(std::format("deleting node pool \"{}\" is not allowed", name));

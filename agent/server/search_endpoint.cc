@@ -104,6 +104,9 @@ auto visit_ids(const endpoint::Call& call, const IdPrefix& prefix, Collector& fo
 }
 
 bool may_read_nodes(const endpoint::Call& call) { return call.identity().allows(endpoint::Capability::kNodeRead, ""); }
+bool may_read_pool(const endpoint::Call& call, const schema::NodePool& pool) {
+  return call.identity().allows_pool(endpoint::Capability::kNodePoolRead, pool.name());
+}
 
 void find_uuids(const Snapshot& snapshot, const endpoint::Call& call, Table table, const IdPrefix& prefix,
                 Collector& found) {
@@ -131,7 +134,7 @@ void find_names(const Snapshot& snapshot, const endpoint::Call& call, Table tabl
                       });
   } else if (table == Table::kNodePools) {
     snapshot.each_node_pool(prefix, state::Order::kForward, [&](const schema::NodePool& pool) {
-      return pool.name().starts_with(prefix) && found.add(pool.name());
+      return pool.name().starts_with(prefix) && (!may_read_pool(call, pool) || found.add(pool.name()));
     });
   } else {
     found.add("default");  // the one namespace
@@ -243,6 +246,7 @@ void look_at_context(const Snapshot& snapshot, const endpoint::Call& call, const
       break;
     case Table::kNodePools:
       snapshot.each_node_pool("", order, visit_some<schema::NodePool>(seen, more, [&](const schema::NodePool& pool) {
+                                if (!may_read_pool(call, pool)) return false;
                                 search.look("node_pools", pool.name(), {pool.name()});
                                 return true;
                               }));

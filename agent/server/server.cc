@@ -1,5 +1,6 @@
 #include "agent/server/server.h"
 
+#include "agent/server/acl_endpoint.h"
 #include "agent/server/cluster_endpoint.h"
 #include "agent/server/deployment_endpoint.h"
 #include "agent/server/event_endpoint.h"
@@ -22,6 +23,7 @@ struct Server::Parts {
         applier(core),
         leader(core, applier),
         updates(core),
+        acls(core),
         jobs(core),
         nodes(core, updates),
         objects(core),
@@ -42,6 +44,7 @@ struct Server::Parts {
   PlanApplier applier;
   Leader leader;
   UpdateBatcher updates;
+  AclEndpoint acls;
   JobEndpoint jobs;
   NodeEndpoint nodes;
   ObjectEndpoint objects;
@@ -59,6 +62,7 @@ Server::Server(io::Loop& loop, Rng& rng, log::Logger log, telemetry::Registry& m
 Server::~Server() = default;
 
 void Server::add_methods(endpoint::Dispatcher& dispatcher) {
+  parts_->acls.add_methods(dispatcher);
   parts_->jobs.add_methods(dispatcher);
   parts_->nodes.add_methods(dispatcher);
   parts_->objects.add_methods(dispatcher);

@@ -1,5 +1,6 @@
 #include "agent/server/ways.h"
 
+#include "agent/server/acl_endpoint.h"
 #include "agent/server/federation.h"
 
 namespace steppe::server {
@@ -26,6 +27,18 @@ std::optional<std::string> Ways::node_of_alloc(std::string_view alloc_id) {
   const auto alloc = replica_->snapshot().alloc(*id);
   if (!alloc) return std::nullopt;
   return alloc->node_id().text();
+}
+
+std::string Ways::space_of_alloc(std::string_view alloc_id) {
+  const auto id = AllocId::parse(alloc_id);
+  if (!serves() || !id.ok()) return {};
+  const state::Snapshot snapshot = replica_->snapshot();
+  const auto alloc = snapshot.alloc(*id);
+  return alloc ? std::string(alloc->ns()) : std::string();
+}
+
+std::string Ways::authority_for(endpoint::Method method, const endpoint::Message& request) {
+  return serves() ? acl_authority_for(replica_->core(), method, request) : std::string();
 }
 
 std::shared_ptr<endpoint::Caller> Ways::node(std::string_view node_id) {

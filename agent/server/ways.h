@@ -27,6 +27,8 @@ class Ways final : public endpoint::Reach {
   io::Task<Result<>> changed(io::Deadline deadline) override;
   io::Task<Result<>> catch_up(io::Deadline deadline) override { return replica_->catch_up(std::move(deadline)); }
   std::optional<std::string> node_of_alloc(std::string_view alloc_id) override;
+  std::string space_of_alloc(std::string_view alloc_id) override;
+  std::string authority_for(endpoint::Method method, const endpoint::Message& request) override;
   bool is_own_node(std::string_view node_id) override { return own_node_() == node_id; }
   std::shared_ptr<endpoint::Caller> node(std::string_view node_id) override;
   std::vector<std::shared_ptr<endpoint::Caller>> other_servers() override;

@@ -117,5 +117,5 @@ security {
 # The agent's own configuration, in the words of Nomad's: https://developer.hashicorp.com/nomad/docs/configuration
 # Without this block only tasks on the machine reach its API: no `steppe` from elsewhere does.
 agent {
-  bind_addr = "0.0.0.0" # or one address of the machine, "{{ GetInterfaceIP \"eth0\" }}"; who reaches it may do everything: there are no ACLs yet
+  bind_addr = "0.0.0.0" # or one address of the machine, "{{ GetInterfaceIP \"eth0\" }}"; who reaches it may do everything, unless acl { enabled = true } stands here
 }

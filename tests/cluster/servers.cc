@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <format>
 
+#include "agent/server/acl_records.h"
 #include "agent/server/federation.h"
 #include "agent/state/table.h"
 #include "init/base/assert.h"
@@ -56,7 +57,10 @@ void SimServer::boot(const Options& options) {
   program->raft_directory = raft_disk_.mount();
   program->network = network_.host(ip_);
   program->resolver = endpoint::open_resolver();
-  program->dispatcher = std::make_unique<endpoint::Dispatcher>(*program->resolver, own_loop_);
+  if (options.acl.enabled) program->resolver = std::make_unique<acl::Resolver>(own_loop_, options.acl.outage);
+  if (options.seams.judges) program->judges = options.seams.judges(*program);
+  const endpoint::Resolver& judges = program->judges != nullptr ? *program->judges : *program->resolver;
+  program->dispatcher = std::make_unique<endpoint::Dispatcher>(judges, own_loop_);
   endpoint::Caller* answers = program->dispatcher.get();
   if (options.seams.answers) program->answers = options.seams.answers(*program);
   if (program->answers != nullptr) answers = program->answers.get();
@@ -75,6 +79,7 @@ void SimServer::boot(const Options& options) {
   settings.region = options.region;
   settings.rpc_address = ip_ + ":4647";
   settings.node_address = ip_;
+  settings.acl = options.acl;
   if (options.seams.settings) options.seams.settings(settings);
   const server::ServerInfo own{.name = name,
                                .region = options.region,
@@ -105,6 +110,10 @@ void SimServer::boot(const Options& options) {
   program->operators = std::make_unique<server::RaftEndpoint>(*program->replica, own_loop_);
   program->operators->add_methods(*program->dispatcher);
   program->ways.attach(*program->mesh, program->replica.get());
+  if (options.acl.enabled) {
+    program->acl_records = std::make_unique<server::AclRecords>(program->replica->core());
+    static_cast<acl::Resolver&>(*program->resolver).attach(*program->router, program->acl_records.get());
+  }
   program_ = program;
   io::start_root(own_loop_, bring_up(std::move(program)), [] {});
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/acl/resolver.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/mesh/mesh.h"
@@ -35,6 +36,7 @@ class SimServer {
     std::function<std::unique_ptr<endpoint::Caller>(Program&)> answers;  // instead of the Dispatcher
     std::function<std::unique_ptr<endpoint::Reach>(Program&)> reach;     // instead of the Ways
     std::function<void(server::Settings&)> settings;
+    std::function<std::unique_ptr<endpoint::Resolver>(Program&)> judges = {};  // instead of the Resolver
   };
   struct Options {
     int64_t expects = 3;
@@ -46,6 +48,7 @@ class SimServer {
     size_t target = 3;
     bool discard_alone = false;
     bool trace = false;
+    acl::Settings acl = {};
     Seams seams = {};
   };
   // Starts the program; false when it ended with an error, which `failure` has.
@@ -116,6 +119,7 @@ struct SimServer::Program {
   std::unique_ptr<io::Network> network;
   telemetry::Registry metrics;
   std::unique_ptr<endpoint::Resolver> resolver;
+  std::unique_ptr<endpoint::Resolver> judges;  // before the resolver, when a test put something there
   std::unique_ptr<endpoint::Dispatcher> dispatcher;
   std::unique_ptr<endpoint::Caller> answers;  // before the dispatcher, when a test put something there
   server::Ways ways{[] { return std::string(); }};
@@ -123,6 +127,7 @@ struct SimServer::Program {
   std::unique_ptr<endpoint::Router> router;
   std::unique_ptr<mesh::Mesh> mesh;
   std::unique_ptr<server::Replica> replica;
+  std::unique_ptr<acl::Records> acl_records;  // with ACLs
   std::unique_ptr<server::RaftEndpoint> operators;
   bool begun = false;  // start() has returned
 };

@@ -1,0 +1,273 @@
+#include "agent/acl/policy.h"
+
+#include <algorithm>
+#include <format>
+#include <optional>
+#include <set>
+#include <span>
+
+#include "agent/endpoint/identity.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/value.pb.h"
+#include "init/base/text.h"
+#include "init/hcl/parser.h"
+
+namespace steppe::acl {
+namespace {
+
+using enum endpoint::Capability;
+using endpoint::VariableAccess;
+using endpoint::VolumeAccess;
+
+static_assert(rights_of(kCount) <= kOtherRight);
+
+// A policy in either syntax. A block's label is a block inside it, as in JSON.
+struct Item {
+  enum class Kind : uint8_t { kBlock, kText, kList, kOther };
+  std::string key;
+  Kind kind = Kind::kBlock;
+  std::vector<std::string> texts = {};
+  std::vector<Item> items = {};
+};
+
+Error faulty(std::string why) { return {Code::kInvalid, std::move(why)}; }
+
+std::optional<std::string> literal_text(const hcl::Expr& expr) {
+  const auto* literal = std::get_if<hcl::LiteralExpr>(&expr.node);
+  if (literal == nullptr || literal->value.kind() != hcl::Kind::kString) return std::nullopt;
+  return literal->value.string();
+}
+
+Item item_of(std::string key, const hcl::Expr& expr) {
+  Item item{.key = std::move(key), .kind = Item::Kind::kOther};
+  if (std::optional<std::string> text = literal_text(expr)) {
+    item.kind = Item::Kind::kText;
+    item.texts.push_back(*std::move(text));
+  } else if (const auto* list = std::get_if<hcl::TupleExpr>(&expr.node)) {
+    for (const hcl::ExprPtr& one : list->items) {
+      std::optional<std::string> member = literal_text(*one);
+      if (!member) return item;
+      item.texts.push_back(*std::move(member));
+    }
+    item.kind = Item::Kind::kList;
+  } else if (const auto* object = std::get_if<hcl::ObjectExpr>(&expr.node)) {
+    item.kind = Item::Kind::kBlock;
+    for (const auto& one : object->items)
+      item.items.push_back(item_of(literal_text(*one.key).value_or(""), *one.value));
+  }
+  return item;
+}
+
+std::vector<Item> items_of(const hcl::Body& body) {
+  std::vector<Item> out;
+  for (const hcl::Attribute& attribute : body.attributes) out.push_back(item_of(attribute.name, *attribute.expr));
+  for (const hcl::Block& block : body.blocks) {
+    Item& item = out.emplace_back(Item{.key = block.type});
+    if (block.labels.size() > 1) item.kind = Item::Kind::kOther;
+    else if (block.labels.empty()) item.items = items_of(block.body);
+    else item.items.push_back({.key = block.labels[0].text, .items = items_of(block.body)});
+  }
+  return out;
+}
+
+// A list of objects is several blocks of one name.
+void add_json(const std::string& key, const schema::Value& value, std::vector<Item>& out) {
+  const auto& list = value.list().items();
+  if (!list.empty() && std::ranges::all_of(list, &schema::Value::has_object)) {
+    for (const schema::Value& one : list) add_json(key, one, out);
+    return;
+  }
+  Item item{.key = key, .kind = Item::Kind::kOther};
+  if (value.has_object()) {
+    item.kind = Item::Kind::kBlock;
+    for (const auto& [name, inner] : value.object().fields()) add_json(name, inner, item.items);
+    std::ranges::stable_sort(item.items, {}, &Item::key);
+  } else if (value.has_text()) {
+    item.kind = Item::Kind::kText;
+    item.texts.push_back(value.text());
+  } else if (value.has_list() && std::ranges::all_of(list, &schema::Value::has_text)) {
+    item.kind = Item::Kind::kList;
+    for (const schema::Value& one : list) item.texts.push_back(one.text());
+  }
+  out.push_back(std::move(item));
+}
+
+Result<std::vector<Item>> read_items(std::string_view text) {
+  if (trim(text).starts_with('{')) {
+    schema::Value value;
+    STEPPE_TRY_VOID(schema::read_json(text, &value));
+    std::vector<Item> whole;
+    add_json("", value, whole);
+    return std::move(whole.front().items);
+  }
+  const hcl::Source source{"policy", std::string(text)};
+  hcl::Diagnostics diagnostics;
+  const hcl::Body body = hcl::parse_body(source, diagnostics, hcl::Dialect::kConfiguration);
+  if (diagnostics.has_errors()) return diagnostics.to_error();
+  return items_of(body);
+}
+
+struct Word {
+  std::string_view text;
+  Rights rights;
+};
+
+constexpr Rights kScalingReads = rights_of(kReadJob, kReadJobScaling, kListScalingPolicies, kReadScalingPolicy);
+constexpr Rights kJobReads = kScalingReads | rights_of(kListJobs, kParseJob);
+constexpr Rights kJobWrites =
+    rights_of(kScaleJob, kSubmitJob, kDispatchJob, kReadLogs, kReadFs, kAllocExec, kAllocLifecycle);
+constexpr Rights kOperatorReads = rights_of(kOperatorRead, kKeyringRead);
+constexpr Rights kOperatorWrites = rights_of(kOperatorWrite, kSnapshotSave, kKeyringRotate, kKeyringDelete);
+constexpr Rights kMountAnyhow = rights_of(VolumeAccess::kReadOnly, VolumeAccess::kReadWrite);
+
+// Beside the namespaced ones of endpoint::Capability.
+constexpr Word kNamespaceWords[] = {
+    {"sentinel-override", kOtherRight},    {"submit-recommendation", kOtherRight},
+    {"csi-register-plugin", kOtherRight},  {"csi-write-volume", kOtherRight},
+    {"csi-read-volume", kOtherRight},      {"csi-list-volume", kOtherRight},
+    {"csi-mount-volume", kOtherRight},     {"host-volume-create", kOtherRight},
+    {"host-volume-register", kOtherRight}, {"host-volume-read", kOtherRight},
+    {"host-volume-write", kOtherRight},    {"host-volume-delete", kOtherRight},
+    {"unblock-deployment", kOtherRight},   {"cancel-deployment", kOtherRight},
+    {"pause-allocation", kOtherRight},     {"delete-service-registration", kOtherRight}};
+constexpr Word kPathWords[] = {{"list", rights_of(VariableAccess::kList)},
+                               {"read", rights_of(VariableAccess::kRead, VariableAccess::kList)},
+                               {"write", rights_of(VariableAccess::kWrite)},
+                               {"destroy", rights_of(VariableAccess::kDestroy)}};
+constexpr Word kPoolWords[] = {
+    {"read", rights_of(kNodePoolRead)}, {"write", rights_of(kNodePoolWrite)}, {"delete", rights_of(kNodePoolDelete)}};
+constexpr Word kVolumeWords[] = {{"mount-readonly", rights_of(VolumeAccess::kReadOnly)},
+                                 {"mount-readwrite", kMountAnyhow}};
+constexpr Word kOperatorWords[] = {{"snapshot-save", rights_of(kSnapshotSave)},
+                                   {"keyring-read", rights_of(kKeyringRead)},
+                                   {"keyring-rotate", rights_of(kKeyringRotate)},
+                                   {"keyring-delete", rights_of(kKeyringDelete)},
+                                   {"license-read", kOtherRight}};
+constexpr Word kSentinelWords[] = {
+    {"sentinel-read", kOtherRight}, {"sentinel-submit", kOtherRight}, {"sentinel-delete", kOtherRight}};
+
+// A kind of block: what `policy = "read"` and "write" mean in it, and its capabilities beside "deny".
+struct BlockForm {
+  std::string_view key;
+  Area area;
+  Rights read, write;
+  std::span<const Word> words = {};
+};
+constexpr BlockForm kBlockForms[] = {
+    {"namespace", Area::kNamespace, kJobReads, kJobReads | kJobWrites, kNamespaceWords},
+    {"node_pool", Area::kNodePool, rights_of(kNodePoolRead), rights_of(kNodePoolRead, kNodePoolWrite, kNodePoolDelete),
+     kPoolWords},
+    {"host_volume", Area::kHostVolume, rights_of(VolumeAccess::kReadOnly), kMountAnyhow, kVolumeWords},
+    {"node", Area::kCluster, rights_of(kNodeRead), rights_of(kNodeRead, kNodeWrite)},
+    {"agent", Area::kCluster, rights_of(kAgentRead), rights_of(kAgentRead, kAgentWrite)},
+    {"operator", Area::kCluster, kOperatorReads, kOperatorReads | kOperatorWrites, kOperatorWords},
+    {"quota", Area::kCluster, rights_of(kQuotaRead), rights_of(kQuotaRead, kQuotaWrite)},
+    {"plugin", Area::kCluster, kOtherRight, kOtherRight},
+    {"sentinel", Area::kCluster, kOtherRight, kOtherRight, kSentinelWords}};
+constexpr BlockForm kPathForm{"path", Area::kVariable, 0, 0, kPathWords};
+
+Result<Rights> rights_of_policy(const BlockForm& form, const std::string& word) {
+  if (word == "deny") return kDeny;
+  if (word == "read") return form.read;
+  if (word == "write") return form.write;
+  if (word == "scale" && form.area == Area::kNamespace) return kScalingReads | rights_of(kScaleJob);
+  if (word == "list" && form.key == "plugin") return kOtherRight;
+  if (word.empty() && !form.words.empty()) return Rights{0};
+  return faulty(std::format("Invalid {} policy '{}'", form.key, word));
+}
+
+Result<Rights> rights_of_capability(const BlockForm& form, const std::string& word) {
+  if (word == "deny") return kDeny;
+  if (const auto known = std::ranges::find(form.words, word, &Word::text); known != form.words.end())
+    return known->rights;
+  for (unsigned i = 0; form.area == Area::kNamespace && i <= static_cast<unsigned>(kLastNamespaced); ++i) {
+    if (endpoint::capability_name(static_cast<endpoint::Capability>(i)) == word) return rights_of(i);
+  }
+  return faulty(std::format("Invalid {} capability '{}'", form.key, word));
+}
+
+Result<> check_label(const BlockForm& form, const std::string& label) {
+  if (form.area == Area::kVariable) {
+    if (!label.empty() && !label.starts_with('/')) return {};
+    return faulty(std::format("Invalid variable path \"{}\": it must not be empty or start with '/'", label));
+  }
+  constexpr size_t kLongestLabel = 128;
+  const bool plain = std::ranges::all_of(label, [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_' ||
+           c == '*';
+  });
+  if (plain && !label.empty() && label.size() <= kLongestLabel) return {};
+  return faulty(std::format("Invalid {} name '{}'", form.key, label));
+}
+
+Result<> add_labelled(const BlockForm& form, const Item& block, const std::string& space, std::vector<Rule>& rules);
+
+Result<> add_variables(const Item& block, const std::string& space, std::vector<Rule>& rules) {
+  if (block.items.empty())
+    return faulty(std::format("Invalid variable policy: no variable paths in namespace {}", space));
+  for (const Item& item : block.items) {
+    if (lower(item.key) != kPathForm.key) return faulty(std::format("Invalid key '{}' in variables", item.key));
+    STEPPE_TRY_VOID(add_labelled(kPathForm, item, space, rules));
+  }
+  return {};
+}
+
+// The inside of one block. `rule` says what it is about.
+Result<> add_rule(const BlockForm& form, const Item& block, Rule rule, std::vector<Rule>& rules) {
+  for (const Item& item : block.items) {
+    const std::string key = lower(item.key);
+    if (key == "policy" && item.kind == Item::Kind::kText && form.area != Area::kVariable) {
+      STEPPE_TRY(const Rights rights, rights_of_policy(form, item.texts[0]));
+      rule.rights |= rights;
+    } else if (key == "capabilities" && item.kind == Item::Kind::kList && !form.words.empty()) {
+      for (const std::string& word : item.texts) {
+        STEPPE_TRY(const Rights rights, rights_of_capability(form, word));
+        rule.rights |= rights;
+      }
+    } else if (key == "variables" && item.kind == Item::Kind::kBlock && form.area == Area::kNamespace) {
+      STEPPE_TRY_VOID(add_variables(item, rule.name, rules));
+    } else {
+      return faulty(std::format("Invalid key or value '{}' in {}", item.key, form.key));
+    }
+  }
+  if (form.words.empty() && rule.rights == 0) return faulty(std::format("Invalid {} policy ''", form.key));
+  rules.push_back(std::move(rule));
+  return {};
+}
+
+Result<> add_labelled(const BlockForm& form, const Item& block, const std::string& space, std::vector<Rule>& rules) {
+  const auto is_block = [](const Item& item) { return item.kind == Item::Kind::kBlock; };
+  if (block.items.empty() || !std::ranges::all_of(block.items, is_block))
+    return faulty(std::format("Invalid {0} block: it needs one label, as in {0} \"name\" {{ ... }}", form.key));
+  for (const Item& named : block.items) {
+    STEPPE_TRY_VOID(check_label(form, named.key));
+    const bool of_path = form.area == Area::kVariable;
+    Rule rule{.area = form.area, .name = of_path ? space : named.key, .path = of_path ? named.key : ""};
+    STEPPE_TRY_VOID(add_rule(form, named, std::move(rule), rules));
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::vector<Rule>> parse_policy(std::string_view text) {
+  std::vector<Rule> rules;
+  if (text.empty()) return rules;
+  if (text.size() > kLongestPolicy) return faulty(std::format("Invalid policy: longer than {} bytes", kLongestPolicy));
+  const Result<std::vector<Item>> items = read_items(text);
+  if (!items.ok()) return faulty("Failed to parse ACL Policy: " + items.error().message());
+  std::set<std::string_view> seen;
+  for (const Item& item : *items) {
+    const auto* form = std::ranges::find(kBlockForms, lower(item.key), &BlockForm::key);
+    const bool known = form != std::end(kBlockForms) && item.kind == Item::Kind::kBlock;
+    if (!known || (form->area == Area::kCluster && !seen.insert(form->key).second))
+      return faulty("Invalid or duplicate policy keys: " + item.key);
+    if (form->area != Area::kCluster) STEPPE_TRY_VOID(add_labelled(*form, item, {}, rules));
+    else
+      STEPPE_TRY_VOID(add_rule(*form, item, {.area = form->area, .name = std::string(form->key), .path = {}}, rules));
+  }
+  if (rules.empty()) return faulty("Invalid policy: it has no rules");
+  return rules;
+}
+
+}  // namespace steppe::acl

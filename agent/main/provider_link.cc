@@ -1,0 +1,78 @@
+#include "agent/main/provider_link.h"
+
+#include <format>
+
+#include "agent/http/client.h"
+#include "agent/tls/tls_stream.h"
+#include "init/base/text.h"
+#include "init/io/epoll_loop.h"
+#include "init/io/resolve.h"
+
+namespace steppe::agent {
+namespace {
+
+constexpr Duration kProviderAnswersWithin = std::chrono::seconds(10);
+
+struct ProviderPlace {
+  bool secure = false;
+  std::string authority, host;
+  uint16_t port = 0;
+  http::Request request;
+};
+
+Result<ProviderPlace> place_of_provider(std::string_view url) {
+  const Error unusable(Code::kInvalid, std::format("\"{}\" is no http or https URL", url));
+  ProviderPlace place;
+  place.secure = url.starts_with("https://");
+  if ((!place.secure && !url.starts_with("http://")) || url.find_first_of(" \r\n\t") != std::string_view::npos)
+    return unusable;
+  url.remove_prefix(url.find("//") + 2);
+  place.authority = url.substr(0, url.find_first_of("/?"));
+  url.remove_prefix(place.authority.size());
+  const size_t mark = url.find('?');
+  place.request.path = url.starts_with('/') ? url.substr(0, mark) : "/";
+  if (mark != std::string_view::npos) {
+    STEPPE_TRY(place.request.query, http::Query::parse(url.substr(mark + 1)));
+  }
+  const size_t colon = place.authority.ends_with(']') ? std::string::npos : place.authority.rfind(':');
+  place.host = place.authority.substr(0, colon);
+  if (place.host.starts_with('[') && place.host.ends_with(']'))
+    place.host = place.host.substr(1, place.host.size() - 2);
+  uint64_t port = place.secure ? 443 : 80;
+  if (colon != std::string::npos) port = parse_uint(place.authority.substr(colon + 1)).value_or(0);
+  if (place.host.empty() || port == 0 || port > UINT16_MAX) return unusable;
+  place.port = static_cast<uint16_t>(port);
+  return place;
+}
+
+}  // namespace
+
+io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network, acl::WebRequest asked) {
+  STEPPE_CO_TRY(ProviderPlace place, place_of_provider(asked.url));
+  if (asked.authorization.reveal().find_first_of("\r\n") != std::string::npos)
+    co_return Error(Code::kInvalid, "the provider's access token has a line break");
+  const io::Deadline deadline = io::Deadline::in(loop, kProviderAnswersWithin);
+  auto look_up = [host = place.host, port = place.port] { return io::resolve(host, port); };
+  STEPPE_CO_TRY(std::vector<io::Address> addresses, co_await io::run_blocking(loop, std::move(look_up)));
+  http::Target target{std::move(addresses), place.authority};
+  if (place.secure) {
+    target.secure = [host = place.host, pem = asked.authority](std::unique_ptr<io::Stream> stream, io::Deadline until) {
+      tls::ClientTls trust;
+      trust.authority = pem;
+      return tls::start_tls(std::move(stream), host, std::move(trust), std::move(until));
+    };
+  }
+  http::Request& request = place.request;
+  request.method = asked.form.empty() ? "GET" : "POST";
+  request.body = asked.form.reveal();
+  request.headers.emplace_back("Accept", "application/json");
+  if (!asked.form.empty()) request.headers.emplace_back("Content-Type", "application/x-www-form-urlencoded");
+  if (!asked.authorization.empty()) request.headers.emplace_back("Authorization", asked.authorization.reveal());
+  http::Client client(loop, network, io::system_rng(), std::move(target), {.body = Bytes::mib(1)});
+  STEPPE_CO_TRY(http::Response response, co_await client.call(std::move(request), deadline));
+  if (response.status != 200)
+    co_return Error(Code::kUnavailable, std::format("{} answers {}", place.host, response.status));
+  co_return std::move(response.body);
+}
+
+}  // namespace steppe::agent

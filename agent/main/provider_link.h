@@ -1,0 +1,15 @@
+#pragma once
+
+#include <string>
+
+#include "agent/acl/settings.h"
+#include "init/io/loop.h"
+#include "init/io/stream.h"
+
+namespace steppe::agent {
+
+// acl::Settings::fetch over HTTP or HTTPS: 10 s and 1 MiB at most, no redirects, no proxy. kUnavailable for a status other
+// than 200; its body is not told, since anybody may cause the question.
+io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network, acl::WebRequest asked);
+
+}  // namespace steppe::agent

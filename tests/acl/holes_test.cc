@@ -1,0 +1,247 @@
+// Holes that were published of Nomad's ACLs. Each has a probe, which must find nothing in the product, and must find the hole
+// in a server that has it planted.
+#include "agent/schema/api.pb.h"
+#include "agent/server/acl_records.h"
+#include "tests/acl/guarded.h"
+
+namespace steppe::cluster {
+namespace {
+
+using namespace std::chrono_literals;
+using endpoint::Capability;
+using endpoint::Method;
+using endpoint::Outcome;
+
+enum class Hole : uint8_t {
+  kNone,
+  kAnyNamespaceWillDo,
+  kSearchIsOpen,
+  kJudgedOnlyAtTheStart,
+  kForwardedIsTrusted,
+  kNoPolicyIsManagement,
+  kLabelIsGuessed,
+  kBodyNamesTheNamespace,
+};
+
+class HoledIdentity final : public endpoint::Identity {
+ public:
+  HoledIdentity(acl::IdentityPtr real, Hole hole) : real_(std::move(real)), hole_(hole) {}
+  std::string_view name() const override { return real_->name(); }
+  bool allows(Capability capability, std::string_view space) const override {
+    return hole_ == Hole::kAnyNamespaceWillDo ? real_->allows_somewhere(capability) : real_->allows(capability, space);
+  }
+  bool allows_somewhere(Capability capability) const override { return real_->allows_somewhere(capability); }
+  bool allows_pool(Capability capability, std::string_view pool) const override {
+    return hole_ == Hole::kSearchIsOpen || real_->allows_pool(capability, pool);
+  }
+
+ private:
+  acl::IdentityPtr real_;
+  Hole hole_;
+};
+
+// Of a leader, which never has to wait for an answer.
+class HoledResolver final : public endpoint::Resolver {
+ public:
+  HoledResolver(const endpoint::Resolver& real, Hole hole) : real_(real), hole_(hole) {}
+  Outcome<acl::IdentityPtr> resolve(const Secret& token) const override { return real_.resolve(token); }
+  Outcome<acl::IdentityPtr> known(const endpoint::Asking& asking) const override {
+    STEPPE_TRY(acl::IdentityPtr who, real_.known(asking));
+    const bool forwarded = asking.context.hops > 0 && asking.context.token.empty();
+    const bool bare = !who->accessor().empty() && !who->allows_somewhere(Capability::kReadJob);
+    if ((hole_ == Hole::kForwardedIsTrusted && forwarded) || (hole_ == Hole::kNoPolicyIsManagement && bare))
+      return endpoint::management_identity("hole");
+    return acl::IdentityPtr(std::make_shared<HoledIdentity>(std::move(who), hole_));
+  }
+  bool enforces() const override { return hole_ != Hole::kJudgedOnlyAtTheStart; }
+
+ private:
+  const endpoint::Resolver& real_;
+  Hole hole_;
+};
+
+class HoledAnswers final : public endpoint::Caller {
+ public:
+  HoledAnswers(endpoint::Caller& real, Hole hole) : real_(real), hole_(hole) {}
+  io::Task<Outcome<std::unique_ptr<endpoint::Message>>> call(Method method, const endpoint::Message& request,
+                                                             endpoint::CallContext context) override {
+    const std::unique_ptr<endpoint::Message> changed(request.New());
+    changed->CopyFrom(request);
+    if (hole_ == Hole::kLabelIsGuessed && method == Method::kACLUpsertPolicies) {
+      std::string& rules = *static_cast<schema::ACLPolicyRequest&>(*changed).mutable_policy()->mutable_rules();
+      if (rules.starts_with("namespace {")) rules.insert(rules.find('{'), "\"default\" ");
+    }
+    if (hole_ == Hole::kBodyNamesTheNamespace && method == Method::kJobRegister) {
+      STEPPE_CO_TRY_VOID(co_await real_.judge(method, request, context, {}));
+      static_cast<schema::JobRegisterRequest&>(*changed).mutable_write()->clear_namespace_();
+      context.token = root_;
+    }
+    auto reply = co_await real_.call(method, *changed, std::move(context));
+    if (reply.ok() && method == Method::kACLBootstrap)
+      root_ = Secret(static_cast<schema::ACLReply&>(**reply).token().secret_id());
+    co_return reply;
+  }
+  io::Task<Outcome<std::unique_ptr<endpoint::Stream>>> open(Method method, const endpoint::Message& request,
+                                                            endpoint::CallContext context) override {
+    return real_.open(method, request, std::move(context));
+  }
+
+ private:
+  endpoint::Caller& real_;
+  Hole hole_;
+  Secret root_;
+};
+
+// `leaks` says whether it got what it must not.
+void probe(Hole hole, const std::function<bool(Guarded&)>& leaks) {
+  {
+    Guarded product;
+    EXPECT_FALSE(leaks(product)) << "the product has the hole";
+  }
+  SimServer::Options options = guarded_options();
+  options.seams.judges = [hole](SimServer::Program& program) {
+    return std::make_unique<HoledResolver>(*program.resolver, hole);
+  };
+  options.seams.answers = [hole](SimServer::Program& program) {
+    return std::make_unique<HoledAnswers>(*program.dispatcher, hole);
+  };
+  Guarded planted(options);
+  EXPECT_TRUE(leaks(planted)) << "the probe does not find the hole";
+}
+
+const std::string kWritesOther = R"(namespace "other" { policy = "write" })";
+
+// The events that a token gets, of a job that comes a second after `meanwhile`.
+std::string events_seen(Guarded& cluster, const std::string& token, const std::function<void()>& meanwhile) {
+  SimServer& server = cluster.servers[0];
+  schema::EventStreamRequest request;
+  request.mutable_query()->set_namespace_("*");
+  endpoint::CallContext context{
+      .home = &server.loop(), .token = Secret(token), .peer = {endpoint::CertificateRole::kServer, ""}};
+  const auto stream =
+      finish(cluster.servers.loop, server.router().open(Method::kEventStream, request, context)).value();
+  meanwhile();
+  cluster.servers.loop.run_for(1s);
+  cluster.job("marked");
+  std::string seen;
+  while (true) {
+    const auto piece = finish(cluster.servers.loop, stream->receive(io::Deadline::in(server.loop(), 2s)));
+    if (!piece.ok() || *piece == nullptr) return seen;
+    seen += (*piece)->payload();
+  }
+}
+
+TEST(AclHoles, Cve2019_16742_ObjectsOfAnotherNamespaceById) {
+  probe(Hole::kAnyNamespaceWillDo, [](Guarded& cluster) {
+    const std::string eval = cluster.job("marked");
+    const std::string token = cluster.token(kWritesOther).secret;
+    return cluster.ask(token, "GET /v1/evaluation/" + eval + "?namespace=other").status != 403 ||
+           cluster.ask(token, "GET /v1/jobs?namespace=*").body != "[]" ||
+           cluster.ask(token, "GET /v1/evaluations?namespace=*").body != "[]";
+  });
+}
+
+TEST(AclHoles, Cve2025_0937_EventsOfAllNamespaces) {
+  probe(Hole::kAnyNamespaceWillDo, [](Guarded& cluster) {
+    return events_seen(cluster, cluster.token(kWritesOther).secret, [] {}).contains("marked");
+  });
+}
+
+TEST(AclHoles, Cve2023_3300_SearchFindsWhatListsHide) {
+  const auto finds = [](const std::string& context) {
+    return [context](Guarded& cluster) {
+      cluster.job("marked");
+      cluster.must("PUT /v1/node/pools", R"({"Name": "marked"})");
+      const std::string token = cluster.token(kWritesOther).secret;
+      const std::string body = std::format(R"({{"Prefix": "mark", "Text": "mark", "Context": "{}"}})", context);
+      return cluster.ask(token, "POST /v1/search?namespace=*", body).body.contains("marked") ||
+             cluster.ask(token, "POST /v1/search/fuzzy?namespace=*", body).body.contains("marked");
+    };
+  };
+  probe(Hole::kSearchIsOpen, finds("node_pools"));
+  probe(Hole::kAnyNamespaceWillDo, finds("jobs"));
+}
+
+TEST(AclHoles, Cve2022_3867_AStreamOutlivesItsToken) {
+  probe(Hole::kJudgedOnlyAtTheStart, [](Guarded& cluster) {
+    const auto expiring = cluster.token(kReadsDefault, R"(, "ExpirationTTL": "1m")");
+    return events_seen(cluster, expiring.secret, [&] { cluster.servers.loop.shift_wall(1min); }).contains("marked");
+  });
+  probe(Hole::kJudgedOnlyAtTheStart, [](Guarded& cluster) {
+    const auto narrowed = cluster.token(kReadsDefault);
+    return events_seen(cluster, narrowed.secret, [&] { cluster.policy(narrowed.policy, kWritesOther); })
+        .contains("marked");
+  });
+}
+
+TEST(AclHoles, ABlockingQueryOutlivesItsToken) {
+  for (const bool deleted : {true, false}) {
+    probe(Hole::kJudgedOnlyAtTheStart, [deleted](Guarded& cluster) {
+      const auto token = cluster.token(kReadsDefault);
+      std::optional<http::Response> answer;
+      io::start_root(cluster.servers.loop,
+                     keep_result(cluster.api->begin(token.secret, "GET /v1/jobs?namespace=*&index=1"), answer), [] {});
+      cluster.servers.loop.run_for(1s);
+      EXPECT_FALSE(answer.has_value());
+      if (deleted) cluster.must("DELETE /v1/acl/token/" + token.accessor);
+      else cluster.policy(token.policy, kWritesOther);
+      cluster.job("marked");
+      EXPECT_TRUE(cluster.servers.run_until([&] { return answer.has_value(); }, 10min));
+      return answer->body.contains("marked");
+    });
+  }
+}
+
+TEST(AclHoles, Cve2023_1782_AClientAgentVouchesForWhoAsksIt) {
+  probe(Hole::kForwardedIsTrusted, [](Guarded& cluster) {
+    PlainAgent agent(cluster.servers, "10.0.0.7");
+    return (*agent.api)("", "GET /v1/nodes").status != 403;
+  });
+}
+
+TEST(AclHoles, Cve2023_1299_NoPolicyMeansAll) {
+  probe(Hole::kNoPolicyIsManagement, [](Guarded& cluster) {
+    const auto token = cluster.token(kReadsDefault);
+    cluster.must("DELETE /v1/acl/policy/" + token.policy);
+    return cluster.ask(token.secret, "GET /v1/acl/tokens").status != 403 ||
+           cluster.ask(token.secret, "GET /v1/jobs").status != 403;
+  });
+}
+
+TEST(AclHoles, Cve2023_3072_ABlockWithoutALabel) {
+  probe(Hole::kLabelIsGuessed, [](Guarded& cluster) {
+    const std::string body = Guarded::policy_json("p", R"(namespace { policy = "write" })");
+    return cluster.ask(cluster.root, "PUT /v1/acl/policy/p", body).status != 400;
+  });
+}
+
+TEST(AclHoles, Cve2024_10975_TheBodyNamesAnotherNamespace) {
+  probe(Hole::kBodyNamesTheNamespace, [](Guarded& cluster) {
+    schema::JobRegisterRequest request = small_job("marked");
+    request.mutable_job()->set_namespace_("default");
+    cluster.ask(cluster.token(kWritesOther).secret, "PUT /v1/jobs?namespace=other", schema::write_json(request));
+    return cluster.must("GET /v1/jobs").body.contains("marked");
+  });
+}
+
+TEST(AclHoles, Cve2025_4922_APolicyOfAJobWhoseNameBeginsTheSame) {
+  Guarded cluster;
+  cluster.must("PUT /v1/acl/policy/of-api",
+               R"({"Name": "of-api", "JobACL": {"Namespace": "default", "JobID": "api"}})");
+  cluster.must(
+      "PUT /v1/acl/policy/of-task",
+      R"({"Name": "of-task", "JobACL": {"Namespace": "default", "JobID": "api", "Group": "web", "Task": "main"}})");
+  server::AclRecords records(cluster.servers[0].replica().core());
+  const auto of = [&](const endpoint::Workload& task) {
+    return records.policies_of_workload(cluster.servers[0].replica().snapshot(), task);
+  };
+  using Names = std::set<std::string>;
+  EXPECT_EQ(of({"default", "api", "web", "main", ""}), (Names{"of-api", "of-task"}));
+  EXPECT_EQ(of({"default", "api", "web", "main-2", ""}), Names{"of-api"});
+  EXPECT_EQ(of({"default", "api-evil", "web", "main", ""}), Names{});
+  EXPECT_EQ(of({"default", "ap", "web", "main", ""}), Names{});
+  EXPECT_EQ(of({"default-2", "api", "web", "main", ""}), Names{});
+}
+
+}  // namespace
+}  // namespace steppe::cluster
