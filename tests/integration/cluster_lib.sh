@@ -40,6 +40,11 @@ start() { "$bin/${2:-steppe}" agent -config "$work/$1.hcl" >>"$work/$1.log" 2>&1
 end() { kill "-$1" "${pids[$2]}"; wait "${pids[$2]}" 2>/dev/null; unset "pids[$2]"; }
 # on NUMBER COMMAND...: asks that agent.
 on() { STEPPE_ADDR=http://$net.$1:4646 "${@:2}"; }
+# Commands that follow are asked with the first token of a cluster that has ACLs.
+bootstrap_acls() {
+  until_text "the first token" '"SecretID"' steppe acl bootstrap -json
+  NOMAD_TOKEN=$(jq -r .SecretID "$work/out"); export NOMAD_TOKEN
+}
 at_end() {
   local name
   touch "$work/agent.log"

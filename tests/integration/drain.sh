@@ -37,7 +37,9 @@ state_of() { steppe operator api /v1/nodes | jq -r --arg name "client-$1" '.[] |
 # How often the task has seen each sum.
 sums() { steppe alloc fs "$(running_alloc keeper)" alloc/data/sums | uniq -c; }
 
+for config in "$work"/{server,client}*.hcl; do echo 'acl { enabled = true }' >>"$config"; done
 start server1; start client4
+bootstrap_acls
 until_text "a node" 'ready eligible' state_of 4
 steppe job run -detach "$work/keeper.hcl" >/dev/null
 until_text "a task has written its disk" '^ *1 ' sums

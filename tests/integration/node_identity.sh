@@ -13,6 +13,7 @@ machine() {
   client_config "$1"
   sed -i "s/^name .*/name = \"$2\"/; s|^data_dir .*|data_dir = \"$work/disk\"|" "$work/client$1.hcl"
   [ -n "${NOMAD_CLIENT_INTRO_TOKEN:-}" ] || echo "server { encrypt = \"$cluster_key\" }" >>"$work/client$1.hcl"
+  echo 'acl { enabled = true }' >>"$work/client$1.hcl"
   mkdir -p "$work/disk" "$work/$4"
   # shellcheck disable=SC2016
   unshare --mount sh -ec 'mount --bind "$1" "$2"; mount -t tmpfs tmpfs /sys/firmware; mkdir -p /sys/firmware/devicetree/base
@@ -25,7 +26,8 @@ reached() { steppe operator api "/v1/client/stats?node_id=$id"; }
 voters() { on "$1" steppe operator raft list-peers | grep -c true; }
 leader() { steppe operator api /v1/status/leader | tr -d '"' | sed 's/:.*//; s/.*\.//'; }
 
-for n in 1 2 3; do start server$n; done
+for n in 1 2 3; do echo 'acl { enabled = true }' >>"$work/server$n.hcl"; start server$n; done
+bootstrap_acls
 machine 4 alpha board-1 first
 until_text "a node" '^alpha [0-9a-f-]+ ready$' nodes
 id=$(nodes | cut -d' ' -f2)
@@ -64,6 +66,6 @@ until_text "two servers are left" '^2$' voters $other
 start "server$first"
 until_text "it joins again" '^3$' voters $other
 end KILL "server$other"
-until_text "one is gone" 'false' on "$first" sh -c "'$bin/steppe' operator api /v1/operator/autopilot/health 2>&1"
+until_text "one is gone" '"Healthy": *false' on "$first" sh -c "'$bin/steppe' operator api /v1/operator/autopilot/health 2>&1"
 end TERM "server$first"
 expect_text "then none leaves" 'has not left its cluster.*no quorum' cat "$work/server$first.log"
