@@ -60,6 +60,7 @@ Item item_of(std::string key, const hcl::Expr& expr) {
 
 std::vector<Item> items_of(const hcl::Body& body) {
   std::vector<Item> out;
+  out.reserve(body.attributes.size() + body.blocks.size());
   for (const hcl::Attribute& attribute : body.attributes) out.push_back(item_of(attribute.name, *attribute.expr));
   for (const hcl::Block& block : body.blocks) {
     Item& item = out.emplace_back(Item{.key = block.type});

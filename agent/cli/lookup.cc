@@ -160,7 +160,11 @@ io::Task<Result<JobName>> find_job(Context& context, std::string prefix, std::st
   query.add("prefix", prefix);
   if (context.options().space.empty()) query.add("namespace", "*");
   schema::JobListReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/jobs", std::move(query), &reply, "Jobs"));
+  const Result<> listed = co_await context.get_into("/v1/jobs", std::move(query), &reply, "Jobs");
+  // A token may be allowed to act on jobs and not to list them: then the word is the whole id.
+  const bool unlisted = !listed.ok() && listed.error().message().ends_with("403 (Permission denied)");
+  if (unlisted && context.options().space != "*") co_return JobName{prefix, context.options().space};
+  STEPPE_CO_TRY_VOID(listed);
   const auto name_of = [](const schema::JobListStub& stub) { return JobName{stub.id(), stub.namespace_()}; };
   if (std::ranges::count(reply.jobs(), prefix, &schema::JobListStub::id) == 1) co_return name_of(*std::ranges::find(reply.jobs(), prefix, &schema::JobListStub::id));
   if (reply.jobs().empty()) co_return Error(Code::kNotFound, std::format("No job(s) with prefix or ID \"{}\" found", prefix));

@@ -21,6 +21,7 @@
 #include "agent/main/leaving.h"
 #include "agent/main/service_notices.h"
 #include "agent/main/signals.h"
+#include "agent/server/acl_endpoint.h"
 #include "agent/server/acl_records.h"
 #include "agent/server/ways.h"
 #include "agent/tls/server_identity.h"
@@ -245,6 +246,7 @@ void Agent::report(io::Scope& scope) {
     if (server::Replica* server = cluster_->server(); server != nullptr && !server->works_for_others()) {
       standing.server_leads = server->leading();
       standing.leader_known = server->leader() != nullptr;
+      standing.awaits_bootstrap = server->leading() && server::awaits_bootstrap(server->core());
     }
     if (client_) standing.client_connected = client_->healthy();
     return standing;

@@ -29,6 +29,7 @@ std::string standing_text(const Standing& standing) {
     if (!text.empty()) text += ", ";
     text += *standing.client_connected ? standing.server_leads ? "client is connected to this server" : "client is connected to a server" : "client looks for servers";
   }
+  if (standing.awaits_bootstrap) text += "; for the first token: steppe acl bootstrap";
   return text;
 }
 

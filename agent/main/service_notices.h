@@ -22,6 +22,7 @@ struct Standing {
   std::optional<bool> server_leads;
   std::optional<bool> client_connected;  // its heartbeats arrive
   bool leader_known = false;             // another server leads
+  bool awaits_bootstrap = false;         // it leads a cluster with ACLs, and nobody has a token
 };
 std::string standing_text(const Standing& standing);
 

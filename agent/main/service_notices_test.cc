@@ -61,6 +61,8 @@ TEST_F(ServiceNotices, the_standing_is_told_when_it_changes) {
 TEST(Standing, names_only_the_roles_that_there_are) {
   EXPECT_EQ(standing_text({.server_leads = true, .client_connected = {}}), "server leads the cluster");
   EXPECT_EQ(standing_text({.server_leads = {}, .client_connected = false}), "client looks for servers");
+  EXPECT_EQ(standing_text({.server_leads = true, .client_connected = {}, .awaits_bootstrap = true}),
+            "server leads the cluster; for the first token: steppe acl bootstrap");
 }
 
 }  // namespace

@@ -185,11 +185,16 @@ Outcome<uint64_t> AclMethods::look_for_region(const state::Snapshot& snapshot, c
   return index;
 }
 
+bool awaits_bootstrap(Core& core) {
+  return core.settings.acl.enabled && !follows_authority(core) &&
+         !core.store.snapshot().item(kBootstrapItems, kBootstrapRow);
+}
+
 io::Task<void> run_acl_duties(Core& core, std::stop_token stop) {
   io::Scope beside(core.loop);
   if (follows_authority(core)) {
     beside.spawn(follow_authority(core, stop));
-  } else if (!core.store.snapshot().item(kBootstrapItems, kBootstrapRow)) {
+  } else if (awaits_bootstrap(core)) {
     core.log.warn(
         "ACLs are on and nobody has a token yet: `steppe acl bootstrap` gives the first, to whoever asks first");
   }

@@ -27,6 +27,9 @@ class AclEndpoint {
 // 403 unless the caller may mount each host volume of the job in the way that the job asks for it.
 endpoint::Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job);
 
+// ACLs are on, this region makes the first token, and nobody has asked for it.
+bool awaits_bootstrap(Core& core);
+
 // A leader's work until it is stopped: removes expired tokens, and copies the rows of the authoritative region.
 io::Task<void> run_acl_duties(Core& core, std::stop_token stop);
 

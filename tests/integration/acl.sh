@@ -90,6 +90,8 @@ until_text "and the client knows it no more" 'ACL token not found' as "$token" a
 echo 'namespace "default" { capabilities = ["list-jobs"] }' | steppe acl policy apply anonymous - >/dev/null
 expect_text "the anonymous policy lists jobs" hello as "" steppe job status
 expect_text "and reads none" 'Permission denied' as "" steppe job inspect hello
+echo 'namespace "default" { capabilities = ["read-job"] }' | steppe acl policy apply anonymous - >/dev/null
+expect_text "or reads one by its whole id, and lists none" '"ID": "hello"' as "" steppe job inspect hello
 
 openssl genrsa -out provider.key 2048 2>/dev/null
 python3 "$here/identity_provider.py" "$port" provider.key "$client_secret" 2>provider.out & writer=$!
