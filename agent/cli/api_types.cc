@@ -219,6 +219,11 @@ Port: HostNetwork=s IgnoreCollision=b Label=s To=i Value=i
 PortMapping: HostIP=s Label=s To=i Value=i
 PreemptionConfig: BatchSchedulerEnabled=b ServiceSchedulerEnabled=b SysBatchSchedulerEnabled=b
   SystemSchedulerEnabled=b
+QuotaLimit: Hash=y Region=s RegionLimit=*QuotaResources VariablesLimit=*i
+QuotaResources: CPU=*i Cores=*i MemoryMB=*i MemoryMaxMB=*i Storage=*QuotaStorageResources
+QuotaSpec: CreateIndex=i Description=s Limits=[*QuotaLimit ModifyIndex=i Name=s
+QuotaStorageResources: HostVolumesMB=i VariablesMB=i
+QuotaUsage: CreateIndex=i ModifyIndex=i Name=s Used={*QuotaLimit
 RequestedDevice: Affinities=[*Affinity Constraints=[*Constraint Count=*i Name=s
 RescheduleEvent: PrevAllocID=s PrevNodeID=s RescheduleTime=i
 ReschedulePolicy: Attempts=*i Delay=*i DelayFunction=*s Interval=*i MaxDelay=*i Unlimited=*b

@@ -22,6 +22,7 @@ namespace steppe::cli {
   X(root_keyring_list) X(root_keyring_rotate) X(root_keyring_remove) X(gossip_keyring_generate) X(gossip_keyring_list) X(gossip_keyring_install) X(gossip_keyring_use) X(gossip_keyring_remove) \
   X(snapshot_save) X(snapshot_restore) X(node_config) X(node_identity_get) X(node_identity_renew) X(license_get) X(quota_list) X(sentinel_list) X(recommendation_list) X(web_address) \
   X(acl_bootstrap) X(acl_policy_list) X(acl_policy_info) X(acl_policy_apply) X(acl_policy_delete) X(acl_token_list) X(acl_token_self) X(acl_token_info) X(acl_token_create) X(acl_token_delete) \
+  X(quota_apply) X(quota_delete) X(quota_init) X(quota_inspect) X(quota_status) X(var_lock) \
   X(snapshot_inspect) X(snapshot_state) X(cluster_recover) X(root_keyring_recover) X(root_keyring_recovery_key) X(node_intro_create)
 #define STEPPE_CLI_DECLARE(name) io::Task<int> name(Context& context, const Flags& flags);
 STEPPE_CLI_COMMANDS(STEPPE_CLI_DECLARE)

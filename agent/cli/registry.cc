@@ -150,8 +150,13 @@ std::vector<Command> resource_commands() {
       {"namespace status", "<namespace>", "show a namespace", {kJson, kTemplate}, namespace_status},
       {"plugin", "", "storage plugins"},
       {"plugin status", "[plugin]", "list plugins, or show one", {kVerbose, kJson, kTemplate, kShort, {"type", kText, "csi"}}, plugin_status},
-      {"quota", "", "quotas of Nomad Enterprise"},
+      {"quota", "", "quotas: how much the jobs of namespaces may take"},
+      {"quota apply", "<path>", "make or change a quota", {{"json", kSwitch, "the file is JSON"}}, quota_apply},
+      {"quota delete", "<quota>", "delete a quota that no namespace has", {}, quota_delete},
+      {"quota init", "[filename]", "write an example", {{"json", kSwitch, "as JSON"}}, quota_init},
+      {"quota inspect", "<quota>", "print a quota and its usage as JSON", {kJson, kTemplate}, quota_inspect},
       {"quota list", "", "list quotas", {kJson, kTemplate}, quota_list},
+      {"quota status", "<quota>", "show limits and usage", {kJson, kTemplate}, quota_status},
       {"recommendation", "", "recommendations of Nomad Enterprise"},
       {"recommendation list", "", "list recommendations", {kJson, kTemplate}, recommendation_list},
       {"sentinel", "", "Sentinel policies of Nomad Enterprise"},
@@ -165,6 +170,7 @@ std::vector<Command> resource_commands() {
       {"var get", "<path>", "show a variable", {kOut, kOutTemplate, {"item", kText, "only the value of this item"}, kUi}, var_get},
       {"var init", "[filename]", "write an example", {kQuiet, {"out", kText, "hcl (default) or json"}}, var_init},
       {"var list", "[prefix]", "list variables, without their values", {kOutTemplate, {"out", kText, "go-template, json, table or terse"}, kFilter, kPerPage, kPageToken, kUi}, var_list},
+      {"var lock", "<path> <command...>", "run a command while holding a variable's lock", {kVerbose, {"ttl", kText, "how long the lock lasts unless renewed (15s)"}, {"delay", kText, "how long nobody gets it after that (15s)"}, {"shell", kSwitch, "run the command by a shell (true)"}, {"early-return", kSwitch, "do nothing if somebody holds it"}, {"max-retry", kText, "tries after errors (5)"}, {"backoff", kText, "pause between tries (1s)"}}, var_lock},
       {"var purge", "<path>", "delete a variable", {{"check-index", kText, "only if nobody changed it since"}}, var_purge},
       {"var put", "<path or @file> [key=value...]", "make or change a variable", {kOut, kOutTemplate, kVerbose, {"in", kText, "what the file is: hcl or json (default)"}, {"check-index", kText, "only if nobody changed it since"}, {"force", kSwitch, "whoever changed it"}, kUi}, var_put},
   };
@@ -363,7 +369,7 @@ namespace {
 // Of Nomad's, so that nobody looks for a typing error.
 constexpr std::string_view kNotBuilt[] = {
     "check", "deployment unblock", "operator client-state",
-    "operator debug", "operator utilization", "quota apply", "quota delete", "quota init", "quota inspect", "quota status", "setup",
+    "operator debug", "operator utilization", "setup",
     "volume claim", "volume create", "volume deregister", "volume detach", "volume register", "volume snapshot"};
 
 // The words that one may write behind these words: names of subcommands or, behind none, of commands.

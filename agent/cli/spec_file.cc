@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <format>
+#include <set>
 
 #include "agent/cli/api_data.h"
 #include "init/base/text.h"
@@ -24,7 +25,12 @@ std::string squashed(std::string_view name) {
 }
 
 // Blocks whose names are shorter than the fields that they fill.
-constexpr std::array<std::array<std::string_view, 3>, 3> kShortNames{{
+constexpr std::array<std::array<std::string_view, 3>, 8> kShortNames{{
+    {"QuotaSpec", "limit", "Limits"},
+    {"QuotaResources", "memory", "MemoryMB"},
+    {"QuotaResources", "memory_max", "MemoryMaxMB"},
+    {"QuotaStorageResources", "variables", "VariablesMB"},
+    {"QuotaStorageResources", "host_volumes", "HostVolumesMB"},
     {"Namespace", "node_pool_config", "NodePoolConfiguration"},
     {"Namespace", "vault", "VaultConfiguration"},
     {"Namespace", "consul", "ConsulConfiguration"},
@@ -69,11 +75,21 @@ class SpecReader {
       writer.key(one.name);
       write_value(writer, *value, one.kind);
     }
+    std::set<std::string> lists;  // blocks of one name fill a list together
     for (const hcl::Block& block : body.blocks) {
       const ApiMember one = member(block.header, block.type, type);
-      if (one.name.empty()) continue;
+      const bool list = one.kind.starts_with('[');
+      if (one.name.empty() || (list && !lists.insert(one.name).second)) continue;
       writer.key(one.name);
-      write_body(writer, block.body, one.kind);
+      if (!list) {
+        write_body(writer, block.body, one.kind);
+        continue;
+      }
+      writer.begin_array();
+      for (const hcl::Block& item : body.blocks) {
+        if (member(item.header, item.type, type).name == one.name) write_body(writer, item.body, one.kind.substr(1));
+      }
+      writer.end_array();
     }
     writer.end_object();
   }

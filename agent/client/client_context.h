@@ -26,6 +26,7 @@ class TaskArtifact;
 namespace steppe::client {
 
 class ServerLink;
+class WorkloadLink;
 
 // Whom tasks may not run as on this node (client options user.denylist and user.checked_drivers).
 struct UserRules {
@@ -130,6 +131,7 @@ struct ClientContext {
   std::optional<std::map<std::string, std::string>> disk_tokens = {};
   Duration disk_patience = std::chrono::minutes(2);
   UserRules users = {};
+  WorkloadLink* workloads = nullptr;
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
 };

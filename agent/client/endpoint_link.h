@@ -3,13 +3,14 @@
 #include <functional>
 
 #include "agent/client/server_link.h"
+#include "agent/client/workload_link.h"
 #include "agent/endpoint/caller.h"
 
 namespace steppe::client {
 
 // ServerLink through the method table: in process, or over RPC when the caller does that. `caller` and `home`, the
 // client's loop, outlive it.
-class EndpointLink final : public ServerLink {
+class EndpointLink final : public ServerLink, public WorkloadLink {
  public:
   EndpointLink(endpoint::Caller& caller, io::Loop& home, std::string region);
   // Called on the client's loop with the servers that an answer names, when they are others than before.
@@ -31,6 +32,13 @@ class EndpointLink final : public ServerLink {
   io::Task<Result<>> update_allocs(std::string node_id, std::string secret,
                                    std::vector<std::unique_ptr<schema::Allocation>> allocs, io::Deadline deadline) override;
   io::Task<Result<>> disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply, io::Deadline deadline) override;
+
+  WorkloadLink* workloads() override { return this; }
+  io::Task<Result<std::vector<Secret>>> sign_identities(Signing what, io::Deadline deadline) override;
+  io::Task<Result<KnownVariables>> watch_variables(Secret token, std::vector<VariableKey> keys, uint64_t min_index,
+                                                   io::Deadline deadline) override;
+  // kDenied unless `token` is a workload identity that still counts.
+  io::Task<Result<>> check_identity(Secret node_secret, Secret token, io::Deadline deadline);
 
  private:
   io::Task<Result<>> introduce(const schema::Node& node, io::Deadline deadline);

@@ -20,6 +20,8 @@ class Node;
 
 namespace steppe::client {
 
+class WorkloadLink;
+
 // What the client asks of the servers. Loop thread of the client only. Every call is bounded by its deadline; an error
 // says that it may not have happened.
 class ServerLink {
@@ -32,6 +34,9 @@ class ServerLink {
     bool fresh = false, blank = false, doubted = false;
   };
   Hello hello;
+
+  // Null: tasks get neither identities nor variables.
+  virtual WorkloadLink* workloads() { return nullptr; }
 
   struct Registered {
     Duration heartbeat_ttl{};

@@ -8,7 +8,6 @@
 #include "agent/client/alloc_runner.h"
 #include "agent/client/artifact_plan.h"
 #include "agent/client/leftovers.h"
-#include "agent/client/template_render.h"
 #include "agent/model/alloc_status.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -88,8 +87,8 @@ void TaskRunner::carry_out(const TaskEffect& effect) {
     case Kind::kRelease: scope_.spawn(release_ended()); break;
     case Kind::kTimer: scope_.spawn(run_timer(++timer_serial_, effect.delay)); break;
     case Kind::kCancelTimer: ++timer_serial_; break;
+    case Kind::kFinished: close_task_api(); [[fallthrough]];
     case Kind::kChanged:
-    case Kind::kFinished:
       persist();
       changed_.pulse();
       owner_.task_changed();
@@ -138,6 +137,8 @@ io::Task<TaskRunner::HookResult> TaskRunner::run_hooks() {
   HookResult failure = validate();
   if (failure) co_return failure;
   failure = co_await write_dispatch_payload();
+  if (failure) co_return failure;
+  failure = co_await hand_out_identities();
   if (failure) co_return failure;
   failure = co_await fetch_artifacts();
   if (failure) co_return failure;
@@ -224,48 +225,6 @@ io::Task<TaskRunner::HookResult> TaskRunner::fetch_artifacts() {
   co_return std::nullopt;
 }
 
-io::Task<TaskRunner::HookResult> TaskRunner::render_templates() {
-  template_env_.clear();
-  std::vector<schema::Template> templates(task_->templates().begin(), task_->templates().end());
-  for (const schema::Template& entry : templates) {
-    const std::shared_ptr<const schema::Node> node = context_.node;  // `env` looks into it
-    TaskEnv env = environment();
-    TemplateSyntax syntax;
-    if (!entry.left_delim().empty()) syntax.left = entry.left_delim();
-    if (!entry.right_delim().empty()) syntax.right = entry.right_delim();
-    syntax.missing_is_error = entry.err_missing_key();
-    Place source = place(entry.source_path()), target = place(entry.dest_path());
-    std::string inline_text = entry.embedded_tmpl();
-    uint32_t mode = 0644;
-    if (!entry.perms().empty()) mode = static_cast<uint32_t>(std::strtoul(entry.perms().c_str(), nullptr, 8)) & 0777;
-    bool as_env = entry.envvars();
-    const kernel::Beneath root = owner_.directory().root();
-    TemplateSources sources{.file = task_files(root), .now = context_.loop.wall()};
-    auto work = [&root, &env, &sources, source, target, inline_text, syntax, mode, as_env]() -> Result<EnvMap> {
-      std::string text = inline_text;
-      if (!source.path.empty()) {
-        STEPPE_TRY(kernel::Beneath from, root.sub(source.directory));
-        STEPPE_TRY(text, from.read(source.path, Bytes::mib(4)));
-      }
-      STEPPE_TRY(std::string rendered, render_template(text, env, syntax, sources));
-      STEPPE_TRY(kernel::Beneath tree, root.sub(target.directory));
-      if (size_t slash = target.path.rfind('/'); slash != target.path.npos && slash > 0) {
-        STEPPE_TRY_VOID(tree.make_directories(target.path.substr(0, slash), 0755));
-      }
-      STEPPE_TRY_VOID(tree.write(target.path, as_bytes(rendered), mode));
-      if (!as_env) return EnvMap{};
-      return parse_env_file(rendered);
-    };
-    Result<EnvMap> done = co_await io::run_blocking(context_.loop, std::move(work));
-    if (!done.ok()) {
-      co_return HookFailure{event::with_message(event::kHookFailed, std::format("template {}: {}", entry.dest_path(), done.error().message())),
-                            may_improve(done.error())};
-    }
-    for (auto& [key, value] : *done) template_env_[key] = std::move(value);
-  }
-  co_return std::nullopt;
-}
-
 // By the paths that the task has for its directories, or by those of the host. `root` outlives the result; safe on any thread.
 std::function<Result<std::string>(const std::string&)> TaskRunner::task_files(const kernel::Beneath& root) const {
   return [&root, name = name_, shared = owner_.directory().shared_path() + "/", own = owner_.directory().task_path(name_) + "/"](const std::string& path) -> Result<std::string> {
@@ -292,7 +251,7 @@ TaskPaths TaskRunner::task_paths() const {
 
 TaskEnv TaskRunner::environment() const {
   return TaskEnv({owner_.alloc(), *task_, *context_.node, context_.region, task_paths(),
-                  context_.host_env, {}, template_env_});
+                  context_.host_env, identity_env(), template_env_});
 }
 
 TaskRunner::Place TaskRunner::place(std::string_view destination) const {
@@ -411,6 +370,7 @@ io::Task<void> TaskRunner::start() {
     (void)machine_.record(event::with_detail(event::kDriver, "driver_message", warning), now());
   }
   apply(machine_.started(now()));
+  follow(Found::kStarted);
   scope_.spawn(watch_exit(machine_.snapshot().attempt));
 }
 
@@ -420,6 +380,7 @@ io::Task<void> TaskRunner::watch_exit(uint64_t attempt) {
   deadline.stop = scope_.token();
   Result<> ready = co_await io::wait_ready(context_.loop, task->wait_fd(), io::Readiness::kReadable, deadline);
   if (detached_ || !ready.ok() || attempt != machine_.snapshot().attempt) co_return;
+  follow_stop_.request_stop();
   Result<drivers::ExitResult> exit = task->reap();
   TaskExit seen;
   if (exit.ok()) {
@@ -533,16 +494,17 @@ io::Task<void> TaskRunner::restore(StoredTask stored, Record record) {
     secrets_lost_ = true;
   }
   apply(machine_.restore(std::move(stored.snapshot), running_ != nullptr, now()));
+  if (running_) follow(Found::kRunning);
   if (running_) scope_.spawn(watch_exit(machine_.snapshot().attempt));
 }
 
-io::Task<Result<>> TaskRunner::signal(int number, std::string name) {
+io::Task<Result<>> TaskRunner::signal(int number, std::string name, std::string why) {
   std::shared_ptr<drivers::Task> task = running_;
   if (!task || machine_.phase() != TaskPhase::kRunning) {
     co_return Error(Code::kUnavailable, std::format("Task not running: {}", name_));
   }
   TaskEvent told = event::with_detail(event::kSignaling, "task_signal", std::move(name));
-  told.details["task_signal_reason"] = "User requested";
+  told.details["task_signal_reason"] = std::move(why);
   record(std::move(told));
   auto work = [task, number] { return task->signal(number); };
   co_return co_await io::run_blocking(context_.loop, std::move(work));
@@ -568,6 +530,8 @@ io::Task<Result<std::unique_ptr<drivers::ExecSession>>> TaskRunner::exec(drivers
 void TaskRunner::detach() {
   detached_ = true;
   prepare_stop_.request_stop();
+  follow_stop_.request_stop();
+  close_task_api();
 }
 
 io::Task<void> TaskRunner::release() { co_await release_ended(); }

@@ -9,12 +9,17 @@
 #include "agent/client/client_context.h"
 #include "agent/client/task_env.h"
 #include "agent/client/task_machine.h"
+#include "agent/client/template_variables.h"
 #include "drivers/api/driver.h"
+#include "init/base/secret.h"
 #include "init/io/scope.h"
 
 namespace steppe::schema {
 class Allocation;
+class ChangeScript;
 class Task;
+class Template;
+class WorkloadIdentity;
 }
 
 namespace steppe::client {
@@ -57,7 +62,8 @@ class TaskRunner {
   // A changed job: restart policy, kill timeout and the like apply from now on.
   void update(const schema::Task& task);
 
-  io::Task<Result<>> signal(int number, std::string name);  // kUnavailable when the task does not run
+  // kUnavailable when the task does not run.
+  io::Task<Result<>> signal(int number, std::string name, std::string why = "User requested");
   io::Task<Result<drivers::TaskStats>> stats();
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request);
   bool isolated() const;  // whether the driver contains what runs in it
@@ -96,7 +102,6 @@ class TaskRunner {
   HookResult validate() const;
   io::Task<HookResult> write_dispatch_payload();
   io::Task<HookResult> fetch_artifacts();
-  io::Task<HookResult> render_templates();
 
   std::function<Result<std::string>(const std::string& path)> task_files(const kernel::Beneath& root) const;
 
@@ -110,6 +115,38 @@ class TaskRunner {
   Place place(std::string_view destination) const;
   Result<drivers::TaskConfig> driver_config() const;
   TaskPaths task_paths() const;
+
+  // task_identities.cc
+  io::Task<HookResult> hand_out_identities();
+  io::Task<Result<>> sign(std::vector<schema::WorkloadIdentity> identities, std::stop_token stop);
+  io::Task<Result<>> write_token(schema::WorkloadIdentity identity);
+  void recall_identities();
+  io::Task<void> sign_recalled(std::stop_token stop);
+  io::Task<void> renew_identities(std::stop_token stop);
+  EnvMap identity_env() const;
+  Result<> open_task_api();
+  void close_task_api();
+  io::Task<bool> pause_for_servers(int failures, Error why, std::stop_token stop);  // false: stopped
+
+  // task_templates.cc
+  struct Rendered;
+  struct Changes;
+  enum class Found : uint8_t { kStarted, kRunning };  // by this agent; by the one before
+  io::Task<HookResult> render_templates();
+  // Keeps templates and identities up to date until the attempt ends.
+  void follow(Found found);
+  io::Task<void> follow_templates(Found found, std::stop_token stop);
+  io::Task<void> recall_template_env(std::vector<schema::Template> templates, std::stop_token stop);
+  io::Task<Rendered> render_known(schema::Template entry);
+  io::Task<Rendered> render(size_t position, schema::Template entry, std::stop_token stop);
+  io::Task<void> render_anew(size_t position, schema::Template entry, Changes* changes, std::stop_token stop);
+  io::Task<Result<>> fetch_variables(uint64_t min_index, std::stop_token stop);
+  io::Task<Result<>> await_variables(uint64_t min_index, std::stop_token stop);
+  io::Task<Result<bool>> put_file(Place target, Secret content, uint32_t mode);  // whether it held something else
+  io::Task<void> act_on(Changes changes, std::stop_token stop);
+  io::Task<void> signal_change(std::string name, std::string why);
+  io::Task<Result<>> run_script(schema::ChangeScript script, std::stop_token stop);
+  static bool refused_for_good(const Error& error);
 
   ClientContext& context_;
   TaskOwner& owner_;
@@ -129,6 +166,18 @@ class TaskRunner {
   io::Event changed_;  // pulsed
   uint64_t timer_serial_ = 0;
   std::stop_source prepare_stop_;
+
+  // Tokens and variables are in memory alone.
+  struct Token {
+    Secret text;
+    MonoTime renewal = io::Deadline().at;
+  };
+  std::map<std::string, Token> tokens_;  // by the identity's name
+  std::shared_ptr<const KnownVariables> variables_ = std::make_shared<const KnownVariables>();
+  std::vector<VariableReads> reads_;       // of each template
+  io::Permits writing_{context_.loop, 1};  // what an ended attempt still writes comes before the next one's files
+  std::stop_source follow_stop_{std::nostopstate};
+  std::optional<std::stop_source> api_stop_;  // set while the socket is open
 };
 
 // Pure translations of the job's words, for the runner and its tests.

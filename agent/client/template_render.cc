@@ -7,6 +7,7 @@
 #include "agent/gotemplate/providers.h"
 #include "agent/gotemplate/render.h"
 #include "init/base/text.h"
+#include "init/json/reader.h"
 
 namespace steppe::client {
 namespace {
@@ -61,6 +62,7 @@ Result<std::string> render_template(std::string_view text, const TaskEnv& env, c
   gotemplate::Functions functions = gotemplate::consul_template_functions(sources.now);
   add_environment(functions, env);
   add_refusals(functions, calls);
+  if (sources.variables != nullptr) add_variable_functions(functions, *sources.variables);
   functions["file"] = [&sources](Arguments arguments) -> Result<Value> {
     STEPPE_TRY(const std::string path, name_in(arguments, 1));
     STEPPE_TRY(std::string content, sources.file(path));
@@ -76,6 +78,9 @@ Result<std::string> unquote_env(std::string_view value) {
     size_t comment = value.find(" #");
     return std::string(trim(value.substr(0, comment)));
   }
+  // What toJSON makes of a value is that value again.
+  json::Reader as_json(value);
+  if (value[0] == '"' && as_json.next() == json::Kind::kString) return std::string(as_json.text());
   char quote = value[0];
   std::string out;
   for (size_t i = 1; i < value.size(); ++i) {

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "agent/client/task_env.h"
+#include "agent/client/template_variables.h"
 #include "init/base/clock.h"
 #include "init/base/result.h"
 
@@ -20,14 +21,15 @@ struct TemplateSources {
   // A file that the task sees, by the path that it has there.
   std::function<Result<std::string>(const std::string& path)> file;
   WallTime now;
+  const VariableScope* variables = nullptr;  // null: nomadVar and its kin are not defined
 };
 
 // Renders a template in Go's language with the functions of consul-template. `env` knows the names of TaskEnv::lookup; a
-// missing one is "". A function that would ask a server is kUnsupported, and named with its line.
+// missing one is "". A function that would ask Consul or Vault is kUnsupported, and named with its line.
 Result<std::string> render_template(std::string_view text, const TaskEnv& env, const TemplateSyntax& syntax, const TemplateSources& sources);
 
 // KEY=VALUE lines of a rendered template with env = true: blank lines and # comments are skipped, an "export " prefix is
-// dropped, values may stand in single or double quotes (\n \t \" \\ in double ones). The error names the line.
+// dropped, values may stand in single or double quotes (JSON's escapes in double ones). The error names the line.
 Result<EnvMap> parse_env_file(std::string_view text);
 
 }  // namespace steppe::client

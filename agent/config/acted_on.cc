@@ -85,6 +85,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "server.heartbeat_grace",
     "server.max_heartbeats_per_second",
     "server.min_heartbeat_ttl",
+    "server.oidc_issuer",
     "server.redundancy_zone",
     "server.retry_interval",
     "server.retry_join",

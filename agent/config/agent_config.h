@@ -72,6 +72,7 @@ struct Server {
   int64_t event_buffer_size = 100, plan_apply_pipeline = 1;
   int64_t job_default_priority = 50, job_max_priority = 100, job_max_count = 50000, job_tracked_versions = 6;
   std::string job_max_source_size = "1M";
+  std::string oidc_issuer;
   Duration start_timeout = seconds(30);
   ServerJoin join;
   ClientIntroduction introduction;

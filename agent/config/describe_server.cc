@@ -31,6 +31,7 @@ void describe_jobs(Fields& f, Server& server) {
   f.integer("job_max_count", server.job_max_count);
   f.text("job_max_source_size", server.job_max_source_size);
   f.integer("job_tracked_versions", server.job_tracked_versions, 1);
+  f.text("oidc_issuer", server.oidc_issuer);
 }
 
 void describe_scheduler(Fields& f, SchedulerDefaults& scheduler) {
@@ -95,7 +96,7 @@ void describe_server(Fields& f, Server& server) {
     in.duration("max_identity_ttl", server.introduction.max_identity_ttl);
   });
   ignore_all(f, {"non_voting_server", "upgrade_version", "license_path", "deploy_query_rate_limit",
-                 "oidc_issuer", "log_file", "non_production"});
+                 "log_file", "non_production"});
 }
 
 }  // namespace steppe::config

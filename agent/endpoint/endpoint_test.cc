@@ -88,9 +88,12 @@ TEST(TableTest, MessagesFitTheirKind) {
 // Only these answer whom nobody knows.
 TEST(TableTest, OpenRowsAreTheListedOnes) {
   const std::set<std::string_view> open = {"Status.Leader", "Status.Peers", "Status.Ping", "Region.List", "Agent.Health", "Agent.Metrics",
-                                           "Allocations.DiskPiece"};
+                                           "Allocations.DiskPiece", "Keyring.ListPublic", "Keyring.GetConfig"};
+  // Their handlers judge by namespace and path.
+  const std::set<std::string_view> judged = {"Namespace.ListNamespaces", "Namespace.GetNamespace", "Variables.Read", "Variables.List",
+                                             "Variables.Watch", "Variables.Apply", "Variables.Delete"};
   const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
-  for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name)) << row.name;
+  for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;
 }
 
 // Endpoint x identity, generated from the table: every method is called by every identity through the dispatcher, and the
@@ -366,11 +369,11 @@ constexpr RouteCase kRouteCases[] = {
     {Verb::kGet, "/v1/node/poolside", "Node.GetNode", "poolside"},
     {Verb::kPost, "/v1/search", "Search.PrefixSearch"},
     {Verb::kPost, "/v1/search/fuzzy", "Search.FuzzySearch"},
-    {Verb::kGet, "/v1/var/nomad/jobs/web", "unserved"},
+    {Verb::kGet, "/v1/var/nomad/jobs/web", "Variables.Read", "nomad/jobs/web"},
     {Verb::kGet, "/v1/allocation/a1/checks", "unserved"},
     {Verb::kGet, "/v1/agent/servers", "Status.Peers"},
-    {Verb::kGet, "/v1/vars", "unserved"},
-    {Verb::kGet, "/v1/var/app", "unserved"},
+    {Verb::kGet, "/v1/vars", "Variables.List"},
+    {Verb::kDelete, "/v1/var/app", "Variables.Delete"},
     {Verb::kGet, "/v1/job/a/b/services", "unserved"},
     {Verb::kGet, "/v1/job/services", "Job.GetJob", "services"},
     {Verb::kGet, "/v1/service/web", "unserved"},
@@ -380,8 +383,8 @@ constexpr RouteCase kRouteCases[] = {
     {Verb::kPost, "/v1/acl/bootstrap", "ACL.Bootstrap"},
     {Verb::kPost, "/v1/acl/token/onetime", "unserved"},
     {Verb::kPut, "/v1/node/n1/machine/reboot", "Machine.Reboot", "n1"},
-    {Verb::kGet, "/v1/quotas", "501"},
-    {Verb::kGet, "/v1/quota/x", "501"},
+    {Verb::kGet, "/v1/quota/usage/x", "Quota.GetQuotaUsage", "x"},
+    {Verb::kGet, "/v1/sentinel/policies", "501"},
     {Verb::kGet, "/v1/nope", ""},
     {Verb::kGet, "/v1/jobsx", ""},
 };
@@ -428,7 +431,8 @@ TEST(RouteTest, RoutesNameRealFields) {
     EXPECT_EQ(streams, at.kind == Kind::kStream) << route.pattern;
   }
   for (const Row& at : rows()) {
-    const bool internal = at.any_of.has(Capability::kNodeSelf) || at.method == Method::kAllocationsDiskPiece || at.place == Place::kPeer || at.name.starts_with("Server.");
+    const bool internal = at.any_of.has(Capability::kNodeSelf) || at.place == Place::kPeer || at.name.starts_with("Server.") ||
+                          at.method == Method::kAllocationsDiskPiece || at.method == Method::kVariablesWatch;
     EXPECT_TRUE(internal || served.contains(at.name)) << at.name;
   }
 }

@@ -133,8 +133,6 @@
   X(NodePoolListJobs, "NodePool.ListJobs", kRead, kLeader, NodePoolRequest, JobListReply, kRequest, kClient, kSmall, kListJobs) \
   X(NodePoolUpsertNodePools, "NodePool.UpsertNodePools", kWrite, kLeader, NodePoolUpsertRequest, GenericReply, kNone, kClient, kSmall, kNodePoolWrite) \
   X(NodePoolDeleteNodePools, "NodePool.DeleteNodePools", kWrite, kLeader, NodePoolDeleteRequest, GenericReply, kNone, kClient, kSmall, kNodePoolDelete) \
-  X(NamespaceListNamespaces, "Namespace.ListNamespaces", kRead, kLeader, NamespaceRequest, NamespaceListReply, kNone, kClient, kSmall, kNodeRead) \
-  X(NamespaceGetNamespace, "Namespace.GetNamespace", kRead, kLeader, NamespaceRequest, SingleNamespaceReply, kNone, kClient, kSmall, kNodeRead) \
   X(AgentSchedulers, "Agent.Schedulers", kRead, kHere, AgentRequest, SchedulerWorkersReply, kNone, kClient, kSmall, kAgentRead) \
   X(AgentSchedulersConfig, "Agent.SchedulersConfig", kRead, kHere, AgentRequest, SchedulerWorkersConfigReply, kNone, kClient, kSmall, kAgentRead) \
   X(AgentHost, "Agent.Host", kRead, kHere, AgentRequest, AgentReply, kNone, kClient, kScarce, kAgentRead) \

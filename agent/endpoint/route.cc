@@ -114,8 +114,6 @@ constexpr HttpRoute kRoutes[] = {
     {kWrites, "/v1/search", kSearchPrefixSearch, kJson},
     {kWrites, "/v1/search/fuzzy", kSearchFuzzySearch, kJson},
     {kGet, "/v1/event/stream", kEventStream, kNone, kFrames, "", "", "topic=topics"},
-    {kGet, "/v1/namespaces", kNamespaceListNamespaces, kNone, kField, "namespaces"},
-    {kGet, "/v1/namespace/:name", kNamespaceGetNamespace, kNone, kField, "namespace", "Namespace not found"},
     {kGet, "/v1/metrics", kAgentMetrics, kNone, kAgent, "", "", "format"},
     {kGet, "/v1/regions", kRegionList, kNone, kField, "regions"},
     {kGet, "/v1/status/leader", kStatusLeader, kNone, kField, "leader"},
@@ -179,18 +177,17 @@ constexpr HttpRoute kRoutes[] = {
 
 // What only the enterprise product answers: these paths and all below them.
 constexpr std::string_view kEnterprise[] = {
-    "/v1/deployment/unblock", "/v1/operator/license", "/v1/operator/utilization", "/v1/quota",
-    "/v1/quota-usages",       "/v1/quotas",           "/v1/recommendation",       "/v1/recommendations",
-    "/v1/sentinel",
+    "/v1/deployment/unblock", "/v1/operator/license", "/v1/operator/utilization",
+    "/v1/recommendation",     "/v1/recommendations",  "/v1/sentinel",
 };
 
 // What Nomad answers and nothing here does yet: these paths and all below them.
 constexpr std::string_view kUnbuilt[] = {
-    "/.well-known/jwks.json", "/v1/acl",             "/v1/agent/monitor/export",
+    "/v1/acl",             "/v1/agent/monitor/export",
     "/v1/agent/pprof",        "/v1/agent/reload",    "/v1/client/identity",
     "/v1/operator/upgrade-check", "/v1/plugin",
-    "/v1/plugins",            "/v1/service",         "/v1/services",         "/v1/var",
-    "/v1/vars",               "/v1/volume",          "/v1/volumes",
+    "/v1/plugins",            "/v1/service",         "/v1/services",
+    "/v1/volume",          "/v1/volumes",
 };
 
 // What the community edition of Nomad says to these, whatever the cluster is like.
@@ -219,7 +216,8 @@ constexpr size_t kStart = 6;
 static_assert(std::ranges::all_of(kRoutes, [](const HttpRoute& route) { return route.pattern.find(':') > kStart && route.pattern.size() > kStart; }));
 bool may_match(std::string_view pattern, std::string_view path) { return path.size() > kStart && std::memcmp(pattern.data(), path.data(), kStart) == 0; }
 
-// Matches the rest of a path against the rest of a pattern. A parameter takes one segment, `:job_id` as much as it can.
+// Matches the rest of a path against the rest of a pattern. A parameter takes one segment, `:job_id` and
+// `:variable_path` as much as they can.
 bool match_rest(std::string_view pattern, std::string_view path, Found& found) {
   const size_t colon = pattern.find(':');
   const std::string_view literal = pattern.substr(0, colon);
@@ -232,7 +230,7 @@ bool match_rest(std::string_view pattern, std::string_view path, Found& found) {
   const std::string_view name = pattern.substr(0, end);
   const std::string_view rest = pattern.substr(end);
   size_t length = path.size();
-  if (name != "job_id") length = std::min(path.find('/'), path.size());
+  if (name != "job_id" && name != "variable_path") length = std::min(path.find('/'), path.size());
   if (!rest.empty() && name == "job_id") {
     // Job ids hold slashes: as much as it can is the id, and the rest still matches.
     if (rest.find(':') != std::string_view::npos) return match_greedy(name, rest, path, found);

@@ -26,11 +26,9 @@ std::string_view provider_of(std::string_view function) {
                                                  "importedServices"};
   static constexpr std::string_view kVault[] = {"secret", "secrets", "pkiCert"};
   static constexpr std::string_view kNomad[] = {"nomadService", "nomadServices"};
-  static constexpr std::string_view kVariables[] = {"nomadVar", "nomadVarExists", "nomadVarList", "nomadVarListSafe"};
   if (std::ranges::contains(kConsul, function)) return "Consul";
   if (std::ranges::contains(kVault, function)) return "Vault";
-  if (std::ranges::contains(kNomad, function)) return "service discovery";
-  return std::ranges::contains(kVariables, function) ? "variables" : "";
+  return std::ranges::contains(kNomad, function) ? "service discovery" : "";
 }
 
 }  // namespace steppe::gotemplate

@@ -4,8 +4,8 @@
 
 namespace steppe::gotemplate {
 
-// Whom a function of consul-template's asks, where that is a server: "Consul", "Vault", "service discovery", "variables". ""
-// for all that are answered without one.
+// Whom a function of consul-template's asks, where no client can ask that one yet: "Consul", "Vault", "service
+// discovery". "" for all others.
 std::string_view provider_of(std::string_view function);
 
 }  // namespace steppe::gotemplate

@@ -286,6 +286,7 @@ class Evaluator {
     if (map == nullptr)
       return Error(Code::kInvalid,
                    std::format("{}: can't evaluate field {} in type {}", term.text, name, type_name(value)));
+    if (const Value* method = map->methods.is_nil() ? nullptr : map->methods.record()->find(name)) return *method;
     if (const auto found = map->entries.find(name); found != map->entries.end()) {
       known_nil = found->second.is_nil();
       return found->second;

@@ -80,6 +80,7 @@ class Value {
 struct Map {
   std::map<std::string, Value, std::less<>> entries;
   Value zero;
+  Value methods;  // a Record of what its type has beside the keys, and before them; mostly nil
 };
 
 struct Record {

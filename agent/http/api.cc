@@ -96,10 +96,19 @@ Response show_field(const endpoint::HttpRoute& route, const pb::Message& reply, 
   return Response::json(std::move(text));
 }
 
+// A reply with an `http_status` says itself how it went: a conflict has a body like a success.
+Response with_own_status(const pb::Message& reply, Response response) {
+  const pb::FieldDescriptor* field = reply.GetDescriptor()->FindFieldByName("http_status");
+  const auto status = field == nullptr ? 0 : static_cast<int>(reply.GetReflection()->GetInt64(reply, field));
+  if (status == 204) return Response{status, {}, ""};
+  if (status != 0) response.status = status;
+  return response;
+}
+
 Response show(const endpoint::HttpRoute& route, const pb::Message& reply, const Request& request) {
   switch (route.shape) {
     case ResponseShape::kEmpty: return Response{200, {}, ""};
-    case ResponseShape::kField: return show_field(route, reply, request);
+    case ResponseShape::kField: return with_own_status(reply, show_field(route, reply, request));
     case ResponseShape::kAgent: return show_agent(static_cast<const schema::AgentReply&>(reply), request);
     default: {
       // "missing" on a whole reply: its list is empty.
@@ -318,6 +327,8 @@ io::Task<bool> pass_body_on(ResponseWriter& writer, endpoint::Stream& stream, io
 }
 
 }  // namespace
+
+Secret Api::token_in(const Request& request) { return token_of(request); }
 
 bool Api::body_in_pieces(std::string_view method, std::string_view path) {
   const auto verb = endpoint::parse_verb(method);

@@ -22,6 +22,8 @@ class Api {
 
   // Answers one request; never fails: what goes wrong is the answer.
   io::Task<void> handle(Request& request, ResponseWriter& writer);
+  // What X-Nomad-Token or a Bearer header holds.
+  static Secret token_in(const Request& request);
   // ServerOptions::in_pieces, by the routes.
   static bool body_in_pieces(std::string_view method, std::string_view path);
 

@@ -234,6 +234,11 @@ Outcome<std::unique_ptr<endpoint::Message>> build_request(const endpoint::RouteM
     STEPPE_TRY_VOID(set_field(*message, "follow", "follow", "true"));
   }
   if (route.method == endpoint::Method::kOperatorSchedulerSetConfiguration) STEPPE_TRY_VOID(set_check_and_set(*message, request.query));
+  // These count by being there.
+  for (const char* operation : {"lock-acquire", "lock-renew", "lock-release"}) {
+    if (route.method != endpoint::Method::kVariablesApply || !request.query.has(operation)) continue;
+    STEPPE_TRY_VOID(set_field(*message, "lock_operations", operation, operation));
+  }
   STEPPE_TRY_VOID(set_common(*message, request.query));
   return message;
 }

@@ -25,8 +25,6 @@ constexpr Waiting kWaiting[] = {
     {"TaskGroup", "consul", "consul"},
     {"Task", "consul", "consul"},
     {"Task", "csi_plugin_config", "csi_plugin"},
-    {"Task", "identity", "identity"},
-    {"Task", "identities", "identity"},
     {"Task", "schedule", "schedule"},
     {"Task", "scaling_policies", "scaling"},
     {"TaskArtifact", "chown", "chown"},
@@ -63,23 +61,6 @@ bool is_set(const Message& message, const FieldDescriptor& field) {
     case FieldDescriptor::CPPTYPE_STRING: return !reflection->GetString(message, &field).empty();
     default: return reflection->HasField(message, &field);
   }
-}
-
-// False for values that change nothing: a job that was read back from a server holds every default.
-bool asks_for_something(const Message& message, const FieldDescriptor& field) {
-  if (!is_set(message, field)) return false;
-  if (field.is_repeated() || field.message_type() == nullptr || field.message_type()->name() != "WorkloadIdentity")
-    return true;
-  // Every task has the default identity; its name and audience are what a server fills in.
-  const auto& identity =
-      static_cast<const schema::WorkloadIdentity&>(message.GetReflection()->GetMessage(message, &field));
-  std::vector<const FieldDescriptor*> fields;
-  identity.GetReflection()->ListFields(identity, &fields);
-  return std::ranges::any_of(fields, [&](const FieldDescriptor* inner) {
-    if (inner->name() == "name") return identity.name() != "default";
-    if (inner->name() == "audience") return identity.audience_size() != 1 || identity.audience(0) != "nomadproject.io";
-    return is_set(identity, *inner);
-  });
 }
 
 // What of an artifact's source no client fetches (client/artifact_plan.h), without what may be secret; empty when all is
@@ -166,7 +147,7 @@ class Finder {
                   const std::string& path) {
     for (const Waiting& row : kWaiting) {
       if (row.message != type || row.field != field.name()) continue;
-      if (asks_for_something(message, field)) add(join(path, row.key));
+      if (is_set(message, field)) add(join(path, row.key));
       return true;
     }
     return false;

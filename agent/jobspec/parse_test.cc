@@ -494,11 +494,7 @@ TEST(Waiting, LeavesDefaultsAlone) {
   schema::Task& task = *job.mutable_task_groups(0)->mutable_tasks(0);
   task.mutable_identity()->set_file(true);
   task.mutable_resources()->mutable_numa()->set_affinity("require");
-  EXPECT_EQ(not_yet_acted_on(job), (std::vector<std::string>{"group g > task t > resources > numa", "group g > task t > identity"}));
-  task.mutable_identity()->set_file(false);
-  task.mutable_identity()->add_audience("other.example");
-  task.mutable_resources()->clear_numa();
-  EXPECT_EQ(not_yet_acted_on(job), std::vector<std::string>{"group g > task t > identity"});
+  EXPECT_EQ(not_yet_acted_on(job), (std::vector<std::string>{"group g > task t > resources > numa"}));
 }
 
 TEST(Variables, AValueThatCannotBeUsedIsOneError) {

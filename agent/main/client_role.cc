@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/main/task_api.h"
 #include "agent/client/artifact_fetcher.h"
 #include "agent/client/node_home.h"
 #include "agent/schema/node.pb.h"
@@ -91,12 +92,17 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->link_->introduces_itself =
       settings.server && settings.join.introduction.enforcement == server::Introduction::Enforcement::kStrict;
   role->client_ = std::make_unique<client::Client>(*role->loop_, io::system_rng(), role->logger_, std::move(config), *role->link_, role->table_, *role->artifacts_, std::move(node));
+  role->task_api_ = std::make_unique<TaskApi>(servers, *role->link_, *role->loop_, role->logger_, settings.region);
+  role->task_api_->node_secret = [client = role->client_.get()] { return Secret(client->node().secret_id()); };
+  role->task_api_->acls = settings.acl.enabled;
+  role->link_->open_task_api = std::bind_front(&TaskApi::open, role->task_api_.get());
   role->api_ = std::make_unique<client::ClientApi>(*role->client_, *role->loop_);
   role->meta_ = std::make_unique<client::NodeMeta>(*role->client_);
   role->disks_ = std::make_unique<client::DiskGiver>(*role->client_, server::disk_token);
   return role;
 }
 
+ClientRole::ClientRole() = default;
 ClientRole::~ClientRole() { STEPPE_ASSERT(!thread_.joinable()); }
 
 void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {

@@ -18,6 +18,8 @@
 
 namespace steppe::agent {
 
+class TaskApi;
+
 // The client of an agent on a thread and loop of its own. Made, started and stopped by the main thread.
 class ClientRole {
  public:
@@ -58,7 +60,7 @@ class ClientRole {
   bool turned() { return turned_.exchange(false) || ended_.load(); }
 
  private:
-  ClientRole() = default;
+  ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
   io::Task<void> watch_health(std::stop_token stop);
 
@@ -70,6 +72,7 @@ class ClientRole {
   client::DriverTable table_;
   std::unique_ptr<client::ArtifactFetcher> artifacts_;
   std::unique_ptr<client::EndpointLink> link_;
+  std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::ClientApi> api_;
   std::unique_ptr<client::NodeMeta> meta_;

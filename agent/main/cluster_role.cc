@@ -87,6 +87,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server.heartbeats = {join.min_heartbeat_ttl, join.heartbeat_grace, std::max(0.1, join.max_heartbeats_per_second),
                        join.failover_heartbeat_ttl};
   server.suspects = join.suspects;
+  server.oidc_issuer = settings_.oidc_issuer;
   server.introduction = join.introduction;
   server::ServerInfo own{.name = server.name,
                          .region = server.region,

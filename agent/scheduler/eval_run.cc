@@ -45,6 +45,7 @@ EvalRun::EvalRun(const schema::Evaluation& of_eval, const schema::Job* of_job, c
   out.eval = eval;
   out.eval.clear_failed_tg_allocs();
   out.eval.clear_queued_allocations();
+  out.eval.clear_quota_limit_reached();
   out.eval.set_modify_time(options.now.unix_ns);
   out.eval.set_snapshot_index(snapshot.index());
 }
@@ -117,7 +118,27 @@ void EvalRun::mark_stopped_lost(const AllocSet& allocs, const std::map<std::stri
 
 void EvalRun::stop(const StopAsk& ask) {
   plan.stop(*ask.alloc.alloc, ask.description, ask.client_status, ask.followup_eval_id);
-  proposed.stop(view_of(*ask.alloc.alloc));
+  const state::AllocView& view = view_of(*ask.alloc.alloc);
+  if (quota_ && !view.terminal() && !proposed.stopped(view.id())) quota_->used.add(QuotaAmount::of(view.usage()), -1);
+  proposed.stop(view);
+}
+
+void EvalRun::undo_stop(const schema::Allocation& alloc) {
+  const state::AllocView& view = view_of(alloc);
+  plan.undo_stop(alloc);
+  proposed.undo_stop(view);
+  if (quota_ && !view.terminal()) quota_->used.add(QuotaAmount::of(view.usage()));
+}
+
+std::optional<schema::AllocMetric> EvalRun::over_quota(const Chosen& chosen) {
+  if (!quota_) return std::nullopt;
+  const std::vector<std::string> exhausted = quota_->exhausted_by(QuotaAmount::of(chosen.resources));
+  if (exhausted.empty()) return std::nullopt;
+  schema::AllocMetric metric = chosen.metrics;
+  metric.clear_score_meta_data();
+  for (const std::string& dimension : exhausted) metric.add_quota_exhausted(dimension);
+  out.eval.set_quota_limit_reached(quota_->name);
+  return metric;
 }
 
 GroupTable& EvalRun::table(const schema::Job& of, const schema::TaskGroup& group) {
@@ -161,6 +182,7 @@ schema::Allocation& EvalRun::place(schema::Allocation base, const schema::TaskGr
   base.set_task_group(group.name());
   base.set_node_id(node->id().text());
   base.set_node_name(std::string(node->name()));
+  if (quota_) quota_->used.add(QuotaAmount::of(chosen.resources));
   *base.mutable_allocated_resources() = std::move(chosen.resources);
   *base.mutable_metrics() = std::move(chosen.metrics);
   base.set_desired_status("run");
@@ -252,6 +274,7 @@ void EvalRun::finish() {
   blocked.set_create_time(options.now.unix_ns);
   blocked.set_modify_time(options.now.unix_ns);
   fill_eligibility(blocked);
+  blocked.set_quota_limit_reached(out.eval.quota_limit_reached());
   *blocked.mutable_failed_tg_allocs() = out.eval.failed_tg_allocs();
   out.eval.set_blocked_eval(blocked.id());
 }

@@ -47,6 +47,10 @@ class EvalRun {
 
   // Stops in the plan and frees what it holds.
   void stop(const StopAsk& ask);
+  // Takes the last stop back.
+  void undo_stop(const schema::Allocation& alloc);
+  // What the namespace's quota has against one more alloc; nothing when it fits.
+  std::optional<schema::AllocMetric> over_quota(const Chosen& chosen);
 
   // The table of a group of `of`, made on first use.
   GroupTable& table(const schema::Job& of, const schema::TaskGroup& group);
@@ -84,6 +88,7 @@ class EvalRun {
   AllocSet members_;
   std::unordered_map<std::string, size_t> member_of_;
   bool members_loaded_ = false;
+  std::optional<Quota> quota_ = options.quota;  // as the plan leaves it
 };
 
 // service and batch.

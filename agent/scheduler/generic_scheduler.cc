@@ -150,8 +150,9 @@ class GenericRun {
     GroupTable& table = run_.table(job, group);
     auto chosen = table.select(request_of(ask, group), run_.rng);
     run_.out.scored += table.candidates().size();
-    if (!chosen) {
-      run_.fail_group(ask.group, table.failure());
+    const auto over_quota = chosen ? run_.over_quota(*chosen) : std::nullopt;
+    if (!chosen || over_quota) {
+      run_.fail_group(ask.group, over_quota ? *over_quota : table.failure());
       return false;
     }
     schema::Allocation alloc;
@@ -189,8 +190,7 @@ class GenericRun {
     if (ordinal) run_.touch(*ordinal, old.task_group(), -counted);
     if (place(ask.place)) return;
     // No room for the new one: the old one goes on.
-    run_.plan.undo_stop(old);
-    run_.proposed.undo_stop(view);
+    run_.undo_stop(old);
     if (ordinal) run_.touch(*ordinal, old.task_group(), counted);
   }
 

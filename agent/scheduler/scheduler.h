@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/scheduler/quota.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/state/snapshot.h"
 #include "init/base/clock.h"
@@ -23,6 +24,7 @@ struct Options {
   bool annotate = false;
   // Nodes that get no new alloc of a service or batch job, which could run elsewhere. What they have stays. Null: none.
   std::shared_ptr<const std::vector<NodeId>> silent;
+  std::optional<Quota> quota;  // of the job's namespace, with what the snapshot's allocs use of it
 };
 
 // What one look at the cluster came to. The caller, in this order:

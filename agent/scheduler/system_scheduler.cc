@@ -278,8 +278,7 @@ class SystemRun {
         desired.set_destructive_update(desired.destructive_update() + 1);
         continue;
       }
-      run_.plan.undo_stop(*item.alloc);
-      run_.proposed.undo_stop(view);
+      run_.undo_stop(*item.alloc);
       run_.touch(ordinal, group.name(), 1);
     }
   }
@@ -322,13 +321,14 @@ class SystemRun {
     request.preempt_below = run_.preempt_below();
     auto chosen = table.select_on(seat.ordinal, request, run_.rng);
     ++run_.out.scored;
-    if (!chosen) {
+    const auto over_quota = chosen ? run_.over_quota(*chosen) : std::nullopt;
+    if (!chosen || over_quota) {
       auto& queued = (*run_.out.eval.mutable_queued_allocations())[group.name()];
       ++queued;
       if (run_.failed(group.name())) {
         run_.coalesce(group.name());
       } else {
-        run_.fail_group(group.name(), table.failure());
+        run_.fail_group(group.name(), over_quota ? *over_quota : table.failure());
       }
       full_nodes_.insert(seat.ordinal);
       return false;

@@ -21,6 +21,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
+#include "agent/schema/tenancy.pb.h"
 #include "agent/schema/value.pb.h"
 #include "gtest/gtest.h"
 
@@ -35,6 +36,7 @@ std::vector<std::string> lines() {
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
                            NodeHello::descriptor()->file(),
+                           Variable::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),
                            ServerRecord::descriptor()->file(), KeyringFile::descriptor()->file(),
                            RegionsFile::descriptor()->file()}) {

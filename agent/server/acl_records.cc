@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "agent/server/workload_identity.h"
+
 namespace steppe::server {
 
 bool is_sealed_kind(std::string_view kind) { return std::ranges::contains(kSealedKinds, kind); }
@@ -126,8 +128,19 @@ endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
   const state::Snapshot snapshot = core_.store.snapshot();
   schema::ACLGrant grant;
   std::set<std::string> policies;
-  if (!proof.jwt.empty()) return acl::token_not_found();
-  if (proof.digest.empty()) {
+  if (!proof.jwt.empty()) {
+    WallTime expires;
+    const Result<endpoint::Workload> task = verify_workload(snapshot, proof.jwt.reveal(), core_.loop.wall(), &expires);
+    if (!task.ok()) return acl::token_not_found();
+    schema::ACLJobLink& link = *grant.mutable_workload();
+    link.set_namespace_(task->space);
+    link.set_job_id(task->job_id);
+    link.set_group(task->group);
+    link.set_task(task->task);
+    grant.set_alloc_id(task->alloc_id);
+    grant.set_expiration_time(expires.unix_ns);
+    policies = policies_of_workload(snapshot, *task);
+  } else if (proof.digest.empty()) {
     policies = {"anonymous"};
   } else {
     const auto token = token_by_digest(snapshot, proof.digest);

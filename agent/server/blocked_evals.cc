@@ -30,6 +30,10 @@ BlockedEvals::Verdict BlockedEvals::block(const BlockedEval& eval) {
 
 // Capacity that came between the scheduler's snapshot and now must not be slept through.
 bool BlockedEvals::missed_unblock(const BlockedEval& eval) const {
+  for (const std::string_view quota : {std::string_view(), std::string_view(eval.quota)}) {
+    const auto at = quota_index_.find(quota);
+    if (!eval.quota.empty() && at != quota_index_.end() && at->second > eval.snapshot_index) return true;
+  }
   if (eval.node) {
     const auto at = node_index_.find(*eval.node);
     return at != node_index_.end() && at->second > eval.snapshot_index;
@@ -72,6 +76,16 @@ std::vector<EvalId> BlockedEvals::unblock_node(const NodeId& node, uint64_t inde
   return ready;
 }
 
+std::vector<EvalId> BlockedEvals::unblock_quota(std::string_view quota, uint64_t index) {
+  quota_index_[std::string(quota)] = index;
+  std::vector<EvalId> ready;
+  for (const auto& [id, eval] : evals_) {
+    if (!eval.quota.empty() && (quota.empty() || eval.quota == quota)) ready.push_back(id);
+  }
+  for (const EvalId& id : ready) drop(id);
+  return ready;
+}
+
 std::vector<EvalId> BlockedEvals::unblock_failed() {
   std::vector<EvalId> ready;
   for (const auto& [id, eval] : evals_) {
@@ -110,6 +124,7 @@ std::vector<EvalId> BlockedEvals::take_duplicates(size_t most) {
 
 void BlockedEvals::prune(uint64_t index) {
   std::erase_if(class_index_, [&](const auto& entry) { return entry.second <= index; });
+  std::erase_if(quota_index_, [&](const auto& entry) { return entry.second <= index; });
   std::erase_if(node_index_, [&](const auto& entry) { return entry.second <= index; });
 }
 
@@ -119,6 +134,7 @@ void BlockedEvals::clear() {
   by_node_.clear();
   class_index_.clear();
   node_index_.clear();
+  quota_index_.clear();
   duplicates_.clear();
 }
 

@@ -22,6 +22,7 @@ struct BlockedEval {
   bool failed = false;                      // max-plan-attempts: tried again every minute
   uint64_t create_index = 0;
   uint64_t snapshot_index = 0;              // of the state that it was blocked on
+  std::string quota;                        // the one that it ran into, if any
 };
 
 // Evaluations that found no room and wait for capacity: one a job (one a job and node for system jobs), the newest. Pure.
@@ -42,6 +43,8 @@ class BlockedEvals {
   std::vector<EvalId> unblock(std::string_view computed_class, uint64_t index);
   // The same for what system jobs wait for on one node.
   std::vector<EvalId> unblock_node(const NodeId& node, uint64_t index);
+  // The same for room in a quota; "": in any.
+  std::vector<EvalId> unblock_quota(std::string_view quota, uint64_t index);
   // Capacity that changed before this began, nobody knows whether in time for those that are blocked next.
   void remember(std::string_view computed_class, const NodeId& node, uint64_t index);
   // Those that failed by too many plan attempts: the leader calls each minute.
@@ -72,6 +75,7 @@ class BlockedEvals {
   std::map<NodeId, std::set<EvalId>> by_node_;
   std::map<std::string, uint64_t, std::less<>> class_index_;  // last capacity change of a class
   std::map<NodeId, uint64_t> node_index_;
+  std::map<std::string, uint64_t, std::less<>> quota_index_;
   std::vector<EvalId> duplicates_;
 };
 

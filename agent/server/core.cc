@@ -67,7 +67,8 @@ BlockedEval blocked(const schema::Evaluation& eval, state::JobType type, const E
                   .escaped = eval.escaped_computed_class(),
                   .failed = eval.triggered_by() == "max-plan-attempts",
                   .create_index = eval.create_index(),
-                  .snapshot_index = eval.snapshot_index()};
+                  .snapshot_index = eval.snapshot_index(),
+                  .quota = eval.quota_limit_reached()};
   const bool system = type == state::JobType::kSystem || type == state::JobType::kSysBatch;
   if (auto node = NodeId::parse(eval.node_id()); system && node.ok()) out.node = *node;
   return out;

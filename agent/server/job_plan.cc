@@ -10,6 +10,8 @@
 #include "agent/schema/rpc.pb.h"
 #include "agent/scheduler/scheduler.h"
 #include "agent/server/job_endpoint.h"
+#include "agent/server/namespace_rules.h"
+#include "agent/server/quota_rules.h"
 
 namespace steppe::server {
 
@@ -64,6 +66,7 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
     run.eval.set_annotate_plan(true);
     run.eval.set_job_modify_index(index + 1);
     run.options = {.now = core_.loop.wall(), .config = scheduler_config(run.snapshot), .annotate = true};
+    run.options.quota = quota_for(run.snapshot, job.namespace_(), core_.settings.region);
     scheduler::Outcome outcome = co_await run_dry(core_.loop, run);
     *reply.mutable_annotations() = outcome.plan.annotations();
     *reply.mutable_failed_tg_allocs() = outcome.eval.failed_tg_allocs();
@@ -90,8 +93,9 @@ io::Task<Outcome<>> JobEndpoint::validate(const schema::JobValidateRequest& requ
   if (!request.has_job()) co_return rpc_error("Job required for validation");
   schema::Job job = request.job();
   job.set_namespace_(call.space());
-  model::canonicalize(&job, {.priority = core_.settings.default_priority});
   const state::Snapshot snapshot = core_.store.snapshot();
+  take_pool_of_namespace(snapshot, &job);
+  model::canonicalize(&job, {.priority = core_.settings.default_priority});
   model::Verdict verdict = model::validate(job, job_limits(core_, snapshot, job.node_pool()));
   for (std::string& error : check_places(snapshot, job)) verdict.errors.push_back(std::move(error));
   for (const std::string& error : verdict.errors) reply.add_validation_errors(error);

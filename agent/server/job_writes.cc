@@ -14,6 +14,7 @@
 #include "agent/server/acl_endpoint.h"
 #include "agent/server/job_endpoint.h"
 #include "agent/server/job_items.h"
+#include "agent/server/namespace_rules.h"
 
 namespace steppe::server {
 
@@ -84,8 +85,7 @@ model::JobLimits job_limits(const Core& core, const state::Snapshot& snapshot, c
 }
 
 std::vector<std::string> check_places(const state::Snapshot& snapshot, const schema::Job& job) {
-  std::vector<std::string> errors;
-  if (job.namespace_() != "default") errors.push_back(std::format("job \"{}\" is in nonexistent namespace \"{}\"", job.id(), job.namespace_()));
+  std::vector<std::string> errors = check_in_namespace(snapshot, job);
   if (!known_pool(snapshot, job.node_pool())) errors.push_back(std::format("job \"{}\" is in nonexistent node pool \"{}\"", job.id(), job.node_pool()));
   return errors;
 }
@@ -96,6 +96,7 @@ void warn_of_waiting(const schema::Job& job, model::Verdict* verdict) {
 }
 
 Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, schema::Job* job) {
+  take_pool_of_namespace(snapshot, job);
   model::canonicalize(job, {.priority = core.settings.default_priority});
   if (job->region().empty() || job->region() == "global") job->set_region(core.settings.region);
   model::add_implied_constraints(job);

@@ -203,7 +203,7 @@ io::Task<Outcome<>> KeyKeeper::tend() {
       co_return co_await write(std::move(writes));
     }
     if (record.state() == root_key::kRekeying) co_return co_await seal_anew(key);
-    if (record.recovery_key() != recovery && ring_.has(record.recovery_key())) {
+    if ((record.recovery_key() != recovery || record.public_key().empty()) && ring_.has(record.recovery_key())) {
       STEPPE_CO_TRY(schema::ItemWrite ours, ring_.encrypt_anew(key));
       std::vector<schema::ItemWrite> writes{std::move(ours)};
       co_return co_await write(std::move(writes));

@@ -5,6 +5,7 @@
 
 #include "agent/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/server/tokens.h"
 #include "init/base/ids.h"
 
 namespace steppe::server {
@@ -168,6 +169,7 @@ Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key,
   record.set_create_time(now.unix_ns);
   record.set_publish_time(publish_time);
   record.set_recovery_key(recovery_key);
+  STEPPE_TRY(*record.mutable_public_key(), public_key_of(Secret(secrets.signing())));
   const Secret clear(secrets.SerializeAsString());
   STEPPE_TRY(*record.mutable_secrets(),
              cipher::encrypt(recovery->second, rng_, clear.reveal(), root_key_place(write.id())));
@@ -198,6 +200,7 @@ Result<schema::ItemWrite> Keyring::encrypt_anew(const RootKey& key) {
   STEPPE_TRY(*changed.record.mutable_secrets(),
              cipher::encrypt(recovery->second, rng_, clear.reveal(), root_key_place(key.id)));
   changed.record.set_recovery_key(current);
+  STEPPE_TRY(*changed.record.mutable_public_key(), public_key_of(Secret(secrets->signing())));
   return with_state(changed, key.record.state());
 }
 

@@ -87,7 +87,8 @@ class Keyring {
   Result<schema::ItemWrite> new_root_key(const std::string& recovery_key, std::string_view state, WallTime now,
                                          int64_t publish_time = 0);
   static schema::ItemWrite with_state(const RootKey& key, std::string_view state);
-  // Encrypted by the recovery key that the cluster uses instead of the one that came with a restored state.
+  // Encrypted by the recovery key that the cluster uses instead of the one that came with a restored state, and with
+  // its public half, which keys of earlier versions lack.
   Result<schema::ItemWrite> encrypt_anew(const RootKey& key);
 
  private:

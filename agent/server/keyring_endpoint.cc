@@ -5,6 +5,7 @@
 #include "agent/server/introduction.h"
 #include "agent/server/led.h"
 #include "agent/server/query.h"
+#include "agent/server/workload_identity.h"
 
 namespace steppe::server {
 
@@ -72,7 +73,10 @@ io::Task<Outcome<>> KeyringEndpoint::remove(const schema::KeyringDeleteRequest& 
   if (!found) co_return Outcome<>();
   if (found->record.state() == root_key::kActive)
     co_return rpc_error("active root key cannot be deleted - call rotate first");
-  if (!request.force() && core_.keyring->in_use(found->id)) co_return rpc_error("root key in use, cannot delete");
+  const bool has_signed = found->record.state() != root_key::kPrepublished;
+  const bool in_use = core_.keyring->in_use(found->id) ||
+                      (has_signed && workloads_signed_before(core_.store.snapshot(), found->modify_index));
+  if (!request.force() && in_use) co_return rpc_error("root key in use, cannot delete");
   schema::LogItems command;
   schema::ItemWrite& write = *command.add_writes();
   write.set_kind(std::string(kRootKeyItems));

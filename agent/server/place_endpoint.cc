@@ -83,13 +83,6 @@ Outcome<> check_unused(const Snapshot& snapshot, const std::string& region, cons
   return endpoint::rpc_error(model::join_errors(errors));
 }
 
-void show_namespace(schema::NamespaceView* out) {
-  out->set_name("default");
-  out->set_description("Default shared namespace");
-  out->set_create_index(1);
-  out->set_modify_index(1);
-}
-
 }  // namespace
 
 io::Task<Outcome<>> PlaceEndpoint::list(const schema::NodePoolRequest& request, const Call& call,
@@ -207,27 +200,6 @@ io::Task<Outcome<>> PlaceEndpoint::remove(const schema::NodePoolDeleteRequest& r
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> PlaceEndpoint::namespaces(const schema::NamespaceRequest& request, const Call&,
-                                              schema::NamespaceListReply& reply) {
-  schema::NamespaceView one;
-  show_namespace(&one);
-  STEPPE_CO_TRY(Page page, Page::open(request.query(), *schema::NamespaceView::descriptor()));
-  const bool wanted = one.name().starts_with(request.query().prefix());
-  if (wanted && page.take(one.name(), [&]() -> const schema::NamespaceView& { return one; }))
-    *reply.add_namespaces() = one;
-  reply.mutable_meta()->set_index(one.modify_index());
-  reply.mutable_meta()->set_known_leader(core_.leader || core_.leader_known);
-  co_return page.finish(reply.mutable_meta());
-}
-
-io::Task<Outcome<>> PlaceEndpoint::get_namespace(const schema::NamespaceRequest& request, const Call&,
-                                                 schema::SingleNamespaceReply& reply) {
-  if (request.name() == "default") show_namespace(reply.mutable_namespace_());
-  reply.mutable_meta()->set_index(1);
-  reply.mutable_meta()->set_known_leader(core_.leader || core_.leader_known);
-  co_return Outcome<>();
-}
-
 void PlaceEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   const auto add = [&]<Method M>(auto member) {
     dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
@@ -240,8 +212,6 @@ void PlaceEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kNodePoolListJobs>(&PlaceEndpoint::jobs);
   add.operator()<Method::kNodePoolUpsertNodePools>(&PlaceEndpoint::upsert);
   add.operator()<Method::kNodePoolDeleteNodePools>(&PlaceEndpoint::remove);
-  add.operator()<Method::kNamespaceListNamespaces>(&PlaceEndpoint::namespaces);
-  add.operator()<Method::kNamespaceGetNamespace>(&PlaceEndpoint::get_namespace);
 }
 
 }  // namespace steppe::server

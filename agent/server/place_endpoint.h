@@ -5,7 +5,7 @@
 
 namespace steppe::server {
 
-// The NodePool.* and Namespace.* methods: the places that a job may name. There is one namespace.
+// The NodePool.* methods: the places that a job may name.
 class PlaceEndpoint {
  public:
   explicit PlaceEndpoint(Core& core) : core_(core) {}
@@ -21,8 +21,6 @@ class PlaceEndpoint {
   Done jobs(const schema::NodePoolRequest& request, const Call& call, schema::JobListReply& reply);
   Done upsert(const schema::NodePoolUpsertRequest& request, const Call& call, schema::GenericReply& reply);
   Done remove(const schema::NodePoolDeleteRequest& request, const Call& call, schema::GenericReply& reply);
-  Done namespaces(const schema::NamespaceRequest& request, const Call& call, schema::NamespaceListReply& reply);
-  Done get_namespace(const schema::NamespaceRequest& request, const Call& call, schema::SingleNamespaceReply& reply);
 
   Core& core_;
 };

@@ -33,6 +33,9 @@ class PlanApplier {
   io::Task<endpoint::Outcome<std::unique_ptr<schema::PlanResult>>> submit(const schema::Plan& plan, io::Deadline deadline);
 
   size_t depth() const { return waiting_.size(); }
+  // Plans are not checked against quotas here. Whoever schedules under one holds this from its snapshot to its commit,
+  // so no two spend the same room.
+  io::Permits& quota_turn() { return quota_turn_; }
 
  private:
   struct Turn {
@@ -49,6 +52,7 @@ class PlanApplier {
 
   Core& core_;
   io::Event changed_;
+  io::Permits quota_turn_{core_.loop, 1};
   uint64_t next_ticket_ = 1;
   std::set<Turn> waiting_;
   std::map<std::string, size_t> busy_nodes_;  // of plans that are being committed

@@ -9,7 +9,9 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/led.h"
+#include "agent/server/namespace_rules.h"
 #include "agent/server/query.h"
+#include "agent/server/variable_rules.h"
 #include "agent/state/job_key.h"
 #include "init/base/text.h"
 
@@ -38,7 +40,7 @@ constexpr Context kContexts[] = {
     {"plugins", std::nullopt, false},
     {"volumes", std::nullopt, false},
     {"scaling_policy", std::nullopt, false},
-    {"vars", std::nullopt, false},
+    {"vars", Table::kItems, false},
     {"namespaces", Table::kClusterMeta, false},
     {"host_volumes", std::nullopt, true},
 };
@@ -108,6 +110,10 @@ bool may_read_pool(const endpoint::Call& call, const schema::NodePool& pool) {
   return call.identity().allows_pool(endpoint::Capability::kNodePoolRead, pool.name());
 }
 
+bool may_list_variable(const endpoint::Call& call, const VariableRow& row) {
+  return call.identity().allows_variable(endpoint::VariableAccess::kList, row.space(), row.path());
+}
+
 void find_uuids(const Snapshot& snapshot, const endpoint::Call& call, Table table, const IdPrefix& prefix,
                 Collector& found) {
   const Uuid from = prefix.first();
@@ -136,8 +142,13 @@ void find_names(const Snapshot& snapshot, const endpoint::Call& call, Table tabl
     snapshot.each_node_pool(prefix, state::Order::kForward, [&](const schema::NodePool& pool) {
       return pool.name().starts_with(prefix) && (!may_read_pool(call, pool) || found.add(pool.name()));
     });
+  } else if (table == Table::kItems) {
+    each_variable(snapshot, {call.space(), prefix},
+                  [&](const VariableRow& row) { return !may_list_variable(call, row) || found.add(row.path()); });
   } else {
-    found.add("default");  // the one namespace
+    for (const std::string& name : namespace_names(snapshot)) {
+      if (call.identity().sees_namespace(name) && !found.add(name)) break;
+    }
   }
 }
 
@@ -251,7 +262,19 @@ void look_at_context(const Snapshot& snapshot, const endpoint::Call& call, const
                                 return true;
                               }));
       break;
-    default: search.look("namespaces", "default", {}); break;
+    case Table::kItems:
+      each_variable(snapshot, {.space = call.space()}, visit_some<VariableRow>(seen, more, [&](const VariableRow& row) {
+                      if (!may_list_variable(call, row)) return false;
+                      const std::string path(row.path());
+                      search.look("vars", path, {std::string(row.space()), path});
+                      return true;
+                    }));
+      break;
+    default:
+      for (const std::string& name : namespace_names(snapshot)) {
+        if (call.identity().sees_namespace(name)) search.look("namespaces", name, {});
+      }
+      break;
   }
   if (more) search.truncate(std::string(context.name));
 }

@@ -12,6 +12,7 @@
 #include "agent/server/place_endpoint.h"
 #include "agent/server/plan_applier.h"
 #include "agent/server/search_endpoint.h"
+#include "agent/server/tenancy.h"
 #include "agent/server/update_batcher.h"
 #include "agent/server/worker_endpoint.h"
 
@@ -31,11 +32,13 @@ struct Server::Parts {
         cluster(core, leader.periodic()),
         events(core),
         places(core),
+        tenancy(core),
         search(core),
         workers(core),
         keys(core) {
     core.commands.set_applied([this](const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
       leader.applied(before, after, outcome);
+      tenancy.applied(before, after, outcome);
       events.log().applied(before, after, outcome);
     });
   }
@@ -52,6 +55,7 @@ struct Server::Parts {
   ClusterEndpoint cluster;
   EventEndpoint events;
   PlaceEndpoint places;
+  Tenancy tenancy;
   SearchEndpoint search;
   WorkerEndpoint workers;
   KeyringEndpoint keys;
@@ -70,6 +74,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->cluster.add_methods(dispatcher);
   parts_->events.add_methods(dispatcher);
   parts_->places.add_methods(dispatcher);
+  parts_->tenancy.add_methods(dispatcher);
   parts_->search.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);
   parts_->keys.add_methods(dispatcher);
@@ -84,12 +89,14 @@ uint64_t Server::applied_index() const { return parts_->core.commands.applied_in
 void Server::establish() {
   parts_->core.leader_address = parts_->core.settings.rpc_address;
   parts_->leader.start();
+  parts_->tenancy.lead();
 }
 
 io::Task<void> Server::revoke() {
   parts_->core.leader_address.clear();
   parts_->core.leader_known = false;
   co_await parts_->leader.stop();
+  co_await parts_->tenancy.stop();
 }
 
 void Server::set_leader(std::string rpc_address) {
@@ -99,6 +106,7 @@ void Server::set_leader(std::string rpc_address) {
 
 io::Task<void> Server::stop() {
   co_await parts_->leader.stop();
+  co_await parts_->tenancy.stop();
   co_await parts_->updates.stop();
 }
 

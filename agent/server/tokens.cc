@@ -1,5 +1,6 @@
 #include "agent/server/tokens.h"
 
+#include <openssl/err.h>
 #include <openssl/evp.h>
 
 #include <memory>
@@ -46,8 +47,8 @@ Result<std::string> sign(const Secret& seed, std::string_view text) {
 
 Error no_token() { return {Code::kDenied, "it is no token that this cluster signed"}; }
 
-// The key that the part before the signature names.
-Result<Secret> seed_of(Keyring& keyring, std::string_view signed_part, std::string& body) {
+// The id of the key that the part before the signature names.
+Result<std::string> signer_of(std::string_view signed_part, std::string& body) {
   const size_t dot = signed_part.find('.');
   if (signed_part.size() > kLongestToken || dot == std::string_view::npos) return no_token();
   const Result<std::string> head = unbase64_url(signed_part.substr(0, dot));
@@ -55,9 +56,14 @@ Result<Secret> seed_of(Keyring& keyring, std::string_view signed_part, std::stri
   schema::TokenHeader header;
   if (!head.ok() || !rest.ok() || !schema::read_json(*head, &header).ok()) return no_token();
   if (header.alg() != kAlgorithm || header.kid().empty()) return no_token();
-  Result<Keyring::Signing> signing = keyring.signing_key(header.kid());
-  if (!signing.ok()) return signing.error().code() == Code::kNotFound ? no_token() : signing.error();
   body = *rest;
+  return header.kid();
+}
+
+Result<Secret> seed_of(Keyring& keyring, std::string_view signed_part, std::string& body) {
+  STEPPE_TRY(const std::string key_id, signer_of(signed_part, body));
+  Result<Keyring::Signing> signing = keyring.signing_key(key_id);
+  if (!signing.ok()) return signing.error().code() == Code::kNotFound ? no_token() : signing.error();
   return std::move(signing->seed);
 }
 
@@ -90,6 +96,38 @@ Result<> verify_token(Keyring& keyring, std::string_view token, google::protobuf
   STEPPE_TRY(const Secret signature, signature_of(keyring, token.substr(0, last), claims));
   if (!shown.ok() || !equal_in_constant_time(*shown, signature.reveal())) return no_token();
   return {};
+}
+
+Result<> verify_token(const state::Snapshot& snapshot, std::string_view token, google::protobuf::Message& claims) {
+  const size_t last = token.rfind('.');
+  if (last == std::string_view::npos) return no_token();
+  const std::string_view signed_part = token.substr(0, last);
+  std::string body;
+  STEPPE_TRY(const std::string key_id, signer_of(signed_part, body));
+  const Result<std::string> shown = unbase64_url(token.substr(last + 1));
+  const auto row = snapshot.item(kRootKeyItems, key_id);
+  schema::RootKeyRecord record;
+  if (!shown.ok() || !row || !record.ParseFromString(row->value()) || record.public_key().empty()) return no_token();
+  const Key key(
+      EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, nullptr, raw(record.public_key()), record.public_key().size()));
+  const Digest digest(EVP_MD_CTX_new());
+  const bool good =
+      key != nullptr && digest != nullptr &&
+      EVP_DigestVerifyInit(digest.get(), nullptr, nullptr, nullptr, key.get()) == 1 &&
+      EVP_DigestVerify(digest.get(), raw(*shown), shown->size(), raw(signed_part), signed_part.size()) == 1;
+  if (!good) ERR_clear_error();  // TLS on this thread would take it for its own
+  if (!good || !schema::read_json(body, &claims).ok()) return no_token();
+  return {};
+}
+
+Result<std::string> public_key_of(const Secret& seed) {
+  STEPPE_TRY(const Key key, key_of(seed));
+  std::string out(kSignatureBytes, '\0');
+  size_t size = out.size();
+  if (EVP_PKEY_get_raw_public_key(key.get(), reinterpret_cast<unsigned char*>(out.data()), &size) != 1)
+    return Error(Code::kIo, "no Ed25519 key");
+  out.resize(size);
+  return out;
 }
 
 }  // namespace steppe::server

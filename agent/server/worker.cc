@@ -5,6 +5,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/scheduler/scheduler.h"
 #include "agent/server/eval_writes.h"
+#include "agent/server/quota_rules.h"
 
 namespace steppe::server {
 
@@ -53,7 +54,11 @@ io::Task<void> Worker::run(std::stop_token stop) {
 
 io::Task<scheduler::Outcome> Worker::schedule(const schema::Evaluation& eval, const scheduler::Options& options) {
   const MonoTime began = core_.loop.now();
-  auto work = [this, &eval, &options, snapshot = core_.store.snapshot()] { return scheduler_->schedule(eval, snapshot, options); };
+  auto work = [this, &eval, &options, snapshot = core_.store.snapshot()] {
+    scheduler::Options all = options;
+    all.quota = quota_for(snapshot, eval.namespace_(), core_.settings.region);
+    return scheduler_->schedule(eval, snapshot, all);
+  };
   scheduler::Outcome outcome = co_await io::run_blocking(core_.loop, std::move(work));
   core_.metrics.sample(Metric::kWorkerInvoke, core_.loop.now() - began);
   co_return outcome;
@@ -61,7 +66,12 @@ io::Task<scheduler::Outcome> Worker::schedule(const schema::Evaluation& eval, co
 
 io::Task<Outcome<>> Worker::process(const schema::Evaluation& eval, const Uuid& token, std::stop_token stop) {
   scheduler::Attempts attempts(eval.type());
+  std::optional<io::Permits::Held> quota_turn;
   while (true) {
+    if (!quota_turn && !quota_name_of(core_.store.snapshot(), eval.namespace_()).empty()) {
+      Result<io::Permits::Held> turn = co_await applier_.quota_turn().take({.stop = stop});
+      if (turn.ok()) quota_turn.emplace(*std::move(turn));
+    }
     if (stop.stop_requested()) co_return endpoint::no_cluster_leader();
     const scheduler::Options options{.now = core_.loop.wall(), .config = scheduler_config(core_.store.snapshot()), .silent = core_.suspects.nodes()};
     scheduler::Outcome outcome = co_await schedule(eval, options);

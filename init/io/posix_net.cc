@@ -1,6 +1,7 @@
 #include "init/io/posix_net.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -288,7 +289,9 @@ class PosixNetwork final : public Network {
       fchmod(fd, 0600);  // Linux takes the mode of the socket file from the socket's inode
     }
     if (bind(fd, kernel.get(), kernel.size) != 0) return Error::from_errno(errno, "bind " + at.text());
-    if (!at.unix_path.empty() && chmod(at.unix_path.c_str(), 0600) != 0) return Error::from_errno(errno, "chmod " + at.unix_path);
+    // Not through a link: the directory may be a task's, which can put one there.
+    if (!at.unix_path.empty() && fchmodat(AT_FDCWD, at.unix_path.c_str(), 0600, AT_SYMLINK_NOFOLLOW) != 0 && errno != ENOTSUP)
+      return Error::from_errno(errno, "chmod " + at.unix_path);
     if (::listen(fd, 1024) != 0) return Error::from_errno(errno, "listen " + at.text());
     return std::unique_ptr<Listener>(std::move(listener));
   }

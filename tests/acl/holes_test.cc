@@ -1,6 +1,7 @@
 // Holes that were published of Nomad's ACLs. Each has a probe, which must find nothing in the product, and must find the hole
 // in a server that has it planted.
 #include "agent/schema/api.pb.h"
+#include "agent/schema/tenancy.pb.h"
 #include "agent/server/acl_records.h"
 #include "tests/acl/guarded.h"
 
@@ -21,6 +22,9 @@ enum class Hole : uint8_t {
   kNoPolicyIsManagement,
   kLabelIsGuessed,
   kBodyNamesTheNamespace,
+  kTasksListAllVariables,
+  kOwnVariablesIgnoreDeny,
+  kTaskWithoutPolicyIsManagement,
 };
 
 class HoledIdentity final : public endpoint::Identity {
@@ -33,6 +37,13 @@ class HoledIdentity final : public endpoint::Identity {
   bool allows_somewhere(Capability capability) const override { return real_->allows_somewhere(capability); }
   bool allows_pool(Capability capability, std::string_view pool) const override {
     return hole_ == Hole::kSearchIsOpen || real_->allows_pool(capability, pool);
+  }
+  bool allows_variable(endpoint::VariableAccess access, std::string_view space, std::string_view path) const override {
+    const endpoint::Workload* task = real_->workload();
+    if (task != nullptr && hole_ == Hole::kTasksListAllVariables && access == endpoint::VariableAccess::kList)
+      return true;
+    if (task != nullptr && hole_ == Hole::kOwnVariablesIgnoreDeny && path == "nomad/jobs/" + task->job_id) return true;
+    return real_->allows_variable(access, space, path);
   }
 
  private:
@@ -49,6 +60,8 @@ class HoledResolver final : public endpoint::Resolver {
     STEPPE_TRY(acl::IdentityPtr who, real_.known(asking));
     const bool forwarded = asking.context.hops > 0 && asking.context.token.empty();
     const bool bare = !who->accessor().empty() && !who->allows_somewhere(Capability::kReadJob);
+    if (hole_ == Hole::kTaskWithoutPolicyIsManagement && who->workload() != nullptr)
+      return endpoint::management_identity("hole");
     if ((hole_ == Hole::kForwardedIsTrusted && forwarded) || (hole_ == Hole::kNoPolicyIsManagement && bare))
       return endpoint::management_identity("hole");
     return acl::IdentityPtr(std::make_shared<HoledIdentity>(std::move(who), hole_));
@@ -129,6 +142,63 @@ std::string events_seen(Guarded& cluster, const std::string& token, const std::f
     if (!piece.ok() || *piece == nullptr) return seen;
     seen += (*piece)->payload();
   }
+}
+
+// The default identity of a task of the job "web", which can read its job's variable. The job "other" has one, too.
+std::string token_of_a_task(Guarded& cluster) {
+  SimServer& server = cluster.servers[0];
+  schema::NodeRegisterRequest node;
+  const std::string json = std::format(
+      R"({{"ID": "{}", "SecretID": "s", "Name": "n", "Datacenter": "dc1", "Status": "ready",
+           "Drivers": {{"mock_driver": {{"Detected": true, "Healthy": true}}}},
+           "NodeResources": {{"Cpu": {{"CpuShares": 4000}}, "Memory": {{"MemoryMB": 4096}}, "Disk": {{"DiskMB": 10000}}}}}})",
+      NodeId::random(cluster.servers.rng).text());
+  EXPECT_TRUE(schema::read_json(json, node.mutable_node()).ok());
+  EXPECT_TRUE(server.call<Method::kNodeRegister>(node).ok());
+  cluster.job("web");
+  for (const std::string job : {"web", "other"})
+    cluster.must("PUT /v1/var/nomad/jobs/" + job, R"({"Items": {"k": "v"}})");
+  cluster.servers.loop.run_for(2s);
+  const state::Snapshot snapshot = server.replica().snapshot();
+  const state::AllocView alloc = snapshot.allocs_by_job("default", "web", state::Incarnation::kAny).at(0);
+  schema::SignIdentitiesRequest request;
+  request.set_alloc_id(alloc.id().text());
+  request.set_secret_id("s");
+  request.set_task(alloc.job().decode().task_groups(0).tasks(0).name());
+  request.add_names("default");
+  const endpoint::CallContext context{.home = &server.loop(), .peer = {endpoint::CertificateRole::kClient, ""}};
+  const auto reply = finish(cluster.servers.loop, server.router().call(Method::kAllocSignIdentities, request, context));
+  std::string token = static_cast<const schema::SignIdentitiesReply&>(*reply.value()).tokens(0);
+  EXPECT_EQ(cluster.ask(token, "GET /v1/var/nomad/jobs/web").status, 200);
+  return token;
+}
+
+TEST(AclHoles, Cve2022_3866_ATaskListsTheVariablesOfOtherJobs) {
+  probe(Hole::kTasksListAllVariables,
+        [](Guarded& cluster) { return cluster.ask(token_of_a_task(cluster), "GET /v1/vars").body.contains("other"); });
+}
+
+TEST(AclHoles, Cve2023_1296_ADenyOnATasksOwnVariables) {
+  probe(Hole::kOwnVariablesIgnoreDeny, [](Guarded& cluster) {
+    const std::string token = token_of_a_task(cluster);
+    const std::string rules =
+        "namespace \"default\" {\nvariables {\npath \"nomad/*\" { capabilities = [\"deny\"] }\n}\n}";
+    cluster.must("PUT /v1/acl/policy/no",
+                 std::format(R"({{"Name": "no", "Rules": {}, "JobACL": {{"Namespace": "default", "JobID": "web"}}}})",
+                             json_text(rules)));
+    return cluster.ask(token, "GET /v1/var/nomad/jobs/web").status != 403;
+  });
+}
+
+TEST(AclHoles, Cve2023_1299_ATaskWithoutAPolicy) {
+  probe(Hole::kTaskWithoutPolicyIsManagement, [](Guarded& cluster) {
+    const std::string token = token_of_a_task(cluster);
+    bool leaks = false;
+    for (const char* line :
+         {"GET /v1/var/nomad/jobs/other", "DELETE /v1/var/nomad/jobs/web", "GET /v1/acl/tokens", "GET /v1/job/web"})
+      leaks = leaks || cluster.ask(token, line).status != 403;
+    return leaks;
+  });
 }
 
 TEST(AclHoles, Cve2019_16742_ObjectsOfAnotherNamespaceById) {

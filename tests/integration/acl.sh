@@ -93,6 +93,31 @@ expect_text "and reads none" 'Permission denied' as "" steppe job inspect hello
 echo 'namespace "default" { capabilities = ["read-job"] }' | steppe acl policy apply anonymous - >/dev/null
 expect_text "or reads one by its whole id, and lists none" '"ID": "hello"' as "" steppe job inspect hello
 
+for name in own other; do steppe var put "nomad/jobs/$name" "word=$client_secret" >/dev/null; done
+reader() {  # JOB VARIABLE
+  steppe job run -detach - <<HCL
+job "$1" {
+  type = "batch"
+  group "one" {
+    task "read" {
+      driver = "raw_exec"
+      config {
+        command = "/bin/sh"
+        args    = ["-c", "wc -c <secrets/word; rm secrets/word"]
+      }
+      template {
+        data        = "{{ (nomadVar \"nomad/jobs/$2\").word }}"
+        destination = "secrets/word"
+      }
+    }
+  }
+}
+HCL
+}
+reader own own >/dev/null; reader curious other >/dev/null
+until_text "a task reads its job's variable" "^${#client_secret}$" steppe alloc logs -job own
+until_text "and not another job's" 'the task may not read nomad/jobs/other@default' steppe operator api /v1/job/curious/allocations
+
 openssl genrsa -out provider.key 2048 2>/dev/null
 python3 "$here/identity_provider.py" "$port" provider.key "$client_secret" 2>provider.out & writer=$!
 provider=http://127.0.0.1:$port back=localhost:$((port + 1))

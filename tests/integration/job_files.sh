@@ -57,7 +57,7 @@ until_text "render-farm: four frames are rendered" '^complete complete complete 
 for alloc in $(allocs render-farm | jq -r '.[].ID'); do steppe alloc logs "$alloc"; done | sort >"$work/frames"
 expect_text "render-farm: each frame once" '^frame 0 of frame in dc1,frame 1 of frame in dc1,frame 2 of frame in dc1,frame 3 of frame in dc1,$' tr '\n' ',' <"$work/frames"
 
-runs node-agent; exactly node-agent 'group agent > task exporter > identity'
+runs node-agent; exactly node-agent
 until_text "node-agent: a system job runs by raw_exec on the node" '^running$' statuses node-agent
 until_text "node-agent: with its static port" '^metrics: --web.listen-address=[0-9.]+:9100 --path.rootfs=/$' steppe alloc logs "$(one node-agent)"
 
@@ -75,7 +75,7 @@ exactly web-game 'group game > task 2048 > driver = "docker"' 'group game > serv
 waits database 'Constraint "missing drivers": 1 nodes excluded by filter'
 exactly database 'group shop > task database > driver = "docker"' 'group shop > task migrate > driver = "docker"' 'group shop > task shop > driver = "docker"' \
   'group shop > task shop > service > provider = "nomad"' 'group shop > network > mode = "bridge"' \
-  'group shop > task database > template > nomadService "shop"' 'group shop > task database > template > nomadVar "nomad/jobs/shop"'
+  'group shop > task database > template > nomadService "shop"'
 waits rolling-service 'Constraint .*consul.version.*: 1 nodes excluded by filter'
 exactly rolling-service 'group frontend > network > mode = "bridge"' 'group frontend > network > dns' \
   'group frontend > task server > artifact > chown'
@@ -91,7 +91,7 @@ for job in inventory node-agent; do
 done
 expect_text "an inspected job is valid" 'Job validation successful' cat "$work/kept-inventory.out"
 exactly kept-inventory
-exactly kept-node-agent 'group agent > task exporter > identity'
+exactly kept-node-agent
 # Every key of the language at once is no job that could run: each wrong value is named, and nothing is kept.
 expect_text "everything is refused" 'Invalid job type: "type-15"' steppe job run "$data/everything.nomad.hcl"
 expect_text "what was refused is not there" 'No job\(s\) with prefix or ID "id-13" found' steppe job status id-13

@@ -1,0 +1,60 @@
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/gotemplate/value.h"
+
+namespace steppe::schema {
+class VariablesFound;
+}
+
+// nomadVar and its kin. Rendering asks no server: it takes what the task knows and notes what it read. Who finds that
+// something was unknown fetches it and renders again. Pure.
+namespace steppe::client {
+
+struct VariableKey {
+  std::string space, path;
+  bool list = false;  // `path` is a prefix
+  friend auto operator<=>(const VariableKey&, const VariableKey&) = default;
+};
+
+struct KnownVariable {
+  gotemplate::Value value;  // the items, nil where there is no such variable; or the list
+  bool denied = false;
+  std::string version;  // differs when the above do; never empty
+
+  static KnownVariable of(const VariableKey& key, const schema::VariablesFound& found);
+};
+
+struct KnownVariables {
+  uint64_t index = 0;
+  std::map<VariableKey, KnownVariable> by_key;
+};
+
+// What one rendering has read. Its text counts only when nothing was unknown or missing.
+struct VariableReads {
+  std::map<VariableKey, std::string> versions;  // "": unknown
+  std::vector<std::string> missing;             // what it waits for: "nomad.var.block(path@default.global)"
+
+  bool unknown() const;
+  bool outdated_by(const KnownVariables& known) const;
+};
+
+struct VariableScope {
+  const KnownVariables& known;
+  VariableReads& reads;
+  std::string space, region;  // the task's
+};
+// `scope` outlives the functions.
+void add_variable_functions(gotemplate::Functions& out, const VariableScope& scope);
+
+// An error of rendering `source` as a task event may show it: without values of variables, and without quoted texts
+// that `source` does not hold itself.
+std::string without_secrets(std::string message, std::string_view source, const KnownVariables& known);
+
+}  // namespace steppe::client

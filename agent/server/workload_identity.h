@@ -1,0 +1,35 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "agent/endpoint/identity.h"
+#include "agent/state/snapshot.h"
+#include "init/base/clock.h"
+
+// The tokens by which tasks say who they are (decision 0044). None is stored: a server signs one when the task's node
+// asks, and the state says whether it still counts.
+namespace steppe::server {
+
+class Keyring;
+
+// Any thread: it needs the state's public keys alone. kDenied unless a root key that the cluster still has signed it,
+// it has not expired, it is the task's default identity or has that one's audience, and its alloc has not ended on its
+// node. `expires` is set to 0 for one that does not.
+Result<endpoint::Workload> verify_workload(const state::Snapshot& snapshot, std::string_view token, WallTime now,
+                                           WallTime* expires = nullptr);
+
+struct WorkloadSigning {
+  std::string_view region;
+  std::string_view issuer;
+  WallTime now;
+};
+// The identity `name` of a task of the alloc; kNotFound when its job has no such task or identity. One without a ttl is
+// the same text each time, as long as the active key is.
+Result<std::string> sign_workload(Keyring& keyring, const state::Snapshot& snapshot, const state::AllocView& alloc,
+                                  std::string_view task, std::string_view name, const WorkloadSigning& signing);
+
+// Whether a task that still runs may hold a token that was signed before that index.
+bool workloads_signed_before(const state::Snapshot& snapshot, uint64_t index);
+
+}  // namespace steppe::server
