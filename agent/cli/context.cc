@@ -62,7 +62,8 @@ Result<> read_answer(std::string_view json, google::protobuf::Message* into) {
 
 Error refusal(const http::Response& response) {
   const std::string_view why = trim(response.body);
-  return {response.status == 404 ? Code::kNotFound : Code::kInvalid,
+  const bool for_now = response.status == 500 || response.status == 429;  // Nomad's API has 500 for "No cluster leader"
+  return {response.status == 404 ? Code::kNotFound : for_now ? Code::kUnavailable : Code::kInvalid,
           std::format("Unexpected response code: {}{}", response.status, why.empty() ? "" : std::format(" ({})", why))};
 }
 

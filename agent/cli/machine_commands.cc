@@ -6,6 +6,7 @@
 
 #include "agent/cli/acl_commands.h"
 #include "agent/cli/commands.h"
+#include "agent/cli/local_file.h"
 #include "agent/cli/show.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/machine.pb.h"
@@ -19,13 +20,10 @@
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/extension/record.h"
-#include "init/upgrade/sha256.h"
 
 namespace steppe::cli {
 
 namespace {
-
-constexpr size_t kPiece = 1 << 20;  // of an image, a request
 
 std::string yes_no(bool value) { return value ? "yes" : "no"; }
 std::string seconds_text(int64_t seconds) { return format_duration(std::chrono::seconds(seconds)); }
@@ -214,60 +212,7 @@ Result<bool> is_extension(const kernel::Fd& file) {
   return extension::looks_like_extension(as_bytes(head).first(got));
 }
 
-Result<std::string> digest_of(const kernel::Fd& file, uint64_t size) {
-  upgrade::Sha256 hash;
-  std::string piece(kPiece, '\0');
-  for (uint64_t at = 0; at < size;) {
-    STEPPE_TRY(const size_t got, kernel::read_at(file, at, std::as_writable_bytes(std::span(piece))));
-    if (got == 0) return Error(Code::kInvalid, "the file became shorter while it was read");
-    hash.add(as_bytes(std::string_view(piece).substr(0, got)));
-    at += got;
-  }
-  STEPPE_TRY(const upgrade::Digest digest, hash.finish());
-  return hex(digest);
-}
-
-// A file of this host on its way to the machine.
-struct LocalFile {
-  kernel::Fd file;
-  uint64_t size = 0;
-  std::string digest;
-};
-Result<LocalFile> open_local(const std::string& path) {
-  LocalFile out;
-  STEPPE_TRY(out.file, kernel::open_host(path, O_RDONLY));
-  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(out.file, path));
-  if (info.type != kernel::FileType::kFile) return Error(Code::kInvalid, path + " is no regular file");
-  out.size = info.size.count;
-  STEPPE_TRY(out.digest, digest_of(out.file, out.size));
-  return out;
-}
-
-// `keep`: the digest of another one, which stays on the machine beside it.
-io::Task<Result<>> upload(Context& context, const LocalFile& local, std::string keep = "") {
-  const uint64_t size = local.size;
-  std::string piece;
-  uint64_t at = 0;
-  // The first answer says how much of it is there already. Each piece must bring it forward.
-  for (bool asked = false; !asked || at < size; asked = true) {
-    if (asked) {
-      piece.resize(std::min<uint64_t>(kPiece, size - at));
-      STEPPE_CO_TRY(const size_t got, kernel::read_at(local.file, at, std::as_writable_bytes(std::span(piece))));
-      if (got == 0) co_return Error(Code::kInvalid, "the file became shorter while it was read");
-      piece.resize(got);
-    }
-    http::Query query;
-    query.add("offset", std::to_string(at));
-    query.add("size", std::to_string(size));
-    if (!keep.empty()) query.add("keep", keep);
-    STEPPE_CO_TRY(const http::Response response, co_await context.request("PUT", "/v1/machine/upload/" + local.digest, std::move(query), piece));
-    schema::MachineUploadReply reply;
-    STEPPE_CO_TRY_VOID(read_answer(response.body, &reply));
-    if (reply.offset() > size || (asked && reply.offset() <= at)) co_return Error(Code::kUnavailable, "another upload to this machine is under way");
-    at = reply.offset();
-  }
-  co_return Result<>();
-}
+constexpr const char* kMachineUploads = "/v1/machine/upload/";
 
 bool is_link(std::string_view word) { return word.starts_with("http://") || word.starts_with("https://"); }
 
@@ -275,7 +220,7 @@ bool is_link(std::string_view word) { return word.starts_with("http://") || word
 io::Task<Result<std::string>> fetch(Context& context, std::string url, std::string digest) {
   http::Query query;
   query.add("url", url);
-  STEPPE_CO_TRY_VOID(co_await context.request("PUT", "/v1/machine/upload/" + digest, std::move(query), {}));
+  STEPPE_CO_TRY_VOID(co_await context.request("PUT", kMachineUploads + digest, std::move(query), {}));
   co_return digest;
 }
 
@@ -301,7 +246,7 @@ io::Task<int> stage(Context& context, const Flags& flags, std::string what) {
   Result<bool> fits = is_extension(file->file);
   if (fits.ok() && what == "extension" && !*fits) fits = Error(Code::kInvalid, path + " is no extension's file: steppe-image makes them, as NAME.ext");
   if (!fits.ok()) co_return fail(context, "reading the " + what, fits.error());
-  Result<> sent = co_await upload(context, *file);
+  Result<> sent = co_await upload_file(context, kMachineUploads, *file);
   if (!sent.ok()) co_return fail(context, "uploading the " + what, sent.error());
   co_return co_await take(context, flags, what, file->digest);
 }
@@ -335,8 +280,8 @@ io::Task<int> machine_install(Context& context, const Flags& flags) {
   if (!image.ok()) co_return fail(context, "reading the image", image.error());
   Result<LocalFile> loader = open_local(flags.text("loader", beside));
   if (!loader.ok()) co_return fail(context, "reading the boot loader (`steppe-image build -netboot` writes it beside the image; -loader names another)", loader.error());
-  Result<> sent = co_await upload(context, *loader, image->digest);
-  if (sent.ok()) sent = co_await upload(context, *image, loader->digest);
+  Result<> sent = co_await upload_file(context, kMachineUploads, *loader, image->digest);
+  if (sent.ok()) sent = co_await upload_file(context, kMachineUploads, *image, loader->digest);
   if (!sent.ok()) co_return fail(context, "uploading the image", sent.error());
   schema::MachineInstallRequest request;
   request.set_disk(flags.words()[0]);

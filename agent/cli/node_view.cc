@@ -17,6 +17,11 @@ namespace steppe::cli {
 
 namespace {
 
+std::string eligibility_text(const schema::Node& node) {
+  const std::vector<std::string> reasons(node.ineligible_for().begin(), node.ineligible_for().end());
+  return node.scheduling_eligibility() + (reasons.empty() ? "" : " (" + join(reasons, ", ") + ")");
+}
+
 constexpr uint64_t kMib = 1 << 20;
 
 std::string mib_text(int64_t mib) { return size_text(static_cast<uint64_t>(std::max<int64_t>(mib, 0)) * kMib); }
@@ -136,7 +141,7 @@ class NodeView {
                           {"Class", node_.node_class()},
                           {"DC", node_.datacenter()},
                           {"Drain", drain_text(node_)},
-                          {"Eligibility", node_.scheduling_eligibility()},
+                          {"Eligibility", eligibility_text(node_)},
                           {"Status", node_.status()},
                           {"CSI Controllers", names_in(node_.csi_controller_plugins())},
                           {"CSI Drivers", names_in(node_.csi_node_plugins())}};

@@ -5,6 +5,7 @@
 #include "agent/cli/acl_commands.h"
 #include "agent/cli/commands.h"
 #include "agent/cli/job_file.h"
+#include "agent/cli/rollout_commands.h"
 #include "init/base/text.h"
 #include "init/hcl/diagnostic.h"
 
@@ -308,6 +309,7 @@ std::vector<Command> make_commands() {
     const bool asks_agent = command.run != nullptr && command.run != machine_configure && command.run != machine_validate;
     if (command.name.starts_with("machine ") && asks_agent) command.flags.push_back({"node", kText, "the machine of this node, by name or id"});
   }
+  std::ranges::move(rollout_commands(), std::back_inserter(all));
   std::ranges::sort(all, {}, &Command::name);
   return all;
 }
@@ -347,7 +349,7 @@ std::string help_of(const Command& command, std::string_view program) {
 }
 
 std::string help_of_all(std::string_view program) {
-  std::vector<Row> rows{{"    agent", "run an agent"}, {"    image", "make images and look into them, where the builder (steppe-image) is"}};
+  std::vector<Row> rows{{"    agent", "run an agent"}};
   for (const Command& command : commands()) {
     if (command.name.find(' ') == std::string_view::npos) rows.push_back({std::format("    {}", command.name), std::string(command.summary)});
     if (!command.alias.empty() && command.alias.find('-') == std::string_view::npos) rows.push_back({std::format("    {}", command.alias), std::format("the same as {}", command.name)});
@@ -375,7 +377,7 @@ constexpr std::string_view kNotBuilt[] = {
 // The words that one may write behind these words: names of subcommands or, behind none, of commands.
 std::vector<std::string_view> words_behind(std::string_view group) {
   std::vector<std::string_view> names;
-  if (group.empty()) names.insert(names.end(), {"agent", "image"});
+  if (group.empty()) names.emplace_back("agent");
   for (const Command& command : commands()) {
     if (group.empty()) {
       if (command.name.find(' ') == std::string_view::npos) names.push_back(command.name);

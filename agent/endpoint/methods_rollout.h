@@ -2,5 +2,21 @@
 
 // Rows of methods.h: images and rollouts.
 // clang-format off
-#define STEPPE_ROLLOUT_METHODS(X)
+#define STEPPE_ROLLOUT_METHODS(X) \
+  X(ImageUpload, "Image.Upload", kWrite, kLeader, ImageUploadRequest, ImageUploadReply, kNone, kClient, kUpload, kManagement) \
+  X(ImagePublish, "Image.Publish", kWrite, kLeader, ImageChangeRequest, ImagePublishReply, kNone, kClient, kScarce, kManagement) \
+  X(ImageRemove, "Image.Remove", kWrite, kLeader, ImageChangeRequest, GenericReply, kNone, kClient, kScarce, kManagement) \
+  X(ImageList, "Image.List", kRead, kFresh, EmptyRequest, ImageListReply, kNone, kClient, kSmall, kNodeRead) \
+  X(ImageFetch, "Image.Fetch", kRead, kServer, ImageReadRequest, ImageReadReply, kNone, kClient, kScarceJob, kNodeSelf) \
+  X(ImageCopy, "Image.Copy", kRead, kPeer, ImageReadRequest, ImageReadReply, kNone, kServer, kScarceJob, kAgentRead) \
+  X(RolloutReport, "Rollout.Report", kWrite, kLeader, MachineReportRequest, GenericReply, kNone, kClient, kJob, kNodeSelf) \
+  X(RolloutLease, "Rollout.Lease", kRead, kFresh, LeaseRequest, LeaseReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(RolloutMachines, "Rollout.Machines", kRead, kFresh, EmptyRequest, MachineListReply, kNone, kClient, kSmall, kNodeRead) \
+  X(RolloutPlan, "Rollout.Plan", kWrite, kLeader, RolloutStartRequest, RolloutPlanReply, kNone, kClient, kScarce, kManagement) \
+  X(RolloutStart, "Rollout.Start", kWrite, kLeader, RolloutStartRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
+  X(RolloutPause, "Rollout.Pause", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
+  X(RolloutResume, "Rollout.Resume", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
+  X(RolloutAbort, "Rollout.Abort", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
+  X(RolloutGet, "Rollout.Get", kRead, kFresh, RolloutRequest, RolloutReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(RolloutList, "Rollout.List", kRead, kFresh, EmptyRequest, RolloutListReply, kNone, kClient, kSmall, kOperatorRead)
 // clang-format on

@@ -1,1 +1,13 @@
 // Rows of route.cc: images and rollouts.
+    {kGet, "/v1/images", kImageList, kNone, kField, "images"},
+    {kWrites, "/v1/image/upload/:digest", kImageUpload, kData, kReply, "", "", "offset size"},
+    {kWrites, "/v1/image/:image", kImagePublish},
+    {kDelete, "/v1/image/:image", kImageRemove, kNone, kEmpty},
+    {kGet, "/v1/machines", kRolloutMachines, kNone, kField, "machines"},
+    {kGet, "/v1/rollouts", kRolloutList, kNone, kField, "rollouts"},
+    {kWrites, "/v1/rollouts", kRolloutStart, kJson},
+    {kWrites, "/v1/rollouts/plan", kRolloutPlan, kJson},
+    {kGet, "/v1/rollout/:rollout_id", kRolloutGet},
+    {kWrites, "/v1/rollout/:rollout_id/pause", kRolloutPause},
+    {kWrites, "/v1/rollout/:rollout_id/resume", kRolloutResume},
+    {kWrites, "/v1/rollout/:rollout_id/abort", kRolloutAbort, kNone, kReply, "", "", "revert"},

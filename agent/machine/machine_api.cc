@@ -195,7 +195,7 @@ io::Task<endpoint::Outcome<>> MachineApi::fetch(const schema::MachineUploadReque
   if (!url.starts_with("http://") && !url.starts_with("https://")) co_return endpoint::bad_request("url: expected one that begins with http:// or https://");
   if (!options_.fetch) co_return Failure(501, Code::kUnsupported, "this agent fetches nothing");
   auto begin = [this, &digest] { return uploads_.begin(digest); };
-  STEPPE_CO_TRY(std::optional<Uploads::Place> place, co_await io::run_blocking(loop_, begin));
+  STEPPE_CO_TRY(std::optional<images::Store::Place> place, co_await io::run_blocking(loop_, begin));
   if (place) {
     const io::Deadline deadline = io::Deadline::in(loop_, kFetchLimit, std::move(stop));
     Options::Fetch what{.url = url, .sha256 = digest, .name = place->name, .most = place->most};

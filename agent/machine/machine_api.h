@@ -5,9 +5,9 @@
 #include <string>
 
 #include "agent/endpoint/dispatcher.h"
+#include "agent/images/store.h"
 #include "agent/machine/machine_view.h"
 #include "agent/machine/node_child.h"
-#include "agent/machine/uploads.h"
 #include "init/base/log.h"
 #include "init/control/message.h"
 #include "init/io/child.h"
@@ -63,6 +63,7 @@ class MachineApi {
   io::Task<void> watch_trial(std::function<std::optional<bool>()> heartbeating, std::stop_token stop);
 
  private:
+  friend class Appliance;
   using Call = endpoint::Call;
   template <class T = void>
   using Outcome = endpoint::Outcome<T>;
@@ -97,7 +98,7 @@ class MachineApi {
   const Options options_;
   const bool appliance_;
   MachineView view_;
-  Uploads uploads_;
+  images::Store uploads_;
   NodeChild node_;
 };
 

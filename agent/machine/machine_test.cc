@@ -4,11 +4,11 @@
 #include <filesystem>
 #include <fstream>
 
+#include "agent/images/store.h"
 #include "agent/machine/config_change.h"
 #include "agent/machine/machine_view.h"
 #include "agent/machine/node_child.h"
 #include "agent/machine/trial.h"
-#include "agent/machine/uploads.h"
 #include "agent/schema/machine.pb.h"
 #include "init/upgrade/manifest.h"
 #include "init/upgrade/sha256.h"
@@ -40,14 +40,14 @@ TEST_F(Place, an_upload_comes_in_pieces_and_goes_on_after_a_break) {
   const std::string image(3000, 'x'), digest = digest_of(image);
   const auto piece = [&](size_t from, size_t count) { return as_bytes(std::string_view(image).substr(from, count)); };
   {
-    Uploads uploads(root_ + "/upload");
+    images::Store uploads(root_ + "/upload");
     EXPECT_EQ(uploads.write(digest, 0, 3000, {}).value(), 0u) << "asks where to begin";
     EXPECT_EQ(uploads.write(digest, 0, 3000, piece(0, 1000)).value(), 1000u);
     EXPECT_EQ(uploads.write(digest, 0, 3000, piece(0, 1000)).value(), 1000u) << "said again, not written again";
     EXPECT_EQ(uploads.write(digest, 2000, 3000, piece(2000, 1000)).value(), 1000u) << "out of turn";
     EXPECT_EQ(uploads.find(digest).error().http_status(), 404);
   }
-  Uploads uploads(root_ + "/upload");
+  images::Store uploads(root_ + "/upload");
   EXPECT_EQ(uploads.write(digest, 0, 3000, {}).value(), 1000u) << "another agent goes on";
   EXPECT_EQ(uploads.write(digest, 1000, 3000, piece(1000, 2000)).value(), 3000u);
   EXPECT_EQ(uploads.find(digest).value(), root_ + "/upload/" + digest);
@@ -62,7 +62,7 @@ TEST_F(Place, an_upload_that_was_cut_off_at_its_very_end_is_finished) {
   const auto leave = [&](std::string_view bytes) { std::ofstream(root_ + "/upload/" + digest + ".part") << bytes; };
   std::filesystem::create_directory(root_ + "/upload");
   leave("right");
-  Uploads uploads(root_ + "/upload");
+  images::Store uploads(root_ + "/upload");
   EXPECT_EQ(uploads.write(digest, 0, 5, {}).value(), 5u) << "asks where to go on";
   EXPECT_EQ(uploads.find(digest).value(), root_ + "/upload/" + digest);
   uploads.remove(digest);
@@ -72,7 +72,7 @@ TEST_F(Place, an_upload_that_was_cut_off_at_its_very_end_is_finished) {
 }
 
 TEST_F(Place, an_upload_of_other_bytes_is_removed) {
-  Uploads uploads(root_ + "/upload");
+  images::Store uploads(root_ + "/upload");
   const std::string digest = digest_of("right");
   const auto done = uploads.write(digest, 0, 5, as_bytes("wrong"));
   ASSERT_FALSE(done.ok());
@@ -82,12 +82,12 @@ TEST_F(Place, an_upload_of_other_bytes_is_removed) {
 }
 
 TEST_F(Place, a_new_machine_takes_one_before_anything_else_was_kept) {
-  Uploads uploads(root_ + "/machine/upload");
+  images::Store uploads(root_ + "/machine/upload");
   EXPECT_EQ(uploads.write(digest_of("right"), 0, 5, as_bytes("right")).value(), 5u);
 }
 
 TEST_F(Place, one_image_at_a_time) {
-  Uploads uploads(root_ + "/upload");
+  images::Store uploads(root_ + "/upload");
   ASSERT_TRUE(uploads.write(digest_of("first"), 0, 5, as_bytes("first")).ok());
   ASSERT_TRUE(uploads.write(digest_of("second"), 0, 6, as_bytes("sec")).ok());
   EXPECT_FALSE(uploads.find(digest_of("first")).ok());
@@ -104,19 +104,19 @@ TEST_F(Place, one_image_at_a_time) {
 }
 
 TEST_F(Place, an_upload_that_cannot_be_meant_is_refused) {
-  Uploads uploads(root_ + "/upload");
+  images::Store uploads(root_ + "/upload");
   const std::string digest = digest_of("x");
   const struct {
     std::string digest;
     uint64_t offset, size;
-  } rows[] = {{"../../etc/passwd", 0, 1}, {std::string(64, 'X'), 0, 1}, {digest.substr(1), 0, 1}, {digest, 0, 0}, {digest, 0, Uploads::kMaxImage + 1}, {digest, 2, 1}, {digest, 1, 1}, {digest, UINT64_MAX, 1}};
+  } rows[] = {{"../../etc/passwd", 0, 1}, {std::string(64, 'X'), 0, 1}, {digest.substr(1), 0, 1}, {digest, 0, 0}, {digest, 0, images::Store::kMaxImage + 1}, {digest, 2, 1}, {digest, 1, 1}, {digest, UINT64_MAX, 1}};
   for (const auto& row : rows) {
     const auto done = uploads.write(row.digest, row.offset, row.size, as_bytes("x"));
     ASSERT_FALSE(done.ok()) << row.digest << " " << row.offset << " " << row.size;
     EXPECT_EQ(done.error().http_status(), 400);
   }
   EXPECT_FALSE(std::filesystem::exists(root_ + "/upload")) << "nothing was made";
-  const auto large = uploads.write(digest, 0, Uploads::kMaxImage, as_bytes("x"));
+  const auto large = uploads.write(digest, 0, images::Store::kMaxImage, as_bytes("x"));
   if (!large.ok()) EXPECT_EQ(large.error().http_status(), 507) << "this disk is full";
 }
 

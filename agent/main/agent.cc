@@ -13,6 +13,7 @@
 #include "agent/client/artifact_fetcher.h"
 #include "agent/http/api.h"
 #include "agent/http/server.h"
+#include "agent/machine/appliance.h"
 #include "agent/machine/machine_api.h"
 #include "agent/main/agent_endpoint.h"
 #include "agent/main/client_role.h"
@@ -91,6 +92,7 @@ class Agent {
   io::Task<void> hear_hurry(io::Scope& draining);
   io::Task<void> shut_down();
   io::Task<void> watch_failure();
+  io::Task<void> follow_leases(std::stop_token stop);
   void fail(const Error& error);
   void reload();
   Result<> renew_certificates(const Settings& fresh);
@@ -297,6 +299,18 @@ io::Task<void> Agent::watch_failure() {
   kill(getpid(), SIGTERM);
 }
 
+io::Task<void> Agent::follow_leases(std::stop_token stop) {
+  if (!client_ || !machine_->appliance()) co_return;
+  const auto who = [this] {
+    const ClientRole::Standing node = client_->healthy() ? client_->standing() : ClientRole::Standing();
+    const server::Replica* server = cluster_->server();
+    return machine_api::LeaseFollower::Who{node.node_id, node.node_secret, server != nullptr && server->enrolled() ? server->identity().id : ""};
+  };
+  machine_api::Appliance appliance(*machine_);
+  machine_api::LeaseFollower follower({*loop_, io::system_rng(), logger_, router_, appliance, who});
+  co_await follower.run(std::move(stop));
+}
+
 io::Task<void> Agent::wait_for_the_end() {
   while (true) {
     const Result<int> signal = co_await signals_->next(*loop_, {});
@@ -362,7 +376,7 @@ io::Task<void> Agent::shut_down() {
 }
 
 io::Task<void> Agent::life(int& exit_code) {
-  io::Scope scope(*loop_);
+  io::Scope scope(*loop_), leases(*loop_);
   Result<> started = co_await cluster_->start();
   if (!started.ok()) {
     fail(started.error());
@@ -377,9 +391,12 @@ io::Task<void> Agent::life(int& exit_code) {
     scope.spawn(cluster_->introduce([this] { return client_ ? client_->standing() : ClientRole::Standing(); }, scope.token()));
     if (sd_notify(0, "READY=1") > 0) report(scope);
     scope.spawn(machine_->watch_trial([this] { return client_ ? std::optional(client_->healthy()) : std::nullopt; }, scope.token()));
+    leases.spawn(follow_leases(leases.token()));
   }
   scope.spawn(watch_failure());
   co_await wait_for_the_end();
+  leases.request_stop();
+  co_await leases.join();
   co_await shut_down();
   failed_.set();
   scope.request_stop();

@@ -119,6 +119,8 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server_->add_methods(parts_.dispatcher);
   operators_ = std::make_unique<server::RaftEndpoint>(*server_, loop);
   operators_->add_methods(parts_.dispatcher);
+  rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
+  rollouts_->add_methods(parts_.dispatcher);
   return {};
 }
 
@@ -128,6 +130,7 @@ io::Task<Result<>> ClusterRole::start() {
     co_return Result<>();
   }
   STEPPE_CO_TRY_VOID(co_await server_->start());
+  rollouts_->start();
   // Where the cluster has servers enough, this agent works for them.
   if (server_->works_for_others()) mesh_->hold_one(settings_.join.servers);
   co_return listen();
@@ -273,7 +276,11 @@ void ClusterRole::hear_of_servers(const std::vector<std::string>& addresses) {
 }
 
 io::Task<void> ClusterRole::stop() {
-  if (server_ != nullptr) co_await server_->stop();
+  if (server_ != nullptr) {
+    rollouts_->request_stop();
+    co_await server_->stop();
+    co_await rollouts_->join();
+  }
   co_await mesh_->stop();
 }
 

@@ -28,7 +28,7 @@ void add_flags(const std::vector<Flags::Spec>& flags, std::set<std::string>& int
 
 // Names of commands behind `group`, a word each; of all commands where that is empty.
 void add_commands(std::string_view group, std::set<std::string>& into) {
-  if (group.empty()) into.insert({"agent", "image"});
+  if (group.empty()) into.insert("agent");
   for (const cli::Command& command : cli::commands()) {
     std::string_view name = command.name;
     if (group.empty()) {

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <format>
 
+#include "agent/cli/command.h"
 #include "init/base/text.h"
 
 namespace steppe::agent {
@@ -24,6 +25,11 @@ std::vector<std::string> image_builder_places(std::string_view directory_of_prog
     if (directory.starts_with('/')) out.push_back(std::format("{}/{}", directory, kBuilder));
   }
   return out;
+}
+
+bool is_for_the_builder(const std::vector<std::string>& words) {
+  const bool help = words.size() == 1 || words[1] == "-h" || words[1] == "-help" || words[1] == "--help";
+  return !help && cli::find_command(words).words == 1;
 }
 
 int run_image_command(const std::string& directory_of_program, const std::vector<std::string>& words,

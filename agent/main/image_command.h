@@ -16,4 +16,8 @@ std::vector<std::string> image_builder_places(std::string_view directory_of_prog
 int run_image_command(const std::string& directory_of_program, const std::vector<std::string>& words,
                       const cli::Environment& environment);
 
+// Whether these words, of which the first is "image", are the builder's. Those of a command of the cluster are not, nor is
+// a question for help: that lists both kinds.
+bool is_for_the_builder(const std::vector<std::string>& words);
+
 }  // namespace steppe::agent

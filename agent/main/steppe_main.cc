@@ -127,7 +127,7 @@ int main(int argc, char** argv) {
     std::printf("%s\n", steppe::cli::help_of_all(program).c_str());
     return 0;
   }
-  if (!words.empty() && words[0] == "image")
+  if (!words.empty() && words[0] == "image" && steppe::agent::is_for_the_builder(words))
     return steppe::agent::run_image_command(steppe::agent::directory_of_program(), {words.begin() + 1, words.end()}, environment);
   if (!words.empty() && words[0] == "agent") return run_agent(program, {words.begin() + 1, words.end()}, environment);
   return run_command_line(std::move(program), std::move(words), environment);

@@ -19,6 +19,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
 #include "agent/schema/tenancy.pb.h"
@@ -32,7 +33,8 @@ constexpr const char* kGolden = "agent/schema/wire.golden";
 
 std::vector<std::string> lines() {
   std::vector<std::string> out;
-  for (const auto* file : {Value::descriptor()->file(), Job::descriptor()->file(), Node::descriptor()->file(),
+  for (const auto* file : {Rollout::descriptor()->file(),
+                           Value::descriptor()->file(), Job::descriptor()->file(), Node::descriptor()->file(),
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
                            NodeHello::descriptor()->file(),

@@ -110,12 +110,14 @@ struct Core {
   // Federation::way_to(), on a server that has one.
   std::function<io::Task<endpoint::Outcome<std::shared_ptr<endpoint::Caller>>>(std::string, io::Deadline)> way_to_region;
   size_t blocking_queries = 0;
+  std::shared_ptr<const std::vector<NodeId>> leaving;  // nodes that wait for their turn in a rollout; null: none
   bool broker_overflowed = false;  // an enqueue was refused: scan the state when there is room
 
   io::Event leads;          // set while `leader`
   io::Event evals_ready;    // the broker has something for a worker, or its deadlines changed
   io::Event failed_ready;   // something reached its delivery limit
   io::Event beats_changed;  // heartbeat deadlines changed
+  io::Permits holds{loop, 1};  // whoever changes why a node is ineligible (node_holds.h)
   io::Permits long_lists{loop, 1};  // threads of the pool that readers may take from the log and the workers
 };
 

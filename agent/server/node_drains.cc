@@ -42,17 +42,6 @@ void show_drain_waits(const state::Snapshot& snapshot, const state::NodeView& no
   }
 }
 
-schema::LogNodeDrain own_drain_command(const Core& core, const NodeId& node, std::string message) {
-  schema::LogNodeDrain command;
-  command.set_node_id(node.text());
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  command.set_updated_at(command.unix_ns() / 1'000'000'000);
-  command.mutable_event()->set_message(std::move(message));
-  command.mutable_event()->set_subsystem("Drain");
-  command.mutable_event()->set_timestamp(command.unix_ns());
-  return command;
-}
-
 schema::LogItems shutdown_drain_row(const Core& core, const NodeId& node) {
   schema::LogItems command;
   schema::ItemWrite& write = *command.add_writes();
@@ -63,6 +52,17 @@ schema::LogItems shutdown_drain_row(const Core& core, const NodeId& node) {
 }
 
 }  // namespace
+
+schema::LogNodeDrain drain_command(const Core& core, const NodeId& node, std::string message) {
+  schema::LogNodeDrain command;
+  command.set_node_id(node.text());
+  command.set_unix_ns(core.loop.wall().unix_ns);
+  command.set_updated_at(command.unix_ns() / 1'000'000'000);
+  command.mutable_event()->set_message(std::move(message));
+  command.mutable_event()->set_subsystem("Drain");
+  command.mutable_event()->set_timestamp(command.unix_ns());
+  return command;
+}
 
 io::Task<Outcome<>> NodeDrains::status(const schema::NodeSpecificRequest& request, const endpoint::Call& call,
                                        schema::NodeDrainStatusReply& reply) {
@@ -93,7 +93,7 @@ io::Task<Outcome<>> NodeDrains::begin(const schema::NodeDrainSelfRequest& reques
   if (eligible && core_.commands.allowed(row).ok()) {
     STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, row));
   }
-  schema::LogNodeDrain command = own_drain_command(core_, id, "Node drains itself: its agent ends");
+  schema::LogNodeDrain command = drain_command(core_, id, "Node drains itself: its agent ends");
   (*command.mutable_meta())["message"] = kShutdownMessage;
   schema::DrainStrategy& strategy = *command.mutable_drain_strategy();
   const int64_t deadline = std::min(request.deadline(), INT64_MAX / 4);  // is added to times
@@ -138,7 +138,7 @@ io::Task<Outcome<>> end_shutdown_drain(Core& core, NodeId node) {
     own = last.meta().contains("message") && last.meta().at("message") == kShutdownMessage;
   }
   if (own) {
-    schema::LogNodeDrain command = own_drain_command(core, node, "Node is eligible again: its agent is back");
+    schema::LogNodeDrain command = drain_command(core, node, "Node is eligible again: its agent is back");
     command.set_mark_eligible(true);
     STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
   }

@@ -8,6 +8,10 @@
 
 // Drains as nodes and people see them: what one waits for, a node that drains itself as its agent ends, and the tokens by
 // which ephemeral disks follow their allocs.
+namespace steppe::schema {
+class LogNodeDrain;
+}
+
 namespace steppe::server {
 
 // Empty rows by node id: the node was eligible when it drained itself, and is so again when its agent is back.
@@ -30,6 +34,9 @@ class NodeDrains {
 
   Core& core_;
 };
+
+// One that ends the node's drain, with this event, until a strategy is put into it.
+schema::LogNodeDrain drain_command(const Core& core, const NodeId& node, std::string message);
 
 // The node's agent has started: a drain that it began at its last end is over, and the node eligible as it was.
 io::Task<endpoint::Outcome<>> end_shutdown_drain(Core& core, NodeId node);

@@ -12,6 +12,7 @@
 #include "agent/server/introduction.h"
 #include "agent/server/led.h"
 #include "agent/server/node_evals.h"
+#include "agent/server/node_holds.h"
 #include "agent/server/query.h"
 #include "agent/server/update_batcher.h"
 
@@ -241,10 +242,14 @@ io::Task<Outcome<>> NodeEndpoint::evaluate(const schema::NodeEvaluateRequest& re
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& request, const Call&, schema::NodeDrainReply& reply) {
+io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& request, const Call& call, schema::NodeDrainReply& reply) {
   STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
   if (request.drain_spec().deadline() > INT64_MAX / 4) co_return endpoint::bad_request("the drain's deadline is too far away: 0 sets none");
   STEPPE_CO_TRY_VOID(co_await forget_shutdown_drain(core_, NodeId(id)));
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core_.holds.take(call.deadline()));
+  const OperatorWish wish = request.has_drain_spec() ? OperatorWish::kKeepAway : request.mark_eligible() ? OperatorWish::kLetIn : OperatorWish::kEndDrain;
+  STEPPE_CO_TRY(const bool takes_effect, co_await note_operator(core_, NodeId(id), wish));
+  if (!takes_effect) co_return Outcome<>();
   schema::LogNodeDrain command;
   const int64_t now = core_.loop.wall().unix_ns;
   bool eligible_again = false;
@@ -282,11 +287,14 @@ io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& re
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> NodeEndpoint::eligibility(const schema::NodeUpdateEligibilityRequest& request, const Call&, schema::NodeUpdateReply& reply) {
+io::Task<Outcome<>> NodeEndpoint::eligibility(const schema::NodeUpdateEligibilityRequest& request, const Call& call, schema::NodeUpdateReply& reply) {
   STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
   const bool eligible = request.eligibility() == "eligible";
   if (!eligible && request.eligibility() != "ineligible") co_return rpc_error(std::format("invalid scheduling eligibility \"{}\"", request.eligibility()));
   STEPPE_CO_TRY_VOID(co_await forget_shutdown_drain(core_, NodeId(id)));
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core_.holds.take(call.deadline()));
+  STEPPE_CO_TRY(const bool takes_effect, co_await note_operator(core_, NodeId(id), eligible ? OperatorWish::kLetIn : OperatorWish::kKeepAway));
+  if (!takes_effect) co_return Outcome<>();
   bool was_eligible = false;
   uint64_t index = 0;
   {

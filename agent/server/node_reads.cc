@@ -5,6 +5,7 @@
 #include "agent/server/list_answer.h"
 #include "agent/server/node_endpoint.h"
 #include "agent/server/page.h"
+#include "agent/server/node_holds.h"
 #include "agent/server/query.h"
 #include "agent/server/stubs.h"
 
@@ -43,6 +44,7 @@ io::Task<Outcome<>> NodeEndpoint::get_node(const schema::NodeSpecificRequest& re
     if (!node) return snapshot.table_index(Table::kNodes);
     *reply.mutable_node() = node->decode();
     show_node(reply.mutable_node());
+    for (std::string& reason : ineligible_for(snapshot, *node)) reply.mutable_node()->add_ineligible_for(std::move(reason));
     return node->modify_index();
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);

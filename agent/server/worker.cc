@@ -5,6 +5,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/scheduler/scheduler.h"
 #include "agent/server/eval_writes.h"
+#include "agent/server/leaving_nodes.h"
 #include "agent/server/quota_rules.h"
 
 namespace steppe::server {
@@ -54,10 +55,10 @@ io::Task<void> Worker::run(std::stop_token stop) {
 
 io::Task<scheduler::Outcome> Worker::schedule(const schema::Evaluation& eval, const scheduler::Options& options) {
   const MonoTime began = core_.loop.now();
-  auto work = [this, &eval, &options, snapshot = core_.store.snapshot()] {
+  auto work = [this, &eval, &options, snapshot = core_.store.snapshot(), leaving = core_.leaving] {
     scheduler::Options all = options;
     all.quota = quota_for(snapshot, eval.namespace_(), core_.settings.region);
-    return scheduler_->schedule(eval, snapshot, all);
+    return schedule_to_stay(*scheduler_, eval, snapshot, all, leaving.get());
   };
   scheduler::Outcome outcome = co_await io::run_blocking(core_.loop, std::move(work));
   core_.metrics.sample(Metric::kWorkerInvoke, core_.loop.now() - began);

@@ -65,6 +65,7 @@ class SimNode {
   std::shared_ptr<Program> program() const { return program_; }
   const std::string& ip() const { return ip_; }
   const std::string& node_id() const { return id_; }
+  const std::string& node_secret() const { return secret_; }
   sim::MachineLoop& loop() { return own_loop_; }
   MonoTime last_beat() const;  // the last heartbeat that a server answered was sent then
   bool tasks_fail = true;

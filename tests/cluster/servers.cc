@@ -23,6 +23,15 @@ class TraceSink final : public log::Sink {
   std::string who_;
 };
 
+void add_server_methods(SimServer::Program& program, const std::string& images) {
+  program.replica->add_methods(*program.dispatcher);
+  program.operators = std::make_unique<server::RaftEndpoint>(*program.replica, program.loop);
+  program.operators->add_methods(*program.dispatcher);
+  if (images.empty()) return;
+  program.rollouts = std::make_unique<rollout::Service>(*program.replica, program.ways, images);
+  program.rollouts->add_methods(*program.dispatcher);
+}
+
 }  // namespace
 
 log::Logger machine_log(const std::string& who, io::Loop& loop, bool trace) {
@@ -106,9 +115,7 @@ void SimServer::boot(const Options& options) {
   program->replica->on_failure = [this, own = program.get()](const Error& error) {
     if (program_.get() == own) failure = error.message();
   };
-  program->replica->add_methods(*program->dispatcher);
-  program->operators = std::make_unique<server::RaftEndpoint>(*program->replica, own_loop_);
-  program->operators->add_methods(*program->dispatcher);
+  add_server_methods(*program, options.images);
   program->ways.attach(*program->mesh, program->replica.get());
   if (options.acl.enabled) {
     program->acl_records = std::make_unique<server::AclRecords>(program->replica->core());
@@ -121,6 +128,7 @@ void SimServer::boot(const Options& options) {
 io::Task<void> SimServer::bring_up(std::shared_ptr<Program> program) {
   Result<> started = co_await program->replica->start();
   if (started.ok()) {
+    if (program->rollouts != nullptr) program->rollouts->start();
     const auto listens = program->mesh->listen({.ip = ip_, .port = 4647});
     if (!listens.ok()) started = listens.error();
     else
@@ -138,7 +146,9 @@ bool SimServer::start(const Options& options) {
 
 io::Task<void> SimServer::bury(std::shared_ptr<Program> program) {
   while (!program->begun) (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(10), {});
+  if (program->rollouts != nullptr) program->rollouts->request_stop();
   co_await program->replica->stop();
+  if (program->rollouts != nullptr) co_await program->rollouts->join();
   co_await program->mesh->stop();
   while (program->dispatcher->busy()) (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(10), {});
   // What its streams still had under way.

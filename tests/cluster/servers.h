@@ -10,6 +10,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/mesh/mesh.h"
+#include "agent/rollout/service.h"
 #include "agent/server/raft_endpoint.h"
 #include "agent/server/replica.h"
 #include "agent/server/ways.h"
@@ -50,6 +51,7 @@ class SimServer {
     bool trace = false;
     acl::Settings acl = {};
     Seams seams = {};
+    std::string images = {};  // a real directory for their files; empty: this server knows no rollouts
   };
   // Starts the program; false when it ended with an error, which `failure` has.
   bool start(const Options& options);
@@ -129,6 +131,7 @@ struct SimServer::Program {
   std::unique_ptr<server::Replica> replica;
   std::unique_ptr<acl::Records> acl_records;  // with ACLs
   std::unique_ptr<server::RaftEndpoint> operators;
+  std::unique_ptr<rollout::Service> rollouts;
   bool begun = false;  // start() has returned
 };
 

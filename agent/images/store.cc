@@ -1,4 +1,4 @@
-#include "agent/machine/uploads.h"
+#include "agent/images/store.h"
 
 #include <fcntl.h>
 
@@ -10,7 +10,7 @@
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/sha256.h"
 
-namespace steppe::machine_api {
+namespace steppe::images {
 
 using endpoint::bad_request;
 using endpoint::Failure;
@@ -18,10 +18,6 @@ using endpoint::Outcome;
 using kernel::Beneath;
 
 namespace {
-
-bool is_digest(std::string_view text) {
-  return text.size() == 64 && std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
-}
 
 // The last two directories of the path are ours to make: on a new machine nothing has been kept in the upper one yet.
 Result<Beneath> open_directory(const std::string& path) {
@@ -42,7 +38,8 @@ Result<uint64_t> size_of(const Beneath& directory, const std::string& name) {
 Result<> remove_others(const Beneath& directory, std::string_view digest, std::string_view keep) {
   STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, directory.list(""));
   for (const kernel::DirectoryEntry& entry : entries)
-    if (!entry.name.starts_with(digest) && (keep.empty() || !entry.name.starts_with(keep))) STEPPE_TRY_VOID(directory.remove_tree(entry.name));
+    if (!entry.name.starts_with(digest) && (keep.empty() || !entry.name.starts_with(keep)))
+      STEPPE_TRY_VOID(directory.remove_tree(entry.name));
   return {};
 }
 
@@ -67,21 +64,34 @@ Result<kernel::FileSystemUsage> usage_of(const std::string& directory) {
 
 Outcome<> check_room(const std::string& directory, uint64_t size) {
   STEPPE_TRY(const kernel::FileSystemUsage usage, usage_of(directory));
-  if (usage.available >= size + Uploads::kLeftFree) return {};
-  return Failure(507, Code::kExhausted, std::format("no room for the image: {} bytes and {} to spare are needed where the agent keeps its data, {} are free", size, Uploads::kLeftFree, usage.available));
+  if (usage.available >= size + Store::kLeftFree) return {};
+  return Failure(
+      507, Code::kExhausted,
+      std::format(
+          "no room for the image: {} bytes and {} to spare are needed where the agent keeps its data, {} are free",
+          size, Store::kLeftFree, usage.available));
 }
 
 }  // namespace
 
-Outcome<uint64_t> Uploads::write(const std::string& digest, uint64_t offset, uint64_t size, ByteView data, const std::string& keep) {
-  if (!is_digest(digest) || (!keep.empty() && !is_digest(keep))) return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
-  if (size == 0 || size > kMaxImage) return bad_request(std::format("size {}: an image has 1 to {} bytes", size, kMaxImage));
-  if (offset > size || data.size() > size - offset) return bad_request(std::format("{} bytes from {} on reach past the image's {}", data.size(), offset, size));
+bool is_digest(std::string_view text) {
+  return text.size() == 64 &&
+         std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+}
+
+Outcome<uint64_t> Store::write(const std::string& digest, uint64_t offset, uint64_t size, ByteView data,
+                               const std::string& keep) {
+  if (!is_digest(digest) || (!keep.empty() && !is_digest(keep)))
+    return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
+  if (size == 0 || size > kMaxImage)
+    return bad_request(std::format("size {}: an image has 1 to {} bytes", size, kMaxImage));
+  if (offset > size || data.size() > size - offset)
+    return bad_request(std::format("{} bytes from {} on reach past the image's {}", data.size(), offset, size));
   const std::lock_guard lock(mutex_);
   STEPPE_TRY(const Beneath directory, open_directory(directory_));
   STEPPE_TRY(const uint64_t whole, size_of(directory, digest));
   if (whole == size) return size;
-  STEPPE_TRY_VOID(remove_others(directory, digest, keep));
+  if (keeps_ == Keeps::kLast) STEPPE_TRY_VOID(remove_others(directory, digest, keep));
   const std::string part = digest + ".part";
   STEPPE_TRY(uint64_t have, size_of(directory, part));
   if (have > size) {  // begun with another size
@@ -92,7 +102,8 @@ Outcome<uint64_t> Uploads::write(const std::string& digest, uint64_t offset, uin
   if (have < size) {
     if (offset != have || data.empty()) return have;
     if (have == 0) STEPPE_TRY_VOID(check_room(directory_, size));
-    STEPPE_TRY(kernel::Fd file, directory.open(part, O_WRONLY | O_CREAT | O_APPEND, 0600));
+    const int durable = keeps_ == Keeps::kAll ? O_DSYNC : 0;
+    STEPPE_TRY(kernel::Fd file, directory.open(part, O_WRONLY | O_CREAT | O_APPEND | durable, 0600));
     STEPPE_TRY_VOID(kernel::write_all(file, part, data));
     STEPPE_TRY_VOID(file.close());
     have += data.size();
@@ -107,12 +118,12 @@ Outcome<uint64_t> Uploads::write(const std::string& digest, uint64_t offset, uin
   return have;
 }
 
-Outcome<std::optional<Uploads::Place>> Uploads::begin(const std::string& digest) {
+Outcome<std::optional<Store::Place>> Store::begin(const std::string& digest) {
   if (!is_digest(digest)) return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
   const std::lock_guard lock(mutex_);
   STEPPE_TRY(Beneath directory, open_directory(directory_));
   if (directory.stat(digest).ok()) return std::optional<Place>();
-  STEPPE_TRY_VOID(remove_others(directory, digest, ""));
+  if (keeps_ == Keeps::kLast) STEPPE_TRY_VOID(remove_others(directory, digest, ""));
   const std::string part = digest + ".part";
   STEPPE_TRY_VOID(directory.remove_tree(part));
   STEPPE_TRY_VOID(check_room(directory_, 1));
@@ -121,7 +132,7 @@ Outcome<std::optional<Uploads::Place>> Uploads::begin(const std::string& digest)
   return std::optional<Place>(Place{.directory = std::move(directory), .name = part, .most = Bytes{most}});
 }
 
-Outcome<uint64_t> Uploads::finish(const std::string& digest) {
+Outcome<uint64_t> Store::finish(const std::string& digest) {
   const std::lock_guard lock(mutex_);
   STEPPE_TRY(const Beneath directory, open_directory(directory_));
   STEPPE_TRY_VOID(directory.move(digest + ".part", directory, digest));
@@ -129,19 +140,49 @@ Outcome<uint64_t> Uploads::finish(const std::string& digest) {
   return size;
 }
 
-Outcome<std::string> Uploads::find(const std::string& digest) {
+Outcome<std::string> Store::find(const std::string& digest) {
   if (!is_digest(digest)) return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
   const std::lock_guard lock(mutex_);
   STEPPE_TRY(const Beneath directory, open_directory(directory_));
-  if (!directory.stat(digest).ok()) return Failure(404, Code::kNotFound, std::format("no image {} was uploaded to this machine", digest));
+  if (!directory.stat(digest).ok())
+    return Failure(404, Code::kNotFound, std::format("no image {} was uploaded to this machine", digest));
   return directory_ + "/" + digest;
 }
 
-void Uploads::remove(const std::string& digest) {
-  if (!is_digest(digest)) return;
-  const std::lock_guard lock(mutex_);
-  // What stays is taken away by the next upload.
-  if (Result<Beneath> directory = Beneath::at(directory_); directory.ok()) (void)directory->remove_tree(digest);
+Outcome<std::string> Store::read(const std::string& digest, uint64_t offset, size_t most) {
+  STEPPE_TRY(const std::string path, find(digest));
+  STEPPE_TRY(const kernel::Fd file, kernel::open_host(path, O_RDONLY));
+  std::string piece(most, '\0');
+  STEPPE_TRY(const size_t got,
+             kernel::read_at(file, std::min(offset, kMaxImage), std::as_writable_bytes(std::span(piece))));
+  piece.resize(got);
+  return piece;
 }
 
-}  // namespace steppe::machine_api
+Result<std::vector<Store::File>> Store::list() {
+  const std::lock_guard lock(mutex_);
+  std::vector<File> files;
+  const Result<Beneath> directory = Beneath::at(directory_);
+  if (!directory.ok() && directory.error().code() == Code::kNotFound) return files;
+  if (!directory.ok()) return directory.error();
+  STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, directory->list(""));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    const std::string digest = entry.name.substr(0, entry.name.find('.'));
+    if (!is_digest(digest)) continue;
+    STEPPE_TRY(const uint64_t size, size_of(*directory, entry.name));
+    files.push_back({digest, entry.name == digest, size});
+  }
+  return files;
+}
+
+void Store::remove(const std::string& digest) {
+  if (!is_digest(digest)) return;
+  const std::lock_guard lock(mutex_);
+  // What stays is taken away by the next upload, or the next look at what is here.
+  const Result<Beneath> directory = Beneath::at(directory_);
+  if (!directory.ok()) return;
+  (void)directory->remove_tree(digest);
+  (void)directory->remove_tree(digest + ".part");
+}
+
+}  // namespace steppe::images

@@ -1,1 +1,0 @@
-// Rows of route.cc: machines that start over the network.

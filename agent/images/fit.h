@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/schema/rollout.pb.h"
+#include "init/base/result.h"
+#include "init/upgrade/plan.h"
+
+// Whether machines would take an image, judged by the servers before any of them is disturbed. Each machine judges it
+// again before it writes a slot.
+namespace steppe::images {
+
+// The record of the image in this file, without digest, signer and time. Refuses what is cut, changed since it was
+// signed, unsigned, or no image of ours. Blocks.
+Result<schema::Image> describe_file(const std::string& path);
+
+// The name of the image's signer, if that is one of these certificates (DER) or was issued below one; else kDenied.
+Result<std::string> trusted_signer(const schema::Image& image, std::vector<std::string> certificates);
+
+// Why this machine would not take the image, whoever signed it, and what to do; empty: it would. Pure.
+std::string refusal_of(const schema::Image& image, const schema::MachineReport& machine, upgrade::Downgrade downgrade);
+
+}  // namespace steppe::images

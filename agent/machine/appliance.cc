@@ -1,0 +1,127 @@
+#include "agent/machine/appliance.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/machine/failed_start.h"
+#include "agent/schema/machine.pb.h"
+#include "init/base/text.h"
+#include "init/sys/device/pci.h"
+#include "init/sys/kernel/host_file.h"
+#include "init/upgrade/esp/machine_slots.h"
+
+namespace steppe::machine_api {
+namespace {
+
+constexpr size_t kMostDevicesTold = 256;
+
+// What a board without DMI calls itself stands in its device tree, with a zero at the end.
+void describe_hardware(const std::string& root, schema::MachineHardware& hardware) {
+  const auto text_of = [&](const char* path) {
+    const std::string text = kernel::read_host_file(root + path, Bytes::kib(1)).value_or("");
+    return to_utf8(trim(std::string_view(text).substr(0, text.find('\0'))));
+  };
+  hardware.set_vendor(text_of("/sys/class/dmi/id/sys_vendor"));
+  hardware.set_product(text_of("/sys/class/dmi/id/product_name"));
+  hardware.set_board(text_of("/sys/class/dmi/id/board_name"));
+  hardware.set_firmware(text_of("/sys/class/dmi/id/bios_version"));
+  if (hardware.product().empty()) hardware.set_product(text_of("/sys/firmware/devicetree/base/model"));
+  std::set<std::string> devices;
+  for (const device::PciDevice& one : device::enumerate_pci().value_or(std::vector<device::PciDevice>())) {
+    if (devices.size() < kMostDevicesTold) devices.insert(std::format("{:04x}:{:04x}", one.vendor_id, one.device_id));
+  }
+  hardware.mutable_pci()->Assign(devices.begin(), devices.end());
+}
+
+// Whose images it takes, and which its configuration refuses all the same.
+void describe_trust(const std::string& root, schema::MachineReportRequest& into) {
+  std::vector<std::string> directories = esp::Places().keys, unread;
+  for (std::string& directory : directories) directory.insert(0, root);
+  schema::MachineReport& report = *into.mutable_report();
+  for (std::string& der : esp::read_keys(directories, unread).trusted) {
+    report.add_keys(hex(upgrade::sha256(as_bytes(der))));
+    into.add_certificates(std::move(der));
+  }
+  const esp::ImageRules rules = esp::read_rules(directories.back()).value_or(esp::ImageRules());
+  for (const upgrade::Digest& digest : rules.refused) report.add_refused(hex(digest));
+  report.set_security_floor(std::max(report.security_floor(), rules.security_floor));
+}
+
+void describe_slots(const schema::MachineSlotsReply& slots, schema::MachineReport& report) {
+  report.set_has_slots(!slots.slots().empty());
+  report.set_security_floor(slots.security_floor());
+  *report.mutable_refused() = slots.refused();
+  for (const schema::MachineSlot& slot : slots.slots()) {
+    if (!slot.digest().empty()) report.add_images(slot.digest());
+    if (slot.next()) report.set_next(slot.digest());
+    if (!slot.running()) continue;
+    report.set_digest(slot.digest());
+    report.set_slot(slot.file());
+  }
+  for (const schema::MachineExtension& one : slots.extensions()) {
+    if (one.state() != "missing" && one.state() != "damaged") report.add_extensions(one.digest());
+  }
+}
+
+}  // namespace
+
+io::Task<endpoint::Outcome<>> Appliance::look(schema::MachineReportRequest& into, std::stop_token stop) {
+  schema::MachineInfoReply info;
+  STEPPE_CO_TRY_VOID(co_await api_.info(info));
+  schema::MachineSlotsReply slots;
+  const endpoint::Outcome<> listed = co_await api_.slots(std::move(stop), slots);
+  if (!listed.ok() && listed.error().code() != Code::kNotFound) co_return listed;
+  schema::MachineReport& report = *into.mutable_report();
+  report.set_version(info.version());
+  report.set_arch(esp::kArch);
+  report.set_boot_id(info.boot_id());
+  report.set_trial(info.trial());
+  describe_slots(slots, report);
+  auto work = [&into, &root = api_.options_.root] {
+    describe_hardware(root, *into.mutable_report()->mutable_hardware());
+    describe_trust(root, into);
+    return true;
+  };
+  (void)co_await io::run_blocking(api_.loop_, work);
+  co_return endpoint::Outcome<>();
+}
+
+io::Task<bool> Appliance::on_trial() {
+  const Result<control::Reply> state = co_await api_.ask({.verb = control::Verb::kState});
+  co_return !state.ok() || state->trial;
+}
+
+io::Task<std::string> Appliance::failed_start() {
+  auto work = [&root = api_.options_.root] { return read_failed_start(root); };
+  co_return co_await io::run_blocking(api_.loop_, work);
+}
+
+io::Task<endpoint::Outcome<uint64_t>> Appliance::receive(const schema::Lease& lease, uint64_t offset,
+                                                         std::string data) {
+  auto work = [&] { return api_.uploads_.write(lease.digest(), offset, lease.size(), as_bytes(data)); };
+  co_return co_await io::run_blocking(api_.loop_, work);
+}
+
+io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::stop_token stop) {
+  schema::MachineSlotsChangeRequest request;
+  request.set_digest(lease.digest());
+  request.set_downgrade(lease.downgrade());
+  schema::MachineSlotsChangeReply reply;
+  co_return co_await api_.stage(request, std::move(stop), reply);
+}
+
+io::Task<endpoint::Outcome<>> Appliance::revert(std::stop_token stop) {
+  schema::MachineSlotsChangeReply reply;
+  co_return co_await api_.change({"revert"}, std::move(stop), reply);
+}
+
+io::Task<endpoint::Outcome<>> Appliance::reboot(std::string why) {
+  const Result<control::Reply> done =
+      co_await api_.ask({.verb = control::Verb::kEnd, .ending = control::Ending::kReboot, .reason = why});
+  if (!done.ok()) co_return endpoint::rpc_error(done.error().message());
+  api_.logger_.info("the machine goes down", {{"reason", why}});
+  co_return endpoint::Outcome<>();
+}
+
+}  // namespace steppe::machine_api

@@ -1,0 +1,25 @@
+#pragma once
+
+#include "agent/machine/lease_follower.h"
+#include "agent/machine/machine_api.h"
+
+namespace steppe::machine_api {
+
+// The machine that runs, for rollouts: by the same ways as an operator's verbs. Requires MachineApi::appliance().
+class Appliance final : public Replaceable {
+ public:
+  explicit Appliance(MachineApi& api) : api_(api) {}
+
+  Done look(schema::MachineReportRequest& into, std::stop_token stop) override;
+  io::Task<bool> on_trial() override;
+  io::Task<std::string> failed_start() override;
+  io::Task<endpoint::Outcome<uint64_t>> receive(const schema::Lease& lease, uint64_t offset, std::string data) override;
+  Done stage(const schema::Lease& lease, std::stop_token stop) override;
+  Done revert(std::stop_token stop) override;
+  Done reboot(std::string why) override;
+
+ private:
+  MachineApi& api_;
+};
+
+}  // namespace steppe::machine_api

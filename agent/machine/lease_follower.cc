@@ -1,0 +1,179 @@
+#include "agent/machine/lease_follower.h"
+
+#include <algorithm>
+#include <format>
+
+#include "init/base/text.h"
+#include "init/io/wait.h"
+
+namespace steppe::machine_api {
+namespace {
+
+using namespace std::chrono_literals;
+using endpoint::Method;
+using endpoint::Outcome;
+
+constexpr Duration kWaitForLease = 5min;
+constexpr Duration kWaitDuringTrial = 3s;  // its end is reported
+constexpr Duration kWaitAfterError = 5s;
+constexpr Duration kLongestBackOff = 30s;
+constexpr Duration kCallLimit = 1min;
+constexpr Duration kFetchWithoutLooking = 10s;  // at the lease, which may have ended
+constexpr uint64_t kFetchPiece = 256 << 10;  // heartbeats share the connection
+constexpr size_t kLongestError = 1000;
+
+bool will_stay(const endpoint::Failure& failure) {
+  return failure.http_status() == 507 || (failure.http_status() < 500 && failure.http_status() != 409);
+}
+
+}  // namespace
+
+endpoint::CallContext LeaseFollower::context(Duration limit) const {
+  return {.home = &parts_.loop,
+          .token = who_.node_secret,
+          .peer = {.role = endpoint::CertificateRole::kClient},
+          .deadline = io::Deadline::in(parts_.loop, limit, stop_)};
+}
+
+io::Task<Outcome<>> LeaseFollower::ask_for_lease(Duration wait) {
+  schema::LeaseRequest request;
+  request.set_node_id(who_.node_id);
+  request.set_secret_id(std::string(who_.node_secret.reveal()));
+  if (wait > Duration::zero()) {
+    request.mutable_query()->set_min_query_index(told_.meta().index());
+    request.mutable_query()->set_max_query_time_ns(wait.count());
+  }
+  STEPPE_CO_TRY(const auto reply,
+                co_await parts_.servers.call<Method::kRolloutLease>(request, context(wait + kCallLimit)));
+  told_ = std::move(*reply);
+  schema::MachineReport& own = *own_.mutable_report();
+  if (own.lease() == told_.lease().id()) co_return Outcome<>();
+  // Somebody may have changed the slots by hand since the last look.
+  looked_ = looked_ && told_.lease().id().empty();
+  own.set_lease(told_.lease().id());
+  own.clear_fetched();
+  own.clear_error();
+  own.clear_gave_up();
+  own.clear_failed_start();
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> LeaseFollower::look() {
+  schema::MachineReportRequest seen;
+  STEPPE_CO_TRY_VOID(co_await parts_.machine.look(seen, stop_));
+  const schema::MachineReport& before = own_.report();
+  schema::MachineReport& now = *seen.mutable_report();
+  now.set_lease(before.lease());
+  now.set_fetched(before.fetched());
+  now.set_error(before.error());
+  now.set_gave_up(before.gave_up());
+  const schema::Lease& lease = told_.lease();
+  if (now.digest() != lease.digest() && std::ranges::contains(now.refused(), lease.digest())) {
+    const std::string kept = co_await parts_.machine.failed_start();
+    now.set_failed_start(to_utf8(kept));
+  }
+  own_ = std::move(seen);
+  looked_ = true;
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> LeaseFollower::report() {
+  own_.mutable_report()->set_server_id(who_.server_id);
+  if (own_.report().SerializeAsString() == told_.report().SerializeAsString()) co_return Outcome<>();
+  own_.set_node_id(who_.node_id);
+  own_.set_secret_id(std::string(who_.node_secret.reveal()));
+  STEPPE_CO_TRY_VOID(co_await parts_.servers.call<Method::kRolloutReport>(own_, context(kCallLimit)));
+  *told_.mutable_report() = own_.report();
+  co_return Outcome<>();
+}
+
+// True: all of it is here, and has its digest.
+io::Task<Outcome<bool>> LeaseFollower::fetch_some() {
+  const schema::Lease& lease = told_.lease();
+  schema::ImageReadRequest request;
+  request.set_node_id(who_.node_id);
+  request.set_secret_id(std::string(who_.node_secret.reveal()));
+  request.set_digest(lease.digest());
+  request.set_most(lease.bandwidth() == 0 ? kFetchPiece : std::min(kFetchPiece, lease.bandwidth()));
+  const MonoTime until = parts_.loop.now() + kFetchWithoutLooking;
+  STEPPE_CO_TRY(uint64_t have, co_await parts_.machine.receive(lease, 0, {}));
+  while (have < lease.size() && parts_.loop.now() < until) {
+    const MonoTime began = parts_.loop.now();
+    request.set_offset(have);
+    const auto piece = co_await parts_.servers.call<Method::kImageFetch>(request, context(kCallLimit));
+    // What the servers say may be different the next time.
+    if (!piece.ok()) co_return endpoint::rpc_error("fetching the image: " + piece.error().message());
+    const uint64_t bytes = (*piece)->data().size();
+    if (bytes == 0) co_return endpoint::rpc_error("fetching the image: a server's copy is too short");
+    STEPPE_CO_TRY(have, co_await parts_.machine.receive(lease, have, std::move(*(*piece)->mutable_data())));
+    if (lease.bandwidth() == 0) continue;
+    const Duration due(static_cast<int64_t>(bytes * 1'000'000'000 / lease.bandwidth()));
+    STEPPE_CO_TRY_VOID(co_await io::sleep_until(parts_.loop, began + due, stop_));
+  }
+  co_return have == lease.size();
+}
+
+io::Task<Outcome<Duration>> LeaseFollower::obey() {
+  const schema::Lease& lease = told_.lease();
+  const schema::MachineReport& own = own_.report();
+  const bool runs_it = own.digest() == lease.digest(), starts_it = own.next() == lease.digest();
+  const bool stages = lease.order() == "stage" && !runs_it && !starts_it;
+  if (stages || (lease.order() == "fetch" && !own.fetched())) {
+    // Also before staging: a machine that keeps its data in memory has lost the file with its power.
+    STEPPE_CO_TRY(const bool whole, co_await fetch_some());
+    own_.mutable_report()->set_fetched(whole);
+    if (!whole || !stages) co_return Duration::zero();
+    looked_ = false;
+    STEPPE_CO_TRY_VOID(co_await parts_.machine.stage(lease, stop_));
+    co_return Duration::zero();
+  }
+  if (lease.order() == "revert" && runs_it && starts_it) {
+    looked_ = false;
+    STEPPE_CO_TRY_VOID(co_await parts_.machine.revert(stop_));
+    co_return Duration::zero();
+  }
+  if (lease.order() == "reboot" && lease.boot_id() == own.boot_id()) {
+    STEPPE_CO_TRY_VOID(co_await parts_.machine.reboot("for rollout " + lease.rollout_id().substr(0, 8)));
+    co_return kLongestBackOff;
+  }
+  co_return own.trial() ? kWaitDuringTrial : kWaitForLease;
+}
+
+io::Task<Outcome<Duration>> LeaseFollower::round(Duration wait) {
+  STEPPE_CO_TRY_VOID(co_await ask_for_lease(wait));
+  if (own_.report().trial() && looked_) looked_ = co_await parts_.machine.on_trial();
+  if (!looked_) STEPPE_CO_TRY_VOID(co_await look());
+  STEPPE_CO_TRY_VOID(co_await report());
+  if (own_.report().gave_up()) co_return kWaitForLease;
+  const Outcome<Duration> obeyed = co_await obey();
+  if (stop_.stop_requested()) co_return Duration::zero();
+  schema::MachineReport& own = *own_.mutable_report();
+  const std::string error = obeyed.ok() ? "" : to_utf8(obeyed.error().message().substr(0, kLongestError));
+  if (!error.empty() && error != own.error()) {
+    parts_.logger.warn("a rollout's order was not carried out", {{"order", told_.lease().order()}, {"error", error}});
+  }
+  own.set_error(error);
+  own.set_gave_up(!obeyed.ok() && will_stay(obeyed.error()));
+  if (!looked_) STEPPE_CO_TRY_VOID(co_await look());
+  STEPPE_CO_TRY_VOID(co_await report());
+  co_return obeyed.ok() ? *obeyed : kWaitAfterError;
+}
+
+io::Task<void> LeaseFollower::run(std::stop_token stop) {
+  stop_ = std::move(stop);
+  Duration wait{}, back_off = 1s;
+  while (!stop_.stop_requested()) {
+    who_ = parts_.who();
+    Outcome<Duration> next = Error(Code::kUnavailable, "the node is not registered");
+    if (!who_.node_id.empty()) next = co_await round(wait);
+    wait = next.ok() ? *next : Duration::zero();
+    if (next.ok()) back_off = 1s;
+    if (next.ok()) continue;
+    parts_.logger.debug("the servers were not told what this machine runs", {{"error", next.error()}});
+    const Duration by_chance(static_cast<int64_t>(parts_.rng.below(static_cast<uint64_t>(back_off.count()))));
+    (void)co_await io::sleep_for(parts_.loop, back_off / 2 + by_chance, stop_);
+    if (!who_.node_id.empty()) back_off = std::min(2 * back_off, kLongestBackOff);
+  }
+}
+
+}  // namespace steppe::machine_api

@@ -1,0 +1,48 @@
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "agent/endpoint/dispatcher.h"
+#include "agent/endpoint/router.h"
+#include "agent/images/store.h"
+#include "agent/schema/rollout.pb.h"
+#include "agent/server/core.h"
+
+namespace steppe::rollout {
+
+// The Image.* methods, and this server's copies of the images' files. An image is uploaded to the leader, which judges it
+// and writes its row; each server then copies the file from one that has it, and removes files that have no row.
+class ImageEndpoint {
+ public:
+  // All outlive it.
+  ImageEndpoint(server::Core& core, endpoint::Reach& reach, std::string directory)
+      : core_(core), reach_(reach), store_(std::move(directory), images::Store::Keeps::kAll) {}
+  void add_methods(endpoint::Dispatcher& dispatcher);
+  io::Task<void> keep_copies(std::stop_token stop);
+
+ private:
+  using Done = io::Task<endpoint::Outcome<>>;
+  using Call = endpoint::Call;
+
+  Done upload(const schema::ImageUploadRequest& request, const Call& call, schema::ImageUploadReply& reply);
+  Done publish(const schema::ImageChangeRequest& request, const Call& call, schema::ImagePublishReply& reply);
+  Done remove(const schema::ImageChangeRequest& request, const Call& call, schema::GenericReply& reply);
+  Done list(const schema::EmptyRequest& request, const Call& call, schema::ImageListReply& reply);
+  Done fetch(const schema::ImageReadRequest& request, const Call& call, schema::ImageReadReply& reply);
+  Done read_here(const schema::ImageReadRequest& request, schema::ImageReadReply& reply);
+  Done read_elsewhere(schema::ImageReadRequest request, io::Deadline deadline, schema::ImageReadReply& reply);
+  io::Task<endpoint::Outcome<schema::Image>> judge(std::string digest);
+  io::Task<int64_t> count_copies(std::string digest, io::Deadline deadline);
+  Done copy(schema::Image image, std::stop_token stop);
+  io::Task<bool> look_at_files(std::stop_token stop);  // false: something is to be looked at again
+
+  server::Core& core_;
+  endpoint::Reach& reach_;
+  images::Store store_;
+  std::map<std::string, MonoTime> strays_;  // files without a row, and when they last grew
+  std::set<std::string> published_;  // at the last look
+};
+
+}  // namespace steppe::rollout

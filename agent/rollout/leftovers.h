@@ -1,0 +1,27 @@
+#pragma once
+
+#include <chrono>
+#include <vector>
+
+#include "agent/schema/log.pb.h"
+#include "agent/state/snapshot.h"
+#include "init/base/clock.h"
+
+namespace steppe::rollout {
+
+inline constexpr size_t kRolloutsKept = 50;
+inline constexpr Duration kUnusedImageKept = std::chrono::hours(24 * 7);
+
+// What nothing needs any more:
+//   images      that no slot and no open rollout names, kUnusedImageKept after they were published
+//   rollouts    beyond the newest kRolloutsKept, with their nodes
+//   reports, holds and certificates of machines that are no nodes any more
+//   holds and leases of a turn that is over, which a leader that died at the wrong moment leaves
+struct Leftovers {
+  schema::LogItems rows;  // erases them; what one entry cannot hold is found the next time
+  std::vector<NodeId> held;  // to be released
+};
+// Pure. Not while a rollout is being started or stepped.
+Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now);
+
+}  // namespace steppe::rollout

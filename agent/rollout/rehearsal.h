@@ -1,0 +1,41 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "agent/scheduler/scheduler.h"
+#include "agent/schema/rollout.pb.h"
+#include "agent/state/store.h"
+#include "init/base/rng.h"
+
+namespace steppe::rollout {
+
+// A copy of the state in which nodes are drained and come back, by the log's own commands and the real scheduler. Whatever
+// is placed runs at once, and whatever is stopped has ended. One thread.
+class Rehearsal {
+ public:
+  explicit Rehearsal(scheduler::Options options) : options_(std::move(options)) {}
+
+  Result<> begin_with(const state::Snapshot& snapshot);
+  // Drains these nodes together and lets them back in; the instances of services that move for it go into `batch`. False:
+  // `most_evals` were made, in this and all calls before, and `batch` may lack some.
+  Result<bool> replace(const std::vector<NodeId>& nodes, const std::vector<NodeId>& leaving, size_t most_evals,
+                       schema::RolloutBatch& batch);
+
+ private:
+  using JobName = std::pair<std::string, std::string>;  // namespace, id
+
+  Result<> apply(uint32_t log_type, const google::protobuf::MessageLite& command);
+  Result<> set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility);
+  // Gives the names of the nodes on which allocs were placed, by the allocs' names.
+  Result<std::map<std::string, std::string>> evaluate(const JobName& job, const std::vector<NodeId>& leaving);
+
+  const scheduler::Options options_;
+  state::Store store_;
+  scheduler::Scheduler scheduler_;
+  SeededRng rng_{1};
+  size_t evals_ = 0;
+};
+
+}  // namespace steppe::rollout

@@ -1,0 +1,46 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/endpoint/failure.h"
+#include "agent/schema/log.pb.h"
+#include "agent/schema/rollout.pb.h"
+#include "agent/state/snapshot.h"
+
+// This room's rows of the item table (agent/state/items.h).
+namespace steppe::rollout {
+
+inline constexpr std::string_view kImageItems = "image";  // Image by digest
+inline constexpr std::string_view kMachineItems = "machine";  // MachineReport by node id
+inline constexpr std::string_view kCertificateItems = "image-key";  // a certificate, DER, by its SHA-256
+inline constexpr std::string_view kRolloutItems = "rollout";  // Rollout by id
+inline constexpr std::string_view kMemberItems = "rollout-node";  // RolloutNode by member_key()
+inline constexpr std::string_view kLeaseItems = "lease";  // Lease by node id
+
+inline constexpr int kWritesOfAnEntry = 2000;  // rows of a few hundred bytes stay well below what an entry may hold
+
+inline std::string member_key(std::string_view rollout_id, std::string_view node_id) {
+  return std::string(rollout_id) + "/" + std::string(node_id);
+}
+
+// False when there is no such row.
+bool read_row(const state::Snapshot& snapshot, std::string_view kind, std::string_view id,
+              google::protobuf::MessageLite& into);
+schema::ItemWrite& put_row(schema::LogItems& command, std::string_view kind, std::string_view id, std::string value);
+void erase_row(schema::LogItems& command, std::string_view kind, std::string_view id);
+
+std::vector<schema::Image> stored_images(const state::Snapshot& snapshot);  // newest first
+// By version, digest, or six and more of its first digits. 404; 400 where several are meant.
+endpoint::Outcome<schema::Image> find_image(const state::Snapshot& snapshot, std::string_view name);
+
+std::vector<schema::Rollout> stored_rollouts(const state::Snapshot& snapshot);  // newest first, with their indexes
+std::optional<schema::Rollout> open_rollout(const state::Snapshot& snapshot);
+// By id, its first digits, or "latest".
+endpoint::Outcome<schema::Rollout> find_rollout(const state::Snapshot& snapshot, std::string_view name);
+// In the order of their turns, after those that never took part.
+std::vector<schema::RolloutNode> stored_members(const state::Snapshot& snapshot, std::string_view rollout_id);
+
+}  // namespace steppe::rollout

@@ -1,0 +1,186 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/schema/rollout.pb.h"
+#include "init/base/clock.h"
+
+// Which node goes when, and what becomes of it. Pure: it looks at the cluster through a Fleet and says what is to be done.
+//
+//   phase       the machine's order   goes on when                                       its deadline leads to
+//   pending                           window, wave, canaries, racks and quorum allow     skipped, if it is offline
+//   leased      fetch                 the file is on the machine                         skipped
+//   draining    stage, once empty     the next start takes the image                     skipped, or lost once empty
+//   staged                            the quorum can spare it, and it does not lead      the rollout pauses
+//   rebooting   reboot                it reports another start: on the image -> trial    lost
+//                                     on the one before -> reverted
+//   trial                             the machine has found the image good               lost
+//   soaking                           its gates have held for `soak` -> done             it goes back
+//
+// A node that goes back takes the same way with the order "revert", from leased to reverted. A lost node stays ineligible
+// and counts as unavailable until it is heard again, or an operator resumes without it.
+//
+// Whoever drives it does a step's acts first and stores its rows afterwards. Acts follow from phases that are stored
+// already and may be repeated, so a leader may die between any two of them. Deadlines count from when this object first
+// saw a phase, by the monotonic clock: after a change of leader they take longer, never less.
+namespace steppe::rollout {
+
+enum class Phase : uint8_t {
+  kPending,
+  kLeased,
+  kDraining,
+  kStaged,
+  kRebooting,
+  kTrial,
+  kSoaking,
+  kDone,
+  kReverted,
+  kLost,
+  kSkipped,
+};
+inline constexpr std::array<std::string_view, 11> kPhaseNames = {
+    "pending", "leased", "draining", "staged", "rebooting", "trial", "soaking", "done", "reverted", "lost", "skipped"};
+inline std::string_view phase_name(Phase phase) { return kPhaseNames[static_cast<size_t>(phase)]; }
+inline bool has_turn(Phase phase) { return phase >= Phase::kLeased && phase <= Phase::kSoaking; }
+inline bool is_open(const schema::Rollout& rollout) {
+  return rollout.status() == "running" || rollout.status() == "paused";
+}
+
+struct Member {
+  schema::RolloutNode row;
+  Phase phase = Phase::kPending;
+  MonoTime since;
+  std::optional<MonoTime> fine_since;  // its gates
+  size_t hardware = 0;  // of Rollout.hardware
+  size_t rack = 0;  // 0: in none
+};
+
+// What the leader sees of one node.
+struct Sight {
+  bool exists = false;
+  bool ready = false;  // its heartbeats come
+  bool held = false;  // by this rollout
+  bool draining = false;
+  bool empty = false;  // ineligible, and nothing runs there
+  enum class Seat : uint8_t { kNone, kFollower, kLeader } seat = Seat::kNone;
+  bool spared = true;  // the servers keep their quorum without it, or are too few ever to
+  bool has_successor = false;  // of a leader
+  const schema::MachineReport* report = nullptr;  // valid until the next look; null: it never sent one
+};
+
+// Whether a node on the new image does its work.
+struct Gates {
+  enum class Kind : uint8_t {
+    kHold,
+    kWaitForNode,  // for something on the node itself
+    kWaitForCheck,  // its check job has to be started
+    kWaitForJobs,  // for what left it, elsewhere
+    kFailed,
+  } kind = Kind::kHold;
+  std::string why;
+};
+
+class Fleet {
+ public:
+  virtual ~Fleet() = default;
+  virtual Sight look(const Member& member) = 0;
+  virtual Gates gates(const Member& member) = 0;
+  // Notes in the row what the gates will ask for: before the drain, and when the node takes work again.
+  virtual void before_drain(schema::RolloutNode& row) = 0;
+  virtual void before_soak(schema::RolloutNode& row) = 0;
+  virtual std::string drain_waits_for(const Member& member) = 0;
+};
+
+struct Act {
+  enum class Kind : uint8_t { kDrain, kRelease, kFault, kCheck, kEndCheck, kHandOver } kind;
+  size_t member;
+};
+
+struct Step {
+  std::vector<Act> acts;
+  std::set<size_t> members;  // whose rows changed
+  bool rollout = false;  // its row changed
+  bool idle() const { return acts.empty() && members.empty() && !rollout; }
+};
+
+class Rules {
+ public:
+  struct Now {
+    MonoTime mono;
+    WallTime wall;
+  };
+  // `rollout` has a completed spec and the hardware of all `nodes`, which stand in the order of their turns.
+  Rules(schema::Rollout rollout, std::vector<schema::RolloutNode> nodes, Now now);
+
+  Step step(Fleet& fleet, Now now);
+
+  // An operator's words. Turns that have begun go on while it is paused. An abort lets go of the nodes that have not
+  // been told to stage yet; turning back takes those that are done back to the image they had.
+  Step pause(Now now);
+  Step resume(Now now);
+  enum class Afterwards : uint8_t { kStay, kTurnBack };
+  Step abort(Afterwards afterwards, Now now);
+
+  const schema::Rollout& rollout() const { return rollout_; }
+  const std::vector<Member>& members() const { return members_; }
+  const std::set<size_t>& pending() const { return pending_; }
+
+ private:
+  struct Tally {
+    int64_t all = 0, away = 0, done = 0;
+  };
+  // Why no further node begins its turn.
+  enum class Hindrance : uint8_t { kNone, kHardware, kOffline, kQuorum, kTurn };
+
+  // rules.cc
+  void count(size_t at, int sign);
+  void enter(size_t at, Phase phase, std::string reason = {});
+  void describe(std::string_view status, std::string description);
+  void halt(std::string why);
+  void give_up_pending(std::string_view why);
+  void turn_back();
+  void blame(size_t at, const std::string& why);
+  void lease_some(Fleet& fleet);
+  bool wave_allows();
+  Hindrance try_lease(Fleet& fleet, size_t at, std::optional<size_t>& leader);
+  void lease(size_t at, const Sight& sight);
+  void be_stuck(Hindrance hindrance);
+  void settle();
+  Step finish();
+
+  // turn.cc
+  void advance(Fleet& fleet, size_t at);
+  void leased(Fleet& fleet, size_t at, const Sight& sight);
+  void draining(Fleet& fleet, size_t at, const Sight& sight);
+  void staged(Fleet& fleet, size_t at, const Sight& sight);
+  void restarting(Fleet& fleet, size_t at, const Sight& sight);
+  void soaking(Fleet& fleet, size_t at, const Sight& sight);
+  const schema::MachineReport* answer(size_t at, const Sight& sight) const;
+  bool is_goal(size_t at, const std::string& digest) const;
+  bool overdue(size_t at, int64_t nanoseconds) const;
+  void order(size_t at, std::string_view what);
+  void note(size_t at, std::string what);
+  void let_go(size_t at, Phase phase, std::string why);
+  void lose(size_t at, const std::string& why);
+  void send_back(size_t at, const std::string& why);
+
+  schema::Rollout rollout_;
+  std::vector<Member> members_;
+  std::set<size_t> pending_;
+  std::set<size_t> away_;  // in their turn, or lost and not written off
+  std::array<int64_t, kPhaseNames.size()> in_phase_{};
+  std::vector<Tally> by_hardware_, by_rack_;
+  int64_t taking_part_ = 0;  // all that were not skipped from the beginning
+  int64_t begun_ = 0;  // that ever had a turn
+  std::optional<MonoTime> wave_ended_, stuck_since_;
+  Now now_;
+  Step step_;
+};
+
+}  // namespace steppe::rollout

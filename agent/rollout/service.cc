@@ -1,0 +1,38 @@
+#include "agent/rollout/service.h"
+
+#include "agent/rollout/image_endpoint.h"
+#include "agent/rollout/rollout_endpoint.h"
+
+namespace steppe::rollout {
+
+struct Service::Parts {
+  Parts(server::Replica& replica, endpoint::Reach& reach, std::string directory)
+      : conductor(replica),
+        rollouts(replica.core(), conductor),
+        images(replica.core(), reach, std::move(directory)),
+        scope(replica.core().loop) {}
+
+  Conductor conductor;
+  RolloutEndpoint rollouts;
+  ImageEndpoint images;
+  io::Scope scope;
+};
+
+Service::Service(server::Replica& replica, endpoint::Reach& reach, std::string directory)
+    : parts_(std::make_unique<Parts>(replica, reach, std::move(directory))) {}
+Service::~Service() = default;
+
+void Service::add_methods(endpoint::Dispatcher& dispatcher) {
+  parts_->rollouts.add_methods(dispatcher);
+  parts_->images.add_methods(dispatcher);
+}
+
+void Service::start() {
+  parts_->scope.spawn(parts_->conductor.run(parts_->scope.token()));
+  parts_->scope.spawn(parts_->images.keep_copies(parts_->scope.token()));
+}
+
+void Service::request_stop() { parts_->scope.request_stop(); }
+io::Task<void> Service::join() { return parts_->scope.join(); }
+
+}  // namespace steppe::rollout

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "agent/endpoint/dispatcher.h"
+#include "agent/endpoint/router.h"
+#include "agent/server/replica.h"
+
+namespace steppe::rollout {
+
+// All that a server does for images and rollouts. Loop thread only.
+//
+//   construct -> add_methods() -> the replica starts -> start() -> request_stop() -> the replica stops -> join()
+class Service {
+ public:
+  // `directory`: for the images' files; made when the first one comes. What is handed in outlives the service.
+  Service(server::Replica& replica, endpoint::Reach& reach, std::string directory);
+  ~Service();
+
+  void add_methods(endpoint::Dispatcher& dispatcher);
+  void start();
+  void request_stop();
+  // What it has proposed ends with the replica at the latest.
+  io::Task<void> join();
+
+ private:
+  struct Parts;
+  std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace steppe::rollout

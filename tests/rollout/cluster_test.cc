@@ -1,0 +1,287 @@
+#include <gmock/gmock.h>
+
+#include <format>
+
+#include "agent/rollout/leftovers.h"
+#include "agent/rollout/rows.h"
+#include "agent/server/node_holds.h"
+#include "tests/rollout/test_rack.h"
+
+namespace steppe::rollout_sim {
+namespace {
+
+using namespace std::chrono_literals;
+using endpoint::Method;
+using testing::HasSubstr;
+
+schema::Job job_of(const std::string& id, const std::string& type, int64_t count) {
+  schema::Job job;
+  job.set_id(id);
+  job.set_name(id);
+  job.set_type(type);
+  job.add_datacenters("dc1");
+  schema::TaskGroup& group = *job.add_task_groups();
+  group.set_name("all");
+  if (type != "system") group.set_count(count);
+  if (type == "service") {
+    group.mutable_update()->set_min_healthy_time(Duration(1s).count());
+    group.mutable_migrate()->set_min_healthy_time(Duration(1s).count());
+  }
+  group.mutable_restart_policy()->set_attempts(0);
+  group.mutable_restart_policy()->set_mode("fail");
+  schema::Task& task = *group.add_tasks();
+  task.set_name("main");
+  task.set_driver("mock");
+  task.mutable_resources()->set_cpu(100);
+  task.mutable_resources()->set_memory_mb(100);
+  return job;
+}
+
+std::string states_of(const schema::RolloutReply& reply) {
+  std::string out = reply.rollout().status() + ":";
+  for (const schema::RolloutNode& node : reply.nodes()) out += " " + node.state();
+  return out;
+}
+
+std::string versions_of(const Rack& rack) {
+  std::string out;
+  for (const auto& machine : rack.machines) out += (out.empty() ? "" : " ") + machine->runs.version;
+  return out;
+}
+
+std::string held_by(Rack& rack, size_t machine) {
+  const state::Snapshot snapshot = rack.snapshot();
+  const state::NodeView node = *snapshot.node(*NodeId::parse(rack.machines[machine]->node.node_id()));
+  std::string out = node.eligible() ? "eligible" : "ineligible";
+  for (const std::string& reason : server::ineligible_for(snapshot, node)) out += " " + reason;
+  return out;
+}
+
+endpoint::Outcome<schema::NodeUpdateReply> set_eligibility(Rack& rack, size_t machine, const std::string& to) {
+  schema::NodeUpdateEligibilityRequest request;
+  request.set_node_id(rack.machines[machine]->node.node_id());
+  request.set_eligibility(to);
+  return rack.call<Method::kNodeUpdateEligibility>(request);
+}
+
+schema::RolloutChangeRequest latest(bool revert = false) {
+  schema::RolloutChangeRequest request;
+  request.set_rollout_id("latest");
+  request.set_revert(revert);
+  return request;
+}
+
+auto node_is(int at, const std::string& state) {
+  return [=](const schema::RolloutReply& now) { return now.nodes_size() > at && now.nodes(at).state() == state; };
+}
+
+TEST(Rollout, ReplacesAllMachinesUnderAServiceAsItsPlanSaid) {
+  Rack rack(1);
+  rack.run_job(job_of("web", "service", 6), 6);
+  rack.run_job(job_of("every", "system", 1), 5);
+  const auto published = rack.publish(make_image({}));
+  ASSERT_TRUE(published.ok()) << published.error().message();
+  EXPECT_EQ(published->copies(), 3);
+  EXPECT_EQ(published->image().signer(), "/CN=ours");
+
+  schema::RolloutStartRequest request;
+  request.mutable_spec()->set_image(published->image().digest().substr(0, 8));
+  const auto plan = rack.call<Method::kRolloutPlan>(request);
+  ASSERT_TRUE(plan.ok()) << plan.error().message();
+  ASSERT_EQ(plan->batches_size(), 5);
+  const std::string leader = rack.servers.wait_for_leader()->ip();
+  EXPECT_EQ(plan->batches(4).nodes(0), std::format("client-{}", 6 - (leader.back() - '0')));
+  uint64_t planned = 0;
+  for (const schema::RolloutBatch& batch : plan->batches()) {
+    EXPECT_TRUE(batch.scheduled());
+    for (const schema::RolloutMove& move : batch.moves()) planned += move.to().empty() ? 100 : 1;
+  }
+  EXPECT_GE(planned, 6U);
+  EXPECT_LE(planned, 12U) << "only what leaves the first node has no updated one to go to";
+
+  const uint64_t begun = rack.ground.begun();
+  rack.watch = [&] {
+    EXPECT_GE(rack.running("web"), 5U);
+    EXPECT_GE(std::ranges::count_if(rack.machines, [](const auto& one) { return one->node.up(); }), 4);
+  };
+  ASSERT_TRUE(rack.start().ok());
+  EXPECT_EQ(rack.start().error().http_status(), 409);
+  EXPECT_EQ(states_of(rack.run_to_rest()), "complete: done done done done done");
+  EXPECT_EQ(versions_of(rack), "2.0 2.0 2.0 2.0 2.0");
+  EXPECT_EQ(rack.running("web"), 6U);
+  EXPECT_EQ(rack.running("every"), 5U);
+  EXPECT_LE(rack.ground.begun() - begun - 5, 12U);
+  for (size_t at = 0; at < 5; ++at) EXPECT_EQ(held_by(rack, at), "eligible");
+  EXPECT_THAT(rack.start().error().message(), HasSubstr("run this image already"));
+}
+
+TEST(Rollout, RefusesBadImagesBeforeAnyNodeIsLeased) {
+  Rack rack(2);
+  const std::string good = make_image({});
+  std::string changed = good;
+  changed[changed.size() / 2] ^= 1;
+  const std::pair<std::string, const char*> unpublished[] = {
+      {good.substr(0, good.size() / 2), "cut short"},
+      {good.substr(0, good.size() - 9), "cut short"},
+      {changed, "not what was signed"},
+      {make_image({.signer = -1}), "not signed"},
+      {make_image({.signer = 1}), "no machine of this cluster trusts it"},
+      {"#!/bin/sh\n", "no image"}};
+  for (const auto& [bytes, why] : unpublished) {
+    const auto refused = rack.publish(bytes);
+    ASSERT_FALSE(refused.ok()) << why;
+    EXPECT_EQ(refused.error().http_status(), 400);
+    EXPECT_THAT(refused.error().message(), HasSubstr(why));
+  }
+  EXPECT_TRUE(rollout::stored_images(rack.snapshot()).empty());
+  const std::pair<ImageOptions, const char*> unfit[] = {
+      {{.version = "0.9"}, "needs -downgrade"},
+      {{.version = "1.0"}, "with a new version"},
+      {{.version = "3", .security_version = 0}, "takes nothing below 1"},
+      {{.version = "4", .arm64 = true}, "is for arm64"}};
+  for (const auto& [options, why] : unfit) {
+    ASSERT_TRUE(rack.publish(make_image(options)).ok()) << why;
+    schema::RolloutSpec spec;
+    spec.set_image(options.version);
+    const auto refused = rack.start(spec);
+    ASSERT_FALSE(refused.ok()) << why;
+    EXPECT_THAT(refused.error().message(), HasSubstr(why));
+  }
+  EXPECT_EQ(rack.start().error().http_status(), 404);
+  EXPECT_EQ(rack.snapshot().item_index(rollout::kLeaseItems), 0U);
+
+  schema::ImageChangeRequest gone;
+  gone.set_image("0.9");
+  ASSERT_TRUE(rack.call<Method::kImageRemove>(gone).ok());
+  rack.servers.loop.run_for(5s);
+  const auto files = std::filesystem::recursive_directory_iterator(rack.folder);
+  EXPECT_EQ(std::ranges::count_if(files, [](const auto& entry) { return entry.is_regular_file(); }), 3 * 3);
+  const WallTime later = rack.servers.loop.wall() + rollout::kUnusedImageKept;
+  EXPECT_EQ(rollout::find_leftovers(rack.snapshot(), later).rows.writes_size(), 3);
+  EXPECT_EQ(rollout::find_leftovers(rack.snapshot(), rack.servers.loop.wall()).rows.writes_size(), 0);
+}
+
+TEST(Rollout, PausesWhenTheCanaryFallsBackAndRemembersIt) {
+  Rack rack(3);
+  for (const auto& machine : rack.machines) machine->trial = RackMachine::Trial::kFails;
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  schema::RolloutSpec spec;
+  spec.set_max_unavailable("100%");
+  ASSERT_TRUE(rack.start(spec).ok());
+  const schema::RolloutReply paused = rack.run_to_rest();
+  EXPECT_EQ(states_of(paused), "paused: reverted pending pending pending pending");
+  EXPECT_THAT(paused.rollout().status_description(), HasSubstr("client-1: 2.0 failed its trial"));
+  EXPECT_THAT(paused.nodes(0).failed_start(), HasSubstr("Kernel panic"));
+  EXPECT_EQ(held_by(rack, 0), "eligible");
+  for (size_t at = 1; at < 5; ++at) EXPECT_EQ(rack.machines[at]->boots, 1);
+
+  ASSERT_TRUE(rack.call<Method::kRolloutAbort>(latest()).ok());
+  EXPECT_EQ(states_of(rack.run_to_rest()), "aborted: reverted skipped skipped skipped skipped");
+  EXPECT_THAT(rack.call<Method::kRolloutResume>(latest()).error().message(), HasSubstr("is over"));
+  ASSERT_TRUE(rack.start().ok());
+  EXPECT_EQ(states_of(rack.run_to_rest()), "paused: skipped pending pending pending pending");
+}
+
+TEST(Rollout, PausesOneClassOfHardwareAloneAndTurnsBack) {
+  Rack rack(4);
+  for (size_t at = 0; at < 2; ++at) {
+    rack.machines[at]->product = "odd";
+    rack.machines[at]->trial = RackMachine::Trial::kFails;
+    rack.machines[at]->power_off(cluster::End::kKilled, 1s);
+  }
+  rack.servers.loop.run_for(30s);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  ASSERT_TRUE(rack.start().ok());
+  const schema::RolloutReply paused = rack.run_to_rest();
+  EXPECT_EQ(states_of(paused), "paused: reverted pending done done done");
+  EXPECT_EQ(paused.rollout().status_description(), "the image failed on odd");
+  ASSERT_TRUE(rack.call<Method::kRolloutAbort>(latest(/*revert=*/true)).ok());
+  EXPECT_EQ(states_of(rack.run_to_rest()), "reverted: reverted skipped reverted reverted reverted");
+  EXPECT_EQ(versions_of(rack), "1.0 1.0 1.0 1.0 1.0");
+}
+
+TEST(Rollout, TakesANodeBackWhoseCheckJobFails) {
+  Rack rack(5);
+  schema::Job check = job_of("check", "batch", 1);
+  check.mutable_parameterized_job()->set_payload("forbidden");
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  schema::RolloutSpec spec;
+  spec.set_check_job("check");
+  spec.set_healthy_deadline(Duration(1min).count());
+  EXPECT_THAT(rack.start(spec).error().message(), HasSubstr("is not registered"));
+  rack.run_job(check, 0);
+  ASSERT_TRUE(rack.start(spec).ok());
+  // A simulated task of this name never ends.
+  ASSERT_TRUE(rack.run_until([&](const schema::RolloutReply&) { return !rack.ground.running().empty(); }));
+  EXPECT_EQ(rack.ground.running().begin()->second.node, rack.machines[0]->node.ip());
+  const schema::RolloutReply paused = rack.run_to_rest();
+  EXPECT_EQ(states_of(paused), "paused: reverted pending pending pending pending");
+  EXPECT_EQ(paused.nodes(0).reason(), "its check job has not ended");
+  EXPECT_EQ(versions_of(rack), "1.0 1.0 1.0 1.0 1.0");
+}
+
+TEST(Rollout, NeverUndoesWhatAnOperatorDid) {
+  Rack rack(6);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  ASSERT_TRUE(set_eligibility(rack, 0, "ineligible").ok());
+  ASSERT_TRUE(rack.start().ok());
+  ASSERT_TRUE(rack.run_until(node_is(0, "trial")));
+  EXPECT_EQ(held_by(rack, 0), "ineligible operator rollout");
+  ASSERT_TRUE(rack.run_until(node_is(1, "trial")));
+  EXPECT_EQ(held_by(rack, 0), "ineligible");
+  EXPECT_EQ(held_by(rack, 1), "ineligible rollout");
+  EXPECT_EQ(set_eligibility(rack, 1, "eligible").error().http_status(), 409);
+  ASSERT_TRUE(set_eligibility(rack, 1, "ineligible").ok());
+  ASSERT_TRUE(rack.call<Method::kRolloutPause>(latest()).ok());
+  EXPECT_EQ(states_of(rack.run_to_rest()), "paused: done done pending pending pending");
+  EXPECT_EQ(held_by(rack, 1), "ineligible");
+  ASSERT_TRUE(set_eligibility(rack, 1, "eligible").ok());
+  EXPECT_EQ(held_by(rack, 1), "eligible");
+}
+
+TEST(Rollout, HoldsALostNodeUntilItIsHeardAgain) {
+  Rack rack(7);
+  rack.machines[0]->trial = RackMachine::Trial::kHangs;
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  schema::RolloutSpec spec;
+  spec.set_lease_deadline(Duration(2min).count());
+  ASSERT_TRUE(rack.start(spec).ok());
+  EXPECT_EQ(states_of(rack.run_to_rest()), "paused: lost pending pending pending pending");
+  EXPECT_EQ(held_by(rack, 0), "ineligible fault");
+  rack.machines[0]->power_on();
+  ASSERT_TRUE(rack.run_until(node_is(0, "reverted")));
+  EXPECT_EQ(held_by(rack, 0), "eligible");
+}
+
+TEST(Rollout, CompletesWhileLeadersAndLeasedMachinesLoseTheirPower) {
+  const char* asked = std::getenv("STEPPE_RACK_SEEDS");
+  for (uint64_t seed = 1; seed <= (asked == nullptr ? 1 : std::strtoull(asked, nullptr, 10)) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    Rack rack(100 + seed);
+    rack.run_job(job_of("web", "service", 6), 6);
+    ASSERT_TRUE(rack.publish(make_image({})).ok());
+    schema::RolloutSpec spec;
+    spec.set_bandwidth(100'000);
+    ASSERT_TRUE(rack.start(spec).ok());
+    int cuts = 0;
+    rack.watch = [&] {
+      if (!rack.servers.rng.chance(1, 25) || cuts >= 20) return;
+      const schema::RolloutReply now = rack.status();
+      const bool leader = ++cuts % 2 == 0;
+      for (const auto& machine : rack.machines) {
+        const auto is_leased = [&](const schema::RolloutNode& node) {
+          return node.node_id() == machine->node.node_id() && !node.order().empty();
+        };
+        const bool leads = machine->server != nullptr && machine->server->up() && machine->server->replica().leading();
+        if (leader ? leads : std::ranges::any_of(now.nodes(), is_leased))
+          machine->power_off(cluster::End::kPowerCut, 8s);
+      }
+    };
+    EXPECT_EQ(states_of(rack.run_to_rest()), "complete: done done done done done");
+    EXPECT_EQ(versions_of(rack), "2.0 2.0 2.0 2.0 2.0");
+    EXPECT_GT(cuts, 4);
+  }
+}
+
+}  // namespace
+}  // namespace steppe::rollout_sim

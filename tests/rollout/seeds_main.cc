@@ -1,0 +1,57 @@
+// steppe-sim-rollout seeds FIRST LAST STEP | trace SEED | mutants | mutant N: what tests/sim/run asks.
+#include <cstdio>
+#include <string>
+#include <vector>
+
+#include "init/base/text.h"
+#include "tests/rollout/seed_run.h"
+
+namespace {
+
+using steppe::rollout_sim::Bug;
+using steppe::rollout_sim::run_seed;
+using steppe::rollout_sim::SeedResult;
+
+constexpr uint64_t kSeedsForABug = 2000;
+
+bool tell(uint64_t seed, const SeedResult& result) {
+  if (!result.violation.empty()) std::printf("FAILED %lu: %s\n", seed, result.violation.c_str());
+  else
+    std::printf("ok %lu %s, %ld done, %ld pauses, %ld leaders\n", seed, result.status.c_str(), result.done,
+                result.pauses, result.leaders);
+  return result.violation.empty();
+}
+
+int find_bug(uint64_t bug) {
+  for (uint64_t seed = 1; seed <= kSeedsForABug; ++seed) {
+    const SeedResult result = run_seed({.seed = seed, .bug = static_cast<Bug>(bug)});
+    if (result.violation.empty()) continue;
+    std::printf("ok mutant %lu: found by seed %lu: %s\n", bug, seed, result.violation.c_str());
+    return 0;
+  }
+  std::printf("FAILED mutant %lu: not found by %lu seeds\n", bug, kSeedsForABug);
+  return 1;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  const std::string verb = argc > 1 ? argv[1] : "";
+  std::vector<uint64_t> numbers;
+  for (int i = 2; i < argc; ++i) numbers.push_back(steppe::parse_uint(argv[i]).value_or(0));
+  if (verb == "mutants") return std::printf("%d\n", static_cast<int>(Bug::kCount) - 1) < 0 ? 1 : 0;
+  if (verb == "mutant" && numbers.size() == 1) return find_bug(numbers[0]);
+  if (verb == "trace" && numbers.size() == 1)
+    return tell(numbers[0], run_seed({.seed = numbers[0], .trace = true})) ? 0 : 1;
+  if (verb != "seeds" || numbers.size() != 3 || numbers[2] == 0) {
+    std::fputs("expected: seeds FIRST LAST STEP, trace SEED, mutants, or mutant N\n", stderr);
+    return 2;
+  }
+  bool good = true;
+  for (uint64_t seed = numbers[0]; seed <= numbers[1]; seed += numbers[2]) {
+    std::printf("begin %lu\n", seed);
+    (void)std::fflush(stdout);
+    good = tell(seed, run_seed({.seed = seed})) && good;
+  }
+  return good ? 0 : 1;
+}

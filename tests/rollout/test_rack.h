@@ -1,0 +1,96 @@
+#pragma once
+
+// Three servers and five clients of the product on a simulated network, with real image files. Only what is below an
+// agent is a model: slots and restarts. The last three nodes are the servers' machines, and go down with them.
+
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "agent/images/store.h"
+#include "agent/machine/lease_follower.h"
+#include "tests/cluster/nodes.h"
+
+namespace steppe::rollout_sim {
+
+// A signed image's bytes; `signer` 0 is the one that the machines trust, and -1 is nobody.
+struct ImageOptions {
+  std::string version = "2.0";
+  int signer = 0;
+  uint64_t security_version = 1;
+  bool arm64 = false;
+};
+std::string make_image(const ImageOptions& options);
+std::string digest_of(const std::string& bytes);
+
+class Rack;
+
+class RackMachine final : public machine_api::Replaceable {
+ public:
+  RackMachine(Rack& rack, size_t number);
+
+  void power_on();
+  void power_off(cluster::End how, Duration for_how_long);
+
+  Done look(schema::MachineReportRequest& into, std::stop_token stop) override;
+  io::Task<bool> on_trial() override;
+  io::Task<std::string> failed_start() override { co_return "Kernel panic - not syncing\n"; }
+  io::Task<endpoint::Outcome<uint64_t>> receive(const schema::Lease& lease, uint64_t offset, std::string data) override;
+  Done stage(const schema::Lease& lease, std::stop_token stop) override;
+  Done revert(std::stop_token stop) override;
+  Done reboot(std::string why) override;
+
+  struct Slot {
+    std::string version = "1.0", digest = "first";
+  };
+  cluster::SimNode node;
+  cluster::SimServer* server = nullptr;
+  Slot runs, next, before;
+  std::vector<std::string> refused;
+  std::string product = "usual";
+  enum class Trial : uint8_t { kPasses, kFails, kHangs } trial = Trial::kPasses;
+  int boots = 0;
+
+ private:
+  io::Task<void> follow(std::shared_ptr<cluster::SimNode::Program> program);
+
+  Rack& rack_;
+  images::Store uploads_;
+  MonoTime good_at_;
+};
+
+class Rack {
+ public:
+  explicit Rack(uint64_t seed);
+  ~Rack();
+
+  template <endpoint::Method M>
+  auto call(const typename endpoint::Messages<M>::Request& request) {
+    cluster::SimServer* leader = servers.wait_for_leader(std::chrono::minutes(30));
+    STEPPE_ASSERT(leader != nullptr);
+    return leader->call<M>(request);
+  }
+  state::Snapshot snapshot() { return servers.wait_for_leader(std::chrono::minutes(30))->replica().snapshot(); }
+  endpoint::Outcome<schema::ImagePublishReply> publish(const std::string& bytes);
+  endpoint::Outcome<schema::RolloutReply> start(schema::RolloutSpec spec = {});  // of 2.0 unless it says
+  schema::RolloutReply status();
+  // Runs until `done`, which is asked every simulated second, as is `watch`. False after six hours.
+  bool run_until(const std::function<bool(const schema::RolloutReply&)>& done);
+  schema::RolloutReply run_to_rest();  // until it is over, or paused with nobody's turn under way
+  void run_job(const schema::Job& job, size_t instances);
+  size_t running(const std::string& job) const;
+  cluster::SimServer::Options options_of(const cluster::SimServer& server) const;
+
+  const std::filesystem::path folder;
+  cluster::SimServers servers;
+  cluster::Ground ground;
+  std::vector<std::unique_ptr<RackMachine>> machines;
+  std::function<void()> watch = [] {};
+  bool ending = false;
+};
+
+}  // namespace steppe::rollout_sim

@@ -1,0 +1,255 @@
+#include "tests/rollout/test_rack.h"
+
+#include <cstdlib>
+#include <format>
+
+#include "agent/rollout/rows.h"
+#include "agent/rollout/rules.h"
+#include "image/sign/authenticode.h"
+#include "image/uki/assemble.h"
+#include "init/io/path_file.h"
+#include "init/upgrade/manifest.h"
+
+namespace steppe::rollout_sim {
+namespace {
+
+using namespace std::chrono_literals;
+using endpoint::Method;
+using endpoint::Outcome;
+
+constexpr size_t kMachines = 5, kServers = 3;
+
+struct Signer {
+  sign::PrivateKey key;
+  sign::Certificate certificate;
+};
+const Signer& signer(int which) {
+  const auto make = [](const char* name) {
+    auto key = sign::PrivateKey::generate(2048);
+    auto certificate = sign::Certificate::self_signed(*key, name);
+    return Signer{*std::move(key), *std::move(certificate)};
+  };
+  static const Signer ours = make("ours"), others = make("others");
+  return which == 0 ? ours : others;
+}
+
+std::filesystem::path new_folder() {
+  std::string name = std::filesystem::temp_directory_path() / "steppe-rack-XXXXXX";
+  STEPPE_ASSERT(mkdtemp(name.data()) != nullptr);
+  return name;
+}
+
+}  // namespace
+
+std::string make_image(const ImageOptions& options) {
+  const upgrade::Manifest manifest{.version = options.version,
+                                   .arch = options.arm64 ? "arm64" : "x86-64",
+                                   .security_version = options.security_version,
+                                   .kernel = "6.12"};
+  const std::string stub = *io::read_path("/usr/lib/systemd/boot/efi/linuxx64.efi.stub", Bytes::mib(8));
+  std::string file =
+      *uki::assemble(as_bytes(stub), {{".linux", stub},
+                                      {".initrd", std::string(600'001, 'i')},
+                                      {".cmdline", "quiet"},
+                                      {".osrel", "IMAGE_ID=steppe\nIMAGE_VERSION=" + options.version + "\n"},
+                                      {".steppe", *upgrade::encode_manifest(manifest)}});
+  if (options.arm64) store_le<uint16_t>(&file[load_le<uint32_t>(&file[0x3c]) + 4], 0xaa64);  // the PE header's Machine
+  if (options.signer < 0) return file;
+  return *sign::sign_program(as_bytes(file), signer(options.signer).key, signer(options.signer).certificate);
+}
+
+std::string digest_of(const std::string& bytes) { return hex(upgrade::sha256(as_bytes(bytes))); }
+
+RackMachine::RackMachine(Rack& rack, size_t number)
+    : node(rack.servers.loop, rack.servers.rng, rack.servers.network, rack.ground, std::format("10.0.1.{}", number),
+           cluster::Mutant::kNone),
+      rack_(rack),
+      uploads_(rack.folder / std::format("machine-{}/upload", number)) {
+  node.tasks_fail = false;
+}
+
+io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> program) {
+  const auto who = [this] {
+    const bool serves = server != nullptr && server->up();
+    return machine_api::LeaseFollower::Who{node.node_id(), Secret(node.node_secret()),
+                                           serves ? server->replica().identity().id : ""};
+  };
+  machine_api::LeaseFollower follower({node.loop(), rack_.servers.rng, {}, *program->router, *this, who});
+  co_await follower.run(program->scope.token());
+}
+
+void RackMachine::power_on() {
+  if (node.up() || rack_.ending) return;
+  ++boots;
+  if (next.digest != runs.digest && next.digest != before.digest && trial != Trial::kPasses) {
+    refused.push_back(std::exchange(next, runs).digest);
+  } else if (next.digest != runs.digest) {
+    before = std::exchange(runs, next);
+    good_at_ = rack_.servers.loop.now() + 1min;
+  }
+  if (server != nullptr && !server->up()) server->boot(rack_.options_of(*server));
+  node.boot(rack_.servers.addresses(), false);
+  node.program()->scope.spawn(follow(node.program()));
+}
+
+void RackMachine::power_off(cluster::End how, Duration for_how_long) {
+  if (!node.up()) return;
+  node.end(cluster::End::kPowerCut);
+  if (server != nullptr) server->end(how);
+  if (next.digest != runs.digest && trial != Trial::kPasses) for_how_long += trial == Trial::kFails ? 3min : 45min;
+  rack_.servers.loop.start_timer(rack_.servers.loop.now() + for_how_long, [this, &rack = rack_] {
+    if (!rack.ending) power_on();
+  });
+}
+
+io::Task<Outcome<>> RackMachine::look(schema::MachineReportRequest& into, std::stop_token) {
+  schema::MachineReport& report = *into.mutable_report();
+  report.set_version(runs.version);
+  report.set_digest(runs.digest);
+  report.set_next(next.digest);
+  report.set_arch("x86-64");
+  report.set_has_slots(true);
+  report.set_security_floor(1);
+  report.set_trial(rack_.servers.loop.now() < good_at_);
+  report.set_boot_id(std::to_string(boots));
+  report.add_images(runs.digest);
+  report.mutable_refused()->Assign(refused.begin(), refused.end());
+  report.mutable_hardware()->set_product(product);
+  into.add_certificates(signer(0).certificate.der());
+  report.add_keys(digest_of(into.certificates(0)));
+  co_return Outcome<>();
+}
+
+io::Task<bool> RackMachine::on_trial() { co_return rack_.servers.loop.now() < good_at_; }
+
+io::Task<Outcome<uint64_t>> RackMachine::receive(const schema::Lease& lease, uint64_t offset, std::string data) {
+  co_return uploads_.write(lease.digest(), offset, lease.size(), as_bytes(data));
+}
+
+io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_token stop) {
+  STEPPE_CO_TRY_VOID(co_await io::sleep_for(node.loop(), 3s, std::move(stop)));
+  STEPPE_CO_TRY_VOID(uploads_.find(lease.digest()));
+  if (std::ranges::contains(refused, lease.digest())) co_return Error(Code::kDenied, "this image failed here before");
+  next = {lease.version(), lease.digest()};
+  uploads_.remove(lease.digest());
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> RackMachine::revert(std::stop_token) {
+  refused.push_back(runs.digest);
+  next = before;
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> RackMachine::reboot(std::string) {
+  for (const auto& [alloc, process] : rack_.ground.running())
+    EXPECT_NE(process.node, node.ip()) << process.job << " still runs";
+  if (server != nullptr) EXPECT_FALSE(server->replica().leading());
+  rack_.servers.loop.start_timer(rack_.servers.loop.now() + 100ms, [this, &rack = rack_] {
+    if (!rack.ending) power_off(cluster::End::kKilled, 20s);
+  });
+  co_return Outcome<>();
+}
+
+Rack::Rack(uint64_t seed) : folder(new_folder()), servers(seed, kServers) {
+  for (size_t i = 1; i <= kMachines; ++i) {
+    machines.push_back(std::make_unique<RackMachine>(*this, i));
+    if (i > kMachines - kServers) machines.back()->server = &servers[kMachines - i];
+    machines.back()->power_on();
+  }
+  EXPECT_TRUE(servers.run_until(
+      [&] {
+        const auto all_told = [](const state::Snapshot& snapshot) {
+          size_t reports = 0;
+          snapshot.each_item(rollout::kMachineItems, {}, state::Order::kForward,
+                             [&](const state::ItemView&) { return ++reports > 0; });
+          return reports == kMachines;
+        };
+        return servers[0].replica().enrolled() && all_told(servers[0].replica().snapshot());
+      },
+      5min));
+  servers.loop.run_for(15s);
+}
+
+Rack::~Rack() {
+  ending = true;
+  for (const auto& machine : machines) machine->node.end(cluster::End::kKilled);
+  servers.loop.run_for(5s);
+  machines.clear();
+  for (size_t i = 0; i < servers.size(); ++i) servers[i].stop();
+  std::error_code ignored;
+  std::filesystem::remove_all(folder, ignored);
+}
+
+cluster::SimServer::Options Rack::options_of(const cluster::SimServer& server) const {
+  return {.join = servers.addresses(), .images = folder / server.ip() / "images"};
+}
+
+Outcome<schema::ImagePublishReply> Rack::publish(const std::string& bytes) {
+  schema::ImageUploadRequest piece;
+  piece.set_digest(digest_of(bytes));
+  piece.set_size(bytes.size());
+  while (piece.offset() < bytes.size()) {
+    piece.set_data(bytes.substr(piece.offset(), 300'000));
+    STEPPE_TRY(const schema::ImageUploadReply have, call<Method::kImageUpload>(piece));
+    piece.set_offset(have.offset());
+  }
+  schema::ImageChangeRequest request;
+  request.set_image(piece.digest());
+  STEPPE_TRY_VOID(call<Method::kImagePublish>(request));
+  servers.loop.run_for(3s);
+  return call<Method::kImagePublish>(request);
+}
+
+Outcome<schema::RolloutReply> Rack::start(schema::RolloutSpec spec) {
+  if (spec.image().empty()) spec.set_image("2.0");
+  if (!spec.has_soak()) spec.set_soak(Duration(10s).count());
+  schema::RolloutStartRequest request;
+  *request.mutable_spec() = std::move(spec);
+  return call<Method::kRolloutStart>(request);
+}
+
+schema::RolloutReply Rack::status() {
+  schema::RolloutReply reply;
+  const state::Snapshot now = snapshot();
+  *reply.mutable_rollout() = rollout::find_rollout(now, "latest").value_or(schema::Rollout());
+  for (schema::RolloutNode& row : rollout::stored_members(now, reply.rollout().id()))
+    *reply.add_nodes() = std::move(row);
+  return reply;
+}
+
+bool Rack::run_until(const std::function<bool(const schema::RolloutReply&)>& done) {
+  for (const MonoTime limit = servers.loop.now() + 6h; servers.loop.now() < limit && !testing::Test::HasFailure();) {
+    watch();
+    if (done(status())) return true;
+    servers.loop.run_for(1s);
+  }
+  return false;
+}
+
+schema::RolloutReply Rack::run_to_rest() {
+  EXPECT_TRUE(run_until([](const schema::RolloutReply& now) {
+    const auto has_turn = [](const schema::RolloutNode& node) {
+      return !node.order().empty() && node.state() != "lost";
+    };
+    return now.rollout().status() != "running" && std::ranges::none_of(now.nodes(), has_turn);
+  })) << status().DebugString();
+  EXPECT_EQ(ground.violation(), "");
+  return status();
+}
+
+void Rack::run_job(const schema::Job& job, size_t instances) {
+  schema::JobRegisterRequest request;
+  *request.mutable_job() = job;
+  const auto registered = call<Method::kJobRegister>(request);
+  ASSERT_TRUE(registered.ok()) << registered.error().message();
+  ASSERT_TRUE(servers.run_until([&] { return running(job.id()) == instances; }, 5min));
+  servers.loop.run_for(20s);
+}
+
+size_t Rack::running(const std::string& job) const {
+  return static_cast<size_t>(
+      std::ranges::count_if(ground.running(), [&](const auto& one) { return one.second.job == job; }));
+}
+
+}  // namespace steppe::rollout_sim
