@@ -173,3 +173,26 @@ heal_nodes() {
   done
   wait_whole " again"; show_cluster
 }
+
+# The image of this checkout's programs with the next version, signed by its key, on all machines. Words go to `rollout start`.
+roll_out() {
+  local n last version out start
+  need_machines
+  n=$(speaker) || die "no machine answers with a leader: tools/run starts them"
+  last=$({ api /v1/images | sdk jq -r '.[].Version'; api /v1/machines | sdk jq -r '.[].Report.Version'; } | sort -V | tail -n 1)
+  case ${last##*.} in '' | *[!0-9]*) die "the machines have not said yet which image they run, or its version does not end in a number: \"$last\"" ;; esac
+  version=${last%.*}.$((10#${last##*.} + 1)) out=${state#"$repo/"}/next start=$(date +%s)
+  build steppe-init steppe-node steppe-image
+  say "image $version"
+  rm -rf "$out"; mkdir "$out"
+  sdk "$tree/bin/steppe-image" build image/steppe.hcl -var "bin=/src/$tree/bin" -var "version=$version" -sign "$key" -o "$out" >"$out/log" 2>&1 ||
+    { tail -n 30 "$out/log"; die "the image could not be built"; }
+  port=$(node_port "$n")
+  say "steppe image publish $out/steppe-$version-amd64.efi"
+  steppe image publish "$out/steppe-$version-amd64.efi" || die "the image was not taken"
+  say "steppe rollout plan $version"
+  steppe rollout plan "$@" "$version" || exit
+  say "steppe rollout start $version (about 3 minutes a machine)"
+  steppe rollout start -soak 15s "$@" "$version" || exit
+  say "all machines run $version, $(($(date +%s) - start)) s after this command began"
+}
