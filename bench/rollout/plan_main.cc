@@ -1,0 +1,98 @@
+// How long `rollout plan` takes on the leader for 10,000 machines with 20,000 instances of 200 services, beside the floor:
+// decoding each node once.
+#include <algorithm>
+#include <format>
+
+#include "agent/rollout/forecast.h"
+#include "agent/rollout/rows.h"
+#include "agent/scheduler/test_cluster.h"
+#include "bench/report/goal.h"
+#include "image/sign/authenticode.h"
+#include "init/base/assert.h"
+#include "init/io/epoll_loop.h"
+#include "init/upgrade/sha256.h"
+
+namespace steppe::bench {
+namespace {
+
+constexpr int kNodes = 10'000, kRacks = 250, kJobs = 200, kInstances = 100, kRounds = 3;
+
+void fill(scheduler::TestCluster& cluster) {
+  const auto key = sign::PrivateKey::generate(2048);
+  const auto certificate = sign::Certificate::self_signed(*key, "bench");
+  const std::string trusted = hex(upgrade::sha256(as_bytes(certificate->der())));
+  schema::Image image;
+  image.set_digest(std::string(64, 'a'));
+  image.set_version("2");
+  image.set_authenticode(std::string(32, 'b'));
+  image.add_signatures(*sign::sign_digest(image.authenticode(), *key, *certificate));
+  schema::MachineReport report;
+  report.set_version("1");
+  report.set_has_slots(true);
+  report.add_keys(trusted);
+  schema::LogItems rows;
+  rollout::put_row(rows, rollout::kImageItems, image.digest(), image.SerializeAsString());
+  rollout::put_row(rows, rollout::kCertificateItems, trusted, certificate->der());
+  for (int i = 0; i < kNodes; ++i) {
+    const std::string id = cluster.add_node([&](schema::Node& node) {
+      (*node.mutable_meta())["rack"] = std::to_string(i % kRacks);
+      for (int j = 0; j < 30; ++j) (*node.mutable_attributes())[std::format("attribute.{}", j)] = "some value";
+      node.mutable_node_resources()->mutable_cpu()->set_cpu_shares(2000);
+    });
+    rollout::put_row(rows, rollout::kMachineItems, id, report.SerializeAsString());
+  }
+  schema::LogClusterVersion version;
+  version.set_version(2);
+  cluster.apply(schema::LOG_CLUSTER_VERSION, version);
+  cluster.apply(schema::LOG_ITEMS, rows);
+  for (int i = 0; i < kJobs; ++i)
+    cluster.run(cluster.submit(scheduler::TestCluster::job(std::format("job-{}", i), kInstances)));
+}
+
+template <class Work>
+double median_seconds(Work work) {
+  std::vector<double> times;
+  for (int i = 0; i < kRounds; ++i) {
+    const MonoTime began = io::system_clock().now();
+    work();
+    times.push_back(std::chrono::duration<double>(io::system_clock().now() - began).count());
+  }
+  std::ranges::sort(times);
+  return times[kRounds / 2];
+}
+
+bool run() {
+  scheduler::TestCluster cluster;
+  fill(cluster);
+  const state::Snapshot snapshot = cluster.snapshot();
+  const double floor = median_seconds([&] {
+    snapshot.each_node({}, state::Order::kForward,
+                       [](const state::NodeView& node) { return !node.decode().id().empty(); });
+  });
+  std::vector<Goal> goals;
+  for (const char* at_once : {"1", "1%"}) {
+    schema::RolloutSpec spec;
+    spec.set_image("2");
+    spec.set_max_unavailable(at_once);
+    int64_t moves = 0;
+    const double took = median_seconds([&] {
+      const auto plan =
+          rollout::forecast(snapshot, rollout::select_nodes(snapshot, spec).value(), {}, cluster.options());
+      STEPPE_ASSERT(plan.ok() && plan->skipped().empty());
+      moves = 0;
+      for (const schema::RolloutBatch& batch : plan->batches()) moves += batch.moves_size();
+    });
+    goals.push_back({.name = std::format("plan for 10,000 nodes, {} at once, {} moves worked out", at_once, moves),
+                     .ours = std::format("{:.2f} s", took),
+                     .floor = std::format("{:.2f} s", floor),
+                     .ratio = std::format("{:.1f}", took / floor),
+                     .goal = "<= 1 s",
+                     .met = took <= 1});
+  }
+  return report("rollout", goals);
+}
+
+}  // namespace
+}  // namespace steppe::bench
+
+int main() { return steppe::bench::run() ? 0 : 1; }
