@@ -135,7 +135,7 @@ steppe operator snapshot save state.snap >/dev/null
 { steppe alloc status -verbose "$alloc"; steppe alloc status -json "$alloc"; steppe job inspect web; steppe var list -out json; steppe operator snapshot state state.snap; } >shown 2>&1
 marked() { grep -rlaF -D skip -e MARKED -e "${token##*.}" "$@"; }
 expect_text "the search finds what the task was given" 'secrets/env' marked data
-expect_text "and nothing else, in no log, state, snapshot or answer" '^0$' grep -c . <(marked --exclude-dir=secrets data agent.log state.snap shown | tee /dev/stderr)
+expect_text "and nothing else, in no log, state, snapshot or answer" '^found: $' echo "found: $(marked --exclude-dir=secrets data agent.log state.snap shown)"
 expect_text "a namespace in use stays" 'non-terminal jobs' steppe namespace delete shop
 steppe job stop -detach web >/dev/null
 until_text "the job ends" 'Client Status += complete' steppe alloc status "$alloc"
