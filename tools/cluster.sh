@@ -192,7 +192,7 @@ roll_out() {
   steppe image publish "$out/steppe-$version-amd64.efi" || die "the image was not taken"
   say "steppe rollout plan $version"
   steppe rollout plan "$@" "$version" || exit
-  say "steppe rollout start $version (about 3 minutes a machine)"
+  say "steppe rollout start $version (up to 7 minutes an emulated machine)"
   steppe rollout start -soak 15s "$@" "$version" || exit
   say "all machines run $version, $(($(date +%s) - start)) s after this command began"
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # (long) (host) Rollouts over the five machines of tools/run, under a service that is probed all the time.
 #
-#   machine_rollout.sh [PART...]   refusals, good, panics, unhealthy, kills; all of them by default: about an hour
+#   machine_rollout.sh [PART...]   refusals, good, panics, unhealthy, kills; all of them by default: up to two hours
 #
 # With STEPPE_RUN_STATE and STEPPE_HTTP_PORT it takes the machines that run there, and leaves them running.
 set -uo pipefail
