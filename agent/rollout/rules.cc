@@ -274,7 +274,11 @@ Step Rules::finish() {
 Step Rules::step(Fleet& fleet, Now now) {
   now_ = now;
   if (!is_open(rollout_)) return {};
-  for (const size_t at : std::vector(away_.begin(), away_.end())) advance(fleet, at);
+  const bool back = rollout_.turning_back();
+  for (const size_t at : std::vector(away_.begin(), away_.end())) {
+    // That it turns back is stored before any node is let go for it: the next leader would drain that node again.
+    if (rollout_.turning_back() == back) advance(fleet, at);
+  }
   lease_some(fleet);
   settle();
   return finish();

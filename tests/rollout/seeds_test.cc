@@ -19,6 +19,9 @@ TEST(RolloutSeeds, HoldAndEndInEveryWay) {
   for (const char* status : {"complete", "aborted", "reverted"}) EXPECT_GT(ends[status], 0) << status;
 }
 
+// Its leader dies in the step in which a failure turns the rollout back.
+TEST(RolloutSeeds, NoNodeIsLetGoForWhatWasNotStored) { EXPECT_EQ(run_seed({.seed = 948}).violation, ""); }
+
 TEST(RolloutSeeds, ReplayTheSame) {
   const SeedOptions options{.seed = 7, .machines = kFewMachines};
   EXPECT_EQ(run_seed(options).mark, run_seed(options).mark);
