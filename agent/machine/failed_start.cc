@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view kStartOfBoot = "steppe-log 1 boot=";
 constexpr std::string_view kCrashMark = "-dmesg-";
 constexpr Bytes kLargestLog = Bytes::mib(8);
-constexpr size_t kEndsShown = 4, kCrashLines = 45, kServiceLines = 25, kWidest = 160;
+constexpr size_t kEndsShown = 4, kCrashLines = 45, kLinesAfterPanic = 20, kServiceLines = 25, kWidest = 160;
 // A crash is kept with the start after it, and a trial has three of five minutes each.
 constexpr int64_t kCrashIsOfTheTrial = 3600;  // seconds
 
@@ -30,17 +30,21 @@ std::string last_crash(const kernel::Beneath& log, int64_t not_before_s) {
   std::vector<kernel::DirectoryEntry> files = log.list("pstore").value_or(std::vector<kernel::DirectoryEntry>());
   std::erase_if(files, [](const kernel::DirectoryEntry& file) { return !file.name.contains(kCrashMark); });
   if (files.empty()) return {};
-  // A name is the time at which it was kept, and pstore's own, which ends in its time, part (2 digits) and count (3).
+  // A name is the time at which it was kept, and pstore's own, which ends in the part's time and number.
   const std::string& newest = files.back().name;
   if (parse_int(newest.substr(0, newest.find('-'))).value_or(0) < not_before_s) return {};
-  const std::string_view same_crash =
-      std::string_view(newest).substr(0, newest.size() - std::min<size_t>(5, newest.size()));
+  // Part 1 is written first, and each takes its time.
   std::string text;
-  for (auto file = files.rbegin(); file != files.rend() && file->name.starts_with(same_crash); ++file) {
+  for (auto file = files.rbegin(); file != files.rend(); ++file) {
     const std::string part = log.read("pstore/" + file->name, Bytes::kib(256)).value_or("");
-    text += std::string_view(part).substr(std::min(part.size(), part.find('\n') + 1));
+    const std::string_view head = std::string_view(part).substr(0, part.find('\n'));
+    text += std::string_view(part).substr(std::min(part.size(), head.size() + 1));
+    if (head.ends_with(" Part1")) break;
   }
-  return text;
+  // A long trace after it must not push out the line that says why.
+  size_t end = text.rfind("Kernel panic");
+  for (size_t i = 0; i < kLinesAfterPanic && end != std::string::npos; ++i) end = text.find('\n', end + 1);
+  return end == std::string::npos ? text : text.substr(0, end + 1);
 }
 
 }  // namespace

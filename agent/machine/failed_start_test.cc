@@ -29,8 +29,9 @@ class FailedStart : public testing::Test {
 
 TEST_F(FailedStart, HasTheStartBeforeAndTheLastCrashInOrder) {
   keep("pstore/001800000100-dmesg-efi_pstore-180000009001001", "Panic#1 Part1\nan earlier crash\n");
-  keep("pstore/001800000300-dmesg-efi_pstore-180000029001001", "Panic#1 Part1\n<0>Kernel panic\n");
-  keep("pstore/001800000300-dmesg-efi_pstore-180000029002001", "Panic#1 Part2\n<4>before it\n");
+  keep("pstore/001800000300-dmesg-efi_pstore-180000029001001",
+       "Panic#1 Part1\n<0>Kernel panic\n" + std::string(60, '\n'));
+  keep("pstore/001800000300-dmesg-efi_pstore-180000029302001", "Panic#1 Part2\n<4>before it\n");
   const std::string shown = read_failed_start(root_);
   EXPECT_THAT(shown, HasSubstr("not orderly"));
   EXPECT_THAT(shown, HasSubstr("  <4>before it\n  <0>Kernel panic\n"));
