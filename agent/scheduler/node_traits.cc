@@ -2,6 +2,7 @@
 
 #include "agent/model/interpolate.h"
 #include "agent/schema/job.pb.h"
+#include "agent/state/node_meta.h"
 #include "init/base/assert.h"
 
 namespace steppe::scheduler {
@@ -24,8 +25,18 @@ Cluster::Cluster(const state::Snapshot& snapshot, NodeMemo& memo)
 }
 
 const schema::Node& Cluster::alike(uint32_t ordinal) {
-  const schema::Node*& sample = samples_[trait(ordinal)];
-  if (sample == nullptr) sample = &node(ordinal);
+  const uint32_t number = trait(ordinal);
+  std::shared_ptr<const schema::Node>& sample = samples_[number];
+  if (sample != nullptr) return *sample;
+  if (number >= memo_.samples.size() && number < NodeMemo::kMostSamples) memo_.samples.resize(number + 1);
+  NodeMemo::Sample unkept;
+  NodeMemo::Sample& kept = number < memo_.samples.size() ? memo_.samples[number] : unkept;
+  const std::string_view text = state::trait_text(snapshot_, number);
+  if (kept.node == nullptr || kept.trait != text) {
+    kept = {std::string(text), std::make_shared<const schema::Node>(snapshot_.node(ordinal)->decode())};
+    ++samples_decoded_;
+  }
+  sample = kept.node;
   return *sample;
 }
 

@@ -37,6 +37,14 @@ class NodeMemo {
   // By block. Valid until the next call.
   std::vector<Verdicts>& of(const schema::Constraint& constraint);
 
+  static constexpr uint32_t kMostSamples = 1024;  // traits with higher numbers are decoded in each evaluation
+  // One node of a trait. The number may be another trait's by now: `trait` says.
+  struct Sample {
+    std::string trait;
+    std::shared_ptr<const schema::Node> node;
+  };
+  std::vector<Sample> samples;  // by the trait's number
+
  private:
   using Key = std::array<std::string, 3>;
   std::map<Key, std::vector<Verdicts>> constraints_;
@@ -78,7 +86,7 @@ class Cluster {
   const schema::Node& node(uint32_t ordinal);
   // Some node of the same trait.
   const schema::Node& alike(uint32_t ordinal);
-  size_t decoded() const { return decoded_.size(); }  // nodes so far: for tests
+  size_t decoded() const { return decoded_.size() + samples_decoded_; }  // nodes so far: for tests
 
   // model::resolve_target() for that node, without decoding more than one node of its trait.
   std::optional<std::string_view> resolve(uint32_t ordinal, std::string_view target);
@@ -93,7 +101,8 @@ class Cluster {
   NodeMemo& memo_;
   std::vector<const state::NodeFacts*> facts_;  // by chunk
   std::vector<const state::NodeUsage*> usage_;
-  std::vector<const schema::Node*> samples_;  // by trait, in decoded_
+  std::vector<std::shared_ptr<const schema::Node>> samples_;  // by trait
+  size_t samples_decoded_ = 0;
   std::unordered_map<uint32_t, schema::Node> decoded_;
 };
 

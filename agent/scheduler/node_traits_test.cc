@@ -84,6 +84,18 @@ TEST(UniqueColumns, SayWhatTheDecodedNodesSayWhileNodesComeChangeAndGo) {
   }
 }
 
+TEST(NodeMemo, ATraitsNodeIsDecodedOnceForAllEvaluations) {
+  TestCluster world;
+  world.add_node();
+  NodeMemo memo;
+  const state::Snapshot snapshot = world.snapshot();
+  for (const size_t decoded : {1U, 0U}) {
+    Cluster cluster(snapshot, memo);
+    EXPECT_EQ(cluster.alike(0).datacenter(), "dc1");
+    EXPECT_EQ(cluster.decoded(), decoded);
+  }
+}
+
 TEST(UniqueColumns, AFirstEvaluationFindsOneNodeOfManyWithoutDecodingThem) {
   TestCluster world;
   std::vector<std::string> ids;
