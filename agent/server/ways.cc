@@ -1,5 +1,7 @@
 #include "agent/server/ways.h"
 
+#include <set>
+
 #include "agent/server/acl_endpoint.h"
 #include "agent/server/federation.h"
 
@@ -48,7 +50,10 @@ std::shared_ptr<endpoint::Caller> Ways::node(std::string_view node_id) {
 
 std::vector<std::shared_ptr<endpoint::Caller>> Ways::other_servers() {
   std::vector<std::shared_ptr<endpoint::Caller>> out;
-  for (const mesh::ConnectionPtr& server : mesh_->servers()) out.push_back(server->caller);
+  std::set<std::string_view> seen;  // one may be reached at several addresses
+  for (const mesh::ConnectionPtr& server : mesh_->servers()) {
+    if (seen.insert(server->peer.card.server_id).second) out.push_back(server->caller);
+  }
   return out;
 }
 
