@@ -3,6 +3,10 @@
 # $port + N - 1.
 lan=10.77.0  # the machines' network: machine N is .N
 
+# A cluster with ACLs has its management token here.
+take_token() { [ ! -s "$state/token" ] || { NOMAD_TOKEN=$(cat "$state/token"); export NOMAD_TOKEN; }; }
+take_token
+
 node_dir() { printf '%s/node-%s' "$state" "$1"; }
 node_port() { printf '%s' $((port + $1 - 1)); }
 nodes() { local dir; for dir in "$state"/node-[0-9]*; do [ -d "$dir" ] && printf '%s\n' "${dir##*-}"; done | sort -n; }
@@ -11,7 +15,7 @@ any_node_alive() { local n; for n in $(nodes); do node_alive "$n" && return 0; d
 on_node() { local n=$1; shift; sdk env STEPPE_ADDR="http://127.0.0.1:$(node_port "$n")" timeout 20 "/src/$tree/bin/steppe" "$@"; }
 # The first machine that answers; its API speaks for all.
 speaker() { local n; for n in $(nodes); do node_alive "$n" && sdk curl -s -m 5 "http://127.0.0.1:$(node_port "$n")/v1/status/leader" | grep -q "$lan" && { printf '%s' "$n"; return 0; }; done; return 1; }
-api() { local n; n=$(speaker) && sdk curl -s -m 10 "http://127.0.0.1:$(node_port "$n")$1"; }
+api() { local n; n=$(speaker) && sdk curl -s -m 10 -H @- <<<"X-Nomad-Token: ${NOMAD_TOKEN:-}" "http://127.0.0.1:$(node_port "$n")$1"; }
 leader_node() { api /v1/status/leader | sed -n "s/^\"$lan\.\([0-9]*\):.*/\1/p"; }
 running_on() { api "/v1/job/$1/allocations" | sdk jq -r '[.[] | select(.ClientStatus == "running" and .DesiredStatus == "run") | .NodeName] | sort | join(" ")'; }
 
@@ -40,6 +44,9 @@ join {
 }
 agent {
   bind_addr = "0.0.0.0"
+  acl {
+    enabled = $([ -s "$state/token" ] && echo true || echo false)
+  }
   advertise {
     http = "$lan.$n"
     rpc  = "$lan.$n"
@@ -113,6 +120,18 @@ show_cluster() {
   [ ! -e "$state/cluster.job" ] || printf 'job hello runs on: %s\n' "$(running_on hello)"
 }
 
+# The token is drawn before the cluster is asked to take it: an answer that is lost loses nothing.
+ask_for_acls() {
+  [ -s "$state/token" ] && return 0
+  any_node_alive && die "the machines run without ACLs: tools/run --stop ends them, and they start with ACLs then"
+  (umask 077; cat /proc/sys/kernel/random/uuid >"$state/token"); take_token
+}
+bootstrapped() {
+  local n; [ -s "$state/token" ] || return 0
+  api /v1/acl/token/self | grep -q '"management"' && return 0
+  n=$(speaker) && NOMAD_TOKEN= on_node "$n" acl bootstrap "${state#"$repo/"}/token" >/dev/null 2>"$state/bootstrap.log"
+}
+
 start_cluster() {
   local count=$1 n dir
   rm -f "$state/cluster.job"  # it is run anew below
@@ -125,7 +144,7 @@ start_cluster() {
     power_on "$n"
   done
   echo "$port" >"$state/agent.port"
-  for _ in $(seq 300); do whole && break; sleep 1; done
+  for _ in $(seq 300); do bootstrapped && whole && break; sleep 1; done
   whole || { tail -n 15 "$state"/node-*/console.log; die "the machines did not form a cluster"; }
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # (long) (host) Rollouts over the five machines of tools/run, under a service that is probed all the time.
 #
-#   machine_rollout.sh [PART...]   refusals, good, panics, unhealthy, kills; all of them by default: up to two hours
+#   machine_rollout.sh [PART...]   doors, refusals, good, panics, unhealthy, kills; all of them by default: up to two hours
 #
 # With STEPPE_RUN_STATE and STEPPE_HTTP_PORT it takes the machines that run there, and leaves them running.
 set -uo pipefail
@@ -55,6 +55,14 @@ end_probes() {
   has "no probe failed, and the service kept its floor" '^probes [1-9][0-9]* failed 0 fewest [56] '
 }
 
+doors() {
+  says "nothing is told without a token" 'Permission denied' sdk env -u NOMAD_TOKEN STEPPE_ADDR="http://127.0.0.1:$port" "/src/$tree/bin/steppe" rollout machines
+  says "a machine takes verbs through another" "node-$nodes" sdk env STEPPE_ADDR="http://127.0.0.1:$port" "/src/$tree/bin/steppe" machine info -node "node-$nodes"
+  cat "$state"/node-*/console.log "$state"/node-*/machine.hcl >"$out"
+  has "the console says how to get the first token" 'steppe acl bootstrap'
+  grep -aqF "$NOMAD_TOKEN" "$out" && bad "the token is on no console" || ok "the token is on no console"
+}
+
 refusals() {
   local first=$below/image/steppe-0.1.0-amd64.efi
   head -c 5000000 "$first" >"$state/cut.efi"
@@ -64,12 +72,14 @@ refusals() {
 }
 
 good() {
-  local version; version=$(next_version)
+  local version n; version=$(next_version)
   begin_probes
-  tools/run --rollout 2>&1 | tee "$out"
+  tools/run --rollout -max-unavailable 2 2>&1 | tee "$out"
   has "the rollout is complete" "^Status += complete: $nodes done"
   end_probes
   all_run "$version"
+  for n in $(nodes); do steppe machine logs -n 2000 -node "node-$n"; done >"$out" 2>&1
+  has "the image went from one machine to the next" 'a neighbour fetches the image from this machine'
 }
 
 # $1: what the agent does; $2: what the failed start has to show; $3: after how many seconds a try is cut short, if at all
@@ -123,12 +133,13 @@ kills() {
 
 if ! speaker >/dev/null; then
   mkdir -p "$state"
-  says "$nodes machines" '^== whole after' tools/run --nodes "$nodes"
+  says "$nodes machines" '^== whole after' tools/run --acl --nodes "$nodes"
+  take_token
   [ "$failures" = 0 ] || exit 1
 fi
 if ! api /v1/jobs | grep -q '"answering"'; then
   sdk ninja -C "$tree" answering-service >/dev/null && cp "$tree/bin/answering-service" "$state/www/" || die "the service's program"
   says "a service of six" 'successful' steppe job run -var "source=http://10.0.2.2:$((port + 10))/answering-service" tests/vm/answering.nomad.hcl
 fi
-[ $# -gt 0 ] || set -- refusals good panics unhealthy kills
+[ $# -gt 0 ] || set -- doors refusals good panics unhealthy kills
 for part in "$@"; do say "$part"; "$part"; done

@@ -5,6 +5,7 @@ Usage: rollout_probe.py STATE PORT COUNT, for the machines of tools/run. Prints 
 
 import asyncio
 import json
+import os
 import signal
 import socket
 import sys
@@ -27,8 +28,9 @@ class Tally:
 def newest_allocations(ports: list[int], not_before: int) -> tuple[int, list[dict[str, Any]]] | None:
     """Asks the machine that answered last; one that does not goes to the end of the list."""
     url = f"http://127.0.0.1:{ports[0]}/v1/allocations?resources=true&task_states=false"
+    request = urllib.request.Request(url, headers={"X-Nomad-Token": os.environ.get("NOMAD_TOKEN", "")})
     try:
-        with urllib.request.urlopen(url, timeout=2) as answer:
+        with urllib.request.urlopen(request, timeout=2) as answer:
             index = int(answer.headers["X-Nomad-Index"])
             if index >= not_before:
                 return index, json.load(answer)
