@@ -49,6 +49,7 @@ constexpr RolloutSetting kRolloutSettings[] = {
     {"auto-revert", Takes::kYesNo, "take all nodes back to the image they had instead of pausing"},
     {"downgrade", Takes::kYesNo, "allow an image older than the one that runs"},
     {"bandwidth", Takes::kSize, "bytes a second at which each node fetches the image: 10MiB"},
+    {"servers-only", Takes::kYesNo, "each node fetches the image from the servers, none from its neighbours"},
 };
 
 std::string attribute_of(const RolloutSetting& setting) {

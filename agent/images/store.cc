@@ -1,6 +1,7 @@
 #include "agent/images/store.h"
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <format>
@@ -55,6 +56,22 @@ Result<std::string> digest_of(const Beneath& directory, const std::string& name)
   }
   STEPPE_TRY(const upgrade::Digest digest, hash.finish());
   return hex(digest);
+}
+
+Result<std::string> read_piece(const kernel::Fd& file, uint64_t offset, size_t most) {
+  std::string piece(most, '\0');
+  STEPPE_TRY(const size_t got,
+             kernel::read_at(file, std::min(offset, Store::kMaxImage), std::as_writable_bytes(std::span(piece))));
+  piece.resize(got);
+  return piece;
+}
+
+// A file under its digest is never checked again: its bytes are on the disk before its name is.
+Result<> give_name(const Beneath& directory, const std::string& digest) {
+  const std::string part = digest + ".part";
+  STEPPE_TRY(const kernel::Fd file, directory.open_file(part));
+  if (fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + part);
+  return directory.move(part, directory, digest);
 }
 
 Result<kernel::FileSystemUsage> usage_of(const std::string& directory) {
@@ -114,7 +131,7 @@ Outcome<uint64_t> Store::write(const std::string& digest, uint64_t offset, uint6
     STEPPE_TRY_VOID(directory.remove_tree(part));
     return bad_request(std::format("the bytes that arrived have the digest {}, not {}: begin again", found, digest));
   }
-  STEPPE_TRY_VOID(directory.move(part, directory, digest));
+  STEPPE_TRY_VOID(give_name(directory, digest));
   return have;
 }
 
@@ -135,7 +152,7 @@ Outcome<std::optional<Store::Place>> Store::begin(const std::string& digest) {
 Outcome<uint64_t> Store::finish(const std::string& digest) {
   const std::lock_guard lock(mutex_);
   STEPPE_TRY(const Beneath directory, open_directory(directory_));
-  STEPPE_TRY_VOID(directory.move(digest + ".part", directory, digest));
+  STEPPE_TRY_VOID(give_name(directory, digest));
   STEPPE_TRY(const uint64_t size, size_of(directory, digest));
   return size;
 }
@@ -152,11 +169,18 @@ Outcome<std::string> Store::find(const std::string& digest) {
 Outcome<std::string> Store::read(const std::string& digest, uint64_t offset, size_t most) {
   STEPPE_TRY(const std::string path, find(digest));
   STEPPE_TRY(const kernel::Fd file, kernel::open_host(path, O_RDONLY));
-  std::string piece(most, '\0');
-  STEPPE_TRY(const size_t got,
-             kernel::read_at(file, std::min(offset, kMaxImage), std::as_writable_bytes(std::span(piece))));
-  piece.resize(got);
+  STEPPE_TRY(std::string piece, read_piece(file, offset, most));
   return piece;
+}
+
+std::string Store::read_so_far(const std::string& digest, uint64_t offset, size_t most) {
+  if (!is_digest(digest)) return {};
+  const std::lock_guard lock(mutex_);
+  for (const char* ending : {"", ".part"}) {
+    const Result<kernel::Fd> file = kernel::open_host(std::format("{}/{}{}", directory_, digest, ending), O_RDONLY);
+    if (file.ok()) return read_piece(*file, offset, most).value_or("");
+  }
+  return {};
 }
 
 Result<std::vector<Store::File>> Store::list() {

@@ -47,6 +47,8 @@ class Store {
   endpoint::Outcome<std::string> find(const std::string& digest);
   // At most `most` bytes of a whole file, from `offset` on; 404 as find().
   endpoint::Outcome<std::string> read(const std::string& digest, uint64_t offset, size_t most);
+  // The same of a file that may still be on its way, and is not checked then. Empty: nothing is here at `offset`.
+  std::string read_so_far(const std::string& digest, uint64_t offset, size_t most);
   struct File {
     std::string digest;
     bool whole = false;

@@ -99,16 +99,31 @@ io::Task<std::string> Appliance::failed_start() {
 
 io::Task<endpoint::Outcome<uint64_t>> Appliance::receive(const schema::Lease& lease, uint64_t offset,
                                                          std::string data) {
-  auto work = [&] { return api_.uploads_.write(lease.digest(), offset, lease.size(), as_bytes(data)); };
+  auto work = [&] { return received_.write(lease.digest(), offset, lease.size(), as_bytes(data)); };
   co_return co_await io::run_blocking(api_.loop_, work);
 }
 
+io::Task<std::string> Appliance::read(std::string digest, uint64_t offset, size_t most) {
+  auto work = [&] { return received_.read_so_far(digest, offset, most); };
+  co_return co_await io::run_blocking(api_.loop_, work);
+}
+
+io::Task<void> Appliance::forget_received() {
+  auto work = [this] {
+    for (const auto& file : received_.list().value_or(std::vector<images::Store::File>()))
+      received_.remove(file.digest);
+    return true;
+  };
+  (void)co_await io::run_blocking(api_.loop_, work);
+}
+
 io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::stop_token stop) {
-  schema::MachineSlotsChangeRequest request;
-  request.set_digest(lease.digest());
-  request.set_downgrade(lease.downgrade());
+  auto work = [&] { return received_.find(lease.digest()); };
+  STEPPE_CO_TRY(const std::string path, co_await io::run_blocking(api_.loop_, work));
+  std::vector<std::string> words{"stage", path};
+  if (lease.downgrade()) words.emplace_back("-downgrade");
   schema::MachineSlotsChangeReply reply;
-  co_return co_await api_.stage(request, std::move(stop), reply);
+  co_return co_await api_.change(std::move(words), std::move(stop), reply);
 }
 
 io::Task<endpoint::Outcome<>> Appliance::revert(std::stop_token stop) {

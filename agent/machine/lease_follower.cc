@@ -20,6 +20,9 @@ constexpr Duration kLongestBackOff = 30s;
 constexpr Duration kCallLimit = 1min;
 constexpr Duration kFetchWithoutLooking = 10s;  // at the lease, which may have ended
 constexpr uint64_t kFetchPiece = 256 << 10;  // heartbeats share the connection
+constexpr Duration kSourceMayBeLate = 10s;  // it may have got its lease at the same moment
+constexpr Duration kAskSourceAgain = 250ms;
+constexpr Duration kSourceMayWait = 5min;  // for its own source
 constexpr size_t kLongestError = 1000;
 
 bool will_stay(const endpoint::Failure& failure) {
@@ -27,6 +30,12 @@ bool will_stay(const endpoint::Failure& failure) {
 }
 
 }  // namespace
+
+LeaseFollower::LeaseFollower(Parts parts)
+    : parts_(std::move(parts)),
+      neighbours_(parts_.loop, parts_.network, parts_.logger, [this](std::string digest, uint64_t offset, size_t most) {
+        return parts_.machine.read(std::move(digest), offset, most);
+      }) {}
 
 endpoint::CallContext LeaseFollower::context(Duration limit) const {
   return {.home = &parts_.loop,
@@ -55,7 +64,18 @@ io::Task<Outcome<>> LeaseFollower::ask_for_lease(Duration wait) {
   own.clear_error();
   own.clear_gave_up();
   own.clear_failed_start();
+  sources_.assign(told_.lease().sources().begin(), told_.lease().sources().end());
+  leased_at_ = grown_at_ = parts_.loop.now();
+  began_again_ = false;
   co_return Outcome<>();
+}
+
+io::Task<void> LeaseFollower::follow_share() {
+  const schema::MachineReport& own = own_.report();
+  neighbours_.expect_more(told_.lease().order() == "fetch" && !own.fetched() && own.error().empty());
+  co_await neighbours_.offer({told_.share().digest(), Secret(told_.share().key())}, who_.ip);
+  const bool needed = told_.has_share() || told_.has_lease();
+  if (std::exchange(may_have_file_, needed) && !needed) co_await parts_.machine.forget_received();
 }
 
 io::Task<Outcome<>> LeaseFollower::look() {
@@ -79,6 +99,8 @@ io::Task<Outcome<>> LeaseFollower::look() {
 
 io::Task<Outcome<>> LeaseFollower::report() {
   own_.mutable_report()->set_server_id(who_.server_id);
+  const io::Address address{.ip = who_.ip, .port = images::Neighbours::kPort};
+  own_.mutable_report()->set_address(who_.ip.empty() ? "" : address.text());
   if (own_.report().SerializeAsString() == told_.report().SerializeAsString()) co_return Outcome<>();
   own_.set_node_id(who_.node_id);
   own_.set_secret_id(std::string(who_.node_secret.reveal()));
@@ -87,29 +109,72 @@ io::Task<Outcome<>> LeaseFollower::report() {
   co_return Outcome<>();
 }
 
-// True: all of it is here, and has its digest.
-io::Task<Outcome<bool>> LeaseFollower::fetch_some() {
+// Empty: not yet. Nullopt: not from them.
+io::Task<std::optional<std::string>> LeaseFollower::piece_of_neighbours(uint64_t offset, uint64_t most) {
+  while (!sources_.empty() && told_.has_share() && !stop_.stop_requested()) {
+    Result<std::string> piece = co_await neighbours_.fetch(sources_.front(), offset, most, stop_);
+    const MonoTime now = parts_.loop.now();
+    if (piece.ok() && (!piece->empty() || now - grown_at_ < kSourceMayWait)) co_return *std::move(piece);
+    if (now - leased_at_ < kSourceMayBeLate) {
+      (void)co_await io::sleep_for(parts_.loop, kAskSourceAgain, stop_);
+      co_return std::string();
+    }
+    parts_.logger.info("a neighbour does not pass the image on",
+                       {{"address", sources_.front()}, {"why", piece.ok() ? "it gets none" : piece.error().message()}});
+    sources_.pop_front();
+    grown_at_ = now;
+  }
+  co_return std::nullopt;
+}
+
+// Empty: not yet.
+io::Task<Outcome<std::string>> LeaseFollower::next_piece(uint64_t offset) {
   const schema::Lease& lease = told_.lease();
+  uint64_t most = std::min(kFetchPiece, lease.size() - offset);
+  if (lease.bandwidth() != 0) most = std::min(most, lease.bandwidth());
+  std::optional<std::string> near = co_await piece_of_neighbours(offset, most);
+  if (near) co_return *std::move(near);
   schema::ImageReadRequest request;
   request.set_node_id(who_.node_id);
   request.set_secret_id(std::string(who_.node_secret.reveal()));
   request.set_digest(lease.digest());
-  request.set_most(lease.bandwidth() == 0 ? kFetchPiece : std::min(kFetchPiece, lease.bandwidth()));
+  request.set_offset(offset);
+  request.set_most(most);
+  const auto piece = co_await parts_.servers.call<Method::kImageFetch>(request, context(kCallLimit));
+  // What the servers say may be different the next time.
+  if (!piece.ok()) co_return endpoint::rpc_error("fetching the image: " + piece.error().message());
+  if ((*piece)->data().empty()) co_return endpoint::rpc_error("fetching the image: a server's copy is too short");
+  co_return std::move(*(*piece)->mutable_data());
+}
+
+// Gives how much is here. A whole with another digest may be a neighbour's fault, or a power cut's: it is fetched once
+// more, from the servers.
+io::Task<Outcome<uint64_t>> LeaseFollower::keep(uint64_t offset, std::string piece) {
+  const Outcome<uint64_t> have = co_await parts_.machine.receive(told_.lease(), offset, std::move(piece));
+  if (have.ok() || have.error().http_status() != 400 || std::exchange(began_again_, true)) co_return have;
+  parts_.logger.warn("the image is fetched anew, from the servers", {{"error", have.error().message()}});
+  sources_.clear();
+  co_return uint64_t{0};
+}
+
+// True: all of it is here, and has its digest.
+io::Task<Outcome<bool>> LeaseFollower::fetch_some() {
+  const schema::Lease& lease = told_.lease();
   const MonoTime until = parts_.loop.now() + kFetchWithoutLooking;
-  STEPPE_CO_TRY(uint64_t have, co_await parts_.machine.receive(lease, 0, {}));
-  while (have < lease.size() && parts_.loop.now() < until) {
+  STEPPE_CO_TRY(uint64_t have, co_await keep(0, {}));
+  while (have < lease.size() && parts_.loop.now() < until && !stop_.stop_requested()) {
     const MonoTime began = parts_.loop.now();
-    request.set_offset(have);
-    const auto piece = co_await parts_.servers.call<Method::kImageFetch>(request, context(kCallLimit));
-    // What the servers say may be different the next time.
-    if (!piece.ok()) co_return endpoint::rpc_error("fetching the image: " + piece.error().message());
-    const uint64_t bytes = (*piece)->data().size();
-    if (bytes == 0) co_return endpoint::rpc_error("fetching the image: a server's copy is too short");
-    STEPPE_CO_TRY(have, co_await parts_.machine.receive(lease, have, std::move(*(*piece)->mutable_data())));
+    STEPPE_CO_TRY(std::string piece, co_await next_piece(have));
+    const uint64_t bytes = piece.size();
+    if (bytes == 0) continue;
+    STEPPE_CO_TRY(have, co_await keep(have, std::move(piece)));
+    grown_at_ = parts_.loop.now();
+    neighbours_.has_grown();
     if (lease.bandwidth() == 0) continue;
     const Duration due(static_cast<int64_t>(bytes * 1'000'000'000 / lease.bandwidth()));
     STEPPE_CO_TRY_VOID(co_await io::sleep_until(parts_.loop, began + due, stop_));
   }
+  if (have == lease.size()) neighbours_.hang_up();
   co_return have == lease.size();
 }
 
@@ -141,6 +206,7 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
 
 io::Task<Outcome<Duration>> LeaseFollower::round(Duration wait) {
   STEPPE_CO_TRY_VOID(co_await ask_for_lease(wait));
+  co_await follow_share();
   if (own_.report().trial() && looked_) looked_ = co_await parts_.machine.on_trial();
   if (!looked_) STEPPE_CO_TRY_VOID(co_await look());
   STEPPE_CO_TRY_VOID(co_await report());
@@ -169,11 +235,13 @@ io::Task<void> LeaseFollower::run(std::stop_token stop) {
     wait = next.ok() ? *next : Duration::zero();
     if (next.ok()) back_off = 1s;
     if (next.ok()) continue;
+    neighbours_.expect_more(false);
     parts_.logger.debug("the servers were not told what this machine runs", {{"error", next.error()}});
     const Duration by_chance(static_cast<int64_t>(parts_.rng.below(static_cast<uint64_t>(back_off.count()))));
     (void)co_await io::sleep_for(parts_.loop, back_off / 2 + by_chance, stop_);
     if (!who_.node_id.empty()) back_off = std::min(2 * back_off, kLongestBackOff);
   }
+  co_await neighbours_.offer({}, {});
 }
 
 }  // namespace steppe::machine_api

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "agent/endpoint/caller.h"
+#include "agent/images/neighbours.h"
 #include "agent/schema/rollout.pb.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"
@@ -27,6 +29,9 @@ class Replaceable {
   // As images::Store::write().
   virtual io::Task<endpoint::Outcome<uint64_t>> receive(const schema::Lease& lease, uint64_t offset,
                                                         std::string data) = 0;
+  // As images::Store::read_so_far(). What was received stays, also once it is staged, until forget_received().
+  virtual io::Task<std::string> read(std::string digest, uint64_t offset, size_t most) = 0;
+  virtual io::Task<void> forget_received() = 0;
   virtual Done stage(const schema::Lease& lease, std::stop_token stop) = 0;
   virtual Done revert(std::stop_token stop) = 0;
   virtual Done reboot(std::string why) = 0;
@@ -40,16 +45,18 @@ class LeaseFollower {
     std::string node_id;  // empty: the node is not registered yet
     Secret node_secret;
     std::string server_id;  // empty: this agent is no server
+    std::string ip;  // at which its neighbours reach it; empty: not known
   };
   struct Parts {
     io::Loop& loop;
+    io::Network& network;
     Rng& rng;
     log::Logger logger;
     endpoint::Caller& servers;
     Replaceable& machine;
     std::function<Who()> who;
   };
-  explicit LeaseFollower(Parts parts) : parts_(std::move(parts)) {}
+  explicit LeaseFollower(Parts parts);
 
   io::Task<void> run(std::stop_token stop);
 
@@ -62,6 +69,10 @@ class LeaseFollower {
   Done report();
   // Gives how long nothing is left to do unless the lease changes.
   io::Task<endpoint::Outcome<Duration>> obey();
+  io::Task<void> follow_share();
+  io::Task<std::optional<std::string>> piece_of_neighbours(uint64_t offset, uint64_t most);
+  io::Task<endpoint::Outcome<std::string>> next_piece(uint64_t offset);
+  io::Task<endpoint::Outcome<uint64_t>> keep(uint64_t offset, std::string piece);
   io::Task<endpoint::Outcome<bool>> fetch_some();
   io::Task<endpoint::Outcome<Duration>> round(Duration wait);
 
@@ -71,6 +82,12 @@ class LeaseFollower {
   schema::MachineReportRequest own_;
   bool looked_ = false;
   schema::LeaseReply told_;
+  images::Neighbours neighbours_;
+  bool may_have_file_ = true;
+  // Of the lease that stands.
+  std::deque<std::string> sources_;  // that have not failed yet
+  MonoTime leased_at_, grown_at_;
+  bool began_again_ = false;
 };
 
 }  // namespace steppe::machine_api

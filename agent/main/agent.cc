@@ -26,6 +26,7 @@
 #include "agent/server/acl_records.h"
 #include "agent/server/ways.h"
 #include "agent/tls/server_identity.h"
+#include "agent/tls/certificate.h"
 #include "init/base/version.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_child.h"
@@ -84,6 +85,7 @@ class Agent {
  private:
   Result<> make_places();
   void name_addresses();
+  std::string address_for_neighbours() const;
   Result<> listen();
   void announce();
   void report(io::Scope& scope);
@@ -299,15 +301,23 @@ io::Task<void> Agent::watch_failure() {
   kill(getpid(), SIGTERM);
 }
 
+// Looked up each time: a machine's address may come late, and change.
+std::string Agent::address_for_neighbours() const {
+  const std::string& named = settings_.advertise_address;
+  const bool reachable = tls::is_ip_address(named) && !named.starts_with("127.") && named != "::1";
+  if (reachable && !settings_.node.http_addr_is_own) return named;
+  return client::own_address(settings_.node, client::MachineView::look_at_network());
+}
+
 io::Task<void> Agent::follow_leases(std::stop_token stop) {
   if (!client_ || !machine_->appliance()) co_return;
   const auto who = [this] {
     const ClientRole::Standing node = client_->healthy() ? client_->standing() : ClientRole::Standing();
     const server::Replica* server = cluster_->server();
-    return machine_api::LeaseFollower::Who{node.node_id, node.node_secret, server != nullptr && server->enrolled() ? server->identity().id : ""};
+    return machine_api::LeaseFollower::Who{node.node_id, node.node_secret, server != nullptr && server->enrolled() ? server->identity().id : "", address_for_neighbours()};
   };
   machine_api::Appliance appliance(*machine_);
-  machine_api::LeaseFollower follower({*loop_, io::system_rng(), logger_, router_, appliance, who});
+  machine_api::LeaseFollower follower({*loop_, *network_, io::system_rng(), logger_, router_, appliance, who});
   co_await follower.run(std::move(stop));
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/rollout/leftovers.h"
 #include "agent/rollout/rows.h"
+#include "agent/rollout/sources.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -20,11 +21,14 @@ using endpoint::Outcome;
 constexpr Duration kLookAtRollout = 500ms;
 constexpr Duration kLookForRollout = 5s;  // a leader before this one may have left one open
 constexpr Duration kTidyEvery = 1min;
+constexpr size_t kShareKeyBytes = 32;
 
 NodeId node_of_member(const Member& member) { return NodeId::parse(member.row.node_id()).value_or(NodeId()); }
 
-schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode& row) {
+schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode& row,
+                       const std::vector<std::string>& sources) {
   schema::Lease lease;
+  lease.mutable_sources()->Assign(sources.begin(), sources.end());
   lease.set_id(row.lease());
   lease.set_rollout_id(rollout.id());
   lease.set_order(row.order());
@@ -35,6 +39,31 @@ schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode
   lease.set_bandwidth(rollout.spec().bandwidth());
   lease.set_boot_id(row.boot_id());
   return lease;
+}
+
+// A lease keeps the sources that it began with.
+Sources sources_in(const state::Snapshot& snapshot, const Rules& rules, const Step& step) {
+  if (rules.rollout().spec().servers_only()) return {};
+  Sources kept;
+  std::set<size_t> beginning;
+  schema::Lease lease;
+  for (const size_t at : step.members) {
+    const schema::RolloutNode& row = rules.members()[at].row;
+    if (row.order() != "fetch") continue;
+    if (!read_row(snapshot, kLeaseItems, row.node_id(), lease) || lease.id() != row.lease()) beginning.insert(at);
+    else kept[at].assign(lease.sources().begin(), lease.sources().end());
+  }
+  kept.merge(choose_sources(rules.members(), beginning));
+  return kept;
+}
+
+schema::ImageShare new_share(const schema::Rollout& rollout, Rng& rng) {
+  schema::ImageShare share;
+  share.set_rollout_id(rollout.id());
+  share.set_digest(rollout.digest());
+  share.mutable_key()->resize(kShareKeyBytes);
+  rng.fill(std::as_writable_bytes(std::span(*share.mutable_key())));
+  return share;
 }
 
 io::Task<Outcome<uint64_t>> store_rows(server::Core& core, schema::LogItems& command) {
@@ -175,6 +204,7 @@ io::Task<Outcome<>> Conductor::act(Act act) {
 // is stored, and saying it again does the rest.
 io::Task<Outcome<>> Conductor::store(const Step& step) {
   const schema::Rollout& rollout = rules_->rollout();
+  Sources sources = sources_in(core_.store.snapshot(), *rules_, step);
   auto next = step.members.begin();
   do {
     schema::LogItems command;
@@ -184,7 +214,7 @@ io::Task<Outcome<>> Conductor::store(const Step& step) {
       bytes += put_row(command, kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString())
                    .ByteSizeLong();
       const auto stored = core_.store.snapshot().item(kLeaseItems, row.node_id());
-      const std::string lease = row.order().empty() ? "" : lease_of(rollout, row).SerializeAsString();
+      const std::string lease = row.order().empty() ? "" : lease_of(rollout, row, sources[*next]).SerializeAsString();
       if (lease.empty() && stored) erase_row(command, kLeaseItems, row.node_id());
       if (!lease.empty() && (!stored || stored->value() != lease)) {
         bytes += put_row(command, kLeaseItems, row.node_id(), lease).ByteSizeLong();
@@ -273,6 +303,8 @@ io::Task<Outcome<std::string>> Conductor::start(Selection selection, io::Deadlin
     if (command.writes_size() >= kWritesOfAnEntry) STEPPE_CO_TRY_VOID(co_await store_rows(core_, command));
   }
   put_row(command, kRolloutItems, rollout.id(), rollout.SerializeAsString());
+  if (!rollout.spec().servers_only())
+    put_row(command, kShareItems, kOpenShare, new_share(rollout, core_.rng).SerializeAsString());
   STEPPE_CO_TRY_VOID(co_await store_rows(core_, command));
   core_.log.info("rollout started", {{"rollout", rollout.id()}, {"version", rollout.version()}});
   news_.pulse();

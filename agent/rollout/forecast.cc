@@ -5,6 +5,7 @@
 #include <map>
 
 #include "agent/rollout/rehearsal.h"
+#include "init/io/wait.h"
 
 namespace steppe::rollout {
 namespace {
@@ -80,26 +81,30 @@ std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, S
 
 }  // namespace
 
-Result<schema::RolloutPlanReply> forecast(const state::Snapshot& snapshot, Selection selection, std::vector<Seat> seats,
-                                          const scheduler::Options& options) {
+io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, state::Store& store,
+                                                               schema::RolloutSpec spec, std::vector<Seat> seats,
+                                                               scheduler::Options options) {
+  const state::Snapshot snapshot = store.snapshot();
+  Rehearsal rehearsal(loop, store, std::move(options));
   schema::RolloutPlanReply reply;
-  *reply.mutable_rollout() = selection.rollout;
-  reply.mutable_warnings()->Assign(selection.warnings.begin(), selection.warnings.end());
-  const std::vector<std::vector<NodeId>> batches =
-      find_batches(snapshot, std::move(selection), std::move(seats), reply);
+  auto order = [&]() -> endpoint::Outcome<std::vector<std::vector<NodeId>>> {
+    STEPPE_TRY(Selection selection, select_nodes(snapshot, std::move(spec)));
+    *reply.mutable_rollout() = selection.rollout;
+    reply.mutable_warnings()->Assign(selection.warnings.begin(), selection.warnings.end());
+    return find_batches(snapshot, std::move(selection), std::move(seats), reply);
+  };
+  STEPPE_CO_TRY(const auto batches, co_await io::run_blocking(loop, order));
   std::vector<NodeId> leaving;  // the next ones last
   for (auto batch = batches.rbegin(); batch != batches.rend(); ++batch)
     leaving.insert(leaving.end(), batch->begin(), batch->end());
-  Rehearsal rehearsal(options);
-  STEPPE_TRY_VOID(rehearsal.begin_with(snapshot));
   const size_t most = std::max<size_t>(1, kNodesScheduledOver / std::max<size_t>(1, snapshot.node_count()));
   for (size_t i = 0; i < batches.size(); ++i) {
     leaving.resize(leaving.size() - batches[i].size());
-    STEPPE_TRY(const bool whole,
-               rehearsal.replace(batches[i], leaving, most, *reply.mutable_batches(static_cast<int>(i))));
+    STEPPE_CO_TRY(const bool whole,
+                  co_await rehearsal.replace(batches[i], leaving, most, *reply.mutable_batches(static_cast<int>(i))));
     if (!whole) break;
   }
-  return reply;
+  co_return reply;
 }
 
 }  // namespace steppe::rollout

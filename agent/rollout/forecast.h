@@ -5,6 +5,9 @@
 #include "agent/rollout/cluster_fleet.h"
 #include "agent/rollout/selection.h"
 #include "agent/scheduler/scheduler.h"
+#include "agent/state/store.h"
+#include "init/io/loop.h"
+#include "init/io/task.h"
 
 namespace steppe::rollout {
 
@@ -13,8 +16,9 @@ namespace steppe::rollout {
 inline constexpr size_t kNodesScheduledOver = 400'000;
 
 // The rollout as it goes when nothing fails and nothing else changes. The order is that of the rules themselves, and the
-// moves are the scheduler's, on a copy of the state. Pure; any thread.
-Result<schema::RolloutPlanReply> forecast(const state::Snapshot& snapshot, Selection selection, std::vector<Seat> seats,
-                                          const scheduler::Options& options);
+// moves are the scheduler's, on a fork of the state. `store` is of `loop`, on whose pool the long work is done.
+io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, state::Store& store,
+                                                               schema::RolloutSpec spec, std::vector<Seat> seats,
+                                                               scheduler::Options options);
 
 }  // namespace steppe::rollout

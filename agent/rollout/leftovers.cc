@@ -54,6 +54,7 @@ Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
            (image.ParseFromString(row.value()) && now - WallTime{image.publish_time()} < kUnusedImageKept);
   });
   erase_unless(snapshot, kLeaseItems, left.rows, [&](const state::ItemView& row) { return has_order(row.id()); });
+  erase_unless(snapshot, kShareItems, left.rows, [&](const state::ItemView&) { return !open.empty(); });
   erase_unless(snapshot, server::kHoldItems, left.rows, [&](const state::ItemView& row) {
     if (!snapshot.node(node_of(row))) return false;
     if (!server::holding_rollout(snapshot, node_of(row)).empty() && !has_order(row.id()))

@@ -6,20 +6,14 @@
 #include "agent/server/commands.h"
 #include "agent/server/leaving_nodes.h"
 #include "agent/server/plan_applier.h"
-#include "agent/state/persist.h"
 #include "agent/state/writer.h"
+#include "init/io/wait.h"
 
 namespace steppe::rollout {
 
-Result<> Rehearsal::begin_with(const state::Snapshot& snapshot) {
-  state::PersistWriter writer(snapshot);
-  state::PersistReader reader;
-  for (std::string chunk = writer.next_chunk(); !chunk.empty(); chunk = writer.next_chunk()) {
-    STEPPE_TRY_VOID(reader.feed(as_bytes(chunk)));
-  }
-  STEPPE_TRY(std::unique_ptr<state::Writer> copy, reader.finish());
-  store_.install(std::move(copy));
-  return {};
+Rehearsal::Rehearsal(io::Loop& loop, state::Store& origin, scheduler::Options options)
+    : loop_(loop), options_(std::move(options)) {
+  store_.install(origin.writer().fork());
 }
 
 Result<> Rehearsal::apply(uint32_t log_type, const google::protobuf::MessageLite& command) {
@@ -29,17 +23,19 @@ Result<> Rehearsal::apply(uint32_t log_type, const google::protobuf::MessageLite
   return {};
 }
 
-Result<> Rehearsal::set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility) {
+io::Task<Result<>> Rehearsal::set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility) {
   for (const NodeId& node : nodes) {
     schema::LogNodeEligibility command;
     command.set_node_id(node.text());
     command.set_eligibility(std::string(eligibility));
-    STEPPE_TRY_VOID(apply(schema::LOG_NODE_ELIGIBILITY, command));
+    STEPPE_CO_TRY_VOID(apply(schema::LOG_NODE_ELIGIBILITY, command));
+    co_await io::yield(loop_);
   }
-  return {};
+  co_return Result<>();
 }
 
-Result<std::map<std::string, std::string>> Rehearsal::evaluate(const JobName& job, const std::vector<NodeId>& leaving) {
+io::Task<Result<std::map<std::string, std::string>>> Rehearsal::evaluate(const JobName& job,
+                                                                         const std::vector<NodeId>& leaving) {
   ++evals_;
   const state::Snapshot snapshot = store_.snapshot();
   schema::Evaluation eval;
@@ -49,7 +45,8 @@ Result<std::map<std::string, std::string>> Rehearsal::evaluate(const JobName& jo
   eval.set_type("service");
   eval.set_priority(snapshot.job(job.first, job.second)->priority());
   eval.set_triggered_by("node-drain");
-  const scheduler::Outcome outcome = server::schedule_to_stay(scheduler_, eval, snapshot, options_, &leaving);
+  auto work = [&] { return server::schedule_to_stay(scheduler_, eval, snapshot, options_, &leaving); };
+  const scheduler::Outcome outcome = co_await io::run_blocking(loop_, work);
   std::map<std::string, std::string> placed;
   schema::PlanResult result;
   *result.mutable_node_update() = outcome.plan.node_update();
@@ -74,17 +71,17 @@ Result<std::map<std::string, std::string>> Rehearsal::evaluate(const JobName& jo
       for (const schema::Allocation& alloc : list.items()) tell(alloc, node_id, "complete");
     }
   }
-  if (told.allocs().empty()) return placed;
+  if (told.allocs().empty()) co_return placed;
   for (const schema::LogPlanApply& command :
        server::plan_commands(outcome.plan, result, {}, options_.now.unix_ns, server::kMaxCommand)) {
-    STEPPE_TRY_VOID(apply(schema::LOG_PLAN_APPLY, command));
+    STEPPE_CO_TRY_VOID(apply(schema::LOG_PLAN_APPLY, command));
   }
-  STEPPE_TRY_VOID(apply(schema::LOG_ALLOC_CLIENT_UPDATE, told));
-  return placed;
+  STEPPE_CO_TRY_VOID(apply(schema::LOG_ALLOC_CLIENT_UPDATE, told));
+  co_return placed;
 }
 
-Result<bool> Rehearsal::replace(const std::vector<NodeId>& nodes, const std::vector<NodeId>& leaving, size_t most_evals,
-                                schema::RolloutBatch& batch) {
+io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, const std::vector<NodeId>& leaving,
+                                          size_t most_evals, schema::RolloutBatch& batch) {
   std::vector<NodeId> eligible;
   std::map<JobName, std::map<std::string, std::string>> moving;  // the nodes of allocs, by their names
   schema::LogAllocDesiredTransition marks;
@@ -101,14 +98,14 @@ Result<bool> Rehearsal::replace(const std::vector<NodeId>& nodes, const std::vec
   }
   if (moving.empty()) {
     batch.set_scheduled(true);
-    return true;
+    co_return true;
   }
-  STEPPE_TRY_VOID(set_eligibility(eligible, "ineligible"));
-  STEPPE_TRY_VOID(apply(schema::LOG_ALLOC_DESIRED_TRANSITION, marks));
+  STEPPE_CO_TRY_VOID(co_await set_eligibility(eligible, "ineligible"));
+  STEPPE_CO_TRY_VOID(apply(schema::LOG_ALLOC_DESIRED_TRANSITION, marks));
   std::vector<JobName> homeless;
   for (const auto& [job, allocs] : moving) {
-    if (evals_ >= most_evals) return false;
-    STEPPE_TRY(auto placed, evaluate(job, leaving));
+    if (evals_ >= most_evals) co_return false;
+    STEPPE_CO_TRY(auto placed, co_await evaluate(job, leaving));
     for (const auto& [name, from] : allocs) {
       schema::RolloutMove& move = *batch.add_moves();
       move.set_namespace_(job.first);
@@ -118,10 +115,10 @@ Result<bool> Rehearsal::replace(const std::vector<NodeId>& nodes, const std::vec
       if (move.to().empty() && !std::ranges::contains(homeless, job)) homeless.push_back(job);
     }
   }
-  STEPPE_TRY_VOID(set_eligibility(eligible, "eligible"));
-  for (const JobName& job : homeless) STEPPE_TRY_VOID(evaluate(job, leaving));
+  STEPPE_CO_TRY_VOID(co_await set_eligibility(eligible, "eligible"));
+  for (const JobName& job : homeless) STEPPE_CO_TRY_VOID(co_await evaluate(job, leaving));
   batch.set_scheduled(true);
-  return true;
+  co_return true;
 }
 
 }  // namespace steppe::rollout

@@ -8,29 +8,32 @@
 #include "agent/schema/rollout.pb.h"
 #include "agent/state/store.h"
 #include "init/base/rng.h"
+#include "init/io/loop.h"
+#include "init/io/task.h"
 
 namespace steppe::rollout {
 
-// A copy of the state in which nodes are drained and come back, by the log's own commands and the real scheduler. Whatever
-// is placed runs at once, and whatever is stopped has ended. One thread.
+// A fork of the state in which nodes are drained and come back, by the log's own commands and the real scheduler. Whatever
+// is placed runs at once, and whatever is stopped has ended. It lives on the thread of the store that it
+// comes from; the scheduler runs on the pool.
 class Rehearsal {
  public:
-  explicit Rehearsal(scheduler::Options options) : options_(std::move(options)) {}
+  Rehearsal(io::Loop& loop, state::Store& origin, scheduler::Options options);
 
-  Result<> begin_with(const state::Snapshot& snapshot);
   // Drains these nodes together and lets them back in; the instances of services that move for it go into `batch`. False:
   // `most_evals` were made, in this and all calls before, and `batch` may lack some.
-  Result<bool> replace(const std::vector<NodeId>& nodes, const std::vector<NodeId>& leaving, size_t most_evals,
-                       schema::RolloutBatch& batch);
+  io::Task<Result<bool>> replace(const std::vector<NodeId>& nodes, const std::vector<NodeId>& leaving,
+                                 size_t most_evals, schema::RolloutBatch& batch);
 
  private:
   using JobName = std::pair<std::string, std::string>;  // namespace, id
 
   Result<> apply(uint32_t log_type, const google::protobuf::MessageLite& command);
-  Result<> set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility);
+  io::Task<Result<>> set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility);
   // Gives the names of the nodes on which allocs were placed, by the allocs' names.
-  Result<std::map<std::string, std::string>> evaluate(const JobName& job, const std::vector<NodeId>& leaving);
+  io::Task<Result<std::map<std::string, std::string>>> evaluate(const JobName& job, const std::vector<NodeId>& leaving);
 
+  io::Loop& loop_;
   const scheduler::Options options_;
   state::Store store_;
   scheduler::Scheduler scheduler_;

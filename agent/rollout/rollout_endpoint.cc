@@ -31,6 +31,15 @@ Outcome<uint64_t> show_rollout(const Snapshot& snapshot, std::string_view name, 
   return reply.rollout().modify_index();
 }
 
+// A node has it from its turn on, until the rollout ends.
+bool read_share(const Snapshot& snapshot, std::string_view node_id, schema::ImageShare& share) {
+  schema::RolloutNode member;
+  schema::Rollout rollout;
+  return read_row(snapshot, kShareItems, kOpenShare, share) &&
+         read_row(snapshot, kMemberItems, member_key(share.rollout_id(), node_id), member) && !member.lease().empty() &&
+         read_row(snapshot, kRolloutItems, share.rollout_id(), rollout) && is_open(rollout);
+}
+
 }  // namespace
 
 io::Task<Outcome<>> RolloutEndpoint::report(const schema::MachineReportRequest& request, const Call&,
@@ -70,6 +79,7 @@ io::Task<Outcome<>> RolloutEndpoint::lease(const schema::LeaseRequest& request, 
     const std::string id = node.id().text();
     keys = {WatchKey::item(kLeaseItems, id)};
     if (!read_row(snapshot, kMachineItems, id, *reply.mutable_report())) reply.clear_report();
+    if (!read_share(snapshot, id, *reply.mutable_share())) reply.clear_share();
     if (read_row(snapshot, kLeaseItems, id, *reply.mutable_lease()))
       return snapshot.item(kLeaseItems, id)->modify_index();
     reply.clear_lease();
@@ -102,14 +112,10 @@ io::Task<Outcome<>> RolloutEndpoint::machines(const schema::EmptyRequest& reques
 io::Task<Outcome<>> RolloutEndpoint::plan(const schema::RolloutStartRequest& request, const Call& call,
                                           schema::RolloutPlanReply& reply) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held thread, co_await core_.long_lists.take(call.deadline()));
-  const Snapshot snapshot = core_.store.snapshot();
-  const scheduler::Options options{.now = core_.loop.wall(), .config = server::scheduler_config(snapshot)};
-  auto work = [&, seats = conductor_.seats()]() -> Outcome<> {
-    STEPPE_TRY(Selection selection, select_nodes(snapshot, request.spec()));
-    STEPPE_TRY(reply, forecast(snapshot, std::move(selection), seats, options));
-    return {};
-  };
-  co_return co_await io::run_blocking(core_.loop, work);
+  const scheduler::Options options{.now = core_.loop.wall(),
+                                   .config = server::scheduler_config(core_.store.snapshot())};
+  STEPPE_CO_TRY(reply, co_await forecast(core_.loop, core_.store, request.spec(), conductor_.seats(), options));
+  co_return Outcome<>();
 }
 
 io::Task<Outcome<>> RolloutEndpoint::start(const schema::RolloutStartRequest& request, const Call& call,

@@ -19,6 +19,8 @@ inline constexpr std::string_view kCertificateItems = "image-key";  // a certifi
 inline constexpr std::string_view kRolloutItems = "rollout";  // Rollout by id
 inline constexpr std::string_view kMemberItems = "rollout-node";  // RolloutNode by member_key()
 inline constexpr std::string_view kLeaseItems = "lease";  // Lease by node id
+inline constexpr std::string_view kShareItems = "image-share";  // ImageShare of the open rollout, under kOpenShare
+inline constexpr std::string_view kOpenShare = "open";
 
 inline constexpr int kWritesOfAnEntry = 2000;  // rows of a few hundred bytes stay well below what an entry may hold
 

@@ -9,10 +9,11 @@
 #include "agent/model/update_kind.h"
 #include "agent/rollout/rows.h"
 #include "agent/rollout/rules.h"
+#include "agent/rollout/sources.h"
 #include "agent/rollout/spec.h"
 #include "agent/schema/job.pb.h"
-#include "agent/schema/node.pb.h"
 #include "agent/server/servers.h"
+#include "agent/state/node_meta.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {
@@ -27,13 +28,14 @@ bool one_matches(const Patterns& patterns, std::string_view text) {
          std::ranges::any_of(patterns, [&](const std::string& one) { return glob_match(one, text); });
 }
 
-bool is_meant(const schema::RolloutSpec& spec, const schema::Node& node, const schema::MachineHardware& hardware) {
+bool is_meant(const schema::RolloutSpec& spec, const state::NodeView& node, const state::NodeMeta& meta,
+              const schema::MachineHardware& hardware) {
   for (const auto& [key, pattern] : spec.meta()) {
-    const auto value = node.meta().find(key);
-    if (value == node.meta().end() || !glob_match(pattern, value->second)) return false;
+    const auto value = meta.find(key);
+    if (value == meta.end() || !glob_match(pattern, value->second)) return false;
   }
   const auto of_hardware = [&](const std::string& text) { return one_matches(spec.hardware(), text); };
-  return one_matches(spec.node_pools(), node.node_pool()) && one_matches(spec.node_classes(), node.node_class()) &&
+  return one_matches(spec.node_pools(), node.pool()) && one_matches(spec.node_classes(), node.node_class()) &&
          one_matches(spec.datacenters(), node.datacenter()) &&
          (spec.hardware().empty() || of_hardware(hardware_class(hardware)) ||
           std::ranges::any_of(hardware.pci(), of_hardware));
@@ -148,22 +150,25 @@ endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schem
   std::set<std::string> serving;
   int64_t current = 0;
   schema::MachineReport machine;
-  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& view) {
-    if (!read_row(snapshot, kMachineItems, view.id().text(), machine)) return true;
-    const schema::Node node = view.decode();
-    if (!is_meant(spec, node, machine.hardware())) return true;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    const std::string id = node.id().text();
+    if (!read_row(snapshot, kMachineItems, id, machine)) return true;
+    const state::NodeMeta meta = state::meta_of(snapshot, node);
+    if (!is_meant(spec, node, meta, machine.hardware())) return true;
     if (machine.digest() == image.digest()) return ++current > 0;
     schema::RolloutNode row;
-    row.set_node_id(node.id());
-    row.set_name(node.name());
+    row.set_node_id(id);
+    row.set_name(std::string(node.name()));
+    row.set_address(machine.address());
+    row.set_neighbourhood(neighbourhood_of(node.datacenter(), machine.address()));
     row.set_hardware(hardware_class(machine.hardware()));
-    if (const auto rack = node.meta().find("rack"); rack != node.meta().end()) row.set_rack(rack->second);
+    if (const auto rack = meta.find("rack"); rack != meta.end()) row.set_rack(std::string(rack->second));
     row.set_from_version(machine.version());
     row.set_reason(images::refusal_of(image, machine, downgrade));
     if (row.reason().empty() && !trust.of(machine))
       row.set_reason("it takes no images that are signed by " + image.signer());
     row.set_state(std::string(phase_name(row.reason().empty() ? Phase::kPending : Phase::kSkipped)));
-    if (row.reason().empty() && server::find_server(servers, machine.server_id()) != nullptr) serving.insert(node.id());
+    if (row.reason().empty() && server::find_server(servers, machine.server_id()) != nullptr) serving.insert(id);
     (row.reason().empty() ? taking : out.nodes).push_back(std::move(row));
     return true;
   });

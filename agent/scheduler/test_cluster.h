@@ -147,6 +147,7 @@ class TestCluster {
   }
 
   state::Snapshot snapshot() { return store_.snapshot(); }
+  state::Store& store() { return store_; }
 
   Options options() const {
     Options out;

@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "agent/state/node_meta.h"
 #include "agent/state/persist.h"
 #include "agent/state/root.h"
 #include "agent/state/sample_test.h"
@@ -90,6 +91,39 @@ TEST_F(Filled, WhatCannotBeUnderstoodIsAnErrorAndChangesNothing) {
   EXPECT_EQ(store_.snapshot().digest(), digest);
   EXPECT_TRUE(store_.apply(100, schema::LOG_NOOP, {}).ok());
   EXPECT_EQ(store_.snapshot().index(), 100u);
+}
+
+TEST_F(Filled, AForkAndItsOriginDoNotSeeEachOthersChanges) {
+  SeededRng rng(4);
+  const auto add_node = [&](Store& store, const char* name) {
+    schema::LogNodeRegister node;
+    *node.mutable_node() = sample::node(sample::uuid(rng), name);
+    EXPECT_TRUE(sample::apply(store, store.snapshot().index() + 1, schema::LOG_NODE_REGISTER, node).ok());
+    return *NodeId::parse(node.node().id());
+  };
+  const std::string before = persisted();
+  Store fork;
+  fork.install(store_.writer().fork());
+  const NodeId of_fork = add_node(fork, "forked");
+  EXPECT_EQ(persisted(), before);
+  const NodeId of_origin = add_node(store_, "original");
+  EXPECT_EQ(fork.snapshot().node_count(), 2U);
+  EXPECT_FALSE(fork.snapshot().node(of_origin));
+  EXPECT_EQ(fork.snapshot().node(of_fork)->name(), "forked");
+  EXPECT_EQ(fork.snapshot().node(*NodeId::parse(node_id_))->name(), "n1");
+  EXPECT_EQ(store_.snapshot().node(of_origin)->name(), "original");
+}
+
+TEST_F(Filled, ANodesMetadataIsReadWithoutTheRest) {
+  schema::LogNodeRegister node;
+  *node.mutable_node() = sample::node(node_id_, "n1");
+  const std::string long_value(300, 'v');
+  node.mutable_node()->clear_meta();
+  node.mutable_node()->mutable_meta()->insert({{"rack", "r1"}, {"empty", ""}, {"long", long_value}});
+  ASSERT_TRUE(sample::apply(store_, store_.snapshot().index() + 1, schema::LOG_NODE_REGISTER, node).ok());
+  const Snapshot snapshot = store_.snapshot();
+  EXPECT_EQ(meta_of(snapshot, *snapshot.node(*NodeId::parse(node_id_))),
+            (NodeMeta{{"empty", ""}, {"long", long_value}, {"rack", "r1"}}));
 }
 
 TEST_F(Filled, SnapshotsOutliveTheStoreAndAreReadByOtherThreads) {

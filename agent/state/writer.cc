@@ -33,6 +33,16 @@ Writer::Writer(Start start) {
 
 Writer::~Writer() { root_.release(reclaimer_); }
 
+std::unique_ptr<Writer> Writer::fork() {
+  auto other = std::make_unique<Writer>(Start::kEmpty);
+  other->root_ = root_.share();
+  for (Ordinals Writer::* table : {&Writer::node_ordinals_, &Writer::job_ordinals_, &Writer::eval_ordinals_, &Writer::alloc_ordinals_,
+                                   &Writer::deployment_ordinals_, &Writer::pool_ordinals_, &Writer::item_ordinals_}) {
+    (*other).*table = this->*table;
+  }
+  return other;
+}
+
 void Writer::begin(uint64_t index, bool collect_keys) {
   index_ = index;
   collect_keys_ = collect_keys;

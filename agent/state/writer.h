@@ -39,6 +39,9 @@ class Writer {
   Writer& operator=(const Writer&) = delete;
   ~Writer();
 
+  // A second state that begins as this one is now, and shares its rows until it changes them. The two have one thread.
+  std::unique_ptr<Writer> fork();
+
   Root& root() { return root_; }
   const Root& root() const { return root_; }
   Reclaimer& reclaimer() { return reclaimer_; }

@@ -10,6 +10,7 @@
 #include "image/sign/authenticode.h"
 #include "init/base/assert.h"
 #include "init/io/epoll_loop.h"
+#include "init/io/scope.h"
 #include "init/upgrade/sha256.h"
 
 namespace steppe::bench {
@@ -61,6 +62,13 @@ double median_seconds(Work work) {
   return times[kRounds / 2];
 }
 
+io::Task<void> count_moves(io::Loop& loop, scheduler::TestCluster& cluster, schema::RolloutSpec spec, int64_t& moves) {
+  const auto plan = co_await rollout::forecast(loop, cluster.store(), std::move(spec), {}, cluster.options());
+  STEPPE_ASSERT(plan.ok() && plan->skipped().empty());
+  moves = 0;
+  for (const schema::RolloutBatch& batch : plan->batches()) moves += batch.moves_size();
+}
+
 bool run() {
   scheduler::TestCluster cluster;
   fill(cluster);
@@ -76,11 +84,9 @@ bool run() {
     spec.set_max_unavailable(at_once);
     int64_t moves = 0;
     const double took = median_seconds([&] {
-      const auto plan =
-          rollout::forecast(snapshot, rollout::select_nodes(snapshot, spec).value(), {}, cluster.options());
-      STEPPE_ASSERT(plan.ok() && plan->skipped().empty());
-      moves = 0;
-      for (const schema::RolloutBatch& batch : plan->batches()) moves += batch.moves_size();
+      const std::unique_ptr<io::EpollLoop> loop = io::EpollLoop::create(1).value();
+      io::start_root(*loop, count_moves(*loop, cluster, spec, moves), [&] { loop->stop(); });
+      loop->run();
     });
     goals.push_back({.name = std::format("plan for 10,000 nodes, {} at once, {} moves worked out", at_once, moves),
                      .ours = std::format("{:.2f} s", took),

@@ -4,3 +4,5 @@ steppe_room(tests/rollout HOT ROOMS init/base agent/schema agent/rollout
 
 # tests/sim/run starts it.
 steppe_program(steppe-sim-rollout SOURCES seeds_main.cc ROOMS tests/rollout)
+
+steppe_fuzz(fuzz_rollout_file SOURCES file_fuzz.cc ROOMS init/base agent/cli agent/rollout)

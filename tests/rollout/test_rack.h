@@ -1,6 +1,6 @@
 #pragma once
 
-// Three servers and five clients of the product on a simulated network, with real image files. Only what is below an
+// Three servers and five or more clients of the product on a simulated network, with real image files. Only what is below an
 // agent is a model: slots and restarts. The last three nodes are the servers' machines, and go down with them.
 
 #include <gtest/gtest.h>
@@ -23,6 +23,7 @@ struct ImageOptions {
   int signer = 0;
   uint64_t security_version = 1;
   bool arm64 = false;
+  size_t padding = 600'001;
 };
 std::string make_image(const ImageOptions& options);
 std::string digest_of(const std::string& bytes);
@@ -40,6 +41,8 @@ class RackMachine final : public machine_api::Replaceable {
   io::Task<bool> on_trial() override;
   io::Task<std::string> failed_start() override { co_return "Kernel panic - not syncing\n"; }
   io::Task<endpoint::Outcome<uint64_t>> receive(const schema::Lease& lease, uint64_t offset, std::string data) override;
+  io::Task<std::string> read(std::string digest, uint64_t offset, size_t most) override;
+  io::Task<void> forget_received() override;
   Done stage(const schema::Lease& lease, std::stop_token stop) override;
   Done revert(std::stop_token stop) override;
   Done reboot(std::string why) override;
@@ -54,6 +57,9 @@ class RackMachine final : public machine_api::Replaceable {
   std::string product = "usual";
   enum class Trial : uint8_t { kPasses, kFails, kHangs } trial = Trial::kPasses;
   int boots = 0;
+  bool garbles = false;  // what it passes on
+  uint64_t received = 0;  // bytes, ever
+  bool has_a_file() { return !uploads_.list().value().empty(); }
 
  private:
   io::Task<void> follow(std::shared_ptr<cluster::SimNode::Program> program);
@@ -65,7 +71,7 @@ class RackMachine final : public machine_api::Replaceable {
 
 class Rack {
  public:
-  explicit Rack(uint64_t seed);
+  explicit Rack(uint64_t seed, size_t count = 5);
   ~Rack();
 
   template <endpoint::Method M>
@@ -91,6 +97,12 @@ class Rack {
   std::vector<std::unique_ptr<RackMachine>> machines;
   std::function<void()> watch = [] {};
   bool ending = false;
+  // The one link over which all machines get images from the servers.
+  struct Uplink {
+    uint64_t bytes_a_second = 1 << 30;
+    uint64_t carried = 0;
+    MonoTime free_at;
+  } uplink;
 };
 
 }  // namespace steppe::rollout_sim

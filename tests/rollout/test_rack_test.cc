@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 using endpoint::Method;
 using endpoint::Outcome;
 
-constexpr size_t kMachines = 5, kServers = 3;
+constexpr size_t kServers = 3;
 
 struct Signer {
   sign::PrivateKey key;
@@ -39,6 +39,31 @@ std::filesystem::path new_folder() {
   return name;
 }
 
+class OverTheUplink final : public endpoint::Caller {
+ public:
+  OverTheUplink(endpoint::Caller& servers, Rack::Uplink& uplink) : servers_(servers), uplink_(uplink) {}
+
+  io::Task<Outcome<std::unique_ptr<endpoint::Message>>> call(Method method, const endpoint::Message& request,
+                                                             endpoint::CallContext context) override {
+    auto reply = co_await servers_.call(method, request, context);
+    if (method != Method::kImageFetch || !reply.ok()) co_return std::move(reply);
+    const uint64_t bytes = (*reply)->ByteSizeLong();
+    uplink_.carried += bytes;
+    uplink_.free_at = std::max(uplink_.free_at, context.home->now()) +
+                      Duration(static_cast<int64_t>(bytes * 1'000'000'000 / uplink_.bytes_a_second));
+    STEPPE_CO_TRY_VOID(co_await io::sleep_until(*context.home, uplink_.free_at, context.deadline.stop));
+    co_return std::move(reply);
+  }
+  io::Task<Outcome<std::unique_ptr<endpoint::Stream>>> open(Method method, const endpoint::Message& request,
+                                                            endpoint::CallContext context) override {
+    return servers_.open(method, request, std::move(context));
+  }
+
+ private:
+  endpoint::Caller& servers_;
+  Rack::Uplink& uplink_;
+};
+
 }  // namespace
 
 std::string make_image(const ImageOptions& options) {
@@ -49,7 +74,7 @@ std::string make_image(const ImageOptions& options) {
   const std::string stub = *io::read_path("/usr/lib/systemd/boot/efi/linuxx64.efi.stub", Bytes::mib(8));
   std::string file =
       *uki::assemble(as_bytes(stub), {{".linux", stub},
-                                      {".initrd", std::string(600'001, 'i')},
+                                      {".initrd", std::string(options.padding, 'i')},
                                       {".cmdline", "quiet"},
                                       {".osrel", "IMAGE_ID=steppe\nIMAGE_VERSION=" + options.version + "\n"},
                                       {".steppe", *upgrade::encode_manifest(manifest)}});
@@ -72,9 +97,10 @@ io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> pr
   const auto who = [this] {
     const bool serves = server != nullptr && server->up();
     return machine_api::LeaseFollower::Who{node.node_id(), Secret(node.node_secret()),
-                                           serves ? server->replica().identity().id : ""};
+                                           serves ? server->replica().identity().id : "", node.ip()};
   };
-  machine_api::LeaseFollower follower({node.loop(), rack_.servers.rng, {}, *program->router, *this, who});
+  OverTheUplink servers(*program->router, rack_.uplink);
+  machine_api::LeaseFollower follower({node.loop(), *program->network, rack_.servers.rng, {}, servers, *this, who});
   co_await follower.run(program->scope.token());
 }
 
@@ -123,7 +149,20 @@ io::Task<Outcome<>> RackMachine::look(schema::MachineReportRequest& into, std::s
 io::Task<bool> RackMachine::on_trial() { co_return rack_.servers.loop.now() < good_at_; }
 
 io::Task<Outcome<uint64_t>> RackMachine::receive(const schema::Lease& lease, uint64_t offset, std::string data) {
+  received += data.size();
   co_return uploads_.write(lease.digest(), offset, lease.size(), as_bytes(data));
+}
+
+io::Task<std::string> RackMachine::read(std::string digest, uint64_t offset, size_t most) {
+  std::string piece = uploads_.read_so_far(digest, offset, most);
+  if (garbles && !piece.empty()) piece.front() ^= 1;
+  co_return piece;
+}
+
+io::Task<void> RackMachine::forget_received() {
+  const std::vector<images::Store::File> files = uploads_.list().value();
+  for (const images::Store::File& file : files) uploads_.remove(file.digest);
+  co_return;
 }
 
 io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_token stop) {
@@ -131,7 +170,6 @@ io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_tok
   STEPPE_CO_TRY_VOID(uploads_.find(lease.digest()));
   if (std::ranges::contains(refused, lease.digest())) co_return Error(Code::kDenied, "this image failed here before");
   next = {lease.version(), lease.digest()};
-  uploads_.remove(lease.digest());
   co_return Outcome<>();
 }
 
@@ -151,19 +189,19 @@ io::Task<Outcome<>> RackMachine::reboot(std::string) {
   co_return Outcome<>();
 }
 
-Rack::Rack(uint64_t seed) : folder(new_folder()), servers(seed, kServers) {
-  for (size_t i = 1; i <= kMachines; ++i) {
+Rack::Rack(uint64_t seed, size_t count) : folder(new_folder()), servers(seed, kServers) {
+  for (size_t i = 1; i <= count; ++i) {
     machines.push_back(std::make_unique<RackMachine>(*this, i));
-    if (i > kMachines - kServers) machines.back()->server = &servers[kMachines - i];
+    if (i > count - kServers) machines.back()->server = &servers[count - i];
     machines.back()->power_on();
   }
   EXPECT_TRUE(servers.run_until(
       [&] {
-        const auto all_told = [](const state::Snapshot& snapshot) {
+        const auto all_told = [count](const state::Snapshot& snapshot) {
           size_t reports = 0;
           snapshot.each_item(rollout::kMachineItems, {}, state::Order::kForward,
                              [&](const state::ItemView&) { return ++reports > 0; });
-          return reports == kMachines;
+          return reports == count;
         };
         return servers[0].replica().enrolled() && all_told(servers[0].replica().snapshot());
       },
