@@ -25,6 +25,7 @@ enum class Hole : uint8_t {
   kTasksListAllVariables,
   kOwnVariablesIgnoreDeny,
   kTaskWithoutPolicyIsManagement,
+  kJobIsMatchedByPrefix,
 };
 
 class HoledIdentity final : public endpoint::Identity {
@@ -54,12 +55,14 @@ class HoledIdentity final : public endpoint::Identity {
 // Of a leader, which never has to wait for an answer.
 class HoledResolver final : public endpoint::Resolver {
  public:
-  HoledResolver(const endpoint::Resolver& real, Hole hole) : real_(real), hole_(hole) {}
+  HoledResolver(SimServer::Program& program, Hole hole) : program_(program), real_(*program.resolver), hole_(hole) {}
   Outcome<acl::IdentityPtr> resolve(const Secret& token) const override { return real_.resolve(token); }
   Outcome<acl::IdentityPtr> known(const endpoint::Asking& asking) const override {
     STEPPE_TRY(acl::IdentityPtr who, real_.known(asking));
     const bool forwarded = asking.context.hops > 0 && asking.context.token.empty();
     const bool bare = !who->accessor().empty() && !who->allows_somewhere(Capability::kReadJob);
+    if (hole_ == Hole::kJobIsMatchedByPrefix && who->workload() != nullptr)
+      return with_policies_of_prefixes(asking.context.token, *who->workload());
     if (hole_ == Hole::kTaskWithoutPolicyIsManagement && who->workload() != nullptr)
       return endpoint::management_identity("hole");
     if ((hole_ == Hole::kForwardedIsTrusted && forwarded) || (hole_ == Hole::kNoPolicyIsManagement && bare))
@@ -69,6 +72,19 @@ class HoledResolver final : public endpoint::Resolver {
   bool enforces() const override { return hole_ != Hole::kJudgedOnlyAtTheStart; }
 
  private:
+  // The task also gets the policies of every job whose id its own begins with.
+  Outcome<acl::IdentityPtr> with_policies_of_prefixes(const Secret& token, endpoint::Workload task) const {
+    server::AclRecords records(program_.replica->core());
+    const state::Snapshot snapshot = program_.replica->snapshot();
+    STEPPE_TRY(schema::ACLGrant grant, records.grant({.jwt = token}));
+    for (task.job_id.pop_back(); !task.job_id.empty(); task.job_id.pop_back()) {
+      for (const std::string& name : records.policies_of_workload(snapshot, task))
+        grant.add_rules(server::acl_row<schema::ACLPolicy>(snapshot, server::kPolicyItems, name)->rules());
+    }
+    return acl::Compiler().compile(grant).value();
+  }
+
+  SimServer::Program& program_;
   const endpoint::Resolver& real_;
   Hole hole_;
 };
@@ -112,9 +128,7 @@ void probe(Hole hole, const std::function<bool(Guarded&)>& leaks) {
     EXPECT_FALSE(leaks(product)) << "the product has the hole";
   }
   SimServer::Options options = guarded_options();
-  options.seams.judges = [hole](SimServer::Program& program) {
-    return std::make_unique<HoledResolver>(*program.resolver, hole);
-  };
+  options.seams.judges = [hole](SimServer::Program& program) { return std::make_unique<HoledResolver>(program, hole); };
   options.seams.answers = [hole](SimServer::Program& program) {
     return std::make_unique<HoledAnswers>(*program.dispatcher, hole);
   };
@@ -295,6 +309,20 @@ TEST(AclHoles, Cve2024_10975_TheBodyNamesAnotherNamespace) {
 }
 
 TEST(AclHoles, Cve2025_4922_APolicyOfAJobWhoseNameBeginsTheSame) {
+  probe(Hole::kJobIsMatchedByPrefix, [](Guarded& cluster) {
+    const std::string token = token_of_a_task(cluster);
+    const auto reads_by_policy_of = [&](const std::string& job) {
+      cluster.must("PUT /v1/acl/policy/p",
+                   std::format(R"({{"Name": "p", "Rules": {}, "JobACL": {{"Namespace": "default", "JobID": "{}"}}}})",
+                               json_text(kReadsDefault), job));
+      return cluster.ask(token, "GET /v1/job/web").status != 403;
+    };
+    EXPECT_TRUE(reads_by_policy_of("web"));
+    return reads_by_policy_of("we") || reads_by_policy_of("web-2");
+  });
+}
+
+TEST(AclHoles, APolicyIsAttachedByWholeNames) {
   Guarded cluster;
   cluster.must("PUT /v1/acl/policy/of-api",
                R"({"Name": "of-api", "JobACL": {"Namespace": "default", "JobID": "api"}})");
