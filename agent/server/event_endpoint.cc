@@ -57,7 +57,7 @@ void write_event(const EventLog::Entry& entry, const StateEvent& event, json::Wr
   };
   writer.begin_object();
   text("Topic", event.topic);
-  text("Type", entry.type);
+  text("Type", event.type.empty() ? entry.type : event.type);
   text("Key", event.key);
   text("Namespace", event.space);
   writer.key("FilterKeys");
@@ -74,16 +74,20 @@ void write_event(const EventLog::Entry& entry, const StateEvent& event, json::Wr
   writer.begin_object();
   writer.key(event.payload_name);
   schema::write_json(*event.payload, &writer);
-  if (event.deleted) {
+  if (event.deleted || event.topic == "Variable") {
     writer.key("Deleted");
-    writer.boolean(true);
+    writer.boolean(event.deleted);
   }
   writer.end_object();
   writer.end_object();
 }
 
 bool may_see_event(const endpoint::Call& call, const StateEvent& event) {
-  if (!event.space.empty()) return (call.space() == "*" || call.space() == event.space) && call.allows(event.space);
+  if (!event.space.empty() && call.space() != "*" && call.space() != event.space) return false;
+  if (event.topic == "Variable")
+    return call.identity().allows_variable(endpoint::VariableAccess::kList, event.space, event.key);
+  if (!event.space.empty()) return call.allows(event.space);
+  if (event.topic.starts_with("ACL")) return call.identity().allows(endpoint::Capability::kManagement, "");
   if (event.topic == "NodePool") return call.identity().allows_pool(endpoint::Capability::kNodePoolRead, event.key);
   return call.identity().allows(endpoint::Capability::kNodeRead, "");
 }

@@ -10,7 +10,9 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/acl_records.h"
 #include "agent/server/stubs.h"
+#include "agent/server/variable_rules.h"
 
 namespace steppe::server {
 namespace {
@@ -42,7 +44,28 @@ std::string_view type_of_command(uint32_t log_type) {
   }
 }
 
-bool makes_events(Table table) {
+struct ItemTopic {
+  std::string_view kind, topic, payload_name;
+};
+
+constexpr ItemTopic kItemTopics[] = {
+    {kTokenItems, "ACLToken", "ACLToken"},
+    {kPolicyItems, "ACLPolicy", "ACLPolicy"},
+    {kRoleItems, "ACLRole", "ACLRole"},
+    {kAuthMethodItems, "ACLAuthMethod", "AuthMethod"},
+    {kBindingItems, "ACLBindingRule", "ACLBindingRule"},
+    {kVariableItems, "Variable", "Metadata"},
+};
+
+// Null for the kinds of items that make no events.
+const ItemTopic* topic_of_item(std::string_view key) {
+  const ItemTopic* found = std::ranges::find(kItemTopics, key.substr(0, key.find('\0')), &ItemTopic::kind);
+  return found == std::end(kItemTopics) ? nullptr : found;
+}
+
+bool makes_events(const Change& change, uint32_t log_type) {
+  const Table table = change.table;
+  if (log_type == schema::LOG_ITEMS) return table == Table::kItems && topic_of_item(change.key) != nullptr;
   return table == Table::kJobs || table == Table::kEvals || table == Table::kAllocs || table == Table::kDeployments ||
          table == Table::kNodes || table == Table::kNodePools;
 }
@@ -109,6 +132,46 @@ std::optional<StateEvent> deployment_event(const state::Snapshot& snapshot, cons
                     .payload_name = "Deployment"};
 }
 
+void show_acl_item(std::string_view kind, const state::ItemView& item, StateEvent& event) {
+  if (kind == kTokenItems) {
+    auto token = acl_row<schema::ACLToken>(kind, item);
+    token.clear_digest();
+    event.payload = own(std::move(token));
+  } else if (kind == kRoleItems) {
+    auto role = acl_row<schema::ACLRole>(kind, item);
+    event.filter_keys = {role.name()};
+    event.payload = own(std::move(role));
+  } else if (kind == kBindingItems) {
+    auto rule = acl_row<schema::ACLBindingRule>(kind, item);
+    event.filter_keys = {rule.auth_method()};
+    event.payload = own(std::move(rule));
+  } else if (kind == kAuthMethodItems) {
+    event.payload = own(acl_row<schema::ACLAuthMethod>(kind, item));
+  } else {
+    event.payload = own(acl_row<schema::ACLPolicy>(kind, item));
+  }
+}
+
+std::optional<StateEvent> item_event(const state::Snapshot& snapshot, const Change& change) {
+  const ItemTopic& about = *topic_of_item(change.key);
+  const auto item = snapshot.item(about.kind, std::string_view(change.key).substr(about.kind.size() + 1));
+  if (!item) return std::nullopt;
+  const bool deleted = change.kind == Change::Kind::kDelete;
+  StateEvent event{.topic = about.topic, .key = std::string(item->id()), .payload_name = about.payload_name};
+  if (about.kind != kVariableItems) {
+    event.type = std::string(about.topic) + (deleted ? "Deleted" : "Upserted");
+    show_acl_item(about.kind, *item, event);
+    return event;
+  }
+  const VariableRow row{*item};
+  event.type = "VariableUpdated";
+  event.key = row.path();
+  event.space = row.space();
+  event.payload = own(row.metadata(VariableRow::Lock::kHidden));
+  event.deleted = deleted;
+  return event;
+}
+
 std::optional<StateEvent> event_of(const EventLog::Entry& entry, const Change& change) {
   const bool deleted = change.kind == Change::Kind::kDelete;
   const state::Snapshot& snapshot = deleted ? entry.before : entry.after;
@@ -118,6 +181,7 @@ std::optional<StateEvent> event_of(const EventLog::Entry& entry, const Change& c
     case Table::kEvals: return deleted ? std::nullopt : eval_event(snapshot, change);
     case Table::kAllocs: return deleted ? std::nullopt : alloc_event(snapshot, change);
     case Table::kDeployments: return deleted ? std::nullopt : deployment_event(snapshot, change);
+    case Table::kItems: return item_event(snapshot, change);
     case Table::kNodePools: {
       auto pool = snapshot.node_pool(change.key);
       if (!pool) return std::nullopt;
@@ -138,7 +202,7 @@ void EventLog::applied(const state::Snapshot& before, const state::Snapshot& aft
     return;
   }
   const std::string_view type = type_of_command(outcome.log_type);
-  if (type.empty()) return;
+  if (type.empty() && outcome.log_type != schema::LOG_ITEMS) return;
   auto entry = std::make_shared<Entry>(Entry{.index = outcome.index, .type = type, .before = before, .after = after});
   std::map<std::pair<Table, std::pair<Uuid, std::string>>, size_t> last;
   for (size_t i = 0; i < outcome.changes.size(); ++i) {
@@ -147,7 +211,7 @@ void EventLog::applied(const state::Snapshot& before, const state::Snapshot& aft
   }
   for (size_t i = 0; i < outcome.changes.size(); ++i) {
     const Change& change = outcome.changes[i];
-    if (makes_events(change.table) && last.at({change.table, {change.id, change.key}}) == i)
+    if (makes_events(change, outcome.log_type) && last.at({change.table, {change.id, change.key}}) == i)
       entry->changes.push_back(change);
   }
   if (entry->changes.empty()) return;

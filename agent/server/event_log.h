@@ -26,7 +26,7 @@ class EventLog {
 
   struct Entry {
     uint64_t index = 0;
-    std::string_view type;  // "JobRegistered"
+    std::string_view type;  // "JobRegistered"; empty: each event has its own
     state::Snapshot before;
     state::Snapshot after;
     std::vector<state::Change> changes;  // one for each row, in the order of the last touch
@@ -54,9 +54,11 @@ struct StateEvent {
   std::unique_ptr<google::protobuf::Message> payload;
   std::string_view payload_name;  // "Job"
   bool deleted = false;
+  std::string type = {};  // "ACLTokenDeleted"; empty: the entry's
 };
 
-// The events of an entry. Rows of other tables and rows that only garbage collection removes make none.
+// The events of an entry. Rows of other tables and rows that only garbage collection removes make none. No event holds a
+// token's secret, a variable's items or the id of a lock.
 std::vector<StateEvent> events_of(const EventLog::Entry& entry);
 
 }  // namespace steppe::server

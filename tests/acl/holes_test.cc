@@ -231,6 +231,42 @@ TEST(AclHoles, Cve2025_0937_EventsOfAllNamespaces) {
   });
 }
 
+TEST(AclEvents, ShowAclRowsToManagementAndNoSecrets) {
+  Guarded cluster;
+  const Guarded::Token reader = cluster.token(kReadsDefault), gone = cluster.token(kReadsDefault);
+  cluster.must("DELETE /v1/acl/token/" + gone.accessor);
+  cluster.must("PUT /v1/acl/role", R"({"Name": "team", "Policies": [{"Name": "policy-1"}]})");
+  cluster.must("PUT /v1/acl/auth-method",
+               R"({"Name": "sso", "Type": "OIDC", "TokenLocality": "local", "MaxTokenTTL": "1h", "Config": )"
+               R"({"OIDCDiscoveryURL": "https://sso.example", "OIDCClientID": "id", "OIDCClientSecret": "hush"}})");
+  cluster.must("PUT /v1/acl/binding-rule", R"({"AuthMethod": "sso", "BindType": "management"})");
+  const std::string seen = events_seen(cluster, cluster.root, [] {});
+  EXPECT_TRUE(seen.contains(R"("Topic":"ACLToken","Type":"ACLTokenDeleted","Key":")" + gone.accessor)) << seen;
+  for (const std::string topic : {"ACLToken", "ACLPolicy", "ACLRole", "ACLAuthMethod", "ACLBindingRule"})
+    EXPECT_TRUE(seen.contains(std::format(R"("Topic":"{0}","Type":"{0}Upserted")", topic))) << topic;
+  for (const std::string& secret :
+       {cluster.root, gone.secret, endpoint::token_digest(gone.secret), std::string("hush")})
+    EXPECT_FALSE(seen.contains(secret)) << secret;
+  EXPECT_FALSE(events_seen(cluster, reader.secret, [] {}).contains(R"("Topic":"ACL)"));
+}
+
+TEST(AclEvents, ShowVariablesThatMayBeListedAndNoItems) {
+  Guarded cluster;
+  const Guarded::Token token = cluster.token(
+      "namespace \"default\" {\ncapabilities = [\"read-job\"]\n"
+      "variables {\npath \"app/*\" { capabilities = [\"list\"] }\n}\n}");
+  for (const std::string path : {"app/one", "private"})
+    cluster.must("PUT /v1/var/" + path, R"({"Items": {"k": "hush"}})");
+  cluster.must("PUT /v1/var/app/lock?lock-acquire", R"({"Lock": {"ID": "hush"}})");
+  EXPECT_EQ(cluster.ask(cluster.root, "DELETE /v1/var/app/one").status, 204);
+  const std::string seen = events_seen(cluster, token.secret, [] {});
+  EXPECT_TRUE(seen.contains(R"("Type":"VariableUpdated","Key":"app/one","Namespace":"default")")) << seen;
+  EXPECT_TRUE(seen.contains(R"("Deleted":false)") && seen.contains(R"("Deleted":true)")) << seen;
+  EXPECT_FALSE(seen.contains("private")) << seen;
+  const std::string all = events_seen(cluster, cluster.root, [] {});
+  EXPECT_TRUE(all.contains("private") && all.contains("app/lock") && !all.contains("hush")) << all;
+}
+
 TEST(AclHoles, Cve2023_3300_SearchFindsWhatListsHide) {
   const auto finds = [](const std::string& context) {
     return [context](Guarded& cluster) {
