@@ -32,7 +32,7 @@ Proof proof_of(const endpoint::Asking& asking) {
 
 }  // namespace
 
-endpoint::Failure token_not_found() { return {403, Code::kDenied, "ACL token not found"}; }
+endpoint::Failure token_not_found() { return endpoint::permission_denied(); }
 
 Resolver::Resolver(io::Loop& loop, Duration outage)
     : loop_(loop),

@@ -103,7 +103,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   model::Verdict verdict = model::validate(*job, job_limits(core, snapshot, job->node_pool()));
   if (!verdict.ok()) return rpc_error(verdict.error_text());
   if (job->region() != core.settings.region) return rpc_error(std::format("No path to region {}", job->region()));
-  if (const std::vector<std::string> errors = check_places(snapshot, *job); !errors.empty()) return rpc_error(errors[0]);
+  if (const std::vector<std::string> errors = check_places(snapshot, *job); !errors.empty()) return rpc_error(model::join_errors(errors));
   if (const auto existing = snapshot.job(job->namespace_(), job->id())) {
     Result<> may = model::validate_update(existing->decode(), *job);
     if (!may.ok()) return rpc_error(may.error().message());

@@ -70,7 +70,7 @@ io::Task<Outcome<>> KeyringEndpoint::remove(const schema::KeyringDeleteRequest& 
   for (RootKey& key : core_.keyring->root_keys()) {
     if (key.id == request.key_id()) found = std::move(key);
   }
-  if (!found) co_return Outcome<>();
+  if (!found) co_return rpc_error("root key not found");
   if (found->record.state() == root_key::kActive)
     co_return rpc_error("active root key cannot be deleted - call rotate first");
   const bool has_signed = found->record.state() != root_key::kPrepublished;

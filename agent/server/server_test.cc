@@ -213,7 +213,7 @@ TEST(ServerTest, BadJobsAreRefused) {
   EXPECT_EQ(cluster.failure<Method::kJobRegister>({}).message(), "missing job for registration");
   job = test_job("web", 1);
   job.set_node_pool("nowhere");
-  EXPECT_EQ(cluster.failure<Method::kJobRegister>(registration(job)).message(), "job \"web\" is in nonexistent node pool \"nowhere\"");
+  EXPECT_EQ(cluster.failure<Method::kJobRegister>(registration(job)).message(), "1 error occurred:\n\t* job \"web\" is in nonexistent node pool \"nowhere\"\n\n");
   EXPECT_EQ(cluster.snapshot().job_count(), 0U);
 }
 

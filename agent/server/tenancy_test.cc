@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "agent/model/validate.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
@@ -133,7 +134,7 @@ io::Task<void> ask_beside(TestCluster& c, typename endpoint::Messages<M>::Reques
 TEST_F(TenancyOfCluster, ANamespaceHoldsJobsAndGoesOnlyWhenEmpty) {
   const std::string node = c.add_node();
   EXPECT_EQ(c.failure<Method::kJobRegister>(job_in("two", "web", 1)).message(),
-            R"(job "web" is in nonexistent namespace "two")");
+            model::join_errors({R"(job "web" is in nonexistent namespace "two")"}));
   apply_space(R"({"Name":"two"})");
   c.call<Method::kJobRegister>(job_in("two", "web", 1));
   c.settle();
@@ -165,9 +166,9 @@ TEST_F(TenancyOfCluster, ANamespaceForbidsDriversNetworksAndPools) {
     return c.failure<Method::kJobRegister>(request).message();
   };
   EXPECT_EQ(refusal(R"("Capabilities":{"EnabledTaskDrivers":["docker"]})"),
-            R"(used task driver "exec" is not allowed in namespace "two")");
+            model::join_errors({R"(used task driver "exec" is not allowed in namespace "two")"}));
   EXPECT_EQ(refusal(R"("Capabilities":{"EnabledNetworkModes":["host"],"DisabledNetworkModes":["host"]})"),
-            R"(used group network mode "host" is not allowed in namespace "two")");
+            model::join_errors({R"(used group network mode "host" is not allowed in namespace "two")"}));
   EXPECT_TRUE(refusal(R"("NodePoolConfiguration":{"Default":"gpu"})").contains(R"(nonexistent node pool "gpu")"));
   request.mutable_job()->set_node_pool("all");
   EXPECT_TRUE(refusal(R"("NodePoolConfiguration":{"Denied":["gpu"]})").contains(R"(node pool "all" is not allowed)"));

@@ -66,7 +66,7 @@ TEST(AclTokens, AHolderSeesWhatIsItsOwn) {
   const std::string tokens = cluster.must("GET /v1/acl/tokens").body;
   EXPECT_TRUE(tokens.contains(own.accessor) && !tokens.contains(own.secret)) << tokens;
   for (const std::string& no_secret : {own.accessor, endpoint::token_digest(own.secret)})
-    EXPECT_EQ(cluster.ask(no_secret, "GET /v1/jobs").body, "ACL token not found");
+    EXPECT_EQ(cluster.ask(no_secret, "GET /v1/jobs").body, "Permission denied");
 }
 
 TEST(AclTokens, ARoleGivesItsPoliciesWhileItLasts) {
@@ -121,7 +121,7 @@ TEST(AclTokens, ExpiredOnesAreSweptAndSecretsOutliveARotation) {
   cluster.servers.loop.shift_wall(2h);
   EXPECT_EQ(cluster.ask(brief.secret, "GET /v1/jobs").body, "ACL token expired");
   cluster.servers.loop.run_for(6min);
-  EXPECT_EQ(cluster.ask(brief.secret, "GET /v1/jobs").body, "ACL token not found");
+  EXPECT_EQ(cluster.ask(brief.secret, "GET /v1/jobs").body, "Permission denied");
   cluster.must("DELETE /v1/operator/keyring/key/" + old_key);
   EXPECT_EQ(field_of(cluster.must("GET /v1/acl/token/" + lasting.accessor), "SecretID"), lasting.secret);
 }

@@ -84,9 +84,10 @@ as "$token" steppe alloc logs -f "$alloc" >follow.out 2>&1 </dev/null & followin
 as "$token" steppe alloc exec -i=false -t=false "$alloc" /bin/sh -c 'echo inside; exec sleep 600' >exec.out 2>&1 </dev/null & inside=$!
 until_text "a log is followed" hello cat follow.out
 until_text "a command runs in the task" inside cat exec.out
+expect_text "the client knows the token" MemoryStats as "$token" at_client steppe operator api "/v1/client/allocation/$alloc/stats"
 expect_text "the token is deleted" 'successfully deleted' steppe acl token delete "$accessor"
 until_text "which ends both" '^0$' sh -c "ps -o stat= -p $following,$inside | grep -vc Z"
-until_text "and the client knows it no more" 'ACL token not found' as "$token" at_client steppe operator api /v1/agent/self
+until_text "and the client knows it no more" 'Permission denied' as "$token" at_client steppe operator api "/v1/client/allocation/$alloc/stats"
 echo 'namespace "default" { capabilities = ["list-jobs"] }' | steppe acl policy apply anonymous - >/dev/null
 expect_text "the anonymous policy lists jobs" hello as "" steppe job status
 expect_text "and reads none" 'Permission denied' as "" steppe job inspect hello
