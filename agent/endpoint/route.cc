@@ -192,6 +192,10 @@ constexpr std::string_view kUnbuilt[] = {
 // What the community edition of Nomad says to these, whatever the cluster is like.
 constexpr FixedAnswer kFixed[] = {
     {kGet, "/v1/operator/license", 204},
+    // As of a cluster without CSI plugins and dynamic host volumes, which is every one here.
+    {kGet, "/v1/plugins", 200, "[]"},
+    {kGet, "/v1/volumes", 200, "[]"},
+    {kGet, "/v1/volumes/claims", 200, "[]"},
     {kWrites, "/v1/client/allocation/:alloc_id/pause", 500, "Enterprise only"},
 };
 

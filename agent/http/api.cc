@@ -105,7 +105,29 @@ Response with_own_status(const pb::Message& reply, Response response) {
   return response;
 }
 
+Response show_fixed(const endpoint::FixedAnswer& answer, const Request& request) {
+  if (answer.body.empty()) return Response{answer.status, {}, ""};
+  if (answer.status != 200) return Response::text(answer.status, std::string(answer.body));
+  // Answered at once, a watcher would ask again without a pause.
+  if (parse_uint(request.query.value("index")).value_or(0) > 0)
+    return Response::text(501, "this list is always empty, and takes no blocking query");
+  return Response::json(std::string(answer.body));
+}
+
+// Between agents a change of eligibility has a heartbeat's reply; the API shows what it shows of a drain.
+schema::NodeDrainReply without_heartbeat(const schema::NodeUpdateReply& reply) {
+  schema::NodeDrainReply shown;
+  *shown.mutable_eval_ids() = reply.eval_ids();
+  shown.set_eval_create_index(reply.eval_create_index());
+  shown.set_node_modify_index(reply.node_modify_index());
+  *shown.mutable_meta() = reply.meta();
+  return shown;
+}
+
 Response show(const endpoint::HttpRoute& route, const pb::Message& reply, const Request& request) {
+  const bool of_eligibility = route.method == endpoint::Method::kNodeUpdateEligibility;
+  if (const auto* update = of_eligibility ? dynamic_cast<const schema::NodeUpdateReply*>(&reply) : nullptr)
+    return show(route, without_heartbeat(*update), request);
   switch (route.shape) {
     case ResponseShape::kEmpty: return Response{200, {}, ""};
     case ResponseShape::kField: return with_own_status(reply, show_field(route, reply, request));
@@ -188,7 +210,7 @@ io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
   } else if (*path == "/") {
     response = Response{307, {{"Location", "/ui/"}}, ""};
   } else if (match.fixed != nullptr) {
-    response = match.fixed->body.empty() ? Response{match.fixed->status, {}, ""} : Response::text(match.fixed->status, std::string(match.fixed->body));
+    response = show_fixed(*match.fixed, request);
   } else if (match.enterprise) {
     response = Response::text(501, "Nomad Enterprise only endpoint");
   } else if (match.unserved) {

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <format>
 #include <limits>
 #include <optional>
@@ -102,7 +103,8 @@ class Decoder {
     while ((kind = reader_.next()) == Kind::kKey) {
       const FieldShape* field = shape.find(reader_.text(), next_field);
       if (field == nullptr) {
-        if (reject_unknown_) return fail(std::format("unknown key \"{}\"", reader_.text()));
+        if (reject_unknown_ && !std::ranges::contains(shape.idle_keys, reader_.text(), &IdleKey::name))
+          return fail(std::format("unknown key \"{}\"", reader_.text()));
         if (!reader_.skip()) return false;
         continue;
       }

@@ -35,6 +35,11 @@ class Encoder {
         member(message, *reflection, field);
       }
     }
+    for (const IdleKey& key : shape.idle_keys) {
+      if (!lean_) break;
+      writer_.key(key.name);
+      writer_.raw(key.json);
+    }
     writer_.end_object();
   }
 

@@ -18,8 +18,22 @@ namespace {
 // Of these Nomad's API has only the keys that say something.
 constexpr std::string_view kLean[] = {"AllocatedPortMapping", "Allocation", "Evaluation", "NetworkResource", "Port"};
 
-// Replies that say no more than their index, and that only where there is one.
+// Replies that say no more than their index.
 constexpr std::string_view kIndexAlone[] = {"GenericReply", "JobStabilityReply", "NodeDrainReply"};
+
+// Replies with all of a query's metadata, though their options leave out what is empty.
+constexpr std::string_view kWholeMeta[] = {"JobTagReply"};
+
+// An object also while it has no keys.
+constexpr std::string_view kNeverNull[] = {"steppe.schema.AllocMetric.nodes_available"};
+
+constexpr IdleKey kIdleKeys[] = {
+    {"Node", "GCVolumesOnNodeGC", "false"},
+    {"Node", "IdentitySigningKeyID", "\"\""},  // nodes prove themselves by secrets, not by signed tokens
+    {"NodeUpdateReply", "Features", "0"},
+    {"NodeUpdateReply", "SignedIdentity", "null"},
+    {"SchedulerConfiguration", "NodeLimitForFeasibilityChecks", "0"},
+};
 
 // The shape of before 0.9, which clients still send: the API shows it no more, and leaves the keys out.
 constexpr std::string_view kFormer[] = {"steppe.schema.Node.resources", "steppe.schema.Node.reserved"};
@@ -92,6 +106,9 @@ class Registry {
       shape->special = Special::kList;
     }
     add_fields(shape, descriptor, nullptr);
+    for (const IdleKey& key : kIdleKeys) {
+      if (key.message == descriptor->name()) shape->idle_keys.push_back(key);
+    }
     index(shape);
     return shape;
   }
@@ -105,8 +122,11 @@ class Registry {
         STEPPE_ASSERT(via == nullptr && field->message_type() != nullptr && !field->is_repeated());
         const size_t first = shape->fields.size();
         add_fields(shape, field->message_type(), field);
-        if (options.GetExtension(omit_empty) || std::ranges::contains(kIndexAlone, descriptor->name())) {
-          for (size_t at = first; at < shape->fields.size(); ++at) shape->fields[at].omit_empty = true;
+        const bool index_alone = std::ranges::contains(kIndexAlone, descriptor->name());
+        const bool sparse = options.GetExtension(omit_empty) && !std::ranges::contains(kWholeMeta, descriptor->name());
+        for (size_t at = first; at < shape->fields.size(); ++at) {
+          FieldShape& inner = shape->fields[at];
+          if (sparse || (index_alone && inner.name != "Index")) inner.omit_empty = true;
         }
         continue;
       }
@@ -128,7 +148,7 @@ class Registry {
     made.omit_empty = made.omit_empty || std::ranges::contains(kFormer, field->full_name());
     made.lean = std::ranges::contains(kLean, field->containing_type()->name());
     made.secret = options.GetExtension(secret);
-    made.empty_as_list = options.GetExtension(when_empty) == EMPTY;
+    made.empty_as_list = options.GetExtension(when_empty) == EMPTY || std::ranges::contains(kNeverNull, field->full_name());
     made.unset_as_zero = options.GetExtension(when_unset) == ZERO;
     made.null_values = options.GetExtension(null_values);
     made.raw_json = options.GetExtension(raw_json);

@@ -50,8 +50,14 @@ enum class Special : uint8_t {
   kList,      // a message whose only field is `repeated items`: the list itself
 };
 
+// A key that Nomad's API has for a feature that is not built, with the value that it has while that is off.
+struct IdleKey {
+  std::string_view message, name, json;
+};
+
 struct MessageShape {
   const Descriptor* descriptor = nullptr;
+  std::vector<IdleKey> idle_keys;  // behind the fields, in the API alone; a reader passes over them
   Special special = Special::kObject;
   std::vector<FieldShape> fields;  // in the order of the .proto file
   std::vector<uint16_t> slots;     // hash of the lower-case name -> index in fields + 1; a power of two, half empty

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/acl/auth_method.h"
+#include "agent/endpoint/router.h"
 #include "agent/model/validate.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/acl_methods.h"
@@ -22,6 +23,17 @@ io::Task<Outcome<>> introduce_own_node(Core& core, const schema::ClientIntroduct
                                        schema::ClientIntroductionReply& reply) {
   STEPPE_CO_TRY(*reply.mutable_jwt(), introduction_token(core, request.node_name(), request.node_pool(), {}));
   co_return Outcome<>();
+}
+
+// Programs tell by this token that they need none.
+bool shows_token_without_acls(const endpoint::Message& request, const endpoint::Call& call, schema::ACLReply& reply) {
+  if (call.row().method != Method::kACLGetToken || !endpoint::text_field(request, "id").empty()) return false;
+  schema::ACLToken& token = *reply.mutable_token();
+  token.set_accessor_id("acls-disabled");
+  token.set_name("ACLs disabled token");
+  token.set_type("client");
+  token.set_expiration_ttl(R"("")");
+  return true;
 }
 
 }  // namespace
@@ -148,7 +160,10 @@ AclMethods::Done AclMethods::put_role(const schema::ACLRoleRequest& request, con
 template <class Request>
 AclMethods::Done AclMethods::serve(Done (AclMethods::*method)(const Request&, const Call&, Reply&),
                                    const Request& request, const Call& call, Reply& reply) {
-  if (!core_.settings.acl.enabled) co_return bad_request("ACL support disabled");
+  if (!core_.settings.acl.enabled) {
+    if (shows_token_without_acls(request, call, reply)) co_return Outcome<>();
+    co_return bad_request("ACL support disabled");
+  }
   STEPPE_CO_TRY_VOID(co_await led(core_, *this, method, request, call, reply));
   if (call.row().kind == endpoint::Kind::kWrite && reply.meta().index() != 0)
     core_.log.info("access control was changed", {{"method", call.row().name}, {"by", call.identity().name()}});

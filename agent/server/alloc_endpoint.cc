@@ -91,6 +91,10 @@ io::Task<Outcome<>> ObjectEndpoint::get_alloc(const schema::AllocSpecificRequest
     return look_at_row(snapshot, call, Table::kAllocs, snapshot.alloc(AllocId(id)), [&](const state::AllocView& alloc) {
       *reply.mutable_alloc() = alloc.decode(state::WithJob::kYes);
       show_alloc(reply.mutable_alloc());
+      // A version of a job has no status of its own.
+      const auto job = snapshot.job(alloc.ns(), alloc.job_id());
+      const state::JobStatus status = job ? job->status() : state::JobStatus::kDead;
+      reply.mutable_alloc()->mutable_job()->set_status(std::string(state::text(status)));
     });
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);

@@ -106,6 +106,16 @@ io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterReques
   co_return co_await answer_update(id, node_change_matters(before, status), done.index, reply);
 }
 
+static void tell_of_cluster(Core& core, schema::NodeUpdateReply& reply) {
+  reply.set_num_nodes(static_cast<int64_t>(core.store.snapshot().node_count()));
+  reply.set_leader_rpc_addr(core.leader_address);
+  for (const ServerInfo& server : core.servers) {
+    schema::NodeServerInfo& told = *reply.add_servers();
+    told.set_rpc_advertise_addr(server.rpc_address);
+    told.set_datacenter(server.datacenter);
+  }
+}
+
 // What a node hears after it registered or sent its status: evaluations made for it, its TTL, the servers.
 io::Task<Outcome<>> NodeEndpoint::answer_update(NodeId node, bool matters, uint64_t index, schema::NodeUpdateReply& reply) {
   if (matters) {
@@ -117,13 +127,7 @@ io::Task<Outcome<>> NodeEndpoint::answer_update(NodeId node, bool matters, uint6
   const auto view = snapshot.node(node);
   if (!view) co_return node_not_found();
   reply.set_node_modify_index(view->modify_index());
-  reply.set_num_nodes(static_cast<int64_t>(snapshot.node_count()));
-  reply.set_leader_rpc_addr(core_.leader_address);
-  for (const ServerInfo& server : core_.servers) {
-    schema::NodeServerInfo& told = *reply.add_servers();
-    told.set_rpc_advertise_addr(server.rpc_address);
-    told.set_datacenter(server.datacenter);
-  }
+  tell_of_cluster(core_, reply);
   if (core_.leader && view->status() != NodeStatus::kDown) {
     reply.set_heartbeat_ttl(core_.heartbeats.reset(node, core_.loop.now()).count());
     core_.suspects.spoke(node);
@@ -238,6 +242,7 @@ io::Task<Outcome<>> NodeEndpoint::evaluate(const schema::NodeEvaluateRequest& re
   for (const std::string& eval : evals.ids) reply.add_eval_ids(eval);
   reply.set_eval_create_index(evals.index);
   reply.set_node_modify_index(node_index);
+  tell_of_cluster(core_, reply);
   reply.mutable_meta()->set_index(evals.index);
   co_return Outcome<>();
 }

@@ -8,6 +8,14 @@
 #include "agent/schema/plan.pb.h"
 
 namespace steppe::server {
+namespace {
+
+// An empty one only tells the servers that a verdict will come.
+bool tells_of_deployment(const schema::Allocation& alloc) {
+  return alloc.deployment_status().has_healthy() || alloc.deployment_status().canary();
+}
+
+}  // namespace
 
 void job_stub(const state::JobView& view, bool with_meta, schema::JobListStub* out) {
   const schema::Job job = view.decode();
@@ -52,7 +60,7 @@ void alloc_stub(const schema::Allocation& alloc, const AllocStubParts& parts, sc
   if (alloc.has_desired_transition()) *out->mutable_desired_transition() = alloc.desired_transition();
   if (parts.task_states) *out->mutable_task_states() = alloc.task_states();
   if (parts.resources) *out->mutable_allocated_resources() = alloc.allocated_resources();
-  if (alloc.has_deployment_status()) *out->mutable_deployment_status() = alloc.deployment_status();
+  if (tells_of_deployment(alloc)) *out->mutable_deployment_status() = alloc.deployment_status();
   out->set_followup_eval_id(alloc.followup_eval_id());
   out->set_next_allocation(alloc.next_allocation());
   if (alloc.has_reschedule_tracker()) *out->mutable_reschedule_tracker() = alloc.reschedule_tracker();
@@ -135,6 +143,7 @@ void fill_zeros(schema::Resources& resources) {
 }  // namespace
 
 void show_alloc(schema::Allocation* alloc) {
+  if (!tells_of_deployment(*alloc)) alloc->clear_deployment_status();
   if (!alloc->has_allocated_resources()) return;
   const schema::AllocatedResources& allocated = alloc->allocated_resources();
   schema::Resources* total = alloc->mutable_resources();
@@ -151,7 +160,8 @@ void show_alloc(schema::Allocation* alloc) {
     *one.mutable_networks() = task.networks();
     total->set_cpu(total->cpu() + task.cpu().cpu_shares());
     total->set_memory_mb(total->memory_mb() + task.memory().memory_mb());
-    total->set_memory_max_mb(total->memory_max_mb() + task.memory().memory_max_mb());
+    const int64_t most = task.memory().memory_max_mb() > 0 ? task.memory().memory_max_mb() : task.memory().memory_mb();
+    total->set_memory_max_mb(total->memory_max_mb() + most);
     for (const auto& network : task.networks()) *total->add_networks() = network;
     fill_zeros(one);
   }
