@@ -8,6 +8,7 @@
 #include "agent/cli/show.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/codec.h"
+#include "init/base/ids.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/json/writer.h"
@@ -20,14 +21,13 @@ constexpr Bytes kLongestPolicy = Bytes::mib(1);
 
 std::string show_token(const gotemplate::Value& token) {
   const bool management = text_in(token, "Type") == "management";
-  const std::string expires = text_in(token, "ExpirationTime");
   std::vector<Row> rows{{"Accessor ID", text_in(token, "AccessorID")},
                         {"Secret ID", text_in(token, "SecretID")},
                         {"Name", text_in(token, "Name")},
                         {"Type", text_in(token, "Type")},
                         {"Global", show_flag(flag_in(token, "Global"))},
-                        {"Create Time", text_in(token, "CreateTime")},
-                        {"Expiry Time", expires.empty() ? "<none>" : expires},
+                        {"Create Time", go_time(text_in(token, "CreateTime"))},
+                        {"Expiry Time", go_time(text_in(token, "ExpirationTime"))},
                         {"Create Index", std::to_string(number_in(token, "CreateIndex"))},
                         {"Modify Index", std::to_string(number_in(token, "ModifyIndex"))},
                         {"Policies", management ? "n/a" : std::format("[{}]", joined_in(token, "Policies", " "))}};
@@ -51,6 +51,21 @@ void link_token(const Flags& flags, schema::ACLToken& token) {
   for (const std::string& policy : flags.list("policy")) token.add_policies(policy);
   for (const std::string& id : flags.list("role-id")) token.add_roles()->set_id(id);
   for (const std::string& name : flags.list("role-name")) token.add_roles()->set_name(name);
+}
+
+// The ids of a token that was made elsewhere: -accessor, and the secret in the file that the argument names.
+Result<> bring_token(const Flags& flags, schema::ACLToken& token) {
+  const auto wrong = [](std::string_view why) { return Error(Code::kInvalid, std::string(why)); };
+  if (flags.words().size() > 1) return wrong("This command takes up to one argument");
+  if (!flags.given("accessor"))
+    return flags.words().empty() ? Result<>() : wrong("A SecretID file path was provided but -accessor was not set");
+  if (flags.words().empty()) return wrong(R"(-accessor requires a SecretID supplied as a file path or "-" for stdin)");
+  if (!Uuid::parse(flags.text("accessor")).ok()) return wrong("-accessor value must be a valid UUID");
+  STEPPE_TRY(const std::string secret, io::read_path(flags.words()[0], kLongestPolicy).wrap("Error reading SecretID"));
+  if (!Uuid::parse(trim(secret)).ok()) return wrong("SecretID must be a valid UUID");
+  token.set_accessor_id(flags.text("accessor"));
+  token.set_secret_id(std::string(trim(secret)));
+  return {};
 }
 
 }  // namespace
@@ -109,7 +124,13 @@ io::Task<int> acl_policy_apply(Context& context, const Flags& flags) {
   if (flags.words().size() != 2) co_return misused(context, "This command takes two arguments: <name> and <path>");
   const std::string& name = flags.words()[0];
   const Result<std::string> rules = io::read_path(flags.words()[1], kLongestPolicy);
-  if (!rules.ok()) co_return fail(context, "reading the policy", rules.error());
+  if (!rules.ok()) co_return usage(context, "Failed to read file: " + rules.error().message());
+  if (flags.given("job") && context.options().space.empty())
+    co_return usage(context, "-namespace is required if -job is set");
+  for (const auto& [inner, outer] : {std::pair{"group", "job"}, {"task", "group"}}) {
+    if (flags.given(inner) && !flags.given(outer))
+      co_return usage(context, std::format("-{} is required if -{} is set", outer, inner));
+  }
   std::string body;
   json::Writer writer(&body);
   writer.begin_object();
@@ -167,6 +188,14 @@ io::Task<int> acl_token_self(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
   if (context.options().token.empty())
     co_return usage(context, "No token present in the environment or set via the CLI flag");
+  if (!Uuid::parse(context.options().token).ok()) {  // a task's identity, which is no token of the state
+    schema::ACLReply own;
+    const Result<> listed = co_await context.get_into("/v1/acl/policy/self", {}, &own, "Policies");
+    if (!listed.ok() || own.policies().empty())
+      co_return usage(context, "No ACL tokens, nor ACL policies attached to a workload identity found.");
+    context.ui().line("No ACL token found: this is a workload identity, whose policies `acl policy self` lists.");
+    co_return 0;
+  }
   const Result<std::string> token = co_await context.get("/v1/acl/token/self");
   if (!token.ok()) co_return fail(context, "fetching self token", token.error());
   co_return print_token(context, flags, *token);
@@ -180,28 +209,26 @@ io::Task<int> acl_token_info(Context& context, const Flags& flags) {
 }
 
 io::Task<int> acl_token_create(Context& context, const Flags& flags) {
-  const bool brought = flags.given("accessor");
-  if (flags.words().size() != (brought ? 1U : 0U))
-    co_return misused(context,
-                      brought ? "With -accessor this command takes one argument: <path of the secret>" : kNoArguments);
   schema::ACLToken token;
+  if (const Result<> brought = bring_token(flags, token); !brought.ok())
+    co_return misused(context, brought.error().message());
   token.set_name(flags.text("name"));
   token.set_type(flags.text("type", "client"));
   token.set_global(flags.on("global"));
   link_token(flags, token);
-  if (brought) {
-    const Result<std::string> secret = io::read_path(flags.words()[0], kLongestPolicy);
-    if (!secret.ok()) co_return fail(context, "reading provided token", secret.error());
-    token.set_accessor_id(flags.text("accessor"));
-    token.set_secret_id(std::string(trim(*secret)));
-  }
   if (flags.given("ttl")) {
     const Result<Duration> ttl = parse_duration(flags.text("ttl"));
-    if (!ttl.ok()) co_return fail(context, "parsing TTL", ttl.error());
+    if (!ttl.ok()) co_return usage(context, "Failed to parse TTL as time duration: " + ttl.error().message());
     token.set_expiration_ttl(std::to_string(ttl->count()));
   }
+  // A token may name a policy that is written later; mostly it is a typing error.
+  for (const std::string& policy : flags.list("policy")) {
+    const Result<std::string> known = co_await context.get(policy_path(policy));
+    if (!known.ok())
+      context.ui().warn(std::format("Error fetching info on {} policy: {}", policy, known.error().message()));
+  }
   const Result<http::Response> done = co_await context.request("PUT", "/v1/acl/token", {}, schema::write_json(token));
-  if (!done.ok()) co_return fail(context, "creating token", done.error());
+  if (!done.ok()) co_return fail(context, flags.given("accessor") ? "uploading token" : "creating token", done.error());
   co_return print_token(context, flags, done->body);
 }
 

@@ -26,7 +26,7 @@ std::string with_commas(const Texts& texts) {
 // Of a duration that is JSON's text.
 std::string without_quotes(std::string json) {
   std::erase(json, '"');
-  return json;
+  return json.empty() ? "0s" : json;
 }
 
 Row row_of_role(const schema::ACLRole& role) {
@@ -97,8 +97,8 @@ std::string describe_rule(Ui&, const std::string& body) {
                      {"Selector", schema::write_json(selector)},
                      {"Bind Type", rule.bind_type()},
                      {"Bind Name", rule.bind_name()},
-                     {"Create Time", format_rfc3339({rule.create_time()})},
-                     {"Modify Time", format_rfc3339({rule.modify_time()})},
+                     {"Create Time", go_time(format_rfc3339({rule.create_time()}))},
+                     {"Modify Time", go_time(format_rfc3339({rule.modify_time()}))},
                      {"Create Index", std::to_string(rule.create_index())},
                      {"Modify Index", std::to_string(rule.modify_index())}});
 }
@@ -115,7 +115,9 @@ Result<> fill_role(const Flags& flags, Message& message) {
   }
   take_flag(flags, "name", role.mutable_name());
   take_flag(flags, "description", role.mutable_description());
-  for (const std::string& name : flags.list("policy")) role.add_policies()->set_name(name);
+  for (const std::string& name : flags.list("policy")) {
+    if (!std::ranges::contains(role.policies(), name, &schema::ACLLink::name)) role.add_policies()->set_name(name);
+  }
   return {};
 }
 
@@ -156,22 +158,81 @@ Result<> fill_rule(const Flags& flags, Message& message) {
   return {};
 }
 
+bool any_given(const Flags& flags, std::initializer_list<std::string_view> names) {
+  return std::ranges::any_of(names, [&](std::string_view name) { return flags.given(name); });
+}
+
+// What the flags lack; empty: nothing. Whatever else is wrong the servers say.
+std::string_view lack_of_role(const Flags& flags, const Message& message) {
+  const auto& role = static_cast<const schema::ACLRole&>(message);
+  if (role.name().empty()) return "ACL role name must be specified using the -name flag";
+  if (role.policies().empty()) return "At least one policy name must be specified using the -policy flag";
+  if (!any_given(flags, {"name", "description", "policy"}))
+    return "Please provide at least one flag to update the ACL role";
+  return "";
+}
+
+std::string_view lack_of_method(const Flags& flags, const Message& message) {
+  const auto& method = static_cast<const schema::ACLAuthMethod&>(message);
+  if (method.name().empty()) return "ACL auth method name must be specified using the -name flag";
+  if (method.token_locality() != "local" && method.token_locality() != "global")
+    return "Token locality must be set to either 'local' or 'global'";
+  if (method.max_token_ttl().empty())
+    return "Max token TTL must be set to a value between min and max TTL configured for the server.";
+  if (method.type() != "OIDC" && method.type() != "JWT") return "ACL auth method type must be set to 'OIDC' or 'JWT'";
+  if (!method.has_config()) return "Must provide ACL auth method config in JSON format";
+  if (!any_given(flags, {"type", "token-locality", "token-name-format", "max-token-ttl", "config", "default"}))
+    return "Please provide at least one flag to update the ACL auth method";
+  return "";
+}
+
+std::string_view lack_of_rule(const Flags& flags, const Message& message) {
+  const auto& rule = static_cast<const schema::ACLBindingRule&>(message);
+  if (rule.auth_method().empty()) return "ACL binding rule auth method must be specified using the -auth-method flag";
+  const bool changed = any_given(flags, {"description", "selector", "bind-type", "bind-name"});
+  if (rule.bind_type().empty() || (flags.on("no-merge") && !changed))
+    return "ACL binding rule bind type must be specified using the -bind-type flag";
+  return changed ? "" : "Please provide at least one update for the ACL binding rule";
+}
+
 // What the commands of the three kinds differ in.
 struct AclSubject {
-  std::string_view noun, path;
+  std::string_view noun, path, argument, type;
   const Message& empty;
   Result<> (*fill)(const Flags& flags, Message& into);
+  std::string_view (*lack)(const Flags& flags, const Message& filled);
   std::string (*describe)(Ui& ui, const std::string& body);
 };
 
 AclSubject subject_of(const Context& context) {
-  if (context.command().starts_with("acl role"))
-    return {"ACL role", "/v1/acl/role", schema::ACLRole::default_instance(), fill_role, describe_role};
-  if (context.command().starts_with("acl auth-method"))
-    return {"ACL auth method", "/v1/acl/auth-method", schema::ACLAuthMethod::default_instance(), fill_method,
-            describe_method};
-  return {"ACL binding rule", "/v1/acl/binding-rule", schema::ACLBindingRule::default_instance(), fill_rule,
-          describe_rule};
+  if (context.command().starts_with("acl role")) {
+    return {.noun = "ACL role",
+            .path = "/v1/acl/role",
+            .argument = "acl_role_id",
+            .type = "ACLRole",
+            .empty = schema::ACLRole::default_instance(),
+            .fill = fill_role,
+            .lack = lack_of_role,
+            .describe = describe_role};
+  }
+  if (context.command().starts_with("acl auth-method")) {
+    return {.noun = "ACL auth method",
+            .path = "/v1/acl/auth-method",
+            .argument = "acl_auth_method_name",
+            .type = "ACLAuthMethod",
+            .empty = schema::ACLAuthMethod::default_instance(),
+            .fill = fill_method,
+            .lack = lack_of_method,
+            .describe = describe_method};
+  }
+  return {.noun = "ACL binding rule",
+          .path = "/v1/acl/binding-rule",
+          .argument = "acl_binding_rule_id",
+          .type = "ACLBindingRule",
+          .empty = schema::ACLBindingRule::default_instance(),
+          .fill = fill_rule,
+          .lack = lack_of_rule,
+          .describe = describe_rule};
 }
 
 // create, update, info and delete.
@@ -179,8 +240,9 @@ io::Task<int> act_on_subject(Context& context, const Flags& flags) {
   const AclSubject subject = subject_of(context);
   const std::string verb = context.command().substr(context.command().rfind(' ') + 1);
   const bool creates = verb == "create";
-  if (flags.words().size() != (creates ? 0U : 1U))
-    co_return misused(context, creates ? kNoArguments : "This command takes one argument");
+  if (creates && !flags.words().empty()) co_return misused(context, kNoArguments);
+  if (!creates && flags.words().size() != 1)
+    co_return misused(context, std::format("This command takes one argument: <{}>", subject.argument));
   std::string path(subject.path);
   if (!creates) path += (flags.on("by-name") ? "/name/" : "/") + http::percent_encode(flags.words()[0]);
   if (verb == "delete") {
@@ -191,25 +253,28 @@ io::Task<int> act_on_subject(Context& context, const Flags& flags) {
   }
   Result<std::string> body = std::string("{}");
   if (!creates) body = co_await context.get(path);
-  if (!body.ok()) co_return fail(context, std::format("reading {}", subject.noun), body.error());
+  if (!body.ok())
+    co_return fail(context, std::format("{} {}", verb == "info" ? "reading" : "when retrieving", subject.noun),
+                   body.error());
   if (verb != "info") {
     const std::string doing = std::format("{} {}", creates ? "creating" : "updating", subject.noun);
     const std::unique_ptr<Message> row(subject.empty.New());
     Result<> filled = read_answer(*body, row.get());
     if (filled.ok()) filled = subject.fill(flags, *row);
     if (!filled.ok()) co_return fail(context, doing, filled.error());
+    if (const std::string_view lack = subject.lack(flags, *row); !lack.empty()) co_return usage(context, lack);
     const Result<http::Response> done = co_await context.request("PUT", path, {}, schema::write_json(*row));
     if (!done.ok()) co_return fail(context, doing, done.error());
     body = done->body;
   }
-  if (flags.on("json")) co_return print_data(context, *body, "");
+  if (flags.on("json")) co_return print_data(context, *body, subject.type);
   context.ui().line(subject.describe(context.ui(), *body));
   co_return 0;
 }
 
 io::Task<int> list_roles(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
-  if (flags.on("json")) co_return co_await print_api(context, "listing ACL roles", "/v1/acl/roles", {}, "");
+  if (flags.on("json")) co_return co_await print_api(context, "listing ACL roles", "/v1/acl/roles", {}, "[*ACLRole");
   schema::ACLReply all;
   const Result<> listed = co_await context.get_into("/v1/acl/roles", {}, &all, "Roles");
   if (!listed.ok()) co_return fail(context, "listing ACL roles", listed.error());
@@ -220,12 +285,12 @@ io::Task<int> list_roles(Context& context, const Flags& flags) {
 }
 
 io::Task<int> list_methods(Context& context, const Flags& flags) {
-  return print_list(context, flags, "listing ACL auth methods", "/v1/acl/auth-methods", "",
+  return print_list(context, flags, "listing ACL auth methods", "/v1/acl/auth-methods", "[*ACLAuthMethodListStub",
                     {{"Name", "Name"}, {"Type", "Type"}, {"Default", "Default"}}, "No ACL auth methods found");
 }
 
 io::Task<int> list_rules(Context& context, const Flags& flags) {
-  return print_list(context, flags, "listing ACL binding rules", "/v1/acl/binding-rules", "",
+  return print_list(context, flags, "listing ACL binding rules", "/v1/acl/binding-rules", "[*ACLBindingRuleListStub",
                     {{"ID", "ID"}, {"Description", "Description"}, {"Auth Method", "AuthMethod"}},
                     "No ACL binding rules found");
 }
@@ -281,7 +346,7 @@ io::Task<int> log_in(Context& context, const Flags& flags) {
   });
   if (method == known.methods().end())
     co_return usage(context, name.empty() ? "Must specify an auth method name, no default found"
-                                          : "Error: method " + name + " not found in the state store");
+                                          : "Error: method " + name + " not found in the state store.");
   schema::ACLLoginRequest request;
   request.set_auth_method(method->name());
   request.set_login_token(flags.text("login-token"));

@@ -49,6 +49,7 @@ namespace {
 
 constexpr int64_t kBytesPerLine = 120;  // how far -n looks back for a line
 constexpr int64_t kTailLines = 10;
+constexpr Duration kFileLook = std::chrono::milliseconds(250);
 
 // The last lines of what is there: read back by a guess of their size, cut at the newline.
 std::string last_lines(const std::string& text, int64_t lines) {
@@ -196,6 +197,28 @@ io::Task<int> show_directory(Context& context, const Flags& flags, std::string i
   co_return 0;
 }
 
+// Prints what is added to a file behind `offset`, until Ctrl-C or until it is gone. One that got shorter is read anew.
+io::Task<int> follow_file(Context& context, std::string id, std::string path, int64_t offset) {
+  end_well_on_interrupt();
+  while (true) {
+    http::Query query;
+    query.add("path", path);
+    schema::AllocFileInfo info;
+    const Result<> got = co_await context.get_into("/v1/client/fs/stat/" + id, query, &info);
+    if (!got.ok()) co_return fail(context, "tailing file", got.error());
+    if (info.size() < offset) offset = 0;
+    if (info.size() == offset) {
+      static_cast<void>(co_await io::sleep_for(context.loop(), kFileLook, {}));
+      continue;
+    }
+    query.add("offset", std::to_string(offset));
+    query.add("limit", std::to_string(info.size() - offset));
+    const Result<> read = co_await context.stream("/v1/client/fs/readat/" + id, std::move(query), printer(context.ui(), false), {});
+    if (!read.ok()) co_return fail(context, "tailing file", read.error());
+    offset = info.size();
+  }
+}
+
 }  // namespace
 
 io::Task<int> alloc_fs(Context& context, const Flags& flags) {
@@ -217,12 +240,13 @@ io::Task<int> alloc_fs(Context& context, const Flags& flags) {
     co_return 0;
   }
   if (info.is_dir()) co_return co_await show_directory(context, flags, *id, path);
+  if (flags.on("f") && !tail->wanted) co_return co_await follow_file(context, *id, path, 0);
   const io::Deadline forever;
   std::string endpoint = "/v1/client/fs/cat/" + *id;
   if (tail->wanted) {
     endpoint = "/v1/client/fs/readat/" + *id;
     query.add("offset", std::to_string(std::max<int64_t>(0, info.size() - tail->bytes)));
-    query.add("limit", std::to_string(tail->bytes));
+    query.add("limit", std::to_string(std::min(tail->bytes, info.size())));
   }
   const bool whole_lines = tail->wanted && !tail->by_bytes;
   std::string end;
@@ -230,6 +254,7 @@ io::Task<int> alloc_fs(Context& context, const Flags& flags) {
   got = co_await context.stream(std::move(endpoint), std::move(query), whole_lines ? std::move(collect) : printer(context.ui(), false), forever);
   if (!got.ok()) co_return fail(context, "reading file", got.error());
   if (whole_lines) context.ui().raw(last_lines(end, tail->lines));
+  if (flags.on("f")) co_return co_await follow_file(context, *id, path, info.size());
   co_return 0;
 }
 

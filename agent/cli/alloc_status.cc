@@ -30,7 +30,10 @@ io::Task<int> alloc_stop(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <alloc-id>");
   Result<std::string> id = co_await find_alloc(context, flags.words()[0]);
   if (!id.ok()) co_return usage(context, id.error().message());
+  schema::Allocation alloc;
+  if (Result<> got = co_await context.get_into("/v1/allocation/" + *id, {}, &alloc); !got.ok()) co_return fail(context, "querying allocation", got.error());
   http::Query query;
+  if (alloc.job().type() == "batch") query.add("reschedule", "true");  // else its work would count as done
   query.add("no_shutdown_delay", flags.on("no-shutdown-delay") ? "true" : "false");
   Result<http::Response> response = co_await context.request("PUT", std::format("/v1/allocation/{}/stop", *id), std::move(query));
   if (!response.ok()) co_return fail(context, "stopping allocation", response.error());
@@ -54,7 +57,7 @@ io::Task<int> alloc_restart(Context& context, const Flags& flags) {
   request.set_task_name(task);
   request.set_all_tasks(flags.on("all-tasks"));
   Result<> put = co_await context.put_into(std::format("/v1/client/allocation/{}/restart", *id), {}, request, nullptr);
-  if (!put.ok()) co_return usage(context, std::format("Failed to restart allocation:\n\n{}", put.error().message()));
+  if (!put.ok()) co_return usage(context, std::format("Failed to restart {}:\n\n{}", task.empty() ? "allocation" : "task", put.error().message()));
   co_return 0;
 }
 

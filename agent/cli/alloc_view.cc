@@ -120,6 +120,9 @@ class AllocView {
                           {"Desired Description", alloc_.desired_description()},
                           {"Created", age(alloc_.create_time(), now, verbose_)},
                           {"Modified", age(alloc_.modify_time(), now, verbose_)}};
+    const std::string deadline =
+        show_run_deadline(alloc_.job(), alloc_.task_group(), alloc_.create_time(), now, verbose_);
+    if (!deadline.empty()) rows.push_back({"Max Run Deadline", deadline});
     if (!alloc_.deployment_id().empty()) {
       const schema::AllocDeploymentStatus& status = alloc_.deployment_status();
       rows.push_back({"Deployment ID", short_id(alloc_.deployment_id(), verbose_)});

@@ -1,6 +1,7 @@
 #include "agent/cli/api_data.h"
 
 #include <algorithm>
+#include <format>
 #include <functional>
 #include <map>
 #include <vector>
@@ -103,7 +104,8 @@ class DataReader {
 
   Value time_or_text(std::string_view kind) const {
     const bool unset = kind == "t" && reader_.text().starts_with("0001-01-01T00:00:00");
-    return unset ? zero(kind) : Value(std::string(reader_.text()));
+    if (unset) return zero(kind);
+    return kind == "t" && use_ == DataUse::kTemplate ? go_time(reader_.text()) : std::string(reader_.text());
   }
 
   Value number(std::string_view kind) const {
@@ -286,6 +288,12 @@ std::string data_json(const Value& data) {
   json::Writer writer(&text, json::Style::kPretty);
   write_value(writer, data);
   return text;
+}
+
+std::string go_time(std::string_view rfc3339) {
+  const size_t t = rfc3339.find('T');
+  if (t == std::string_view::npos || !rfc3339.ends_with('Z')) return std::string(rfc3339);
+  return std::format("{} {} +0000 UTC", rfc3339.substr(0, t), rfc3339.substr(t + 1, rfc3339.size() - t - 2));
 }
 
 Result<std::string> render_data(std::string_view text, const Value& data) {

@@ -41,6 +41,9 @@ const std::map<std::string, gotemplate::Value, std::less<>>& map_in(const gotemp
 // "a,b" of a list of texts.
 std::string joined_in(const gotemplate::Value& data, std::string_view name, std::string_view glue = ",");
 
+// An RFC 3339 time in UTC as Go prints one: "2026-11-21 11:16:05.25 +0000 UTC". Any other text stays as it is.
+std::string go_time(std::string_view rfc3339);
+
 // What -t prints: Go's template `text` of the data.
 Result<std::string> render_data(std::string_view text, const gotemplate::Value& data);
 

@@ -6,9 +6,21 @@ namespace steppe::cli {
 // Kinds: s text, i integer, f float, b boolean, t time, y bytes, a anything, a type's name; before them * pointer,
 // [ list, { map from text.
 constinit const std::string_view kApiTypes = R"(
+ACLAuthMethod: Config=*ACLAuthMethodConfig CreateIndex=i CreateTime=t Default=b MaxTokenTTL=s ModifyIndex=i ModifyTime=t
+  Name=s TokenLocality=s TokenNameFormat=s Type=s
+ACLAuthMethodConfig: AllowedRedirectURIs=[s BoundAudiences=[s BoundIssuer=[s ClaimMappings={s ClockSkewLeeway=s
+  DiscoveryCaPem=[s ExpirationLeeway=s JWKSCACert=s JWKSURL=s JWTValidationPubKeys=[s ListClaimMappings={s
+  NotBeforeLeeway=s OIDCClientAssertion=a OIDCClientID=s OIDCClientSecret=s OIDCDisableUserInfo=b OIDCDiscoveryURL=s
+  OIDCEnablePKCE=b OIDCScopes=[s SigningAlgs=[s VerboseLogging=b
+ACLAuthMethodListStub: CreateIndex=i Default=b ModifyIndex=i Name=s Type=s
+ACLBindingRule: AuthMethod=s BindName=s BindType=s CreateIndex=i CreateTime=t Description=s ID=s ModifyIndex=i
+  ModifyTime=t Selector=s
+ACLBindingRuleListStub: AuthMethod=s CreateIndex=i Description=s ID=s ModifyIndex=i
 ACLPolicy: CreateIndex=i Description=s JobACL=*JobACL ModifyIndex=i Name=s Rules=s
 ACLPolicyListStub: CreateIndex=i Description=s JobACL=*JobACL ModifyIndex=i Name=s
-ACLToken: AccessorID=s CreateIndex=i CreateTime=t ExpirationTTL?=i ExpirationTime?=*t Global=b ModifyIndex=i Name=s
+ACLRole: CreateIndex=i Description=s ID=s ModifyIndex=i Name=s Policies=[*ACLRolePolicyLink
+ACLRolePolicyLink: Name=s
+ACLToken: AccessorID=s CreateIndex=i CreateTime=t ExpirationTTL=s ExpirationTime?=*t Global=b ModifyIndex=i Name=s
   Policies=[s Roles=[*ACLTokenRoleLink SecretID=s Type=s
 ACLTokenListStub: AccessorID=s CreateIndex=i CreateTime=t ExpirationTime?=*t Global=b ModifyIndex=i Name=s Policies=[s
   Roles=[*ACLTokenRoleLink Type=s

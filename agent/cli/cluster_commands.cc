@@ -155,6 +155,8 @@ io::Task<int> status(Context& context, const Flags& flags) {
   if (*kind == "nodes") co_return co_await node_status(context, flags);
   if (*kind == "evals") co_return co_await eval_status(context, flags);
   if (*kind == "deployment") co_return co_await deployment_status(context, flags);
+  if (*kind == "namespaces") co_return co_await namespace_status(context, flags);
+  if (*kind == "quotas") co_return co_await quota_status(context, flags);
   if (*kind == "node_pools") co_return co_await node_pool_info(context, flags);
   co_return usage(context, std::format("Unable to resolve ID: \"{}\"", id));
 }

@@ -63,7 +63,7 @@ class CommandTest : public testing::Test {
     bodies_.push_back(request.body);
     const auto found = answers_.find(asked_.back());
     http::Response response = found == answers_.end() ? http::Response::text(404, "not found") : http::Response::json(found->second);
-    if (log_ && request.path.contains("/logs")) response = http::Response::text(200, log_(request));
+    if (log_ && (request.path.contains("/logs") || request.path.contains("/readat/"))) response = http::Response::text(200, log_(request));
     if (!next_token_.empty()) response.headers.emplace_back("X-Nomad-NextToken", next_token_);
     static_cast<void>(co_await writer.send(std::move(response)));
   }
@@ -247,8 +247,8 @@ Status      = successful
 Description = Deployment completed successfully
 
 Deployed
-Task Group  Desired  Placed  Healthy  Unhealthy  Progress Deadline
-g           2        2       2        0          N/A
+Task Group  Desired  Placed  Healthy  Unhealthy
+g           2        2       2        0
 )");
 }
 
@@ -385,6 +385,140 @@ TEST_F(CommandTest, ShowsAHostsStatisticsWhenAsked) {
   EXPECT_EQ(run({"node", "status", "-stats", kSomeId}), 0);
   EXPECT_TRUE(said().contains("CPU Stats\nCPU    = cpu0\nUser   = 12.50%\n")) << said();
   EXPECT_TRUE(said().contains("Memory Stats\nTotal     = 1.0 KiB\n")) << said();
+}
+
+TEST_F(CommandTest, ValidatesAJobWithoutAnAgent) {
+  type(R"(job "j" {
+    group "g" {
+      task "t" { driver = "exec" }
+    }
+  })");
+  EXPECT_EQ(run({"job", "validate", "-"}, "no..name"), 0) << said();
+  EXPECT_TRUE(said().starts_with("Driver configuration not validated")) << said();
+  type(R"(job "j" {
+    group "g" {
+      task "t" {}
+    }
+  })");
+  EXPECT_EQ(run({"job", "validate", "-"}, "no..name"), 1);
+  EXPECT_TRUE(said().contains("Missing task driver")) << said();
+}
+
+TEST_F(CommandTest, APlanNamesTheNamespaceThatItWasMadeIn) {
+  answers_ = {{"PUT /v1/job/j/plan", R"({"JobModifyIndex":4,"Diff":{"Type":"None"}})"}};
+  type(R"({"ID":"j"})");
+  EXPECT_EQ(run({"job", "plan", "-namespace", "shop", "-json", "-"}), 0);
+  EXPECT_TRUE(said().contains("\nsteppe job run -check-index 4 -namespace=shop -json -\n")) << said();
+}
+
+TEST_F(CommandTest, WaitsForADispatchedJobWhenAsked) {
+  answers_ = {{"GET /v1/jobs", kJobs},
+              {"PUT /v1/job/web-prod/dispatch", R"({"DispatchedJobID":"child","EvalID":"e"})"},
+              {"GET /v1/evaluation/e", R"({"ID":"e","Status":"complete"})"},
+              {"GET /v1/evaluation/e/allocations", "[]"},
+              {"GET /v1/job/child", R"({"Status":"dead"})"},
+              {"GET /v1/job/child/summary", R"({"Summary":{"g":{"Failed":1}}})"}};
+  EXPECT_EQ(run({"job", "dispatch", "web-prod"}), 0);
+  EXPECT_EQ(run({"job", "dispatch", "-wait", "web-prod"}), 2);
+  answers_["GET /v1/job/child/summary"] = R"({"Summary":{"g":{"Complete":1}}})";
+  EXPECT_EQ(run({"job", "dispatch", "-wait", "web-prod"}), 0);
+}
+
+TEST_F(CommandTest, RestartsAJobInBatches) {
+  answers_ = {{"GET /v1/jobs", kJobs},
+              {"GET /v1/job/web-prod/deployment", "null"},
+              {"GET /v1/job/web-prod/allocations",
+               R"([{"ID":"a","TaskGroup":"g","ClientStatus":"running"},{"ID":"b","TaskGroup":"g","ClientStatus":"running"},
+                   {"ID":"c","TaskGroup":"g","ClientStatus":"running"}])"},
+              {"PUT /v1/client/allocation/a/restart", ""},
+              {"PUT /v1/client/allocation/b/restart", ""}};
+  EXPECT_EQ(run({"job", "restart", "-yes", "-batch-size=2", "-batch-wait=1ms", "web-prod"}), 1);
+  EXPECT_EQ(timeless(said()), R"x(==> T: Restarting 3 allocations
+==> T: Restarting 1st batch of 2 allocations
+    T: Restarting running tasks in allocation "a" for group "g"
+    T: Restarting running tasks in allocation "b" for group "g"
+==> T: Waiting 1ms before restarting the next batch
+==> T: Restarting 2nd batch of 1 allocations
+    T: Restarting running tasks in allocation "c" for group "g"
+==> T: Job restart finished with errors
+1 error occurred while restarting job:
+* Error restarting allocation "c": Unexpected response code: 404 (not found)
+)x");
+}
+
+TEST_F(CommandTest, ShowsAJobsActionsAndWhenItsAllocationsAreEnded) {
+  answers_ = {{"GET /v1/jobs", kJobs},
+              {"GET /v1/job/web-prod", R"({"Type":"batch","DispatchIdempotencyToken":"once","TaskGroups":[
+                 {"Name":"g","MaxRunDuration":60000000000,"Tasks":[{"Name":"t","Actions":[{"Name":"flush"}]}]}]})"},
+              {"GET /v1/job/web-prod/summary", "{}"},
+              {"GET /v1/job/web-prod/deployment", "null"},
+              {"GET /v1/job/web-prod/allocations", R"([{"ID":"a","TaskGroup":"g","CreateTime":1000000000}])"},
+              {"GET /v1/job/web-prod/evaluations", "[]"}};
+  EXPECT_EQ(run({"job", "status", "-verbose", "web-prod"}), 0);
+  EXPECT_TRUE(said().contains("Idempotency Token = once\n")) << said();
+  EXPECT_TRUE(said().contains("\nActions\nAction Name  Task Group  Task\nflush        g           t\n")) << said();
+  EXPECT_TRUE(said().contains("  Max Run Deadline\n")) << said();
+  EXPECT_TRUE(said().ends_with("  1970-01-01T00:01:01Z\n")) << said();
+}
+
+TEST_F(CommandTest, FollowsAFileUntilItIsGone) {
+  answers_ = {{"GET /v1/allocations", std::format(R"([{{"ID":"{}"}}])", kSomeId)}};
+  std::string file = "1\n";
+  std::vector<std::string> later{"new\n", "1\n2\n3\n"};
+  const std::string stat = std::format("GET /v1/client/fs/stat/{}", kSomeId);
+  answers_[stat] = R"({"Size":2})";
+  // The file changes behind each read; the second time it is replaced.
+  log_ = [&](const http::Request& request) {
+    std::string piece = file.substr(std::stoul(request.query.value("offset")));
+    if (later.empty()) {
+      answers_.erase(stat);
+      return piece;
+    }
+    file = later.back();
+    later.pop_back();
+    answers_[stat] = std::format(R"({{"Size":{}}})", file.size());
+    return piece;
+  };
+  EXPECT_EQ(run({"alloc", "fs", "-f", kSomeId, "file"}), 1);
+  EXPECT_TRUE(said().starts_with("1\n2\n3\nnew\nError tailing file: ")) << said();
+}
+
+TEST_F(CommandTest, ShowsATokensTimesAsGoDoesAndWarnsOfAPolicyThatIsNone) {
+  answers_ = {{"PUT /v1/acl/token", R"({"Type":"client","CreateTime":"2026-11-21T11:16:05.25Z"})"}};
+  EXPECT_EQ(run({"acl", "token", "create", "-policy", "raed"}), 0);
+  EXPECT_TRUE(said().starts_with("Error fetching info on raed policy: ")) << said();
+  EXPECT_TRUE(said().contains("Create Time  = 2026-11-21 11:16:05.25 +0000 UTC\nExpiry Time  = <none>\n")) << said();
+  EXPECT_EQ(run({"acl", "token", "create", "-t", "{{.CreateTime}}"}), 0);
+  EXPECT_TRUE(said().ends_with("\n2026-11-21 11:16:05.25 +0000 UTC\n")) << said();
+}
+
+TEST_F(CommandTest, NamesTheFlagThatIsMissing) {
+  answers_ = {{"GET /v1/acl/role/r", R"({"Name":"dev","Policies":[{"Name":"p"}]})"}};
+  const std::vector<std::pair<std::vector<std::string>, std::string>> cases{
+      {{"acl", "role", "create", "-policy=p"}, "ACL role name must be specified using the -name flag"},
+      {{"acl", "role", "update", "r"}, "Please provide at least one flag to update the ACL role"},
+      {{"acl", "role", "update", "-no-merge", "-name=x", "r"}, "At least one policy name must be specified"},
+      {{"acl", "auth-method", "create", "-name=m"}, "Token locality must be set to either 'local' or 'global'"},
+      {{"acl", "binding-rule", "create", "-auth-method=m"}, "ACL binding rule bind type must be specified"},
+      {{"acl", "policy", "apply", "-job=j", "p", "/dev/null"}, "-namespace is required if -job is set"},
+      {{"acl", "token", "create", "secret.txt"}, "A SecretID file path was provided but -accessor was not set"},
+      {{"var", "list", "-out=go-template"}, "A template must be supplied using '-template'"},
+      {{"var", "put", "-in=yaml", "a", "k=v"}, R"(Invalid value for "-in")"}};
+  for (const auto& [words, text] : cases) {
+    const size_t before = said().size();
+    EXPECT_EQ(run(words), 1) << text;
+    EXPECT_TRUE(said().substr(before).starts_with(text)) << said().substr(before);
+  }
+  EXPECT_TRUE(std::ranges::all_of(asked_, [](const std::string& request) { return request.starts_with("GET "); }));
+}
+
+TEST_F(CommandTest, AVariablesPageNamesTheNextOneAndOddKeysAreWarnedOf) {
+  answers_ = {{"GET /v1/vars", R"([{"Path":"a"}])"}, {"PUT /v1/var/a", R"({"Path":"a"})"}};
+  EXPECT_EQ(run({"var", "put", "-out=none", "a", "db.host=x", "plain_1=y"}), 0);
+  EXPECT_TRUE(said().starts_with("Variable Warnings:\n1 warning:\n\n* \"db.host\" contains characters [\".\"]")) << said();
+  next_token_ = "default.b";
+  EXPECT_EQ(run({"var", "list", "-out=json", "-per-page=1"}), 0);
+  EXPECT_TRUE(said().contains(R"("NextToken": "default.b")")) << said();
 }
 
 }  // namespace

@@ -34,17 +34,18 @@ io::Task<int> set_pause(Context& context, const Flags& flags, bool pause) {
   if (!put.ok()) co_return fail(context, pause ? "pausing deployment" : "resuming deployment", put.error());
   context.ui().line(std::format("Deployment \"{}\" {}", *id, pause ? "paused" : "resumed"));
   if (pause) co_return 0;
+  if (!flags.on("detach") && !reply.eval_id().empty()) context.ui().line();
   co_return co_await follow_deployment(context, flags, reply.eval_id());
 }
 
-io::Task<int> promote(Context& context, const Flags& flags, std::string id) {
+io::Task<int> promote(Context& context, const Flags& flags, std::string id, std::string doing) {
   schema::DeploymentPromoteRequest request;
   request.set_deployment_id(id);
   for (const std::string& group : flags.list("group")) request.add_groups(group);
   request.set_all(request.groups().empty());
   schema::DeploymentUpdateReply reply;
   Result<> put = co_await context.put_into("/v1/deployment/promote/" + id, {}, request, &reply);
-  if (!put.ok()) co_return fail(context, "promoting deployment", put.error());
+  if (!put.ok()) co_return fail(context, doing, put.error());
   co_return co_await follow_deployment(context, flags, reply.eval_id());
 }
 
@@ -61,15 +62,16 @@ io::Task<int> deployment_fail(Context& context, const Flags& flags) {
   schema::DeploymentUpdateReply reply;
   Result<> put = co_await context.put_into("/v1/deployment/fail/" + *id, {}, request, &reply);
   if (!put.ok()) co_return fail(context, "failing deployment", put.error());
-  context.ui().line(std::format("Deployment \"{}\" failed", *id));
-  if (reply.has_reverted_job_version()) context.ui().line(std::format("Auto-reverted to job version {}", reply.reverted_job_version()));
+  const std::string reverted = reply.has_reverted_job_version() ? std::format(". Auto-reverted to job version {}.", reply.reverted_job_version()) : "";
+  context.ui().line(std::format("Deployment \"{}\" failed{}", *id, reverted));
+  if (!flags.on("detach") && !reply.eval_id().empty()) context.ui().line();
   co_return co_await follow_deployment(context, flags, reply.eval_id());
 }
 
 io::Task<int> deployment_promote(Context& context, const Flags& flags) {
   Result<std::string> id = co_await deployment_of(context, flags);
   if (!id.ok()) co_return usage(context, id.error().message());
-  co_return co_await promote(context, flags, *id);
+  co_return co_await promote(context, flags, *id, "promoting deployment");
 }
 
 io::Task<int> job_promote(Context& context, const Flags& flags) {
@@ -79,7 +81,7 @@ io::Task<int> job_promote(Context& context, const Flags& flags) {
   Result<std::optional<schema::Deployment>> latest = co_await latest_deployment(context, *name);
   if (!latest.ok()) co_return fail(context, "retrieving the job's deployment", latest.error());
   if (!*latest) co_return usage(context, std::format("Job \"{}\" has no deployment to promote", name->id));
-  co_return co_await promote(context, flags, (*latest)->id());
+  co_return co_await promote(context, flags, (*latest)->id(), std::format("promoting deployment \"{}\" for job \"{}\"", (*latest)->id(), name->id));
 }
 
 }  // namespace steppe::cli

@@ -44,7 +44,7 @@ io::Task<int> stop_one(Context& context, const Flags& flags, std::string id) {
   query.add("no_shutdown_delay", flags.on("no-shutdown-delay") ? "true" : "false");
   if (flags.given("eval-priority")) query.add("eval_priority", flags.text("eval-priority"));
   Result<http::Response> response = co_await context.request("DELETE", job_path(*name), std::move(query));
-  if (!response.ok()) co_return fail(context, std::format("deregistering job with id {}", name->id), response.error());
+  if (!response.ok()) co_return fail(context, std::format("deregistering job with id {} err", name->id), response.error());
   schema::JobDeregisterReply reply;
   if (Result<> read = read_answer(response->body, &reply); !read.ok()) co_return fail(context, "reading the answer", read.error());
   co_return co_await follow(context, flags, reply.eval_id(), "");
@@ -83,6 +83,8 @@ io::Task<int> job_start(Context& context, const Flags& flags) {
   schema::JobRegisterReply reply;
   Result<> put = co_await context.put_into("/v1/jobs", in_space(name->space), request, &reply);
   if (!put.ok()) co_return fail(context, std::format("starting job with id {}", name->id), put.error());
+  if (reply.eval_id().empty()) context.ui().line("Job start successful");
+  if (const std::string next = show_next_launch(job, context.now_ns()); !next.empty()) context.ui().line("Approximate next launch time: " + next);
   co_return co_await follow(context, flags, reply.eval_id(), "Job start successful\nEvaluation ID: ");
 }
 

@@ -1,16 +1,21 @@
+#include <algorithm>
 #include <format>
 
 #include "agent/cli/commands.h"
 #include "agent/cli/exec_session.h"
+#include "agent/cli/show.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
+#include "agent/schema/job.pb.h"
 #include "init/io/path_file.h"
+#include "init/io/wait.h"
 
 namespace steppe::cli {
 
 namespace {
 
 constexpr Bytes kLongestPayload = Bytes::mib(1);  // the server takes less, and says how much
+constexpr Duration kJobLook = std::chrono::milliseconds(500);
 
 // key=value, one a flag.
 Result<> read_meta(const Flags& flags, schema::JobDispatchRequest& request) {
@@ -20,6 +25,23 @@ Result<> read_meta(const Flags& flags, schema::JobDispatchRequest& request) {
     (*request.mutable_meta())[item.substr(0, equals)] = item.substr(equals + 1);
   }
   return {};
+}
+
+// Until the job is dead: 0, or 2 when an allocation of it failed.
+io::Task<int> await_end(Context& context, JobName name) {
+  const std::string path = "/v1/job/" + http::percent_encode(name.id);
+  while (true) {
+    schema::Job job;
+    const Result<> got = co_await context.get_into(path, in_space(name.space), &job);
+    if (!got.ok()) co_return fail(context, "querying job", got.error());
+    if (job.status() == "dead") break;
+    static_cast<void>(co_await io::sleep_for(context.loop(), kJobLook, {}));
+  }
+  schema::JobSummary summary;
+  const Result<> got = co_await context.get_into(path + "/summary", in_space(name.space), &summary);
+  if (!got.ok()) co_return fail(context, "querying job summary", got.error());
+  context.ui().line("\n" + context.ui().bold("Summary") + "\n" + show_summary(summary));
+  co_return std::ranges::any_of(summary.summary(), [](const auto& group) { return group.second.failed() > 0; }) ? 2 : 0;
 }
 
 }  // namespace
@@ -60,7 +82,9 @@ io::Task<int> job_dispatch(Context& context, const Flags& flags) {
   context.ui().line(key_values(rows));
   if (flags.on("detach") || reply.eval_id().empty()) co_return 0;
   context.ui().line();
-  co_return co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
+  const int placed = co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
+  if (placed != 0 || !flags.on("wait")) co_return placed;
+  co_return co_await await_end(context, {reply.dispatched_job_id(), name->space});
 }
 
 io::Task<int> job_action(Context& context, const Flags& flags) {

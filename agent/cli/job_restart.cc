@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <format>
 #include <set>
+#include <span>
 
 #include "agent/cli/commands.h"
 #include "agent/cli/terminal.h"
@@ -8,6 +9,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/text.h"
+#include "init/io/scope.h"
 
 namespace steppe::cli {
 
@@ -64,7 +66,14 @@ Result<RestartPlan> read_plan(const Flags& flags) {
   return plan;
 }
 
-// Restarts allocations one after the other, and says what it does.
+// "1st", "12th", "23rd"
+std::string ordinal(size_t number) {
+  static constexpr std::string_view kEndings[] = {"th", "st", "nd", "rd"};
+  const bool plain = number % 10 > 3 || number / 10 % 10 == 1;
+  return std::format("{}{}", number, kEndings[plain ? 0 : number % 10]);
+}
+
+// Restarts allocations, and says what it does.
 class Restarter {
  public:
   Restarter(Context& context, const Flags& flags, const RestartPlan& plan)
@@ -74,12 +83,21 @@ class Restarter {
     context_.ui().line(context_.ui().bold(std::format("==> {}: {}", date(context_.now_ns()), text)));
   }
 
-  io::Task<Result<>> one(const schema::AllocListStub& alloc) {
-    if (flags_.on("reschedule")) return replace(alloc);
-    return restart(alloc);
+  // All at once. What failed is added to `errors`.
+  io::Task<void> batch(std::span<const schema::AllocListStub> allocs, std::vector<std::string>& errors) {
+    io::Scope scope(context_.loop());
+    for (const schema::AllocListStub& alloc : allocs) scope.spawn(one(alloc, errors));
+    co_await scope.join();
   }
 
  private:
+  io::Task<void> one(const schema::AllocListStub& alloc, std::vector<std::string>& errors) {
+    io::Task<Result<>> work = flags_.on("reschedule") ? replace(alloc) : restart(alloc);
+    const Result<> done = co_await std::move(work);
+    if (done.ok()) co_return;
+    errors.push_back(std::format("Error restarting allocation {}: {}", name(alloc.id()), done.error().message()));
+  }
+
   void tell(std::string_view text) { context_.ui().line(std::format("    {}: {}", date(context_.now_ns()), text)); }
   std::string name(const std::string& id) const { return std::format("\"{}\"", short_id(id, flags_.on("verbose"))); }
 
@@ -187,34 +205,40 @@ io::Task<int> job_restart(Context& context, const Flags& flags) {
   Restarter restarter(context, flags, *plan);
   restarter.head(std::format("Restarting {} allocation{}", allocs->size(), allocs->size() == 1 ? "" : "s"));
   std::vector<std::string> errors;
-  for (size_t i = 0; i < allocs->size(); ++i) {
+  for (size_t at = 0; at < allocs->size(); at += plan->batch_size) {
     const Result<std::optional<schema::Deployment>> latest = co_await latest_deployment(context, *name);
     if (latest.ok() && *latest && (*latest)->status() == "running") {
-      co_return usage(context,
-                      std::format("Error restarting job: deployment {} is active", short_id((*latest)->id(), false)));
+      errors.push_back(std::format(R"(Deployment "{}" is "running")", short_id((*latest)->id(), flags.on("verbose"))));
+      break;
     }
-    const Result<> done = co_await restarter.one((*allocs)[i]);
-    if (!done.ok()) {
-      errors.emplace_back(done.error().message());
-      context.ui().error("    " + errors.back());
-      if (!plan->ask_on_error || !co_await may_go_on(context, flags, "Proceed with the next allocation?")) {
-        restarter.head("Stopping job restart due to error");
-        break;
-      }
+    const auto batch = std::span(*allocs).subspan(at, std::min(plan->batch_size, allocs->size() - at));
+    if (plan->batch_size > 1)
+      restarter.head(
+          std::format("Restarting {} batch of {} allocations", ordinal(at / plan->batch_size + 1), batch.size()));
+    const size_t known = errors.size();
+    co_await restarter.batch(batch, errors);
+    if (at + batch.size() == allocs->size()) break;
+    for (size_t i = known; i < errors.size() && plan->ask_on_error; ++i) usage(context, errors[i]);
+    if (errors.size() > known &&
+        (!plan->ask_on_error ||
+         !co_await may_go_on(context, flags, "Ignore the errors above and proceed with the next batch?"))) {
+      restarter.head("Stopping job restart due to error");
+      break;
     }
-    const bool batch_ends = (i + 1) % plan->batch_size == 0 && i + 1 < allocs->size();
-    if (batch_ends && plan->wait_for_yes && !co_await may_go_on(context, flags, "Proceed with the next batch?")) {
+    if (errors.size() == known && plan->wait_for_yes &&
+        !co_await may_go_on(context, flags, "Proceed with the next batch?")) {
       restarter.head("Job restart canceled");
-      co_return 0;
+      co_return errors.empty() ? 0 : 1;
     }
-    if (batch_ends && plan->batch_wait > Duration::zero()) {
+    if (plan->batch_wait > Duration::zero()) {
+      restarter.head(std::format("Waiting {} before restarting the next batch", format_duration(plan->batch_wait)));
       static_cast<void>(co_await io::sleep_for(context.loop(), plan->batch_wait, {}));
     }
   }
   if (!errors.empty()) {
     restarter.head("Job restart finished with errors");
-    co_return usage(context, std::format("\n{} error(s) occurred while restarting job:\n* {}", errors.size(),
-                                         join(errors, "\n* ")));
+    co_return usage(context, std::format("\n{} error{} occurred while restarting job:\n* {}", errors.size(),
+                                         errors.size() == 1 ? "" : "s", join(errors, "\n* ")));
   }
   restarter.head("Job restart finished");
   context.ui().line("\nJob restarted successfully!");

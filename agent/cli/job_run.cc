@@ -8,6 +8,8 @@
 #include "agent/cli/job_file.h"
 #include "agent/cli/show.h"
 #include "agent/jobspec/parse.h"
+#include "agent/model/canonicalize.h"
+#include "agent/model/validate.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -42,6 +44,24 @@ int print_job_file(Context& context, const schema::Job& job) {
   }
   context.ui().line(data_json(gotemplate::Record{.type = "", .fields = {{"Job", std::move(shown)}}}));
   return 0;
+}
+
+// By the agent, or where none answers by the rules that need no cluster: files are checked where there is none, too.
+io::Task<Result<schema::JobValidateReply>> judge_job(Context& context, schema::JobValidateRequest request) {
+  const std::string body = schema::write_json(request, {.redact = false});
+  const Result<http::Response> answer = co_await context.exchange("PUT", "/v1/validate/job", in_space(request.job().namespace_()), body);
+  schema::JobValidateReply reply;
+  if (answer.ok()) {
+    if (answer->status != 200) co_return refusal(*answer);
+    STEPPE_CO_TRY_VOID(read_answer(answer->body, &reply));
+    co_return reply;
+  }
+  context.ui().line(context.ui().yellow("Driver configuration not validated since connection to Nomad agent couldn't be established.") + "\n");
+  model::canonicalize(request.mutable_job());
+  const model::Verdict verdict = model::validate(request.job());
+  reply.set_error(verdict.error_text());
+  reply.set_warnings(verdict.warning_text());
+  co_return reply;
 }
 
 }  // namespace
@@ -103,9 +123,9 @@ io::Task<int> job_validate(Context& context, const Flags& flags) {
   Result<JobFile> file = read_job_file(context, flags, flags.words()[0], request.mutable_job());
   if (!file.ok()) co_return fail(context, "getting job struct", file.error());
   warn_of(context, "Job file warnings:", file->warnings);
-  schema::JobValidateReply reply;
-  Result<> put = co_await context.put_into("/v1/validate/job", in_space(request.job().namespace_()), request, &reply);
-  if (!put.ok()) co_return fail(context, "validating job", put.error());
+  const Result<schema::JobValidateReply> judged = co_await judge_job(context, std::move(request));
+  if (!judged.ok()) co_return fail(context, "validating job", judged.error());
+  const schema::JobValidateReply& reply = *judged;
   if (!reply.error().empty() || reply.validation_errors_size() > 0) {
     context.ui().error(context.ui().bold("Job validation errors:"));
     if (!reply.error().empty()) co_return usage(context, reply.error());
@@ -130,7 +150,7 @@ std::string shell_quoted(const std::string& text) {
 // The flags that a job's meaning depends on, as a shell reads them.
 std::string variable_flags(const Flags& flags) {
   std::string out;
-  for (const std::string_view name : {"var", "var-file"}) {
+  for (const std::string_view name : {"var", "var-file", "namespace", "region", "hcl2-strict"}) {
     for (const std::string& value : flags.list(name)) out += std::format(" -{}={}", name, shell_quoted(value));
   }
   return out + (flags.on("json") ? " -json" : "");

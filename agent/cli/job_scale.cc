@@ -84,7 +84,9 @@ io::Task<int> job_scale(Context& context, const Flags& flags) {
   if (group.empty() && status->task_groups_size() > 1) {
     co_return usage(context, "Group name required");
   }
-  if (group.empty()) group = status->task_groups().begin()->first;
+  if (group.empty() && !status->task_groups().empty()) group = status->task_groups().begin()->first;
+  if (!status->task_groups().contains(group))
+    co_return usage(context, std::format("Group {} not found within job", group));
   schema::JobScaleRequest request;
   request.set_count(*count);
   (*request.mutable_target())["Job"] = name->id;

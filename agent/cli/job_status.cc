@@ -19,6 +19,9 @@ std::string status_of(const schema::Job& job) {
   return job.status();
 }
 
+// A periodic job that is parameterized too launches nothing itself: those that are dispatched from it do.
+bool launches(const schema::Job& job) { return job.has_periodic() && (!job.has_parameterized_job() || job.dispatched()); }
+
 struct JobStatus {
   schema::JobSummary summary;
   schema::JobAllocationsReply allocs;
@@ -92,7 +95,9 @@ void show_basics(Context& context, const schema::Job& job) {
                         {"Status", status_of(job)},
                         {"Periodic", show_flag(job.has_periodic())},
                         {"Parameterized", show_flag(job.has_parameterized_job() && !job.dispatched())}};
-  if (const std::string next = show_next_launch(job, context.now_ns()); !next.empty()) rows.push_back({"Next Periodic Launch", next});
+  if (!job.dispatch_idempotency_token().empty()) rows.push_back({"Idempotency Token", job.dispatch_idempotency_token()});
+  if (launches(job) && job.stop()) rows.push_back({"Next Periodic Launch", "none (job stopped)"});
+  if (const std::string next = show_next_launch(job, context.now_ns()); launches(job) && !next.empty()) rows.push_back({"Next Periodic Launch", next});
   context.ui().line(key_values(rows));
 }
 
@@ -132,19 +137,29 @@ void show_next_attempts(Context& context, const JobStatus& status, bool verbose)
   if (rows.size() > 1) context.ui().line("\n" + context.ui().bold("Future Rescheduling Attempts") + "\n" + table(rows));
 }
 
+void show_actions(Context& context, const schema::Job& job) {
+  std::vector<Row> rows{{"Action Name", "Task Group", "Task"}};
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      for (const schema::Action& action : task.actions()) rows.push_back({action.name(), group.name(), task.name()});
+    }
+  }
+  if (rows.size() > 1) context.ui().line("\n" + context.ui().bold("Actions") + "\n" + table(rows));
+}
+
 // Periodic and parameterized jobs show their children in place of allocations.
 io::Task<int> show_children(Context& context, const schema::Job& job, const schema::JobSummary& summary) {
-  if (!job.has_periodic()) {
+  if (!launches(job)) {
     const schema::ParameterizedJobConfig& takes = job.parameterized_job();
     const auto names = [](const auto& list) { return join({list.begin(), list.end()}, ", "); };
     context.ui().line("\n" + context.ui().bold("Parameterized Job") + "\n" +
                       key_values({{"Payload", takes.payload()}, {"Required Metadata", names(takes.meta_required())}, {"Optional Metadata", names(takes.meta_optional())}}));
   }
-  context.ui().line(std::format("\n{}\n{}", context.ui().bold(job.has_periodic() ? "Children Job Summary" : "Parameterized Job Summary"),
+  context.ui().line(std::format("\n{}\n{}", context.ui().bold(launches(job) ? "Children Job Summary" : "Parameterized Job Summary"),
                                 table({{"Pending", "Running", "Dead"},
                                        {std::to_string(summary.children().pending()), std::to_string(summary.children().running()), std::to_string(summary.children().dead())}})));
   http::Query query = in_space(job.namespace_());
-  query.add("prefix", job.id() + (job.has_periodic() ? "/periodic-" : "/dispatch-"));
+  query.add("prefix", job.id() + (launches(job) ? "/periodic-" : "/dispatch-"));
   schema::JobListReply children;
   Result<> got = co_await context.get_into("/v1/jobs", std::move(query), &children, "Jobs");
   if (!got.ok()) co_return fail(context, "querying the job's launches", got.error());
@@ -153,10 +168,10 @@ io::Task<int> show_children(Context& context, const schema::Job& job, const sche
     if (child.parent_id() == job.id()) rows.push_back({child.id(), child.status()});
   }
   if (rows.size() == 1) {
-    context.ui().line(job.has_periodic() ? "\nNo instances of periodic job found" : "\nNo dispatched instances of parameterized job found");
+    context.ui().line(launches(job) ? "\nNo instances of periodic job found" : "\nNo dispatched instances of parameterized job found");
     co_return 0;
   }
-  context.ui().line(std::format("\n{}\n{}", context.ui().bold(job.has_periodic() ? "Previously Launched Jobs" : "Dispatched Jobs"), table(rows)));
+  context.ui().line(std::format("\n{}\n{}", context.ui().bold(launches(job) ? "Previously Launched Jobs" : "Dispatched Jobs"), table(rows)));
   co_return 0;
 }
 
@@ -184,7 +199,8 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
   show_failures(context, status->evals);
   show_next_attempts(context, *status, verbose);
   if (status->deployment) context.ui().line("\n" + context.ui().bold("Latest Deployment") + "\n" + show_deployment(*status->deployment, verbose));
-  context.ui().line("\n" + context.ui().bold("Allocations") + "\n" + show_allocs(status->allocs.allocations(), context.now_ns(), verbose));
+  show_actions(context, job);
+  context.ui().line("\n" + context.ui().bold("Allocations") + "\n" + show_allocs(status->allocs.allocations(), context.now_ns(), verbose, false, &job));
   co_return 0;
 }
 

@@ -57,7 +57,7 @@ io::Task<Result<std::string>> find_alloc(Context& context, std::string prefix) {
   query.add("prefix", even_prefix(prefix));
   query.add("namespace", context.options().space.empty() ? "*" : context.options().space);
   schema::AllocListReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocations", std::move(query), &reply, "Allocations"));
+  STEPPE_CO_TRY_VOID((co_await context.get_into("/v1/allocations", std::move(query), &reply, "Allocations")).wrap("Error querying allocation"));
   std::vector<Row> rows{{"ID", "Node ID", "Task Group", "Version", "Desired", "Status"}};
   std::string id;
   for (const schema::AllocListStub& stub : reply.allocations()) {
@@ -120,7 +120,7 @@ io::Task<Result<std::string>> find_eval(Context& context, std::string prefix) {
   query.add("prefix", even_prefix(prefix));
   query.add("namespace", context.options().space.empty() ? "*" : context.options().space);
   schema::EvalListReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/evaluations", std::move(query), &reply, "Evaluations"));
+  STEPPE_CO_TRY_VOID((co_await context.get_into("/v1/evaluations", std::move(query), &reply, "Evaluations")).wrap("Error querying evaluation"));
   std::vector<Row> rows{{"ID", "Priority", "Triggered By", "Status", "Placement Failures"}};
   std::string id;
   for (const schema::Evaluation& eval : reply.evaluations()) {
@@ -136,12 +136,13 @@ io::Task<Result<std::string>> find_eval(Context& context, std::string prefix) {
 io::Task<Result<std::string>> find_deployment(Context& context, std::string prefix) {
   if (prefix.size() < 2) co_return Error(Code::kInvalid, "Deployment ID must contain at least two characters.");
   prefix = lower(prefix);
-  if (!may_begin_an_id(prefix)) co_return nothing("deployment(s)", prefix);
+  const Error none(Code::kNotFound, std::format("Error retrieving deployment: Deployment ID \"{}\" matched no deployments", prefix));
+  if (!may_begin_an_id(prefix)) co_return none;
   http::Query query;
   query.add("prefix", even_prefix(prefix));
   query.add("namespace", context.options().space.empty() ? "*" : context.options().space);
   schema::DeploymentListReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/deployments", std::move(query), &reply, "Deployments"));
+  STEPPE_CO_TRY_VOID((co_await context.get_into("/v1/deployments", std::move(query), &reply, "Deployments")).wrap("Error retrieving deployment"));
   std::vector<Row> rows{{"ID", "Job ID", "Job Version", "Status", "Description"}};
   std::string id;
   for (const schema::Deployment& deployment : reply.deployments()) {
@@ -149,7 +150,7 @@ io::Task<Result<std::string>> find_deployment(Context& context, std::string pref
     id = deployment.id();
     rows.push_back({short_id(deployment.id(), false), deployment.job_id(), std::to_string(deployment.job_version()), deployment.status(), deployment.status_description()});
   }
-  if (rows.size() == 1) co_return nothing("deployment(s)", prefix);
+  if (rows.size() == 1) co_return none;
   if (rows.size() > 2) co_return several("deployments", rows);
   co_return id;
 }
@@ -160,11 +161,11 @@ io::Task<Result<JobName>> find_job(Context& context, std::string prefix, std::st
   query.add("prefix", prefix);
   if (context.options().space.empty()) query.add("namespace", "*");
   schema::JobListReply reply;
-  const Result<> listed = co_await context.get_into("/v1/jobs", std::move(query), &reply, "Jobs");
+  Result<> listed = co_await context.get_into("/v1/jobs", std::move(query), &reply, "Jobs");
   // A token may be allowed to act on jobs and not to list them: then the word is the whole id.
   const bool unlisted = !listed.ok() && listed.error().message().ends_with("403 (Permission denied)");
   if (unlisted && context.options().space != "*") co_return JobName{prefix, context.options().space};
-  STEPPE_CO_TRY_VOID(listed);
+  STEPPE_CO_TRY_VOID(std::move(listed).wrap(std::format("Error querying job prefix \"{}\"", prefix)));
   const auto name_of = [](const schema::JobListStub& stub) { return JobName{stub.id(), stub.namespace_()}; };
   if (std::ranges::count(reply.jobs(), prefix, &schema::JobListStub::id) == 1) co_return name_of(*std::ranges::find(reply.jobs(), prefix, &schema::JobListStub::id));
   if (reply.jobs().empty()) co_return Error(Code::kNotFound, std::format("No job(s) with prefix or ID \"{}\" found", prefix));

@@ -107,6 +107,7 @@ io::Task<int> namespace_status(Context& context, const Flags& flags) {
 io::Task<int> namespace_inspect(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <namespace>");
   const Result<gotemplate::Value> space = co_await find_space(context, flags.words()[0]);
+  if (!space.ok() && space.error().message().starts_with("Prefix")) co_return usage(context, space.error().message());
   if (!space.ok()) co_return fail(context, "retrieving namespaces", space.error());
   co_return print_value(context, *space);
 }

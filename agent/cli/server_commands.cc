@@ -141,9 +141,7 @@ io::Task<int> autopilot_health(Context& context, const Flags& flags) {
       const gotemplate::Value& value = field(server, column);
       row.push_back(value.text() == nullptr ? data_json(value) : *value.text());
     }
-    std::string& since = row.back();  // as Go prints a time
-    if (const size_t t = since.find('T'); t != std::string::npos && since.ends_with('Z'))
-      since = std::format("{} {} +0000 UTC", since.substr(0, t), since.substr(t + 1, since.size() - t - 2));
+    row.back() = go_time(row.back());
     rows.push_back(std::move(row));
   }
   context.ui().line(table(rows));

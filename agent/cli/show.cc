@@ -35,6 +35,13 @@ std::string show_next_launch(const schema::Job& job, int64_t now_ns) {
   return std::format("{} ({} from now)", date((*next)->unix_ns), format_duration(std::chrono::seconds(seconds)));
 }
 
+std::string show_run_deadline(const schema::Job& job, std::string_view group, int64_t created_ns, int64_t now_ns, bool verbose) {
+  const auto found = std::ranges::find(job.task_groups(), group, &schema::TaskGroup::name);
+  if (found == job.task_groups().end() || found->max_run_duration() <= 0 || created_ns <= 0) return {};
+  const int64_t end = created_ns + std::min(found->max_run_duration(), INT64_MAX - created_ns);
+  return verbose || end <= now_ns ? age(end, now_ns, verbose) : time_left(end, now_ns);
+}
+
 std::string show_metric(const schema::AllocMetric& metric, bool scores, std::string_view indent) {
   std::vector<std::string> lines;
   const auto add = [&](std::string text) { lines.push_back(std::string(indent) + "* " + std::move(text)); };
@@ -71,11 +78,14 @@ std::string failed_group(std::string_view group, const schema::AllocMetric& metr
   return std::format("Task Group \"{}\" (failed to place {} allocation{}):", group, count, count == 1 ? "" : "s");
 }
 
-std::string show_allocs(const google::protobuf::RepeatedPtrField<schema::AllocListStub>& stubs, int64_t now_ns, bool verbose, bool whole_ids) {
+std::string show_allocs(const google::protobuf::RepeatedPtrField<schema::AllocListStub>& stubs, int64_t now_ns, bool verbose, bool whole_ids, const schema::Job* job) {
   if (stubs.empty()) return "No allocations placed";
   std::vector<Row> rows;
   if (verbose) rows.push_back({"ID", "Eval ID", "Node ID", "Node Name", "Task Group", "Version", "Desired", "Status", "Created", "Modified"});
   else rows.push_back({"ID", "Node ID", "Task Group", "Version", "Desired", "Status", "Created", "Modified"});
+  const auto deadline = [&](const schema::AllocListStub& stub) { return job == nullptr ? "" : show_run_deadline(*job, stub.task_group(), stub.create_time(), now_ns, verbose); };
+  const bool deadlines = std::ranges::any_of(stubs, [&](const schema::AllocListStub& stub) { return !deadline(stub).empty(); });
+  if (deadlines) rows[0].push_back("Max Run Deadline");
   for (const schema::AllocListStub& stub : stubs) {
     Row row{short_id(stub.id(), verbose || whole_ids)};
     if (verbose) row.push_back(stub.eval_id());
@@ -83,6 +93,7 @@ std::string show_allocs(const google::protobuf::RepeatedPtrField<schema::AllocLi
     if (verbose) row.push_back(stub.node_name());
     row.insert(row.end(), {stub.task_group(), std::to_string(stub.job_version()), stub.desired_status(), stub.client_status(),
                            age(stub.create_time(), now_ns, verbose), age(stub.modify_time(), now_ns, verbose)});
+    if (deadlines) row.push_back(deadline(stub));
     rows.push_back(std::move(row));
   }
   return table(rows);
@@ -124,7 +135,9 @@ std::string show_deployment(const schema::Deployment& deployment, bool verbose, 
   if (canaries) head.push_back("Promoted");
   head.push_back("Desired");
   if (canaries) head.push_back("Canaries");
-  head.insert(head.end(), {"Placed", "Healthy", "Unhealthy", "Progress Deadline"});
+  head.insert(head.end(), {"Placed", "Healthy", "Unhealthy"});
+  const bool deadlines = std::ranges::any_of(groups, [](const auto& group) { return group.second.progress_deadline() != 0; });
+  if (deadlines) head.push_back("Progress Deadline");
   std::vector<Row> rows{head};
   for (const auto& [name, state] : groups) {
     Row row{name};
@@ -132,8 +145,8 @@ std::string show_deployment(const schema::Deployment& deployment, bool verbose, 
     if (canaries) row.push_back(state.desired_canaries() == 0 ? "N/A" : state.promoted() ? "true" : "false");
     row.push_back(std::to_string(state.desired_total()));
     if (canaries) row.push_back(std::to_string(state.desired_canaries()));
-    row.insert(row.end(), {std::to_string(state.placed_allocs()), std::to_string(state.healthy_allocs()), std::to_string(state.unhealthy_allocs()),
-                           state.require_progress_by() == 0 ? "N/A" : date(state.require_progress_by())});
+    row.insert(row.end(), {std::to_string(state.placed_allocs()), std::to_string(state.healthy_allocs()), std::to_string(state.unhealthy_allocs())});
+    if (deadlines) row.push_back(state.require_progress_by() == 0 ? "N/A" : date(state.require_progress_by()));
     rows.push_back(std::move(row));
   }
   return out.append("\n\nDeployed\n").append(table(rows));

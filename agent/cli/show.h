@@ -38,8 +38,8 @@ std::string show_metric(const schema::AllocMetric& metric, bool scores, std::str
 // What stands above those reasons: "Task Group "web" (failed to place 2 allocations):".
 std::string failed_group(std::string_view group, const schema::AllocMetric& metric);
 
-// `whole_ids` shows them so without the other columns of `verbose`.
-std::string show_allocs(const google::protobuf::RepeatedPtrField<schema::AllocListStub>& stubs, int64_t now_ns, bool verbose, bool whole_ids = false);
+// `whole_ids` shows them so without the other columns of `verbose`. With their `job`: and when they are ended, where it says.
+std::string show_allocs(const google::protobuf::RepeatedPtrField<schema::AllocListStub>& stubs, int64_t now_ns, bool verbose, bool whole_ids = false, const schema::Job* job = nullptr);
 std::string show_jobs(const google::protobuf::RepeatedPtrField<schema::JobListStub>& stubs, bool with_namespace);
 std::string show_nodes(const google::protobuf::RepeatedPtrField<schema::NodeListStub>& stubs, bool verbose);
 // `with_job` says whose it is, too.
@@ -54,6 +54,9 @@ std::string time_left(int64_t unix_ns, int64_t now_ns);
 
 // When a periodic job is launched next, "2026-11-21T11:20:00Z (27h3m55s from now)"; empty: never, or it is not periodic.
 std::string show_next_launch(const schema::Job& job, int64_t now_ns);
+
+// When an allocation of a group with `max_run_duration` is ended; empty for other groups.
+std::string show_run_deadline(const schema::Job& job, std::string_view group, int64_t created_ns, int64_t now_ns, bool verbose);
 
 class Ui;
 // A diff as `job plan` shows it, coloured by the Ui.

@@ -2,8 +2,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cctype>
 #include <format>
 #include <map>
+#include <set>
 
 #include "agent/cli/commands.h"
 #include "agent/cli/show.h"
@@ -30,7 +32,7 @@ std::string path_of(std::string_view variable) {
 
 std::string as_hcl(const gotemplate::Value& variable) {
   std::string out = std::format(
-      "namespace    = \"{}\"\npath         = \"{}\"\ncreate_index = {}  # Set by server\nmodify_index = {}  # Set by "
+      "\nnamespace    = \"{}\"\npath         = \"{}\"\ncreate_index = {}  # Set by server\nmodify_index = {}  # Set by "
       "server; consulted for check-and-set\ncreate_time  = {}   # Set by server\nmodify_time  = {}   # Set by "
       "server\n\nitems = {{\n",
       text_in(variable, "Namespace"), text_in(variable, "Path"), number_in(variable, "CreateIndex"),
@@ -43,7 +45,7 @@ std::string as_hcl(const gotemplate::Value& variable) {
     json::append_quoted(&quoted, text_in(field(variable, "Items"), key));
     out += std::format("  {:>{}} = {}\n", key, width, quoted);
   }
-  return out + "}";
+  return out + "}\n";
 }
 
 std::string as_table(Context& context, const gotemplate::Value& variable) {
@@ -64,15 +66,19 @@ std::string form_of(const Flags& flags, std::string_view for_people) {
   return flags.text("out", is_terminal(STDOUT_FILENO) ? for_people : "json");
 }
 
-std::string_view misuse_of_out(const Flags& flags, const std::string& form) {
-  static constexpr std::string_view kForms[] = {"go-template", "hcl", "json", "none", "table"};
-  if (!std::ranges::contains(kForms, form))
-    return "Invalid value for \"-out\"; valid values are [go-template, hcl, json, none, table]";
+std::string_view misuse_of_template(const Flags& flags, const std::string& form) {
   if (form == "go-template" && !flags.given("template"))
     return "A template must be supplied using '-template' when using go-template formatting";
   if (form != "go-template" && flags.given("template"))
     return "The '-template' flag is only valid when using 'go-template' formatting";
   return "";
+}
+
+std::string_view misuse_of_out(const Flags& flags, const std::string& form) {
+  static constexpr std::string_view kForms[] = {"go-template", "hcl", "json", "none", "table"};
+  if (!std::ranges::contains(kForms, form))
+    return "Invalid value for \"-out\"; valid values are [go-template, hcl, json, none, table]";
+  return misuse_of_template(flags, form);
 }
 
 int show_variable(Context& context, const Flags& flags, const std::string& form, const std::string& body) {
@@ -133,6 +139,7 @@ io::Task<int> var_list(Context& context, const Flags& flags) {
   static constexpr std::string_view kForms[] = {"go-template", "json", "table", "terse"};
   if (!std::ranges::contains(kForms, form))
     co_return misused(context, "Invalid value for \"-out\"; valid values are [go-template, json, table, terse]");
+  if (const std::string_view wrong = misuse_of_template(flags, form); !wrong.empty()) co_return misused(context, wrong);
   http::Query query;
   if (!flags.words().empty()) query.add("prefix", flags.words()[0]);
   for (const auto& [flag, parameter] :
@@ -143,6 +150,10 @@ io::Task<int> var_list(Context& context, const Flags& flags) {
   const Result<gotemplate::Value> found =
       co_await get_data(context, "/v1/vars", std::move(query), "[*VariableMetadata");
   if (!found.ok()) co_return fail(context, "retrieving vars", found.error());
+  if (form == "json" && flags.given("per-page")) {
+    const gotemplate::Record meta{.type = "", .fields = {{"NextToken", context.next_token()}}};
+    co_return print_value(context, gotemplate::Record{.type = "", .fields = {{"Data", *found}, {"QueryMeta", meta}}});
+  }
   if (form == "go-template" || form == "json") co_return print_value(context, *found);
   gotemplate::List variables = found->list() == nullptr ? gotemplate::List() : *found->list();
   std::ranges::sort(variables, {}, [](const gotemplate::Value& one) {
@@ -156,7 +167,7 @@ io::Task<int> var_list(Context& context, const Flags& flags) {
     else if (context.options().space == "*") rows.push_back({text_in(one, "Namespace"), text_in(one, "Path")});
     else rows.push_back({text_in(one, "Path")});
   }
-  if (variables.empty()) context.ui().line("No matching variables found");
+  if (variables.empty() && form == "table") context.ui().line("No matching variables found");
   else context.ui().line(table(rows));
   if (!context.next_token().empty()) context.ui().warn("Next page token: " + context.next_token());
   co_return 0;
@@ -165,7 +176,9 @@ io::Task<int> var_list(Context& context, const Flags& flags) {
 io::Task<int> var_purge(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <path>");
   const Result<uint64_t> check = flags.unsigned_number("check-index", 0);
-  if (!check.ok()) co_return usage(context, check.error().message());
+  if (!check.ok())
+    co_return usage(
+        context, std::format("Invalid -check-index value \"{}\": not parsable as uint64", flags.text("check-index")));
   if (context.options().space == "*") co_return usage(context, kNoSpace);
   http::Query query;
   if (flags.given("check-index")) query.add("cas", flags.text("check-index"));
@@ -203,6 +216,25 @@ struct Draft {
   std::string path, space, index = "0";
   std::map<std::string, std::string> items;
 };
+
+// A template reaches an item as `.Items.key` only when the key is an identifier.
+void warn_of_keys(Ui& ui, const Draft& draft, const Flags& flags) {
+  std::vector<std::string> warnings;
+  for (const auto& [key, value] : draft.items) {
+    const auto names_it = [&](const std::string& word) { return word.starts_with(key + "="); };
+    std::set<std::string> odd;
+    for (const unsigned char c : key) {
+      if (c < 0x80 && c != '_' && std::isalnum(c) == 0) odd.insert(std::format("\"{}\"", static_cast<char>(c)));
+    }
+    if (odd.empty() || std::ranges::none_of(flags.words(), names_it)) continue;
+    warnings.push_back(printable(std::format(
+        "* \"{}\" contains characters [{}] that require the 'index' function for direct access in templates", key,
+        join({odd.begin(), odd.end()}, ","))));
+  }
+  if (warnings.empty()) return;
+  ui.warn(std::format("Variable Warnings:\n{} warning{}:\n\n{}\n", warnings.size(), warnings.size() == 1 ? "" : "s",
+                      join(warnings, "\n")));
+}
 
 // A whole variable from a file, or from standard input.
 Result<Draft> read_draft(std::string_view reference, const Flags& flags) {
@@ -242,9 +274,9 @@ Result<Draft> draft_of(const Context& context, const Flags& flags) {
   Draft draft;
   size_t next = 1;
   if (is_reference(words[0])) {
-    STEPPE_TRY(draft, read_draft(words[0], flags));
+    STEPPE_TRY(draft, read_draft(words[0], flags).wrap("Failed to parse variable data"));
   } else if (is_reference(words[1])) {
-    STEPPE_TRY(draft, read_draft(words[1], flags));
+    STEPPE_TRY(draft, read_draft(words[1], flags).wrap("Failed to parse variable data"));
     if (draft.path != words[0]) draft.index = "0";  // a copy is a new one
     next = 2;
   }
@@ -253,7 +285,7 @@ Result<Draft> draft_of(const Context& context, const Flags& flags) {
     draft.space = context.options().space;
     draft.index = "0";
   }
-  for (; next < words.size(); ++next) STEPPE_TRY_VOID(add_item(words[next], draft));
+  for (; next < words.size(); ++next) STEPPE_TRY_VOID(add_item(words[next], draft).wrap("Failed to parse K=V data"));
   if (flags.given("check-index")) draft.index = flags.text("check-index");
   return draft;
 }
@@ -283,13 +315,15 @@ io::Task<int> var_put(Context& context, const Flags& flags) {
   const std::vector<std::string>& words = flags.words();
   if (words.empty()) co_return misused(context, "Not enough arguments (expected >1, got 0)");
   if (words.size() == 1 && !is_reference(words[0])) co_return misused(context, "Must supply data");
+  if (const std::string in = flags.text("in", "json"); in != "json" && in != "hcl")
+    co_return misused(context, R"(Invalid value for "-in"; valid values are [hcl, json])");
   const std::string form = form_of(flags, "none");
   if (const std::string_view wrong = misuse_of_out(flags, form); !wrong.empty()) co_return misused(context, wrong);
   const Result<uint64_t> check = flags.unsigned_number("check-index", 0);
   if (!check.ok()) co_return usage(context, check.error().message());
   if (context.options().space == "*") co_return usage(context, kNoSpace);
   const Result<Draft> draft = draft_of(context, flags);
-  if (!draft.ok()) co_return usage(context, "Failed to parse variable data: " + draft.error().message());
+  if (!draft.ok()) co_return usage(context, draft.error().message());
   http::Query query = in_space(draft->space);
   if (!flags.on("force")) query.add("cas", draft->index);
   const Result<http::Response> done =
@@ -297,6 +331,7 @@ io::Task<int> var_put(Context& context, const Flags& flags) {
   if (!done.ok()) co_return fail(context, "creating variable", done.error());
   if (done->status == 409) co_return tell_conflict(context, draft->index, done->body);
   if (done->status / 100 != 2) co_return fail(context, "creating variable", refusal(*done));
+  warn_of_keys(context.ui(), *draft, flags);
   if (form != "none") co_return show_variable(context, flags, form, done->body);
   const Result<gotemplate::Value> made = read_api_data(done->body, "Variable", DataUse::kJson);
   context.ui().line(std::format("Created variable \"{}\" with modify index {}", draft->path,

@@ -199,12 +199,16 @@ expect "its job is stopped" steppe job stop -purge -detach nul
 # --- What people type
 says() { local name=$1 want=$2 pattern=$3 code; shift 3; "$@" >"$work/said" 2>&1 </dev/null; code=$?; if [ $code = "$want" ] && grep -Eq -- "$pattern" "$work/said"; then ok "$name"; else bad "$name: expected $want and \"$pattern\", got $code"; cat "$work/said"; fi; }
 one_line() { expect_text "$1" '^1$' sh -c "grep -c '' '$work/said'"; }
-for kind in "alloc status:allocation(s)" "alloc logs:allocation(s)" "alloc fs:allocation(s)" "alloc stop:allocation(s)" "alloc restart:allocation(s)" "eval status:evaluation(s)" "node status:node(s)" "deployment status:deployment(s)"; do
+for kind in "alloc status:allocation(s)" "alloc logs:allocation(s)" "alloc fs:allocation(s)" "alloc stop:allocation(s)" "alloc restart:allocation(s)" "eval status:evaluation(s)" "node status:node(s)"; do
   for id in zz zzz abc abc- 12-345- 12345678-1234-1234-1234-1234567890 12345678-1234-1234-1234-12345678901234 1-2-3-4-5-6 00000000-0000-0000-0000-000000000000; do
     says "${kind%:*} $id" 1 "^No $(printf %s "${kind#*:}" | sed 's/[()]/\\&/g') with prefix( or id)? \"$id\" found\$" steppe ${kind%:*} "$id"; one_line "and nothing else"
   done
   says "${kind%:*} with one letter" 1 'must contain at least two characters' steppe ${kind%:*} z
 done
+for id in zz abc 12-345- 00000000-0000-0000-0000-000000000000; do
+  says "deployment status $id" 1 "^Error retrieving deployment: Deployment ID \"$id\" matched no deployments\$" steppe deployment status "$id"; one_line "and nothing else"
+done
+says "deployment status with one letter" 1 'must contain at least two characters' steppe deployment status z
 says "an id in capitals is found" 0 '^ID ' steppe node status -short "$(steppe operator api /v1/nodes | jq -r '.[0].ID[0:8] | ascii_upcase')"
 for flag in '-n -5' '-n abc' '-c -1' '-c x' '-n 99999999999999999999' '-n='; do
   set -- $flag
