@@ -252,9 +252,17 @@ io::Task<int> acl_token_update(Context& context, const Flags& flags) {
 
 io::Task<int> acl_policy_self(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  schema::ACLReply own;
+  if (Uuid::parse(context.options().token).ok()) {  // a task's identity is no token of the state
+    const Result<> known = co_await context.get_into("/v1/acl/token/self", {}, own.mutable_token());
+    if (!known.ok()) co_return fail(context, "fetching token", known.error());
+  }
+  if (own.token().type() == "management" && !flags.on("json")) {
+    context.ui().line("This is a management token. No individual policies are assigned.");
+    co_return 0;
+  }
   const std::string path = "/v1/acl/policy/self";
   if (flags.on("json")) co_return co_await print_api(context, "fetching policies", path, {}, "[*ACLPolicyListStub");
-  schema::ACLReply own;
   const Result<> listed = co_await context.get_into(path, {}, &own, "Policies");
   if (!listed.ok()) co_return fail(context, "fetching policies", listed.error());
   std::vector<Row> rows{{"Name", "Job ID", "Group Name", "Task Name"}};
@@ -263,10 +271,7 @@ io::Task<int> acl_policy_self(Context& context, const Flags& flags) {
     for (const std::string* part : {&policy.job().job_id(), &policy.job().group(), &policy.job().task()})
       row.push_back(!policy.has_job() ? "<unavailable>" : part->empty() ? "<not specified>" : *part);
   }
-  if (rows.size() == 1) (void)co_await context.get_into("/v1/acl/token/self", {}, own.mutable_token());
-  if (own.token().type() == "management")
-    context.ui().line("This is a management token. No individual policies are assigned.");
-  else context.ui().line(rows.size() == 1 ? "No policies found." : table(rows));
+  context.ui().line(rows.size() == 1 ? "No policies found." : table(rows));
   co_return 0;
 }
 

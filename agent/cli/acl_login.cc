@@ -29,6 +29,30 @@ std::string without_quotes(std::string json) {
   return json.empty() ? "0s" : json;
 }
 
+// key_values(), but a value of several lines, as keys in PEM are, keeps them.
+std::string key_blocks(std::vector<Row> rows) {
+  std::vector<std::string> rests;
+  for (Row& row : rows) {
+    const std::string whole(trim(row[1]));
+    const std::vector<std::string_view> lines = split(whole, '\n');
+    row[1] = lines[0];
+    std::string& rest = rests.emplace_back();
+    for (size_t i = 1; i < lines.size(); ++i) rest += "\n" + printable(lines[i]);
+  }
+  const std::string firsts = key_values(rows);
+  const std::vector<std::string_view> lines = split(firsts, '\n');
+  for (size_t i = 0; i < rests.size(); ++i) rests[i].insert(0, lines[i]);
+  return join(rests, "\n");
+}
+
+// Without what is not set: to Nomad an empty "Region" in a login's body takes the place of the one of the request.
+std::string login_body(const schema::ACLLoginRequest& request) {
+  gotemplate::Map body =
+      *read_api_data(schema::write_json(request, {.redact = false}), "", DataUse::kJson).value().map();
+  std::erase_if(body.entries, [](const auto& entry) { return !entry.second.truth(); });
+  return data_json(body);
+}
+
 Row row_of_role(const schema::ACLRole& role) {
   std::vector<std::string> names;
   for (const schema::ACLLink& link : role.policies()) names.push_back(link.name());
@@ -65,7 +89,7 @@ std::string describe_method(Ui& ui, const std::string& body) {
                      {"Create Index", std::to_string(method.create_index())},
                      {"Modify Index", std::to_string(method.modify_index())}}) +
          "\n\n" + ui.bold("Auth Method Config") + "\n\n" +
-         key_values({{"JWT Validation Public Keys", with_commas(config.public_keys())},
+         key_blocks({{"JWT Validation Public Keys", with_commas(config.public_keys())},
                      {"JWKS URL", config.jwks_url()},
                      {"OIDC Discovery URL", config.discovery_url()},
                      {"OIDC Client ID", config.client_id()},
@@ -312,7 +336,9 @@ io::Task<Result<>> visit_provider(Context& context, std::string address, schema:
   STEPPE_CO_TRY(const io::Address place, io::Address::parse(address).wrap("-oidc-callback-addr"));
   STEPPE_CO_TRY(std::unique_ptr<io::Listener> listener, context.network().listen(place).wrap("-oidc-callback-addr"));
   schema::ACLAuthURL page;
-  STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/acl/oidc/auth-url", {}, request, &page));
+  STEPPE_CO_TRY(const http::Response told,
+                co_await context.request("PUT", "/v1/acl/oidc/auth-url", {}, login_body(request)));
+  STEPPE_CO_TRY_VOID(read_answer(told.body, &page));
   STEPPE_CO_TRY(const http::Query asked, http::Query::parse(page.url().substr(page.url().find('?') + 1)));
   request.set_state(asked.value("state"));
   http::Query answer;
@@ -358,8 +384,7 @@ io::Task<int> log_in(Context& context, const Flags& flags) {
     if (!visited.ok()) co_return fail(context, "performing login", visited.error());
   }
   const Result<http::Response> done =
-      co_await context.request("PUT", by_jwt ? "/v1/acl/login" : "/v1/acl/oidc/complete-auth", {},
-                               schema::write_json(request, {.redact = false}));
+      co_await context.request("PUT", by_jwt ? "/v1/acl/login" : "/v1/acl/oidc/complete-auth", {}, login_body(request));
   if (!done.ok()) co_return fail(context, "performing login", done.error());
   if (!flags.on("json"))
     context.ui().line(std::format("Successfully logged in via {} and {}\n", method->type(), method->name()));

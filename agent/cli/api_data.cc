@@ -67,8 +67,8 @@ std::string id_of(const Value& item) {
 }
 
 Value in_order(Value data, std::string_view kind) {
-  static constexpr std::string_view kNewestFirst[] = {"[*AllocationListStub", "[*Allocation", "[*Evaluation",
-                                                      "[*Deployment", "[*NodeListStub"};
+  static constexpr std::string_view kNewestFirst[] = {"[*AllocationListStub", "[*Allocation",   "[*Evaluation",
+                                                      "[*Deployment",         "[*NodeListStub", "[*Namespace"};
   const bool by_id = kind == "[*JobListStub";
   if (data.list() == nullptr || (!by_id && !std::ranges::contains(kNewestFirst, kind))) return data;
   List items = *data.list();

@@ -492,6 +492,23 @@ TEST_F(CommandTest, ShowsATokensTimesAsGoDoesAndWarnsOfAPolicyThatIsNone) {
   EXPECT_TRUE(said().ends_with("\n2026-11-21 11:16:05.25 +0000 UTC\n")) << said();
 }
 
+TEST_F(CommandTest, ALoginSendsNoEmptyRegionAndKeysKeepTheirLines) {
+  answers_ = {{"GET /v1/acl/auth-methods", R"([{"Name":"m","Type":"JWT"}])"},
+              {"GET /v1/acl/auth-method/m", R"({"Config":{"JWTValidationPubKeys":["BEGIN\nkey\nEND\n"]}})"},
+              {"PUT /v1/acl/login", "{}"}};
+  EXPECT_EQ(run({"login", "-method=m", "-login-token=jwt"}), 0);
+  EXPECT_TRUE(bodies_.back().contains(R"("LoginToken": "jwt")")) << bodies_.back();
+  EXPECT_FALSE(bodies_.back().contains("Region")) << bodies_.back();
+  EXPECT_EQ(run({"acl", "auth-method", "info", "m"}), 0);
+  EXPECT_TRUE(said().contains("Public Keys = BEGIN\nkey\nEND\nJWKS URL ")) << said();
+}
+
+TEST_F(CommandTest, AManagementTokenHasNoPoliciesOfItsOwn) {
+  answers_ = {{"GET /v1/acl/token/self", R"({"Type":"management"})"}, {"GET /v1/acl/policy/self", R"([{"Name":"p"}])"}};
+  EXPECT_EQ(run({"acl", "policy", "self", "-token", kSomeId}), 0);
+  EXPECT_EQ(said(), "This is a management token. No individual policies are assigned.\n");
+}
+
 TEST_F(CommandTest, NamesTheFlagThatIsMissing) {
   answers_ = {{"GET /v1/acl/role/r", R"({"Name":"dev","Policies":[{"Name":"p"}]})"}};
   const std::vector<std::pair<std::vector<std::string>, std::string>> cases{

@@ -324,6 +324,8 @@ io::Task<int> var_put(Context& context, const Flags& flags) {
   if (context.options().space == "*") co_return usage(context, kNoSpace);
   const Result<Draft> draft = draft_of(context, flags);
   if (!draft.ok()) co_return usage(context, draft.error().message());
+  if (draft->path.empty()) co_return misused(context, "The variable has no path: name one before the file, or in it");
+  if (flags.on("verbose")) context.ui().warn(std::format("Writing to path \"{}\"", draft->path));
   http::Query query = in_space(draft->space);
   if (!flags.on("force")) query.add("cas", draft->index);
   const Result<http::Response> done =
