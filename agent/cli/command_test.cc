@@ -404,6 +404,17 @@ TEST_F(CommandTest, ValidatesAJobWithoutAnAgent) {
   EXPECT_TRUE(said().contains("Missing task driver")) << said();
 }
 
+TEST_F(CommandTest, AMistakeInAJobFileBeginsALineWithItsPlace) {
+  type("job \"j\" {\n  tusk {}\n}\n");
+  EXPECT_EQ(run({"job", "validate", "-"}), 1);
+  EXPECT_TRUE(said().starts_with("Error getting job struct: Error parsing job file from -:\n<stdin>:")) << said();
+}
+
+TEST_F(CommandTest, SaysThatASnapshotIsNotThere) {
+  EXPECT_EQ(run({"operator", "snapshot", "restore", "/no/x.snap"}), 1);
+  EXPECT_EQ(said(), "Error opening snapshot file: open /no/x.snap: no such file or directory\n");
+}
+
 TEST_F(CommandTest, APlanNamesTheNamespaceThatItWasMadeIn) {
   answers_ = {{"PUT /v1/job/j/plan", R"({"JobModifyIndex":4,"Diff":{"Type":"None"}})"}};
   type(R"({"ID":"j"})");

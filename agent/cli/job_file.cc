@@ -124,7 +124,10 @@ Result<JobFile> read_job_file(Context& context, const Flags& flags, const std::s
   options.rng = &io::system_rng();
   options.strict = !flags.given("hcl2-strict") || flags.on("hcl2-strict");
   jobspec::Findings findings;
-  STEPPE_TRY(*job, jobspec::parse(path == "-" ? "<stdin>" : path, file.text, options, &findings));
+  Result<schema::Job> parsed = jobspec::parse(path == "-" ? "<stdin>" : path, file.text, options, &findings);
+  // Each mistake begins a line with its place, which is where editors look for it.
+  if (!parsed.ok()) return Error(parsed.error().code(), std::format("Error parsing job file from {}:\n{}", path, parsed.error().message()));
+  *job = *std::move(parsed);
   file.warnings = std::move(findings.warnings);
   return file;
 }

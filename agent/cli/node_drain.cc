@@ -1,9 +1,12 @@
+#include <unistd.h>
+
 #include <format>
 #include <map>
 #include <utility>
 
 #include "agent/cli/commands.h"
 #include "agent/cli/show.h"
+#include "agent/cli/terminal.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/node.pb.h"
@@ -114,7 +117,8 @@ io::Task<Result<>> look_at_allocs(Context& context, std::string node_id, uint64_
   co_return read_answer(std::format("{{\"Allocs\":{}}}", response.body), &reply);
 }
 
-io::Task<int> follow_drain(Context& context, std::string node_id) {
+io::Task<int> follow_drain(Context& context, const Flags& flags, std::string node_id) {
+  const bool with_waits = flags.on("verbose") || is_terminal(STDOUT_FILENO);  // scripts know Nomad's lines alone
   DrainTeller teller(context);
   uint64_t index = 0;
   bool drained = false;
@@ -131,6 +135,7 @@ io::Task<int> follow_drain(Context& context, std::string node_id) {
     if (over && !drained) teller.tell(status == "complete" ? std::format("Drain complete for node {}", node_id) : status == "canceled" ? std::format("Drain canceled for node {}", node_id) : std::format("No drain strategy set for node {}", node_id));
     const bool known = std::exchange(drained, over);
     const size_t ending = teller.look(allocs);
+    if (!over && !with_waits) continue;
     if (!over) {
       schema::NodeDrainStatusReply waits;
       got = co_await context.get_into(std::format("/v1/node/{}/drain", node_id), {}, &waits);
@@ -178,7 +183,7 @@ io::Task<int> node_drain(Context& context, const Flags& flags) {
   } else {
     context.ui().line(std::format("{}: Monitoring node \"{}\": Ctrl-C to detach monitoring", date(context.now_ns()), *id));
   }
-  co_return co_await follow_drain(context, *id);
+  co_return co_await follow_drain(context, flags, *id);
 }
 
 }  // namespace steppe::cli

@@ -88,6 +88,10 @@ io::Task<Result<>> send_snapshot(Context& context, const std::string& path) {
   co_return co_await context.upload("/v1/operator/snapshot", size, source, deadline);
 }
 
+int no_snapshot(Context& context, const std::string& path) {
+  return usage(context, std::format("Error opening snapshot file: open {}: no such file or directory", path));
+}
+
 std::string snapshot_id(const ServerFiles::SnapshotSummary& snapshot) {
   return std::format("{}-{}-{}", snapshot.term, snapshot.index, snapshot.created_ns / 1'000'000);
 }
@@ -166,13 +170,14 @@ io::Task<int> snapshot_save(Context& context, const Flags& flags) {
   http::Query query;
   if (flags.on("stale")) query.add("stale", "true");
   const Result<> saved = co_await save_snapshot(context, path, std::move(query));
-  if (!saved.ok()) co_return fail(context, "saving the snapshot", saved.error());
+  if (!saved.ok()) co_return usage(context, "Failed to get snapshot file: " + saved.error().message());
   context.ui().line(std::format("State file written to {}", path));
   co_return 0;
 }
 
 io::Task<int> snapshot_restore(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <filename>");
+  if (io::kind_of_path(flags.words()[0]) == io::PathKind::kMissing) co_return no_snapshot(context, flags.words()[0]);
   const Result<> sent = co_await send_snapshot(context, flags.words()[0]);
   if (!sent.ok()) co_return fail(context, "restoring the snapshot", sent.error());
   context.ui().line("Snapshot Restored");
@@ -182,8 +187,9 @@ io::Task<int> snapshot_restore(Context& context, const Flags& flags) {
 io::Task<int> snapshot_inspect(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <filename>");
   if (context.server_files() == nullptr) co_return usage(context, "this program reads no servers' files");
+  if (io::kind_of_path(flags.words()[0]) == io::PathKind::kMissing) co_return no_snapshot(context, flags.words()[0]);
   const auto snapshot = co_await context.server_files()->inspect_snapshot(flags.words()[0]);
-  if (!snapshot.ok()) co_return fail(context, "inspecting the snapshot", snapshot.error());
+  if (!snapshot.ok()) co_return fail(context, "inspecting snapshot", snapshot.error());
   if (flags.on("json")) print_summary_json(context, *snapshot);
   else print_summary(context, *snapshot);
   co_return 0;
