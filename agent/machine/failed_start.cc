@@ -18,6 +18,22 @@ constexpr Bytes kLargestLog = Bytes::mib(8);
 constexpr size_t kEndsShown = 4, kCrashLines = 45, kLinesAfterPanic = 20, kServiceLines = 25, kWidest = 160;
 // A crash is kept with the start after it, and a trial has three of five minutes each.
 constexpr int64_t kCrashIsOfTheTrial = 3600;  // seconds
+constexpr size_t kTriesOfATrial = 3;
+
+// Of the start whose part of the services' log begins at `start`; 0: not known.
+int64_t time_of_start(std::string_view said, size_t start) {
+  const size_t time_at = said.find(" time=", start);
+  const std::string_view time = time_at == std::string::npos ? "" : said.substr(time_at + 6);
+  return parse_int(time.substr(0, time.find('\n'))).value_or(0);
+}
+
+// A crash that was kept before the first try is another image's.
+int64_t beginning_of_trial(std::string_view said, size_t this_start) {
+  size_t start = this_start;
+  for (size_t i = 0; i < kTriesOfATrial && start != std::string::npos; ++i)
+    start = said.substr(0, start).rfind(kStartOfBoot);
+  return std::max(time_of_start(said, start), time_of_start(said, this_start) - kCrashIsOfTheTrial);
+}
 
 void add_section(std::string& out, std::string_view title, const std::vector<std::string_view>& lines) {
   if (lines.empty()) return;
@@ -59,10 +75,7 @@ std::string read_failed_start(const std::string& root) {
   const std::string said =
       log->read("services.log.1", kLargestLog).value_or("") + log->read("services.log", kLargestLog).value_or("");
   const size_t this_start = std::min(said.rfind(kStartOfBoot), said.size());
-  const size_t time_at = said.find(" time=", this_start);
-  const std::string_view time = time_at == std::string::npos ? "" : std::string_view(said).substr(time_at + 6);
-  const int64_t began_s = parse_int(time.substr(0, time.find('\n'))).value_or(0);
-  const std::string crash = last_crash(*log, began_s - kCrashIsOfTheTrial);
+  const std::string crash = last_crash(*log, beginning_of_trial(said, this_start));
   add_section(out, "The kernel's last messages", last_lines(crash, kCrashLines, /*cut=*/false));
 
   std::string_view before = std::string_view(said).substr(0, this_start);

@@ -40,6 +40,16 @@ TEST_F(FailedStart, HasTheStartBeforeAndTheLastCrashInOrder) {
     EXPECT_THAT(shown, Not(HasSubstr(other)));
 }
 
+TEST_F(FailedStart, LeavesOutACrashOfTheTrialBefore) {
+  keep("services.log",
+       "steppe-log 1 boot=c time=1800000300\nsteppe-log 1 boot=d time=1800000600\n"
+       "steppe-log 1 boot=e time=1800000900\nsteppe-log 1 boot=f time=1800001200\n");
+  keep("pstore/001800000000-dmesg-efi_pstore-179999999001001", "Panic#1 Part1\n<0>Kernel panic\n");
+  EXPECT_THAT(read_failed_start(root_), Not(HasSubstr("Kernel panic")));
+  keep("pstore/001800000599-dmesg-efi_pstore-180000059001001", "Panic#1 Part1\n<0>Kernel panic\n");
+  EXPECT_THAT(read_failed_start(root_), HasSubstr("Kernel panic"));
+}
+
 TEST_F(FailedStart, LeavesOutACrashOfAnotherDay) {
   keep("pstore/001700000000-dmesg-efi_pstore-170000000001001", "Panic#1 Part1\n<0>Kernel panic\n");
   EXPECT_THAT(read_failed_start(root_), Not(HasSubstr("Kernel panic")));
