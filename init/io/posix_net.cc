@@ -2,6 +2,8 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <ifaddrs.h>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -15,6 +17,7 @@
 #include <utility>
 
 #include "init/base/text.h"
+#include "init/io/links.h"
 
 namespace steppe::io {
 
@@ -309,7 +312,48 @@ class PosixNetwork final : public Network {
   Loop& loop_;
 };
 
+class PosixLinks final : public Links {
+ public:
+  explicit PosixLinks(Loop& loop) : loop_(loop) {}
+
+  Result<std::vector<Link>> list() override {
+    ifaddrs* first = nullptr;
+    if (getifaddrs(&first) != 0) return Error::from_errno(errno, "list the network cards");
+    const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> all(first, freeifaddrs);
+    constexpr unsigned kWanted = IFF_UP | IFF_BROADCAST;
+    std::vector<Link> links;
+    for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
+      if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
+      if ((one->ifa_flags & kWanted) != kWanted) continue;
+      char text[INET_ADDRSTRLEN] = {};
+      inet_ntop(AF_INET, &reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr, text, sizeof text);
+      const std::string_view label = one->ifa_name;  // "eth0:1" for an address with a label
+      links.push_back({std::string(label.substr(0, label.find(':'))), text});
+    }
+    return links;
+  }
+
+  Result<std::unique_ptr<DatagramSocket>> bind(const Link& link, uint16_t port) override {
+    SocketAddress kernel;
+    STEPPE_TRY(const int fd, open_socket({.ip = "0.0.0.0", .port = port}, kernel, SOCK_DGRAM));
+    auto bound = std::make_unique<FdDatagram>(loop_, fd);
+    const int on = 1;
+    if (setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &on, sizeof on) != 0 ||
+        (port != 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
+        setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, link.name.data(), static_cast<socklen_t>(link.name.size())) != 0 ||
+        ::bind(fd, kernel.get(), kernel.size) != 0) {
+      return Error::from_errno(errno, std::format("bind UDP port {} of {}", port, link.name));
+    }
+    return std::unique_ptr<DatagramSocket>(std::move(bound));
+  }
+
+ private:
+  Loop& loop_;
+};
+
 }  // namespace
+
+std::unique_ptr<Links> make_posix_links(Loop& loop) { return std::make_unique<PosixLinks>(loop); }
 
 std::unique_ptr<Network> make_posix_network(Loop& loop) { return std::make_unique<PosixNetwork>(loop); }
 
