@@ -5,6 +5,7 @@
 #include "agent/cli/acl_commands.h"
 #include "agent/cli/commands.h"
 #include "agent/cli/job_file.h"
+#include "agent/cli/netboot_commands.h"
 #include "agent/cli/rollout_commands.h"
 #include "init/base/text.h"
 #include "init/hcl/diagnostic.h"
@@ -309,6 +310,7 @@ std::vector<Command> make_commands() {
     const bool asks_agent = command.run != nullptr && command.run != machine_configure && command.run != machine_validate;
     if (command.name.starts_with("machine ") && asks_agent) command.flags.push_back({"node", kText, "the machine of this node, by name or id"});
   }
+  std::ranges::move(netboot_commands(), std::back_inserter(all));
   std::ranges::move(rollout_commands(), std::back_inserter(all));
   std::ranges::sort(all, {}, &Command::name);
   return all;

@@ -9,6 +9,7 @@
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/machine.pb.h"
+#include "agent/schema/netboot.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/methods_acl.h"
+#include "agent/endpoint/methods_netboot.h"
 #include "agent/endpoint/methods_nodes.h"
 #include "agent/endpoint/methods_rollout.h"
 #include "agent/endpoint/methods_tenancy.h"
@@ -161,5 +162,6 @@
   STEPPE_ACL_METHODS(X) \
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \
-  STEPPE_ROLLOUT_METHODS(X)
+  STEPPE_ROLLOUT_METHODS(X) \
+  STEPPE_NETBOOT_METHODS(X)
 // clang-format on

@@ -171,6 +171,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_tenancy.inc"
 #include "agent/endpoint/routes_nodes.inc"
 #include "agent/endpoint/routes_rollout.inc"
+#include "agent/endpoint/routes_netboot.inc"
 };
 // clang-format on
 

@@ -1,6 +1,6 @@
 steppe_room(agent/main
   ROOMS init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls agent/rpc agent/discover agent/mesh agent/http agent/machine agent/raft
-        agent/acl agent/gossip agent/filter agent/state agent/server agent/rollout agent/client agent/maintenance agent/cli agent/config agent/jobspec agent/telemetry
+        agent/acl agent/gossip agent/filter agent/state agent/server agent/rollout agent/netboot agent/client agent/maintenance agent/cli agent/config agent/jobspec agent/telemetry
         drivers/api drivers/executor drivers/raw_exec drivers/exec drivers/mock
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)

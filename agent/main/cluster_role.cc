@@ -121,6 +121,15 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   operators_->add_methods(parts_.dispatcher);
   rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
   rollouts_->add_methods(parts_.dispatcher);
+  netboot::Service::Options netboot{.images = settings_.data_dir + "/images",
+                                    .bind = join.rpc_bind,
+                                    .host_names = settings_.host_names,
+                                    .server_target = join.server_target,
+                                    .certificates = !join.authority.empty(),
+                                    .serves = [this] { return parts_.ways.serves(); }};
+  netboot_ = std::make_unique<netboot::Service>(server_->core(), parts_.router, parts_.network,
+                                                io::make_posix_links(loop), std::move(netboot));
+  netboot_->add_methods(parts_.dispatcher);
   return {};
 }
 
@@ -131,6 +140,7 @@ io::Task<Result<>> ClusterRole::start() {
   }
   STEPPE_CO_TRY_VOID(co_await server_->start());
   rollouts_->start();
+  netboot_->start();
   // Where the cluster has servers enough, this agent works for them.
   if (server_->works_for_others()) mesh_->hold_one(settings_.join.servers);
   co_return listen();
@@ -278,8 +288,10 @@ void ClusterRole::hear_of_servers(const std::vector<std::string>& addresses) {
 io::Task<void> ClusterRole::stop() {
   if (server_ != nullptr) {
     rollouts_->request_stop();
+    netboot_->request_stop();
     co_await server_->stop();
     co_await rollouts_->join();
+    co_await netboot_->join();
   }
   co_await mesh_->stop();
 }

@@ -10,6 +10,7 @@
 #include "agent/main/client_role.h"
 #include "agent/main/settings.h"
 #include "agent/mesh/mesh.h"
+#include "agent/netboot/service.h"
 #include "agent/rollout/service.h"
 #include "agent/server/raft_endpoint.h"
 #include "agent/server/replica.h"
@@ -72,6 +73,7 @@ class ClusterRole {
   std::unique_ptr<server::Replica> server_;
   std::unique_ptr<server::RaftEndpoint> operators_;
   std::unique_ptr<rollout::Service> rollouts_;
+  std::unique_ptr<netboot::Service> netboot_;
   bool introduced_ =
       false;  // the cluster takes introduced nodes alone: who does not prove to be of it is none of its servers
 };

@@ -16,6 +16,7 @@
 #include "agent/main/server_files.h"
 #include "agent/main/settings.h"
 #include "agent/maintenance/maintenance_command.h"
+#include "agent/netboot/ask_command.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
 #include "init/io/scope.h"
@@ -120,6 +121,7 @@ int main(int argc, char** argv) {
   if (!words.empty() && words[0] == steppe::client::kStateReadCommand) return steppe::client::run_state_read(words);
   if (!words.empty() && words[0] == steppe::client::kDocumentCommand) return steppe::client::run_document_command(words);
   if (!words.empty() && words[0] == steppe::maintenance::kMaintenanceCommand) return steppe::maintenance::run_maintenance_command(words);
+  if (!words.empty() && words[0] == steppe::netboot::kAskCommand) return steppe::netboot::run_ask_command(words);
   const Environment environment = environment_of(environ);
   if (environment.contains("COMP_LINE")) return run_command_line(std::move(program), {}, environment);
   if (!words.empty() && (words[0] == "-v" || words[0] == "-version" || words[0] == "--version")) words[0] = "version";

@@ -16,6 +16,7 @@
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/machine.pb.h"
+#include "agent/schema/netboot.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -37,6 +38,7 @@ std::vector<std::string> lines() {
                            Value::descriptor()->file(), Job::descriptor()->file(), Node::descriptor()->file(),
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
+                           NetbootRule::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            Variable::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),

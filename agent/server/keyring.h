@@ -28,8 +28,9 @@ inline constexpr std::string_view kRootKeyItems = "root_key";  // RootKeyRecord 
 inline constexpr std::string_view kVariableItems = "variable";  // SealedItem
 inline constexpr std::string_view kTokenItems = "acl_token";  // SealedItem (acl_records.h)
 inline constexpr std::string_view kAuthMethodItems = "acl_method";  // likewise
+inline constexpr std::string_view kNetbootSecretItems = "netboot-secret";  // likewise (agent/netboot/rows.h)
 // All kinds whose rows are SealedItem: a full rotation encrypts them anew, and a key that one of them needs is not removed.
-inline constexpr std::string_view kSealedKinds[] = {kVariableItems, kTokenItems, kAuthMethodItems};
+inline constexpr std::string_view kSealedKinds[] = {kVariableItems, kTokenItems, kAuthMethodItems, kNetbootSecretItems};
 
 namespace root_key {
 inline constexpr std::string_view kActive = "active";

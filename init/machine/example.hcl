@@ -60,6 +60,9 @@ join {
   server_target = 3     # servers that the cluster keeps: 1, 3, 5, 7 or 9. The same on each machine
   rack          = "r1"  # where this one stands; servers are spread over racks. Without: anywhere
   discard       = false # false: a machine that ran alone and has jobs does not join. true gives them up; signed or applied documents only
+
+  # In place of all but `servers`: the machine works for the cluster and never is a server. `steppe node intro create` prints one.
+  # token = "…"
 }
 
 time {

@@ -200,6 +200,14 @@ void read_identity(BodyReader& reader, Identity& identity) {
     if (key.contains('\0') || value.contains('\0')) reader.error("meta", "a name or value has a zero byte");
 }
 
+// Not shown when it is wrong: it may nearly be one.
+Result<> check_join_token(std::string_view text) {
+  const auto fits = [](std::string_view part) { return !part.empty() && unbase64_url(part).ok(); };
+  const std::vector<std::string_view> parts = split(text, '.');
+  if (text.size() <= 4096 && parts.size() == 3 && std::ranges::all_of(parts, fits)) return {};
+  return {Code::kInvalid, "is no token as `steppe node intro create` prints it"};
+}
+
 void read_join(BodyReader& reader, Join& join) {
   const bool named = reader.texts("servers", join.servers, check_join_server);
   reader.text("key", join.key, check_join_key);
@@ -210,6 +218,9 @@ void read_join(BodyReader& reader, Join& join) {
     reader.error("server_target", "is even, expected 1, 3, 5, 7 or 9: one server fewer survives as many losses");
   if (!named && (join.discard || join.server_target != 0 || !join.rack.empty()))
     reader.error("servers", "is missing: discard, server_target and rack are about the cluster that it names");
+  reader.text("token", join.token, check_join_token);
+  if (!join.token.empty() && (!named || !join.key.empty() || join.discard || join.server_target != 0 || !join.rack.empty()))
+    reader.error("token", "stands with servers alone: a machine that joins by a token never is a server");
 }
 
 void read_rest(BodyReader& reader, MachineConfig& config, const std::function<void(Section, const hcl::Block*)>& given) {

@@ -36,6 +36,7 @@ struct Join {
   bool discard = false;              // a machine that ran alone joins although it has jobs, which end
   int64_t server_target = 0;         // servers that the cluster keeps; 0: the agent's default
   std::string rack;                  // servers are spread over racks
+  std::string token;                 // introduces a machine that works for the cluster and never is a server
   bool operator==(const Join&) const = default;
 };
 struct Time {

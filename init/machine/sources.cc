@@ -101,7 +101,7 @@ std::optional<Result<>> take(const Setting& setting, MachineConfig& config) {
 }
 
 // Settings that others act on.
-constexpr std::string_view kElsewhere[] = {"config", "config_server", "config_sha256", "diskless", "metadata", "standalone"};
+constexpr std::string_view kElsewhere[] = {"config", "config_server", "config_sha256", "diskless", "metadata", "netboot", "netboot_key", "standalone"};
 
 void take_section(Section section, const MachineConfig& from, MachineConfig& into) {
   switch (section) {
@@ -129,7 +129,7 @@ bool wipes(const Disks& disks) { return (disks.system && disks.system->wipe) || 
 std::string_view origin_name(Origin origin) {
   static constexpr std::string_view kNames[] = {
       "applied configuration", "ESP",         "kernel arguments", "SMBIOS", "QEMU fw_cfg", "cloud metadata",
-      "config partition",      "HTTP by MAC", "HTTP by UUID"};
+      "config partition",      "HTTP by MAC", "HTTP by UUID", "boot server"};
   return kNames[static_cast<size_t>(origin)];
 }
 
@@ -143,7 +143,8 @@ Trust trust_of(Origin origin) {
     case Origin::kConfigPartition: return Trust::kLocal;
     case Origin::kCloudMetadata:
     case Origin::kHttpByMac:
-    case Origin::kHttpByUuid: return Trust::kRemote;
+    case Origin::kHttpByUuid:
+    case Origin::kBootServer: return Trust::kRemote;
   }
   return Trust::kRemote;
 }
@@ -184,7 +185,7 @@ Fragment fragment_of(Origin origin, const std::vector<Setting>& settings, hcl::D
       diagnostics.error(fragment.name, "Unknown name",
                         "\"" + setting.name +
                             "\" is not known; there are: agent, config, config_server, config_sha256, datacenter, diskless, dns, hostname, ip, "
-                            "metadata, node_class, node_pool, ntp, region, retry_join, standalone");
+                            "metadata, netboot, netboot_key, node_class, node_pool, ntp, region, retry_join, standalone");
     }
   }
   return fragment;

@@ -21,6 +21,7 @@ enum class Origin : uint8_t {
   kConfigPartition,  // a partition labelled STEPPE-CONFIG with steppe.hcl
   kHttpByMac,        // steppe.config_server/mac-…, or steppe.config with ${mac}
   kHttpByUuid,       // steppe.config_server/uuid-…, or steppe.config with ${uuid}
+  kBootServer,       // a cluster that has let this machine in (boot_server.h)
 };
 std::string_view origin_name(Origin origin);
 

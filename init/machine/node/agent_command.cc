@@ -15,7 +15,7 @@ namespace steppe::node {
 namespace {
 
 constexpr const char* kFile = "/run/steppe/agent.env";
-constexpr std::string_view kNames[] = {"SSL_CERT_FILE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"};
+constexpr std::string_view kNames[] = {"SSL_CERT_FILE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "NOMAD_CLIENT_INTRO_TOKEN"};
 constexpr size_t kMaxLines = 16;
 
 }  // namespace

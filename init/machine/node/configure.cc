@@ -4,6 +4,7 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/machine/boot_server.h"
 #include "init/machine/kernel_arguments.h"
 #include "init/machine/signed_document.h"
 #include "init/machine/smbios.h"
@@ -81,6 +82,7 @@ std::string identity_settings(const machine::MachineConfig& config) {
 std::string joining(const machine::Join& join) {
   std::string list;
   for (const std::string& server : join.servers) list += (list.empty() ? "" : ", ") + hcl_text(server);
+  if (!join.token.empty()) return std::format("client {{\n  servers = [{}]\n}}\n", list);
   std::string more;
   if (!join.key.empty()) more = std::format("  encrypt   = {}\n", hcl_text(join.key));
   if (join.discard) more += "  discard_alone = true\n";
@@ -113,6 +115,8 @@ RawSources read_sources(const std::string& root, std::vector<std::string>& probl
   document(Origin::kEspFile, "efi/steppe.hcl");
   document(Origin::kConfigPartition, "run/steppe/config/steppe.hcl");
   document(Origin::kCloudMetadata, "run/steppe/metadata/user-data");
+  for (const std::string_view name : {machine::kAdmittedMachine, machine::kAdmittedShared})
+    document(Origin::kBootServer, std::format("run/steppe/{}/{}", machine::kAdmittedDirectory, name));
   if (auto missing = read_optional(root + std::string(kMissingDisk), 4096, problems)) problems.push_back(std::move(*missing));
   out.keys = esp::read_keys({root + "usr/share/steppe/keys"}, problems);
   return out;
@@ -247,7 +251,7 @@ class Sorter {
     out.settings = std::move(settings_);
     for (const Fragment& one : fragments_) {
       if (one.origin == Origin::kApplied && one.config.disks.system) out.notes.push_back("disks.system of " + one.name + " " + std::string(kTooLate));
-      if (one.name.starts_with("http") && one.config.given.contains(Section::kDisks)) out.notes.push_back("disks of " + one.name + " has no effect: disks are chosen before there is a network");
+      if ((one.name.starts_with("http") || one.origin == Origin::kBootServer) && one.config.given.contains(Section::kDisks)) out.notes.push_back("disks of " + one.name + " has no effect: disks are chosen before there is a network");
     }
     out.problems = std::move(faults);
     const bool unread = !out.problems.empty();
@@ -298,6 +302,7 @@ std::vector<std::string> agent_environment(const machine::MachineConfig& config,
   if (!proxy.https.empty()) out.push_back("HTTPS_PROXY=" + proxy.https);
   // The machine itself is never behind its proxy.
   if (out.size() > 1) out.push_back("NO_PROXY=localhost,127.0.0.1,::1" + (proxy.except.empty() ? "" : "," + join(proxy.except, ",")));
+  if (!config.join.token.empty()) out.push_back("NOMAD_CLIENT_INTRO_TOKEN=" + config.join.token);
   return out;
 }
 

@@ -64,6 +64,14 @@ TEST(Configure, JoinBecomesTheAgentsServerBlock) {
       << text;
 }
 
+TEST(Configure, JoinByATokenIsAClientAlone) {
+  machine::MachineConfig config;
+  config.join = {.servers = {"10.0.0.1:4647"}, .token = "a.b.c"};
+  const std::string text = agent_files(config, "/run/steppe", true)["15-alone.hcl"];
+  EXPECT_TRUE(text.contains("client {\n  servers = [\"10.0.0.1:4647\"]") && !text.contains("server {")) << text;
+  EXPECT_EQ(agent_environment(config, "/run/steppe").back(), "NOMAD_CLIENT_INTRO_TOKEN=a.b.c");
+}
+
 TEST(Configure, WhoeverSaysWhereAMachineBelongsDoesNotOpenIt) {
   const Configuration found = configure({"steppe.retry_join=10.0.0.1", {}, std::nullopt, {}, {}});
   EXPECT_TRUE(found.complete);

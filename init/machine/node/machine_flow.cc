@@ -12,6 +12,7 @@
 #include "init/control/ask.h"
 #include "init/machine/applied_document.h"
 #include "init/machine/network/program_output.h"
+#include "init/machine/node/admission.h"
 #include "init/machine/node/console.h"
 #include "init/machine/node/image_rules.h"
 #include "init/sys/kernel/descriptor_io.h"
@@ -352,6 +353,20 @@ io::Task<void> MachineFlow::keep_asking(std::stop_token stop) {
   }
 }
 
+io::Task<void> MachineFlow::seek_admission(std::stop_token stop) {
+  const auto show = [this](const std::string& line) { parent_.show("netboot: " + line); };
+  Result<std::optional<machine::BootServer>> server = machine::boot_server(settings_, how_started(paths_.root));
+  if (server.ok() && !*server) co_return;
+  const Result<> ready = server.ok() ? run_.make_directories(machine::kAdmittedDirectory, 0700) : Result<>(server.error());
+  if (!ready.ok()) {
+    show(ready.error().message());
+    co_return;
+  }
+  if (!(co_await online_.wait({.stop = stop})).ok()) co_return;  // only now all devices are there
+  Admission admission{paths_.agent, paths_.root, paths_.run, **std::move(server), show};
+  if (co_await ask_for_admission(loop_, processes_, std::move(admission), stop)) news_.set();
+}
+
 // An agent that cannot start with what it is told would have the machine reboot for ever.
 void MachineFlow::heed_last_end() {
   const GivenUp given_up = read_given_up(paths_.root, told_);
@@ -384,6 +399,8 @@ io::Task<void> MachineFlow::wait_for_configuration(std::stop_token stop) {
   io::Scope beside(loop_);
   beside.spawn(serve_maintenance(beside.token()));
   if (remote_) beside.spawn(keep_asking(beside.token()));
+  // One that has a configuration, and a fault, belongs to somebody already.
+  if (!failed_ && !disk_missing && !applied_) beside.spawn(seek_admission(beside.token()));
   while (!stop.stop_requested()) {
     (void)co_await news_.wait({failed_ ? failed_->again : reboot_at, stop});
     news_.reset();
@@ -416,6 +433,7 @@ io::Task<Result<>> MachineFlow::run(std::stop_token asked) {
   scope_.spawn(be_ready_anyway());
   Configuration first = read_all(true);
   use(first);
+  settings_ = first.settings;
   scope_.spawn(network_root(stop));
   for (std::string& path : console_devices(paths_.root)) {
     scope_.spawn(serve_console(loop_, std::move(path), [this](Result<ConsoleLine> line) { return console_said(std::move(line)); }, scope_.token()));

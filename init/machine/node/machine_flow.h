@@ -33,7 +33,7 @@ struct MachinePaths {
 //   looking      the sources at hand say enough, and what they link to was asked for (kLookLimit at most)   -> configured
 //   looking      they do not, or the agent refuses its block and nothing else says enough                  -> waiting
 //   looking      they do, but the agent never got ready with the very same before the last reboot          -> waiting
-//   waiting      a document came over the API, or a link answered, and that is enough                      -> configured
+//   waiting      a document came over the API, from a link or from a boot server, and that is enough       -> configured
 //   waiting      the agent is tried again with what it had (given_up.h)                                    -> configured
 //   waiting      for a quarter of an hour, and the disk that was booted from has not come (kMissingDisk)     -> a reboot
 //   configured   the agent's files are there, and PID 1 may start it                                       -> (until SIGTERM)
@@ -60,6 +60,7 @@ class MachineFlow {
   io::Task<void> serve_maintenance(std::stop_token stop);
   io::Task<void> read_maintenance(int fd, std::stop_token stop);
   io::Task<void> keep_asking(std::stop_token stop);
+  io::Task<void> seek_admission(std::stop_token stop);
   io::Task<bool> look();
   io::Task<void> ask_links(MonoTime until, std::stop_token stop);
   io::Task<void> ask_link(size_t number, io::Deadline deadline);
@@ -95,6 +96,7 @@ class MachineFlow {
   machine::Time time_;
   std::optional<ConsoleLine> typed_;
   std::optional<RemoteDocuments> remote_;
+  std::vector<machine::Setting> settings_;  // of kernel arguments and SMBIOS
   std::string link_fault_;
   std::string told_;  // what the sources said, as one text
   std::optional<std::string> applied_;  // of that, the document that was applied over the API

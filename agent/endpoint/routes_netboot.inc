@@ -1,0 +1,11 @@
+// Rows of route.cc: machines that start over the network.
+    {kGet, "/v1/netboot", kNetbootStatus},
+    {kWrites, "/v1/netboot", kNetbootEnable, kJson, kEmpty},
+    {kDelete, "/v1/netboot", kNetbootDisable, kNone, kEmpty},
+    {kWrites, "/v1/netboot/key", kNetbootCreateKey},
+    {kDelete, "/v1/netboot/key", kNetbootRemoveKey, kNone, kEmpty},
+    {kGet, "/v1/netboot/machines", kNetbootList},
+    {kWrites, "/v1/netboot/machine/:machine/allow", kNetbootAllow, kOptional},
+    {kWrites, "/v1/netboot/machine/:machine/approve", kNetbootApprove, kOptional},
+    {kWrites, "/v1/netboot/machine/:machine/deny", kNetbootDeny},
+    {kDelete, "/v1/netboot/machine/:machine", kNetbootForget, kNone, kEmpty},

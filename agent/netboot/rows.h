@@ -1,0 +1,39 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/schema/netboot.pb.h"
+#include "agent/state/snapshot.h"
+
+// This room's rows of the item table (agent/state/items.h), and what follows from them. Pure.
+namespace steppe::netboot {
+
+inline constexpr std::string_view kSettingsItems = "netboot";  // NetbootSettings, id kSettingsId; no row: it is off
+inline constexpr std::string_view kSettingsId = "settings";
+inline constexpr std::string_view kOfferedItems = "netboot-image";  // by digest, without a value: these are in use
+inline constexpr std::string_view kRuleItems = "netboot-machine";  // NetbootRule by machine_id()
+inline constexpr std::string_view kKeyId = "key", kConfigId = "config";  // of server::kNetbootSecretItems
+
+inline constexpr std::string_view kAllowed = "allowed", kApproved = "approved", kDenied = "denied";  // verdicts
+inline constexpr std::string_view kUnknownWait = "wait", kUnknownRefused = "refuse";
+inline constexpr uint16_t kDefaultPort = 4649;
+
+std::optional<schema::NetbootSettings> stored_settings(const state::Snapshot& snapshot);
+std::vector<schema::NetbootRule> stored_rules(const state::Snapshot& snapshot);
+
+// The rule that counts for a machine with these ids: one that denies it, else the approval of this very key, else the
+// first that allows it.
+std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, const std::vector<std::string>& ids,
+                                            std::string_view public_key = {});
+
+// Why such a machine is not told what to start; empty: it is.
+std::string refusal_to_start(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
+                             const std::vector<std::string>& ids);
+
+// By its digest, or its processor as images, Debian or iPXE call it. Null: no such one is offered.
+const schema::NetbootImage* offered_image(const schema::NetbootSettings& settings, std::string_view name);
+
+}  // namespace steppe::netboot

@@ -1,0 +1,79 @@
+#include "init/machine/node/admission.h"
+
+#include <chrono>
+#include <format>
+
+#include "init/base/text.h"
+#include "init/io/wait.h"
+#include "init/machine/node/configure.h"
+#include "init/sys/kernel/descriptor_io.h"
+#include "init/sys/kernel/host_file.h"
+
+namespace steppe::node {
+namespace {
+
+constexpr std::string_view kGlobalVariables = "8be4df61-93ca-11d2-aa0d-00e098032b8c";
+constexpr Duration kAskAnew = std::chrono::seconds(30);  // after the child has failed
+constexpr size_t kLongestLine = 4096;
+
+std::string text_or_nothing(const std::string& path) {
+  Result<std::string> text = kernel::read_host_file(path, Bytes::kib(16));
+  return text.ok() ? *std::move(text) : std::string();
+}
+
+io::SpawnOptions child_of(const Admission& admission) {
+  const machine::MachineFacts facts = read_facts(admission.root);
+  const std::string model = text_or_nothing(admission.root + "sys/class/dmi/id/product_name");
+  io::SpawnOptions options;
+  options.program = admission.program;
+  options.arguments = {"ask-admission",      std::format("{}/{}", admission.run, machine::kAdmittedDirectory),
+                       admission.server.url, join(facts.macs, ","),
+                       facts.uuid,           std::format("{} {}", facts.vendor, trim(model))};
+  if (!admission.server.key.empty()) options.environment = {"STEPPE_NETBOOT_KEY=" + admission.server.key};
+  return options;
+}
+
+io::Task<void> show_lines(io::Loop& loop, int fd, const Admission& admission, std::stop_token stop) {
+  std::string text;
+  std::byte buffer[1024];
+  while ((co_await io::wait_ready(loop, fd, io::Readiness::kReadable, io::Deadline{.stop = stop})).ok()) {
+    const Result<size_t> count = kernel::read_now(fd, buffer);
+    if (!count.ok() || *count == 0 || text.size() > kLongestLine) co_return;
+    text.append(as_text({buffer, *count}));
+    for (size_t end = text.find('\n'); end != std::string::npos; end = text.find('\n')) {
+      admission.show(text.substr(0, end));
+      text.erase(0, end + 1);
+    }
+  }
+}
+
+io::Task<Result<io::ExitStatus>> ask_once(io::Loop& loop, io::Processes& processes, const Admission& admission,
+                                          std::stop_token stop) {
+  STEPPE_CO_TRY(kernel::Pipe pipe, kernel::make_pipe());
+  io::SpawnOptions options = child_of(admission);
+  options.descriptors = {{pipe.write.get(), 1}, {pipe.write.get(), 2}};
+  STEPPE_CO_TRY(const std::unique_ptr<io::Child> child, processes.spawn(options));
+  pipe.write.reset();
+  co_await show_lines(loop, pipe.read.get(), admission, stop);
+  co_return co_await child->wait(io::Deadline::in(loop, kAskAnew, stop));
+}
+
+}  // namespace
+
+machine::Started how_started(const std::string& root) {
+  const auto variable = [&](std::string_view name) {
+    return text_or_nothing(std::format("{}sys/firmware/efi/efivars/{}-{}", root, name, kGlobalVariables));
+  };
+  return machine::started_by(variable(machine::boot_option_name(variable("BootCurrent"))));
+}
+
+io::Task<bool> ask_for_admission(io::Loop& loop, io::Processes& processes, Admission admission, std::stop_token stop) {
+  while (true) {
+    const Result<io::ExitStatus> ended = co_await ask_once(loop, processes, admission, stop);
+    if (ended.ok() && ended->ok()) co_return true;
+    if (!ended.ok() && !stop.stop_requested()) admission.show(ended.error().message());
+    if (!(co_await io::sleep_for(loop, kAskAnew, stop)).ok()) co_return false;
+  }
+}
+
+}  // namespace steppe::node
