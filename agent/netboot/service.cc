@@ -51,7 +51,10 @@ class Service::Ports {
       const auto watch =
           core_.store.watches().wait({state::WatchKey::item(kSettingsItems, "")}, [&](uint64_t) { changed.set(); });
       const std::optional<schema::NetbootSettings> settings = stored_settings(core_.store.snapshot());
-      co_await follow(settings && options_.serves() ? *settings : schema::NetbootSettings());
+      const schema::NetbootSettings wanted = settings && options_.serves() ? *settings : schema::NetbootSettings();
+      co_await follow(wanted);
+      // Before anybody asks: firmware gives up within seconds, which a slow disk may need. Status names one that lacks.
+      for (const schema::NetbootImage& image : wanted.images()) (void)co_await files_.open(image);
       files_.trim();
       (void)co_await changed.wait(io::Deadline::in(core_.loop, settings ? kLookAtCards : kLookWhileOff, stop));
     }
