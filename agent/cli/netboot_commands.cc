@@ -146,7 +146,8 @@ io::Task<int> netboot_decide(Context& context, const Flags& flags) {
   std::string what = verb == "deny" ? "is denied; a node that it is now stays until it is purged" : "is allowed";
   if (verb == "approve") {
     what = std::format("is approved{}{}", request.server() ? " and may become a server" : "",
-                       request.once() ? ", for this start alone" : "; at its next starts it is allowed, as a client");
+                       reply.rule().verdict() == "approved" ? ", for this start alone"
+                                                            : "; at its next starts it is allowed, as a client");
   }
   context.ui().line(printable(std::format("Machine {} {}", reply.rule().id(), what)));
   co_return 0;
@@ -228,7 +229,7 @@ std::vector<Command> netboot_commands() {
   of_enable.insert(
       of_enable.end(),
       {{"network", kList, "where the servers answer with proxy DHCP and TFTP, as 10.0.0.0/24; may be repeated"},
-       {"port", kText, "of HTTP, 4649 by default"},
+       {"port", kText, "of HTTP, 4650 by default"},
        {"unknown", kText, "what becomes of machines that are not listed: wait (default) or refuse"},
        {"config", kText, "file with more of a machine's configuration, for all of them"},
        json});

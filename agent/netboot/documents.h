@@ -23,7 +23,7 @@ std::string machine_document(const machine::Identity& identity, const machine::J
 // Has iPXE ask for the script of its machine.
 inline constexpr std::string_view kFirstScript =
     "#!ipxe\nchain --replace ipxe/mac-${netX/mac:hexhyp}?arch=${buildarch}&uuid=${uuid}\n";
-// Starts the image from `server` ("http://10.0.0.3:4649"), and has it ask there.
+// Starts the image from `server` ("http://10.0.0.3:4650"), and has it ask there.
 std::string start_script(const schema::NetbootImage& image, std::string_view server);
 // Says why not, and leaves the machine to its next way to boot.
 std::string refusing_script(std::string_view why);

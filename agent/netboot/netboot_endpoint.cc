@@ -22,6 +22,7 @@ using endpoint::bad_request;
 using endpoint::Method;
 using endpoint::Outcome;
 using rollout::erase_row;
+using rollout::kOfferedItems;
 using rollout::put_row;
 
 constexpr int kMostNetworks = 32, kMostCards = 8;
@@ -254,7 +255,8 @@ io::Task<Outcome<>> NetbootEndpoint::approve(const Change& request, const Call& 
   STEPPE_CO_TRY(const WaitingRoom::Machine machine, waiting_machine(request.machine()));
   schema::NetbootRule rule;
   rule.set_id(machine_id(request.machine()).value_or(machine.shown.ids(0)));
-  rule.set_verdict(std::string(request.once() ? kApproved : kAllowed));
+  // A server that came back as a client by the list would leave the quorum a voter short, and nobody would be asked.
+  rule.set_verdict(std::string(request.once() || request.server() ? kApproved : kAllowed));
   *rule.mutable_identity() = request.identity();
   rule.set_approved_key(machine.public_key);
   rule.set_server(request.server());

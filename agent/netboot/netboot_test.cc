@@ -11,6 +11,7 @@
 #include "agent/netboot/service.h"
 #include "agent/netboot/tftp.h"
 #include "agent/netboot/waiting_room.h"
+#include "agent/rollout/leftovers.h"
 #include "agent/rollout/rows.h"
 #include "agent/server/test_cluster.h"
 #include "image/uki/assemble.h"
@@ -24,7 +25,7 @@ using namespace std::chrono_literals;
 using namespace std::string_literals;
 using enum endpoint::Method;
 
-const std::string kServerIp = "10.0.0.1", kMachineIp = "10.0.0.9", kUrl = "http://10.0.0.1:4649";
+const std::string kServerIp = "10.0.0.1", kMachineIp = "10.0.0.9", kUrl = "http://10.0.0.1:4650";
 const std::string kDigest(64, 'a'), kOtherDigest(64, 'b'), kServersKey(32, 'k');
 const std::string kMac = "02:00:5e:10:00:01", kUuid = "00112233-4455-6677-8899-aabbccddeeff";
 
@@ -148,7 +149,7 @@ class Netboot : public testing::Test {
   }
   // Status 0: nobody listens.
   http::Response get(const std::string& path, const std::string& method = "GET") {
-    http::Client client(cluster.loop, *at_machine, cluster.rng, {{{.ip = kServerIp, .port = 4649}}, "10.0.0.1:4649"});
+    http::Client client(cluster.loop, *at_machine, cluster.rng, {{{.ip = kServerIp, .port = 4650}}, "10.0.0.1:4650"});
     const auto answer = finish(client.call({.method = method, .path = path}, io::Deadline::in(cluster.loop, 10s)));
     return answer.value_or(http::Response{.status = 0});
   }
@@ -279,6 +280,18 @@ TEST_F(Netboot, PortsAreOpenOnlyWhileItIsOn) {
   EXPECT_EQ(told(firmware_asks(1, "PXEClient", 7)), "nothing");
 }
 
+TEST_F(Netboot, AnOfferedImageIsKeptHoweverOld) {
+  const auto collected = [&] {
+    const WallTime later = cluster.loop.wall() + rollout::kUnusedImageKept;
+    return rollout::find_leftovers(core.store.snapshot(), later).rows;
+  };
+  enable();
+  ASSERT_EQ(collected().writes_size(), 1);
+  EXPECT_EQ(collected().writes(0).id(), kOtherDigest);
+  cluster.call<kNetbootDisable>(schema::NetbootChangeRequest());
+  EXPECT_EQ(collected().writes_size(), 2);
+}
+
 TEST_F(Netboot, WrongSettingsAreRefusedInWords) {
   using Request = schema::NetbootEnableRequest;
   const auto refusal = [&](void (*change)(Request&)) {
@@ -361,7 +374,7 @@ TEST_F(Netboot, TheServersKeyGoesToTheApprovedStartAlone) {
   cluster.call<kNetbootApprove>(approval);
   cluster.run_for(10s);
   EXPECT_EQ(real.config().join.key, base64(as_bytes(kServersKey)));
-  EXPECT_EQ(same_address.config().join.key, "");
+  EXPECT_FALSE(same_address.result) << "its next start waits for approval again";
 }
 
 TEST_F(Netboot, AnApprovalForOneStartAdmitsNoOther) {

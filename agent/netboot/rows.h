@@ -13,13 +13,12 @@ namespace steppe::netboot {
 
 inline constexpr std::string_view kSettingsItems = "netboot";  // NetbootSettings, id kSettingsId; no row: it is off
 inline constexpr std::string_view kSettingsId = "settings";
-inline constexpr std::string_view kOfferedItems = "netboot-image";  // by digest, without a value: these are in use
 inline constexpr std::string_view kRuleItems = "netboot-machine";  // NetbootRule by machine_id()
 inline constexpr std::string_view kKeyId = "key", kConfigId = "config";  // of server::kNetbootSecretItems
 
 inline constexpr std::string_view kAllowed = "allowed", kApproved = "approved", kDenied = "denied";  // verdicts
 inline constexpr std::string_view kUnknownWait = "wait", kUnknownRefused = "refuse";
-inline constexpr uint16_t kDefaultPort = 4649;
+inline constexpr uint16_t kDefaultPort = 4650;
 
 std::optional<schema::NetbootSettings> stored_settings(const state::Snapshot& snapshot);
 std::vector<schema::NetbootRule> stored_rules(const state::Snapshot& snapshot);

@@ -116,6 +116,10 @@ io::Task<Outcome<>> ImageEndpoint::remove(const schema::ImageChangeRequest& requ
     co_return endpoint::Failure(409, Code::kUnavailable,
                                 std::format("rollout {} needs this image", open->id().substr(0, 8)));
   }
+  if (core_.store.snapshot().item(kOfferedItems, image.digest())) {
+    co_return endpoint::Failure(409, Code::kUnavailable,
+                                "network boot offers this image: `steppe netboot enable` another one, or `disable` it");
+  }
   schema::LogItems command;
   erase_row(command, kImageItems, image.digest());
   command.set_unix_ns(core_.loop.wall().unix_ns);

@@ -48,6 +48,10 @@ Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
   });
   erase_unless(snapshot, kCertificateItems, left.rows,
                [&](const state::ItemView& row) { return keys.contains(row.id()); });
+  snapshot.each_item(kOfferedItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+    images.emplace(row.id());
+    return true;
+  });
   erase_unless(snapshot, kImageItems, left.rows, [&](const state::ItemView& row) {
     schema::Image image;
     return images.contains(row.id()) ||

@@ -19,6 +19,7 @@ inline constexpr std::string_view kCertificateItems = "image-key";  // a certifi
 inline constexpr std::string_view kRolloutItems = "rollout";  // Rollout by id
 inline constexpr std::string_view kMemberItems = "rollout-node";  // RolloutNode by member_key()
 inline constexpr std::string_view kLeaseItems = "lease";  // Lease by node id
+inline constexpr std::string_view kOfferedItems = "netboot-image";  // by digest, without a value: network boot uses it
 inline constexpr std::string_view kShareItems = "image-share";  // ImageShare of the open rollout, under kOpenShare
 inline constexpr std::string_view kOpenShare = "open";
 

@@ -37,7 +37,8 @@ std::string boot_option_name(std::string_view boot_current) {
   return std::format("Boot{:04X}", load_le<uint16_t>(boot_current.data() + kVariableAttributes));
 }
 
-Started started_by(std::string_view boot_option) {
+Started started_by(std::string_view boot_option, std::string_view secure_boot) {
+  if (secure_boot.size() > kVariableAttributes && secure_boot[kVariableAttributes] != 0) return Started::kOtherwise;
   // Attributes (4 bytes), the length of the paths (2), a description in UTF-16 up to its zero, the paths.
   size_t at = kVariableAttributes + 6;
   while (at + 2 <= boot_option.size() && load_le<uint16_t>(boot_option.data() + at) != 0) at += 2;

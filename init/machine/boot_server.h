@@ -16,10 +16,11 @@ inline constexpr std::string_view kAdmittedDirectory = "netboot";
 inline constexpr std::string_view kAdmittedMachine = "machine.hcl", kAdmittedShared = "shared.hcl";
 
 struct BootServer {
-  std::string url;  // "http://10.0.0.3:4649"; empty: whoever answers on the machine's networks
+  std::string url;  // "http://10.0.0.3:4650"; empty: whoever answers on the machine's networks
   std::string key;  // the cluster's enrolment key; empty: none
 };
 
+// kOverNetwork: whoever answers on its network could have given it any program.
 enum class Started : uint8_t { kOtherwise, kOverNetwork };
 
 // By steppe.netboot (a URL, "off", or nothing behind it) and steppe.netboot_key. Without either, only a machine that
@@ -30,7 +31,7 @@ Result<std::optional<BootServer>> boot_server(const std::vector<Setting>& settin
 // "Boot0003" for the variable BootCurrent, as efivarfs shows it; "" for what is none.
 std::string boot_option_name(std::string_view boot_current);
 // By such a variable (UEFI 2.10, 3.1.3, EFI_LOAD_OPTION): over the network when its path leads through a network card
-// and to no disk behind that, as iSCSI's does.
-Started started_by(std::string_view boot_option);
+// and to no disk behind that, as iSCSI's does, and the variable SecureBoot is not 1.
+Started started_by(std::string_view boot_option, std::string_view secure_boot = {});
 
 }  // namespace steppe::machine

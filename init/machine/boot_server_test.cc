@@ -22,7 +22,7 @@ TEST(BootServer, OnlyMachinesFromTheNetworkAskUntold) {
   EXPECT_EQ(asked({{"netboot", "off"}, {"netboot_key", "k"}}, kOverNetwork), "nobody");
   EXPECT_EQ(asked({{"netboot", ""}}, kOtherwise), "<> ");
   EXPECT_EQ(asked({{"netboot_key", "k"}}, kOtherwise), "<> k");
-  EXPECT_EQ(asked({{"netboot", "http://10.0.0.1:4649/"}}, kOtherwise), "<http://10.0.0.1:4649> ");
+  EXPECT_EQ(asked({{"netboot", "http://10.0.0.1:4650/"}}, kOtherwise), "<http://10.0.0.1:4650> ");
   EXPECT_EQ(asked({{"netboot", "10.0.0.1"}}, kOtherwise), "a fault");
   EXPECT_EQ(asked({{"netboot_key", ""}}, kOverNetwork), "a fault");
 }
@@ -37,6 +37,8 @@ TEST(BootServer, TheFirmwareSaysWhereTheImageCameFrom) {
   EXPECT_EQ(boot_option_name("\6\0\0\0\x1a\0"s), "Boot001A");
   EXPECT_EQ(boot_option_name(""), "");
   EXPECT_EQ(started_by(whole), Started::kOverNetwork);
+  EXPECT_EQ(started_by(whole, "\6\0\0\0\0"s), Started::kOverNetwork);
+  EXPECT_EQ(started_by(whole, "\6\0\0\0\1"s), Started::kOtherwise) << "Secure Boot";
   EXPECT_EQ(started_by(option(pci + node(3, 5))), Started::kOtherwise);
   EXPECT_EQ(started_by(option(card + node(3, 19))), Started::kOtherwise);
   EXPECT_EQ(started_by(option(card + node(4, 1))), Started::kOtherwise);

@@ -120,6 +120,7 @@ HCL
 rack_pxe() {
   local code
   rack_must "network boot is not turned on" rack_steppe netboot enable -network "$rack_net.0/24" 0.0.7
+  ! rack_steppe image remove 0.0.7 >"$work/out" 2>&1 || rack_fail "the offered image was removed"
   rack_power_on pxe 2 ,bootindex=0
   rack_until "pxe: a blank machine has the image by TFTP, and waits" rack_shows pxe 'netboot: waits at .* approve [0-9A-Z-]{14}'
   code=$(rack_console pxe | sed -n 's/.*steppe netboot approve \([0-9A-Z-]*\).*/\1/p' | tail -n 1)

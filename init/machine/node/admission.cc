@@ -64,7 +64,7 @@ machine::Started how_started(const std::string& root) {
   const auto variable = [&](std::string_view name) {
     return text_or_nothing(std::format("{}sys/firmware/efi/efivars/{}-{}", root, name, kGlobalVariables));
   };
-  return machine::started_by(variable(machine::boot_option_name(variable("BootCurrent"))));
+  return machine::started_by(variable(machine::boot_option_name(variable("BootCurrent"))), variable("SecureBoot"));
 }
 
 io::Task<bool> ask_for_admission(io::Loop& loop, io::Processes& processes, Admission admission, std::stop_token stop) {
