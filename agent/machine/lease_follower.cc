@@ -52,8 +52,11 @@ io::Task<Outcome<>> LeaseFollower::ask_for_lease(Duration wait) {
     request.mutable_query()->set_min_query_index(told_.meta().index());
     request.mutable_query()->set_max_query_time_ns(wait.count());
   }
-  STEPPE_CO_TRY(const auto reply,
-                co_await parts_.servers.call<Method::kRolloutLease>(request, context(wait + kCallLimit)));
+  asking_ = {};
+  const std::stop_callback with_the_agent(stop_, [this] { asking_.request_stop(); });
+  endpoint::CallContext asks = context(wait + kCallLimit);
+  asks.deadline.stop = asking_.get_token();
+  STEPPE_CO_TRY(const auto reply, co_await parts_.servers.call<Method::kRolloutLease>(request, asks));
   told_ = std::move(*reply);
   schema::MachineReport& own = *own_.mutable_report();
   if (own.lease() == told_.lease().id()) co_return Outcome<>();
@@ -78,7 +81,13 @@ io::Task<void> LeaseFollower::follow_share() {
   if (std::exchange(may_have_file_, needed) && !needed) co_await parts_.machine.forget_received();
 }
 
+void LeaseFollower::look_again() {
+  changed_ = true;
+  asking_.request_stop();
+}
+
 io::Task<Outcome<>> LeaseFollower::look() {
+  looked_ = changed_ = false;
   schema::MachineReportRequest seen;
   STEPPE_CO_TRY_VOID(co_await parts_.machine.look(seen, stop_));
   const schema::MachineReport& before = own_.report();
@@ -208,7 +217,7 @@ io::Task<Outcome<Duration>> LeaseFollower::round(Duration wait) {
   STEPPE_CO_TRY_VOID(co_await ask_for_lease(wait));
   co_await follow_share();
   if (own_.report().trial() && looked_) looked_ = co_await parts_.machine.on_trial();
-  if (!looked_) STEPPE_CO_TRY_VOID(co_await look());
+  if (!looked_ || changed_) STEPPE_CO_TRY_VOID(co_await look());
   STEPPE_CO_TRY_VOID(co_await report());
   if (own_.report().gave_up()) co_return kWaitForLease;
   const Outcome<Duration> obeyed = co_await obey();
@@ -220,7 +229,7 @@ io::Task<Outcome<Duration>> LeaseFollower::round(Duration wait) {
   }
   own.set_error(error);
   own.set_gave_up(!obeyed.ok() && will_stay(obeyed.error()));
-  if (!looked_) STEPPE_CO_TRY_VOID(co_await look());
+  if (!looked_ || changed_) STEPPE_CO_TRY_VOID(co_await look());
   STEPPE_CO_TRY_VOID(co_await report());
   co_return obeyed.ok() ? *obeyed : kWaitAfterError;
 }
@@ -232,7 +241,7 @@ io::Task<void> LeaseFollower::run(std::stop_token stop) {
     who_ = parts_.who();
     Outcome<Duration> next = Error(Code::kUnavailable, "the node is not registered");
     if (!who_.node_id.empty()) next = co_await round(wait);
-    wait = next.ok() ? *next : Duration::zero();
+    wait = next.ok() && !changed_ ? *next : Duration::zero();
     if (next.ok()) back_off = 1s;
     if (next.ok()) continue;
     neighbours_.expect_more(false);

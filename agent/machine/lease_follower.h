@@ -59,6 +59,8 @@ class LeaseFollower {
   explicit LeaseFollower(Parts parts);
 
   io::Task<void> run(std::stop_token stop);
+  // Slots, refusals or extensions were changed: the servers are told at once.
+  void look_again();
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -81,6 +83,8 @@ class LeaseFollower {
   Who who_;
   schema::MachineReportRequest own_;
   bool looked_ = false;
+  bool changed_ = false;  // since the last look began
+  std::stop_source asking_;  // ends the wait for a lease
   schema::LeaseReply told_;
   images::Neighbours neighbours_;
   bool may_have_file_ = true;

@@ -246,6 +246,7 @@ io::Task<endpoint::Outcome<>> MachineApi::run_node(std::vector<std::string> word
   STEPPE_CO_TRY(const std::string text, co_await node_.run(std::move(words), std::move(stop)));
   STEPPE_CO_TRY_VOID(read_reply(text, reply));
   logger_.info("the machine is changed", {{"by", what}, {"summary", reply.summary()}});
+  if (on_change) on_change();
   co_return Outcome<>();
 }
 

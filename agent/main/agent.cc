@@ -318,7 +318,9 @@ io::Task<void> Agent::follow_leases(std::stop_token stop) {
   };
   machine_api::Appliance appliance(*machine_);
   machine_api::LeaseFollower follower({*loop_, *network_, io::system_rng(), logger_, router_, appliance, who});
+  machine_->on_change = [&follower] { follower.look_again(); };
   co_await follower.run(std::move(stop));
+  machine_->on_change = nullptr;
 }
 
 io::Task<void> Agent::wait_for_the_end() {

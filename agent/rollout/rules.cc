@@ -91,8 +91,8 @@ void Rules::give_up_pending(std::string_view why) {
   }
 }
 
+// May be repeated: a leader may have stored only some of its rows.
 void Rules::turn_back() {
-  if (rollout_.turning_back()) return;
   give_up_pending("the rollout turned back");
   rollout_.set_turning_back(true);
   for (size_t at = 0; at < members_.size(); ++at) {
@@ -114,7 +114,10 @@ void Rules::blame(size_t at, const std::string& why) {
   if (hardware.failures() <= rollout_.spec().max_failures()) return;
   hardware.set_paused(true);
   hardware.set_failed(true);
-  if (rollout_.spec().auto_revert() && !rollout_.aborting()) return turn_back();
+  if (rollout_.spec().auto_revert() && !rollout_.aborting()) {
+    if (!rollout_.turning_back()) turn_back();
+    return;
+  }
   const auto goes_on = [&](size_t other) {
     return !rollout_.hardware(static_cast<int>(members_[other].hardware)).paused();
   };

@@ -115,6 +115,7 @@ void Rules::draining(Fleet& fleet, size_t at, const Sight& sight) {
   if (!ordered) {
     if (!emptied) return;
     member.since = now_.mono;
+    if (sight.report != nullptr) member.row.set_boot_id(sight.report->boot_id());
     note(at, "writes its slot");
     return order(at, wanted);
   }
@@ -133,7 +134,11 @@ void Rules::draining(Fleet& fleet, size_t at, const Sight& sight) {
   }
   if (!overdue(at, spec.lease_deadline())) return;
   const bool said = report != nullptr && !report->error().empty();
-  lose(at, "it did not write its slot in " + span_of(spec.lease_deadline()) + (said ? ": " + report->error() : ""));
+  const std::string why =
+      "it did not write its slot in " + span_of(spec.lease_deadline()) + (said ? ": " + report->error() : "");
+  if (!said || !sight.ready || member.row.going_back()) return lose(at, why);
+  blame(at, why);
+  let_go(at, Phase::kSkipped, why);
 }
 
 void Rules::staged(Fleet& fleet, size_t at, const Sight& sight) {
@@ -178,6 +183,13 @@ void Rules::restarting(Fleet& fleet, size_t at, const Sight& sight) {
   const schema::MachineReport* report = answer(at, sight);
   const bool lost = member.phase == Phase::kLost;
   const bool heard = report != nullptr && sight.ready && report->boot_id() != member.row.boot_id();
+  // It was out of reach before it had written its slot, or restarted for it: its turn goes on from there.
+  const bool waits = lost && report != nullptr && sight.ready && !report->gave_up() && !is_goal(at, report->digest());
+  if (waits && is_goal(at, report->next())) return enter(at, Phase::kStaged);
+  if (waits && !heard) {
+    enter(at, Phase::kDraining);
+    return order(at, member.row.going_back() ? "revert" : "stage");
+  }
   if (heard && is_goal(at, report->digest())) {
     if (report->trial()) {
       // A lost one goes on once its image is good: it would be lost again and again otherwise.

@@ -20,6 +20,14 @@ std::optional<schema::NodeHold> stored_hold(const state::Snapshot& snapshot, con
   return hold;
 }
 
+// A drain that an operator has changed since is the operator's.
+bool drains_for_a_rollout(const state::Snapshot& snapshot, const NodeId& node) {
+  const auto view = snapshot.node(node);
+  if (!view || !view->draining()) return false;
+  const schema::DrainMetadata drain = view->decode().last_drain();
+  return drain.meta().contains("rollout") && drain.updated_at() == drain.started_at();
+}
+
 // nullopt erases it.
 io::Task<Outcome<>> store_hold(Core& core, NodeId node, std::optional<schema::NodeHold> hold) {
   schema::LogItems command;
@@ -110,6 +118,9 @@ io::Task<Outcome<>> release_node(Core& core, NodeId node) {
     command.set_mark_eligible(true);
     STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
     STEPPE_CO_TRY_VOID(co_await store_node_evals(core, node, done.index));
+  } else if (drains_for_a_rollout(core.store.snapshot(), node)) {
+    const schema::LogNodeDrain command = drain_command(core, node, "Node drain ended by a rollout");
+    STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
   }
   co_return co_await store_hold(core, node, std::nullopt);
 }

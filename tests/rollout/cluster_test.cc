@@ -253,6 +253,63 @@ TEST(Rollout, HoldsALostNodeUntilItIsHeardAgain) {
   EXPECT_EQ(held_by(rack, 0), "eligible");
 }
 
+TEST(Rollout, GoesOnWithANodeThatWasCutOffBeforeItRestarted) {
+  Rack rack(7);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  schema::RolloutSpec spec;
+  spec.set_lease_deadline(Duration(2min).count());
+  ASSERT_TRUE(rack.start(spec).ok());
+  ASSERT_TRUE(rack.run_until([](const auto& now) { return now.nodes(0).reason() == "writes its slot"; }));
+  for (const std::string& server : rack.servers.addresses())
+    rack.servers.network.cut_both(server, rack.machines[0]->node.ip());
+  EXPECT_EQ(states_of(rack.run_to_rest()), "paused: lost pending pending pending pending");
+  rack.servers.network.heal();
+  ASSERT_TRUE(rack.run_until(node_is(0, "done")));
+  EXPECT_EQ(versions_of(rack), "2.0 1.0 1.0 1.0 1.0");
+  EXPECT_EQ(held_by(rack, 0), "eligible");
+}
+
+TEST(Rollout, TakesANodeAgainThatWasToldToForgive) {
+  Rack rack(3);
+  RackMachine& first = *rack.machines[0];
+  const std::string image = make_image({});
+  ASSERT_TRUE(rack.publish(image).ok());
+  const auto begins_as = [&](std::vector<std::string> refused) {
+    first.refused = std::move(refused);
+    first.follower->look_again();
+    rack.servers.loop.run_for(20s);
+    schema::RolloutSpec spec;
+    spec.set_window("0 0 29 2 *");
+    spec.set_window_duration(Duration(1min).count());
+    const std::string states = states_of(rack.start(spec).value());
+    EXPECT_TRUE(rack.call<Method::kRolloutAbort>(latest()).ok());
+    rack.run_to_rest();
+    return states;
+  };
+  EXPECT_THAT(begins_as({digest_of(image)}), HasSubstr("skipped"));
+  EXPECT_THAT(begins_as({}), testing::Not(HasSubstr("skipped")));
+}
+
+TEST(Rollout, AnAbortEndsItsDrainOfANodeThatAnOperatorHadDisabled) {
+  Rack rack(6);
+  schema::Job slow = job_of("slow", "service", 15);
+  slow.mutable_task_groups(0)->mutable_migrate()->set_min_healthy_time(Duration(2min).count());
+  slow.add_spreads()->set_attribute("${node.unique.name}");
+  slow.mutable_spreads(0)->set_weight(100);
+  rack.run_job(slow, 15);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  ASSERT_TRUE(set_eligibility(rack, 0, "ineligible").ok());
+  ASSERT_TRUE(rack.start().ok());
+  const auto drains = [&] {
+    return rack.snapshot().node(*NodeId::parse(rack.machines[0]->node.node_id()))->draining();
+  };
+  ASSERT_TRUE(rack.run_until([&](const auto&) { return drains(); }));
+  ASSERT_TRUE(rack.call<Method::kRolloutAbort>(latest()).ok());
+  EXPECT_EQ(states_of(rack.run_to_rest()), "aborted: skipped skipped skipped skipped skipped");
+  EXPECT_FALSE(drains());
+  EXPECT_EQ(held_by(rack, 0), "ineligible");
+}
+
 TEST(Rollout, CompletesWhileLeadersAndLeasedMachinesLoseTheirPower) {
   const char* asked = std::getenv("STEPPE_RACK_SEEDS");
   for (uint64_t seed = 1; seed <= (asked == nullptr ? 1 : std::strtoull(asked, nullptr, 10)) && !HasFailure(); ++seed) {

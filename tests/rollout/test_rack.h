@@ -57,6 +57,7 @@ class RackMachine final : public machine_api::Replaceable {
   std::string product = "usual";
   enum class Trial : uint8_t { kPasses, kFails, kHangs } trial = Trial::kPasses;
   int boots = 0;
+  machine_api::LeaseFollower* follower = nullptr;  // of the last start
   bool garbles = false;  // what it passes on
   uint64_t received = 0;  // bytes, ever
   bool has_a_file() { return !uploads_.list().value().empty(); }

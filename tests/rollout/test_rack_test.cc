@@ -100,8 +100,9 @@ io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> pr
                                            serves ? server->replica().identity().id : "", node.ip()};
   };
   OverTheUplink servers(*program->router, rack_.uplink);
-  machine_api::LeaseFollower follower({node.loop(), *program->network, rack_.servers.rng, {}, servers, *this, who});
-  co_await follower.run(program->scope.token());
+  machine_api::LeaseFollower own({node.loop(), *program->network, rack_.servers.rng, {}, servers, *this, who});
+  follower = &own;
+  co_await own.run(program->scope.token());
 }
 
 void RackMachine::power_on() {
