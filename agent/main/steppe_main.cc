@@ -1,4 +1,5 @@
 // One program: `steppe agent` runs a node, everything else talks to one. Called as `nomad` it answers to that name.
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -123,6 +124,10 @@ int main(int argc, char** argv) {
   if (!words.empty() && words[0] == steppe::maintenance::kMaintenanceCommand) return steppe::maintenance::run_maintenance_command(words);
   if (!words.empty() && words[0] == steppe::netboot::kAskCommand) return steppe::netboot::run_ask_command(words);
   const Environment environment = environment_of(environ);
+  // A core would hold tokens, keys and variables. Unlike RLIMIT_CORE this holds where cores go to a pipe, and no task inherits it.
+  // The children above do it as they confine themselves.
+  const auto cores = environment.find("STEPPE_CORE_DUMPS");
+  if (cores == environment.end() || cores->second != "1") ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   if (environment.contains("COMP_LINE")) return run_command_line(std::move(program), {}, environment);
   if (!words.empty() && (words[0] == "-v" || words[0] == "-version" || words[0] == "--version")) words[0] = "version";
   if (!words.empty() && (words[0] == "-h" || words[0] == "-help" || words[0] == "--help")) {

@@ -134,6 +134,8 @@ Result<Confined> confine_self(const Confinement& wanted) {
   STEPPE_TRY(out.files, guard_files(wanted));
   STEPPE_TRY_VOID(limit(RLIMIT_NOFILE, wanted.max_open_files, "limit open files"));
   STEPPE_TRY_VOID(drop_capabilities());
+  // The limit does not hold where cores go to a pipe. Only now: a guard may have to write this process's files in /proc.
+  if (::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) != 0) return Error::from_errno(errno, "forbid cores");
   STEPPE_TRY_VOID(filter_calls());
   return out;
 }
