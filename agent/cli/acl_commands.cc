@@ -173,8 +173,6 @@ io::Task<int> acl_token_list(Context& context, const Flags& flags) {
   schema::ACLReply all;
   const Result<> listed = co_await context.get_into(path, {}, &all, "Tokens");
   if (!listed.ok()) co_return fail(context, "listing ACL tokens", listed.error());
-  std::sort(all.mutable_tokens()->pointer_begin(), all.mutable_tokens()->pointer_end(),
-            [](const schema::ACLToken* a, const schema::ACLToken* b) { return a->create_index() < b->create_index(); });
   std::vector<Row> rows{{"Name", "Type", "Global", "Accessor ID", "Expired"}};
   for (const schema::ACLToken& token : all.tokens()) {
     const bool expired = token.expiration_time() != 0 && token.expiration_time() <= context.now_ns();

@@ -201,6 +201,7 @@ TEST(EnvFile, Table) {
     auto failed = parse_env_file(std::string("OK=1\n") + bad);
     ASSERT_FALSE(failed.ok()) << bad;
     EXPECT_NE(failed.error().message().find("line 2"), std::string::npos);
+    EXPECT_FALSE(failed.error().message().contains(bad)) << "a line may be a secret";
   }
 }
 

@@ -107,7 +107,7 @@ Result<EnvMap> parse_env_file(std::string_view text) {
     if (line.starts_with("export ")) line = trim(line.substr(7));
     size_t equals = line.find('=');
     if (equals == line.npos || equals == 0) {
-      return Error(Code::kInvalid, std::format("line {}: expected KEY=VALUE, found \"{}\"", number, line.substr(0, 40)));
+      return Error(Code::kInvalid, std::format("line {}: expected KEY=VALUE", number));  // not the line: it may be a secret
     }
     STEPPE_TRY(std::string value, unquote_env(trim(line.substr(equals + 1))).wrap(std::format("line {}", number)));
     out[std::string(trim(line.substr(0, equals)))] = std::move(value);

@@ -52,7 +52,7 @@ enum class Capability : uint8_t {
   kKeyringDelete,
   kQuotaRead,
   kQuotaWrite,
-  // Every valid token and workload identity has it; the handler shows each what is its own.
+  // Every valid token and workload identity has it, and so has a request without one; the handler shows each what is its own.
   kAnyToken,
   // A client node acting for itself: it proved to be one (certificate, node identity or, in process, its role).
   kNodeSelf,

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <format>
 
 #include "agent/server/acl_methods.h"
 #include "agent/server/page.h"
@@ -12,8 +13,15 @@ namespace {
 
 bool manages(const endpoint::Call& call) { return call.identity().allows(endpoint::Capability::kManagement, {}); }
 
+bool is_anonymous(const endpoint::Call& call) {
+  return call.identity().accessor().empty() && call.identity().workload() == nullptr;
+}
+
 schema::ACLToken token_of_caller(const state::Snapshot& snapshot, const endpoint::Call& call) {
-  return acl_row<schema::ACLToken>(snapshot, kTokenItems, call.identity().accessor()).value_or(schema::ACLToken());
+  auto token =
+      acl_row<schema::ACLToken>(snapshot, kTokenItems, call.identity().accessor()).value_or(schema::ACLToken());
+  if (is_anonymous(call)) token.add_policies(std::string(kAnonymousPolicy));
+  return token;
 }
 
 // With the names that its roles have now, and without those that are gone.
@@ -45,6 +53,31 @@ Outcome<> list_acl_rows(const state::Snapshot& snapshot, std::string_view kind, 
     return !page.done();
   });
   return page.finish(meta);
+}
+
+// Oldest first. No index has that order, so each page looks at the keys of all; only its own rows are decoded.
+Outcome<> list_tokens_by_age(const state::Snapshot& snapshot, const schema::QueryOptions& query,
+                             schema::ACLReply& reply, const std::function<bool(schema::ACLToken&)>& show) {
+  reply.clear_tokens();
+  STEPPE_TRY(Page page, Page::open(query, *schema::ACLToken::descriptor(), age_key_of_token));
+  std::vector<state::ItemView> items;
+  each_acl_item(snapshot, kTokenItems, [&](const state::ItemView& item) {
+    items.push_back(item);
+    return true;
+  });
+  std::ranges::stable_sort(items, {}, &state::ItemView::create_index);
+  if (page.reverse()) std::ranges::reverse(items);
+  for (const state::ItemView& item : items) {
+    const std::string token = std::format("{}.{}", item.create_index(), item.id());
+    const auto decode = [&] {
+      auto row = acl_row<schema::ACLToken>(kTokenItems, item);
+      show(row);
+      return row;
+    };
+    if (page.take(age_key_of_token(token), token, decode)) *reply.add_tokens() = decode();
+    if (page.done()) break;
+  }
+  return page.finish(reply.mutable_meta());
 }
 
 Outcome<> look_at_roles(const state::Snapshot& snapshot, const schema::ACLReadRequest& request,
@@ -107,12 +140,14 @@ Outcome<> AclMethods::look_at_tokens(const state::Snapshot& snapshot, const Read
       token.clear_expiration_ttl();
       return token.global() || !request.global();
     };
+    if (request.query().prefix().empty() && !request.global())
+      return list_tokens_by_age(snapshot, request.query(), reply, stub);
     return list_acl_rows(snapshot, kTokenItems, request.query(), reply.mutable_meta(), reply.mutable_tokens(), stub);
   }
   reply.clear_token();
   const std::string_view own = call.identity().accessor();
   const std::string_view wanted = request.id().empty() ? own : request.id();
-  if (wanted != own && !manages(call)) return endpoint::permission_denied();
+  if ((wanted != own || is_anonymous(call)) && !manages(call)) return endpoint::permission_denied();
   const auto item = snapshot.item(kTokenItems, wanted);
   if (!item) return {};
   STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(kTokenItems, *item));

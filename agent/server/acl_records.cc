@@ -141,7 +141,7 @@ endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
     grant.set_expiration_time(expires.unix_ns);
     policies = policies_of_workload(snapshot, *task);
   } else if (proof.digest.empty()) {
-    policies = {"anonymous"};
+    policies = {std::string(kAnonymousPolicy)};
   } else {
     const auto token = token_by_digest(snapshot, proof.digest);
     if (!token) return acl::token_not_found();

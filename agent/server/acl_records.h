@@ -22,6 +22,7 @@ inline constexpr std::string_view kDigestItems = "acl_hash";  // the accessor id
 inline constexpr std::string_view kBindingItems = "acl_binding";  // ACLBindingRule by id
 inline constexpr std::string_view kBootstrapItems = "acl_bootstrap";  // one row, whose index is the reset index
 inline constexpr std::string_view kBootstrapRow = "done";
+inline constexpr std::string_view kAnonymousPolicy = "anonymous";  // of requests without a token
 // kTokenItems (ACLToken by accessor id) and kAuthMethodItems (ACLAuthMethod by name) are of keyring.h's sealed kinds.
 
 bool is_sealed_kind(std::string_view kind);

@@ -127,7 +127,9 @@ AclMethods::Done AclMethods::bootstrap(const schema::ACLTokenRequest& request, c
   STEPPE_CO_TRY_VOID(co_await wait_for_keys(call.deadline()));
   const state::Snapshot snapshot = core_.store.snapshot();
   const auto done = snapshot.item(kBootstrapItems, kBootstrapRow);
-  const uint64_t reset_index = done ? done->modify_index() : 0;
+  const uint64_t done_at = done ? done->modify_index() : 0;
+  // A restore brings back a row whose index may have been used, and may still stand in the file.
+  const uint64_t reset_index = std::max(done_at, snapshot.restored_index());
   if (done && asked == 0)
     co_return bad_request(std::format("ACL bootstrap already done (reset index: {})", reset_index));
   if (done && asked != reset_index)
@@ -142,7 +144,7 @@ AclMethods::Done AclMethods::bootstrap(const schema::ACLTokenRequest& request, c
   token.set_global(true);
   token.set_create_time(core_.loop.wall().unix_ns);
   schema::LogItems command;
-  put_acl_item(command, kBootstrapItems, kBootstrapRow, {}).set_expected_index(reset_index);
+  put_acl_item(command, kBootstrapItems, kBootstrapRow, {}).set_expected_index(done_at);
   co_return co_await store_token(std::move(token), std::move(command), reply);
 }
 
@@ -160,8 +162,10 @@ AclMethods::Done AclMethods::upsert_token(const schema::ACLTokenRequest& request
     token.set_create_index(item->create_index());
     token.set_modify_index(item->modify_index());
   } else {
-    // A client token may be brought along from another cluster, with both of its ids.
-    const bool brought = request.id().empty() && token.type() == "client" && Uuid::parse(token.accessor_id()).ok() &&
+    // A client token may be brought along from another cluster, with both of its ids. One that was read here and is sent
+    // back to its path is an update, which must not undo a deletion.
+    const bool update = !request.id().empty() && token.create_index() != 0;
+    const bool brought = !update && token.type() == "client" && Uuid::parse(token.accessor_id()).ok() &&
                          Uuid::parse(token.secret_id()).ok();
     if (!token.accessor_id().empty() && !brought) co_return bad_request("cannot find token " + token.accessor_id());
     if (!brought) token.clear_secret_id();

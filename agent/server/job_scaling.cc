@@ -91,10 +91,19 @@ schema::ScalingPolicy shown_policy(const schema::Job& job, const schema::TaskGro
 }
 
 // Calls visit(job, policy) for each policy of the namespace.
+// By the method's own capability, or as one who both lists and reads jobs.
+bool sees_policies(const endpoint::Call& call, std::string_view space) {
+  using enum endpoint::Capability;
+  const auto holds = [&](endpoint::Capability capability) { return call.identity().allows(capability, space); };
+  const bool lists = call.row().method == endpoint::Method::kScalingListPolicies;
+  return holds(lists ? kListScalingPolicies : kReadScalingPolicy) || (holds(kListJobs) && holds(kReadJob));
+}
+
 void each_policy(const Snapshot& snapshot, const endpoint::Call& call,
                  const std::function<void(const schema::Job&, const schema::ScalingPolicy&)>& visit) {
   snapshot.each_job("", state::Order::kForward, [&](const state::JobView& view) {
-    if ((call.space() != "*" && view.ns() != call.space()) || !call.allows(view.ns()) || view.stop()) return true;
+    if ((call.space() != "*" && view.ns() != call.space()) || !sees_policies(call, view.ns()) || view.stop())
+      return true;
     const schema::Job job = view.decode();
     for (const schema::TaskGroup& group : job.task_groups()) {
       if (group.has_scaling()) visit(job, shown_policy(job, group));
@@ -203,6 +212,7 @@ io::Task<Outcome<>> JobEndpoint::scale_status(const schema::JobSpecificRequest& 
 
 io::Task<Outcome<>> JobEndpoint::list_policies(const schema::ScalingPolicyListRequest& request, const Call& call,
                                                schema::ScalingPolicyListReply& reply) {
+  if (call.space() != "*" && !sees_policies(call, call.space())) co_return endpoint::permission_denied();
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::whole(Table::kJobs)};
     reply.clear_policies();
@@ -226,6 +236,7 @@ io::Task<Outcome<>> JobEndpoint::list_policies(const schema::ScalingPolicyListRe
 
 io::Task<Outcome<>> JobEndpoint::get_policy(const schema::ScalingPolicySpecificRequest& request, const Call& call,
                                             schema::SingleScalingPolicyReply& reply) {
+  if (call.space() != "*" && !sees_policies(call, call.space())) co_return endpoint::permission_denied();
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::whole(Table::kJobs)};
     reply.clear_policy();

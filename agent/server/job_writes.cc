@@ -104,7 +104,11 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   if (!verdict.ok()) return rpc_error(verdict.error_text());
   if (job->region() != core.settings.region) return rpc_error(std::format("No path to region {}", job->region()));
   if (const std::vector<std::string> errors = check_places(snapshot, *job); !errors.empty()) return rpc_error(model::join_errors(errors));
-  if (const auto existing = snapshot.job(job->namespace_(), job->id())) {
+  // Only the servers make children, whose tasks have the parent's identity.
+  const auto existing = snapshot.job(job->namespace_(), job->id());
+  job->set_parent_id(existing ? std::string(existing->parent_id()) : "");
+  if (!existing && job->dispatched()) return rpc_error("job can't be submitted with 'Dispatched' set");
+  if (existing) {
     Result<> may = model::validate_update(existing->decode(), *job);
     if (!may.ok()) return rpc_error(may.error().message());
   }
@@ -137,6 +141,10 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
     const state::Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY_VOID(check_registration_allowed(snapshot));
     const auto existing = snapshot.job(job.namespace_(), job.id());
+    const auto chosen = EvalId::parse(request.eval_id());
+    if (const auto taken = chosen.ok() ? snapshot.eval(*chosen) : std::nullopt; taken && (taken->ns() != job.namespace_() || taken->job_id() != job.id())) {
+      co_return endpoint::bad_request("EvalID is that of another job's evaluation: leave it out");
+    }
     if (request.preserve_counts()) preserve_counts(existing, &job);
     if (request.preserve_resources()) preserve_resources(existing, &job);
     STEPPE_CO_TRY(const Admission admission, admit_job(core_, snapshot, &job));

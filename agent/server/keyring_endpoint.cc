@@ -54,6 +54,12 @@ io::Task<Outcome<>> KeyringEndpoint::rotate(const schema::KeyringRotateRequest& 
   const std::optional<RootKey> before = ring.active();
   if (!later && before)
     *command.add_writes() = Keyring::with_state(*before, request.full() ? root_key::kRekeying : root_key::kInactive);
+  for (const RootKey& key : ring.root_keys()) {
+    // One that nobody here can open would stay rekeying for good.
+    const bool readable = ring.has(key.record.recovery_key());
+    if (request.full() && key.record.state() == root_key::kInactive && readable && ring.in_use(key.id))
+      *command.add_writes() = Keyring::with_state(key, root_key::kRekeying);
+  }
   command.set_unix_ns(now.unix_ns);
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
   for (const RootKey& key : ring.root_keys()) {

@@ -146,6 +146,8 @@ io::Task<Outcome<>> PlaceEndpoint::nodes(const schema::NodePoolRequest& request,
 
 io::Task<Outcome<>> PlaceEndpoint::jobs(const schema::NodePoolRequest& request, const Call& call,
                                         schema::JobListReply& reply) {
+  if (!call.identity().allows_pool(endpoint::Capability::kNodePoolRead, request.name()))
+    co_return endpoint::permission_denied();
   if (!request.query().prefix().empty()) co_return bad_request("prefix argument not allowed");
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::whole(Table::kJobs), WatchKey::whole(Table::kJobSummary)};

@@ -29,6 +29,7 @@ struct VariableEndpoint::Order {
 namespace {
 
 constexpr int kMostVariableAsks = 4096;
+constexpr size_t kMostVariablesScanned = 1'000'000;  // by the lists of one watch, which holds the loop meanwhile
 constexpr size_t kLongestLockId = 128;
 constexpr Duration kFirstKeysPause = std::chrono::milliseconds(100);
 constexpr int kFirstKeysTries = 50;
@@ -101,17 +102,23 @@ io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& 
   const endpoint::Identity& who = call.identity();
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     reply.clear_found();
+    size_t scanned = 0;
     uint64_t index = 0;
     for (const schema::VariableAsk& ask : request.asks()) {
       schema::VariablesFound& found = *reply.add_found();
       keys.push_back(WatchKey::item(kVariableItems, ask.list() ? "" : variable_id(ask.namespace_(), ask.path())));
       std::optional<VariableRow> row;
       if (ask.list()) {
-        each_variable(snapshot, {ask.namespace_(), ask.path()}, [&](const VariableRow& one) {
-          if (who.allows_variable(VariableAccess::kList, one.space(), one.path()))
+        const std::string prefix = ask.namespace_() == "*" ? "" : ask.path();  // so that all rows on the way count
+        each_variable(snapshot, {ask.namespace_(), prefix}, [&](const VariableRow& one) {
+          if (one.path().starts_with(ask.path()) && who.allows_variable(VariableAccess::kList, one.space(), one.path()))
             *found.add_variables() = one.metadata(VariableRow::Lock::kHidden);
-          return true;
+          return ++scanned <= kMostVariablesScanned;
         });
+        if (scanned > kMostVariablesScanned) {
+          return bad_request(std::format("a task's templates list more than {} variables in all: name longer prefixes",
+                                         kMostVariablesScanned));
+        }
       } else if (who.allows_variable(VariableAccess::kRead, ask.namespace_(), ask.path())) {
         row = find_variable(snapshot, ask.namespace_(), ask.path());
       } else {

@@ -358,6 +358,44 @@ TEST(AclHoles, Cve2025_4922_APolicyOfAJobWhoseNameBeginsTheSame) {
   });
 }
 
+TEST(AclHoles, ASubmitterNamesNeitherAParentNorAnotherJobsEvaluation) {
+  Guarded cluster;
+  const std::string theirs = cluster.job("web"), token = cluster.token(kWritesOther).secret;
+  cluster.must("PUT /v1/namespace/other", R"({"Name": "other"})");
+  const auto submit = [&](const schema::JobRegisterRequest& request) {
+    return cluster.ask(token, "PUT /v1/jobs?namespace=other", schema::write_json(request));
+  };
+  schema::JobRegisterRequest request = small_job("web-x");
+  request.set_eval_id(theirs);
+  EXPECT_TRUE(submit(request).body.starts_with("EvalID is that of another job's"));
+  EXPECT_EQ(field_of(cluster.must("GET /v1/evaluation/" + theirs), "JobID"), "web");
+  request.clear_eval_id();
+  request.mutable_job()->set_dispatched(true);
+  EXPECT_TRUE(submit(request).body.contains("can't be submitted with 'Dispatched' set"));
+  request.mutable_job()->set_dispatched(false);
+  request.mutable_job()->set_parent_id("web");
+  ASSERT_EQ(submit(request).status, 200);
+  EXPECT_EQ(cluster.servers[0].replica().snapshot().job("other", "web-x")->parent_id(), "");
+}
+
+TEST(AclHoles, JobsAreNotListedByWayOfPoolsOrScalingPolicies) {
+  Guarded cluster;
+  const auto status = [&](const std::string& rules, const std::string& path) {
+    return cluster.ask(cluster.token(rules).secret, "GET " + path).status;
+  };
+  const std::string reads = kReadsDefault;
+  EXPECT_EQ(status(reads, "/v1/node/pool/default/jobs"), 403);
+  EXPECT_EQ(status(reads + R"( node_pool "default" { policy = "read" })", "/v1/node/pool/default/jobs"), 200);
+  const auto having = [](const char* list) {
+    return std::format(R"(namespace "default" {{ capabilities = [{}] }})", list);
+  };
+  EXPECT_EQ(status(having(R"("read-job")"), "/v1/scaling/policies"), 403);
+  EXPECT_EQ(status(having(R"("read-job")"), "/v1/scaling/policy/x"), 403);
+  EXPECT_EQ(status(having(R"("read-job", "list-jobs")"), "/v1/scaling/policies"), 200);
+  EXPECT_EQ(status(having(R"("list-scaling-policies")"), "/v1/scaling/policies"), 200);
+  EXPECT_EQ(status(having(R"("read-scaling-policy")"), "/v1/scaling/policy/x"), 404);
+}
+
 TEST(AclHoles, APolicyIsAttachedByWholeNames) {
   Guarded cluster;
   cluster.must("PUT /v1/acl/policy/of-api",

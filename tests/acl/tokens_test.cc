@@ -1,6 +1,7 @@
 // Tokens, policies and roles through the API: on servers, on agents that are none, and across regions.
 #include "agent/schema/machine.pb.h"
 #include "agent/server/acl_records.h"
+#include "init/base/text.h"
 #include "tests/acl/guarded.h"
 
 namespace steppe::cluster {
@@ -69,6 +70,59 @@ TEST(AclTokens, AHolderSeesWhatIsItsOwn) {
     EXPECT_EQ(cluster.ask(no_secret, "GET /v1/jobs").body, "Permission denied");
 }
 
+TEST(AclTokens, WithoutATokenOneSeesTheAnonymousPolicyAlone) {
+  Guarded cluster;
+  const auto other = cluster.token(kReadsDefault);
+  const std::string role = field_of(
+      cluster.must("PUT /v1/acl/role", std::format(R"({{"Name": "r", "Policies": [{{"Name": "{}"}}]}})", other.policy)),
+      "ID");
+  for (const char* list : {"GET /v1/acl/policies", "GET /v1/acl/policy/self", "GET /v1/acl/roles"})
+    EXPECT_EQ(trim(cluster.ask("", list).body), "[]") << list;
+  cluster.policy("anonymous", kReadsDefault);
+  const std::string listed = cluster.ask("", "GET /v1/acl/policies").body;
+  EXPECT_TRUE(listed.contains("anonymous") && !listed.contains(other.policy)) << listed;
+  EXPECT_EQ(field_of(cluster.ask("", "GET /v1/acl/policy/anonymous"), "Rules"), kReadsDefault);
+  EXPECT_EQ(cluster.ask(other.secret, "GET /v1/acl/policy/anonymous").status, 403);
+  for (const std::string& path : {"policy/" + other.policy, "role/" + role, std::string("role/name/r"),
+                                  "token/" + other.accessor, std::string("token/self")})
+    EXPECT_EQ(cluster.ask("", "GET /v1/acl/" + path).status, 403) << path;
+}
+
+TEST(AclTokens, OneIsUploadedToItsPathAndNoUpdateBringsItBack) {
+  Guarded cluster;
+  const std::string accessor = "4b778dd9-f5f1-6f29-b4b4-9a5fa948757a", secret = "3b778dd9-f5f1-6f29-b4b4-9a5fa948757a";
+  const std::string path = " /v1/acl/token/" + accessor;
+  cluster.must("PUT" + path,
+               std::format(R"({{"Type": "client", "Policies": ["p"], "AccessorID": "{}", "SecretID": "{}"}})", accessor,
+                           secret));
+  const http::Response read = cluster.ask(secret, "GET /v1/acl/token/self");
+  EXPECT_EQ(field_of(read, "AccessorID"), accessor);
+  cluster.must("DELETE" + path);
+  EXPECT_EQ(cluster.ask(cluster.root, "PUT" + path, read.body).body, "cannot find token " + accessor);
+}
+
+TEST(AclTokens, TheyAreListedOldestFirstInPages) {
+  Guarded cluster;
+  std::vector<std::string> made{field_of(cluster.must("GET /v1/acl/token/self"), "AccessorID")};
+  for (int i = 0; i < 12; ++i) made.push_back(cluster.token("").accessor);
+  for (const char* order : {"", "&reverse=true"}) {
+    std::string all, next;
+    do {
+      const http::Response page =
+          cluster.must(std::format("GET /v1/acl/tokens?per_page=5&next_token={}{}", next, order));
+      const std::string* more = http::find_header(page.headers, "X-Nomad-NextToken");
+      next = more == nullptr ? "" : *more;
+      all += page.body;
+    } while (!next.empty());
+    size_t at = 0;
+    for (const std::string& accessor : made) {
+      at = all.find(accessor, at);
+      EXPECT_TRUE(at != std::string::npos && at == all.rfind(accessor)) << accessor << order;
+    }
+    std::ranges::reverse(made);
+  }
+}
+
 TEST(AclTokens, ARoleGivesItsPoliciesWhileItLasts) {
   Guarded cluster;
   cluster.policy("reads", kReadsDefault);
@@ -117,6 +171,7 @@ TEST(AclTokens, ExpiredOnesAreSweptAndSecretsOutliveARotation) {
   Guarded cluster;
   const auto brief = cluster.token(kReadsDefault, R"(, "ExpirationTTL": "1m")"), lasting = cluster.token(kReadsDefault);
   const std::string old_key = cluster.servers[0].replica().core().keyring->active()->id;
+  cluster.must("PUT /v1/operator/keyring/rotate");  // a full one is also of what earlier keys sealed
   cluster.must("PUT /v1/operator/keyring/rotate?full=true");
   cluster.servers.loop.shift_wall(2h);
   EXPECT_EQ(cluster.ask(brief.secret, "GET /v1/jobs").body, "ACL token expired");

@@ -153,3 +153,23 @@ steppe job stop -detach hello >/dev/null
 printf '%s\n' "$first" "$NOMAD_TOKEN" "$token" "$by_jwt" "$(secret_of login.out)" "$jwt" "$client_secret" "$replication" >marked
 expect_text "the search for secrets finds an accessor" 'server1/' grep -rlaF -D skip "$accessor" server1
 expect_text "and no secret: in logs, on disks, in a snapshot, in answers" '^$' echo "$(grep -rlaFf marked -D skip server1 client2 ./*.log state.snap answers.out)"
+
+steppe acl bootstrap 2>&1 | sed -n 's/.*reset index: \([0-9]*\).*/\1/p' >server1/server/acl-bootstrap-reset
+expect_text "a reset after the snapshot" 'Bootstrap Token' steppe acl bootstrap
+expect "which is restored" steppe operator snapshot restore state.snap
+until_text "and has its leader" ':4647' steppe operator api /v1/status/leader
+expect_text "does not make that index work again" 'Invalid bootstrap reset index' steppe acl bootstrap
+
+# Where cores are files of the working directory: a server that has just handled secrets crashes, first as it is, then with cores allowed.
+if grep -q '^[^|/]*$' /proc/sys/kernel/core_pattern && ulimit -c unlimited; then
+  mkdir cores; cd cores || exit 1
+  for allowed in 0 1; do
+    end TERM server1 2>/dev/null
+    STEPPE_CORE_DUMPS=$allowed start server1
+    until_text "the server is back, and reads a variable" "$client_secret" steppe var get nomad/jobs/own
+    end ABRT server1
+    [ "$allowed" = 1 ] || { expect_text "a crash leaves no core" '^$' echo "$(ls)"; start server1; }
+  done
+  expect_text "unless cores are asked for, which hold secrets" . grep -rlaFf ../marked .
+  cd .. && rm -r cores
+fi
