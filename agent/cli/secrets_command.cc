@@ -59,7 +59,7 @@ io::Task<int> root_keyring_recovery_key(Context& context, const Flags& flags) {
   const auto keys = co_await context.server_files()->recovery_keys(flags.words()[0]);
   if (!keys.ok()) co_return fail(context, "reading the server's data", keys.error());
   if (keys->empty())
-    co_return usage(context, "this server has no recovery key yet: its cluster makes one once it runs");
+    co_return usage(context, "no recovery key is there: it is no server's, or its cluster has not run yet");
   for (const std::string& key : *keys) context.ui().line(key);
   co_return 0;
 }
@@ -83,6 +83,9 @@ io::Task<int> root_keyring_recover(Context& context, const Flags& flags) {
   // Of several keys the cluster needs some.
   if (given == 0) co_return usage(context, refusal.empty() ? "the standard input has no key" : refusal);
   context.ui().line("The servers have the key: what it opens can be read again");
+  context.ui().warn(
+      "Snapshots from now on need this cluster's own key: keep all that `operator root keyring recovery-key DATA_DIR` "
+      "prints on one of its servers.");
   co_return 0;
 }
 

@@ -100,7 +100,11 @@ int show_variable(Context& context, const Flags& flags, const std::string& form,
 int tell_conflict(Context& context, const std::string& index, const std::string& body) {
   const Result<gotemplate::Value> now = read_api_data(body, "Variable", DataUse::kJson);
   const int64_t at = now.ok() ? number_in(*now, "ModifyIndex") : 0;
-  const std::string changed = at == 0 ? "" : std::format("It was changed {}. ", date(number_in(*now, "ModifyTime")));
+  // The answer about a lock is as empty as that about a variable that is not there.
+  if (at == 0 && (index.empty() || index == "0"))
+    return usage(context, "The variable is locked: only the lock's holder changes it, until the lock is released.");
+  const std::string changed = at == 0 ? "It is not there, or locked. "
+                                      : std::format("It was changed {}. ", date(number_in(*now, "ModifyTime")));
   context.ui().error("\nCheck-and-Set conflict\n");
   return usage(context,
                std::format("The check index given is {}, the server's is {}. {}To write nevertheless, put -force or "

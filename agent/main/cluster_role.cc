@@ -154,7 +154,10 @@ Result<> ClusterRole::listen() {
     STEPPE_TRY_VOID(mesh_->listen({.ip = ip, .port = port}).wrap(what));
     return {};
   };
-  Result<> listens = listen_at(join.rpc_bind, settings_.rpc_port, "RPC (another agent may be running; see ports.rpc)");
+  Result<> listens;
+  if (!rpc_listens_)
+    listens = listen_at(join.rpc_bind, settings_.rpc_port, "RPC (another agent may be running; see ports.rpc)");
+  rpc_listens_ = listens.ok();
   if (listens.ok() && settings_.serf_port != settings_.rpc_port) {
     listens = listen_at(join.serf_bind, settings_.serf_port, "port for joining servers (see ports.serf)");
   }
@@ -167,8 +170,10 @@ Result<> ClusterRole::listen() {
         {{"port", settings_.rpc_port}});
   }
   const bool alone = join.servers.empty() && join.bootstrap_expect <= 1 && server_->servers().size() <= 1;
-  if (listens.ok() || !alone) return listens;
-  parts_.logger.warn("other agents cannot join this one", {{"error", listens.error()}});
+  const bool said = std::exchange(ports_taken_, !listens.ok());
+  if (said && listens.ok()) parts_.logger.info("other agents can join this one now", {});
+  if (listens.ok() || said || !alone) return listens;
+  parts_.logger.warn("other agents cannot join this one until its ports are free", {{"error", listens.error()}});
   return {};
 }
 
@@ -214,6 +219,7 @@ io::Task<void> ClusterRole::introduce(std::function<ClientRole::Standing()> node
   bool known = !settings_.client;
   MonoTime address_due = parts_.loop.now();
   while (!stop.stop_requested()) {
+    if (ports_taken_) (void)listen();
     // The servers may tell a new machine that it is a node of theirs, or a copy that it is none.
     const ClientRole::Standing standing = node();
     if (standing.node_id != mesh_->card().node_id) {

@@ -74,6 +74,8 @@ class ClusterRole {
   std::unique_ptr<server::RaftEndpoint> operators_;
   std::unique_ptr<rollout::Service> rollouts_;
   std::unique_ptr<netboot::Service> netboot_;
+  bool rpc_listens_ = false;
+  bool ports_taken_ = false;  // a server that is alone runs without them, and tries again
   bool introduced_ =
       false;  // the cluster takes introduced nodes alone: who does not prove to be of it is none of its servers
 };

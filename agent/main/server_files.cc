@@ -205,8 +205,8 @@ io::Task<Result<>> LocalServerFiles::show_snapshot(std::string path, std::string
 }
 
 io::Task<Result<std::vector<std::string>>> LocalServerFiles::recovery_keys(std::string data_dir) {
-  const std::string place = data_dir + "/server";
   std::error_code failed;
+  const std::string place = std::filesystem::absolute(data_dir, failed).string() + "/server";
   if (!std::filesystem::is_directory(place, failed))
     co_return Error(Code::kNotFound, std::format("{}: no server keeps its data there", place));
   STEPPE_CO_TRY(const auto directory, io::open_posix_directory(loop_, place, io::DiskCalls::kInline));

@@ -244,7 +244,7 @@ io::Task<Outcome<>> KeyKeeper::answer_recover(const schema::KeyringKeepRequest& 
   STEPPE_CO_TRY(const std::string id, cipher::fingerprint(key));
   const std::vector<std::string> missing = ring_.missing();
   if (!std::ranges::contains(missing, id)) {
-    if (ring_.has(id)) co_return Outcome<>();
+    if (ring_.has(id) && missing.empty()) co_return Outcome<>();
     co_return endpoint::bad_request(
         missing.empty() ? "the servers have all recovery keys that the cluster's state needs"
                         : std::format("that is key {}; the cluster's state needs {}", id, missing.front()));

@@ -160,15 +160,33 @@ expect "which is restored" steppe operator snapshot restore state.snap
 until_text "and has its leader" ':4647' steppe operator api /v1/status/leader
 expect_text "does not make that index work again" 'Invalid bootstrap reset index' steppe acl bootstrap
 
+# All servers are lost: a new one, whose RPC port is still taken as it starts, gets the snapshot and the key.
+server_config 3; sed -i 's/bootstrap_expect = 3/bootstrap_expect = 1/; /retry_join/d' server3.hcl; echo 'acl { enabled = true }' >>server3.hcl
+python3 -m http.server --bind "$net.3" 4647 >/dev/null 2>&1 & holder=$!
+until_text "a port is taken" '<html' curl -s "http://$net.3:4647/"
+start server3
+until_text "a server says so" 'cannot join this one until' cat server3.log
+kill "$holder"
+until_text "and takes it once it is free" 'can join this one now' cat server3.log
+anew() { NOMAD_CACERT='' NOMAD_TLS_SERVER_NAME='' on 3 "$@"; }
+recover_by() { steppe operator root keyring recovery-key "$1" >key.txt && NOMAD_CACERT='' on 3 "$bin/steppe" operator root keyring recover <key.txt; }
+until_text "it has a first token" 'Secret ID' anew as "" steppe acl bootstrap
+expect "by which it takes the snapshot" anew as "$(secret_of out)" steppe operator snapshot restore state.snap
+until_text "whose tokens hold, and whose variables are shut" 'recovery key' anew steppe var get nomad/jobs/own
+expect_text "its own key does not open them" "the cluster's state needs" recover_by server3
+expect_text "the lost cluster's does" 'need this cluster.s own key' recover_by server1
+until_text "and they are read" "$client_secret" anew steppe var get nomad/jobs/own
+end TERM server3
+
 # Where cores are files of the working directory: a server that has just handled secrets crashes, first as it is, then with cores allowed.
 if grep -q '^[^|/]*$' /proc/sys/kernel/core_pattern && ulimit -c unlimited; then
   mkdir cores; cd cores || exit 1
+  end TERM server1
   for allowed in 0 1; do
-    end TERM server1 2>/dev/null
     STEPPE_CORE_DUMPS=$allowed start server1
     until_text "the server is back, and reads a variable" "$client_secret" steppe var get nomad/jobs/own
     end ABRT server1
-    [ "$allowed" = 1 ] || { expect_text "a crash leaves no core" '^$' echo "$(ls)"; start server1; }
+    [ "$allowed" = 1 ] || expect_text "a crash leaves no core" '^$' echo "$(ls)"
   done
   expect_text "unless cores are asked for, which hold secrets" . grep -rlaFf ../marked .
   cd .. && rm -r cores

@@ -118,6 +118,7 @@ expect_text "quota status" 'global +100 / 2500 +0 / inf +600 / 1000' steppe quot
 sed 's/job "web"/job "more"/' web.hcl >more.hcl
 expect_text "a job beyond it is told so" 'Quota limit hit "memory exhausted \(1200 needed > 1000 limit\)"' steppe job plan more.hcl
 expect_text "a command under a lock has it alone" '^outer$' steppe var lock solo "$bin/steppe var lock -early-return solo echo inner | tr -d '\n'; echo outer"
+expect_text "and nobody else writes it" 'The variable is locked' steppe var lock solo "$bin/steppe var put -force solo a=b; true"
 expect_text "then it is free" '^next$' steppe var lock -early-return solo echo next
 
 old_key=$(steppe operator api /v1/operator/keyring/keys | jq -r '.[0].KeyID')
