@@ -6,6 +6,7 @@
 #include "agent/cli/command.h"
 #include "agent/cli/commands.h"
 #include "agent/cli/job_file.h"
+#include "agent/cli/shell_quoted.h"
 #include "agent/cli/show.h"
 #include "agent/jobspec/parse.h"
 #include "agent/model/canonicalize.h"
@@ -138,14 +139,6 @@ io::Task<int> job_validate(Context& context, const Flags& flags) {
 }
 
 namespace {
-
-std::string shell_quoted(const std::string& text) {
-  const bool plain = !text.empty() && std::ranges::all_of(text, [](unsigned char c) { return std::isalnum(c) != 0 || std::string_view("-_./=:,@%+").contains(static_cast<char>(c)); });
-  if (plain) return text;
-  std::string out = "'";
-  for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
-}
 
 // The flags that a job's meaning depends on, as a shell reads them.
 std::string variable_flags(const Flags& flags) {

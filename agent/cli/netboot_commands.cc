@@ -8,6 +8,7 @@
 #include <format>
 
 #include "agent/cli/commands.h"
+#include "agent/cli/shell_quoted.h"
 #include "agent/schema/netboot.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -208,7 +209,9 @@ io::Task<int> netboot_proxy(Context& context, const Flags& flags) {
   if (!ready.ok()) co_return fail(context, "asking for the server's address", ready.error());
   std::vector<std::string> words =
       dnsmasq_words(network->address.text(), flags.text("ipxe", "/usr/lib/ipxe"), flags.text("url", reply.url()));
-  context.ui().line(printable(join(words, " ")));
+  std::vector<std::string> quoted(words.size());
+  std::ranges::transform(words, quoted.begin(), shell_quoted);
+  context.ui().line(printable(join(quoted, " ")));
   if (flags.on("dry-run")) co_return 0;
   std::vector<char*> argv(words.size() + 1);
   std::ranges::transform(words, argv.begin(), [](std::string& word) { return word.data(); });

@@ -35,7 +35,7 @@ Outcome<schema::NetbootSettings> settings_of(const schema::NetbootEnableRequest&
   if (request.networks_size() > kMostNetworks) return bad_request(std::format("more than {} networks", kMostNetworks));
   for (const std::string& text : request.networks()) {
     const Result<kernel::IpPrefix> network = kernel::IpPrefix::parse(text);
-    if (!network.ok() || network->address.size != 4) {
+    if (!network.ok() || network->address.size != 4 || !text.contains('/')) {
       return bad_request(std::format("network \"{}\": expected one of IPv4, as 10.0.0.0/24", text.substr(0, 64)));
     }
     settings.add_networks(network->text());

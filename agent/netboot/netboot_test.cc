@@ -303,6 +303,7 @@ TEST_F(Netboot, WrongSettingsAreRefusedInWords) {
   EXPECT_TRUE(refusal([](Request& r) { r.set_images(0, "2"); }).contains("whoever asks"));
   EXPECT_TRUE(refusal([](Request& r) { r.add_images("1"); }).contains("two images"));
   EXPECT_TRUE(refusal([](Request& r) { r.add_networks("fd00::/64"); }).contains("IPv4"));
+  EXPECT_TRUE(refusal([](Request& r) { r.add_networks("10.0.0.0"); }).contains("as 10.0.0.0/24"));
   EXPECT_TRUE(refusal([](Request& r) { r.set_port(65536); }).contains("port"));
   EXPECT_TRUE(refusal([](Request& r) { r.set_unknown("allow"); }).contains("refuse"));
   EXPECT_TRUE(refusal([](Request& r) { r.set_config("version = 1\njoin {}\n"); }).contains("cluster writes"));

@@ -34,7 +34,7 @@ Outcome<std::string> signer_for_anybody(const state::Snapshot& snapshot, const s
   if (signer.error().code() == Code::kNotFound) {
     return endpoint::bad_request(
         "no machine of this cluster takes images: nodes on ordinary hosts do not, nor do those that started from an "
-        "unsigned one (`steppe rollout machines` lists the others)");
+        "unsigned one. Join one machine that has started from an image of this key, then publish it");
   }
   return endpoint::bad_request("no machine of this cluster trusts it: " + signer.error().message());
 }

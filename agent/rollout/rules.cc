@@ -323,7 +323,7 @@ Step Rules::abort(Afterwards afterwards, Now now) {
     give_up_pending("the rollout was aborted");
     rollout_.set_aborting(true);
     rollout_.set_turning_back(false);
-    describe("running", "aborted; it ends with the turns that have begun");
+    describe("running", "it is being aborted, and ends with the turns that have begun");
   }
   step_.rollout = true;
   return finish();

@@ -114,7 +114,7 @@ void list_hardware(const state::Snapshot& snapshot, Selection& out) {
 endpoint::Failure nobody_takes_it(const std::vector<schema::RolloutNode>& refusing, int64_t current) {
   if (refusing.empty()) {
     return endpoint::bad_request(current > 0 ? "all machines that are meant run this image already"
-                                             : "no machine is meant: `steppe rollout machines` lists those there are");
+                                             : "no machine matches: `steppe rollout machines` lists those there are");
   }
   std::map<std::string, std::vector<std::string>> by_reason;
   for (const schema::RolloutNode& node : refusing) by_reason[node.reason()].push_back(node.name());
