@@ -20,9 +20,9 @@ bool has_shape(std::string_view text, std::string_view shape) {
 Result<std::string> machine_id(std::string_view text) {
   std::string word = lower(text.substr(0, 64));
   std::ranges::replace(word, ':', '-');
-  const std::string mac = word.starts_with("mac-") ? word : "mac-" + word;
+  std::string mac = word.starts_with("mac-") ? word : "mac-" + word;
   if (has_shape(mac, "mac-xx-xx-xx-xx-xx-xx")) return mac;
-  const std::string uuid = word.starts_with("uuid-") ? word : "uuid-" + word;
+  std::string uuid = word.starts_with("uuid-") ? word : "uuid-" + word;
   if (!has_shape(uuid, "uuid-xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx")) {
     return Error(Code::kInvalid, "a machine is named by its hardware address (02:00:5e:10:00:01) or its UUID");
   }

@@ -6,6 +6,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/netboot/image_files.h"
 #include "agent/netboot/waiting_room.h"
+#include "agent/schema/log.pb.h"
 #include "agent/schema/netboot.pb.h"
 #include "agent/server/core.h"
 

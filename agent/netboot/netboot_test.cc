@@ -32,7 +32,8 @@ const std::string kMac = "02:00:5e:10:00:01", kUuid = "00112233-4455-6677-8899-a
 // Two hosts, of which each hears the other's broadcasts.
 class Wire final : public io::Links {
  public:
-  Wire(io::Network& network, std::string own, std::string other) : network_(network), own_(own), other_(other) {}
+  Wire(io::Network& network, std::string own, std::string other)
+      : network_(network), own_(std::move(own)), other_(std::move(other)) {}
   Result<std::vector<io::Link>> list() override { return std::vector<io::Link>{{"eth0", own_}}; }
   Result<std::unique_ptr<io::DatagramSocket>> bind(const io::Link& link, uint16_t port) override {
     auto end = std::make_unique<End>();

@@ -13,7 +13,7 @@ constexpr Duration kDatagramLeaves = std::chrono::seconds(1);
 Result<std::string> file_for(const state::Snapshot& snapshot, const BootRequest& request, const std::string& http_ip) {
   const std::optional<schema::NetbootSettings> settings = stored_settings(snapshot);
   if (!settings) return Error(Code::kUnavailable, "network boot is off");
-  const std::string url = std::format("http://{}:{}", http_ip, settings->port());
+  std::string url = std::format("http://{}:{}", http_ip, settings->port());
   if (request.client == BootRequest::Client::kSteppe) return url;
   if (std::string why = refusal_to_start(snapshot, *settings, request.ids); !why.empty()) {
     return Error(Code::kDenied, std::move(why));
