@@ -22,6 +22,7 @@ namespace {
 enum class DrainWorth : uint8_t {
   kStarting,        // does not run: nothing is lost with it
   kBadReplacement,  // came for one that was moved, and is unhealthy: moving more would spread that
+  kUnheard,         // may be at work, or gone with its node
   kUndecided,       // may be at work, but its health is not known yet
   kUnhealthy,       // was so by no drain's doing: waiting does not help, so it counts
   kHealthy,
@@ -64,10 +65,12 @@ struct DrainedGroup {
   int64_t floor() const { return count - max_parallel; }
 };
 
-DrainWorth drain_worth(const state::Snapshot& snapshot, const AllocView& alloc, const std::vector<AllocView>& all) {
+DrainWorth drain_worth(const state::Snapshot& snapshot, const AllocView& alloc, const std::vector<AllocView>& all,
+                       std::span<const NodeId> unheard) {
   if (alloc.client_status() == state::ClientStatus::kPending) return DrainWorth::kStarting;
   if (alloc.client_status() != state::ClientStatus::kRunning || node_is_silent(snapshot, alloc.node_id()))
     return DrainWorth::kUndecided;
+  if (std::ranges::binary_search(unheard, alloc.node_id())) return DrainWorth::kUnheard;
   if (!alloc.healthy()) {
     // A node that judges by the migrate block says so with an empty status. Where nobody judges, running is healthy.
     const bool judged = !alloc.deployment_id().nil() || alloc.decode(state::WithJob::kNo).has_deployment_status();
@@ -83,7 +86,7 @@ DrainWorth drain_worth(const state::Snapshot& snapshot, const AllocView& alloc, 
 
 // The group of `one`. `leaving`: marked in this look, which the snapshot does not know yet.
 DrainedGroup look_at_drained_group(const state::Snapshot& snapshot, const AllocView& one,
-                                   const std::set<AllocId>& leaving) {
+                                   const std::set<AllocId>& leaving, std::span<const NodeId> unheard) {
   DrainedGroup out;
   if (const auto job = snapshot.job(one.ns(), one.job_id()); job && !job->stop()) {
     const schema::Job spec = job->decode();
@@ -96,7 +99,7 @@ DrainedGroup look_at_drained_group(const state::Snapshot& snapshot, const AllocV
   for (const AllocView& alloc : all) {
     if (alloc.task_group() != one.task_group() || alloc.terminal() || alloc.migrate()) continue;
     if (leaving.contains(alloc.id())) continue;
-    out.members.push_back({alloc, drain_worth(snapshot, alloc, all)});
+    out.members.push_back({alloc, drain_worth(snapshot, alloc, all, unheard)});
     out.counted += counts_for_drain(out.members.back().worth) ? 1 : 0;
   }
   std::ranges::stable_sort(out.members, {}, &DrainedGroup::Member::worth);
@@ -110,13 +113,14 @@ DrainGroupKey drain_group_key(const AllocView& alloc) {
 
 class Planner {
  public:
-  Planner(const state::Snapshot& snapshot, const DrainClock& clock, MonoTime now)
-      : snapshot_(snapshot), clock_(clock), now_(now) {}
+  Planner(const state::Snapshot& snapshot, const DrainClock& clock, DrainDoubts doubts, MonoTime now)
+      : snapshot_(snapshot), clock_(clock), doubts_(doubts), now_(now) {}
 
   DrainStep run() {
     for (const auto& [id, drain] : clock_.drains()) {
       if (const auto node = snapshot_.node(id); node && node->draining()) drain_node(*node, drain.due);
     }
+    if (doubts_.of_all) groups_.clear();
     for (const auto& [key, one] : groups_) drain_group(one);
     return std::move(step_);
   }
@@ -151,13 +155,13 @@ class Planner {
   }
 
   void drain_group(const AllocView& one) {
-    const DrainedGroup group = look_at_drained_group(snapshot_, one, leaving_);
+    const DrainedGroup group = look_at_drained_group(snapshot_, one, leaving_, doubts_.unheard);
     int64_t spare = group.counted - group.floor();
     for (const auto& [alloc, worth] : group.members) {
       if (!paced_.contains(alloc.node_id())) continue;
       if (counts_for_drain(worth)) {
         if (spare-- > 0) mark(alloc);
-      } else if (worth != DrainWorth::kUndecided || spare >= 0) {
+      } else if (worth < DrainWorth::kUnheard || spare >= 0) {
         mark(alloc);
       }
     }
@@ -165,6 +169,7 @@ class Planner {
 
   const state::Snapshot& snapshot_;
   const DrainClock& clock_;
+  DrainDoubts doubts_;
   MonoTime now_;
   DrainStep step_;
   std::set<AllocId> leaving_;
@@ -185,6 +190,7 @@ std::string why_group_holds(const state::Snapshot& snapshot, const DrainedGroup&
     if (counts_for_drain(worth)) break;
     const std::string_view how = worth == DrainWorth::kStarting         ? "does not run yet"
                                  : worth == DrainWorth::kBadReplacement ? "is unhealthy (`alloc stop` tries another)"
+                                 : worth == DrainWorth::kUnheard        ? "may be gone: its node is silent"
                                                                         : "is not healthy yet";
     return std::format("{}: {} {}", out, alloc_and_place(snapshot, alloc), how);
   }
@@ -217,11 +223,11 @@ void DrainClock::look_at_all(const state::Snapshot& snapshot, MonoTime now) {
   });
 }
 
-DrainStep plan_drains(const state::Snapshot& snapshot, const DrainClock& clock, MonoTime now) {
-  return Planner(snapshot, clock, now).run();
+DrainStep plan_drains(const state::Snapshot& snapshot, const DrainClock& clock, DrainDoubts doubts, MonoTime now) {
+  return Planner(snapshot, clock, doubts, now).run();
 }
 
-std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId& id) {
+std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId& id, std::span<const NodeId> unheard) {
   std::vector<DrainWait> out;
   const auto node = snapshot.node(id);
   if (!node || !node->draining()) return out;
@@ -242,7 +248,7 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
       out.push_back({alloc, "a batch job may run to its end, or to the deadline"});
     } else {
       const auto [at, first] = reasons.try_emplace(drain_group_key(alloc));
-      if (first) at->second = why_group_holds(snapshot, look_at_drained_group(snapshot, alloc, {}));
+      if (first) at->second = why_group_holds(snapshot, look_at_drained_group(snapshot, alloc, {}, unheard));
       out.push_back({alloc, at->second});
     }
   }

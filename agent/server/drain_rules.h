@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -38,20 +39,27 @@ struct DrainStep {
   std::optional<MonoTime> deadline;    // look again then, if nothing happens before
 };
 
+// What the leader knows of nodes that are not down yet (suspects.h). What runs on one that nobody hears may be gone.
+struct DrainDoubts {
+  std::span<const NodeId> unheard;  // sorted
+  bool of_all = false;              // a new leader does not know yet: no service alloc goes before its deadline
+};
+
 // One look at all draining nodes.
 //   deadline passed, or force   everything on the node goes
 //   service alloc               goes while its group keeps count - migrate.max_parallel healthy ones, over all nodes. An
-//                               unhealthy one counts as decided, unless it came for one that was moved (decision 0045)
+//                               unhealthy one counts as decided, unless it came for one that was moved (decision 0045).
+//                               One on a node that nobody hears does not count
 //   batch and sysbatch alloc    stays to its end
 //   system alloc                goes after all others of the node are over; stays with ignore_system_jobs
 // A node is done when its allocs have stopped, and until the deadline not before their ephemeral disks were fetched.
-DrainStep plan_drains(const state::Snapshot& snapshot, const DrainClock& clock, MonoTime now);
+DrainStep plan_drains(const state::Snapshot& snapshot, const DrainClock& clock, DrainDoubts doubts, MonoTime now);
 
 struct DrainWait {
   state::AllocView alloc;  // of the snapshot
   std::string reason;      // for people
 };
 // What keeps the node's drain from its end; nothing when it does not drain.
-std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId& id);
+std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId& id, std::span<const NodeId> unheard);
 
 }  // namespace steppe::server

@@ -16,6 +16,7 @@ namespace {
 
 constexpr Duration kDrainGather = std::chrono::milliseconds(250);
 constexpr Duration kDrainRetry = std::chrono::seconds(1);
+constexpr int kHearingPatience = 4;  // times suspect_after: how long a new leader waits to know whom the servers hear
 constexpr size_t kMaxMarks = 1000;  // in one log entry; the rest goes with the next look
 
 }  // namespace
@@ -33,6 +34,7 @@ void Drainer::restore(const Snapshot& snapshot) {
 }
 
 io::Task<void> Drainer::run(std::stop_token stop) {
+  led_since_ = core_.loop.now();
   while (!stop.stop_requested()) {
     if (!pending_) {
       io::Deadline deadline{.stop = stop};
@@ -54,8 +56,16 @@ io::Task<Outcome<>> Drainer::step() {
   DrainStep step;
   {
     const Snapshot snapshot = core_.store.snapshot();
-    step = plan_drains(snapshot, clock_, core_.loop.now());
+    const MonoTime now = core_.loop.now();
+    // A leader that was lost may have taken allocs with it.
+    const bool unjudged = core_.servers.size() > 1 && !core_.suspects.judged() &&
+                          now - led_since_ < kHearingPatience * core_.settings.suspects.after;
+    const DrainDoubts doubts{.unheard = *core_.suspects.nodes(), .of_all = unjudged};
+    step = plan_drains(snapshot, clock_, doubts, now);
     deadline_ = step.deadline;
+    // No entry of the log says that a node is heard again.
+    if (!clock_.drains().empty() && (doubts.of_all || !doubts.unheard.empty()))
+      deadline_ = std::min(deadline_.value_or(now + kDrainRetry), now + kDrainRetry);
     if (step.migrate.size() > kMaxMarks) {
       step.migrate.resize(kMaxMarks);
       pending_ = true;

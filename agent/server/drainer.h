@@ -32,6 +32,7 @@ class Drainer {
   bool pending_ = false;
   DrainClock clock_;
   std::optional<MonoTime> deadline_;
+  MonoTime led_since_;
 };
 
 }  // namespace steppe::server

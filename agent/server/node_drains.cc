@@ -25,11 +25,11 @@ namespace {
 constexpr std::string_view kShutdownMessage = "shutdown";
 
 // `reader`: null for the node itself, which knows its allocs.
-void show_drain_waits(const state::Snapshot& snapshot, const state::NodeView& node, const endpoint::Identity* reader,
-                      schema::NodeDrainStatusReply& reply) {
+void show_drain_waits(const Core& core, const state::Snapshot& snapshot, const state::NodeView& node,
+                      const endpoint::Identity* reader, schema::NodeDrainStatusReply& reply) {
   reply.set_draining(node.draining());
   reply.clear_waits();
-  for (const DrainWait& wait : drain_waits(snapshot, node.id())) {
+  for (const DrainWait& wait : drain_waits(snapshot, node.id(), *core.suspects.nodes())) {
     schema::DrainWait& shown = *reply.add_waits();
     if (reader != nullptr && !reader->allows(endpoint::Capability::kReadJob, wait.alloc.ns())) {
       shown.set_reason("an allocation of a namespace that this token may not read");
@@ -72,7 +72,7 @@ io::Task<Outcome<>> NodeDrains::status(const schema::NodeSpecificRequest& reques
     if (!node) return endpoint::not_found("node");
     // Allocs on any node decide about those on this one.
     keys = {state::WatchKey::row(state::Table::kNodes, id), state::WatchKey::whole(state::Table::kAllocs)};
-    show_drain_waits(snapshot, *node, &call.identity(), reply);
+    show_drain_waits(core_, snapshot, *node, &call.identity(), reply);
     return std::max(node->modify_index(), snapshot.table_index(state::Table::kAllocs));
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
@@ -115,7 +115,7 @@ io::Task<Outcome<>> NodeDrains::drain_self(const schema::NodeDrainSelfRequest& r
   }
   if (request.begin()) STEPPE_CO_TRY_VOID(co_await begin(request, id));
   const state::Snapshot snapshot = core_.store.snapshot();
-  if (const auto node = snapshot.node(id)) show_drain_waits(snapshot, *node, nullptr, reply);
+  if (const auto node = snapshot.node(id)) show_drain_waits(core_, snapshot, *node, nullptr, reply);
   co_return Outcome<>();
 }
 

@@ -24,6 +24,7 @@ Suspects::News Suspects::judge(std::span<const Ready> nodes, MonoTime now) {
     ++site.silent;
   }
   spoke_ = std::move(spoke);
+  judged_ = true;
   std::ranges::sort(silent);
   News news;
   std::ranges::set_difference(silent, *nodes_, std::back_inserter(news.suspected));

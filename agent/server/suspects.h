@@ -47,6 +47,8 @@ class Suspects {
   std::optional<MonoTime> respite(const NodeId& node, std::string_view datacenter, MonoTime now);
   void clear() { *this = Suspects(settings_); }
 
+  // Whether this leader has looked at all.
+  bool judged() const { return judged_; }
   // Sorted, never null; for any thread.
   const std::shared_ptr<const std::vector<NodeId>>& nodes() const { return nodes_; }
 
@@ -58,6 +60,7 @@ class Suspects {
 
   Settings settings_;
   std::shared_ptr<const std::vector<NodeId>> nodes_ = std::make_shared<std::vector<NodeId>>();
+  bool judged_ = false;
   std::set<NodeId> spoke_;
   std::map<std::string, Site, std::less<>> sites_;  // that fell silent, until they have no suspect left
 };

@@ -75,6 +75,39 @@ auto node_is(int at, const std::string& state) {
   return [=](const schema::RolloutReply& now) { return now.nodes_size() > at && now.nodes(at).state() == state; };
 }
 
+// A machine with an instance fails just before another is drained, and is not down for half a minute.
+void drain_beside_a_failure(bool of_the_leader) {
+  Rack rack(2);
+  schema::Job job = job_of("web", "service", 4);
+  job.add_constraints()->set_operand("distinct_hosts");
+  job.mutable_constraints(0)->set_r_target("true");
+  job.mutable_task_groups(0)->mutable_update()->set_max_parallel(0);
+  ASSERT_TRUE(set_eligibility(rack, 0, "ineligible").ok());
+  rack.run_job(job, 4);
+  rack.servers.loop.run_for(10s);
+  const cluster::SimServer* leader = rack.servers.wait_for_leader();
+  const auto failing = std::ranges::find_if(rack.machines, [&](const auto& one) {
+    return one->server != nullptr && (one->server == leader) == of_the_leader;
+  });
+  ASSERT_GT(failing - rack.machines.begin(), 1);
+  (*failing)->power_off(cluster::End::kPowerCut, 2min);
+  if (!of_the_leader) rack.servers.loop.run_for(6s);
+  schema::NodeUpdateDrainRequest drain;
+  drain.set_node_id(rack.machines[1]->node.node_id());
+  drain.mutable_drain_spec()->set_deadline(Duration(1h).count());
+  ASSERT_TRUE(rack.call<Method::kNodeUpdateDrain>(drain).ok());
+  const auto drains = [&] { return rack.snapshot().node(*NodeId::parse(drain.node_id()))->draining(); };
+  for (int i = 0; i < 3000 && drains(); ++i) {
+    ASSERT_GE(rack.running("web"), 3U) << i;
+    if (i == 150) ASSERT_TRUE(set_eligibility(rack, 0, "eligible").ok());  // until here nothing could be made up for
+    rack.servers.loop.run_for(100ms);
+  }
+  EXPECT_FALSE(drains());
+}
+
+TEST(Rollout, ADrainDoesNotCountOnASilentNode) { drain_beside_a_failure(false); }
+TEST(Rollout, ADrainDoesNotCountOnTheLeaderThatWasLost) { drain_beside_a_failure(true); }
+
 TEST(Rollout, ReplacesAllMachinesUnderAServiceAsItsPlanSaid) {
   Rack rack(1);
   rack.run_job(job_of("web", "service", 6), 6);
@@ -195,6 +228,13 @@ TEST(Rollout, PausesOneClassOfHardwareAloneAndTurnsBack) {
   const schema::RolloutReply paused = rack.run_to_rest();
   EXPECT_EQ(states_of(paused), "paused: reverted pending done done done");
   EXPECT_EQ(paused.rollout().status_description(), "the image failed on odd");
+  ASSERT_TRUE(rack.call<Method::kRolloutAbort>(latest(/*revert=*/true)).ok());
+  // Whoever lost the answer with the leader asks again.
+  rack.servers.loop.run_for(5s);
+  const cluster::SimServer* leader = rack.servers.wait_for_leader();
+  for (const auto& machine : rack.machines) {
+    if (machine->server == leader) machine->power_off(cluster::End::kPowerCut, 20s);
+  }
   ASSERT_TRUE(rack.call<Method::kRolloutAbort>(latest(/*revert=*/true)).ok());
   EXPECT_EQ(states_of(rack.run_to_rest()), "reverted: reverted skipped reverted reverted reverted");
   EXPECT_EQ(versions_of(rack), "1.0 1.0 1.0 1.0 1.0");
