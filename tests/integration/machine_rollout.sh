@@ -30,7 +30,7 @@ versions() { api /v1/machines | sdk jq -r 'sort_by(.Name) | map(.Report.Version)
 rollout() { api /v1/rollout/latest | sdk jq -r "$1" 2>/dev/null; }
 all_run() { [ "$(versions | tr ' ' '\n' | grep -cxF "$1")" = "$nodes" ] && ok "all run $1" || bad "all run $1, not $(versions)"; }
 next_version() { printf '0.1.%s' $(($({ api /v1/images | sdk jq -r '.[].Version'; echo 0.1.0; } | sort -V | tail -n 1 | cut -d. -f3) + 1)); }
-cut_power() { kill -KILL "$(cat "$(node_dir "$1")/machine.pid")"; while node_alive "$1"; do sleep 0.2; done; power_on "$1"; }
+cut_power() { echo "node-$1" >>"$state/cuts"; kill -KILL "$(cat "$(node_dir "$1")/machine.pid")"; while node_alive "$1"; do sleep 0.2; done; power_on "$1"; }
 
 # $1: the version; $2: C for the agent's place, else the product. Sets $image.
 build() {
@@ -45,13 +45,20 @@ build() {
     { cat "$out"; die "image $1"; }
 }
 begin_probes() {
+  : >"$state/cuts"
   tools/sdk/sdk run python3 tests/integration/rollout_probe.py "$below" "$port" "$nodes" >"$state/probes" 2>"$state/probes.log" &
   prober=$!
   sleep 5
+  await_six "six instances are probed"
+}
+await_six() {
+  for _ in $(seq 120); do grep ' up, ' "$state/probes.log" | tail -n 1 | grep -q ' 6 up, ' && { ok "$1"; return; }; sleep 1; done
+  bad "$1"
 }
 end_probes() {
+  await_six "the service is whole at the end"
   kill "$prober"; wait "$prober"; prober=
-  cp "$state/probes" "$out"; cat "$out"; head -n 5 "$state/probes.log"
+  cp "$state/probes" "$out"; cat "$out"; grep -v ' up, ' "$state/probes.log" | head -n 5
   has "no probe failed, and the service kept its floor" '^probes [1-9][0-9]* failed 0 fewest [56] '
 }
 
@@ -113,6 +120,7 @@ unhealthy() { falls_back 'fputs("this agent never gets ready\n", stderr); sync()
 kills() {
   local version victim leased cuts=0 start
   version=$(next_version); build "$version"
+  begin_probes
   start=$(date +%s)
   sdk env STEPPE_ADDR="http://127.0.0.1:$port" timeout -s KILL $((1 + RANDOM % 5)) "/src/$tree/bin/steppe" image publish "$image" >/dev/null 2>&1
   says "a publication that was killed goes on" 'is on [23] of 3 servers' steppe image publish "$image"
@@ -128,6 +136,7 @@ kills() {
   done
   steppe rollout status | tee "$out"
   has "after $cuts power cuts and $(($(date +%s) - start)) s the rollout is complete" "^Status += complete: $nodes done"
+  end_probes
   all_run "$version"
 }
 
