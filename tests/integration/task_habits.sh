@@ -154,6 +154,8 @@ until_text "a job with Vault waits for a node that has it" 'Constraint .*attr.va
 
 quiet=$(steppe operator api "/v1/client/fs/logs/$(alloc_of account)?task=t&type=stdout&origin=end&offset=0&plain=true")
 [ "$quiet" = "USER=www-data LOGNAME=www-data HOME=/var/www" ] && ok "a log from its end begins with what is there" || bad "a log from its end begins with what is there: $quiet"
+steppe job stop -detach account >/dev/null  # end_tasks does not know it: its directories are those of its own root
+until_text "a task of another account is stopped" 'Client Status += complete' steppe alloc status "$(alloc_of account)"
 
 cat >"$work/wrong.hcl" <<'HCL'
 client {
