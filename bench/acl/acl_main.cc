@@ -2,7 +2,6 @@
 // the API shows them. Then times what the dispatcher does for a request with a token that it has seen before.
 #include <malloc.h>
 
-#include <cstdio>
 #include <ctime>
 #include <format>
 
@@ -11,6 +10,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/server/acl_records.h"
+#include "bench/report/goal.h"
 #include "init/base/assert.h"
 #include "tests/sim/sim_loop.h"
 
@@ -18,6 +18,7 @@ namespace steppe {
 namespace {
 
 constexpr int kPolicies = 10'000, kTokens = 100'000, kAtOnce = 100, kInUse = 1000, kRequests = 200'000;
+constexpr double kMostJudgingUs = 5;
 
 size_t heap_bytes() { return mallinfo2().uordblks + mallinfo2().hblkhd; }
 
@@ -72,12 +73,15 @@ size_t add_tokens(server::Core& core, std::vector<endpoint::CallContext>& in_use
   return bytes;
 }
 
-void tell_memory(const char* what, size_t heap, size_t bytes) {
-  std::printf("%s: %zu bytes of heap for %zu of JSON, %.2f times\n", what, heap, bytes,
-              static_cast<double>(heap) / static_cast<double>(bytes));
+bench::Goal memory_goal(const std::string& what, size_t heap, size_t bytes) {
+  bench::Goal goal =
+      bench::at_most(what + ", heap over JSON", static_cast<double>(heap) / static_cast<double>(bytes), 2);
+  goal.ours = std::format("{:.1f} MB", static_cast<double>(heap) / 1e6);
+  goal.floor = std::format("{:.1f} MB", static_cast<double>(bytes) / 1e6);
+  return goal;
 }
 
-void run() {
+bool run() {
   SeededRng rng(1);
   sim::SimLoop loop(rng);
   telemetry::Registry metrics(loop);
@@ -88,9 +92,10 @@ void run() {
   const size_t empty = heap_bytes();
   const size_t policy_bytes = add_policies(core);
   const size_t with_policies = heap_bytes();
-  tell_memory("10,000 policies", with_policies - empty, policy_bytes);
   const size_t token_bytes = add_tokens(core, in_use);
-  tell_memory("100,000 tokens", heap_bytes() - with_policies, token_bytes);
+  const size_t with_tokens = heap_bytes();
+  std::vector goals{memory_goal("10,000 policies", with_policies - empty, policy_bytes),
+                    memory_goal("100,000 tokens", with_tokens - with_policies, token_bytes)};
 
   server::AclRecords records(core);
   acl::Resolver resolver(loop, {});
@@ -105,12 +110,17 @@ void run() {
       const bool allowed = who.ok() && endpoint::authorised(row, **who, "default");
       STEPPE_ASSERT(allowed);
     }
-    std::printf("%s: %.2f us of processor\n", what,
-                static_cast<double>(std::clock() - began) * 1e6 / CLOCKS_PER_SEC / count);
+    const double us = static_cast<double>(std::clock() - began) * 1e6 / CLOCKS_PER_SEC / count;
+    goals.push_back({.name = what, .ours = std::format("{:.2f} us", us)});
+    if (count == kRequests) {
+      goals.back().goal = std::format("<= {} us", kMostJudgingUs);
+      goals.back().met = us <= kMostJudgingUs;
+    }
   }
+  return bench::report("acl", goals);
 }
 
 }  // namespace
 }  // namespace steppe
 
-int main() { steppe::run(); }
+int main() { return steppe::run() ? 0 : 1; }

@@ -22,7 +22,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr int kSubmits = 7, kStarts = 50, kAllocs = 1000, kJobs = 200, kParked = 1000, kRounds = 3;
+constexpr int kSubmits = 7, kStarts = 50, kAllocs = 1000, kJobs = 200, kParked = 1000, kRounds = 3, kReads = 2000;
 
 struct Asked {
   double ahead = 0;    // at least so many times, where there is a peer
@@ -82,6 +82,7 @@ class Trial {
     rate("200 jobs, plain", "GET /v1/jobs", "", {});
     latency("200 jobs, gzip, the first after a write", "GET /v1/jobs", {}, [this] { submit("idle-100", 0); });
     small_beside_long();
+    variable_beside_job();
     wake("1000 parked on a job, all answered", "/v1/job/idle-100", 0, {.at_most = 20});
     wake("1000 parked on 200 jobs, all answered", "/v1/jobs", 0, {.at_most = 20});
     wake("  no two of them equal", "/v1/jobs", 1, {});
@@ -181,6 +182,24 @@ class Trial {
     };
     beside("a small GET beside two readers of allocs", "GET /v1/allocations");
     beside("the same, of lists that are never kept", "GET /v1/allocations?pretty");
+  }
+
+  // By turns, so that both meet the same host. No two queries are equal: no answer is one that was kept.
+  void variable_beside_job() {
+    api_.ask("PUT /v1/var/app/db", "",
+             std::format(R"({{"Items": {{"user": "app", "key": "{}"}}}})", std::string(1000, 'k')));
+    std::vector<double> variable, job;
+    for (int round = 0; round < kReads; ++round) {
+      for (const auto& [path, times] : {std::pair{"/v1/var/app/db", &variable}, {"/v1/job/idle-100", &job}}) {
+        const std::string line = std::format("GET {}?wait={}ms", path, 1 + round);
+        const double begin = now_ms();
+        api_.ask(line);
+        times->push_back(now_ms() - begin);
+      }
+    }
+    add({"GET of a job", quantile(job), "ms"});
+    add({"GET of a variable of 1 KB", quantile(variable), "ms"});
+    add({"  of the job's time", quantile(variable) * 100 / quantile(job), "%", {.at_most = 100}});
   }
 
   // Their waits differ by `step_ms`.
