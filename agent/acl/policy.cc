@@ -7,6 +7,7 @@
 #include <span>
 
 #include "agent/endpoint/identity.h"
+#include "agent/model/quoted.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/value.pb.h"
 #include "init/base/text.h"
@@ -167,30 +168,78 @@ constexpr BlockForm kBlockForms[] = {
     {"sentinel", Area::kCluster, kOtherRight, kOtherRight, kSentinelWords}};
 constexpr BlockForm kPathForm{"path", Area::kVariable, 0, 0, kPathWords};
 
-Result<Rights> rights_of_policy(const BlockForm& form, const std::string& word) {
+std::string spoken(const BlockForm& form) {
+  std::string words(form.key);
+  std::ranges::replace(words, '_', ' ');
+  return words;
+}
+
+// A block as Nomad's refusals show it: a value in Go's syntax.
+std::string shown_block(const BlockForm& form, const Item& block) {
+  std::string type, policy;
+  for (const std::string_view word : split(form.key, '_'))
+    type.append(1, static_cast<char>(word[0] - 'a' + 'A')).append(word.substr(1));
+  std::vector<std::string> capabilities;
+  bool variables = false;
+  for (const Item& item : block.items) {
+    const std::string key = lower(item.key);
+    if (key == "policy" && item.kind == Item::Kind::kText) policy = item.texts[0];
+    if (key == "capabilities") std::ranges::transform(item.texts, std::back_inserter(capabilities), model::go_quoted);
+    variables = variables || key == "variables";
+  }
+  std::vector<std::string> fields;
+  if (form.area != Area::kCluster) fields.push_back("Name:" + model::go_quoted(block.key));
+  fields.push_back("Policy:" + model::go_quoted(policy));
+  if (!form.words.empty())
+    fields.push_back("Capabilities:[]string" + (capabilities.empty() ? "(nil)" : "{" + join(capabilities, ", ") + "}"));
+  if (form.area == Area::kNamespace)
+    fields.push_back(std::format("Variables:(*acl.VariablesPolicy)({})", variables ? "..." : "nil"));
+  return std::format("&acl.{}Policy{{{}}}", type, join(fields, ", "));
+}
+
+Error invalid_policy(const BlockForm& form, const Item& block, const std::string& word) {
+  if (form.area == Area::kNodePool)
+    return faulty(std::format("Invalid node pool policy '{}' for '{}'", word, block.key));
+  return faulty(std::format("Invalid {} policy: {}", spoken(form), shown_block(form, block)));
+}
+
+Error invalid_capability(const BlockForm& form, const Item& block, const std::string& space, const std::string& word) {
+  if (form.area == Area::kVariable)
+    return faulty(std::format("Invalid variable capability '{}' in namespace {}", word, space));
+  std::string why = std::format("Invalid {} capability '{}'", spoken(form), word);
+  if (form.area == Area::kNodePool) why += std::format(" for '{}'", block.key);
+  else if (form.area != Area::kCluster) why += ": " + shown_block(form, block);
+  return faulty(std::move(why));
+}
+
+Result<Rights> rights_of_policy(const BlockForm& form, const Item& block, const std::string& word) {
   if (word == "deny") return kDeny;
   if (word == "read") return form.read;
   if (word == "write") return form.write;
   if (word == "scale" && form.area == Area::kNamespace) return kScalingReads | rights_of(kScaleJob);
   if (word == "list" && form.key == "plugin") return kOtherRight;
   if (word.empty() && !form.words.empty()) return Rights{0};
-  return faulty(std::format("Invalid {} policy '{}'", form.key, word));
+  return invalid_policy(form, block, word);
 }
 
-Result<Rights> rights_of_capability(const BlockForm& form, const std::string& word) {
+Result<Rights> rights_of_capability(const BlockForm& form, const Item& block, const std::string& space,
+                                    const std::string& word) {
   if (word == "deny") return kDeny;
   if (const auto known = std::ranges::find(form.words, word, &Word::text); known != form.words.end())
     return known->rights;
   for (unsigned i = 0; form.area == Area::kNamespace && i <= static_cast<unsigned>(kLastNamespaced); ++i) {
     if (endpoint::capability_name(static_cast<endpoint::Capability>(i)) == word) return rights_of(i);
   }
-  return faulty(std::format("Invalid {} capability '{}'", form.key, word));
+  return invalid_capability(form, block, space, word);
 }
 
-Result<> check_label(const BlockForm& form, const std::string& label) {
+Result<> check_label(const BlockForm& form, const Item& block, const std::string& space) {
+  const std::string& label = block.key;
   if (form.area == Area::kVariable) {
-    if (!label.empty() && !label.starts_with('/')) return {};
-    return faulty(std::format("Invalid variable path \"{}\": it must not be empty or start with '/'", label));
+    if (label.empty()) return faulty("Invalid missing variable path in namespace " + space);
+    if (!label.starts_with('/')) return {};
+    return faulty(
+        std::format("Invalid variable path \"{}\" in namespace {}: it must not start with '/'", label, space));
   }
   constexpr size_t kLongestLabel = 128;
   const bool plain = std::ranges::all_of(label, [](char c) {
@@ -198,7 +247,8 @@ Result<> check_label(const BlockForm& form, const std::string& label) {
            c == '*';
   });
   if (plain && !label.empty() && label.size() <= kLongestLabel) return {};
-  return faulty(std::format("Invalid {} name '{}'", form.key, label));
+  if (form.area == Area::kNodePool) return faulty(std::format("Invalid node pool name '{}'", label));
+  return faulty(std::format("Invalid {} name: {}", spoken(form), shown_block(form, block)));
 }
 
 Result<> add_labelled(const BlockForm& form, const Item& block, const std::string& space, std::vector<Rule>& rules);
@@ -218,11 +268,11 @@ Result<> add_rule(const BlockForm& form, const Item& block, Rule rule, std::vect
   for (const Item& item : block.items) {
     const std::string key = lower(item.key);
     if (key == "policy" && item.kind == Item::Kind::kText && form.area != Area::kVariable) {
-      STEPPE_TRY(const Rights rights, rights_of_policy(form, item.texts[0]));
+      STEPPE_TRY(const Rights rights, rights_of_policy(form, block, item.texts[0]));
       rule.rights |= rights;
     } else if (key == "capabilities" && item.kind == Item::Kind::kList && !form.words.empty()) {
       for (const std::string& word : item.texts) {
-        STEPPE_TRY(const Rights rights, rights_of_capability(form, word));
+        STEPPE_TRY(const Rights rights, rights_of_capability(form, block, rule.name, word));
         rule.rights |= rights;
       }
     } else if (key == "variables" && item.kind == Item::Kind::kBlock && form.area == Area::kNamespace) {
@@ -231,7 +281,7 @@ Result<> add_rule(const BlockForm& form, const Item& block, Rule rule, std::vect
       return faulty(std::format("Invalid key or value '{}' in {}", item.key, form.key));
     }
   }
-  if (form.words.empty() && rule.rights == 0) return faulty(std::format("Invalid {} policy ''", form.key));
+  if (form.words.empty() && rule.rights == 0) return invalid_policy(form, block, "");
   rules.push_back(std::move(rule));
   return {};
 }
@@ -241,7 +291,7 @@ Result<> add_labelled(const BlockForm& form, const Item& block, const std::strin
   if (block.items.empty() || !std::ranges::all_of(block.items, is_block))
     return faulty(std::format("Invalid {0} block: it needs one label, as in {0} \"name\" {{ ... }}", form.key));
   for (const Item& named : block.items) {
-    STEPPE_TRY_VOID(check_label(form, named.key));
+    STEPPE_TRY_VOID(check_label(form, named, space));
     const bool of_path = form.area == Area::kVariable;
     Rule rule{.area = form.area, .name = of_path ? space : named.key, .path = of_path ? named.key : ""};
     STEPPE_TRY_VOID(add_rule(form, named, std::move(rule), rules));

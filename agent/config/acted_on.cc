@@ -83,6 +83,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "server.encrypt",
     "server.failover_heartbeat_ttl",
     "server.heartbeat_grace",
+    "server.identity_algorithm",
     "server.max_heartbeats_per_second",
     "server.min_heartbeat_ttl",
     "server.oidc_issuer",

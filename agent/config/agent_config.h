@@ -73,6 +73,7 @@ struct Server {
   int64_t job_default_priority = 50, job_max_priority = 100, job_max_count = 50000, job_tracked_versions = 6;
   std::string job_max_source_size = "1M";
   std::string oidc_issuer;
+  std::string identity_algorithm = "EdDSA";  // ours: or "RS256"
   Duration start_timeout = seconds(30);
   ServerJoin join;
   ClientIntroduction introduction;

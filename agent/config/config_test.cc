@@ -328,6 +328,7 @@ TEST(Config, AppliancesBlocks) {
                                                         {"server {\n  encrypt = \"abc\"\n}", "server.encrypt"},
                                                         {"server {\n  suspect_after = 4\n}", "server.suspect_after"},
                                                         {"machine_api = \"yes\"", "machine_api"},
+                                                        {"server { identity_algorithm = \"HS256\" }", "expected EdDSA or RS256"},
                                                         {"log_level = \"LOUD\"", "LOUD"},
                                                         {"client {\n  enabled = false\n}\nserver {\n  enabled = false\n}", "either server, client"},
                                                         {"server {\n  enabled = false\n}", "a client without a server"},

@@ -32,6 +32,7 @@ void describe_jobs(Fields& f, Server& server) {
   f.text("job_max_source_size", server.job_max_source_size);
   f.integer("job_tracked_versions", server.job_tracked_versions, 1);
   f.text("oidc_issuer", server.oidc_issuer);
+  f.text("identity_algorithm", server.identity_algorithm);
 }
 
 void describe_scheduler(Fields& f, SchedulerDefaults& scheduler) {

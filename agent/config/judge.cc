@@ -27,6 +27,9 @@ Result<> judge_text(std::string_view path, std::string_view value) {
   if (path == "machine_api" && value != "open" && value != "closed") {
     return Error(Code::kInvalid, std::format("machine_api \"{}\" is unknown: expected open or closed", value));
   }
+  if (path == "server.identity_algorithm" && value != "EdDSA" && value != "RS256") {
+    return Error(Code::kInvalid, std::format("{} \"{}\" is unknown: expected EdDSA or RS256", path, value));
+  }
   if (path == "datacenter" && value.find_first_of("*?[]") != std::string_view::npos) {
     return Error(Code::kInvalid, "datacenter must not contain a wildcard");
   }

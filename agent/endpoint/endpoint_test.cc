@@ -92,7 +92,7 @@ TEST(TableTest, OpenRowsAreTheListedOnes) {
   // Their handlers judge by namespace and path.
   const std::set<std::string_view> judged = {"Namespace.ListNamespaces", "Namespace.GetNamespace", "Variables.Read", "Variables.List",
                                              "Variables.Watch", "Variables.Apply", "Variables.Delete"};
-  const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
+  const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;
 }
 
@@ -381,7 +381,8 @@ constexpr RouteCase kRouteCases[] = {
     {Verb::kPut, "/v1/volumes", "unserved"},
     {Verb::kGet, "/v1/client/allocation/a1/checks", "unserved"},
     {Verb::kPost, "/v1/acl/bootstrap", "ACL.Bootstrap"},
-    {Verb::kPost, "/v1/acl/token/onetime", "unserved"},
+    {Verb::kPost, "/v1/acl/token/onetime", "ACL.UpsertOneTimeToken"},
+    {Verb::kPost, "/v1/acl/token/onetime/exchange", "ACL.ExchangeOneTimeToken"},
     {Verb::kPut, "/v1/node/n1/machine/reboot", "Machine.Reboot", "n1"},
     {Verb::kGet, "/v1/quota/usage/x", "Quota.GetQuotaUsage", "x"},
     {Verb::kGet, "/v1/sentinel/policies", "501"},

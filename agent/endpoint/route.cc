@@ -205,7 +205,6 @@ constexpr FixedAnswer kFixed[] = {
 constexpr std::string_view kUnserved[] = {
     "/v1/job/:job_id/services",               "/v1/allocation/:alloc_id/services",        "/v1/allocation/:alloc_id/checks",
     "/v1/client/allocation/:alloc_id/checks", "/v1/client/allocation/:alloc_id/snapshot", "/v1/client/allocation/:alloc_id/pause",
-    "/v1/acl/token/onetime",
 };
 
 struct Found {

@@ -3,6 +3,8 @@
     {kGet, "/v1/acl/tokens", kACLListTokens, kNone, kField, "tokens", "", "global"},
     {kWrites, "/v1/acl/token", kACLUpsertTokens, kJson, kField, "token"},
     {kGet, "/v1/acl/token/self", kACLGetToken, kNone, kField, "token", "ACL token not found"},
+    {kWrites, "/v1/acl/token/onetime", kACLUpsertOneTimeToken, kNone, kField, "once"},
+    {kWrites, "/v1/acl/token/onetime/exchange", kACLExchangeOneTimeToken, kJson, kField, "once"},
     {kGet, "/v1/acl/token/:id", kACLGetToken, kNone, kField, "token", "ACL token not found"},
     {kWrites, "/v1/acl/token/:id", kACLUpsertTokens, kJson, kField, "token"},
     {kDelete, "/v1/acl/token/:id", kACLDeleteTokens, kNone, kEmpty},

@@ -143,6 +143,8 @@ class Filter::Binder {
     for (size_t i = named == scope_.rend() ? 0 : 1; i < path.size(); ++i) {
       Node::Step step{.key = path[i]};
       if (type.shape == Shape::kMessage) {
+        // Filters that were written for Nomad name the part of its row that holds a variable's fields.
+        if (path[i] == "VariableMetadata" && type.message->name() == "Variable" && i + 1 < path.size()) continue;
         step.field = member(*type.message, path[i]);
         if (step.field == nullptr) {
           // Programs know the words of Nomad's answer.

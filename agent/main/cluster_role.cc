@@ -88,6 +88,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
                        join.failover_heartbeat_ttl};
   server.suspects = join.suspects;
   server.oidc_issuer = settings_.oidc_issuer;
+  server.rsa_identities = settings_.rsa_identities;
   server.introduction = join.introduction;
   server::ServerInfo own{.name = server.name,
                          .region = server.region,

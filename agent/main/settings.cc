@@ -244,6 +244,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.data_dir = config.data_dir;
   settings.server_dir = config.server.data_dir;
   settings.oidc_issuer = config.server.oidc_issuer;
+  settings.rsa_identities = config.server.identity_algorithm == "RS256";
   settings.state_dir = config.client.state_dir;
   settings.alloc_dir = config.client.alloc_dir;
   settings.program = path_of_program();

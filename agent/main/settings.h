@@ -26,6 +26,7 @@ struct Settings {
   std::string data_dir;             // absolute; empty with -dev: a directory of its own, removed at the end
   std::string server_dir, state_dir, alloc_dir;  // absolute; empty: below data_dir (server, client, alloc)
   std::string oidc_issuer;
+  bool rsa_identities = false;
   std::string program;              // path of this executable
   std::string executor;             // path of steppe-executor; empty: the one that belongs to this program
   std::string name;                 // of the node; empty: the host's name

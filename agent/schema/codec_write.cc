@@ -119,7 +119,8 @@ class Encoder {
     const FieldDescriptor* descriptor = field.field;
     const int size = reflection.FieldSize(message, descriptor);
     if (size == 0) {
-      writer_.raw(field.empty_as_list ? "[]" : "null");
+      const bool beside = field.list_beside != nullptr && reflection.FieldSize(message, field.list_beside) > 0;
+      writer_.raw(field.empty_as_list || beside ? "[]" : "null");
       return;
     }
     writer_.begin_array();

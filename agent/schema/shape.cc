@@ -27,6 +27,9 @@ constexpr std::string_view kWholeMeta[] = {"JobTagReply"};
 // An object also while it has no keys.
 constexpr std::string_view kNeverNull[] = {"steppe.schema.AllocMetric.nodes_available"};
 
+// A token that has roles shows a list of policies, also an empty one.
+constexpr std::pair<std::string_view, const char*> kListBeside[] = {{"steppe.schema.ACLToken.policies", "roles"}};
+
 constexpr IdleKey kIdleKeys[] = {
     {"Node", "GCVolumesOnNodeGC", "false"},
     {"Node", "IdentitySigningKeyID", "\"\""},  // nodes prove themselves by secrets, not by signed tokens
@@ -149,6 +152,9 @@ class Registry {
     made.lean = std::ranges::contains(kLean, field->containing_type()->name());
     made.secret = options.GetExtension(secret);
     made.empty_as_list = options.GetExtension(when_empty) == EMPTY || std::ranges::contains(kNeverNull, field->full_name());
+    for (const auto& [name, other] : kListBeside) {
+      if (name == field->full_name()) made.list_beside = field->containing_type()->FindFieldByName(other);
+    }
     made.unset_as_zero = options.GetExtension(when_unset) == ZERO;
     made.null_values = options.GetExtension(null_values);
     made.raw_json = options.GetExtension(raw_json);

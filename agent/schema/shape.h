@@ -40,6 +40,7 @@ struct FieldShape {
   bool null_values = false;
   bool raw_json = false;
   const MessageShape* message = nullptr;      // of kMessage
+  const FieldDescriptor* list_beside = nullptr;  // while that list has members, this one prints [] when it is empty
   const FieldDescriptor* map_key = nullptr;   // of kMap
   const FieldDescriptor* map_value = nullptr;
 };

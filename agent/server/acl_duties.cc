@@ -201,7 +201,8 @@ io::Task<void> run_acl_duties(Core& core, std::stop_token stop) {
   while (true) {
     const Result<> slept = co_await io::sleep_for(core.loop, kBetweenSweeps, stop);
     if (!slept.ok()) break;
-    const Outcome<> swept = co_await sweep_tokens(core, stop);
+    Outcome<> swept = co_await sweep_tokens(core, stop);
+    if (swept.ok()) swept = co_await sweep_one_time(core);
     if (!swept.ok() && !stop.stop_requested())
       core.log.warn("expired tokens were not removed", {{"error", swept.error().message()}});
   }
@@ -212,7 +213,8 @@ std::string acl_authority_for(Core& core, Method method, const endpoint::Message
   const endpoint::Row& row = endpoint::row(method);
   if (!follows_authority(core) || row.kind != endpoint::Kind::kWrite || !row.name.starts_with("ACL.")) return {};
   const state::Snapshot snapshot = core.store.snapshot();
-  bool shared = method != Method::kACLCreateClientIntroductionToken;
+  bool shared = method != Method::kACLCreateClientIntroductionToken && method != Method::kACLUpsertOneTimeToken &&
+                method != Method::kACLExchangeOneTimeToken;
   if (method == Method::kACLUpsertTokens) {
     shared = static_cast<const schema::ACLTokenRequest&>(request).token().global();
   } else if (method == Method::kACLDeleteTokens) {

@@ -86,13 +86,13 @@ AclMethods::Done AclMethods::remove(const schema::ACLDeleteRequest& request, con
   } else if (method == Method::kACLDeletePolicies) {
     erase_acl_item(command, kPolicyItems, id);
   } else if (method == Method::kACLDeleteRolesByID) {
-    if (!snapshot.item(kRoleItems, id)) co_return endpoint::not_found("ACL role");
+    if (!snapshot.item(kRoleItems, id)) co_return endpoint::rpc_error("ACL role not found");
     erase_acl_item(command, kRoleItems, id);
   } else if (method == Method::kACLDeleteBindingRules) {
-    if (!snapshot.item(kBindingItems, id)) co_return endpoint::not_found("ACL binding rule");
+    if (!snapshot.item(kBindingItems, id)) co_return endpoint::rpc_error("ACL binding rule not found");
     erase_acl_item(command, kBindingItems, id);
   } else {
-    if (!snapshot.item(kAuthMethodItems, id)) co_return endpoint::not_found("ACL auth method");
+    if (!snapshot.item(kAuthMethodItems, id)) co_return endpoint::rpc_error("ACL auth method not found");
     erase_acl_item(command, kAuthMethodItems, id);
     // A later method of that name must not inherit them.
     each_acl_item(snapshot, kBindingItems, [&](const state::ItemView& item) {
@@ -185,6 +185,8 @@ void AclMethods::add_methods(endpoint::Dispatcher& dispatcher) {
                  kACLDeleteBindingRules>(&AclMethods::remove);
   add.operator()<kACLBootstrap>(&AclMethods::bootstrap);
   add.operator()<kACLUpsertTokens>(&AclMethods::upsert_token);
+  add.operator()<kACLUpsertOneTimeToken>(&AclMethods::make_one_time);
+  add.operator()<kACLExchangeOneTimeToken>(&AclMethods::exchange_one_time);
   add.operator()<kACLUpsertPolicies>(&AclMethods::put_policy);
   add.operator()<kACLUpsertRoles>(&AclMethods::put_role);
   add.operator()<kACLUpsertAuthMethods>(&AclMethods::put_method);

@@ -17,6 +17,12 @@ inline constexpr std::string_view kRedactedSecret = "redacted";
 // 400 "<what> 0 invalid: ..." unless there are no faults.
 endpoint::Outcome<> refuse_faults(std::string_view what, const std::vector<std::string>& faults);
 
+// With the names that its roles have now, and without those that are gone.
+void show_role_links(const state::Snapshot& snapshot, schema::ACLToken& token);
+
+// Removes the one-time tokens whose time is over.
+io::Task<endpoint::Outcome<>> sweep_one_time(Core& core);
+
 // What AclEndpoint registers. Loop thread only.
 class AclMethods {
  public:
@@ -56,6 +62,10 @@ class AclMethods {
   Done wait_for_keys(io::Deadline deadline);
   // Gives a token its ids where it has none, and stores it together with `command`.
   Done store_token(schema::ACLToken token, schema::LogItems command, Reply& reply);
+
+  // acl_one_time.cc
+  Done make_one_time(const schema::ACLOneTimeRequest& request, const Call& call, Reply& reply);
+  Done exchange_one_time(const schema::ACLOneTimeRequest& request, const Call& call, Reply& reply);
 
   // acl_login.cc
   struct Fetched {

@@ -11,6 +11,8 @@ using endpoint::Outcome;
 
 namespace {
 
+constexpr size_t kUuidText = 36;
+
 bool manages(const endpoint::Call& call) { return call.identity().allows(endpoint::Capability::kManagement, {}); }
 
 bool is_anonymous(const endpoint::Call& call) {
@@ -22,19 +24,6 @@ schema::ACLToken token_of_caller(const state::Snapshot& snapshot, const endpoint
       acl_row<schema::ACLToken>(snapshot, kTokenItems, call.identity().accessor()).value_or(schema::ACLToken());
   if (is_anonymous(call)) token.add_policies(std::string(kAnonymousPolicy));
   return token;
-}
-
-// With the names that its roles have now, and without those that are gone.
-void show_role_links(const state::Snapshot& snapshot, schema::ACLToken& token) {
-  google::protobuf::RepeatedPtrField<schema::ACLLink> links;
-  links.Swap(token.mutable_roles());
-  for (schema::ACLLink& link : links) {
-    const auto role = acl_row<schema::ACLRole>(snapshot, kRoleItems, link.id());
-    if (!role) continue;
-    link.set_name(role->name());
-    *token.add_roles() = link;
-  }
-  token.clear_digest();
 }
 
 // A page of a kind's rows. `show` makes a row what lists have of it, before a filter sees it; false: it is left out.
@@ -132,6 +121,18 @@ Outcome<> look_at_binding_rules(const state::Snapshot& snapshot, const schema::A
 
 }  // namespace
 
+void show_role_links(const state::Snapshot& snapshot, schema::ACLToken& token) {
+  google::protobuf::RepeatedPtrField<schema::ACLLink> links;
+  links.Swap(token.mutable_roles());
+  for (schema::ACLLink& link : links) {
+    const auto role = acl_row<schema::ACLRole>(snapshot, kRoleItems, link.id());
+    if (!role) continue;
+    link.set_name(role->name());
+    *token.add_roles() = link;
+  }
+  token.clear_digest();
+}
+
 Outcome<> AclMethods::look_at_tokens(const state::Snapshot& snapshot, const Read& request, const Call& call,
                                      Reply& reply) {
   if (call.row().method == Method::kACLListTokens) {
@@ -149,6 +150,8 @@ Outcome<> AclMethods::look_at_tokens(const state::Snapshot& snapshot, const Read
   const std::string_view wanted = request.id().empty() ? own : request.id();
   if ((wanted != own || is_anonymous(call)) && !manages(call)) return endpoint::permission_denied();
   const auto item = snapshot.item(kTokenItems, wanted);
+  if (!item && !wanted.empty() && wanted.size() != kUuidText)
+    return endpoint::rpc_error("acl token lookup failed: index error: UUID must be 36 characters");
   if (!item) return {};
   STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(kTokenItems, *item));
   schema::ACLToken& token = *reply.mutable_token();

@@ -21,6 +21,8 @@ inline constexpr std::string_view kRoleItems = "acl_role";  // ACLRole by id
 inline constexpr std::string_view kDigestItems = "acl_hash";  // the accessor id by the digest, where it is not derived
 inline constexpr std::string_view kBindingItems = "acl_binding";  // ACLBindingRule by id
 inline constexpr std::string_view kBootstrapItems = "acl_bootstrap";  // one row, whose index is the reset index
+inline constexpr std::string_view kOneTimeItems = "acl_once";  // ACLOneTimeToken by the digest of its secret
+inline constexpr std::string_view kOneTimeOwnerItems = "acl_once_of";  // that digest by the token's accessor id
 inline constexpr std::string_view kBootstrapRow = "done";
 inline constexpr std::string_view kAnonymousPolicy = "anonymous";  // of requests without a token
 // kTokenItems (ACLToken by accessor id) and kAuthMethodItems (ACLAuthMethod by name) are of keyring.h's sealed kinds.

@@ -63,6 +63,7 @@ struct Settings {
   std::string node_address;         // IP of the advertised serf address
   uint16_t serf_port = 4648;
   std::string oidc_issuer;          // the URL that workload identities name; empty: none, and no OpenID discovery
+  bool rsa_identities = false;      // they are signed by RS256 instead of EdDSA
   size_t workers = 2;
   size_t max_plans = 4096;          // plans that wait; more are refused and their evaluations given back
   size_t max_updates = 65536;       // alloc updates that wait for their batch; more are answered with 429

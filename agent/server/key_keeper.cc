@@ -6,6 +6,7 @@
 
 #include "agent/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/server/rsa_tokens.h"
 #include "init/frame/frame.h"
 
 namespace steppe::server {
@@ -160,6 +161,13 @@ io::Task<Outcome<>> KeyKeeper::replace_root_key(std::vector<schema::ItemWrite> b
   co_return co_await write(std::move(before));
 }
 
+io::Task<Outcome<>> KeyKeeper::add_rsa_half(RootKey key) {
+  STEPPE_CO_TRY(RsaPair pair, co_await io::run_blocking(parts_.loop, make_rsa_pair));
+  STEPPE_CO_TRY(schema::ItemWrite row, ring_.with_rsa_half(key, std::move(pair.modulus), pair.private_key));
+  std::vector<schema::ItemWrite> writes{std::move(row)};
+  co_return co_await write(std::move(writes));
+}
+
 // Rows that `old` sealed, one command each: whoever writes such a row meanwhile wins.
 io::Task<Outcome<>> KeyKeeper::seal_anew(const RootKey& old) {
   for (const std::string_view kind : kSealedKinds) {
@@ -195,6 +203,14 @@ io::Task<Outcome<>> KeyKeeper::tend() {
   const int64_t now = parts_.loop.wall().unix_ns;
   const std::vector<RootKey> keys = ring_.root_keys();
   const std::optional<RootKey> active = ring_.active();
+  // Before all else: tasks wait for it.
+  for (const RootKey& key : keys) {
+    const bool signs = key.record.state() == root_key::kActive || key.record.state() == root_key::kPrepublished;
+    if (signs && parts_.core.settings.rsa_identities && key.record.rsa_modulus().empty() &&
+        ring_.has(key.record.recovery_key())) {
+      co_return co_await add_rsa_half(key);
+    }
+  }
   for (const RootKey& key : keys) {
     const schema::RootKeyRecord& record = key.record;
     if (record.state() == root_key::kPrepublished && record.publish_time() <= now) {

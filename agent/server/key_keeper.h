@@ -50,6 +50,7 @@ class KeyKeeper {
   io::Task<size_t> give_to_others(Secret key);
   Done found_keyring();
   Done replace_root_key(std::vector<schema::ItemWrite> before);
+  Done add_rsa_half(RootKey key);
   Done seal_anew(const RootKey& old);
   Done write(std::vector<schema::ItemWrite> writes);
 

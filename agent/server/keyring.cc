@@ -138,6 +138,20 @@ Result<Keyring::Signing> Keyring::signing_key(std::string_view key_id) {
   return Signing{.key_id = std::move(id), .seed = Secret(secrets->signing())};
 }
 
+Result<schema::ItemWrite> Keyring::with_rsa_half(const RootKey& key, std::string modulus, const Secret& private_key) {
+  STEPPE_TRY(const schema::RootKeySecrets* secrets, secrets_of(key.id));
+  RootKey changed = key;
+  changed.record.set_rsa_modulus(std::move(modulus));
+  STEPPE_TRY(*changed.record.mutable_rsa_private(),
+             cipher::encrypt(Secret(secrets->cipher()), rng_, private_key.reveal(), root_key_place(key.id)));
+  return with_state(changed, key.record.state());
+}
+
+Result<Secret> Keyring::rsa_half(const RootKey& key) {
+  STEPPE_TRY(const schema::RootKeySecrets* secrets, secrets_of(key.id));
+  return cipher::decrypt(Secret(secrets->cipher()), key.record.rsa_private(), root_key_place(key.id));
+}
+
 bool Keyring::in_use(std::string_view key_id) const {
   const state::Snapshot snapshot = store_.snapshot();
   bool used = false;

@@ -79,6 +79,10 @@ class Keyring {
   };
   Result<Signing> signing_key(std::string_view key_id = {});
 
+  // The RSA half of a root key (rsa_tokens.h): the key's row with it, and its private part from that row.
+  Result<schema::ItemWrite> with_rsa_half(const RootKey& key, std::string modulus, const Secret& private_key);
+  Result<Secret> rsa_half(const RootKey& key);
+
   // ---- Root keys ----
   std::vector<RootKey> root_keys() const;  // by create index
   std::optional<RootKey> active() const;

@@ -5,6 +5,7 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"
+#include "agent/server/rsa_tokens.h"
 #include "agent/server/test_cluster.h"
 #include "agent/server/tokens.h"
 #include "agent/server/variable_rules.h"
@@ -197,11 +198,20 @@ TEST_F(TenancyOfCluster, VariablesAreCheckedSetListedAndNeverLoggedInTheClear) {
   EXPECT_EQ(listed(R"({"Prefix":"app","Namespace":"*","PerPage":2})"), "default:app/a default:app/b two.app/c");
   EXPECT_EQ(listed(R"({"Namespace":"*","NextToken":"two.app/c"})"), "two:app/c ");
   EXPECT_EQ(listed(R"({"Filter":"Path == \"zoo\""})"), "default:zoo ");
+  EXPECT_EQ(listed(R"({"Filter":"VariableMetadata.Path == \"zoo\""})"), "default:zoo ");
   for (const char* path : {"a/../b", "a*", "nomad", "nomad/x", "nomad/job-templates", "ü"})
     EXPECT_EQ(c.failure<Method::kVariablesApply>(putting(path, "v")).http_status(), 400) << path;
   for (const auto& bad :
-       {putting("a", std::string(65536, 'x')), putting("a", ""), putting("a", "v", "*"), putting("a", "v", "nowhere")})
+       {putting("a", std::string(65536, 'x')), putting("a", ""), putting("a", "v", "*"), putting("a", "v", "no where")})
     EXPECT_EQ(c.failure<Method::kVariablesApply>(bad).http_status(), 400);
+}
+
+TEST_F(TenancyOfCluster, AVariableMayComeBeforeItsNamespace) {
+  write(putting("a", "v", "later"));
+  EXPECT_EQ(listed(R"({"Namespace":"*"})"), "later:a ");
+  apply_space(R"({"Name":"later"})");
+  EXPECT_EQ(listed(R"({"Namespace":"later"})"), "later:a ");
+  EXPECT_EQ(c.failure<Method::kVariablesApply>(putting("a b", "v")).message(), R"(RPC Error:: 400,invalid path "a b")");
 }
 
 TEST_F(TenancyOfCluster, OfWritersThatRaceOneWinsItsCheckAndAllPlainOnesAreDone) {
@@ -338,6 +348,34 @@ TEST_F(TenancyOfCluster, AFullQuotaLetsAJobBeUpdatedAndLimitsVariables) {
   EXPECT_TRUE(c.failure<Method::kVariablesApply>(putting("more", large)).message().contains("variables exhausted"));
   write(putting("v0", "small"));
   write(putting("more", large));
+}
+
+TEST(TenancyOfRsaCluster, TakesTheTokensThatItSigns) {
+  TestCluster c(1, {.rsa_identities = true});
+  c.make_keys();
+  const std::string node = c.add_node();
+  c.call<Method::kJobRegister>(registration(test_job("web", 1)));
+  c.settle();
+  auto request = sent_as<schema::SignIdentitiesRequest>(R"({"Names":["default"]})");
+  request.set_alloc_id(c.allocs("web").at(0).id());
+  request.set_task(test_job("web", 1).task_groups(0).tasks(0).name());
+  request.set_secret_id("secret-" + node);
+  EXPECT_TRUE(c.failure<Method::kAllocSignIdentities>(request).message().contains("no RSA half yet"));
+  Keyring& ring = *c.server->core().keyring;
+  const RsaPair pair = make_rsa_pair().value();
+  schema::LogItems command;
+  *command.add_writes() = ring.with_rsa_half(ring.root_keys().at(0), pair.modulus, pair.private_key).value();
+  c.run([](Server& server, schema::LogItems what) -> io::Task<void> {
+    const auto done = co_await server.core().commands.request(schema::LOG_ITEMS, what);
+    EXPECT_TRUE(done.ok());
+  }(*c.server, command));
+  for (const std::string& entry : c.log.entries)
+    EXPECT_FALSE(entry.contains(pair.private_key.reveal().substr(300, 32)));
+  const std::string token = c.call<Method::kAllocSignIdentities>(request).tokens(0);
+  EXPECT_TRUE(is_rsa_token(token));
+  EXPECT_EQ(verify_workload(c.snapshot(), token, c.loop.wall()).value().job_id, "web");
+  c.report(node, request.alloc_id(), "complete");
+  EXPECT_FALSE(verify_workload(c.snapshot(), token, c.loop.wall()).ok());
 }
 
 TEST_F(TenancyOfCluster, AWorkloadsTokenCountsWhileItsAllocAndItsKeyLive) {

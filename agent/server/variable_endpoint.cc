@@ -47,6 +47,19 @@ Outcome<std::optional<uint64_t>> variable_cas(const std::string& text) {
   return std::optional(*index);
 }
 
+// Nomad's answer has its status twice, the second time in the text.
+endpoint::Failure invalid_variable(std::string_view why) { return bad_request(std::format("RPC Error:: 400,{}", why)); }
+
+// Who may make namespaces may fill one before it is made, as tools do that create both at once. For others a name that
+// their policy's pattern matches would be room outside every quota.
+Outcome<> check_variable_space(const Snapshot& snapshot, const schema::Variable& sent, const endpoint::Call& call) {
+  const std::string& space = sent.namespace_();
+  if (find_namespace(snapshot, space)) return {};
+  if (call.identity().allows(endpoint::Capability::kManagement, {}) && check_name_and_description(space, "").empty())
+    return {};
+  return bad_request(std::format("variable \"{}\" is in nonexistent namespace \"{}\"", sent.path(), space));
+}
+
 std::optional<schema::ItemWrite> variable_conflict(schema::VariableWriteReply& reply) {
   reply.set_http_status(409);
   reply.mutable_meta()->set_index(reply.variable().modify_index());
@@ -152,13 +165,15 @@ io::Task<Outcome<>> VariableEndpoint::apply(const schema::VariableWriteRequest& 
     order.kind = operation == "lock-acquire" ? kAcquire : operation == "lock-renew" ? kRenew : kRelease;
   }
   if (order.kind == kPut && sent.items().empty()) co_return bad_request("variable missing required Items object");
-  if (sent.namespace_() == "*") co_return bad_request("can not target wildcard (\"*\")namespace");
-  STEPPE_CO_TRY_VOID(check_variable_size(sent));
-  STEPPE_CO_TRY_VOID(check_variable_path(sent.path()));
+  if (sent.namespace_() == "*") co_return invalid_variable("can not target wildcard (\"*\")namespace");
+  if (const Result<> size = check_variable_size(sent); !size.ok()) co_return invalid_variable(size.error().message());
+  if (const Result<> path = check_variable_path(sent.path()); !path.ok())
+    co_return invalid_variable(path.error().message());
   if (sent.lock().id().size() > kLongestLockId) co_return bad_request("a lock's ID has 128 bytes at most");
   order.lock.set_lock_id(sent.lock().id());
   if (order.kind == kAcquire) {
-    STEPPE_CO_TRY_VOID(read_lock_terms(sent.lock(), order.lock));
+    if (const Result<> terms = read_lock_terms(sent.lock(), order.lock); !terms.ok())
+      co_return invalid_variable(terms.error().message());
     if (sent.lock().id().empty()) order.lock.set_lock_id(Uuid::random(core_.rng).text());
   }
   if (order.kind != kPut && order.lock.lock_id().empty()) co_return bad_request("missing lock information");
@@ -229,7 +244,10 @@ VariableEndpoint::Verdict VariableEndpoint::judge(const Order& order, const Call
   if (!holder.empty() && !equal_in_constant_time(holder, order.lock.lock_id())) return variable_conflict(reply);
   // Who believes to hold a lock that has lapsed must not write.
   if (order.kind == kPut && holder.empty() && !order.lock.lock_id().empty()) return variable_conflict(reply);
-  if (order.kind != kDelete) return judge_put(order, snapshot, reply);
+  if (order.kind != kDelete) {
+    STEPPE_TRY_VOID(check_variable_space(snapshot, order.variable, call));
+    return judge_put(order, snapshot, reply);
+  }
   reply.set_http_status(204);
   if (!row) return std::optional<schema::ItemWrite>();
   schema::ItemWrite write;
@@ -260,9 +278,6 @@ VariableEndpoint::Verdict VariableEndpoint::judge_holder(const Order& order, con
 VariableEndpoint::Verdict VariableEndpoint::judge_put(const Order& order, const Snapshot& snapshot,
                                                       schema::VariableWriteReply& reply) {
   const schema::Variable& sent = order.variable;
-  if (!find_namespace(snapshot, sent.namespace_()))
-    return bad_request(
-        std::format("variable \"{}\" is in nonexistent namespace \"{}\"", sent.path(), sent.namespace_()));
   const auto row = find_variable(snapshot, sent.namespace_(), sent.path());
   const schema::VariableRecord before = row ? row->record() : schema::VariableRecord();
   schema::VariableRecord record = order.kind == Order::Kind::kAcquire ? order.lock : before;

@@ -4,6 +4,7 @@
 #include "agent/server/keyring.h"
 #include "agent/server/led.h"
 #include "agent/server/query.h"
+#include "agent/server/rsa_tokens.h"
 #include "agent/server/workload_identity.h"
 #include "init/base/bytes.h"
 
@@ -27,7 +28,8 @@ io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& 
   const auto node = alloc ? snapshot.node(alloc->node_id()) : std::nullopt;
   if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
   if (alloc->client_terminal()) co_return endpoint::bad_request("the allocation has ended");
-  const WorkloadSigning signing{core_.settings.region, core_.settings.oidc_issuer, core_.loop.wall()};
+  const WorkloadSigning signing{core_.settings.region, core_.settings.oidc_issuer, core_.loop.wall(),
+                                core_.settings.rsa_identities};
   for (const std::string& name : request.names()) {
     STEPPE_CO_TRY(*reply.add_tokens(), sign_workload(*core_.keyring, snapshot, *alloc, request.task(), name, signing));
   }
@@ -52,6 +54,7 @@ io::Task<Outcome<>> WorkloadEndpoint::public_keys(const schema::EmptyRequest& re
     schema::JsonWebKeySet& set = *reply.mutable_key_set();
     set.Clear();
     for (const RootKey& key : core_.keyring->root_keys()) {
+      if (!key.record.rsa_modulus().empty()) *set.add_keys() = rsa_web_key(key);
       if (key.record.public_key().empty()) continue;
       schema::JsonWebKey& shown = *set.add_keys();
       shown.set_use("sig");
@@ -71,6 +74,7 @@ io::Task<Outcome<>> WorkloadEndpoint::discovery(schema::OpenIdConfigurationReply
   set_meta(core_, 0, reply.mutable_meta());
   if (issuer.empty()) co_return Outcome<>();
   schema::OpenIdConfiguration& out = *reply.mutable_configuration();
+  if (core_.settings.rsa_identities) out.add_algorithms(std::string(kRsaAlgorithm));
   out.add_algorithms("EdDSA");
   out.set_issuer(issuer);
   out.set_jwks_uri(issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/jwks.json");

@@ -8,6 +8,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/server/namespace_rules.h"
+#include "agent/server/rsa_tokens.h"
 #include "agent/server/tokens.h"
 #include "init/base/ids.h"
 
@@ -111,13 +112,14 @@ Result<std::string> sign_workload(Keyring& keyring, const state::Snapshot& snaps
   if (lasts) claims.set_exp(claims.iat() + (identity->ttl() - 1) / kNsPerTokenSecond + 1);
   claims.set_jti(std::format("{}:{}:{}:{}", claims.allocation_id(), task, name, issued));
   add_claims_of_namespace(snapshot, alloc, job, *identity, claims);
-  return sign_token(keyring, claims);
+  return signing.rsa ? sign_rsa_token(keyring, claims) : sign_token(keyring, claims);
 }
 
 Result<endpoint::Workload> verify_workload(const state::Snapshot& snapshot, std::string_view token, WallTime now,
                                            WallTime* expires) {
   schema::WorkloadClaims claims;
-  STEPPE_TRY_VOID(verify_token(snapshot, token, claims));
+  STEPPE_TRY_VOID(is_rsa_token(token) ? verify_rsa_token(snapshot, token, claims)
+                                      : verify_token(snapshot, token, claims));
   const auto id = AllocId::parse(claims.allocation_id());
   if (!id.ok()) return Error(Code::kDenied, "the token is no workload identity");
   if (claims.exp() != 0 && now.unix_ns / kNsPerTokenSecond >= claims.exp())

@@ -23,6 +23,7 @@ struct WorkloadSigning {
   std::string_view region;
   std::string_view issuer;
   WallTime now;
+  bool rsa = false;
 };
 // The identity `name` of a task of the alloc; kNotFound when its job has no such task or identity. One without a ttl is
 // the same text each time, as long as the active key is.

@@ -55,6 +55,41 @@ TEST(AclTokens, WhatIsRefused) {
   }
 }
 
+TEST(AclTokens, WhatIsNotThereIsAnsweredAsByNomad) {
+  Guarded cluster;
+  const std::string none = "11111111-2222-3333-4444-555555555555";
+  for (const auto& [line, status, body] : std::vector<std::tuple<std::string, int, std::string>>{
+           {"DELETE /v1/acl/role/" + none, 500, "ACL role not found"},
+           {"DELETE /v1/acl/binding-rule/" + none, 500, "ACL binding rule not found"},
+           {"DELETE /v1/acl/auth-method/none", 500, "ACL auth method not found"},
+           {"GET /v1/acl/role/" + none, 404, "ACL role not found"},
+           {"GET /v1/acl/token/" + none, 404, "ACL token not found"},
+           {"GET /v1/acl/token/zz", 500, "UUID must be 36 characters"}}) {
+    const http::Response answer = cluster.ask(cluster.root, line);
+    EXPECT_TRUE(answer.status == status && answer.body.contains(body)) << line << answer.status << answer.body;
+  }
+}
+
+TEST(AclTokens, OneWithRolesShowsAListOfPolicies) {
+  Guarded cluster;
+  cluster.policy("p", kReadsDefault);
+  cluster.must("PUT /v1/acl/role", R"({"Name": "r", "Policies": [{"Name": "p"}]})");
+  EXPECT_TRUE(cluster.must("PUT /v1/acl/token", R"({"Type": "client", "Roles": [{"Name": "r"}]})")
+                  .body.contains(R"("Policies":[])"));
+  EXPECT_TRUE(cluster.must("GET /v1/acl/token/self").body.contains(R"("Policies":null)"));
+}
+
+TEST(AclTokens, ManagementAloneWritesToANamespaceThatIsNotThere) {
+  Guarded cluster;
+  const auto team =
+      cluster.token("namespace \"team-*\" {\n variables {\n path \"*\" { capabilities = [\"write\"] }\n}\n}");
+  const std::string line = "PUT /v1/var/a?namespace=team-x", items = R"({"Items": {"k": "v"}})";
+  EXPECT_EQ(cluster.ask(team.secret, line, items).body, R"(variable "a" is in nonexistent namespace "team-x")");
+  cluster.must(line, items);
+  cluster.must("PUT /v1/namespace", R"({"Name": "team-x"})");
+  EXPECT_EQ(cluster.ask(team.secret, line, items).status, 200);
+}
+
 TEST(AclTokens, AHolderSeesWhatIsItsOwn) {
   Guarded cluster;
   const auto own = cluster.token(kReadsDefault), other = cluster.token(kReadsDefault);
@@ -311,6 +346,11 @@ TEST(AclRegions, TheAuthorityKeepsWhatAllShare) {
   EXPECT_EQ(west(cluster.root, "GET /v1/acl/policy/many-999").status, 404);
   EXPECT_EQ(west(of_west, "GET /v1/jobs").status, 200);
   EXPECT_EQ(cluster.ask(of_west, "GET /v1/jobs").status, 403);
+  schema::ACLOneTimeAnswer once;
+  ASSERT_TRUE(schema::read_json(west(of_west, "PUT /v1/acl/token/onetime").body, &once).ok());
+  const std::string exchange = std::format(R"({{"OneTimeSecretID": "{}"}})", once.made().secret_id());
+  EXPECT_EQ(cluster.ask("", "PUT /v1/acl/token/onetime/exchange", exchange).status, 403);
+  EXPECT_TRUE(west("", "PUT /v1/acl/token/onetime/exchange", exchange).body.contains(of_west));
 }
 
 }  // namespace

@@ -147,10 +147,13 @@ expect_text "which a browser visits" 'Go back' curl -sSL "$(grep "^$provider" lo
 wait "$logging_in"
 expect_text "and has its policy" 'Policies *= \[deploy\]' cat login.out
 
+once=$(steppe operator api -X POST /v1/acl/token/onetime </dev/null | jq -r .OneTimeToken.OneTimeSecretID)
+exchange() { as "" steppe operator api -X POST /v1/acl/token/onetime/exchange <<<"{\"OneTimeSecretID\": \"$once\"}"; }
 steppe operator snapshot save state.snap >/dev/null
+expect_text "a one-time token gives its maker's" "\"SecretID\":\"$NOMAD_TOKEN\"" exchange
 { steppe operator api /v1/agent/self; steppe acl token list -json; steppe acl auth-method info -json sso; steppe job inspect hello; steppe alloc status -json "$alloc"; } >answers.out
 steppe job stop -detach hello >/dev/null
-printf '%s\n' "$first" "$NOMAD_TOKEN" "$token" "$by_jwt" "$(secret_of login.out)" "$jwt" "$client_secret" "$replication" >marked
+printf '%s\n' "$first" "$NOMAD_TOKEN" "$token" "$by_jwt" "$(secret_of login.out)" "$jwt" "$client_secret" "$replication" "$once" >marked
 expect_text "the search for secrets finds an accessor" 'server1/' grep -rlaF -D skip "$accessor" server1
 expect_text "and no secret: in logs, on disks, in a snapshot, in answers" '^$' echo "$(grep -rlaFf marked -D skip server1 client2 ./*.log state.snap answers.out)"
 
@@ -159,6 +162,7 @@ expect_text "a reset after the snapshot" 'Bootstrap Token' steppe acl bootstrap
 expect "which is restored" steppe operator snapshot restore state.snap
 until_text "and has its leader" ':4647' steppe operator api /v1/status/leader
 expect_text "does not make that index work again" 'Invalid bootstrap reset index' steppe acl bootstrap
+expect_text "nor the one-time token" 'Permission denied' exchange
 
 # All servers are lost: a new one, whose RPC port is still taken as it starts, gets the snapshot and the key.
 server_config 3; sed -i 's/bootstrap_expect = 3/bootstrap_expect = 1/; /retry_join/d' server3.hcl; echo 'acl { enabled = true }' >>server3.hcl

@@ -124,11 +124,21 @@ expect_text "then it is free" '^next$' steppe var lock -early-return solo echo n
 old_key=$(steppe operator api /v1/operator/keyring/keys | jq -r '.[0].KeyID')
 steppe operator root keyring rotate -now -full >/dev/null
 stop_agent
+sed -i 's/^  oidc_issuer .*/&\n  identity_algorithm = "RS256"/' agent.hcl
 start_agent -config agent.hcl
 until_text "a full rotation ends" "^inactive$" bash -c "curl -s $STEPPE_ADDR/v1/operator/keyring/keys | jq -r '.[0].State'"
 steppe var put peers/b host=beta >/dev/null
 until_text "the next agent follows the variables" '^alpha;beta;$' cat "$task/local/peers"
 expect_text "and answers on the socket" ' 200$' socket -H "X-Nomad-Token: $token"
+header() { cut -d. -f1 "$task/secrets/nomad_far.jwt" | unbase; }
+until_text "it signs by RS256, as it is told now" '"alg":"RS256"' header
+far=$(cat "$task/secrets/nomad_far.jwt")
+modulus=$(curl -s "$STEPPE_ADDR/.well-known/jwks.json" | jq -r --argjson header "$(header)" '.keys[] | select(.kid == $header.kid and .e == "AQAB") | .n' | unbase | od -An -v -tx1 | tr -d ' \n')
+printf 'asn1=SEQUENCE:key\n[key]\nn=INTEGER:0x%s\ne=INTEGER:65537\n' "$modulus" >rsa.conf
+openssl asn1parse -genconf rsa.conf -noout -out rsa.der
+printf %s "${far%.*}" >signed; unbase <<<"${far##*.}" >signature
+expect "which OpenSSL verifies by the published key" openssl dgst -sha256 -keyform DER -verify rsa.der -signature signature signed
+expect_text "discovery names both" '\["RS256","EdDSA"\]' code "$STEPPE_ADDR/.well-known/openid-configuration"
 expect_text "neither restarted the task" '^2$' grep -c start <(said)
 expect_text "the old key stays for the task's token" 'root key in use' steppe operator root keyring remove "$old_key"
 
@@ -143,3 +153,4 @@ until_text "the job ends" 'Client Status += complete' steppe alloc status "$allo
 expect "then the old key may go" steppe operator root keyring remove "$old_key"
 expect_text "and the variables open" '^MARKED-two$' steppe var get -item pass nomad/jobs/web
 expect_text "a purge is answered without a body" '^ 204$' code -X DELETE "$STEPPE_ADDR/v1/var/flag?namespace=shop"
+expect_text "a variable in a misspelt namespace is warned of" 'There is no namespace "shpo"' steppe var put -namespace shpo a k=v

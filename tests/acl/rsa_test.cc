@@ -1,0 +1,82 @@
+// Root keys get an RSA half where the servers are told to sign by RS256, and verifiers find it in the key set.
+#include "agent/schema/tenancy.pb.h"
+#include "agent/server/rsa_tokens.h"
+#include "init/base/bytes.h"
+#include "init/base/text.h"
+#include "tests/acl/guarded.h"
+
+namespace steppe::cluster {
+namespace {
+
+using namespace std::chrono_literals;
+
+SimServer::Options rsa_options() {
+  SimServer::Options options = guarded_options();
+  options.seams.settings = [](server::Settings& settings) { settings.rsa_identities = true; };
+  return options;
+}
+
+Result<std::string> rsa_signed(Guarded& cluster, const std::string& subject) {
+  schema::WorkloadClaims claims;
+  claims.set_sub(subject);
+  claims.set_exp(4'102'444'800);
+  return server::sign_rsa_token(*cluster.servers[0].replica().core().keyring, claims);
+}
+
+// The subject, or nothing.
+std::string taken_by_cluster(Guarded& cluster, const std::string& token) {
+  schema::WorkloadClaims claims;
+  if (!server::verify_rsa_token(cluster.servers[0].replica().snapshot(), token, claims).ok()) return {};
+  EXPECT_EQ(claims.exp(), 4'102'444'800);
+  return claims.sub();
+}
+
+bool verifies_by(const std::string& key_set, const std::string& token) {
+  const std::vector<std::string> algorithms{"RS256"};
+  return acl::signed_claims(token, acl::keys_of_jwks(key_set).value(), algorithms).ok();
+}
+
+TEST(RsaIdentities, NoKeyHasAnRsaHalfUnasked) {
+  Guarded cluster;
+  EXPECT_FALSE(cluster.must("GET /.well-known/jwks.json").body.contains("RS256"));
+  EXPECT_TRUE(rsa_signed(cluster, "a").error().message().contains("identity_algorithm"));
+}
+
+TEST(RsaIdentities, AreVerifiedByTheKeySetAndChangedByNobody) {
+  Guarded cluster(rsa_options());
+  const std::string token = rsa_signed(cluster, "a").value();
+  EXPECT_EQ(rsa_signed(cluster, "a").value(), token);
+  EXPECT_TRUE(verifies_by(cluster.must("GET /.well-known/jwks.json").body, token));
+  EXPECT_EQ(taken_by_cluster(cluster, token), "a");
+  const std::string other = rsa_signed(cluster, "b").value();
+  const auto parts = split(token, '.');
+  const std::string no_algorithm = url_base64(as_bytes(std::string_view(R"({"alg":"none"})")));
+  for (const std::string& changed :
+       {std::format("{}.{}.{}", parts[0], split(other, '.')[1], parts[2]), std::format("{}.{}.", parts[0], parts[1]),
+        std::format("{}.{}.{}", no_algorithm, parts[1], parts[2]), std::string(parts[0]), std::string()})
+    EXPECT_EQ(taken_by_cluster(cluster, changed), "") << changed;
+}
+
+TEST(RsaIdentities, AKeyIsPublishedBeforeItSignsAndCountsUntilItIsRemoved) {
+  Guarded cluster(rsa_options());
+  const std::string first = rsa_signed(cluster, "first").value();
+  const std::string first_key = cluster.servers[0].replica().core().keyring->root_keys().front().id;
+  cluster.must(std::format("PUT /v1/operator/keyring/rotate?publish_time={}",
+                           cluster.servers.loop.wall().unix_ns + Duration(1min).count()));
+  cluster.servers.loop.run_for(10s);
+  const std::string cached = cluster.must("GET /.well-known/jwks.json").body;
+  EXPECT_EQ(rsa_signed(cluster, "first").value(), first);
+  cluster.servers.loop.run_for(1min);
+  const std::string second = rsa_signed(cluster, "second").value();
+  EXPECT_NE(split(second, '.')[0], split(first, '.')[0]);
+  EXPECT_TRUE(verifies_by(cached, second));
+  EXPECT_EQ(taken_by_cluster(cluster, first), "first");
+  cluster.must("PUT /v1/operator/keyring/rotate?full=true");
+  cluster.servers.loop.run_for(30s);
+  cluster.must("DELETE /v1/operator/keyring/key/" + first_key);
+  EXPECT_EQ(taken_by_cluster(cluster, first), "");
+  EXPECT_EQ(taken_by_cluster(cluster, rsa_signed(cluster, "third").value()), "third");
+}
+
+}  // namespace
+}  // namespace steppe::cluster
