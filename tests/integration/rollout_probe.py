@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 EVERY = 0.1  # seconds
-PATIENCE = 20.0  # of one probe: five emulated machines share the host's processors
+PATIENCE = 60.0  # of one probe: five emulated machines share the host's processors, and two may be starting
 COUNT = 6  # of the job
 UNAWARE = 15.0  # seconds after a power cut in which a move may show that was decided without knowing of it
 
@@ -29,6 +29,7 @@ UNAWARE = 15.0  # seconds after a power cut in which a move may show that was de
 class Tally:
     sent: int = 0
     failed: int = 0
+    slowest: float = 0.0  # seconds, of those that were answered
     unpowered: int = 0  # probes of struck instances that got no answer
     fewest: int = COUNT  # instances that were left whenever one went that no power cut struck
     lowest: int = COUNT  # instances at any time
@@ -59,11 +60,15 @@ def just_cut(state: Path) -> bool:
 
 
 def newest_allocations(ports: list[int], not_before: int) -> tuple[int, list[dict[str, Any]]] | None:
-    """Asks the machine that answered last; one that does not goes to the end of the list."""
-    url = f"http://127.0.0.1:{ports[0]}/v1/allocations?resources=true&task_states=false&stale"
+    """Asks the machine that answered last; one that does not goes to the end of the list.
+
+    The query waits for news: an answer costs an emulated machine as much as many probes do.
+    """
+    query = f"resources=true&task_states=false&stale&index={not_before}&wait=3s"
+    url = f"http://127.0.0.1:{ports[0]}/v1/allocations?{query}"
     request = urllib.request.Request(url, headers={"X-Nomad-Token": os.environ.get("NOMAD_TOKEN", "")})
     try:
-        with urllib.request.urlopen(request, timeout=2) as answer:
+        with urllib.request.urlopen(request, timeout=5) as answer:
             index = int(answer.headers["X-Nomad-Index"])
             if index >= not_before:
                 return index, json.load(answer)
@@ -97,7 +102,7 @@ def forward(monitor_path: str, guest_port: int) -> int:
 
 async def probe(one: Instance, tally: Tally) -> None:
     tally.sent += 1
-    forwarded = one.forwarded
+    began, forwarded = time.monotonic(), one.forwarded
     struck = one.is_struck()
     try:
         async with asyncio.timeout(PATIENCE):
@@ -108,6 +113,7 @@ async def probe(one: Instance, tally: Tally) -> None:
         said = repr(error)
     if said == one.alloc:
         one.cuts = max(one.cuts, forwarded)
+        tally.slowest = max(tally.slowest, time.monotonic() - began)
     elif struck or one.is_struck():
         tally.unpowered += 1
         tally.struck.add(one.alloc)
@@ -178,6 +184,7 @@ async def main(state: Path, first_port: int, count: int) -> None:
             await asyncio.sleep(due - loop.time())
         following.cancel()
     print(f"probes {tally.sent} failed {tally.failed} fewest {tally.fewest} instances {len(tally.seen)}")
+    print(f"the slowest answer took {tally.slowest:.1f} s")
     print(f"power cuts struck {len(tally.struck)} instances, left {tally.lowest} and cost {tally.unpowered} probes")
 
 
