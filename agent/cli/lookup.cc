@@ -4,6 +4,7 @@
 #include <format>
 #include <span>
 
+#include "agent/cli/advice.h"
 #include "agent/cli/command.h"
 #include "agent/cli/show.h"
 #include "agent/cli/terminal.h"
@@ -219,6 +220,7 @@ void tell_next_page(Context& context) {
 
 int fail(Context& context, std::string_view doing, const Error& error) {
   context.ui().error(std::format("Error {}: {}", doing, tidy(error.message())));
+  advise(context, error.message());
   return 1;
 }
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "agent/cli/advice.h"
 #include "agent/cli/commands.h"
 #include "agent/cli/show.h"
 #include "agent/cli/spec_file.h"
@@ -110,16 +111,6 @@ int tell_conflict(Context& context, const std::string& index, const std::string&
                std::format("The check index given is {}, the server's is {}. {}To write nevertheless, put -force or "
                            "-check-index={} before the path.",
                            index, at, changed, at));
-}
-
-// A management token may write to a namespace before it is made, and so to one that is misspelt.
-io::Task<void> warn_of_space(Context& context, std::string space) {
-  if (space.empty() || space == "default") co_return;
-  const Result<http::Response> found = co_await context.exchange("GET", "/v1/namespace/" + space, {});
-  if (found.ok() && found->status == 404) {
-    context.ui().warn(std::format(
-        "There is no namespace \"{0}\": no job reads the variable until `namespace apply {0}` makes it.", space));
-  }
 }
 
 }  // namespace
@@ -348,7 +339,7 @@ io::Task<int> var_put(Context& context, const Flags& flags) {
   if (done->status == 409) co_return tell_conflict(context, draft->index, done->body);
   if (done->status / 100 != 2) co_return fail(context, "creating variable", refusal(*done));
   warn_of_keys(context.ui(), *draft, flags);
-  co_await warn_of_space(context, draft->space.empty() ? context.options().space : draft->space);
+  co_await warn_of_missing_space(context, draft->space.empty() ? context.options().space : draft->space);
   if (form != "none") co_return show_variable(context, flags, form, done->body);
   const Result<gotemplate::Value> made = read_api_data(done->body, "Variable", DataUse::kJson);
   context.ui().line(std::format("Created variable \"{}\" with modify index {}", draft->path,

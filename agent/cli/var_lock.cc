@@ -2,6 +2,7 @@
 #include <csignal>
 #include <format>
 
+#include "agent/cli/advice.h"
 #include "agent/cli/commands.h"
 #include "agent/cli/terminal.h"
 #include "init/base/ids.h"
@@ -122,6 +123,7 @@ io::Task<int> var_lock(Context& context, const Flags& flags) {
     co_return usage(context, "A lock is named by its path: write the items by `var put` before.");
   const Result<LockTerms> terms = lock_terms(context, flags);
   if (!terms.ok()) co_return usage(context, terms.error().message());
+  co_await warn_of_missing_space(context, context.options().space);
   if (flags.on("verbose")) context.ui().warn("Attempting to acquire lock");
   const Result<std::optional<MonoTime>> taken = co_await acquire_lock(context, *terms, !flags.on("early-return"));
   if (!taken.ok()) co_return fail(context, "acquiring the lock", taken.error());

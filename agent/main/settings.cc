@@ -288,7 +288,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
 std::string agent_help(std::string_view program) {
   std::vector<cli::Row> rows;
   for (const Spec& spec : agent_flags()) rows.push_back({std::format("    -{}{}", spec.name, spec.kind == kSwitch ? "" : "=<value>"), std::string(spec.help)});
-  return std::format("Usage: {} agent [options]\n\n  Runs an agent until it is interrupted. SIGHUP reads the configuration again.\n\nOptions:\n{}", program, cli::table(rows));
+  return std::format("Usage: {} agent [options]\n\n  Runs an agent until it is interrupted. SIGHUP reads log level and certificates again; other settings need a restart.\n\nOptions:\n{}", program, cli::table(rows));
 }
 
 }  // namespace steppe::agent

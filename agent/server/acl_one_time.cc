@@ -49,6 +49,7 @@ AclMethods::Done AclMethods::make_one_time(const schema::ACLOneTimeRequest& /*re
 
 AclMethods::Done AclMethods::exchange_one_time(const schema::ACLOneTimeRequest& request, const Call& call,
                                                Reply& reply) {
+  if (request.secret_id().empty()) co_return endpoint::bad_request("missing OneTimeSecretID");
   const std::string digest = endpoint::token_digest(request.secret_id());
   // Anybody may ask: a guess does not get in line with those who write.
   if (!core_.store.snapshot().item(kOneTimeItems, digest)) co_return endpoint::permission_denied();

@@ -48,8 +48,9 @@ TEST_F(AclOneTime, NeedsATokenAndItsOwnSecret) {
   EXPECT_EQ(cluster.ask("", "POST /v1/acl/token/onetime").status, 403);
   const auto token = cluster.token(kReadsDefault);
   const std::string once = make(token.secret);
-  for (const std::string& guess : {std::string(), token.accessor, token.secret, endpoint::token_digest(once)})
+  for (const std::string& guess : {token.accessor, token.secret, endpoint::token_digest(once)})
     EXPECT_EQ(exchange(guess).status, 403) << guess;
+  EXPECT_EQ(exchange("").body, "missing OneTimeSecretID");
 }
 
 TEST_F(AclOneTime, ANewOneEndsTheLast) {
