@@ -37,7 +37,8 @@ void advise(Context& context, std::string_view refusal) {
 
 io::Task<void> warn_of_missing_space(Context& context, std::string space) {
   if (space.empty() || space == "default") co_return;
-  const Result<http::Response> found = co_await context.exchange("GET", "/v1/namespace/" + space, {});
+  const Result<http::Response> found =
+      co_await context.exchange("GET", "/v1/namespace/" + http::percent_encode(space), {});
   if (found.ok() && found->status == 404) {
     context.ui().warn(std::format(
         "There is no namespace \"{0}\": no job reads the variable until `namespace apply {0}` makes it.", space));

@@ -86,13 +86,13 @@ AclMethods::Done AclMethods::remove(const schema::ACLDeleteRequest& request, con
   } else if (method == Method::kACLDeletePolicies) {
     erase_acl_item(command, kPolicyItems, id);
   } else if (method == Method::kACLDeleteRolesByID) {
-    if (!snapshot.item(kRoleItems, id)) co_return endpoint::rpc_error("ACL role not found");
+    if (!snapshot.item(kRoleItems, id)) co_return endpoint::not_found("ACL role");
     erase_acl_item(command, kRoleItems, id);
   } else if (method == Method::kACLDeleteBindingRules) {
-    if (!snapshot.item(kBindingItems, id)) co_return endpoint::rpc_error("ACL binding rule not found");
+    if (!snapshot.item(kBindingItems, id)) co_return endpoint::not_found("ACL binding rule");
     erase_acl_item(command, kBindingItems, id);
   } else {
-    if (!snapshot.item(kAuthMethodItems, id)) co_return endpoint::rpc_error("ACL auth method not found");
+    if (!snapshot.item(kAuthMethodItems, id)) co_return endpoint::not_found("ACL auth method");
     erase_acl_item(command, kAuthMethodItems, id);
     // A later method of that name must not inherit them.
     each_acl_item(snapshot, kBindingItems, [&](const state::ItemView& item) {

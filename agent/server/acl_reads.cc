@@ -11,8 +11,6 @@ using endpoint::Outcome;
 
 namespace {
 
-constexpr size_t kUuidText = 36;
-
 bool manages(const endpoint::Call& call) { return call.identity().allows(endpoint::Capability::kManagement, {}); }
 
 bool is_anonymous(const endpoint::Call& call) {
@@ -150,8 +148,6 @@ Outcome<> AclMethods::look_at_tokens(const state::Snapshot& snapshot, const Read
   const std::string_view wanted = request.id().empty() ? own : request.id();
   if ((wanted != own || is_anonymous(call)) && !manages(call)) return endpoint::permission_denied();
   const auto item = snapshot.item(kTokenItems, wanted);
-  if (!item && !wanted.empty() && wanted.size() != kUuidText)
-    return endpoint::rpc_error("acl token lookup failed: index error: UUID must be 36 characters");
   if (!item) return {};
   STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(kTokenItems, *item));
   schema::ACLToken& token = *reply.mutable_token();

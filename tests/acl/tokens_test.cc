@@ -55,16 +55,16 @@ TEST(AclTokens, WhatIsRefused) {
   }
 }
 
-TEST(AclTokens, WhatIsNotThereIsAnsweredAsByNomad) {
+TEST(AclTokens, WhatIsNotThereIsNotFound) {
   Guarded cluster;
   const std::string none = "11111111-2222-3333-4444-555555555555";
   for (const auto& [line, status, body] : std::vector<std::tuple<std::string, int, std::string>>{
-           {"DELETE /v1/acl/role/" + none, 500, "ACL role not found"},
-           {"DELETE /v1/acl/binding-rule/" + none, 500, "ACL binding rule not found"},
-           {"DELETE /v1/acl/auth-method/none", 500, "ACL auth method not found"},
+           {"DELETE /v1/acl/role/" + none, 404, "ACL role not found"},
+           {"DELETE /v1/acl/binding-rule/" + none, 404, "ACL binding rule not found"},
+           {"DELETE /v1/acl/auth-method/none", 404, "ACL auth method not found"},
            {"GET /v1/acl/role/" + none, 404, "ACL role not found"},
            {"GET /v1/acl/token/" + none, 404, "ACL token not found"},
-           {"GET /v1/acl/token/zz", 500, "UUID must be 36 characters"}}) {
+           {"GET /v1/acl/token/zz", 404, "ACL token not found"}}) {
     const http::Response answer = cluster.ask(cluster.root, line);
     EXPECT_TRUE(answer.status == status && answer.body.contains(body)) << line << answer.status << answer.body;
   }
