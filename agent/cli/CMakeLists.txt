@@ -1,1 +1,5 @@
-steppe_room(agent/cli ROOMS init/base init/io init/json init/hcl init/machine init/sys/kernel init/upgrade init/upgrade/extension init/upgrade/verify agent/gotemplate agent/gotemplate/library agent/schema agent/model agent/http agent/tls agent/jobspec agent/config)
+# The list of all commands, help, and dispatch. Each folder below it adds one group.
+steppe_room(agent/cli
+  ROOMS agent/cli/acl agent/cli/alloc agent/cli/cluster agent/cli/core agent/cli/files agent/cli/job agent/cli/machine
+        agent/cli/node agent/cli/operator agent/cli/rollout agent/cli/tenancy agent/cli/volume init/base init/hcl
+  TEST_ROOMS agent/http agent/schema init/io)

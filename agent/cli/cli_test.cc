@@ -2,9 +2,9 @@
 
 #include <set>
 
-#include "agent/cli/command.h"
-#include "agent/cli/show.h"
-#include "agent/cli/ui.h"
+#include "agent/cli/core/command.h"
+#include "agent/cli/core/show.h"
+#include "agent/cli/core/ui.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 

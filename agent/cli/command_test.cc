@@ -8,7 +8,7 @@
 #include <functional>
 #include <map>
 
-#include "agent/cli/command.h"
+#include "agent/cli/core/command.h"
 #include "agent/http/server.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/value.pb.h"

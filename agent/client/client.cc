@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/client/disconnect.h"
-#include "agent/client/leftovers.h"
+#include "agent/client/alloc/disconnect.h"
+#include "agent/client/context/leftovers.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/node_class.h"
 #include "agent/schema/alloc.pb.h"

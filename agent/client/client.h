@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include "agent/client/alloc_runner.h"
-#include "agent/client/client_context.h"
+#include "agent/client/alloc/alloc_runner.h"
+#include "agent/client/context/client_context.h"
 #include "agent/client/meta_changes.h"
-#include "agent/client/state_recovery.h"
-#include "agent/client/server_link.h"
-#include "agent/client/state_store.h"
+#include "agent/client/store/state_recovery.h"
+#include "agent/client/link/server_link.h"
+#include "agent/client/store/state_store.h"
 #include "init/io/scope.h"
 #include "init/sys/kernel/file_access.h"
 

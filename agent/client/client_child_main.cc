@@ -2,8 +2,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/client/artifact_child.h"
-#include "agent/client/state_recovery.h"
+#include "agent/fetch/artifact_child.h"
+#include "agent/client/store/state_recovery.h"
 
 int main(int argc, char** argv) {
   std::vector<std::string> words(argv + 1, argv + argc);

@@ -1,5 +1,6 @@
 #include "agent/client/client.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -7,7 +8,7 @@
 #include <cctype>
 #include <fstream>
 
-#include "agent/client/client_api.h"
+#include "agent/client/api/client_api.h"
 #include "agent/client/client_test_world.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"

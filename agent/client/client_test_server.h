@@ -5,7 +5,7 @@
 #include <functional>
 #include <map>
 
-#include "agent/client/server_link.h"
+#include "agent/client/link/server_link.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "init/io/loop.h"

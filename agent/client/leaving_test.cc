@@ -6,9 +6,10 @@
 #include <map>
 #include <sstream>
 
+#include "agent/client/alloc/disk_migration.h"
+#include "agent/client/alloc/disk_pieces.h"
+#include "agent/client/api/disk_giver.h"
 #include "agent/client/client_test_world.h"
-#include "agent/client/disk_migration.h"
-#include "agent/client/disk_pieces.h"
 #include "agent/client/node_home.h"
 #include "agent/schema/nodes.pb.h"
 

@@ -55,7 +55,7 @@ struct Server {
   int64_t server_target = 3;   // ours: how many are enough
   bool discard_alone = false;  // ours: such a server that ran alone joins others though it has jobs
   std::string redundancy_zone;
-  Duration suspect_after = seconds(4), site_heartbeat_grace = minutes(2);  // ours: agent/server/suspects.h
+  Duration suspect_after = seconds(4), site_heartbeat_grace = minutes(2);  // ours: agent/server/core/suspects.h
   std::string authoritative_region, data_dir;
   int64_t raft_multiplier = 1, raft_snapshot_threshold = 8192, raft_trailing_logs = 10240;
   Duration raft_snapshot_interval = seconds(120);

@@ -1,7 +1,11 @@
 steppe_room(agent/main
-  ROOMS init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls agent/rpc agent/discover agent/mesh agent/http agent/machine agent/raft
-        agent/acl agent/gossip agent/filter agent/state agent/server agent/rollout agent/netboot agent/client agent/maintenance agent/cli agent/config agent/jobspec agent/telemetry
-        drivers/api drivers/executor drivers/raw_exec drivers/exec drivers/mock
+  ROOMS init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
+        agent/rpc agent/discover agent/connections agent/http agent/machine agent/raft agent/acl agent/gossip
+        agent/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring
+        agent/server/membership agent/server/nodes agent/rollout agent/netboot agent/client agent/client/alloc
+        agent/client/api agent/client/fingerprint agent/client/link agent/client/store agent/fetch agent/maintenance
+        agent/cli agent/cli/core agent/config agent/jobspec agent/telemetry drivers/api drivers/executor
+        drivers/raw_exec drivers/exec drivers/mock
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)

@@ -10,7 +10,7 @@
 #include <format>
 
 #include "agent/acl/resolver.h"
-#include "agent/client/artifact_fetcher.h"
+#include "agent/fetch/artifact_fetcher.h"
 #include "agent/http/api.h"
 #include "agent/http/server.h"
 #include "agent/machine/appliance.h"
@@ -22,9 +22,9 @@
 #include "agent/main/leaving.h"
 #include "agent/main/service_notices.h"
 #include "agent/main/signals.h"
-#include "agent/server/acl_endpoint.h"
-#include "agent/server/acl_records.h"
-#include "agent/server/ways.h"
+#include "agent/server/access/acl_endpoint.h"
+#include "agent/server/access/acl_records.h"
+#include "agent/server/membership/routes.h"
 #include "agent/tls/server_identity.h"
 #include "agent/tls/certificate.h"
 #include "init/base/version.h"
@@ -73,8 +73,8 @@ class Agent {
         tokens_(*loop_, settings_.acl.outage),
         dispatcher_(settings_.acl.enabled ? tokens_ : *resolver_, io::system_clock()),
         network_(io::make_posix_network(*loop_)),
-        ways_([this] { return client_ ? client_->node_id() : std::string(); }),
-        router_(*loop_, dispatcher_, ways_),
+        routes_([this] { return client_ ? client_->node_id() : std::string(); }),
+        router_(*loop_, dispatcher_, routes_),
         failed_(*loop_) {}
 
   Result<> prepare(const std::map<std::string, std::string, std::less<>>& environment);
@@ -109,7 +109,7 @@ class Agent {
   acl::Resolver tokens_;  // instead, with ACLs
   endpoint::Dispatcher dispatcher_;
   std::unique_ptr<io::Network> network_;
-  server::Ways ways_;
+  server::Routes routes_;
   endpoint::Router router_;  // before the dispatcher, for all callers
   io::Event failed_;
   kernel::Fd lock_;  // of the data directory
@@ -171,8 +171,8 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   name_addresses();
   if (settings_.client) STEPPE_TRY_VOID(find_introduction(settings_.join, settings_.state_dir));
   const auto failed = [this](const Error& error) { fail(error); };
-  STEPPE_TRY(cluster_, ClusterRole::create(settings_, {*loop_, *network_, logger_, metrics_, dispatcher_, router_, ways_}, failed));
-  if (cluster_->server() != nullptr) acl_records_.emplace(cluster_->server()->core(), [this] { return ways_.serves(); });
+  STEPPE_TRY(cluster_, ClusterRole::create(settings_, {*loop_, *network_, logger_, metrics_, dispatcher_, router_, routes_}, failed));
+  if (cluster_->server() != nullptr) acl_records_.emplace(cluster_->server()->core(), [this] { return routes_.serves(); });
   tokens_.attach(router_, acl_records_ ? &*acl_records_ : nullptr);
   if (settings_.machine_open) dispatcher_.open_machine_verbs();
   if (settings_.client) {

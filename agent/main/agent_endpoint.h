@@ -2,7 +2,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/main/client_role.h"
-#include "agent/server/replica.h"
+#include "agent/server/membership/replica.h"
 #include "agent/main/settings.h"
 #include "init/json/writer.h"
 

@@ -6,11 +6,12 @@
 #include <format>
 
 #include "agent/main/task_api.h"
-#include "agent/client/artifact_fetcher.h"
+#include "agent/client/api/disk_giver.h"
+#include "agent/fetch/artifact_fetcher.h"
 #include "agent/client/node_home.h"
 #include "agent/schema/node.pb.h"
-#include "agent/server/introduction.h"
-#include "agent/server/node_drains.h"
+#include "agent/server/keyring/introduction.h"
+#include "agent/server/nodes/node_drains.h"
 #include "drivers/api/refusing_driver.h"
 #include "drivers/exec/exec_driver.h"
 #include "drivers/mock/mock_driver.h"

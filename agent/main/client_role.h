@@ -5,11 +5,12 @@
 #include <string>
 #include <thread>
 
+#include "agent/client/api/disk_giver.h"
 #include "agent/client/client.h"
-#include "agent/client/client_api.h"
-#include "agent/client/disk_migration.h"
+#include "agent/client/api/client_api.h"
+#include "agent/client/alloc/disk_migration.h"
 #include "agent/client/node_meta.h"
-#include "agent/client/endpoint_link.h"
+#include "agent/client/link/endpoint_link.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/main/settings.h"
 #include "drivers/executor/host.h"

@@ -8,8 +8,8 @@
 #include "agent/discover/neighbours.h"
 #include "agent/discover/srv.h"
 #include "agent/main/provider_link.h"
-#include "agent/server/federation.h"
-#include "agent/server/introduction.h"
+#include "agent/server/keyring/introduction.h"
+#include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
 #include "init/base/assert.h"
 #include "init/base/bytes.h"
@@ -38,14 +38,15 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
   auto role = std::unique_ptr<ClusterRole>(new ClusterRole(settings, std::move(parts)));
   const JoinSettings& join = settings.join;
   STEPPE_TRY(tls::Credentials credentials, make_credentials(join));
-  mesh::Mesh::Settings connections{.credentials = std::move(credentials)};
+  connections::Pool::Settings connections{.credentials = std::move(credentials)};
   connections.trust.authority = !join.authority.empty();
   if (!join.key.empty()) connections.trust.keys = {join.key};
   if (settings.client) role->introduced_ = access((settings.state_dir + kIntroduced).c_str(), F_OK) == 0;
   if (settings.server) {
     connections.trust.rule.nodes_prove = join.introduction.enforcement == server::Introduction::Enforcement::kStrict;
     connections.trust.rule.keys_of = [it = role.get()](const std::string& id, std::string_view introduction) {
-      return it->server_ == nullptr ? mesh::NodeKeys() : server::keys_of_node(it->server_->core(), id, introduction);
+      return it->server_ == nullptr ? connections::NodeKeys()
+                                    : server::keys_of_node(it->server_->core(), id, introduction);
     };
   }
   connections.card = {.region = settings.region, .name = settings.name};
@@ -53,10 +54,10 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
   connections.handshake = join.handshake;
   const Parts& with = role->parts_;
   connections.refused = [&metrics = with.metrics] { metrics.count(telemetry::Metric::kPeersRefused); };
-  role->mesh_ = std::make_unique<mesh::Mesh>(with.loop, with.network, io::system_rng(), with.logger, with.router,
-                                             std::move(connections));
+  role->conn_pool_ = std::make_unique<connections::Pool>(with.loop, with.network, io::system_rng(), with.logger,
+                                                         with.router, std::move(connections));
   if (settings.server) STEPPE_TRY_VOID(role->open_server(std::move(failed)));
-  with.ways.attach(*role->mesh_, role->server_.get());
+  with.ways.attach(*role->conn_pool_, role->server_.get());
   return role;
 }
 
@@ -107,14 +108,14 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   // A server that is told of no others is a cluster by itself.
   if (joining.expects == 0 && joining.others.empty()) joining.expects = 1;
   // Alone among others that are told the same, each would found a cluster of its own.
-  const auto names_many = [](const mesh::ServerAddress& one) {
+  const auto names_many = [](const connections::ServerAddress& one) {
     return one.source != nullptr || discover::is_srv_name(one.host);
   };
   const bool many =
       static_cast<int64_t>(joining.others.size()) >= kFounders || std::ranges::any_of(joining.others, names_many);
   if (joining.as_needed && joining.expects <= 1) joining.expects = many ? kFounders : 1;
   server::Replica::Parts parts{loop,        io::system_rng(), parts_.logger, parts_.metrics,
-                               *directory_, *raft_directory_, *mesh_};
+                               *directory_, *raft_directory_, *conn_pool_};
   server_ = std::make_unique<server::Replica>(std::move(parts), std::move(server), std::move(own), std::move(joining));
   server_->on_failure = std::move(failed);
   server_->add_methods(parts_.dispatcher);
@@ -136,14 +137,14 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
 
 io::Task<Result<>> ClusterRole::start() {
   if (server_ == nullptr) {
-    mesh_->hold_one(settings_.join.client_servers);
+    conn_pool_->hold_one(settings_.join.client_servers);
     co_return Result<>();
   }
   STEPPE_CO_TRY_VOID(co_await server_->start());
   rollouts_->start();
   netboot_->start();
   // Where the cluster has servers enough, this agent works for them.
-  if (server_->works_for_others()) mesh_->hold_one(settings_.join.servers);
+  if (server_->works_for_others()) conn_pool_->hold_one(settings_.join.servers);
   co_return listen();
 }
 
@@ -152,7 +153,7 @@ Result<> ClusterRole::listen() {
   if (settings_.dev) return {};  // a cluster of one, beside any other on this machine
   const JoinSettings& join = settings_.join;
   const auto listen_at = [this](const std::string& ip, uint16_t port, std::string_view what) -> Result<> {
-    STEPPE_TRY_VOID(mesh_->listen({.ip = ip, .port = port}).wrap(what));
+    STEPPE_TRY_VOID(conn_pool_->listen({.ip = ip, .port = port}).wrap(what));
     return {};
   };
   Result<> listens;
@@ -163,7 +164,7 @@ Result<> ClusterRole::listen() {
     listens = listen_at(join.serf_bind, settings_.serf_port, "port for joining servers (see ports.serf)");
   }
   if (listens.ok()) gossip();
-  if (listens.ok() && mesh_->keys().empty() && join.authority.empty() && !join.rpc_bind.starts_with("127.") &&
+  if (listens.ok() && conn_pool_->keys().empty() && join.authority.empty() && !join.rpc_bind.starts_with("127.") &&
       join.rpc_bind != "::1") {
     parts_.logger.warn(
         "other agents are let in without a key: whoever reaches this port may join as a server. `encrypt` in the "
@@ -186,16 +187,16 @@ void ClusterRole::gossip() {
     parts_.logger.warn("no gossip, and so no other regions (see ports.serf)", {{"error", socket.error()}});
     return;
   }
-  mesh::ServerAddress advertised = join.advertise_serf;
+  connections::ServerAddress advertised = join.advertise_serf;
   if (advertised.host.empty() && join.serf_bind != join.rpc_bind && !any_address(join.serf_bind))
     advertised.host = join.serf_bind;
   server_->federation().start(*std::move(socket), std::move(advertised));
 }
 
 // A token proves the first time; from then on the servers know the node's own secret.
-mesh::NodeStanding ClusterRole::standing_of(const ClientRole::Standing& node) const {
-  mesh::NodeStanding out{.keys = {.own = mesh::node_key(node.node_secret.reveal()), .signature = {}},
-                         .insists = introduced_};
+connections::NodeStanding ClusterRole::standing_of(const ClientRole::Standing& node) const {
+  connections::NodeStanding out{.keys = {.own = connections::node_key(node.node_secret.reveal()), .signature = {}},
+                                .insists = introduced_};
   const std::string& token = settings_.join.introduction_token;
   const size_t last = token.rfind('.');
   if (last == std::string::npos) return out;
@@ -223,13 +224,13 @@ io::Task<void> ClusterRole::introduce(std::function<ClientRole::Standing()> node
     if (ports_taken_) (void)listen();
     // The servers may tell a new machine that it is a node of theirs, or a copy that it is none.
     const ClientRole::Standing standing = node();
-    if (standing.node_id != mesh_->card().node_id) {
+    if (standing.node_id != conn_pool_->card().node_id) {
       known = true;
-      mesh_->set_node(standing.node_id, standing_of(standing));
+      conn_pool_->set_node(standing.node_id, standing_of(standing));
     }
-    if (!introduced_ && mesh_->met_strict_server()) {
+    if (!introduced_ && conn_pool_->met_strict_server()) {
       remember_introduction();
-      mesh_->set_node(mesh_->card().node_id, standing_of(node()));
+      conn_pool_->set_node(conn_pool_->card().node_id, standing_of(node()));
     }
     if (address_may_change && parts_.loop.now() >= address_due) {
       address_due = parts_.loop.now() + (known ? kLookAtAddress : kLookForNode);
@@ -244,7 +245,7 @@ io::Task<void> ClusterRole::watch_nodes(std::stop_token stop) {
   const bool strict = settings_.join.introduction.enforcement == server::Introduction::Enforcement::kStrict;
   if (server_ == nullptr || !strict) co_return;
   while ((co_await io::sleep_for(parts_.loop, kLookAtNodes, stop)).ok()) {
-    mesh_->drop_nodes(kWrittenDown, [this](const std::string& id) {
+    conn_pool_->drop_nodes(kWrittenDown, [this](const std::string& id) {
       return server::keys_of_node(server_->core(), id, {}).own.empty();
     });
   }
@@ -253,7 +254,7 @@ io::Task<void> ClusterRole::watch_nodes(std::stop_token stop) {
 // A server that looks for others on its networks is found there itself.
 io::Task<void> ClusterRole::be_found(std::stop_token stop) {
   if (server_ == nullptr) co_return;
-  for (const mesh::ServerAddress& other : settings_.join.servers) {
+  for (const connections::ServerAddress& other : settings_.join.servers) {
     const Result<discover::Provider> provider = discover::parse_provider(other.host);
     if (!provider.ok() || provider->kind != discover::Provider::Kind::kMdns) continue;
     const auto offer = [this]() -> std::optional<discover::Offer> {
@@ -270,9 +271,9 @@ io::Task<void> ClusterRole::lose_patience(std::function<void(const Error&)> fail
   const auto& others = server_ == nullptr ? settings_.join.client_servers : settings_.join.servers;
   if (settings_.join.patience == Duration::zero() || others.empty()) co_return;
   (void)co_await io::sleep_for(parts_.loop, settings_.join.patience, stop);
-  if (stop.stop_requested() || mesh_->met_server()) co_return;
+  if (stop.stop_requested() || conn_pool_->met_server()) co_return;
   std::string asked;
-  for (const mesh::ServerAddress& address : others) asked += (asked.empty() ? "" : ", ") + address.text();
+  for (const connections::ServerAddress& address : others) asked += (asked.empty() ? "" : ", ") + address.text();
   failed(Error(Code::kUnavailable,
                std::format("no server was found in the {} s that retry_max and retry_interval give: {}",
                            settings_.join.patience / std::chrono::seconds(1), asked)));
@@ -280,16 +281,17 @@ io::Task<void> ClusterRole::lose_patience(std::function<void(const Error&)> fail
 
 void ClusterRole::hear_of_servers(const std::vector<std::string>& addresses) {
   if (server_ != nullptr && !server_->works_for_others()) return;
-  std::vector<mesh::ServerAddress> known;
+  std::vector<connections::ServerAddress> known;
   for (const std::string& text : addresses) {
-    if (auto address = mesh::ServerAddress::parse(text, 4647); address.ok()) known.push_back(*std::move(address));
+    if (auto address = connections::ServerAddress::parse(text, 4647); address.ok())
+      known.push_back(*std::move(address));
   }
   // Those of the configuration stay: the others may all have moved.
   const auto& configured = server_ == nullptr ? settings_.join.client_servers : settings_.join.servers;
-  for (const mesh::ServerAddress& address : configured) {
+  for (const connections::ServerAddress& address : configured) {
     if (!std::ranges::contains(known, address)) known.push_back(address);
   }
-  if (!known.empty()) mesh_->hold_one(std::move(known));
+  if (!known.empty()) conn_pool_->hold_one(std::move(known));
 }
 
 io::Task<void> ClusterRole::stop() {
@@ -300,7 +302,7 @@ io::Task<void> ClusterRole::stop() {
     co_await rollouts_->join();
     co_await netboot_->join();
   }
-  co_await mesh_->stop();
+  co_await conn_pool_->stop();
 }
 
 }  // namespace steppe::agent

@@ -5,16 +5,16 @@
 #include <string>
 #include <vector>
 
+#include "agent/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/main/client_role.h"
 #include "agent/main/settings.h"
-#include "agent/mesh/mesh.h"
 #include "agent/netboot/service.h"
 #include "agent/rollout/service.h"
-#include "agent/server/raft_endpoint.h"
-#include "agent/server/replica.h"
-#include "agent/server/ways.h"
+#include "agent/server/membership/raft_endpoint.h"
+#include "agent/server/membership/replica.h"
+#include "agent/server/membership/routes.h"
 #include "agent/telemetry/registry.h"
 #include "init/base/log.h"
 #include "init/io/disk.h"
@@ -33,7 +33,7 @@ class ClusterRole {
     telemetry::Registry& metrics;
     endpoint::Dispatcher& dispatcher;
     endpoint::Router& router;
-    server::Ways& ways;
+    server::Routes& ways;
   };
 
   // (blocks) Opens the server's directories, which exist. Everything handed in outlives the role.
@@ -52,7 +52,7 @@ class ClusterRole {
   // Returns at once, or once the time is over in which a server had to be met (`retry_max`): then the agent fails.
   io::Task<void> lose_patience(std::function<void(const Error&)> failed, std::stop_token stop);
   // The certificate for connections that are made from now on.
-  void renew(tls::Credentials credentials) { mesh_->renew(std::move(credentials)); }
+  void renew(tls::Credentials credentials) { conn_pool_->renew(std::move(credentials)); }
   // The addresses that heartbeats bring: a client finds its next server among them.
   void hear_of_servers(const std::vector<std::string>& addresses);
   io::Task<void> stop();
@@ -63,13 +63,13 @@ class ClusterRole {
   Result<> listen();
   void gossip();
   std::string rpc_address() const;
-  mesh::NodeStanding standing_of(const ClientRole::Standing& node) const;
+  connections::NodeStanding standing_of(const ClientRole::Standing& node) const;
   void remember_introduction();
 
   const Settings& settings_;
   Parts parts_;
   std::unique_ptr<io::Directory> directory_, raft_directory_;
-  std::unique_ptr<mesh::Mesh> mesh_;
+  std::unique_ptr<connections::Pool> conn_pool_;
   std::unique_ptr<server::Replica> server_;
   std::unique_ptr<server::RaftEndpoint> operators_;
   std::unique_ptr<rollout::Service> rollouts_;

@@ -4,7 +4,7 @@
 #include <iterator>
 #include <set>
 
-#include "agent/cli/command.h"
+#include "agent/cli/core/command.h"
 #include "agent/main/settings.h"
 #include "agent/schema/api.pb.h"
 #include "init/base/text.h"

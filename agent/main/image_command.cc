@@ -7,7 +7,7 @@
 #include <cstring>
 #include <format>
 
-#include "agent/cli/command.h"
+#include "agent/cli/core/command.h"
 #include "init/base/text.h"
 
 namespace steppe::agent {

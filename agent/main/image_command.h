@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/cli/context.h"
+#include "agent/cli/core/context.h"
 
 namespace steppe::agent {
 

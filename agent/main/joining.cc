@@ -14,9 +14,9 @@ constexpr Bytes kLargestPem = Bytes::mib(1);
 constexpr Duration kLongestPatience = std::chrono::years(100);  // more does not fit
 
 Result<> add_addresses(const config::TextList& from, uint16_t port, std::string_view key,
-                       std::vector<mesh::ServerAddress>& into) {
+                       std::vector<connections::ServerAddress>& into) {
   for (const std::string& text : from) {
-    STEPPE_TRY(mesh::ServerAddress address, mesh::ServerAddress::configured(text, port).wrap(key));
+    STEPPE_TRY(connections::ServerAddress address, connections::ServerAddress::configured(text, port).wrap(key));
     into.push_back(std::move(address));
   }
   return {};

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "agent/config/agent_config.h"
-#include "agent/mesh/server_address.h"
-#include "agent/server/core.h"
+#include "agent/connections/server_address.h"
+#include "agent/server/core/core.h"
 #include "agent/tls/mutual.h"
 #include "init/base/clock.h"
 #include "init/base/secret.h"
@@ -25,8 +25,8 @@ struct JoinSettings {
   size_t server_target = 3;
   std::string zone;
   server::Suspects::Settings suspects;
-  std::vector<mesh::ServerAddress> servers;         // that a server joins
-  std::vector<mesh::ServerAddress> client_servers;  // that a client without a server of its own works for
+  std::vector<connections::ServerAddress> servers;         // that a server joins
+  std::vector<connections::ServerAddress> client_servers;  // that a client without a server of its own works for
   Duration min_heartbeat_ttl = std::chrono::seconds(10), heartbeat_grace = std::chrono::seconds(10),
            failover_heartbeat_ttl = std::chrono::seconds(300);
   double max_heartbeats_per_second = 50;
@@ -37,7 +37,7 @@ struct JoinSettings {
   Secret key;                                        // that servers share; decoded
   std::string certificate, private_key, authority;   // PEM; empty: made at the start, and proven by the key alone
   std::string rpc_bind, serf_bind;                   // IP addresses
-  mesh::ServerAddress advertise_serf;  // no host: none is configured
+  connections::ServerAddress advertise_serf;  // no host: none is configured
   size_t connections_per_address = 100;
   Duration handshake = std::chrono::seconds(5);
 };

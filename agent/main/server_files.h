@@ -1,6 +1,6 @@
 #pragma once
 
-#include "agent/cli/server_files.h"
+#include "agent/cli/core/server_files.h"
 #include "init/base/rng.h"
 #include "init/io/loop.h"
 

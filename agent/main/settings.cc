@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/cli/config_files.h"
-#include "agent/cli/flags.h"
-#include "agent/cli/ui.h"
+#include "agent/cli/core/config_files.h"
+#include "agent/cli/core/flags.h"
+#include "agent/cli/core/ui.h"
 #include "agent/config/load.h"
 #include "agent/config/places.h"
 #include "agent/config/shown.h"

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "agent/acl/settings.h"
-#include "agent/cli/flags.h"
-#include "agent/client/artifact_fetcher.h"
-#include "agent/client/fingerprint.h"
+#include "agent/cli/core/flags.h"
+#include "agent/fetch/artifact_fetcher.h"
+#include "agent/client/fingerprint/fingerprint.h"
 #include "agent/config/client_options.h"
 #include "agent/main/joining.h"
 #include "agent/main/log_sink.h"

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "agent/cli/command.h"
-#include "agent/client/artifact_fetcher.h"
-#include "agent/client/document_child.h"
-#include "agent/client/state_recovery.h"
+#include "agent/cli/core/command.h"
+#include "agent/fetch/artifact_fetcher.h"
+#include "agent/fetch/document_child.h"
+#include "agent/client/store/state_recovery.h"
 #include "agent/main/agent.h"
 #include "agent/main/completion.h"
 #include "agent/main/image_command.h"

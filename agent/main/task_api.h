@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "agent/client/endpoint_link.h"
+#include "agent/client/link/endpoint_link.h"
 #include "agent/http/api.h"
 #include "init/io/stream.h"
 #include "init/sys/kernel/beneath.h"

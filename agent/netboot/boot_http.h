@@ -7,7 +7,7 @@
 #include "agent/endpoint/caller.h"
 #include "agent/http/server.h"
 #include "agent/netboot/image_files.h"
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 
 namespace steppe::netboot {
 

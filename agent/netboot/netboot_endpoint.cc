@@ -9,10 +9,10 @@
 #include "agent/netboot/machine_id.h"
 #include "agent/netboot/rows.h"
 #include "agent/rollout/rows.h"
-#include "agent/server/introduction.h"
-#include "agent/server/keyring.h"
-#include "agent/server/led.h"
-#include "agent/server/query.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/keyring/introduction.h"
+#include "agent/server/keyring/keyring.h"
 #include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::netboot {

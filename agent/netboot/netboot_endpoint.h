@@ -8,7 +8,7 @@
 #include "agent/netboot/waiting_room.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/netboot.pb.h"
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 
 namespace steppe::netboot {
 
@@ -21,7 +21,7 @@ namespace steppe::netboot {
 //   has the enrolment key                        admitted    a token
 //   none of these                                waiting, or refused where the settings say so
 //
-// A token (agent/server/introduction.h) is for one name and node pool, lasts minutes, and makes nobody a server.
+// A token (agent/server/keyring/introduction.h) is for one name and node pool, lasts minutes, and makes nobody a server.
 class NetbootEndpoint {
  public:
   // Adds what this server itself does to a status.

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 #include "init/io/stream.h"
 
 namespace steppe::netboot {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "agent/endpoint/dispatcher.h"
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 #include "init/io/links.h"
 
 namespace steppe::netboot {

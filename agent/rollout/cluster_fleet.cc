@@ -8,7 +8,7 @@
 #include "agent/rollout/rows.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
-#include "agent/server/node_holds.h"
+#include "agent/server/nodes/node_holds.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {

@@ -9,8 +9,8 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
-#include "agent/server/node_holds.h"
-#include "agent/server/raft_endpoint.h"
+#include "agent/server/membership/raft_endpoint.h"
+#include "agent/server/nodes/node_holds.h"
 
 namespace steppe::rollout {
 namespace {

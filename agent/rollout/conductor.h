@@ -7,7 +7,7 @@
 #include "agent/rollout/cluster_fleet.h"
 #include "agent/rollout/rules.h"
 #include "agent/rollout/selection.h"
-#include "agent/server/replica.h"
+#include "agent/server/membership/replica.h"
 
 namespace steppe::rollout {
 

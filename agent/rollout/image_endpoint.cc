@@ -6,9 +6,9 @@
 #include "agent/images/fit.h"
 #include "agent/rollout/rows.h"
 #include "agent/rollout/rules.h"
-#include "agent/server/led.h"
-#include "agent/server/node_endpoint.h"
-#include "agent/server/query.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/nodes/node_endpoint.h"
 
 namespace steppe::rollout {
 namespace {

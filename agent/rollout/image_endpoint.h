@@ -8,7 +8,7 @@
 #include "agent/endpoint/router.h"
 #include "agent/images/store.h"
 #include "agent/schema/rollout.pb.h"
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 
 namespace steppe::rollout {
 

@@ -4,7 +4,7 @@
 
 #include "agent/rollout/rows.h"
 #include "agent/rollout/rules.h"
-#include "agent/server/node_holds.h"
+#include "agent/server/nodes/node_holds.h"
 
 namespace steppe::rollout {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "agent/schema/log.pb.h"
-#include "agent/server/commands.h"
-#include "agent/server/leaving_nodes.h"
-#include "agent/server/plan_applier.h"
+#include "agent/server/core/commands.h"
+#include "agent/server/scheduling/leaving_nodes.h"
+#include "agent/server/scheduling/plan_applier.h"
 #include "agent/state/writer.h"
 #include "init/io/wait.h"
 

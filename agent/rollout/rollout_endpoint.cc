@@ -5,9 +5,9 @@
 
 #include "agent/rollout/forecast.h"
 #include "agent/rollout/rows.h"
-#include "agent/server/led.h"
-#include "agent/server/node_endpoint.h"
-#include "agent/server/query.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/nodes/node_endpoint.h"
 #include "init/upgrade/sha256.h"
 #include "init/upgrade/verify/signature.h"
 

@@ -12,7 +12,7 @@
 #include "agent/rollout/sources.h"
 #include "agent/rollout/spec.h"
 #include "agent/schema/job.pb.h"
-#include "agent/server/servers.h"
+#include "agent/server/core/servers.h"
 #include "agent/state/node_meta.h"
 #include "init/base/text.h"
 

@@ -5,7 +5,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
-#include "agent/server/replica.h"
+#include "agent/server/membership/replica.h"
 
 namespace steppe::rollout {
 

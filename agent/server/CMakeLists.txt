@@ -1,5 +1,13 @@
+# Wires the subjects below it into one server, and starts their leader duties.
 steppe_room(agent/server
-  ROOMS init/base init/io init/json agent/schema agent/model agent/state agent/scheduler agent/endpoint agent/filter agent/jobspec agent/telemetry
-        agent/raft agent/rpc agent/mesh agent/gossip agent/cipher agent/acl init/frame init/upgrade
-  SYSTEM crypto
-  TEST_ROOMS tests/sim)
+  ROOMS agent/endpoint agent/schema agent/server/access agent/server/core agent/server/events agent/server/jobs
+        agent/server/keyring agent/server/nodes agent/server/scheduling agent/server/tenancy agent/state init/base
+        init/io
+  TEST_ROOMS agent/cipher agent/model tests/sim)
+
+# The one-server cluster of test_cluster.h, for the tests of other rooms.
+if(NOT CMAKE_CROSSCOMPILING)
+  add_library(agent_server_test_cluster STATIC test_cluster_test.cc)
+  target_compile_options(agent_server_test_cluster PRIVATE ${STEPPE_TEST_OPTIONS})
+  target_link_libraries(agent_server_test_cluster PUBLIC agent_server tests_sim GTest::gtest)
+endif()

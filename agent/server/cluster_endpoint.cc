@@ -7,10 +7,10 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
-#include "agent/server/garbage.h"
-#include "agent/server/led.h"
-#include "agent/server/periodic.h"
-#include "agent/server/query.h"
+#include "agent/server/jobs/garbage.h"
+#include "agent/server/core/led.h"
+#include "agent/server/jobs/periodic.h"
+#include "agent/server/core/query.h"
 #include "init/base/version.h"
 
 namespace steppe::server {

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/dispatcher.h"
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 
 namespace steppe::server {
 

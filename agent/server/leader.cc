@@ -7,10 +7,10 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
-#include "agent/server/acl_endpoint.h"
-#include "agent/server/eval_writes.h"
-#include "agent/server/garbage.h"
-#include "agent/server/node_evals.h"
+#include "agent/server/access/acl_endpoint.h"
+#include "agent/server/core/eval_writes.h"
+#include "agent/server/jobs/garbage.h"
+#include "agent/server/nodes/node_evals.h"
 #include "agent/state/job_key.h"
 
 namespace steppe::server {

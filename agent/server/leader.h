@@ -3,12 +3,12 @@
 #include <memory>
 #include <vector>
 
-#include "agent/server/core.h"
-#include "agent/server/deployment_watcher.h"
-#include "agent/server/drainer.h"
-#include "agent/server/periodic.h"
-#include "agent/server/plan_applier.h"
-#include "agent/server/worker.h"
+#include "agent/server/core/core.h"
+#include "agent/server/jobs/deployment_watcher.h"
+#include "agent/server/nodes/drainer.h"
+#include "agent/server/jobs/periodic.h"
+#include "agent/server/scheduling/plan_applier.h"
+#include "agent/server/scheduling/worker.h"
 #include "init/io/scope.h"
 
 namespace steppe::server {

@@ -1,26 +1,28 @@
 #include "agent/server/server.h"
 
-#include "agent/server/acl_endpoint.h"
+#include "agent/server/access/acl_endpoint.h"
 #include "agent/server/cluster_endpoint.h"
-#include "agent/server/deployment_endpoint.h"
-#include "agent/server/event_endpoint.h"
-#include "agent/server/job_endpoint.h"
-#include "agent/server/keyring_endpoint.h"
+#include "agent/server/jobs/deployment_endpoint.h"
+#include "agent/server/events/event_endpoint.h"
+#include "agent/server/jobs/job_endpoint.h"
+#include "agent/server/keyring/keyring.h"
+#include "agent/server/keyring/keyring_endpoint.h"
 #include "agent/server/leader.h"
-#include "agent/server/node_endpoint.h"
-#include "agent/server/object_endpoint.h"
-#include "agent/server/place_endpoint.h"
-#include "agent/server/plan_applier.h"
-#include "agent/server/search_endpoint.h"
-#include "agent/server/tenancy.h"
-#include "agent/server/update_batcher.h"
-#include "agent/server/worker_endpoint.h"
+#include "agent/server/nodes/node_endpoint.h"
+#include "agent/server/scheduling/object_endpoint.h"
+#include "agent/server/nodes/node_pool_endpoint.h"
+#include "agent/server/scheduling/plan_applier.h"
+#include "agent/server/events/search_endpoint.h"
+#include "agent/server/tenancy/tenancy.h"
+#include "agent/server/nodes/update_batcher.h"
+#include "agent/server/scheduling/worker_endpoint.h"
 
 namespace steppe::server {
 
 struct Server::Parts {
   Parts(io::Loop& loop, Rng& rng, log::Logger log, telemetry::Registry& metrics, Settings settings)
       : core(loop, rng, std::move(log), metrics, std::move(settings)),
+        keyring(core.store, rng),
         applier(core),
         leader(core, applier),
         updates(core),
@@ -31,11 +33,12 @@ struct Server::Parts {
         deployments(core),
         cluster(core, leader.periodic()),
         events(core),
-        places(core),
+        pools(core),
         tenancy(core),
         search(core),
         workers(core),
         keys(core) {
+    core.keyring = &keyring;
     core.commands.set_applied([this](const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
       leader.applied(before, after, outcome);
       tenancy.applied(before, after, outcome);
@@ -44,6 +47,7 @@ struct Server::Parts {
   }
 
   Core core;
+  Keyring keyring;
   PlanApplier applier;
   Leader leader;
   UpdateBatcher updates;
@@ -54,7 +58,7 @@ struct Server::Parts {
   DeploymentEndpoint deployments;
   ClusterEndpoint cluster;
   EventEndpoint events;
-  PlaceEndpoint places;
+  NodePoolEndpoint pools;
   Tenancy tenancy;
   SearchEndpoint search;
   WorkerEndpoint workers;
@@ -73,7 +77,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->deployments.add_methods(dispatcher);
   parts_->cluster.add_methods(dispatcher);
   parts_->events.add_methods(dispatcher);
-  parts_->places.add_methods(dispatcher);
+  parts_->pools.add_methods(dispatcher);
   parts_->tenancy.add_methods(dispatcher);
   parts_->search.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);

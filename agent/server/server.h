@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "agent/endpoint/dispatcher.h"
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 
 namespace steppe::server {
 

@@ -4,7 +4,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/cipher/cipher.h"
-#include "agent/server/keyring.h"
+#include "agent/server/keyring/keyring.h"
 #include "agent/state/table.h"
 
 namespace steppe::server {

@@ -9,7 +9,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
-#include "agent/server/acl_records.h"
+#include "agent/server/access/acl_records.h"
 #include "bench/report/goal.h"
 #include "init/base/assert.h"
 #include "tests/sim/sim_loop.h"
@@ -86,6 +86,8 @@ bool run() {
   sim::SimLoop loop(rng);
   telemetry::Registry metrics(loop);
   server::Core core(loop, rng, {}, metrics, {});
+  server::Keyring keyring(core.store, rng);
+  core.keyring = &keyring;
   make_keys(core);
   std::vector<endpoint::CallContext> in_use;
   in_use.reserve(kInUse);

@@ -8,12 +8,12 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/client/endpoint_link.h"
+#include "agent/client/link/endpoint_link.h"
+#include "agent/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
-#include "agent/mesh/mesh.h"
 #include "agent/schema/node.pb.h"
-#include "agent/server/ways.h"
+#include "agent/server/membership/routes.h"
 #include "init/base/ids.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
@@ -46,15 +46,16 @@ class Client {
     node_ = small_node(id_, secret_, number);
     resolver_ = endpoint::open_resolver();
     dispatcher_ = std::make_unique<endpoint::Dispatcher>(*resolver_, loop);
-    router_ = std::make_unique<endpoint::Router>(loop, *dispatcher_, ways_);
-    mesh::Mesh::Settings settings{.credentials = credentials};
+    router_ = std::make_unique<endpoint::Router>(loop, *dispatcher_, routes_);
+    connections::Pool::Settings settings{.credentials = credentials};
     settings.card = {.region = "global", .name = node_->name(), .node_id = id_};
-    mesh_ = std::make_unique<mesh::Mesh>(loop, network, io::system_rng(), log::Logger(), *router_, std::move(settings));
-    ways_.attach(*mesh_, nullptr);
+    conn_pool_ = std::make_unique<connections::Pool>(loop, network, io::system_rng(), log::Logger(), *router_,
+                                                     std::move(settings));
+    routes_.attach(*conn_pool_, nullptr);
     link_ = std::make_unique<client::EndpointLink>(*router_, loop, "global");
   }
 
-  void connect(const mesh::ServerAddress& server) { mesh_->hold_one({server}); }
+  void connect(const connections::ServerAddress& server) { conn_pool_->hold_one({server}); }
 
   io::Task<void> beat(size_t& ready, std::stop_token stop) {
     Duration ttl{};
@@ -85,7 +86,7 @@ class Client {
     }
   }
 
-  io::Task<void> stop() { return mesh_->stop(); }
+  io::Task<void> stop() { return conn_pool_->stop(); }
 
  private:
   io::Loop& loop_;
@@ -93,16 +94,16 @@ class Client {
   std::shared_ptr<const schema::Node> node_;
   std::unique_ptr<endpoint::Resolver> resolver_;
   std::unique_ptr<endpoint::Dispatcher> dispatcher_;
-  server::Ways ways_{[this] { return id_; }};
+  server::Routes routes_{[this] { return id_; }};
   std::unique_ptr<endpoint::Router> router_;
-  std::unique_ptr<mesh::Mesh> mesh_;
+  std::unique_ptr<connections::Pool> conn_pool_;
   std::unique_ptr<client::EndpointLink> link_;
 };
 
 io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string address) {
   const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
   const auto credentials = tls::Credentials::generate("fleet");
-  const auto server = mesh::ServerAddress::parse(address, 4647);
+  const auto server = connections::ServerAddress::parse(address, 4647);
   if (!credentials.ok() || !server.ok()) co_return;
   constexpr size_t kAtOnce = 50;  // that are on their way in
   std::vector<std::unique_ptr<Client>> clients;

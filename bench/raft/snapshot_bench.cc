@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "agent/raft/node.h"
-#include "agent/server/state_image.h"
+#include "agent/server/membership/state_image.h"
 #include "agent/state/sample_test.h"
 #include "agent/state/store.h"
 #include "agent/state/writer.h"

@@ -101,21 +101,21 @@ struct PlainAgent {
         dispatcher(instead != nullptr ? *instead : resolver, servers.loop),
         ways([this] { return node_id; }),
         router(servers.loop, dispatcher, ways),
-        mesh(servers.loop, *network, servers.rng, {}, router, settings(ip)),
+        conn_pool(servers.loop, *network, servers.rng, {}, router, settings(ip)),
         api(std::in_place, servers, ip, servers.loop, router) {
-    ways.attach(mesh, nullptr);
+    ways.attach(conn_pool, nullptr);
     resolver.attach(router, nullptr);
-    mesh.set_node(node_id);
-    mesh.hold_one({{"10.0.0.1", 4647}});
+    conn_pool.set_node(node_id);
+    conn_pool.hold_one({{"10.0.0.1", 4647}});
     servers.loop.run_for(std::chrono::seconds(2));
   }
   ~PlainAgent() {
     api.reset();
-    finish(servers.loop, mesh.stop());
+    finish(servers.loop, conn_pool.stop());
     servers.loop.run_for(std::chrono::seconds(6));
   }
-  static mesh::Mesh::Settings settings(const std::string& name) {
-    mesh::Mesh::Settings out{.credentials = *tls::Credentials::generate(name)};
+  static connections::Pool::Settings settings(const std::string& name) {
+    connections::Pool::Settings out{.credentials = *tls::Credentials::generate(name)};
     out.card = {.region = "global", .name = name};
     return out;
   }
@@ -125,9 +125,9 @@ struct PlainAgent {
   std::unique_ptr<io::Network> network;
   acl::Resolver resolver;
   endpoint::Dispatcher dispatcher;
-  server::Ways ways;
+  server::Routes ways;
   endpoint::Router router;
-  mesh::Mesh mesh;
+  connections::Pool conn_pool;
   std::optional<Front> api;
 };
 

@@ -2,7 +2,7 @@
 // in a server that has it planted.
 #include "agent/schema/api.pb.h"
 #include "agent/schema/tenancy.pb.h"
-#include "agent/server/acl_records.h"
+#include "agent/server/access/acl_records.h"
 #include "tests/acl/guarded.h"
 
 namespace steppe::cluster {

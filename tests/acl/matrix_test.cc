@@ -57,17 +57,17 @@ Identities make_identities(Guarded& cluster) {
 
 // An agent at the other end of a session.
 struct MatrixPeer {
-  MatrixPeer(SimServers& servers, const std::string& ip, mesh::Card card, endpoint::Caller& target)
+  MatrixPeer(SimServers& servers, const std::string& ip, connections::Card card, endpoint::Caller& target)
       : servers(servers), network(servers.network.host(ip)) {
-    mesh::Mesh::Settings settings{.credentials = *tls::Credentials::generate(card.name)};
+    connections::Pool::Settings settings{.credentials = *tls::Credentials::generate(card.name)};
     if (!card.server_id.empty()) settings.trust.keys = {Secret(guarded_options().key)};
     settings.card = std::move(card);
-    mesh =
-        std::make_unique<mesh::Mesh>(servers.loop, *network, servers.rng, log::Logger(), target, std::move(settings));
+    conn_pool = std::make_unique<connections::Pool>(servers.loop, *network, servers.rng, log::Logger(), target,
+                                                    std::move(settings));
   }
-  ~MatrixPeer() { finish(servers.loop, mesh->stop()); }
+  ~MatrixPeer() { finish(servers.loop, conn_pool->stop()); }
   void dial() {
-    way = finish(servers.loop, mesh->dial({"10.0.0.20", 4647}, io::Deadline::in(servers.loop, 10s))).value();
+    way = finish(servers.loop, conn_pool->dial({"10.0.0.20", 4647}, io::Deadline::in(servers.loop, 10s))).value();
   }
 
   int status(const endpoint::Row& row, const std::string& token) {
@@ -82,8 +82,8 @@ struct MatrixPeer {
 
   SimServers& servers;
   std::unique_ptr<io::Network> network;
-  std::unique_ptr<mesh::Mesh> mesh;
-  mesh::ConnectionPtr way;
+  std::unique_ptr<connections::Pool> conn_pool;
+  connections::ConnectionPtr way;
 };
 
 int status_over_http(Front& api, const endpoint::HttpRoute& route, const std::string& token) {
@@ -118,7 +118,7 @@ TEST(AclMatrix, EachMethodAnswersWhomItIsFor) {
   endpoint::Dispatcher hollow(*servers[0].program()->resolver, servers.loop);
   Front api(servers, "10.0.0.20", servers.loop, hollow);
   MatrixPeer asked(servers, "10.0.0.20", {.region = "global", .name = "asked", .server_id = "asked"}, hollow);
-  ASSERT_TRUE(asked.mesh->listen({.ip = "10.0.0.20", .port = 4647}).ok());
+  ASSERT_TRUE(asked.conn_pool->listen({.ip = "10.0.0.20", .port = 4647}).ok());
   MatrixPeer client(servers, "10.0.0.21", {.region = "global", .name = "client"}, hollow);
   MatrixPeer server(servers, "10.0.0.22", {.region = "global", .name = "server", .server_id = "near"}, hollow);
   MatrixPeer abroad(servers, "10.0.0.23", {.region = "other", .name = "far", .server_id = "far"}, hollow);

@@ -1,4 +1,4 @@
-#include "agent/server/acl_records.h"
+#include "agent/server/access/acl_records.h"
 #include "tests/acl/guarded.h"
 
 namespace steppe::cluster {

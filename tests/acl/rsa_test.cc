@@ -1,6 +1,6 @@
 // Root keys get an RSA half where the servers are told to sign by RS256, and verifiers find it in the key set.
 #include "agent/schema/tenancy.pb.h"
-#include "agent/server/rsa_tokens.h"
+#include "agent/server/keyring/rsa_tokens.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "tests/acl/guarded.h"

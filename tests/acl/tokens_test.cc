@@ -1,6 +1,6 @@
 // Tokens, policies and roles through the API: on servers, on agents that are none, and across regions.
 #include "agent/schema/machine.pb.h"
-#include "agent/server/acl_records.h"
+#include "agent/server/access/acl_records.h"
 #include "init/base/text.h"
 #include "tests/acl/guarded.h"
 

@@ -1,7 +1,8 @@
 # Whole clusters on simulated disks and a simulated network.
 steppe_room(tests/cluster
-  ROOMS init/base init/io agent/schema agent/model agent/state agent/scheduler agent/raft agent/endpoint agent/tls agent/mesh
-        agent/acl agent/server agent/rollout agent/client agent/telemetry drivers/api tests/sim)
+  ROOMS init/base init/io agent/schema agent/model agent/state agent/scheduler agent/raft agent/endpoint agent/tls
+        agent/connections agent/acl agent/server agent/server/access agent/server/core agent/server/keyring
+        agent/server/membership agent/rollout agent/client agent/client/link agent/telemetry drivers/api tests/sim)
 
 # Functions of the product in place of which planted bugs may be linked (mutants.cc), or which a simulated machine lacks
 # (whole_client.cc).

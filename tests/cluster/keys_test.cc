@@ -2,8 +2,8 @@
 
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
-#include "agent/server/core.h"
-#include "agent/server/keyring.h"
+#include "agent/server/core/core.h"
+#include "agent/server/keyring/keyring.h"
 #include "tests/cluster/servers.h"
 
 namespace steppe::cluster {

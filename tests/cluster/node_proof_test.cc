@@ -1,9 +1,9 @@
 // Who knows whom at the greeting between a node and a server, when the cluster takes only nodes that were introduced.
-#include "agent/mesh/node_proof.h"
+#include "agent/connections/node_proof.h"
 
 #include <gtest/gtest.h>
 
-#include "agent/mesh/mesh.h"
+#include "agent/connections/pool.h"
 #include "tests/cluster/servers.h"
 
 namespace steppe::cluster {
@@ -17,33 +17,34 @@ constexpr const char* kServer = "0f0e8b1e-9d2c-4a59-9c3e-1d2f3a4b5c6d";
 class Greeting : public testing::Test {
  protected:
   struct Agent {
-    Agent(Greeting& all, const std::string& ip, mesh::Card card, mesh::Trust trust)
+    Agent(Greeting& all, const std::string& ip, connections::Card card, connections::Trust trust)
         : network(all.fabric.host(ip)), resolver(endpoint::open_resolver()), dispatcher(*resolver, all.loop) {
-      mesh::Mesh::Settings settings{.credentials = *tls::Credentials::generate(card.name)};
+      connections::Pool::Settings settings{.credentials = *tls::Credentials::generate(card.name)};
       settings.trust = std::move(trust);
       settings.card = std::move(card);
-      mesh = std::make_unique<mesh::Mesh>(all.loop, *network, all.rng, log::Logger(), dispatcher, std::move(settings));
+      conn_pool = std::make_unique<connections::Pool>(all.loop, *network, all.rng, log::Logger(), dispatcher,
+                                                      std::move(settings));
     }
     std::unique_ptr<io::Network> network;
     std::unique_ptr<endpoint::Resolver> resolver;
     endpoint::Dispatcher dispatcher;
-    std::unique_ptr<mesh::Mesh> mesh;
+    std::unique_ptr<connections::Pool> conn_pool;
   };
 
   // What comes of a node's call at a server: "" when they talk, else what the node is told.
-  std::string meet(mesh::NodeStanding node, mesh::NodeRule rule) {
+  std::string meet(connections::NodeStanding node, connections::NodeRule rule) {
     Agent server(*this, "10.0.0.1", {.region = "global", .name = "server", .server_id = kServer},
                  {.rule = std::move(rule)});
     Agent client(*this, "10.0.0.2", {.region = "global", .name = "client", .node_id = kNode},
                  {.node = std::move(node)});
-    EXPECT_TRUE(server.mesh->listen({.ip = "10.0.0.1", .port = 4647}).ok());
+    EXPECT_TRUE(server.conn_pool->listen({.ip = "10.0.0.1", .port = 4647}).ok());
     std::optional<std::string> out;
-    io::start_root(loop, ask(*client.mesh, *server.mesh, out), [] {});
+    io::start_root(loop, ask(*client.conn_pool, *server.conn_pool, out), [] {});
     EXPECT_TRUE(loop.run_until([&] { return out.has_value(); }, 1min));
     loop.run_for(1s);
     return out.value_or("nothing came");
   }
-  io::Task<void> ask(mesh::Mesh& client, mesh::Mesh& server, std::optional<std::string>& out) {
+  io::Task<void> ask(connections::Pool& client, connections::Pool& server, std::optional<std::string>& out) {
     const auto connection = co_await client.dial({"10.0.0.1", 4647}, io::Deadline::in(loop, 10s));
     const std::string told = connection.ok() ? "" : std::string(connection.error().message());
     knows_ = connection.ok() && (*connection)->peer.knows_node;
@@ -52,10 +53,10 @@ class Greeting : public testing::Test {
     out = told;
   }
 
-  static mesh::NodeRule strict(mesh::NodeKeys keys) {
+  static connections::NodeRule strict(connections::NodeKeys keys) {
     return {.nodes_prove = true, .keys_of = [keys](const std::string& id, std::string_view introduction) {
               EXPECT_EQ(id, kNode);
-              mesh::NodeKeys out = keys;
+              connections::NodeKeys out = keys;
               if (introduction != "the token") out.signature = Secret();
               return out;
             }};
@@ -65,7 +66,7 @@ class Greeting : public testing::Test {
   sim::SimLoop loop{rng};
   sim::SimNetwork fabric{loop};
   bool knows_ = false;
-  const Secret own_ = mesh::node_key("the node's secret");
+  const Secret own_ = connections::node_key("the node's secret");
   const Secret signature_{"a signature"};
 };
 
@@ -79,22 +80,22 @@ TEST_F(Greeting, ANodeComesInByItsSecretOrItsToken) {
 }
 
 TEST_F(Greeting, AStrangerDoesNot) {
-  const auto refused = [this](mesh::NodeStanding node, mesh::NodeKeys keys) {
+  const auto refused = [this](connections::NodeStanding node, connections::NodeKeys keys) {
     const std::string told = meet(std::move(node), strict(std::move(keys)));
     return told.find("node intro create") != std::string::npos;
   };
   EXPECT_TRUE(refused({}, {}));
   EXPECT_TRUE(refused({}, {.own = own_}));
-  EXPECT_TRUE(refused({.keys = {.own = mesh::node_key("another secret")}}, {.own = own_}));
+  EXPECT_TRUE(refused({.keys = {.own = connections::node_key("another secret")}}, {.own = own_}));
   EXPECT_TRUE(refused({.keys = {.signature = signature_}, .introduction = "another token"}, {.signature = signature_}));
   EXPECT_TRUE(refused({.keys = {.own = own_}}, {}));  // purged
 }
 
 // Whoever stands in between has no secret, whatever it lets pass.
 TEST_F(Greeting, ANodeThatWasIntroducedTalksToNoOtherServer) {
-  const mesh::NodeStanding node{.keys = {.own = own_}, .insists = true};
+  const connections::NodeStanding node{.keys = {.own = own_}, .insists = true};
   EXPECT_NE(meet(node, {}).find("someone may stand in between"), std::string::npos);
-  mesh::NodeRule lenient = strict({.own = mesh::node_key("a guess")});
+  connections::NodeRule lenient = strict({.own = connections::node_key("a guess")});
   lenient.nodes_prove = false;
   EXPECT_NE(meet(node, lenient).find("someone may stand in between"), std::string::npos);
 }

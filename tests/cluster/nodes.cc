@@ -75,17 +75,17 @@ void SimNode::boot(const std::vector<std::string>& servers, bool trace) {
   held->dispatcher = std::make_unique<endpoint::Dispatcher>(*held->resolver, own_loop_);
   held->router = std::make_unique<endpoint::Router>(own_loop_, *held->dispatcher, held->ways);
   const std::string name = "client-" + ip_.substr(ip_.rfind('.') + 1);
-  mesh::Mesh::Settings connections{.credentials = *tls::Credentials::generate(name)};
+  connections::Pool::Settings connections{.credentials = *tls::Credentials::generate(name)};
   connections.card = {.region = "global", .name = name, .node_id = id_};
-  held->mesh = std::make_unique<mesh::Mesh>(own_loop_, *held->network, rng_, machine_log(ip_, own_loop_, trace),
-                                            *held->router, std::move(connections));
-  held->ways.attach(*held->mesh, nullptr);
+  held->conn_pool = std::make_unique<connections::Pool>(
+      own_loop_, *held->network, rng_, machine_log(ip_, own_loop_, trace), *held->router, std::move(connections));
+  held->ways.attach(*held->conn_pool, nullptr);
   held->asks = plant_in_client(mutant_, *held->router);
   endpoint::Caller& asks = held->asks != nullptr ? *held->asks : *held->router;
   held->link = std::make_unique<client::EndpointLink>(asks, own_loop_, "global");
-  std::vector<mesh::ServerAddress> addresses;
+  std::vector<connections::ServerAddress> addresses;
   for (const std::string& server : servers) addresses.push_back({server, 4647});
-  held->mesh->hold_one(std::move(addresses));
+  held->conn_pool->hold_one(std::move(addresses));
   program_ = held;
   if (whole_ != nullptr) {
     held->scope.spawn(whole_->run(*held->link, *node(), machine_log(ip_, own_loop_, trace), held->scope.token()));
@@ -114,7 +114,7 @@ void SimNode::end(End how) {
 io::Task<void> SimNode::bury(Held held) {
   held->scope.request_stop();
   co_await held->scope.join();
-  co_await held->mesh->stop();
+  co_await held->conn_pool->stop();
   while (held->dispatcher->busy()) (void)co_await io::sleep_for(loop_, 10ms, {});
   (void)co_await io::sleep_for(loop_, 1s, {});
 }

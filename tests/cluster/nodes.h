@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "agent/client/endpoint_link.h"
+#include "agent/client/link/endpoint_link.h"
+#include "agent/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
-#include "agent/mesh/mesh.h"
 #include "agent/schema/alloc.pb.h"
-#include "agent/server/ways.h"
+#include "agent/server/membership/routes.h"
 #include "init/io/scope.h"
 #include "tests/cluster/mutants.h"
 #include "tests/cluster/servers.h"
@@ -52,7 +52,7 @@ class Ground {
 class WholeClient;
 
 // A machine with the product's client on it (whole_client.h). For bugs that are planted inside a client, a model of one
-// runs instead. Both reach the servers by Mesh, Router and EndpointLink. Tasks outlive the program, not the machine's power.
+// runs instead. Both reach the servers by Pool, Router and EndpointLink. Tasks outlive the program, not the machine's power.
 class SimNode {
  public:
   SimNode(sim::SimLoop& loop, Rng& rng, sim::SimNetwork& network, Ground& ground, std::string ip, Mutant mutant);
@@ -127,9 +127,9 @@ struct SimNode::Program {
   std::unique_ptr<io::Network> network;
   std::unique_ptr<endpoint::Resolver> resolver;
   std::unique_ptr<endpoint::Dispatcher> dispatcher;
-  server::Ways ways{[] { return std::string(); }};
+  server::Routes ways{[] { return std::string(); }};
   std::unique_ptr<endpoint::Router> router;
-  std::unique_ptr<mesh::Mesh> mesh;
+  std::unique_ptr<connections::Pool> conn_pool;
   std::unique_ptr<endpoint::Caller> asks;  // before the router, when a test put something there
   std::unique_ptr<client::EndpointLink> link;
   io::Scope scope;

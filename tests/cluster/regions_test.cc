@@ -5,7 +5,7 @@
 #include <fstream>
 
 #include "agent/schema/gossip.pb.h"
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 #include "tests/cluster/servers.h"
 
 namespace steppe::cluster {

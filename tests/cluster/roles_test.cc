@@ -19,23 +19,24 @@ constexpr const char* kExpected = "tests/data/rpc_roles.tsv";
 
 // An agent without methods of its own.
 struct Asker {
-  Asker(sim::SimLoop& loop, Rng& rng, sim::SimNetwork& fabric, const std::string& ip, mesh::Card card,
+  Asker(sim::SimLoop& loop, Rng& rng, sim::SimNetwork& fabric, const std::string& ip, connections::Card card,
         const std::string& key)
       : network(fabric.host(ip)), resolver(endpoint::open_resolver()), dispatcher(*resolver, loop) {
-    mesh::Mesh::Settings settings{.credentials = *tls::Credentials::generate(card.name)};
+    connections::Pool::Settings settings{.credentials = *tls::Credentials::generate(card.name)};
     if (!key.empty()) settings.trust.keys = {Secret(key)};
     settings.card = std::move(card);
-    mesh = std::make_unique<mesh::Mesh>(loop, *network, rng, log::Logger(), dispatcher, std::move(settings));
+    conn_pool =
+        std::make_unique<connections::Pool>(loop, *network, rng, log::Logger(), dispatcher, std::move(settings));
   }
   std::unique_ptr<io::Network> network;
   std::unique_ptr<endpoint::Resolver> resolver;
   endpoint::Dispatcher dispatcher;
-  std::unique_ptr<mesh::Mesh> mesh;
+  std::unique_ptr<connections::Pool> conn_pool;
 };
 
 // "denied" when the role alone is refused, "answered" for whatever the method itself says.
 io::Task<void> ask_all(sim::SimLoop& loop, Asker& asker, std::map<std::string, std::string>& out, bool& done) {
-  const auto connection = co_await asker.mesh->dial({"10.0.0.1", 4647}, io::Deadline::in(loop, 10s));
+  const auto connection = co_await asker.conn_pool->dial({"10.0.0.1", 4647}, io::Deadline::in(loop, 10s));
   EXPECT_TRUE(connection.ok()) << (connection.ok() ? "" : connection.error().message());
   for (const endpoint::Row& row : endpoint::rows()) {
     if (!connection.ok()) break;
@@ -51,11 +52,11 @@ io::Task<void> ask_all(sim::SimLoop& loop, Asker& asker, std::map<std::string, s
     }
     out[std::string(row.name)] = failure && failure->http_status() == 403 ? "denied" : "answered";
   }
-  co_await asker.mesh->stop();
+  co_await asker.conn_pool->stop();
   done = true;
 }
 
-std::map<std::string, std::string> answers(SimServers& servers, const std::string& ip, mesh::Card card,
+std::map<std::string, std::string> answers(SimServers& servers, const std::string& ip, connections::Card card,
                                            const std::string& key) {
   std::map<std::string, std::string> out;
   bool done = false;

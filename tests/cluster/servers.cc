@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <format>
 
-#include "agent/server/acl_records.h"
-#include "agent/server/federation.h"
+#include "agent/server/access/acl_records.h"
+#include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
 #include "init/base/assert.h"
 
@@ -78,11 +78,11 @@ void SimServer::boot(const Options& options) {
   if (program->reach != nullptr) reach = program->reach.get();
   program->router = std::make_unique<endpoint::Router>(own_loop_, *answers, *reach);
   const std::string name = "server-" + ip_.substr(ip_.rfind('.') + 1);
-  mesh::Mesh::Settings connections{.credentials = *tls::Credentials::generate(name)};
+  connections::Pool::Settings connections{.credentials = *tls::Credentials::generate(name)};
   if (!options.key.empty()) connections.trust.keys = {Secret(options.key)};
   connections.card = {.region = options.region, .name = name};
-  program->mesh = std::make_unique<mesh::Mesh>(own_loop_, *program->network, rng_, logger, *program->router,
-                                               std::move(connections));
+  program->conn_pool = std::make_unique<connections::Pool>(own_loop_, *program->network, rng_, logger, *program->router,
+                                                           std::move(connections));
   server::Settings settings;
   settings.name = name;
   settings.region = options.region;
@@ -105,18 +105,18 @@ void SimServer::boot(const Options& options) {
   joining.discard_alone = options.discard_alone;
   for (const std::string& other : options.join) joining.others.push_back({other, 4647});
   server::Replica::Parts parts{
-      own_loop_, rng_, logger, program->metrics, *program->directory, *program->raft_directory, *program->mesh};
+      own_loop_, rng_, logger, program->metrics, *program->directory, *program->raft_directory, *program->conn_pool};
   program->replica = std::make_unique<server::Replica>(std::move(parts), std::move(settings), own, std::move(joining));
   if (options.as_needed) {
-    std::vector<mesh::ServerAddress> others;
+    std::vector<connections::ServerAddress> others;
     for (const std::string& other : options.join) others.push_back({other, 4647});
-    program->mesh->hold_one(std::move(others));
+    program->conn_pool->hold_one(std::move(others));
   }
   program->replica->on_failure = [this, own = program.get()](const Error& error) {
     if (program_.get() == own) failure = error.message();
   };
   add_server_methods(*program, options.images);
-  program->ways.attach(*program->mesh, program->replica.get());
+  program->ways.attach(*program->conn_pool, program->replica.get());
   if (options.acl.enabled) {
     program->acl_records = std::make_unique<server::AclRecords>(program->replica->core());
     static_cast<acl::Resolver&>(*program->resolver).attach(*program->router, program->acl_records.get());
@@ -129,7 +129,7 @@ io::Task<void> SimServer::bring_up(std::shared_ptr<Program> program) {
   Result<> started = co_await program->replica->start();
   if (started.ok()) {
     if (program->rollouts != nullptr) program->rollouts->start();
-    const auto listens = program->mesh->listen({.ip = ip_, .port = 4647});
+    const auto listens = program->conn_pool->listen({.ip = ip_, .port = 4647});
     if (!listens.ok()) started = listens.error();
     else
       program->replica->federation().start(*program->network->bind_datagram({.ip = ip_, .port = 4648}), {.port = 4648});
@@ -149,7 +149,7 @@ io::Task<void> SimServer::bury(std::shared_ptr<Program> program) {
   if (program->rollouts != nullptr) program->rollouts->request_stop();
   co_await program->replica->stop();
   if (program->rollouts != nullptr) co_await program->rollouts->join();
-  co_await program->mesh->stop();
+  co_await program->conn_pool->stop();
   while (program->dispatcher->busy()) (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(10), {});
   // What its streams still had under way.
   (void)co_await io::sleep_for(loop_, std::chrono::seconds(1), {});

@@ -7,13 +7,13 @@
 #include <vector>
 
 #include "agent/acl/resolver.h"
+#include "agent/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
-#include "agent/mesh/mesh.h"
 #include "agent/rollout/service.h"
-#include "agent/server/raft_endpoint.h"
-#include "agent/server/replica.h"
-#include "agent/server/ways.h"
+#include "agent/server/membership/raft_endpoint.h"
+#include "agent/server/membership/replica.h"
+#include "agent/server/membership/routes.h"
 #include "tests/sim/machine_loop.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_loop.h"
@@ -35,7 +35,7 @@ class SimServer {
   // Where tests put something of their own between the parts. Empty: nothing.
   struct Seams {
     std::function<std::unique_ptr<endpoint::Caller>(Program&)> answers;  // instead of the Dispatcher
-    std::function<std::unique_ptr<endpoint::Reach>(Program&)> reach;     // instead of the Ways
+    std::function<std::unique_ptr<endpoint::Reach>(Program&)> reach;     // instead of the Routes
     std::function<void(server::Settings&)> settings;
     std::function<std::unique_ptr<endpoint::Resolver>(Program&)> judges = {};  // instead of the Resolver
   };
@@ -124,10 +124,10 @@ struct SimServer::Program {
   std::unique_ptr<endpoint::Resolver> judges;  // before the resolver, when a test put something there
   std::unique_ptr<endpoint::Dispatcher> dispatcher;
   std::unique_ptr<endpoint::Caller> answers;  // before the dispatcher, when a test put something there
-  server::Ways ways{[] { return std::string(); }};
+  server::Routes ways{[] { return std::string(); }};
   std::unique_ptr<endpoint::Reach> reach;  // before the ways, likewise
   std::unique_ptr<endpoint::Router> router;
-  std::unique_ptr<mesh::Mesh> mesh;
+  std::unique_ptr<connections::Pool> conn_pool;
   std::unique_ptr<server::Replica> replica;
   std::unique_ptr<acl::Records> acl_records;  // with ACLs
   std::unique_ptr<server::RaftEndpoint> operators;

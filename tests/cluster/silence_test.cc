@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/server/core.h"
+#include "agent/server/core/core.h"
 #include "tests/cluster/nodes.h"
 #include "tests/cluster/users.h"
 
@@ -113,7 +113,7 @@ TEST_F(Silence, ANodeIsCalledOverItsOneConnectionAlsoAfterAPauseAndARestart) {
     for (size_t i = 0; i < 3; ++i) {
       // This node has no methods, and is the one to say so.
       EXPECT_EQ(servers[i].call<Method::kClientStatsStats>(request).error().http_status(), 501) << round;
-      connections += servers[i].program()->mesh->incoming();
+      connections += servers[i].program()->conn_pool->incoming();
     }
     EXPECT_EQ(connections, 3U * 2 + 1);
     if (round == 1) {

@@ -3,7 +3,7 @@
 
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/rpc.pb.h"
-#include "agent/server/recovery.h"
+#include "agent/server/membership/recovery.h"
 #include "tests/cluster/servers.h"
 
 namespace steppe::cluster {

@@ -11,9 +11,9 @@
 #include <filesystem>
 #include <string>
 
-#include "agent/client/archive.h"
-#include "agent/client/artifact_child.h"
-#include "agent/client/artifact_plan.h"
+#include "agent/fetch/archive.h"
+#include "agent/fetch/artifact_child.h"
+#include "agent/fetch/artifact_plan.h"
 
 namespace {
 

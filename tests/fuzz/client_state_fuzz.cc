@@ -3,10 +3,10 @@
 #include <cstring>
 #include <string>
 
-#include "agent/client/artifact_child.h"
-#include "agent/client/exec_frames.h"
-#include "agent/client/state_recovery.h"
-#include "agent/client/state_store.h"
+#include "agent/fetch/artifact_child.h"
+#include "agent/client/api/exec_frames.h"
+#include "agent/client/store/state_recovery.h"
+#include "agent/client/store/state_store.h"
 #include "agent/schema/alloc.pb.h"
 #include "init/frame/frame.h"
 

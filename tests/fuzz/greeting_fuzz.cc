@@ -1,9 +1,9 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "agent/mesh/hello.h"
+#include "agent/connections/hello.h"
 #include "agent/schema/cluster.pb.h"
-#include "agent/server/founding.h"
+#include "agent/server/membership/founding.h"
 #include "init/io/scope.h"
 #include "tests/sim/sim_loop.h"
 
@@ -36,12 +36,13 @@ class Stranger final : public tls::Link {
 };
 
 io::Task<void> meet(std::string message) {
-  const mesh::Card own{.region = "", .name = "own", .server_id = "own"};
-  const mesh::Trust trust{.keys = {Secret("one"), Secret("two")}};
+  const connections::Card own{.region = "", .name = "own", .server_id = "own"};
+  const connections::Trust trust{.keys = {Secret("one"), Secret("two")}};
   Stranger calling(message);
-  const Result<mesh::Peer> came = co_await mesh::welcome(calling, own, trust, {});
+  const Result<connections::Peer> came = co_await connections::welcome(calling, own, trust, {});
   Stranger called(message);
-  const Result<mesh::Peer> went = co_await mesh::greet(called, own, mesh::Purpose::kCalls, trust, {});
+  const Result<connections::Peer> went =
+      co_await connections::greet(called, own, connections::Purpose::kCalls, trust, {});
   for (const auto* peer : {&came, &went}) {
     if (peer->ok() && (*peer)->role != endpoint::CertificateRole::kClient) std::abort();
   }

@@ -1,7 +1,7 @@
 #include <cstdint>
 #include <string>
 
-#include "agent/server/snapshot_file.h"
+#include "agent/server/membership/snapshot_file.h"
 #include "agent/state/packed.h"
 #include "init/frame/frame.h"
 

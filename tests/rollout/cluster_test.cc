@@ -4,7 +4,7 @@
 
 #include "agent/rollout/leftovers.h"
 #include "agent/rollout/rows.h"
-#include "agent/server/node_holds.h"
+#include "agent/server/nodes/node_holds.h"
 #include "tests/rollout/test_rack.h"
 
 namespace steppe::rollout_sim {

@@ -1,7 +1,7 @@
 // A rollout's file, from its text to what the rules ask of it.
 #include <string>
 
-#include "agent/cli/rollout_settings.h"
+#include "agent/cli/rollout/rollout_settings.h"
 #include "agent/rollout/spec.h"
 #include "init/base/assert.h"
 

@@ -26,9 +26,13 @@ function direction_ok(from, to,   a, b) {
 function inside_ok(from, to) {
   if (from == "agent/main" || to == "agent/schema" || to == "agent/model") return to != "agent/main"
   if (to == "agent/main") return 0
-  if (from == "agent/client" && to ~ /^agent\/(server|state|raft|scheduler)$/) return 0
-  if ((from == "agent/cli" || from == "agent/ui") && to ~ /^agent\/(server|state|raft|scheduler|client|endpoint|rpc)$/) return 0
-  if (from == "agent/http" && to ~ /^agent\/(server|client|state|raft|scheduler)$/) return 0
+  if (from ~ /^agent\/(client|fetch|network)(\/|$)/ && to ~ /^agent\/(server|state|raft|scheduler)(\/|$)/) return 0
+  if (from ~ /^agent\/(cli|ui)(\/|$)/ && to ~ /^agent\/(server|state|raft|scheduler|client|endpoint|rpc)(\/|$)/) return 0
+  if (from == "agent/http" && to ~ /^agent\/(server|client|state|raft|scheduler)(\/|$)/) return 0
+  if (from ~ /^agent\/(server|fetch|network)(\/|$)/ && to ~ /^agent\/(client|cli)(\/|$)/) return 0
+  # A top folder wires its subjects, which do not see it. Two folders drive the wired whole and so stand above it.
+  if (to ~ /^agent\/(server|client|cli)$/ && index(from, to "/") == 1) return from ~ /^agent\/(server\/membership|client\/api)$/
+  if (from ~ /^agent\/(server|cli)\/core$/ && to ~ /^agent\/(server|cli)\//) return 0
   if (from == "agent/schema" && to ~ /^agent\//) return 0
   if (from == "agent/model" && to ~ /^agent\// && to != "agent/schema") return 0
   if (from == "agent/state" && to ~ /^agent\/(scheduler|server|client|http|cli|endpoint)/) return 0
@@ -53,12 +57,24 @@ FILENAME ~ /CMakeLists\.txt$/ {
   next
 }
 
+# Whether `goal` can be reached from `room` by ROOMS.
+function reaches(room, goal,   next_rooms, count, i) {
+  if ((goal, room) in visited) return 0
+  visited[goal, room] = 1
+  count = split(room in listed ? listed[room] : "", next_rooms, " ")
+  for (i = 1; i <= count; i++) {
+    if (next_rooms[i] != room && (next_rooms[i] == goal || reaches(next_rooms[i], goal))) return 1
+  }
+  return 0
+}
+
 FNR == 1 && !checked {
   checked = 1
   for (room in listed) {
     count = split(listed[room], rooms, " ")
     for (i = 1; i <= count; i++) if (!direction_ok(room, rooms[i]))
       printf "%s/CMakeLists.txt:1: [room-direction] %s may not include %s\n", room, room, rooms[i]
+    if (reaches(room, room)) printf "%s/CMakeLists.txt:1: [room-cycle] %s depends on itself through its ROOMS\n", room, room
   }
 }
 

@@ -49,7 +49,7 @@ class RemoteDocuments {
   std::vector<Entry> entries_;
 };
 
-// Asks once, by `program`, the agent's (agent/client/document_child.h), until the deadline, and in at most 40 seconds.
+// Asks once, by `program`, the agent's (agent/fetch/document_child.h), until the deadline, and in at most 40 seconds.
 struct Fetched {
   RemoteDocuments::Answer answer = RemoteDocuments::Answer::kNotNow;
   std::string text;

@@ -1,0 +1,48 @@
+#include "agent/cli/core/advice.h"
+
+#include <algorithm>
+#include <format>
+
+namespace steppe::cli {
+namespace {
+
+struct Advice {
+  std::string_view part;  // of the refusal; the first that it has counts
+  std::string_view text;
+};
+
+constexpr Advice kAdvice[] = {
+    {"Invalid namespace policy", R"(policy is "read", "write", "scale" or "deny")"},
+    {"Invalid plugin policy", R"(policy is "list", "read", "write" or "deny")"},
+    {" policy: &acl.", R"(policy is "read", "write" or "deny")"},
+    {"Invalid node pool policy", R"(policy is "read", "write" or "deny")"},
+    {"Invalid namespace capability", R"(capabilities are such as "list-jobs", "read-job", "submit-job", "read-logs")"},
+    {"Invalid variable capability", R"(a path's capabilities are "list", "read", "write", "destroy" and "deny")"},
+    {"Invalid key or value 'policy'",
+     R"(a policy is a text in quotes, as in policy = "read"; a path has capabilities)"},
+    {"Invalid key or value 'capabilities'", R"(capabilities are a list of texts, as in capabilities = ["deny"])"},
+    {"policy keys: variables", "the block variables belongs inside a block namespace"},
+    {"* invalid name '", "a name has up to 128 letters, digits and dashes"},
+    {"400,invalid path ", "a variable's path has up to 128 of the characters a-z A-Z 0-9 - _ ~ /"},
+    {"is in nonexistent namespace", "`namespace apply NAME` makes one; its name has letters, digits and dashes"}};
+
+}  // namespace
+
+void advise(Context& context, std::string_view refusal) {
+  const std::string wanted = setting(context.environment(), "CLI_SHOW_HINTS");
+  if (context.program() == "nomad" || wanted == "0" || wanted == "false") return;
+  const auto* advice = std::ranges::find_if(kAdvice, [&](const Advice& one) { return refusal.contains(one.part); });
+  if (advice != std::end(kAdvice)) context.ui().error(std::format("Hint: {}.", advice->text));
+}
+
+io::Task<void> warn_of_missing_space(Context& context, std::string space) {
+  if (space.empty() || space == "default") co_return;
+  const Result<http::Response> found =
+      co_await context.exchange("GET", "/v1/namespace/" + http::percent_encode(space), {});
+  if (found.ok() && found->status == 404) {
+    context.ui().warn(std::format(
+        "There is no namespace \"{0}\": no job reads the variable until `namespace apply {0}` makes it.", space));
+  }
+}
+
+}  // namespace steppe::cli

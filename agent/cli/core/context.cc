@@ -1,0 +1,219 @@
+#include "agent/cli/core/context.h"
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+
+#include <algorithm>
+#include <format>
+#include <functional>
+#include <numeric>
+
+#include "agent/cli/core/tls_settings.h"
+#include "agent/schema/answer.h"
+#include "init/base/text.h"
+#include "init/io/resolve.h"
+
+namespace steppe::cli {
+
+namespace {
+
+using google::protobuf::FieldDescriptor;
+using google::protobuf::Message;
+
+// Puts element order[i] of a list at place i.
+void rearrange(Message* into, const FieldDescriptor* field, const std::vector<int>& order) {
+  for (int i = 0; i < static_cast<int>(order.size()); ++i) {
+    int from = order[static_cast<size_t>(i)];
+    while (from < i) from = order[static_cast<size_t>(from)];  // it was swapped away
+    if (from != i) into->GetReflection()->SwapElements(into, field, i, from);
+  }
+}
+
+void order_list(Message* into, const FieldDescriptor* field) {
+  constexpr std::string_view kNewestFirst[] = {"AllocListStub", "Allocation", "Evaluation", "Deployment", "NodeListStub"};
+  const google::protobuf::Reflection* reflection = into->GetReflection();
+  const google::protobuf::Descriptor* type = field->message_type();
+  const bool by_id = type->name() == "JobListStub";
+  if (!by_id && !std::ranges::contains(kNewestFirst, type->name())) return;
+  const FieldDescriptor* key = type->FindFieldByName(by_id ? "id" : "create_index");
+  std::vector<int> order(static_cast<size_t>(reflection->FieldSize(*into, field)));
+  std::iota(order.begin(), order.end(), 0);
+  const auto element = [&](int i) -> const Message& { return reflection->GetRepeatedMessage(*into, field, i); };
+  if (by_id) std::ranges::stable_sort(order, {}, [&](int i) { return element(i).GetReflection()->GetString(element(i), key); });
+  else std::ranges::stable_sort(order, std::greater(), [&](int i) { return element(i).GetReflection()->GetUInt64(element(i), key); });
+  rearrange(into, field, order);
+}
+
+// Servers list by id or by age. People read what is newest first, and jobs by their names, as from Nomad's commands.
+void order_lists(Message* into) {
+  for (int i = 0; i < into->GetDescriptor()->field_count(); ++i) {
+    const FieldDescriptor* field = into->GetDescriptor()->field(i);
+    if (field->is_repeated() && !field->is_map() && field->message_type() != nullptr) order_list(into, field);
+  }
+}
+
+}  // namespace
+
+Result<> read_answer(std::string_view json, google::protobuf::Message* into) {
+  schema::ReadOptions options;
+  options.max_bytes = size_t{256} << 20;
+  return schema::read_answer(json, into, options).wrap("answer of the agent");
+}
+
+Error refusal(const http::Response& response) {
+  const std::string_view why = trim(response.body);
+  const bool for_now = response.status == 500 || response.status == 429;  // Nomad's API has 500 for "No cluster leader"
+  return {response.status == 404 ? Code::kNotFound : for_now ? Code::kUnavailable : Code::kInvalid,
+          std::format("Unexpected response code: {}{}", response.status, why.empty() ? "" : std::format(" ({})", why))};
+}
+
+std::string setting(const Environment& environment, std::string_view name) {
+  for (const char* prefix : {"STEPPE_", "NOMAD_"}) {
+    const auto found = environment.find(std::string(prefix).append(name));
+    if (found != environment.end() && !found->second.empty()) return found->second;
+  }
+  return "";
+}
+
+Result<> Context::configure(const Flags& flags) {
+  const std::string address = setting(environment_, "ADDR");
+  options_.address = flags.text("address", address.empty() ? "http://127.0.0.1:4646" : address);
+  options_.region = flags.text("region", setting(environment_, "REGION"));
+  options_.space = flags.text("namespace", setting(environment_, "NAMESPACE"));
+  options_.token = flags.text("token", setting(environment_, "TOKEN"));
+  return read_address(flags);
+}
+
+// http[s]://HOST[:PORT], where an address without a port means the protocol's own, as for every program that reads NOMAD_ADDR.
+Result<> Context::read_address(const Flags& flags) {
+  const std::string& address = options_.address;
+  if (address.starts_with("unix://")) {
+    STEPPE_TRY(io::Address socket, io::Address::parse(address));
+    target_ = http::Target{{std::move(socket)}, "localhost"};
+    return {};
+  }
+  const bool secure = address.starts_with("https://");
+  const auto unusable = [&] { return Error(Code::kInvalid, std::format("address \"{}\": expected http://HOST:PORT, https://HOST:PORT or unix:///PATH", address)); };
+  if (!secure && !address.starts_with("http://")) return unusable();
+  std::string_view place = std::string_view(address).substr(secure ? 8 : 7);
+  place = place.substr(0, place.find('/'));
+  const size_t colon = place.rfind(':');
+  const bool with_port = colon != place.npos && !place.ends_with(']');
+  host_ = place.substr(0, with_port ? colon : place.npos);
+  if (host_.starts_with('[') && host_.ends_with(']')) host_ = host_.substr(1, host_.size() - 2);
+  const Result<uint64_t> port = with_port ? parse_uint(place.substr(colon + 1)) : Result<uint64_t>(uint64_t{secure ? 443U : 80U});
+  if (host_.empty() || !port.ok() || *port > 65535) return unusable();
+  if (secure) {
+    STEPPE_TRY(tls_, tls_settings(flags, environment_));
+    if (tls_.server_name.empty()) tls_.server_name = host_;
+  }
+  if (host_ == "localhost") host_ = "127.0.0.1";
+  port_ = static_cast<uint16_t>(*port);
+  target_ = http::Target{{}, std::string(place)};
+  if (secure) {
+    target_.secure = [this](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
+      return tls::start_tls(std::move(stream), host_, tls_, std::move(deadline));
+    };
+  }
+  return {};
+}
+
+// Names are looked up once, and only by commands that ask an agent.
+Result<http::Target> Context::target() {
+  if (target_.addresses.empty()) {
+    STEPPE_TRY(target_.addresses, io::resolve(host_, port_).wrap(std::format("agent at {}", options_.address)));
+  }
+  return target_;
+}
+
+http::Request Context::make_request(std::string method, std::string path, http::Query query, std::string body) const {
+  if (!options_.region.empty() && !query.has("region")) query.add("region", options_.region);
+  if (!options_.space.empty() && !query.has("namespace")) query.add("namespace", options_.space);
+  if (!machine_.empty() && path.starts_with("/v1/machine/")) path.replace(0, 3, "/v1/node/" + machine_);
+  http::Request request;
+  request.method = std::move(method);
+  request.path = std::move(path);
+  request.query = std::move(query);
+  request.body = std::move(body);
+  request.headers = headers_;
+  if (!options_.token.empty() && http::find_header(headers_, "X-Nomad-Token") == nullptr) request.headers.emplace_back("X-Nomad-Token", options_.token);
+  return request;
+}
+
+io::Task<Result<http::Response>> Context::exchange(std::string method, std::string path, http::Query query, std::string body) {
+  STEPPE_CO_TRY(http::Target target, this->target());
+  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes::mib(256)});
+  // Longer than the longest blocking query, which is five minutes and a sixteenth.
+  const io::Deadline deadline = io::Deadline::in(loop_, std::chrono::minutes(6));
+  http::Request request = make_request(std::move(method), std::move(path), std::move(query), std::move(body));
+  Result<http::Response> response = co_await client.call(std::move(request), deadline);
+  const bool unknown = !response.ok() && response.error().code() == Code::kDenied && target_.secure;
+  if (unknown) {
+    co_return Error(Code::kDenied, std::format("agent at {}: {}; a machine that waits for its configuration is told one by `{} machine configure {} FILE`",
+                                               options_.address, response.error().message(), program_, host_));
+  }
+  if (!response.ok()) co_return std::move(response).wrap(std::format("agent at {}", options_.address)).error();
+  co_return response;
+}
+
+io::Task<Result<http::Response>> Context::request(std::string method, std::string path, http::Query query, std::string body) {
+  STEPPE_CO_TRY(http::Response response, co_await exchange(std::move(method), std::move(path), std::move(query), std::move(body)));
+  if (response.status / 100 != 2) co_return refusal(response);
+  const std::string* next = http::find_header(response.headers, "X-Nomad-NextToken");
+  next_token_ = next == nullptr ? "" : *next;
+  co_return response;
+}
+
+io::Task<Result<std::string>> Context::get(std::string path, http::Query query) {
+  STEPPE_CO_TRY(http::Response response, co_await request("GET", std::move(path), std::move(query)));
+  co_return std::move(response.body);
+}
+
+io::Task<Result<>> Context::get_into(std::string path, http::Query query, google::protobuf::Message* into, std::string list_key) {
+  STEPPE_CO_TRY(std::string body, co_await get(std::move(path), std::move(query)));
+  if (!list_key.empty()) body = std::format("{{\"{}\":{}}}", list_key, body);
+  STEPPE_CO_TRY_VOID(read_answer(body, into));
+  if (!list_key.empty()) order_lists(into);
+  co_return Result<>();
+}
+
+io::Task<Result<>> Context::put_into(std::string path, http::Query query, const google::protobuf::Message& body, google::protobuf::Message* into) {
+  schema::WriteOptions style;
+  style.redact = false;  // the server needs what the user wrote
+  STEPPE_CO_TRY(http::Response response, co_await request("PUT", std::move(path), std::move(query), schema::write_json(body, style)));
+  if (into == nullptr || response.body.empty()) co_return Result<>();
+  co_return read_answer(response.body, into);
+}
+
+io::Task<Result<http::Headers>> Context::download(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline) {
+  STEPPE_CO_TRY(http::Target target, this->target());
+  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes{UINT64_MAX}});
+  http::Request request = make_request("GET", std::move(path), std::move(query), "");
+  STEPPE_CO_TRY(http::Response response, co_await client.stream(std::move(request), std::move(sink), deadline));
+  if (response.status != 200) co_return refusal(response);
+  co_return std::move(response.headers);
+}
+
+io::Task<Result<>> Context::stream(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(co_await download(std::move(path), std::move(query), std::move(sink), std::move(deadline)));
+  co_return Result<>();
+}
+
+io::Task<Result<>> Context::upload(std::string path, uint64_t size, http::BodySource source, io::Deadline deadline) {
+  STEPPE_CO_TRY(http::Target target, this->target());
+  http::Client client(loop_, network_, rng_, std::move(target));
+  http::Request request = make_request("PUT", std::move(path), {}, "");
+  STEPPE_CO_TRY(http::Response response, co_await client.upload(std::move(request), size, std::move(source), deadline));
+  if (response.status != 200) co_return refusal(response);
+  co_return Result<>();
+}
+
+io::Task<Result<std::unique_ptr<http::WebSocket>>> Context::websocket(std::string path, http::Query query) {
+  STEPPE_CO_TRY(http::Target target, this->target());
+  http::Client client(loop_, network_, rng_, std::move(target));
+  http::Request request = make_request("GET", std::move(path), std::move(query), "");
+  const io::Deadline deadline = io::Deadline::in(loop_, std::chrono::seconds(30));
+  co_return co_await client.websocket(std::move(request), deadline);
+}
+
+}  // namespace steppe::cli

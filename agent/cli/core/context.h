@@ -1,0 +1,128 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/cli/core/flags.h"
+#include "agent/cli/core/ui.h"
+#include "agent/http/client.h"
+#include "agent/tls/tls_stream.h"
+#include "init/io/loop.h"
+
+namespace google::protobuf {
+class Message;
+}
+
+namespace steppe::cli {
+
+class ServerFiles;
+
+using Environment = std::map<std::string, std::string, std::less<>>;
+
+// STEPPE_<name> if it is set, else NOMAD_<name>, else "".
+std::string setting(const Environment& environment, std::string_view name);
+
+// Reads an answer of the agent. One of another version may know keys that we do not, or have made another kind of one: that
+// is passed over, for a command shows what it understands.
+Result<> read_answer(std::string_view json, google::protobuf::Message* into);
+
+// What is said of an answer that refuses: "Unexpected response code: 404 (job not found)".
+Error refusal(const http::Response& response);
+
+// What a command works with: the loop it runs on, where it prints, and the API of one agent.
+class Context {
+ public:
+  struct Options {
+    std::string address;      // http://127.0.0.1:4646
+    std::string region;
+    std::string space;        // -namespace; "" is the server's default
+    std::string token;
+  };
+
+  Context(io::Loop& loop, io::Network& network, Rng& rng, Ui& ui, Environment environment)
+      : loop_(loop), network_(network), rng_(rng), ui_(ui), environment_(std::move(environment)) {}
+
+  // -address and its like, over the environment. kInvalid for an address that cannot be used.
+  Result<> configure(const Flags& flags);
+
+  // As it was called: what its messages tell people to type.
+  void set_program(std::string program) { program_ = std::move(program); }
+  const std::string& program() const { return program_; }
+  // The whole command line behind the program's name.
+  void set_line(std::vector<std::string> words) { line_ = std::move(words); }
+  const std::vector<std::string>& line() const { return line_; }
+  // The command that runs: "job run".
+  void set_command(std::string name) { command_ = std::move(name); }
+  const std::string& command() const { return command_; }
+  // With -t: what print_json() fills in instead of printing.
+  void set_output_template(std::string text) { output_template_ = std::move(text); }
+  const std::string& output_template() const { return output_template_; }
+  // The machine's verbs act on this node from now on, not on the agent that is asked.
+  void set_machine(std::string node_id) { machine_ = std::move(node_id); }
+  // Goes with every request from now on.
+  void add_header(std::string name, std::string value) { headers_.emplace_back(std::move(name), std::move(value)); }
+  // Of the last answer: where its next page begins; "" after the last page.
+  const std::string& next_token() const { return next_token_; }
+
+  // What works on servers' files without an agent; null in programs that have no servers' code.
+  void set_server_files(ServerFiles* files) { server_files_ = files; }
+  ServerFiles* server_files() { return server_files_; }
+
+  Ui& ui() { return ui_; }
+  io::Loop& loop() { return loop_; }
+  io::Network& network() { return network_; }
+  Rng& rng() { return rng_; }
+  const Environment& environment() const { return environment_; }
+  const Options& options() const { return options_; }
+  // What follows is asked in the region of a job, if that names one.
+  void go_to_region(const std::string& of_job) {
+    if (!of_job.empty() && of_job != "global") options_.region = of_job;
+  }
+  int64_t now_ns() const { return loop_.wall().unix_ns; }
+
+  // One request; a status other than 2xx is an error: "Unexpected response code: 404 (job not found)".
+  // `path` is literal: segments that users name go through http::percent_encode.
+  io::Task<Result<http::Response>> request(std::string method, std::string path, http::Query query, std::string body = {});
+  // The same, whatever the status.
+  io::Task<Result<http::Response>> exchange(std::string method, std::string path, http::Query query, std::string body = {});
+  io::Task<Result<std::string>> get(std::string path, http::Query query = {});
+  // The answer as a message: an object, or with `list_key` an array that becomes this field ("Jobs").
+  io::Task<Result<>> get_into(std::string path, http::Query query, google::protobuf::Message* into, std::string list_key = {});
+  io::Task<Result<>> put_into(std::string path, http::Query query, const google::protobuf::Message& body, google::protobuf::Message* into);
+  // The body piece by piece.
+  io::Task<Result<>> stream(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline);
+  // The same, with the answer's headers.
+  io::Task<Result<http::Headers>> download(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline);
+  // Sends a body of `size` bytes with PUT.
+  io::Task<Result<>> upload(std::string path, uint64_t size, http::BodySource source, io::Deadline deadline);
+  io::Task<Result<std::unique_ptr<http::WebSocket>>> websocket(std::string path, http::Query query);
+
+ private:
+  http::Request make_request(std::string method, std::string path, http::Query query, std::string body) const;
+  Result<> read_address(const Flags& flags);
+  Result<http::Target> target();
+
+  io::Loop& loop_;
+  io::Network& network_;
+  Rng& rng_;
+  Ui& ui_;
+  const Environment environment_;
+  Options options_;
+  std::string host_;     // of options_.address; a name or an IP address
+  tls::ClientTls tls_;   // for https
+  uint16_t port_ = 0;
+  http::Target target_;  // without addresses until host_ was looked up
+  std::string program_ = "steppe";
+  std::string command_;
+  std::string machine_;
+  std::vector<std::string> line_;
+  std::string next_token_;
+  http::Headers headers_;
+  std::string output_template_;
+  ServerFiles* server_files_ = nullptr;
+};
+
+}  // namespace steppe::cli

@@ -1,0 +1,196 @@
+#include <algorithm>
+#include <format>
+#include <map>
+#include <set>
+
+#include "agent/cli/core/command.h"
+#include "agent/cli/core/show.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/plan.pb.h"
+#include "agent/schema/rpc.pb.h"
+#include "init/io/wait.h"
+
+namespace steppe::cli {
+
+namespace {
+
+// What was told already, so that a look tells the news only.
+class Teller {
+ public:
+  Teller(Context& context, bool verbose) : context_(context), verbose_(verbose) {}
+
+  void head(std::string_view text) { context_.ui().line(context_.ui().bold(std::format("==> {}: {}", stamp(), text))); }
+  void tell(std::string_view text) { context_.ui().line(std::format("    {}: {}", stamp(), text)); }
+
+  // A look at an evaluation and its allocations, in the order in which Nomad's commands tell them.
+  void eval(const schema::Evaluation& eval, const schema::EvalAllocationsReply& allocs) {
+    if (node_.empty() && !eval.node_id().empty()) tell(std::format("Evaluation triggered by node \"{}\"", short_id(eval.node_id(), verbose_)));
+    node_ = eval.node_id();
+    if (job_.empty() && !eval.job_id().empty()) tell(std::format("Evaluation triggered by job \"{}\"", eval.job_id()));
+    job_ = eval.job_id();
+    if (deployment_.empty() && !eval.deployment_id().empty()) tell(std::format("Evaluation within deployment: \"{}\"", short_id(eval.deployment_id(), verbose_)));
+    deployment_ = eval.deployment_id();
+    for (const schema::AllocListStub& stub : allocs.allocations()) alloc(stub, eval.create_index());
+    if (eval.status() != "pending" && status_ != eval.status()) tell(std::format("Evaluation status changed: \"{}\" -> \"{}\"", status_, eval.status()));
+    status_ = eval.status();
+  }
+
+  // Why a task does not come to run, once for each reason.
+  void troubles(const schema::AllocListStub& stub) {
+    static constexpr std::string_view kTroubles[] = {"Driver Failure", "Setup Failure", "Failed Validation", "Failed Artifact Download", "Task hook failed"};
+    for (const auto& [task, state] : sorted(stub.task_states())) {
+      for (const schema::TaskEvent& event : state.events()) {
+        const bool failed = event.type() == "Terminated" && (event.exit_code() != 0 || event.signal() != 0);
+        if (!failed && !std::ranges::contains(kTroubles, event.type())) continue;
+        const std::string text = std::format("task \"{}\": {}: {}", task, event.type(), event.display_message());
+        if (troubles_.insert(stub.id() + text).second) tell(std::format("Allocation \"{}\" {}", short_id(stub.id(), verbose_), text));
+      }
+    }
+  }
+
+ private:
+  std::string stamp() const { return date(context_.now_ns()); }
+
+  void alloc(const schema::AllocListStub& stub, uint64_t eval_index) {
+    const auto [known, fresh] = allocs_.emplace(stub.id(), stub.client_status());
+    if (fresh) {
+      const bool earlier = stub.create_index() < eval_index;
+      if (earlier || stub.desired_status() == "run")
+        tell(std::format("Allocation \"{}\" {}: node \"{}\", group \"{}\"", short_id(stub.id(), verbose_), earlier ? "modified" : "created", short_id(stub.node_id(), verbose_), stub.task_group()));
+    } else if (known->second != stub.client_status()) {
+      tell(std::format("Allocation \"{}\" status changed: \"{}\" -> \"{}\"{}", short_id(stub.id(), verbose_), known->second, stub.client_status(),
+                       stub.client_description().empty() ? "" : std::format(" ({})", stub.client_description())));
+      known->second = stub.client_status();
+    }
+  }
+
+  Context& context_;
+  const bool verbose_;
+  std::string node_, job_, deployment_;
+  std::string status_ = "pending";  // as each evaluation begins
+  std::map<std::string, std::string> allocs_;
+  std::set<std::string> troubles_;
+};
+
+void tell_failures(Context& context, const schema::Evaluation& eval, Teller& teller, bool verbose) {
+  const bool failed = eval.failed_tg_allocs().size() > 0;
+  teller.head(std::format("Evaluation \"{}\" finished with status \"{}\"{}", short_id(eval.id(), verbose), eval.status(), failed ? " but failed to place all allocations:" : ""));
+  if (!failed) return;
+  for (const auto& [group, metric] : sorted(eval.failed_tg_allocs())) {
+    teller.tell(failed_group(group, metric));
+    context.ui().line(show_metric(metric, false, "      "));
+  }
+  if (!eval.blocked_eval().empty()) teller.tell(std::format("Evaluation \"{}\" waiting for additional capacity to place remainder", short_id(eval.blocked_eval(), verbose)));
+}
+
+// Whether each group that was not placed lacked room alone, which allocations leave as they end. What no node may run waits
+// for another node: nobody is kept waiting for that.
+bool room_may_come(const schema::Evaluation& eval) {
+  return std::ranges::all_of(eval.failed_tg_allocs(), [](const auto& failed) { return failed.second.nodes_exhausted() > 0; });
+}
+
+// Whether a group has waited for its first allocation as long as it may for progress. The servers count that time from the
+// first allocation: without one the deployment would never end.
+bool found_no_room(const schema::Deployment& deployment, Duration waited) {
+  return deployment.status() == "running" && std::ranges::any_of(deployment.task_groups(), [&](const auto& entry) {
+    const schema::DeploymentState& group = entry.second;
+    return group.desired_total() > 0 && group.placed_allocs() == 0 && group.progress_deadline() > 0 && waited >= Duration(group.progress_deadline());
+  });
+}
+
+bool reverts(const schema::Deployment& deployment) {
+  return std::ranges::any_of(deployment.task_groups(), [](const auto& group) { return group.second.auto_revert(); });
+}
+
+// After one that failed and has its job go back: the deployment of that, where there is something to go back to.
+io::Task<std::string> rollback_of(Context& context, const schema::Deployment& failed) {
+  const JobName job{failed.job_id(), failed.namespace_()};
+  const std::string id = failed.id();
+  static_cast<void>(co_await io::sleep_for(context.loop(), std::chrono::seconds(1), {}));
+  const Result<std::optional<schema::Deployment>> latest = co_await latest_deployment(context, job);
+  const bool found = latest.ok() && *latest && (*latest)->id() != id;
+  co_return found ? (*latest)->id() : "";
+}
+
+}  // namespace
+
+io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
+  static constexpr const char* kWait = "5s";  // what happens to a task is no change of its deployment
+  Teller teller(context, verbose);
+  const MonoTime begun = context.loop().now();
+  std::string told;
+  uint64_t index = 0;
+  while (true) {
+    http::Query query;
+    if (index > 0) {
+      query.add("index", std::to_string(index));
+      query.add("wait", kWait);
+    }
+    schema::Deployment deployment;
+    Result<> got = co_await context.get_into("/v1/deployment/" + id, std::move(query), &deployment);
+    if (!got.ok()) co_return fail(context, "fetching deployment", got.error());
+    index = deployment.modify_index();
+    const std::string& status = deployment.status();
+    const bool over = status != "running" && status != "paused" && status != "pending" && status != "initializing";
+    const bool stuck = found_no_room(deployment, context.loop().now() - begun);
+    schema::EvalAllocationsReply allocs;
+    if (verbose || (!over && !stuck)) {
+      got = co_await context.get_into("/v1/deployment/allocations/" + id, {}, &allocs, "Allocations");
+      if (!got.ok()) co_return fail(context, "fetching allocations", got.error());
+    }
+    std::string news = show_deployment(deployment, verbose, true);
+    if (verbose) news += "\n\n" + context.ui().bold("Allocations") + "\n" + show_allocs(allocs.allocations(), context.now_ns(), true);
+    if (news != told) context.ui().line(std::format("    \n{}\n{}", date(context.now_ns()), news));
+    told = std::move(news);
+    if (over) {
+      const std::string next = status == "failed" && reverts(deployment) ? co_await rollback_of(context, deployment) : "";
+      if (!next.empty()) co_await watch_deployment(context, next, verbose);
+      co_return status == "successful" ? 0 : 1;
+    }
+    if (stuck) {
+      teller.tell("No room was found within the progress deadline; the job stays registered and waits on");
+      co_return 2;
+    }
+    for (const schema::AllocListStub& stub : allocs.allocations()) teller.troubles(stub);
+  }
+}
+
+io::Task<int> monitor_deployment(Context& context, std::string id, bool verbose) {
+  Teller(context, verbose).head(std::format("Monitoring deployment \"{}\"", short_id(id, verbose)));
+  co_return co_await watch_deployment(context, std::move(id), verbose);
+}
+
+io::Task<int> monitor_eval(Context& context, std::string eval_id, bool verbose) {
+  while (!eval_id.empty()) {
+    Teller teller(context, verbose);
+    teller.head(std::format("Monitoring evaluation \"{}\"", short_id(eval_id, verbose)));
+    schema::Evaluation eval;
+    // An evaluation is over in milliseconds, mostly; told is what a look each second sees, in the same order each time.
+    MonoTime next_news = context.loop().now();
+    do {
+      eval.Clear();
+      Result<> got = co_await context.get_into("/v1/evaluation/" + eval_id, {}, &eval);
+      if (!got.ok()) co_return fail(context, "reading evaluation", got.error());
+      schema::EvalAllocationsReply allocs;
+      got = co_await context.get_into("/v1/evaluation/" + eval_id + "/allocations", {}, &allocs, "Allocations");
+      if (!got.ok()) co_return fail(context, "reading allocations", got.error());
+      const bool over = eval.status() == "complete" || eval.status() == "failed" || eval.status() == "canceled";
+      if (over || context.loop().now() >= next_news) {
+        teller.eval(eval, allocs);
+        next_news = context.loop().now() + std::chrono::seconds(1);
+      }
+      if (over) break;
+      static_cast<void>(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(50), {}));
+    } while (true);
+    tell_failures(context, eval, teller, verbose);
+    const bool complete = eval.status() == "complete";
+    if (complete && !eval.deployment_id().empty() && room_may_come(eval)) co_return co_await monitor_deployment(context, eval.deployment_id(), verbose);
+    if (eval.failed_tg_allocs().size() > 0) co_return 2;
+    if (!complete) co_return 1;
+    eval_id = eval.next_eval();
+    if (!eval_id.empty() && eval.wait() > 0) co_return 0;
+  }
+  co_return 0;
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,3 @@
+# The commands job, deployment and scaling.
+steppe_room(agent/cli/job
+  ROOMS agent/cli/alloc agent/cli/core agent/jobspec agent/model agent/schema init/base init/io)

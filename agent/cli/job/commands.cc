@@ -1,0 +1,251 @@
+#include "agent/cli/job/commands.h"
+
+#include "agent/cli/core/shared_flags.h"
+#include "agent/cli/job/job_file.h"
+
+namespace steppe::cli {
+namespace {
+
+std::vector<Command> job_dispatch_rows() {
+  return {
+      {"job", "", "jobs: what shall run"},
+      {"job action",
+       "<action>",
+       "run a command that the job gave a name",
+       {kTask,
+        kGroup,
+        {"job", kText, "the job"},
+        {"alloc", kText, "the allocation; without it any of the group's"},
+        {"i", kSwitch, "pass standard input (default true)"},
+        {"t", kSwitch, "use a terminal (default: when there is one)"},
+        {"e", kText, "escape character, kept for compatibility"}},
+       job_action,
+       "action"},
+      {"job dispatch",
+       "<parameterized job> [input source]",
+       "run a parameterized job with what it is given",
+       {kDetach,
+        kVerbose,
+        {"meta", kList, "key=value; may be repeated"},
+        {"id-prefix-template", kText, "stands in the new job's id"},
+        {"idempotency-token", kText, "the same request again finds the first one's job"},
+        {"priority", kText, "priority of the new job"},
+        {"wait", kSwitch, "follow the job to its end; 2 when an allocation failed"},
+        kUi},
+       job_dispatch},
+  };
+}
+
+std::vector<Command> job_status_rows() {
+  return {
+      {"job allocs",
+       "<job>",
+       "list a job's allocations",
+       {kVerbose, kJson, kTemplate, {"all", kSwitch, "also of earlier jobs of the name"}},
+       job_allocs},
+      {"job deployments",
+       "<job>",
+       "list a job's deployments",
+       {kVerbose,
+        kJson,
+        kTemplate,
+        {"all", kSwitch, "also of earlier jobs of the name"},
+        {"latest", kSwitch, "only the last"}},
+       job_deployments},
+      {"job status",
+       "[job]",
+       "list jobs, or show one",
+       {kVerbose,
+        kJson,
+        kTemplate,
+        {"short", kSwitch, "only the outline"},
+        {"evals", kSwitch, "with evaluations"},
+        {"all-allocs", kSwitch, "also of earlier jobs of the name"},
+        kUi},
+       job_status},
+  };
+}
+
+std::vector<Command> job_change_rows() {
+  return {
+      {"job eval",
+       "<job>",
+       "make the scheduler look at a job again",
+       {kDetach, kVerbose, {"force-reschedule", kSwitch, "place failed allocations now"}},
+       job_eval},
+      {"job periodic", "", "periodic jobs"},
+      {"job periodic force", "<job>", "launch a periodic job now", {kDetach, kVerbose}, job_periodic_force},
+      {"job revert", "<job> <version>", "go back to an earlier version", {kDetach, kVerbose}, job_revert},
+      {"job start", "<job>", "run a job again that was stopped", {kDetach, kVerbose}, job_start, "start"},
+      {"job stop",
+       "<job>...",
+       "stop jobs",
+       {kDetach,
+        kVerbose,
+        {"purge", kSwitch, "forget the job too"},
+        {"global", kSwitch, "in all regions"},
+        {"yes", kSwitch, "do not ask"},
+        {"no-shutdown-delay", kSwitch, "do not wait for the shutdown delay"},
+        {"eval-priority", kText, "priority of the evaluation"}},
+       job_stop,
+       "stop"},
+  };
+}
+
+std::vector<Command> job_history_rows() {
+  return {
+      {"job history",
+       "<job>",
+       "show a job's versions",
+       {kJson,
+        kTemplate,
+        {"p", kSwitch, "with diffs"},
+        {"full", kSwitch, "with the whole job"},
+        {"version", kText, "only this one"},
+        {"diff-version", kText, "with -p: compare with this one"},
+        {"diff-tag", kText, "with -p: compare with the one of this tag"}},
+       job_history},
+      {"job inspect",
+       "<job>",
+       "print a job as JSON",
+       {kJson,
+        kTemplate,
+        {"hcl", kSwitch, "its source"},
+        {"with-vars", kSwitch, "with -hcl: and the variables that it was run with"},
+        {"version", kText, "this version"}},
+       job_inspect,
+       "inspect"},
+  };
+}
+
+std::vector<Command> job_init_rows() {
+  return {
+      {"job init",
+       "[filename]",
+       "write an example job file",
+       {{"short", kSwitch, "without comments"},
+        {"connect", kSwitch, "with a service conn_pool"},
+        {"template", kText, "from the variable nomad/job-templates/NAME"},
+        {"list-templates", kSwitch, "list those variables"}},
+       job_init,
+       "init"},
+  };
+}
+
+std::vector<Command> job_run_rows() {
+  return {
+      {"job plan", "<path>", "show what running a job would change",
+       with({kVerbose,
+             {"diff", kSwitch, "show the diff (default true)"},
+             {"policy-override", kSwitch, "kept for compatibility"},
+             {"json-output", kSwitch, "print JSON"},
+             kTemplate},
+            job_file_flags()),
+       job_plan, "plan"},
+      {"job run", "<path>", "run or update a job",
+       with({kDetach,
+             kVerbose,
+             {"output", kSwitch, "print the job as JSON, do not run it"},
+             {"check-index", kText, "only if the job was not changed since"},
+             {"eval-priority", kText, "priority of the evaluation"},
+             {"preserve-counts", kSwitch, "keep the counts that scaling set"},
+             {"preserve-resources", kSwitch, "keep the resources in force"},
+             {"policy-override", kSwitch, "kept for compatibility"},
+             kUi},
+            job_file_flags()),
+       job_run, "run"},
+      {"job validate", "<path>", "check a job file", job_file_flags(), job_validate, "validate"},
+  };
+}
+
+std::vector<Command> deployment_change_rows() {
+  return {
+      {"job promote",
+       "<job>",
+       "go on from the canaries of a job's last deployment",
+       {kDetach, kVerbose, {"group", kList, "only this group; may be repeated"}},
+       job_promote},
+      {"deployment", "", "deployments: how updates proceed"},
+      {"deployment fail", "<deployment>", "give a deployment up", {kDetach, kVerbose}, deployment_fail},
+      {"deployment pause", "<deployment>", "halt a deployment", {kVerbose}, deployment_pause},
+      {"deployment promote",
+       "<deployment>",
+       "go on from a deployment's canaries",
+       {kDetach, kVerbose, {"group", kList, "only this group; may be repeated"}},
+       deployment_promote},
+      {"deployment resume",
+       "<deployment>",
+       "go on with a deployment that was paused",
+       {kDetach, kVerbose},
+       deployment_resume},
+  };
+}
+
+std::vector<Command> job_restart_rows() {
+  return {
+      {"job restart",
+       "<job>",
+       "restart a job's allocations, a few at a time",
+       {kVerbose,
+        {"all-tasks", kSwitch, "also tasks that have ended"},
+        {"batch-size", kText, "how many at a time: 2 or 10%"},
+        {"batch-wait", kText, "pause between them, or ask"},
+        {"group", kList, "only this group; may be repeated"},
+        {"task", kList, "only this task; may be repeated"},
+        {"no-shutdown-delay", kSwitch, "do not wait for the shutdown delay"},
+        {"on-error", kText, "ask or fail"},
+        {"reschedule", kSwitch, "place them anew instead"},
+        {"yes", kSwitch, "do not ask"}},
+       job_restart},
+  };
+}
+
+std::vector<Command> job_scale_rows() {
+  return {
+      {"job scale",
+       "<job> [group] <count>",
+       "change how many allocations a group has",
+       {kDetach, kVerbose, {"check-index", kText, "only if the job was not changed since"}},
+       job_scale},
+      {"job scaling-events", "<job>", "list what scaling did to a job", {kVerbose}, job_scaling_events},
+      {"scaling", "", "scaling policies"},
+      {"scaling policy", "", "what autoscalers go by"},
+      {"scaling policy info", "<policy>", "show a policy", {kVerbose, kJson, kTemplate}, scaling_policy_info},
+      {"scaling policy list",
+       "",
+       "list policies",
+       {kVerbose, kJson, kTemplate, {"type", kText, "only of this type"}, {"job", kText, "only of this job"}},
+       scaling_policy_list},
+  };
+}
+
+std::vector<Command> job_tag_rows() {
+  return {
+      {"job tag", "", "names for versions of a job"},
+      {"job tag apply",
+       "<job>",
+       "give a version a name; it is kept for as long as it has one",
+       {{"name", kText, "the name"},
+        {"description", kText, "what it is"},
+        {"version", kText, "which version (default: the newest)"}},
+       job_tag_apply},
+      {"job tag unset", "<job>", "take a name off", {{"name", kText, "the name"}}, job_tag_unset},
+  };
+}
+
+}  // namespace
+
+void add_job_commands(std::vector<Command>& all) {
+  add_rows(all, job_dispatch_rows());
+  add_rows(all, job_status_rows());
+  add_rows(all, job_change_rows());
+  add_rows(all, job_history_rows());
+  add_rows(all, job_init_rows());
+  add_rows(all, job_run_rows());
+  add_rows(all, deployment_change_rows());
+  add_rows(all, job_restart_rows());
+  add_rows(all, job_scale_rows());
+  add_rows(all, job_tag_rows());
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,93 @@
+#include "agent/cli/machine/commands.h"
+
+#include "agent/cli/core/shared_flags.h"
+
+namespace steppe::cli {
+namespace {
+
+std::vector<Command> machine_rows() {
+  return {
+      {"machine", "", "the machine itself, where the whole operating system is Steppe"},
+      {"machine bless", "", "the image on trial is good: keep it", {}, machine_bless},
+      {"machine config", "", "the machine's configuration: the document that was applied to it"},
+      {"machine config apply",
+       "<path>",
+       "replace it; says what counts at once and what needs a reboot",
+       {kJson},
+       machine_config_apply},
+      {"machine config get", "", "print it", {kJson}, machine_config_get},
+      {"machine disks", "", "list disks and partitions", {kJson}, machine_disks},
+      {"machine dmesg", "", "print the kernel's log", {kJson, kTail}, machine_dmesg},
+      {"machine extension", "", "drivers, firmware and files that images need beside what they hold"},
+      {"machine extension add",
+       "<path or URL>",
+       "send an extension's file to the machine, for the image that will need it",
+       {kSha256},
+       machine_extension_add},
+      {"machine extension list", "", "list them, and which image needs which", {kJson}, machine_extension_list},
+      {"machine extension remove",
+       "<extension>",
+       "remove one that no image needs, by name or digest",
+       {},
+       machine_extension_remove},
+      {"machine forgive", "<digest>", "an image whose trial failed may be staged again", {}, machine_forgive},
+      {"machine info", "", "show image, kernel, memory and state", {kJson}, machine_info},
+      {"machine install",
+       "<disk>",
+       "copy the running image, or the one of -image, onto a disk of the machine",
+       {kImage, kLoader, kWipe},
+       machine_install},
+      {"machine kexec", "", "start an image without firmware: refused, and why", {kReason}, machine_kexec},
+      {"machine logs",
+       "",
+       "print the log of the machine's services",
+       {kJson, kTail, {"f", kSwitch, "go on with what is written"}},
+       machine_logs},
+      {"machine mounts", "", "list mounted file systems", {kJson}, machine_mounts},
+      {"machine poweroff", "", "power the machine off, in order", {kReason}, machine_poweroff},
+      {"machine processes", "", "list processes", {kJson}, machine_processes},
+      {"machine reboot", "", "reboot the machine, in order", {kReason}, machine_reboot},
+      {"machine revert", "", "go back from the running image to the one before", {}, machine_revert},
+      {"machine services", "", "list what PID 1 keeps running", {kJson}, machine_services},
+      {"machine slots", "", "list the images on the machine's disk", {kJson}, machine_slots},
+      {"machine stage",
+       "<path or URL>",
+       "put a signed image into a slot: the next start tries it",
+       {kDowngrade, kSha256},
+       machine_stage},
+      {"machine time", "", "show the clock and how well it is kept", {kJson}, machine_time},
+      {"machine try", "<version>", "try an image at the next start that lies in a slot", {kDowngrade}, machine_try},
+      {"machine wipe",
+       "",
+       "factory reset: the next start makes state and data new",
+       {kKeepConfig, {"cancel", kSwitch, "take it back, until then"}, {"yes", kSwitch, "do not ask"}},
+       machine_wipe},
+  };
+}
+
+std::vector<Command> machine_configure_rows() {
+  return {
+      {"machine configure",
+       "<address> <path>",
+       "tell a machine that waits for its configuration what it is to be",
+       {{"code", kText, "the code on its console (default: asks)"},
+        {"pin", kText, "its key, as the console shows it (default: asks whether it is that one)"}},
+       machine_configure},
+  };
+}
+
+std::vector<Command> machine_validate_rows() {
+  return {
+      {"machine validate", "<path>", "check a machine's configuration as a node does", {}, machine_validate},
+  };
+}
+
+}  // namespace
+
+void add_machine_commands(std::vector<Command>& all) {
+  add_rows(all, machine_rows());
+  add_rows(all, machine_configure_rows());
+  add_rows(all, machine_validate_rows());
+}
+
+}  // namespace steppe::cli

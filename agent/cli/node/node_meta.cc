@@ -1,0 +1,68 @@
+#include <format>
+
+#include "agent/cli/core/show.h"
+#include "agent/cli/node/commands.h"
+#include "agent/schema/api.pb.h"
+#include "agent/schema/codec.h"
+#include "init/base/text.h"
+
+namespace steppe::cli {
+
+namespace {
+
+constexpr const char* kMetaPath = "/v1/client/metadata";
+
+// -node-id may be the beginning of an id; without it, the agent's own node is meant.
+io::Task<Result<std::string>> node_of(Context& context, const Flags& flags) {
+  if (!flags.given("node-id")) co_return std::string();
+  co_return co_await find_node(context, flags.text("node-id"));
+}
+
+std::string meta_rows(const google::protobuf::Map<std::string, std::string>& meta) {
+  std::vector<Row> rows;
+  for (const auto& [key, value] : sorted(meta)) rows.push_back({key, value});
+  return key_values(rows);
+}
+
+}  // namespace
+
+io::Task<int> node_meta_apply(Context& context, const Flags& flags) {
+  if (flags.words().empty() && flags.text("unset").empty())
+    co_return usage(context, "Must specify -unset or at least 1 key=value pair");
+  const Result<std::string> node = co_await node_of(context, flags);
+  if (!node.ok()) co_return fail(context, "looking up node", node.error());
+  schema::NodeMetaApplyRequest request;
+  request.set_node_id(*node);
+  for (const std::string& pair : flags.words()) {
+    const size_t equals = pair.find('=');
+    (*request.mutable_meta())[pair.substr(0, equals)].set_text(equals == std::string::npos ? ""
+                                                                                           : pair.substr(equals + 1));
+  }
+  const std::string unset = flags.text("unset");
+  for (const std::string_view key : split(unset, ',')) {
+    if (!key.empty()) (*request.mutable_meta())[std::string(key)].set_null(true);
+  }
+  const Result<http::Response> done = co_await context.request("POST", kMetaPath, {}, schema::write_json(request));
+  if (!done.ok()) co_return fail(context, "applying dynamic node metadata", done.error());
+  co_return 0;
+}
+
+io::Task<int> node_meta_read(Context& context, const Flags& flags) {
+  const Result<std::string> node = co_await node_of(context, flags);
+  if (!node.ok()) co_return fail(context, "looking up node", node.error());
+  http::Query query;
+  if (!node->empty()) query.add("node_id", *node);
+  schema::NodeMetaReply reply;
+  const Result<> got = co_await context.get_into(kMetaPath, std::move(query), &reply);
+  if (!got.ok()) co_return fail(context, "reading dynamic node metadata", got.error());
+  if (flags.on("json")) co_return print_json(context, reply);
+  std::vector<Row> changed;
+  for (const auto& [key, value] : sorted(reply.dynamic()))
+    changed.push_back({key, value.kind_case() == schema::Value::kText ? value.text() : "<unset>"});
+  context.ui().line(context.ui().bold("All Meta") + "\n" + meta_rows(reply.all()) + "\n\n" +
+                    context.ui().bold("Dynamic Meta") + "\n" + key_values(changed) + "\n\n" +
+                    context.ui().bold("Static Meta") + "\n" + meta_rows(reply.static_()));
+  co_return 0;
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,357 @@
+// `var`: the cluster's variables.
+#include <unistd.h>
+
+#include <algorithm>
+#include <cctype>
+#include <format>
+#include <map>
+#include <set>
+
+#include "agent/cli/core/advice.h"
+#include "agent/cli/core/show.h"
+#include "agent/cli/core/spec_file.h"
+#include "agent/cli/core/terminal.h"
+#include "agent/cli/tenancy/commands.h"
+#include "init/base/text.h"
+#include "init/io/path_file.h"
+#include "init/json/writer.h"
+
+namespace steppe::cli {
+
+namespace {
+
+constexpr Bytes kLongestValue = Bytes::mib(1);
+constexpr std::string_view kNoSpace = "The wildcard namespace (\"*\") is not valid for this command.";
+
+std::string path_of(std::string_view variable) {
+  std::string out = "/v1/var";
+  for (const std::string_view part : split(variable, '/')) {
+    if (!part.empty()) out += "/" + http::percent_encode(part);
+  }
+  return out;
+}
+
+std::string as_hcl(const gotemplate::Value& variable) {
+  std::string out = std::format(
+      "\nnamespace    = \"{}\"\npath         = \"{}\"\ncreate_index = {}  # Set by server\nmodify_index = {}  # Set by "
+      "server; consulted for check-and-set\ncreate_time  = {}   # Set by server\nmodify_time  = {}   # Set by "
+      "server\n\nitems = {{\n",
+      text_in(variable, "Namespace"), text_in(variable, "Path"), number_in(variable, "CreateIndex"),
+      number_in(variable, "ModifyIndex"), number_in(variable, "CreateTime"), number_in(variable, "ModifyTime"));
+  const auto& items = map_in(variable, "Items");
+  size_t width = 0;
+  for (const auto& [key, value] : items) width = std::max(width, key.size());
+  for (const auto& [key, value] : items) {
+    std::string quoted;
+    json::append_quoted(&quoted, text_in(field(variable, "Items"), key));
+    out += std::format("  {:>{}} = {}\n", key, width, quoted);
+  }
+  return out + "}\n";
+}
+
+std::string as_table(Context& context, const gotemplate::Value& variable) {
+  std::vector<Row> rows{{"Namespace", text_in(variable, "Namespace")},
+                        {"Path", text_in(variable, "Path")},
+                        {"Create Time", date(number_in(variable, "CreateTime"))}};
+  if (number_in(variable, "CreateTime") != number_in(variable, "ModifyTime"))
+    rows.push_back({"Modify Time", date(number_in(variable, "ModifyTime"))});
+  rows.push_back({"Check Index", std::to_string(number_in(variable, "ModifyIndex"))});
+  std::vector<Row> items;
+  for (const auto& [key, value] : map_in(variable, "Items"))
+    items.push_back({key, text_in(field(variable, "Items"), key)});
+  return key_values(rows) + "\n\n" + context.ui().bold("Items") + "\n" + key_values(items);
+}
+
+// -out, by what reads the output.
+std::string form_of(const Flags& flags, std::string_view for_people) {
+  return flags.text("out", is_terminal(STDOUT_FILENO) ? for_people : "json");
+}
+
+std::string_view misuse_of_template(const Flags& flags, const std::string& form) {
+  if (form == "go-template" && !flags.given("template"))
+    return "A template must be supplied using '-template' when using go-template formatting";
+  if (form != "go-template" && flags.given("template"))
+    return "The '-template' flag is only valid when using 'go-template' formatting";
+  return "";
+}
+
+std::string_view misuse_of_out(const Flags& flags, const std::string& form) {
+  static constexpr std::string_view kForms[] = {"go-template", "hcl", "json", "none", "table"};
+  if (!std::ranges::contains(kForms, form))
+    return "Invalid value for \"-out\"; valid values are [go-template, hcl, json, none, table]";
+  return misuse_of_template(flags, form);
+}
+
+int show_variable(Context& context, const Flags& flags, const std::string& form, const std::string& body) {
+  const bool rendered = form == "go-template";
+  const Result<gotemplate::Value> variable =
+      read_api_data(body, "Variable", rendered ? DataUse::kTemplate : DataUse::kJson);
+  if (!variable.ok()) return fail(context, "reading the answer", variable.error());
+  if (form == "json") context.ui().line(data_json(*variable));
+  if (form == "hcl") context.ui().line(as_hcl(*variable));
+  if (form == "table") context.ui().line(as_table(context, *variable));
+  if (!rendered) return 0;
+  const Result<std::string> text = render_data(flags.text("template"), *variable);
+  if (!text.ok()) return fail(context, "formatting the data", text.error());
+  context.ui().line(*text);
+  return 0;
+}
+
+// Someone changed the variable since: what the server has, and how to go on.
+int tell_conflict(Context& context, const std::string& index, const std::string& body) {
+  const Result<gotemplate::Value> now = read_api_data(body, "Variable", DataUse::kJson);
+  const int64_t at = now.ok() ? number_in(*now, "ModifyIndex") : 0;
+  // The answer about a lock is as empty as that about a variable that is not there.
+  if (at == 0 && (index.empty() || index == "0"))
+    return usage(context, "The variable is locked: only the lock's holder changes it, until the lock is released.");
+  const std::string changed = at == 0 ? "It is not there, or locked. "
+                                      : std::format("It was changed {}. ", date(number_in(*now, "ModifyTime")));
+  context.ui().error("\nCheck-and-Set conflict\n");
+  return usage(context,
+               std::format("The check index given is {}, the server's is {}. {}To write nevertheless, put -force or "
+                           "-check-index={} before the path.",
+                           index, at, changed, at));
+}
+
+}  // namespace
+
+io::Task<int> var_get(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <path>");
+  const std::string form = form_of(flags, "table");
+  if (const std::string_view wrong = misuse_of_out(flags, form); !wrong.empty()) co_return misused(context, wrong);
+  if (context.options().space == "*") co_return usage(context, kNoSpace);
+  const Result<http::Response> response = co_await context.exchange("GET", path_of(flags.words()[0]), {});
+  if (response.ok() && response->status == 404 && response->body.contains("variable not found")) {
+    context.ui().warn("Variable not found");
+    co_return 1;
+  }
+  if (!response.ok()) co_return fail(context, "retrieving variable", response.error());
+  if (response->status != 200) co_return fail(context, "retrieving variable", refusal(*response));
+  if (!flags.given("item")) co_return show_variable(context, flags, form, response->body);
+  const Result<gotemplate::Value> variable = read_api_data(response->body, "Variable", DataUse::kJson);
+  if (!variable.ok()) co_return fail(context, "retrieving variable", variable.error());
+  const std::string item = flags.text("item");
+  if (!map_in(*variable, "Items").contains(item))
+    co_return usage(context, std::format("Variable does not contain \"{}\" item", item));
+  context.ui().raw(text_in(field(*variable, "Items"), item));
+  co_return 0;
+}
+
+io::Task<int> var_list(Context& context, const Flags& flags) {
+  if (flags.words().size() > 1)
+    co_return misused(context, "This command takes flags and either no arguments or one: <prefix>");
+  const std::string form = form_of(flags, "table");
+  static constexpr std::string_view kForms[] = {"go-template", "json", "table", "terse"};
+  if (!std::ranges::contains(kForms, form))
+    co_return misused(context, "Invalid value for \"-out\"; valid values are [go-template, json, table, terse]");
+  if (const std::string_view wrong = misuse_of_template(flags, form); !wrong.empty()) co_return misused(context, wrong);
+  http::Query query;
+  if (!flags.words().empty()) query.add("prefix", flags.words()[0]);
+  for (const auto& [flag, parameter] :
+       {std::pair{"filter", "filter"}, {"per-page", "per_page"}, {"page-token", "next_token"}}) {
+    if (flags.given(flag)) query.add(parameter, flags.text(flag));
+  }
+  if (form == "go-template") context.set_output_template(flags.text("template"));
+  const Result<gotemplate::Value> found =
+      co_await get_data(context, "/v1/vars", std::move(query), "[*VariableMetadata");
+  if (!found.ok()) co_return fail(context, "retrieving vars", found.error());
+  if (form == "json" && flags.given("per-page")) {
+    const gotemplate::Record meta{.type = "", .fields = {{"NextToken", context.next_token()}}};
+    co_return print_value(context, gotemplate::Record{.type = "", .fields = {{"Data", *found}, {"QueryMeta", meta}}});
+  }
+  if (form == "go-template" || form == "json") co_return print_value(context, *found);
+  gotemplate::List variables = found->list() == nullptr ? gotemplate::List() : *found->list();
+  std::ranges::sort(variables, {}, [](const gotemplate::Value& one) {
+    return std::pair(text_in(one, "Namespace"), text_in(one, "Path"));
+  });
+  std::vector<Row> rows;
+  if (form == "table") rows.push_back({"Namespace", "Path", "Last Updated"});
+  for (const gotemplate::Value& one : variables) {
+    if (form == "table")
+      rows.push_back({text_in(one, "Namespace"), text_in(one, "Path"), date(number_in(one, "ModifyTime"))});
+    else if (context.options().space == "*") rows.push_back({text_in(one, "Namespace"), text_in(one, "Path")});
+    else rows.push_back({text_in(one, "Path")});
+  }
+  if (variables.empty() && form == "table") context.ui().line("No matching variables found");
+  else context.ui().line(table(rows));
+  if (!context.next_token().empty()) context.ui().warn("Next page token: " + context.next_token());
+  co_return 0;
+}
+
+io::Task<int> var_purge(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <path>");
+  const Result<uint64_t> check = flags.unsigned_number("check-index", 0);
+  if (!check.ok())
+    co_return usage(
+        context, std::format("Invalid -check-index value \"{}\": not parsable as uint64", flags.text("check-index")));
+  if (context.options().space == "*") co_return usage(context, kNoSpace);
+  http::Query query;
+  if (flags.given("check-index")) query.add("cas", flags.text("check-index"));
+  const Result<http::Response> done = co_await context.exchange("DELETE", path_of(flags.words()[0]), std::move(query));
+  if (!done.ok()) co_return fail(context, "purging variable", done.error());
+  if (done->status == 409) co_return tell_conflict(context, flags.text("check-index"), done->body);
+  if (done->status / 100 != 2) co_return fail(context, "purging variable", refusal(*done));
+  context.ui().line(std::format("Successfully purged variable \"{}\"!", flags.words()[0]));
+  co_return 0;
+}
+
+namespace {
+
+constexpr std::string_view kExampleHcl =
+    R"hcl(# The path says who may read the variable: tasks of a job read nomad/jobs/JOB.
+path = "path/to/variable"
+
+# What it holds. Each value is a text.
+items {
+  key1 = "value 1"
+  key2 = "value 2"
+}
+)hcl";
+
+constexpr std::string_view kExampleJson = R"json({
+  "Path": "path/to/variable",
+  "Items": {
+    "key1": "value 1",
+    "key2": "value 2"
+  }
+}
+)json";
+
+struct Draft {
+  std::string path, space, index = "0";
+  std::map<std::string, std::string> items;
+};
+
+// A template reaches an item as `.Items.key` only when the key is an identifier.
+void warn_of_keys(Ui& ui, const Draft& draft, const Flags& flags) {
+  std::vector<std::string> warnings;
+  for (const auto& [key, value] : draft.items) {
+    const auto names_it = [&](const std::string& word) { return word.starts_with(key + "="); };
+    std::set<std::string> odd;
+    for (const unsigned char c : key) {
+      if (c < 0x80 && c != '_' && std::isalnum(c) == 0) odd.insert(std::format("\"{}\"", static_cast<char>(c)));
+    }
+    if (odd.empty() || std::ranges::none_of(flags.words(), names_it)) continue;
+    warnings.push_back(printable(std::format(
+        "* \"{}\" contains characters [{}] that require the 'index' function for direct access in templates", key,
+        join({odd.begin(), odd.end()}, ","))));
+  }
+  if (warnings.empty()) return;
+  ui.warn(std::format("Variable Warnings:\n{} warning{}:\n\n{}\n", warnings.size(), warnings.size() == 1 ? "" : "s",
+                      join(warnings, "\n")));
+}
+
+// A whole variable from a file, or from standard input.
+Result<Draft> read_draft(std::string_view reference, const Flags& flags) {
+  const std::string path(reference == "-" ? reference : reference.substr(1));
+  const bool json = path.ends_with(".json") || (flags.text("in", "json") == "json" && !path.ends_with(".hcl"));
+  STEPPE_TRY(const std::string text, read_spec({path, "Variable", json}));
+  STEPPE_TRY(const gotemplate::Value variable, read_api_data(text, "Variable", DataUse::kJson));
+  Draft draft{.path = text_in(variable, "Path"),
+              .space = text_in(variable, "Namespace"),
+              .index = std::to_string(number_in(variable, "ModifyIndex")),
+              .items = {}};
+  for (const auto& [key, value] : map_in(variable, "Items")) draft.items[key] = text_in(field(variable, "Items"), key);
+  return draft;
+}
+
+// KEY=VALUE, KEY=@FILE or KEY=-; without a value the item goes.
+Result<> add_item(const std::string& word, Draft& draft) {
+  const size_t equals = word.find('=');
+  if (equals == std::string::npos || equals == 0)
+    return Error(Code::kInvalid, std::format("invalid key/value pair \"{}\": format must be key=value", word));
+  const std::string key = word.substr(0, equals);
+  std::string value = word.substr(equals + 1);
+  if (value == "-" || value.starts_with('@')) {
+    STEPPE_TRY(value, io::read_path(value == "-" ? value : value.substr(1), kLongestValue));
+  } else if (value.starts_with("\\@")) {
+    value.erase(0, 1);
+  }
+  if (value.empty()) draft.items.erase(key);
+  else draft.items[key] = std::move(value);
+  return {};
+}
+
+bool is_reference(std::string_view word) { return word == "-" || word.starts_with('@'); }
+
+Result<Draft> draft_of(const Context& context, const Flags& flags) {
+  const std::vector<std::string>& words = flags.words();
+  Draft draft;
+  size_t next = 1;
+  if (is_reference(words[0])) {
+    STEPPE_TRY(draft, read_draft(words[0], flags).wrap("Failed to parse variable data"));
+  } else if (is_reference(words[1])) {
+    STEPPE_TRY(draft, read_draft(words[1], flags).wrap("Failed to parse variable data"));
+    if (draft.path != words[0]) draft.index = "0";  // a copy is a new one
+    next = 2;
+  }
+  if (!is_reference(words[0])) draft.path = words[0];
+  if (!context.options().space.empty() && draft.space != context.options().space) {
+    draft.space = context.options().space;
+    draft.index = "0";
+  }
+  for (; next < words.size(); ++next) STEPPE_TRY_VOID(add_item(words[next], draft).wrap("Failed to parse K=V data"));
+  if (flags.given("check-index")) draft.index = flags.text("check-index");
+  return draft;
+}
+
+std::string body_of(const Draft& draft) {
+  std::string body;
+  json::Writer writer(&body);
+  writer.begin_object();
+  writer.key("Namespace");
+  writer.text(draft.space);
+  writer.key("Path");
+  writer.text(draft.path);
+  writer.key("Items");
+  writer.begin_object();
+  for (const auto& [key, value] : draft.items) {
+    writer.key(key);
+    writer.text(value);
+  }
+  writer.end_object();
+  writer.end_object();
+  return body;
+}
+
+}  // namespace
+
+io::Task<int> var_put(Context& context, const Flags& flags) {
+  const std::vector<std::string>& words = flags.words();
+  if (words.empty()) co_return misused(context, "Not enough arguments (expected >1, got 0)");
+  if (words.size() == 1 && !is_reference(words[0])) co_return misused(context, "Must supply data");
+  if (const std::string in = flags.text("in", "json"); in != "json" && in != "hcl")
+    co_return misused(context, R"(Invalid value for "-in"; valid values are [hcl, json])");
+  const std::string form = form_of(flags, "none");
+  if (const std::string_view wrong = misuse_of_out(flags, form); !wrong.empty()) co_return misused(context, wrong);
+  const Result<uint64_t> check = flags.unsigned_number("check-index", 0);
+  if (!check.ok()) co_return usage(context, check.error().message());
+  if (context.options().space == "*") co_return usage(context, kNoSpace);
+  const Result<Draft> draft = draft_of(context, flags);
+  if (!draft.ok()) co_return usage(context, draft.error().message());
+  if (draft->path.empty()) co_return misused(context, "The variable has no path: name one before the file, or in it");
+  if (flags.on("verbose")) context.ui().warn(std::format("Writing to path \"{}\"", draft->path));
+  http::Query query = in_space(draft->space);
+  if (!flags.on("force")) query.add("cas", draft->index);
+  const Result<http::Response> done =
+      co_await context.exchange("PUT", path_of(draft->path), std::move(query), body_of(*draft));
+  if (!done.ok()) co_return fail(context, "creating variable", done.error());
+  if (done->status == 409) co_return tell_conflict(context, draft->index, done->body);
+  if (done->status / 100 != 2) co_return fail(context, "creating variable", refusal(*done));
+  warn_of_keys(context.ui(), *draft, flags);
+  co_await warn_of_missing_space(context, draft->space.empty() ? context.options().space : draft->space);
+  if (form != "none") co_return show_variable(context, flags, form, done->body);
+  const Result<gotemplate::Value> made = read_api_data(done->body, "Variable", DataUse::kJson);
+  context.ui().line(std::format("Created variable \"{}\" with modify index {}", draft->path,
+                                made.ok() ? number_in(*made, "ModifyIndex") : 0));
+  co_return 0;
+}
+
+io::Task<int> var_init(Context& context, const Flags& flags) {
+  if (flags.words().size() > 1) co_return misused(context, "This command takes no arguments or one: <filename>");
+  const bool json = flags.text("out", "hcl") == "json";
+  const std::string path = flags.words().empty() ? (json ? "spec.nv.json" : "spec.nv.hcl") : flags.words()[0];
+  co_return write_example(context, flags, path, json ? kExampleJson : kExampleHcl, "variable");
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,49 @@
+#include "agent/client/api/disk_giver.h"
+
+#include "agent/client/alloc/disk_pieces.h"
+#include "agent/client/client.h"
+#include "agent/schema/node.pb.h"
+#include "agent/schema/nodes.pb.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr Bytes kDiskPiece = Bytes::mib(1);
+
+}  // namespace
+
+void DiskGiver::serve(endpoint::Dispatcher& dispatcher) {
+  dispatcher.add<endpoint::Method::kAllocationsDiskPiece>(
+      client_.loop(), [this](const auto& request, const endpoint::Call&, auto& reply) { return give(request, reply); });
+}
+
+io::Task<endpoint::Outcome<>> DiskGiver::give(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply) {
+  const std::string secret = client_.node().secret_id();
+  if (secret.empty() || !client_.ready() || client_.left())
+    co_return endpoint::Failure(503, Code::kUnavailable, "the client is starting or stopping");
+  if (!equal_in_constant_time(request.token(), token_(secret, request.alloc_id())))
+    co_return endpoint::permission_denied();
+  AllocRunner* alloc = client_.find(request.alloc_id());
+  if (alloc == nullptr) co_return endpoint::Failure(404, Code::kNotFound, "its node has no such alloc any more");
+  alloc->note_disk_wanted();
+  if (!alloc->finished()) {
+    reply.set_in_use(true);
+    co_return endpoint::Outcome<>();
+  }
+  std::vector<std::string> tasks;
+  for (const auto& task : alloc->tasks()) tasks.push_back(task->name());
+  auto read = [&, &allocs = client_.context().alloc_root]() -> Result<> {
+    STEPPE_TRY(const kernel::Beneath directory, allocs.sub(request.alloc_id()));
+    return read_disk_piece(directory, kept_directories(tasks), {request.path(), request.offset()}, kDiskPiece, reply);
+  };
+  const Result<> done = co_await io::run_blocking(client_.loop(), std::move(read));
+  // Asking again would not help.
+  if (!done.ok()) co_return endpoint::Failure(500, Code::kInvalid, done.error().message());
+  // What was removed meanwhile was read in part.
+  alloc = client_.find(request.alloc_id());
+  if (alloc == nullptr || alloc->destroyed())
+    co_return endpoint::Failure(404, Code::kNotFound, "it was collected while it was read");
+  co_return endpoint::Outcome<>();
+}
+
+}  // namespace steppe::client

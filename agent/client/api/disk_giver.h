@@ -1,0 +1,26 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "agent/endpoint/dispatcher.h"
+
+namespace steppe::client {
+
+class Client;
+
+// The method Allocations.DiskPiece. Loop thread of the client, which outlives it.
+class DiskGiver {
+ public:
+  using Token = std::function<std::string(const std::string& node_secret, std::string_view alloc_id)>;
+  DiskGiver(Client& client, Token token) : client_(client), token_(std::move(token)) {}
+  void serve(endpoint::Dispatcher& dispatcher);
+  io::Task<endpoint::Outcome<>> give(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply);
+
+ private:
+  Client& client_;
+  Token token_;
+};
+
+}  // namespace steppe::client

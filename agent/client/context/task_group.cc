@@ -1,0 +1,23 @@
+#include "agent/client/context/task_group.h"
+
+#include <algorithm>
+
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/job.pb.h"
+
+namespace steppe::client {
+
+const schema::TaskGroup* group_of(const schema::Allocation& alloc) {
+  for (const schema::TaskGroup& group : alloc.job().task_groups()) {
+    if (group.name() == alloc.task_group()) return &group;
+  }
+  return nullptr;
+}
+
+uint64_t disk_limit_mb(const schema::Allocation& alloc) {
+  const schema::TaskGroup* group = group_of(alloc);
+  if (group == nullptr || !group->has_ephemeral_disk() || !group->ephemeral_disk().has_size_mb()) return 300;
+  return static_cast<uint64_t>(std::max<int64_t>(10, group->ephemeral_disk().size_mb()));
+}
+
+}  // namespace steppe::client

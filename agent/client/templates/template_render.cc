@@ -1,0 +1,118 @@
+#include "agent/client/templates/template_render.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/gotemplate/library/library.h"
+#include "agent/gotemplate/providers.h"
+#include "agent/gotemplate/render.h"
+#include "init/base/text.h"
+#include "init/json/reader.h"
+
+namespace steppe::client {
+namespace {
+
+using gotemplate::Value;
+using Arguments = std::span<const Value>;
+
+// A function of one text, and for envOrDefault of two.
+Result<std::string> name_in(Arguments arguments, size_t count) {
+  if (arguments.size() != count) return Error(Code::kInvalid, std::format("wrong number of args: want {} got {}", count, arguments.size()));
+  for (const Value& argument : arguments) {
+    if (argument.text() == nullptr) return Error(Code::kInvalid, "takes texts alone");
+  }
+  return *arguments[0].text();
+}
+
+void add_environment(gotemplate::Functions& out, const TaskEnv& env) {
+  out["env"] = [&env](Arguments arguments) -> Result<Value> {
+    STEPPE_TRY(const std::string name, name_in(arguments, 1));
+    return Value(env.lookup(name).value_or(""));
+  };
+  out["mustEnv"] = [&env](Arguments arguments) -> Result<Value> {
+    STEPPE_TRY(const std::string name, name_in(arguments, 1));
+    if (auto value = env.lookup(name)) return Value(*std::move(value));
+    return Error(Code::kInvalid, std::format("\"{}\" is not set", name));
+  };
+  out["envOrDefault"] = [&env](Arguments arguments) -> Result<Value> {
+    STEPPE_TRY(const std::string name, name_in(arguments, 2));
+    const auto value = env.lookup(name);
+    return value ? Value(*value) : arguments[1];
+  };
+}
+
+// What is there by name and gives nothing here: each says why.
+void add_refusals(gotemplate::Functions& out, const std::vector<gotemplate::Call>& calls) {
+  static constexpr std::string_view kDisabled[] = {"executeTemplate", "plugin", "writeToFile"};
+  for (const gotemplate::Call& call : calls) {
+    const std::string_view provider = gotemplate::provider_of(call.function);
+    const bool disabled = std::ranges::contains(kDisabled, call.function);
+    if (provider.empty() && !disabled) continue;
+    std::string why = disabled ? "the function is disabled" : std::format("templates get nothing from {} yet", provider);
+    out[call.function] = [why = std::move(why)](Arguments) -> Result<Value> { return Error(Code::kUnsupported, why); };
+  }
+}
+
+}  // namespace
+
+Result<std::string> render_template(std::string_view text, const TaskEnv& env, const TemplateSyntax& syntax, const TemplateSources& sources) {
+  gotemplate::Options options{.left = syntax.left, .right = syntax.right};
+  options.missing_key = syntax.missing_is_error ? gotemplate::Options::MissingKey::kError : gotemplate::Options::MissingKey::kZero;
+  STEPPE_TRY(const std::vector<gotemplate::Call> calls, gotemplate::find_calls(text, options));
+  gotemplate::Functions functions = gotemplate::consul_template_functions(sources.now);
+  add_environment(functions, env);
+  add_refusals(functions, calls);
+  if (sources.variables != nullptr) add_variable_functions(functions, *sources.variables);
+  functions["file"] = [&sources](Arguments arguments) -> Result<Value> {
+    STEPPE_TRY(const std::string path, name_in(arguments, 1));
+    STEPPE_TRY(std::string content, sources.file(path));
+    return Value(std::move(content));
+  };
+  return gotemplate::render(text, Value(), functions, options);
+}
+
+namespace {
+
+Result<std::string> unquote_env(std::string_view value) {
+  if (value.size() < 2 || (value[0] != '"' && value[0] != '\'')) {
+    size_t comment = value.find(" #");
+    return std::string(trim(value.substr(0, comment)));
+  }
+  // What toJSON makes of a value is that value again.
+  json::Reader as_json(value);
+  if (value[0] == '"' && as_json.next() == json::Kind::kString) return std::string(as_json.text());
+  char quote = value[0];
+  std::string out;
+  for (size_t i = 1; i < value.size(); ++i) {
+    char c = value[i];
+    if (c == quote) return out;
+    if (quote == '"' && c == '\\' && i + 1 < value.size()) {
+      char next = value[++i];
+      c = next == 'n' ? '\n' : next == 't' ? '\t' : next;
+    }
+    out += c;
+  }
+  return Error(Code::kInvalid, "a quote has no end");
+}
+
+}  // namespace
+
+Result<EnvMap> parse_env_file(std::string_view text) {
+  EnvMap out;
+  size_t number = 0;
+  for (std::string_view line : split(text, '\n')) {
+    ++number;
+    line = trim(line);
+    if (line.empty() || line.starts_with('#')) continue;
+    if (line.starts_with("export ")) line = trim(line.substr(7));
+    size_t equals = line.find('=');
+    if (equals == line.npos || equals == 0) {
+      return Error(Code::kInvalid, std::format("line {}: expected KEY=VALUE", number));  // not the line: it may be a secret
+    }
+    STEPPE_TRY(std::string value, unquote_env(trim(line.substr(equals + 1))).wrap(std::format("line {}", number)));
+    out[std::string(trim(line.substr(0, equals)))] = std::move(value);
+  }
+  return out;
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,39 @@
+#pragma once
+
+#include <memory>
+
+#include "agent/endpoint/dispatcher.h"
+#include "agent/server/core/core.h"
+
+namespace steppe::schema {
+class Job;
+}
+
+namespace steppe::server {
+
+class AclMethods;
+
+// The methods of tokens, policies, roles and logins. Without ACLs each is 400 "ACL support disabled".
+class AclEndpoint {
+ public:
+  explicit AclEndpoint(Core& core);
+  ~AclEndpoint();
+  void add_methods(endpoint::Dispatcher& dispatcher);
+
+ private:
+  std::unique_ptr<AclMethods> methods_;
+};
+
+// 403 unless the caller may mount each host volume of the job in the way that the job asks for it.
+endpoint::Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job);
+
+// ACLs are on, this region makes the first token, and nobody has asked for it.
+bool awaits_bootstrap(Core& core);
+
+// A leader's work until it is stopped: removes expired tokens, and copies the rows of the authoritative region.
+io::Task<void> run_acl_duties(Core& core, std::stop_token stop);
+
+// The authoritative region, where that is another one and the request writes what all regions share; else empty.
+std::string acl_authority_for(Core& core, endpoint::Method method, const endpoint::Message& request);
+
+}  // namespace steppe::server

@@ -1,0 +1,93 @@
+// A one-time token hands a token on through a place that is not secret for long, such as a link. A token has one at most.
+#include "agent/server/access/acl_methods.h"
+
+namespace steppe::server {
+
+using endpoint::Outcome;
+
+namespace {
+
+constexpr Duration kOneTimeLasts = std::chrono::minutes(10);
+constexpr int kOneTimeWritesAtOnce = 2048;
+
+void erase_one_time(schema::LogItems& command, const state::ItemView& item, const std::string& accessor) {
+  schema::ItemWrite& write = put_acl_item(command, kOneTimeItems, item.id(), {});
+  write.set_erase(true);
+  write.set_expected_index(item.modify_index());
+  erase_acl_item(command, kOneTimeOwnerItems, accessor);
+}
+
+}  // namespace
+
+AclMethods::Done AclMethods::make_one_time(const schema::ACLOneTimeRequest& /*request*/, const Call& call,
+                                           Reply& reply) {
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await naming_.take(call.deadline()));
+  const state::Snapshot snapshot = core_.store.snapshot();
+  // Tasks and callers without a token have no row.
+  const auto token = acl_row<schema::ACLToken>(snapshot, kTokenItems, call.identity().accessor());
+  if (!token) co_return endpoint::permission_denied();
+  schema::ACLOneTimeToken made;
+  made.set_accessor_id(token->accessor_id());
+  made.set_expires_at(core_.loop.wall().unix_ns + kOneTimeLasts.count());
+  made.set_token_digest(token->digest());
+  const std::string secret = Uuid::random(core_.rng).text();
+  const std::string digest = endpoint::token_digest(secret);
+  schema::LogItems command;
+  if (const auto earlier = snapshot.item(kOneTimeOwnerItems, made.accessor_id()))
+    erase_acl_item(command, kOneTimeItems, earlier->value());
+  put_acl_item(command, kOneTimeItems, digest, made.SerializeAsString());
+  put_acl_item(command, kOneTimeOwnerItems, made.accessor_id(), digest);
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), reply));
+  made.clear_token_digest();
+  made.set_secret_id(secret);
+  made.set_create_index(reply.meta().index());
+  made.set_modify_index(reply.meta().index());
+  *reply.mutable_once()->mutable_made() = std::move(made);
+  reply.mutable_once()->set_index(reply.meta().index());
+  co_return Outcome<>();
+}
+
+AclMethods::Done AclMethods::exchange_one_time(const schema::ACLOneTimeRequest& request, const Call& call,
+                                               Reply& reply) {
+  if (request.secret_id().empty()) co_return endpoint::bad_request("missing OneTimeSecretID");
+  const std::string digest = endpoint::token_digest(request.secret_id());
+  // Anybody may ask: a guess does not get in line with those who write.
+  if (!core_.store.snapshot().item(kOneTimeItems, digest)) co_return endpoint::permission_denied();
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await naming_.take(call.deadline()));
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto item = snapshot.item(kOneTimeItems, digest);
+  // One that came back with a snapshot may have been used since that was taken.
+  if (!item || item->modify_index() <= snapshot.restored_index()) co_return endpoint::permission_denied();
+  const auto once = acl_row<schema::ACLOneTimeToken>(kOneTimeItems, *item);
+  const auto row = snapshot.item(kTokenItems, once.accessor_id());
+  const int64_t now = core_.loop.wall().unix_ns;
+  if (!row || now >= once.expires_at()) co_return endpoint::permission_denied();
+  auto token = acl_row<schema::ACLToken>(kTokenItems, *row);
+  const bool expired = token.expiration_time() != 0 && now >= token.expiration_time();
+  if (expired || token.digest() != once.token_digest()) co_return endpoint::permission_denied();
+  STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(kTokenItems, *row));
+  schema::LogItems command;
+  erase_one_time(command, *item, once.accessor_id());
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), reply));
+  token.set_secret_id(opened.secret.reveal());
+  show_role_links(snapshot, token);
+  *reply.mutable_once()->mutable_token() = std::move(token);
+  reply.mutable_once()->set_index(reply.meta().index());
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> sweep_one_time(Core& core) {
+  while (true) {
+    schema::LogItems command;
+    const int64_t now = core.loop.wall().unix_ns;
+    each_acl_item(core.store.snapshot(), kOneTimeItems, [&](const state::ItemView& item) {
+      const auto once = acl_row<schema::ACLOneTimeToken>(kOneTimeItems, item);
+      if (once.expires_at() <= now) erase_one_time(command, item, once.accessor_id());
+      return command.writes_size() < kOneTimeWritesAtOnce;
+    });
+    if (command.writes().empty()) co_return Outcome<>();
+    STEPPE_CO_TRY_VOID(co_await commit_acl(core, std::move(command)));
+  }
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,166 @@
+#include "agent/server/access/acl_records.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "agent/server/keyring/workload_identity.h"
+
+namespace steppe::server {
+
+bool is_sealed_kind(std::string_view kind) { return std::ranges::contains(kSealedKinds, kind); }
+
+std::string shown_part(std::string_view kind, const state::ItemView& item) {
+  if (!is_sealed_kind(kind)) return item.value();
+  schema::SealedItem sealed;
+  (void)sealed.ParseFromString(item.value());
+  return std::move(*sealed.mutable_shown());
+}
+
+void each_acl_item(const state::Snapshot& snapshot, std::string_view kind,
+                   const std::function<bool(const state::ItemView&)>& visit) {
+  snapshot.each_item(kind, {}, state::Order::kForward, visit);
+}
+
+std::optional<schema::ACLRole> role_by_name(const state::Snapshot& snapshot, std::string_view name) {
+  std::optional<schema::ACLRole> found;
+  each_acl_item(snapshot, kRoleItems, [&](const state::ItemView& item) {
+    if (auto role = acl_row<schema::ACLRole>(kRoleItems, item); role.name() == name) found = std::move(role);
+    return !found;
+  });
+  return found;
+}
+
+std::string derived_accessor(std::string_view digest) {
+  Uuid id;
+  std::memcpy(id.bytes.data(), unbase64_url(endpoint::token_digest(digest))->data(), id.bytes.size());
+  return id.text();
+}
+
+std::optional<schema::ACLToken> token_by_digest(const state::Snapshot& snapshot, std::string_view digest) {
+  const auto chosen = snapshot.item(kDigestItems, digest);
+  auto token = acl_row<schema::ACLToken>(snapshot, kTokenItems, chosen ? chosen->value() : derived_accessor(digest));
+  if (token && token->digest() != digest) token.reset();
+  return token;
+}
+
+std::set<std::string> policies_of_token(const state::Snapshot& snapshot, const schema::ACLToken& token) {
+  std::set<std::string> names(token.policies().begin(), token.policies().end());
+  for (const schema::ACLLink& link : token.roles()) {
+    const auto role = acl_row<schema::ACLRole>(snapshot, kRoleItems, link.id());
+    if (!role) continue;
+    for (const schema::ACLLink& policy : role->policies()) names.insert(policy.name());
+  }
+  return names;
+}
+
+uint64_t acl_version(const state::Snapshot& snapshot) {
+  return std::max({snapshot.item_index(kTokenItems), snapshot.item_index(kPolicyItems), snapshot.item_index(kRoleItems),
+                   snapshot.restored_index()});
+}
+
+schema::ItemWrite& put_acl_item(schema::LogItems& command, std::string_view kind, std::string_view id,
+                                std::string value) {
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(kind));
+  write.set_id(std::string(id));
+  write.set_value(std::move(value));
+  return write;
+}
+
+void erase_acl_item(schema::LogItems& command, std::string_view kind, std::string_view id) {
+  put_acl_item(command, kind, id, {}).set_erase(true);
+}
+
+Result<> put_token(Keyring& keyring, schema::LogItems& command, schema::ACLToken token, std::string_view secret) {
+  const std::string accessor = token.accessor_id();
+  token.clear_accessor_id();
+  token.clear_secret_id();
+  token.clear_create_index();
+  token.clear_modify_index();
+  STEPPE_TRY(schema::ItemWrite row, keyring.seal_item(kTokenItems, accessor, token.SerializeAsString(), secret));
+  *command.add_writes() = std::move(row);
+  if (accessor != derived_accessor(token.digest())) put_acl_item(command, kDigestItems, token.digest(), accessor);
+  return {};
+}
+
+void erase_token(schema::LogItems& command, const schema::ACLToken& token) {
+  erase_acl_item(command, kTokenItems, token.accessor_id());
+  erase_acl_item(command, kDigestItems, token.digest());
+}
+
+io::Task<endpoint::Outcome<uint64_t>> commit_acl(Core& core, schema::LogItems command) {
+  command.set_unix_ns(core.loop.wall().unix_ns);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
+  co_return done.index;
+}
+
+uint64_t AclRecords::version() {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  if (std::exchange(state_index_, snapshot.index()) != snapshot.index()) version_ = acl_version(snapshot);
+  return version_;
+}
+
+std::set<std::string> AclRecords::policies_of_workload(const state::Snapshot& snapshot,
+                                                       const endpoint::Workload& task) {
+  const uint64_t now = std::max(snapshot.item_index(kPolicyItems), snapshot.restored_index());
+  if (std::exchange(attached_at_, now) != now) {
+    attached_.clear();
+    each_acl_item(snapshot, kPolicyItems, [&](const state::ItemView& item) {
+      auto policy = acl_row<schema::ACLPolicy>(kPolicyItems, item);
+      policy.clear_rules();
+      if (!policy.job().namespace_().empty()) attached_.push_back(policy);
+      return true;
+    });
+  }
+  const auto covers = [](const std::string& named, const std::string& own) { return named.empty() || named == own; };
+  std::set<std::string> names;
+  for (const schema::ACLPolicy& policy : attached_) {
+    const schema::ACLJobLink& link = policy.job();
+    if (link.namespace_() == task.space && covers(link.job_id(), task.job_id) && covers(link.group(), task.group) &&
+        covers(link.task(), task.task)) {
+      names.insert(policy.name());
+    }
+  }
+  return names;
+}
+
+endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  schema::ACLGrant grant;
+  std::set<std::string> policies;
+  if (!proof.jwt.empty()) {
+    WallTime expires;
+    const Result<endpoint::Workload> task = verify_workload(snapshot, proof.jwt.reveal(), core_.loop.wall(), &expires);
+    if (!task.ok()) return acl::token_not_found();
+    schema::ACLJobLink& link = *grant.mutable_workload();
+    link.set_namespace_(task->space);
+    link.set_job_id(task->job_id);
+    link.set_group(task->group);
+    link.set_task(task->task);
+    grant.set_alloc_id(task->alloc_id);
+    grant.set_expiration_time(expires.unix_ns);
+    policies = policies_of_workload(snapshot, *task);
+  } else if (proof.digest.empty()) {
+    policies = {std::string(kAnonymousPolicy)};
+  } else {
+    const auto token = token_by_digest(snapshot, proof.digest);
+    if (!token) return acl::token_not_found();
+    grant.set_accessor_id(token->accessor_id());
+    grant.set_management(token->type() == "management");
+    grant.set_expiration_time(token->expiration_time());
+    policies = policies_of_token(snapshot, *token);
+  }
+  for (const std::string& name : policies) {
+    if (const auto policy = acl_row<schema::ACLPolicy>(snapshot, kPolicyItems, name)) grant.add_rules(policy->rules());
+  }
+  return grant;
+}
+
+bool AclRecords::is_node(std::string_view node_id, const std::string& secret) {
+  const Result<NodeId> id = NodeId::parse(node_id);
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto node = id.ok() ? snapshot.node(*id) : std::nullopt;
+  return node && node->proves(secret);
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,137 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/acl/settings.h"
+#include "agent/gossip/keyring.h"
+#include "agent/raft/node.h"
+#include "agent/server/core/blocked_evals.h"
+#include "agent/server/core/commands.h"
+#include "agent/server/core/eval_broker.h"
+#include "agent/server/core/heartbeat_table.h"
+#include "agent/server/core/servers.h"
+#include "agent/server/core/suspects.h"
+#include "agent/state/store.h"
+#include "agent/telemetry/registry.h"
+#include "init/base/log.h"
+#include "init/base/rng.h"
+#include "init/base/secret.h"
+#include "init/io/scope.h"
+#include "init/io/wait.h"
+
+namespace steppe::endpoint {
+class Caller;
+}
+
+namespace steppe::schema {
+class Evaluation;
+class SchedulerConfiguration;
+}
+
+namespace steppe::server {
+
+class Keyring;
+
+// Which machines may become nodes (introduction.h), and how long the tokens last that let them in.
+struct Introduction {
+  enum class Enforcement : uint8_t { kNone, kWarn, kStrict } enforcement = Enforcement::kNone;
+  Duration time_to_live = std::chrono::minutes(5);
+  Duration longest = std::chrono::minutes(30);
+};
+
+// After how long garbage collection removes what is over, and how often it looks.
+struct GcThresholds {
+  Duration interval = std::chrono::minutes(5);
+  Duration eval = std::chrono::hours(1);
+  Duration batch_eval = std::chrono::hours(24);
+  Duration job = std::chrono::hours(4);
+  Duration node = std::chrono::hours(24);
+  Duration deployment = std::chrono::hours(1);
+};
+
+struct Settings {
+  std::string region = "global";
+  std::string datacenter = "dc1";
+  std::string name = "server";      // as members show it: "name.region"
+  std::string rpc_address;          // "127.0.0.1:4647"
+  std::string node_address;         // IP of the advertised serf address
+  uint16_t serf_port = 4648;
+  std::string oidc_issuer;          // the URL that workload identities name; empty: none, and no OpenID discovery
+  bool rsa_identities = false;      // they are signed by RS256 instead of EdDSA
+  size_t workers = 2;
+  size_t max_plans = 4096;          // plans that wait; more are refused and their evaluations given back
+  size_t max_updates = 65536;       // alloc updates that wait for their batch; more are answered with 429
+  Duration update_batch = std::chrono::milliseconds(50);
+  int64_t default_priority = 50;
+  int64_t max_priority = 100;
+  state::Limits state;
+  EvalBroker::Settings broker;
+  HeartbeatTable::Settings heartbeats;
+  Suspects::Settings suspects;
+  acl::Settings acl;
+  GcThresholds gc;
+  Introduction introduction;
+  raft::NodeSettings raft;          // but who it is and with whom it was founded
+};
+
+// What the parts of the server share. Loop thread only.
+struct Core {
+  Core(io::Loop& loop, Rng& rng, log::Logger log, telemetry::Registry& metrics, Settings settings);
+  ~Core();
+
+  io::Loop& loop;
+  Rng& rng;
+  log::Logger log;
+  telemetry::Registry& metrics;
+  const Settings settings;
+
+  state::Store store;
+  Commands commands;
+  EvalBroker broker;
+  BlockedEvals blocked;
+  HeartbeatTable heartbeats;
+  Suspects suspects;
+  Keyring* keyring = nullptr;  // set by whoever owns this, before any method is called
+  gossip::Keyring shared_keys;  // shared_keys.h; a node whose agent has one needs no introduction
+
+  bool leader = false;        // the leader's duties run here
+  bool leader_known = false;  // somebody is the leader
+  std::string leader_address;
+  std::vector<ServerInfo> servers;  // of the cluster, as last known; this one alone while there is no other
+  std::vector<FarServer> abroad;    // of other regions (federation.h)
+  std::function<bool(const ServerInfo&)> reaches = [](const ServerInfo&) { return true; };
+  // Asks the other servers whether this one still leads; empty: there are none. "No cluster leader" when it does not.
+  std::function<io::Task<endpoint::Outcome<>>(io::Deadline)> still_leads;
+  // Federation::way_to(), on a server that has one.
+  std::function<io::Task<endpoint::Outcome<std::shared_ptr<endpoint::Caller>>>(std::string, io::Deadline)> way_to_region;
+  size_t blocking_queries = 0;
+  std::shared_ptr<const std::vector<NodeId>> leaving;  // nodes that wait for their turn in a rollout; null: none
+  bool broker_overflowed = false;  // an enqueue was refused: scan the state when there is room
+
+  io::Event leads;          // set while `leader`
+  io::Event evals_ready;    // the broker has something for a worker, or its deadlines changed
+  io::Event failed_ready;   // something reached its delivery limit
+  io::Event beats_changed;  // heartbeat deadlines changed
+  io::Permits holds{loop, 1};  // whoever changes why a node is ineligible (node_holds.h)
+  io::Permits long_lists{loop, 1};  // threads of the pool that readers may take from the log and the workers
+};
+
+// Adds an evaluation that the state holds to the broker or the blocked ones, by its status. Leader only.
+void track_eval(Core& core, const schema::Evaluation& eval);
+// Moves unblocked evaluations to the broker.
+void enqueue_unblocked(Core& core, const std::vector<EvalId>& ids);
+// This one and those of `abroad`.
+std::set<std::string> known_regions(const Core& core);
+// The stored configuration, or the default one.
+schema::SchedulerConfiguration scheduler_config(const state::Snapshot& snapshot);
+
+// A new evaluation: id, times, pending.
+schema::Evaluation new_eval(Core& core, std::string_view ns, std::string_view job_id, std::string_view type, int64_t priority, std::string_view trigger);
+
+}  // namespace steppe::server

@@ -1,0 +1,103 @@
+#include "agent/server/core/servers.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/schema/cluster.pb.h"
+#include "agent/server/core/record_file.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr const char* kIdentityFile = "identity";
+
+}  // namespace
+
+ServerInfo server_info(const schema::ServerRecord& record) {
+  return {.id = record.id(),
+          .raft_id = record.raft_id(),
+          .name = record.name(),
+          .region = record.region(),
+          .datacenter = record.datacenter(),
+          .rpc_address = record.rpc_address(),
+          .serf_port = static_cast<uint16_t>(record.serf_port()),
+          .version = record.version(),
+          .newest_cluster_version = record.newest_cluster_version(),
+          .as_needed = record.as_needed(),
+          .zone = record.zone()};
+}
+
+void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
+  record.set_id(server.id);
+  record.set_raft_id(server.raft_id);
+  record.set_name(server.name);
+  record.set_region(server.region);
+  record.set_datacenter(server.datacenter);
+  record.set_rpc_address(server.rpc_address);
+  record.set_serf_port(server.serf_port);
+  record.set_version(server.version);
+  record.set_newest_cluster_version(server.newest_cluster_version);
+  record.set_as_needed(server.as_needed);
+  record.set_zone(server.zone);
+}
+
+std::vector<ServerInfo> stored_servers(const state::Snapshot& snapshot) {
+  std::vector<ServerInfo> out;
+  snapshot.each_item(state::kServerItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+    schema::ServerRecord record;
+    if (!record.ParseFromString(item.value())) return true;
+    ServerInfo server = server_info(record);
+    if (server.raft_id == 0) server.raft_id = kFirstAssignedRaftId + item.create_index();
+    out.push_back(std::move(server));
+    return true;
+  });
+  return out;
+}
+
+const ServerInfo* find_server(const std::vector<ServerInfo>& servers, std::string_view id) {
+  const auto found = std::ranges::find(servers, id, &ServerInfo::id);
+  return found == servers.end() ? nullptr : &*found;
+}
+
+const ServerInfo* find_raft_member(const std::vector<ServerInfo>& servers, raft::PeerId id) {
+  const auto found = std::ranges::find(servers, id, &ServerInfo::raft_id);
+  return found == servers.end() ? nullptr : &*found;
+}
+
+io::Task<Result<std::optional<ServerIdentity>>> read_identity(io::Directory& directory) {
+  schema::ServerIdentityFile file;
+  const Result<bool> there = co_await read_record(directory, kIdentityFile, file);
+  if (there.ok() && !*there) co_return std::nullopt;
+  if (!there.ok() && there.error().code() != Code::kCorrupt) co_return there.error();
+  if (!there.ok() || file.id().empty()) {
+    co_return Error(Code::kCorrupt,
+                    "the server's file \"identity\" is damaged: restore it from a backup, or move the whole directory "
+                    "away to have this server join as a new one");
+  }
+  ServerIdentity out{.id = file.id(),
+                     .cluster_id = file.cluster_id(),
+                     .raft_id = file.raft_id(),
+                     .founder = file.founder(),
+                     .began = file.began(),
+                     .older = file.older(),
+                     .drops_log = file.drops_log(),
+                     .recovering = file.recovering()};
+  for (const schema::ServerRecord& server : file.servers()) out.servers.push_back(server_info(server));
+  co_return out;
+}
+
+io::Task<Result<>> write_identity(io::Directory& directory, ServerIdentity identity) {
+  schema::ServerIdentityFile file;
+  file.set_id(identity.id);
+  file.set_cluster_id(identity.cluster_id);
+  file.set_raft_id(identity.raft_id);
+  file.set_founder(identity.founder);
+  file.set_began(identity.began);
+  file.set_older(identity.older);
+  file.set_drops_log(identity.drops_log);
+  file.set_recovering(identity.recovering);
+  for (const ServerInfo& server : identity.servers) fill_record(server, *file.add_servers());
+  co_return (co_await write_record(directory, kIdentityFile, file)).wrap("write who this server is");
+}
+
+}  // namespace steppe::server

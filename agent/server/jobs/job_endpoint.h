@@ -1,0 +1,82 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/endpoint/dispatcher.h"
+#include "agent/model/validate.h"
+#include "agent/server/core/core.h"
+
+namespace steppe::server {
+
+// The Job.* methods. Lives as long as the dispatcher that it registered with.
+class JobEndpoint {
+ public:
+  explicit JobEndpoint(Core& core) : core_(core) {}
+  void add_methods(endpoint::Dispatcher& dispatcher);
+
+ private:
+  template <endpoint::Method M>
+  using Request = typename endpoint::Messages<M>::Request;
+  using Done = io::Task<endpoint::Outcome<>>;
+  using Call = endpoint::Call;
+
+  // job_writes.cc
+  Done register_job(const schema::JobRegisterRequest& request, const Call& call, schema::JobRegisterReply& reply);
+  Done register_prepared(schema::Job job, const schema::JobRegisterRequest& request, const Call& call, schema::JobRegisterReply& reply);
+  Done deregister(const schema::JobDeregisterRequest& request, const Call& call, schema::JobDeregisterReply& reply);
+  Done evaluate(const schema::JobEvaluateRequest& request, const Call& call, schema::JobRegisterReply& reply);
+  Done revert(const schema::JobRevertRequest& request, const Call& call, schema::JobRegisterReply& reply);
+  Done stable(const schema::JobStabilityRequest& request, const Call& call, schema::JobStabilityReply& reply);
+  // job_plan.cc
+  Done plan(const schema::JobPlanRequest& request, const Call& call, schema::JobPlanReply& reply);
+  Done validate(const schema::JobValidateRequest& request, const Call& call, schema::JobValidateReply& reply);
+  // job_reads.cc
+  Done get_job(const schema::JobSpecificRequest& request, const Call& call, schema::SingleJobReply& reply);
+  Done list(const schema::JobListRequest& request, const Call& call, schema::JobListReply& reply);
+  Done versions(const schema::JobVersionsRequest& request, const Call& call, schema::JobVersionsReply& reply);
+  Done submission(const schema::JobSubmissionRequest& request, const Call& call, schema::JobSubmissionReply& reply);
+  Done allocations(const schema::JobSpecificRequest& request, const Call& call, schema::JobAllocationsReply& reply);
+  Done evaluations(const schema::JobSpecificRequest& request, const Call& call, schema::JobEvaluationsReply& reply);
+  Done summary(const schema::JobSpecificRequest& request, const Call& call, schema::JobSummaryReply& reply);
+  Done deployments(const schema::JobSpecificRequest& request, const Call& call, schema::DeploymentListReply& reply);
+  Done latest_deployment(const schema::JobSpecificRequest& request, const Call& call, schema::SingleDeploymentReply& reply);
+  // job_statuses.cc
+  Done statuses(const schema::JobStatusesRequest& request, const Call& call, schema::JobStatusesReply& reply);
+  // job_dispatch.cc
+  Done dispatch(const schema::JobDispatchRequest& request, const Call& call, schema::JobDispatchReply& reply);
+  Done actions(const schema::JobSpecificRequest& request, const Call& call, schema::JobActionsReply& reply);
+  // job_items.cc
+  Done tag(const schema::JobTagRequest& request, const Call& call, schema::JobTagReply& reply);
+  Done untag(const schema::JobTagRequest& request, const Call& call, schema::JobTagReply& reply);
+  // job_scaling.cc
+  Done scale(const schema::JobScaleRequest& request, const Call& call, schema::JobRegisterReply& reply);
+  Done scale_status(const schema::JobSpecificRequest& request, const Call& call, schema::JobScaleStatusReply& reply);
+  Done list_policies(const schema::ScalingPolicyListRequest& request, const Call& call, schema::ScalingPolicyListReply& reply);
+  Done get_policy(const schema::ScalingPolicySpecificRequest& request, const Call& call, schema::SingleScalingPolicyReply& reply);
+
+  Core& core_;
+};
+
+struct Admission {
+  std::string warnings;  // one block, empty when there are none
+};
+
+// What every job passes before it is planned or registered: canonical form, region, validation, the rules against the
+// version that is registered now. Changes `job`. 500 with Nomad's text when it may not be.
+endpoint::Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, schema::Job* job);
+// What the cluster allows a job of this node pool.
+model::JobLimits job_limits(const Core& core, const state::Snapshot& snapshot, const std::string& node_pool);
+// Keeps the registered counts of groups that still exist.
+void preserve_counts(const std::optional<state::JobView>& existing, schema::Job* job);
+// What is wrong with where the job wants to run: its namespace and its node pool.
+std::vector<std::string> check_places(const state::Snapshot& snapshot, const schema::Job& job);
+// What a registered job asks for in vain, as warnings.
+void warn_of_waiting(const schema::Job& job, model::Verdict* verdict);
+// 403 while the scheduler's configuration refuses new work.
+endpoint::Outcome<> check_registration_allowed(const state::Snapshot& snapshot);
+// Periodic and parameterized parents run nothing themselves.
+bool has_own_work(const schema::Job& job);
+
+}  // namespace steppe::server

@@ -1,0 +1,221 @@
+#include "agent/server/keyring/keyring.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cipher/cipher.h"
+#include "agent/schema/cluster.pb.h"
+#include "agent/server/keyring/tokens.h"
+#include "init/base/ids.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr size_t kKeyIdBytes = 36;  // of a UUID as text, before what its key encrypted
+
+std::string place_of(std::string_view kind, std::string_view id) { return state::item_key(kind, id); }
+
+std::string_view key_of(std::string_view sealed) { return sealed.substr(0, std::min(sealed.size(), kKeyIdBytes)); }
+
+std::string root_key_place(std::string_view id) { return place_of(kRootKeyItems, id); }
+
+}  // namespace
+
+std::string Keyring::recovery_key() const {
+  const state::Snapshot snapshot = store_.snapshot();
+  schema::ClusterRecord cluster;
+  if (const auto row = snapshot.item(state::kClusterItems, "cluster")) (void)cluster.ParseFromString(row->value());
+  return cluster.recovery_key();
+}
+
+Result<std::string> Keyring::learn(const Secret& key) {
+  if (key.reveal().size() != cipher::kKeyBytes)
+    return Error(Code::kInvalid,
+                 std::format("a recovery key has {} bytes, this one {}", cipher::kKeyBytes, key.reveal().size()));
+  STEPPE_TRY(std::string id, cipher::fingerprint(key));
+  recovery_keys_.insert_or_assign(id, key);
+  return id;
+}
+
+std::vector<std::string> Keyring::missing() const {
+  std::vector<std::string> out;
+  const auto need = [&](const std::string& id) {
+    if (!id.empty() && !has(id) && !std::ranges::contains(out, id)) out.push_back(id);
+  };
+  need(recovery_key());
+  for (const RootKey& key : root_keys()) need(key.record.recovery_key());
+  return out;
+}
+
+std::vector<RootKey> Keyring::root_keys() const {
+  std::vector<RootKey> out;
+  const state::Snapshot snapshot = store_.snapshot();
+  snapshot.each_item(kRootKeyItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+    RootKey key{.id = std::string(item.id()),
+                .record = {},
+                .create_index = item.create_index(),
+                .modify_index = item.modify_index()};
+    if (key.record.ParseFromString(item.value())) out.push_back(std::move(key));
+    return true;
+  });
+  std::ranges::sort(out, {}, &RootKey::create_index);
+  return out;
+}
+
+std::optional<RootKey> Keyring::active() const {
+  std::optional<RootKey> out;
+  for (RootKey& key : root_keys()) {
+    if (key.record.state() == root_key::kActive) out = std::move(key);
+  }
+  return out;
+}
+
+Result<schema::RootKeySecrets*> Keyring::secrets_of(const std::string& key_id) {
+  if (const auto known = opened_.find(key_id); known != opened_.end()) return &known->second;
+  const state::Snapshot snapshot = store_.snapshot();
+  const auto row = snapshot.item(kRootKeyItems, key_id);
+  schema::RootKeyRecord record;
+  if (!row || !record.ParseFromString(row->value()))
+    return Error(Code::kNotFound, std::format("the cluster has no root key {}", key_id));
+  const auto recovery = recovery_keys_.find(record.recovery_key());
+  if (recovery == recovery_keys_.end()) {
+    return Error(
+        Code::kUnavailable,
+        std::format("this server does not have recovery key {} yet, which opens the cluster's root keys; when no "
+                    "server has it, give it back by `operator root keyring recover`",
+                    record.recovery_key()));
+  }
+  STEPPE_TRY(const Secret clear, cipher::decrypt(recovery->second, record.secrets(), root_key_place(key_id)));
+  schema::RootKeySecrets secrets;
+  if (!secrets.ParseFromString(clear.reveal()) || secrets.cipher().size() != cipher::kKeyBytes)
+    return Error(Code::kCorrupt, std::format("root key {} does not decode", key_id));
+  return &opened_.insert_or_assign(key_id, std::move(secrets)).first->second;
+}
+
+Result<std::string> Keyring::seal(std::string_view secret, std::string_view bound_to) {
+  const std::optional<RootKey> key = active();
+  if (!key) return Error(Code::kUnavailable, "the cluster's root keys are not made yet: try again");
+  STEPPE_TRY(schema::RootKeySecrets * secrets, secrets_of(key->id));
+  STEPPE_TRY(const std::string encrypted, cipher::encrypt(Secret(secrets->cipher()), rng_, secret, bound_to));
+  return key->id + encrypted;
+}
+
+Result<Secret> Keyring::open(std::string_view sealed, std::string_view bound_to) {
+  if (sealed.size() < kKeyIdBytes) return Error(Code::kCorrupt, "no root key encrypted this");
+  STEPPE_TRY(schema::RootKeySecrets * secrets, secrets_of(std::string(key_of(sealed))));
+  return cipher::decrypt(Secret(secrets->cipher()), sealed.substr(kKeyIdBytes), bound_to);
+}
+
+Result<schema::ItemWrite> Keyring::seal_item(std::string_view kind, std::string_view id, std::string shown,
+                                             std::string_view secret) {
+  schema::SealedItem item;
+  STEPPE_TRY(*item.mutable_sealed(), seal(secret, place_of(kind, id)));
+  item.set_shown(std::move(shown));
+  schema::ItemWrite write;
+  write.set_kind(std::string(kind));
+  write.set_id(std::string(id));
+  write.set_value(item.SerializeAsString());
+  return write;
+}
+
+Result<Keyring::Opened> Keyring::open_item(std::string_view kind, const state::ItemView& item) {
+  schema::SealedItem sealed;
+  if (!sealed.ParseFromString(item.value()))
+    return Error(Code::kCorrupt, std::format("{} {} does not decode", kind, item.id()));
+  STEPPE_TRY(Secret secret,
+             open(sealed.sealed(), place_of(kind, item.id())).wrap(std::format("{} {}", kind, item.id())));
+  return Opened{.shown = std::move(*sealed.mutable_shown()), .secret = std::move(secret)};
+}
+
+Result<Keyring::Signing> Keyring::signing_key(std::string_view key_id) {
+  std::string id(key_id);
+  if (id.empty()) {
+    const std::optional<RootKey> key = active();
+    if (!key) return Error(Code::kUnavailable, "the cluster's root keys are not made yet: try again");
+    id = key->id;
+  }
+  STEPPE_TRY(schema::RootKeySecrets * secrets, secrets_of(id));
+  return Signing{.key_id = std::move(id), .seed = Secret(secrets->signing())};
+}
+
+Result<schema::ItemWrite> Keyring::with_rsa_half(const RootKey& key, std::string modulus, const Secret& private_key) {
+  STEPPE_TRY(const schema::RootKeySecrets* secrets, secrets_of(key.id));
+  RootKey changed = key;
+  changed.record.set_rsa_modulus(std::move(modulus));
+  STEPPE_TRY(*changed.record.mutable_rsa_private(),
+             cipher::encrypt(Secret(secrets->cipher()), rng_, private_key.reveal(), root_key_place(key.id)));
+  return with_state(changed, key.record.state());
+}
+
+Result<Secret> Keyring::rsa_half(const RootKey& key) {
+  STEPPE_TRY(const schema::RootKeySecrets* secrets, secrets_of(key.id));
+  return cipher::decrypt(Secret(secrets->cipher()), key.record.rsa_private(), root_key_place(key.id));
+}
+
+bool Keyring::in_use(std::string_view key_id) const {
+  const state::Snapshot snapshot = store_.snapshot();
+  bool used = false;
+  for (const std::string_view kind : kSealedKinds) {
+    snapshot.each_item(kind, {}, state::Order::kForward, [&](const state::ItemView& item) {
+      schema::SealedItem sealed;
+      used = sealed.ParseFromString(item.value()) && key_of(sealed.sealed()) == key_id;
+      return !used;
+    });
+    if (used) break;
+  }
+  return used;
+}
+
+Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key, std::string_view state, WallTime now,
+                                                int64_t publish_time) {
+  const auto recovery = recovery_keys_.find(recovery_key);
+  if (recovery == recovery_keys_.end())
+    return Error(Code::kUnavailable, "this server does not have the cluster's recovery key yet: try again");
+  schema::RootKeySecrets secrets;
+  secrets.set_cipher(cipher::random_key(rng_).reveal());
+  secrets.set_signing(cipher::random_key(rng_).reveal());
+  schema::ItemWrite write;
+  write.set_kind(std::string(kRootKeyItems));
+  write.set_id(Uuid::random(rng_).text());
+  write.set_expected_index(0);
+  schema::RootKeyRecord record;
+  record.set_state(std::string(state));
+  record.set_create_time(now.unix_ns);
+  record.set_publish_time(publish_time);
+  record.set_recovery_key(recovery_key);
+  STEPPE_TRY(*record.mutable_public_key(), public_key_of(Secret(secrets.signing())));
+  const Secret clear(secrets.SerializeAsString());
+  STEPPE_TRY(*record.mutable_secrets(),
+             cipher::encrypt(recovery->second, rng_, clear.reveal(), root_key_place(write.id())));
+  write.set_value(record.SerializeAsString());
+  return write;
+}
+
+schema::ItemWrite Keyring::with_state(const RootKey& key, std::string_view state) {
+  schema::ItemWrite write;
+  write.set_kind(std::string(kRootKeyItems));
+  write.set_id(key.id);
+  schema::RootKeyRecord record = key.record;
+  record.set_state(std::string(state));
+  if (state == root_key::kActive) record.clear_publish_time();
+  write.set_value(record.SerializeAsString());
+  write.set_expected_index(key.modify_index);
+  return write;
+}
+
+Result<schema::ItemWrite> Keyring::encrypt_anew(const RootKey& key) {
+  const std::string current = recovery_key();
+  const auto recovery = recovery_keys_.find(current);
+  if (recovery == recovery_keys_.end())
+    return Error(Code::kUnavailable, "this server does not have the cluster's recovery key yet: try again");
+  STEPPE_TRY(const schema::RootKeySecrets* secrets, secrets_of(key.id));
+  RootKey changed = key;
+  const Secret clear(secrets->SerializeAsString());
+  STEPPE_TRY(*changed.record.mutable_secrets(),
+             cipher::encrypt(recovery->second, rng_, clear.reveal(), root_key_place(key.id)));
+  changed.record.set_recovery_key(current);
+  STEPPE_TRY(*changed.record.mutable_public_key(), public_key_of(Secret(secrets->signing())));
+  return with_state(changed, key.record.state());
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,118 @@
+#include "agent/server/keyring/keyring_endpoint.h"
+
+#include <format>
+
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/keyring/introduction.h"
+#include "agent/server/keyring/workload_identity.h"
+
+namespace steppe::server {
+
+using endpoint::Method;
+using endpoint::Outcome;
+using endpoint::rpc_error;
+
+namespace {
+
+void show(const RootKey& key, schema::RootKeyMeta& out) {
+  out.set_key_id(key.id);
+  out.set_algorithm("aes256-gcm");
+  out.set_create_time(key.record.create_time());
+  out.set_create_index(key.create_index);
+  out.set_modify_index(key.modify_index);
+  out.set_state(key.record.state());
+  out.set_publish_time(key.record.publish_time());
+}
+
+}  // namespace
+
+io::Task<Outcome<>> KeyringEndpoint::list(const schema::EmptyRequest& request, const Call& call,
+                                          schema::KeyringListReply& reply) {
+  const auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    keys.push_back(state::WatchKey::item(kRootKeyItems, {}));
+    reply.clear_keys();
+    for (const RootKey& key : core_.keyring->root_keys()) show(key, *reply.add_keys());
+    return snapshot.item_index(kRootKeyItems);
+  };
+  return answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> KeyringEndpoint::rotate(const schema::KeyringRotateRequest& request, const Call&,
+                                            schema::KeyringRotateReply& reply) {
+  if (!request.algo().empty() && request.algo() != "aes256-gcm")
+    co_return endpoint::bad_request(std::format("algorithm \"{}\" is not known: aes256-gcm", request.algo()));
+  const WallTime now = core_.loop.wall();
+  const bool later = request.publish_time() > now.unix_ns;
+  if (later && request.full()) co_return rpc_error("keyring cannot be prepublished and full rotated at the same time");
+  Keyring& ring = *core_.keyring;
+  STEPPE_CO_TRY(const schema::ItemWrite next,
+                ring.new_root_key(ring.recovery_key(), later ? root_key::kPrepublished : root_key::kActive, now,
+                                  later ? request.publish_time() : 0));
+  schema::LogItems command;
+  *command.add_writes() = next;
+  const std::optional<RootKey> before = ring.active();
+  if (!later && before)
+    *command.add_writes() = Keyring::with_state(*before, request.full() ? root_key::kRekeying : root_key::kInactive);
+  for (const RootKey& key : ring.root_keys()) {
+    // One that nobody here can open would stay rekeying for good.
+    const bool readable = ring.has(key.record.recovery_key());
+    if (request.full() && key.record.state() == root_key::kInactive && readable && ring.in_use(key.id))
+      *command.add_writes() = Keyring::with_state(key, root_key::kRekeying);
+  }
+  command.set_unix_ns(now.unix_ns);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  for (const RootKey& key : ring.root_keys()) {
+    if (key.id == next.id()) show(key, *reply.mutable_key());
+  }
+  reply.mutable_meta()->set_index(done.index);
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> KeyringEndpoint::remove(const schema::KeyringDeleteRequest& request, const Call&,
+                                            schema::GenericReply& reply) {
+  if (request.key_id().empty()) co_return rpc_error("root key ID is required");
+  std::optional<RootKey> found;
+  for (RootKey& key : core_.keyring->root_keys()) {
+    if (key.id == request.key_id()) found = std::move(key);
+  }
+  if (!found) co_return rpc_error("root key not found");
+  if (found->record.state() == root_key::kActive)
+    co_return rpc_error("active root key cannot be deleted - call rotate first");
+  const bool has_signed = found->record.state() != root_key::kPrepublished;
+  const bool in_use = core_.keyring->in_use(found->id) ||
+                      (has_signed && workloads_signed_before(core_.store.snapshot(), found->modify_index));
+  if (!request.force() && in_use) co_return rpc_error("root key in use, cannot delete");
+  schema::LogItems command;
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(kRootKeyItems));
+  write.set_id(found->id);
+  write.set_erase(true);
+  write.set_expected_index(found->modify_index);
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  reply.mutable_meta()->set_index(done.index);
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> KeyringEndpoint::introduce(const schema::ClientIntroductionRequest& request, const Call&,
+                                               schema::ClientIntroductionReply& reply) {
+  if (request.ttl() < 0) co_return endpoint::bad_request("TTL must not be negative");
+  STEPPE_CO_TRY(*reply.mutable_jwt(),
+                introduction_token(core_, request.node_name(), request.node_pool(), Duration(request.ttl())));
+  co_return Outcome<>();
+}
+
+void KeyringEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
+  const auto add = [&]<Method M>(auto member) {
+    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
+      return led(core_, *this, member, request, call, reply);
+    });
+  };
+  add.operator()<Method::kKeyringList>(&KeyringEndpoint::list);
+  add.operator()<Method::kKeyringRotate>(&KeyringEndpoint::rotate);
+  add.operator()<Method::kKeyringDelete>(&KeyringEndpoint::remove);
+  add.operator()<Method::kACLCreateClientIntroductionToken>(&KeyringEndpoint::introduce);
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,120 @@
+#include "agent/server/keyring/rsa_tokens.h"
+
+#include <openssl/bn.h>
+#include <openssl/core_names.h>
+#include <openssl/err.h>
+#include <openssl/evp.h>
+
+#include <memory>
+
+#include "agent/acl/jwt.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/tenancy.pb.h"
+#include "init/base/bytes.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr size_t kRsaBits = 2048;
+constexpr std::string_view kRsaExponent = "AQAB";  // 65537, which OpenSSL takes unless it is told another
+constexpr std::string_view kRsaIdEnd = "-rsa";
+constexpr size_t kLongestRsaHeader = 256;
+
+using RsaKey = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
+
+unsigned char* octets_of(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
+const unsigned char* octets_of(const std::string& text) { return reinterpret_cast<const unsigned char*>(text.data()); }
+
+Error rsa_failed(std::string what) {
+  ERR_clear_error();  // TLS on this thread would take it for its own
+  return {Code::kIo, std::move(what)};
+}
+
+Result<std::string> rsa_signature(const Secret& private_key, const std::string& text) {
+  const unsigned char* der = octets_of(private_key.reveal());
+  const RsaKey key(d2i_PrivateKey(EVP_PKEY_RSA, nullptr, &der, std::ssize(private_key.reveal())), EVP_PKEY_free);
+  const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> digest(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+  std::string signature(kRsaBits / 8, '\0');
+  size_t size = signature.size();
+  if (key == nullptr || digest == nullptr ||
+      EVP_DigestSignInit(digest.get(), nullptr, EVP_sha256(), nullptr, key.get()) != 1 ||
+      EVP_DigestSign(digest.get(), octets_of(signature), &size, octets_of(text), text.size()) != 1) {
+    return rsa_failed("signing by the RSA half of the root key failed");
+  }
+  return signature;
+}
+
+// Empty where the token has none that reads.
+schema::TokenHeader header_of_token(std::string_view token) {
+  const Result<std::string> json = unbase64_url(token.substr(0, std::min(token.find('.'), kLongestRsaHeader)));
+  schema::TokenHeader header;
+  if (!json.ok() || !schema::read_json(*json, &header).ok()) header.Clear();
+  return header;
+}
+
+}  // namespace
+
+Result<RsaPair> make_rsa_pair() {
+  const RsaKey key(EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", kRsaBits), EVP_PKEY_free);
+  BIGNUM* number = nullptr;
+  if (key == nullptr || EVP_PKEY_get_bn_param(key.get(), OSSL_PKEY_PARAM_RSA_N, &number) != 1)
+    return rsa_failed("no RSA key could be made");
+  std::string modulus(static_cast<size_t>(BN_num_bytes(number)), '\0');
+  BN_bn2bin(number, octets_of(modulus));
+  BN_free(number);
+  unsigned char* der = nullptr;
+  const int size = i2d_PrivateKey(key.get(), &der);
+  if (size <= 0) return rsa_failed("an RSA key could not be written");
+  Secret private_key(std::string(der, der + size));
+  OPENSSL_clear_free(der, static_cast<size_t>(size));
+  return RsaPair{.modulus = std::move(modulus), .private_key = std::move(private_key)};
+}
+
+schema::JsonWebKey rsa_web_key(const RootKey& key) {
+  schema::JsonWebKey shown;
+  shown.set_use("sig");
+  shown.set_kty("RSA");
+  shown.set_kid(key.id + std::string(kRsaIdEnd));
+  shown.set_alg(std::string(kRsaAlgorithm));
+  shown.set_n(url_base64(as_bytes(key.record.rsa_modulus())));
+  shown.set_e(std::string(kRsaExponent));
+  return shown;
+}
+
+Result<std::string> sign_rsa_token(Keyring& keyring, const google::protobuf::Message& claims) {
+  const std::optional<RootKey> key = keyring.active();
+  if (!key || key->record.rsa_modulus().empty()) {
+    return Error(Code::kUnavailable,
+                 "the active root key has no RSA half yet: try again. The leader makes it, if its configuration has "
+                 "server.identity_algorithm = \"RS256\" too");
+  }
+  STEPPE_TRY(const Secret private_key, keyring.rsa_half(*key));
+  schema::TokenHeader header;
+  header.set_alg(std::string(kRsaAlgorithm));
+  header.set_kid(key->id + std::string(kRsaIdEnd));
+  header.set_typ("JWT");
+  const std::string token =
+      url_base64(as_bytes(schema::write_json(header))) + "." + url_base64(as_bytes(schema::write_json(claims)));
+  STEPPE_TRY(const std::string signature, rsa_signature(private_key, token));
+  return token + "." + url_base64(as_bytes(signature));
+}
+
+bool is_rsa_token(std::string_view token) { return header_of_token(token).alg() == kRsaAlgorithm; }
+
+Result<> verify_rsa_token(const state::Snapshot& snapshot, std::string_view token, google::protobuf::Message& claims) {
+  const auto foreign = [] { return Error(Code::kDenied, "it is no token that this cluster signed"); };
+  RootKey key{.id = header_of_token(token).kid(), .record = {}};
+  if (!key.id.ends_with(kRsaIdEnd)) return foreign();
+  key.id.resize(key.id.size() - kRsaIdEnd.size());
+  const auto row = snapshot.item(kRootKeyItems, key.id);
+  if (!row || !key.record.ParseFromString(row->value()) || key.record.rsa_modulus().empty()) return foreign();
+  schema::JsonWebKeySet set;
+  *set.add_keys() = rsa_web_key(key);
+  STEPPE_TRY(const std::vector<acl::PublicKey> keys, acl::keys_of_jwks(schema::write_json(set)));
+  const std::string algorithm(kRsaAlgorithm);
+  const Result<schema::Value> said = acl::signed_claims(token, keys, {&algorithm, 1});
+  if (!said.ok() || !schema::read_json(schema::write_json(*said), &claims).ok()) return foreign();
+  return {};
+}
+
+}  // namespace steppe::server

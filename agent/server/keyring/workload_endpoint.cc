@@ -1,0 +1,99 @@
+#include "agent/server/keyring/workload_endpoint.h"
+
+#include "agent/schema/tenancy.pb.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/keyring/keyring.h"
+#include "agent/server/keyring/rsa_tokens.h"
+#include "agent/server/keyring/workload_identity.h"
+#include "init/base/bytes.h"
+
+namespace steppe::server {
+
+using endpoint::Method;
+using endpoint::Outcome;
+
+namespace {
+
+constexpr int kMostIdentitiesAtOnce = 64;
+
+}  // namespace
+
+io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& request, const Call&,
+                                           schema::SignIdentitiesReply& reply) {
+  if (request.names_size() > kMostIdentitiesAtOnce) co_return endpoint::bad_request("a task has 64 identities at most");
+  STEPPE_CO_TRY(const Uuid id, parse_id("alloc", request.alloc_id()));
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto alloc = snapshot.alloc(AllocId(id));
+  const auto node = alloc ? snapshot.node(alloc->node_id()) : std::nullopt;
+  if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
+  if (alloc->client_terminal()) co_return endpoint::bad_request("the allocation has ended");
+  const WorkloadSigning signing{core_.settings.region, core_.settings.oidc_issuer, core_.loop.wall(),
+                                core_.settings.rsa_identities};
+  for (const std::string& name : request.names()) {
+    STEPPE_CO_TRY(*reply.add_tokens(), sign_workload(*core_.keyring, snapshot, *alloc, request.task(), name, signing));
+  }
+  set_meta(core_, snapshot.index(), reply.mutable_meta());
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> WorkloadEndpoint::check(const schema::CheckIdentityRequest& request, const Call&,
+                                            schema::CheckIdentityReply& reply) {
+  if (request.token().empty()) co_return endpoint::bad_request("missing token");
+  const state::Snapshot snapshot = core_.store.snapshot();
+  STEPPE_CO_TRY_VOID(verify_workload(snapshot, request.token(), core_.loop.wall()));
+  set_meta(core_, snapshot.index(), reply.mutable_meta());
+  co_return Outcome<>();
+}
+
+// Those that will sign one day are shown too: who caches the set has them in time.
+io::Task<Outcome<>> WorkloadEndpoint::public_keys(const schema::EmptyRequest& request, const Call& call,
+                                                  schema::PublicKeysReply& reply) {
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {state::WatchKey::item(kRootKeyItems, {})};
+    schema::JsonWebKeySet& set = *reply.mutable_key_set();
+    set.Clear();
+    for (const RootKey& key : core_.keyring->root_keys()) {
+      if (!key.record.rsa_modulus().empty()) *set.add_keys() = rsa_web_key(key);
+      if (key.record.public_key().empty()) continue;
+      schema::JsonWebKey& shown = *set.add_keys();
+      shown.set_use("sig");
+      shown.set_kty("OKP");
+      shown.set_kid(key.id);
+      shown.set_crv("Ed25519");
+      shown.set_alg("EdDSA");
+      shown.set_x(url_base64(as_bytes(key.record.public_key())));
+    }
+    return snapshot.item_index(kRootKeyItems);
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> WorkloadEndpoint::discovery(schema::OpenIdConfigurationReply& reply) {
+  const std::string& issuer = core_.settings.oidc_issuer;
+  set_meta(core_, 0, reply.mutable_meta());
+  if (issuer.empty()) co_return Outcome<>();
+  schema::OpenIdConfiguration& out = *reply.mutable_configuration();
+  if (core_.settings.rsa_identities) out.add_algorithms(std::string(kRsaAlgorithm));
+  out.add_algorithms("EdDSA");
+  out.set_issuer(issuer);
+  out.set_jwks_uri(issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/jwks.json");
+  out.add_response_types("code");
+  out.add_subject_types("public");
+  co_return Outcome<>();
+}
+
+void WorkloadEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
+  const auto add = [&]<Method M>(auto member) {
+    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
+      return led(core_, *this, member, request, call, reply);
+    });
+  };
+  add.operator()<Method::kAllocSignIdentities>(&WorkloadEndpoint::sign);
+  add.operator()<Method::kAllocCheckIdentity>(&WorkloadEndpoint::check);
+  add.operator()<Method::kKeyringListPublic>(&WorkloadEndpoint::public_keys);
+  dispatcher.add<Method::kKeyringGetConfig>(core_.loop,
+                                            [this](const auto&, const Call&, auto& reply) { return discovery(reply); });
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,152 @@
+#include "agent/server/keyring/workload_identity.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/model/update_kind.h"
+#include "agent/schema/job.pb.h"
+#include "agent/schema/tenancy.pb.h"
+#include "agent/server/core/namespace_rules.h"
+#include "agent/server/keyring/rsa_tokens.h"
+#include "agent/server/keyring/tokens.h"
+#include "init/base/ids.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr std::string_view kOwnAudience = "nomadproject.io";
+constexpr int64_t kNsPerTokenSecond = 1'000'000'000;
+
+using ClaimValues = std::map<std::string, std::string, std::less<>>;
+
+// Dispatched and periodic jobs act as their parent. Any job may claim one; only theirs are named after it.
+const std::string& acting_job_id(const schema::Job& job) {
+  return !job.parent_id().empty() && job.id().starts_with(job.parent_id() + "/") ? job.parent_id() : job.id();
+}
+
+// ${name} by `values`; what is not known stays.
+std::string fill_claim(std::string_view text, const ClaimValues& values) {
+  std::string out;
+  while (true) {
+    const size_t begin = text.find("${");
+    const size_t end = text.find('}', begin);
+    if (end == std::string_view::npos) return out.append(text);
+    const auto found = values.find(text.substr(begin + 2, end - begin - 2));
+    if (found == values.end()) out.append(text.substr(0, end + 1));
+    else out.append(text.substr(0, begin)).append(found->second);
+    text.remove_prefix(end + 1);
+  }
+}
+
+void add_claims_of_namespace(const state::Snapshot& snapshot, const state::AllocView& alloc, const schema::Job& job,
+                             const schema::WorkloadIdentity& identity, schema::WorkloadClaims& claims) {
+  const auto space = find_namespace(snapshot, alloc.ns());
+  if (!space) return;
+  ClaimValues values{{"job.region", job.region()},
+                     {"job.namespace", claims.namespace_()},
+                     {"job.id", claims.job_id()},
+                     {"job.node_pool", job.node_pool()},
+                     {"group.name", std::string(alloc.task_group())},
+                     {"alloc.id", claims.allocation_id()},
+                     {"task.name", claims.task()}};
+  if (const auto node = snapshot.node(alloc.node_id())) {
+    values["node.id"] = node->id().text();
+    values["node.datacenter"] = node->datacenter();
+    values["node.pool"] = node->pool();
+    values["node.class"] = node->node_class();
+  }
+  for (const auto& [key, value] : job.meta()) values["job.meta." + key] = value;
+  auto& extra = *claims.mutable_extra_claims();
+  for (const auto& [key, text] : space->optional_extra_claims()) {
+    if (std::ranges::contains(identity.extra_claims(), key)) extra[key] = fill_claim(text, values);
+  }
+  for (const auto& [key, text] : space->required_extra_claims()) extra[key] = fill_claim(text, values);
+}
+
+const schema::WorkloadIdentity* identity_in_job(const schema::Job& job, std::string_view group_name,
+                                                std::string_view task_name, std::string_view name) {
+  const schema::TaskGroup* group = model::find_group(job, group_name);
+  if (group == nullptr) return nullptr;
+  const auto task = std::ranges::find(group->tasks(), task_name, &schema::Task::name);
+  if (task == group->tasks().end()) return nullptr;
+  if (name == "default") return &task->identity();
+  const auto found = std::ranges::find(task->identities(), name, &schema::WorkloadIdentity::name);
+  return found == task->identities().end() ? nullptr : &*found;
+}
+
+bool job_hands_out_tokens(const schema::Job& job) {
+  const auto handed_out = [](const schema::WorkloadIdentity& identity) { return identity.env() || identity.file(); };
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const schema::Task& task : group.tasks()) {
+      if (handed_out(task.identity()) || std::ranges::any_of(task.identities(), handed_out)) return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+Result<std::string> sign_workload(Keyring& keyring, const state::Snapshot& snapshot, const state::AllocView& alloc,
+                                  std::string_view task, std::string_view name, const WorkloadSigning& signing) {
+  const schema::Job job = alloc.job().decode();
+  const schema::WorkloadIdentity* identity = identity_in_job(job, alloc.task_group(), task, name);
+  if (identity == nullptr) return Error(Code::kNotFound, std::format("task \"{}\" has no identity \"{}\"", task, name));
+  const std::optional<RootKey> key = keyring.active();
+  if (key && key->record.public_key().empty())
+    return Error(Code::kUnavailable, "the active root key has no public half yet: try again");
+  schema::WorkloadClaims claims;
+  if (name == "default") claims.add_aud(std::string(kOwnAudience));
+  else *claims.mutable_aud() = identity->audience();
+  claims.set_namespace_(std::string(alloc.ns()));
+  claims.set_job_id(acting_job_id(job));
+  claims.set_allocation_id(alloc.id().text());
+  claims.set_task(std::string(task));
+  claims.set_iss(std::string(signing.issuer));
+  claims.set_sub(
+      std::format("{}:{}:{}:{}:{}:{}", signing.region, alloc.ns(), claims.job_id(), alloc.task_group(), task, name));
+  const bool lasts = identity->ttl() > 0;
+  const int64_t issued = lasts ? signing.now.unix_ns : alloc.create_time();
+  claims.set_iat(issued / kNsPerTokenSecond);
+  claims.set_nbf(claims.iat());
+  if (lasts) claims.set_exp(claims.iat() + (identity->ttl() - 1) / kNsPerTokenSecond + 1);
+  claims.set_jti(std::format("{}:{}:{}:{}", claims.allocation_id(), task, name, issued));
+  add_claims_of_namespace(snapshot, alloc, job, *identity, claims);
+  return signing.rsa ? sign_rsa_token(keyring, claims) : sign_token(keyring, claims);
+}
+
+Result<endpoint::Workload> verify_workload(const state::Snapshot& snapshot, std::string_view token, WallTime now,
+                                           WallTime* expires) {
+  schema::WorkloadClaims claims;
+  STEPPE_TRY_VOID(is_rsa_token(token) ? verify_rsa_token(snapshot, token, claims)
+                                      : verify_token(snapshot, token, claims));
+  const auto id = AllocId::parse(claims.allocation_id());
+  if (!id.ok()) return Error(Code::kDenied, "the token is no workload identity");
+  if (claims.exp() != 0 && now.unix_ns / kNsPerTokenSecond >= claims.exp())
+    return Error(Code::kDenied, "the workload identity has expired");
+  // Whoever is shown a token that was made for it must not act here as the task.
+  if (!std::ranges::contains(claims.aud(), kOwnAudience))
+    return Error(Code::kDenied, "the workload identity is for another audience");
+  const auto alloc = snapshot.alloc(*id);
+  if (!alloc || alloc->client_terminal() || alloc->ns() != claims.namespace_())
+    return Error(Code::kDenied, "the allocation of the workload identity has ended");
+  if (expires != nullptr) *expires = {std::min(claims.exp(), INT64_MAX / kNsPerTokenSecond) * kNsPerTokenSecond};
+  return endpoint::Workload{.space = claims.namespace_(),
+                            .job_id = claims.job_id(),
+                            .group = std::string(alloc->task_group()),
+                            .task = claims.task(),
+                            .alloc_id = claims.allocation_id()};
+}
+
+bool workloads_signed_before(const state::Snapshot& snapshot, uint64_t index) {
+  std::set<const void*> seen;
+  bool found = false;
+  snapshot.each_alloc({}, state::Order::kForward, [&](const state::AllocView& alloc) {
+    if (alloc.client_terminal() || alloc.create_index() >= index) return true;
+    found = seen.insert(alloc.job().identity()).second && job_hands_out_tokens(alloc.job().decode());
+    return !found;
+  });
+  return found;
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,63 @@
+#include "agent/server/membership/founding.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/schema/cluster.pb.h"
+
+namespace steppe::server {
+
+FoundingStep next_step(const ServerInfo& own, int64_t expects, const std::vector<SeenServer>& seen) {
+  using Kind = FoundingStep::Kind;
+  for (size_t i = 0; i < seen.size(); ++i) {
+    if (seen[i].cluster_id.empty()) continue;
+    const ServerInfo* place = find_server(seen[i].known, own.id);
+    // One that joined and missed the answer asks again: it must not begin a log as the founders did.
+    const bool founder = place != nullptr && place->raft_id != 0 && place->raft_id < kFirstAssignedRaftId;
+    return {.kind = founder ? Kind::kTakePlace : Kind::kJoin, .at = i};
+  }
+  if (expects == 0)
+    return {.why = "no server that was asked is in a cluster, and this one may not found any (bootstrap_expect)"};
+  std::vector<ServerInfo> founders{own};
+  std::string differs;
+  for (const SeenServer& other : seen) {
+    if (find_server(founders, other.info.id) != nullptr) continue;
+    if (other.expects == expects) founders.push_back(other.info);
+    else
+      differs += std::format(" {} has bootstrap_expect = {}, this one {}: they must be equal.", other.info.name,
+                             other.expects, expects);
+  }
+  const auto wanted = static_cast<size_t>(expects);
+  if (founders.size() < wanted) {
+    return {.why = std::format("{} of {} servers are here (bootstrap_expect).{}", founders.size(), expects, differs)};
+  }
+  std::ranges::sort(founders, {}, &ServerInfo::id);
+  founders.resize(wanted);
+  if (founders.front().id != own.id) return {.why = std::format("{} founds the cluster", founders.front().name)};
+  for (size_t i = 0; i < founders.size(); ++i) founders[i].raft_id = i + 1;
+  return {.kind = Kind::kFound, .founders = std::move(founders)};
+}
+
+Result<ServerIdentity> identity_by(const schema::ServerJoinReply& reply, const std::string& own_id) {
+  if (reply.servers_size() > kMostServers)
+    return Error(Code::kInvalid, std::format("a cluster has at most {} servers", kMostServers));
+  ServerIdentity out{.id = own_id, .cluster_id = reply.cluster_id(), .raft_id = reply.raft_id()};
+  for (const schema::ServerRecord& server : reply.servers()) out.servers.push_back(server_info(server));
+  const ServerInfo* own = find_server(out.servers, own_id);
+  if (!out.enrolled() || out.raft_id == 0 || own == nullptr || own->raft_id != out.raft_id)
+    return Error(Code::kInvalid, "the cluster's answer gives this server no place");
+  return out;
+}
+
+bool Promise::give(const std::string& cluster_id, MonoTime now) {
+  if (now < until_ && cluster_id_ != cluster_id) return false;
+  cluster_id_ = cluster_id;
+  until_ = now + kLasts;
+  return true;
+}
+
+void Promise::take_back(const std::string& cluster_id) {
+  if (cluster_id_ == cluster_id) until_ = {};
+}
+
+}  // namespace steppe::server

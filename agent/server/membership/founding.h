@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "agent/server/core/servers.h"
+#include "init/base/clock.h"
+
+namespace steppe::schema {
+class ServerJoinReply;
+}
+
+// How servers that are in no cluster yet come into one. Pure: what was seen goes in, what to do comes out.
+//
+//   seen                                             to do
+//   a server of a cluster                            join it; a founder that missed its founding takes its place there
+//   enough others (bootstrap_expect) without one     the lowest ids found a cluster; the lowest of them leads that
+//   fewer                                            wait, and look again
+//
+// Every server sees the same when all see each other, so one of them leads. When not all do, two may try at once: a server
+// promises itself to one founding at a time (Promise), and a founding needs the promise of all its founders before any of
+// them commits itself to it on disk.
+namespace steppe::server {
+
+struct SeenServer {
+  ServerInfo info;
+  std::string cluster_id;  // empty: in none
+  int64_t expects = 0;  // bootstrap_expect
+  std::vector<ServerInfo> known = {};  // with Raft ids, when it is in a cluster
+};
+
+struct FoundingStep {
+  enum class Kind : uint8_t { kWait, kJoin, kFound, kTakePlace } kind = Kind::kWait;
+  size_t at = 0;  // kJoin, kTakePlace: which of the seen
+  std::vector<ServerInfo> founders;  // kFound: with their Raft ids, this server first
+  std::string why;  // kWait: for people
+};
+
+FoundingStep next_step(const ServerInfo& own, int64_t expects, const std::vector<SeenServer>& seen);
+
+// Who a server is by the answer to its wish to join. kInvalid for one that no leader gives.
+inline constexpr int kMostServers = 64;
+Result<ServerIdentity> identity_by(const schema::ServerJoinReply& reply, const std::string& own_id);
+
+// To whom this server has promised itself, for a moment.
+class Promise {
+ public:
+  static constexpr Duration kLasts = std::chrono::seconds(10);
+  // False while another founding holds it.
+  bool give(const std::string& cluster_id, MonoTime now);
+  bool holds(const std::string& cluster_id, MonoTime now) const { return cluster_id_ == cluster_id && now < until_; }
+  void take_back(const std::string& cluster_id);
+
+ private:
+  std::string cluster_id_;
+  MonoTime until_{};
+};
+
+}  // namespace steppe::server

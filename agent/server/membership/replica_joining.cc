@@ -1,0 +1,399 @@
+// How a server that is in no cluster comes into one: founding.h has the rules.
+#include <algorithm>
+#include <format>
+
+#include "agent/schema/cluster.pb.h"
+#include "agent/server/core/core.h"
+#include "agent/server/membership/federation.h"
+#include "agent/server/membership/replica.h"
+
+namespace steppe::server {
+
+using endpoint::Method;
+using endpoint::Outcome;
+
+namespace {
+
+constexpr Duration kAnswer = std::chrono::seconds(5);
+
+// One call on a connection of its own, which is closed behind it. kNotFound: that server is of another region.
+template <Method M>
+io::Task<Outcome<std::unique_ptr<typename endpoint::Messages<M>::Reply>>> ask(
+    io::Loop& loop, connections::Pool& conn_pool, connections::ServerAddress address,
+    const typename endpoint::Messages<M>::Request& request, std::stop_token stop) {
+  const io::Deadline soon = io::Deadline::in(loop, kAnswer, std::move(stop));
+  STEPPE_CO_TRY(const connections::ConnectionPtr connection, co_await conn_pool.dial(std::move(address), soon));
+  if (connection->peer.role == endpoint::CertificateRole::kOtherRegion) {
+    connection->session->close();
+    co_return Error(Code::kNotFound, std::format("it is of region \"{}\", this server of region \"{}\"",
+                                                 connection->peer.card.region, conn_pool.card().region));
+  }
+  auto reply = co_await connection->caller->call<M>(request, {.home = &loop, .deadline = soon});
+  connection->session->close();
+  co_return reply;
+}
+
+}  // namespace
+
+// One name may stand for all servers: each of its addresses is one to ask.
+io::Task<std::vector<connections::ServerAddress>> Replica::places() {
+  std::vector<connections::ServerAddress> out;
+  for (const connections::ServerAddress& other : std::vector(joining_.others)) {
+    auto found = co_await connections::look_up(parts_.loop, other, scope_.token(), parts_.logger);
+    if (!found.ok()) {
+      parts_.logger.debug("no server is found there", {{"address", other.text()}, {"error", found.error()}});
+      continue;
+    }
+    for (const io::Address& one : *found) {
+      connections::ServerAddress address{.host = one.ip, .port = one.port};
+      if (!std::ranges::contains(out, address)) out.push_back(std::move(address));
+    }
+  }
+  co_return out;
+}
+
+io::Task<std::vector<SeenServer>> Replica::look_around() {
+  std::vector<SeenServer> seen;
+  std::vector<connections::ServerAddress> asked = co_await places();
+  refused_.clear();
+  schema::ServerLookRequest request;
+  fill_record(own_, *request.mutable_asker());
+  // Grows while it is walked: a server names those that it knows.
+  for (size_t at = 0; at < asked.size() && !scope_.token().stop_requested(); ++at) {
+    auto reply = co_await ask<Method::kServerLook>(parts_.loop, parts_.conn_pool, asked[at], request, scope_.token());
+    if (!reply.ok()) {
+      const bool ourselves = reply.error().code() == Code::kExists;
+      named_ = named_ || ourselves;
+      if (reply.error().code() == Code::kDenied || reply.error().code() == Code::kNotFound)
+        refused_ = reply.error().message();
+      if (!ourselves)
+        parts_.logger.debug("a server does not answer", {{"address", asked[at].text()}, {"error", reply.error()}});
+      continue;
+    }
+    SeenServer one{
+        .info = server_info((*reply)->self()), .cluster_id = (*reply)->cluster_id(), .expects = (*reply)->expects()};
+    for (const schema::ServerRecord& record : (*reply)->known()) one.known.push_back(server_info(record));
+    for (const ServerInfo& other : one.known) {
+      auto address = connections::ServerAddress::parse(other.rpc_address, 4647);
+      const bool fresh = other.id != own_.id && address.ok() && !std::ranges::contains(asked, *address);
+      if (fresh && asked.size() < 64) asked.push_back(*std::move(address));
+    }
+    const bool known = std::ranges::any_of(seen, [&](const SeenServer& other) { return other.info.id == one.info.id; });
+    if (!known) seen.push_back(std::move(one));
+  }
+  co_return seen;
+}
+
+io::Task<void> Replica::look_for_cluster() {
+  std::string said;
+  while (!scope_.token().stop_requested() && !identity_.enrolled()) {
+    if (co_await still_not_needed()) {
+      (void)co_await enrolled_.wait(io::Deadline::in(parts_.loop, joining_.not_needed, scope_.token()));
+      continue;
+    }
+    if (identity_.enrolled()) break;
+    const std::vector<SeenServer> seen = co_await look_around();
+    if (identity_.enrolled() || scope_.token().stop_requested()) break;  // a founder asked us meanwhile
+    const bool may_found = !joining_.as_needed || named_;
+    const FoundingStep step = next_step(own_, may_found ? joining_.expects : 0, seen);
+    // Those that ask us hear of all that we know.
+    server_->core().servers = {own_};
+    for (const SeenServer& one : seen) server_->core().servers.push_back(one.info);
+    Result<> done = co_await take(step, seen);
+    std::string why = done.ok() ? step.why : done.error().message();
+    if (!refused_.empty()) why += std::format(" One does not talk to this server: {}", refused_);
+    if (why != said && !identity_.enrolled()) parts_.logger.info("not in a cluster yet", {{"why", why}});
+    said = why;
+    if (identity_.enrolled()) break;
+    const auto jitter =
+        Duration(static_cast<int64_t>(parts_.rng.below(static_cast<uint64_t>(joining_.pause.count()) / 2 + 1)));
+    const Duration pause = enough_ ? joining_.not_needed : joining_.pause / 2;
+    (void)co_await enrolled_.wait(io::Deadline::in(parts_.loop, pause + jitter, scope_.token()));
+  }
+  if (scope_.token().stop_requested()) co_return;
+  Result<> begun = co_await begin();
+  if (!begun.ok()) fail(begun.error());
+}
+
+io::Task<Result<>> Replica::take(const FoundingStep& step, const std::vector<SeenServer>& seen) {
+  switch (step.kind) {
+    case FoundingStep::Kind::kWait: co_return Result<>();
+    case FoundingStep::Kind::kFound: co_return co_await found(step.founders);
+    case FoundingStep::Kind::kJoin: co_return co_await join(seen[step.at]);
+    case FoundingStep::Kind::kTakePlace: break;
+  }
+  // Its founding reached the others and not us. We have never voted, so we begin where they began.
+  const SeenServer& through = seen[step.at];
+  ServerIdentity identity{.id = own_.id,
+                          .cluster_id = through.cluster_id,
+                          .raft_id = find_server(through.known, own_.id)->raft_id,
+                          .servers = {},
+                          .founder = true};
+  for (const ServerInfo& server : through.known) {
+    if (server.raft_id < kFirstAssignedRaftId) identity.servers.push_back(server);
+  }
+  co_return co_await enrol(std::move(identity));
+}
+
+// On disk first: from then on this server belongs to that cluster and to no other.
+io::Task<Result<>> Replica::enrol(ServerIdentity identity) {
+  STEPPE_CO_TRY_VOID(co_await write_identity(parts_.directory, identity));
+  identity_ = std::move(identity);
+  own_.raft_id = identity_.raft_id;
+  server_->core().servers = identity_.servers;
+  parts_.logger.info(
+      "in a cluster",
+      {{"cluster", identity_.cluster_id}, {"servers", identity_.servers.size()}, {"raft_id", identity_.raft_id}});
+  enrolled_.set();
+  co_return Result<>();
+}
+
+io::Task<Result<>> Replica::ask_founders(const std::vector<ServerInfo>& founders, const std::string& cluster_id,
+                                         bool commit) {
+  schema::ServerFoundRequest request;
+  request.set_cluster_id(cluster_id);
+  request.set_commit(commit);
+  for (const ServerInfo& founder : founders) fill_record(founder, *request.add_founders());
+  Result<> all;
+  for (const ServerInfo& founder : founders) {
+    if (founder.id == own_.id) continue;
+    STEPPE_CO_TRY(connections::ServerAddress address, connections::ServerAddress::parse(founder.rpc_address, 4647));
+    auto reply =
+        co_await ask<Method::kServerFound>(parts_.loop, parts_.conn_pool, std::move(address), request, scope_.token());
+    if (reply.ok() && (*reply)->agrees()) continue;
+    const std::string why = reply.ok() ? (*reply)->reason() : reply.error().message();
+    all = Error(Code::kUnavailable, std::format("{} does not found a cluster with us now: {}", founder.name, why));
+    if (!commit) co_return all;
+  }
+  co_return all;
+}
+
+io::Task<Result<>> Replica::found(std::vector<ServerInfo> founders) {
+  const std::string cluster_id = Uuid::random(parts_.rng).text();
+  if (!promise_.give(cluster_id, parts_.loop.now()))
+    co_return Error(Code::kUnavailable, "another server founds a cluster with this one");
+  Result<> agreed = co_await ask_founders(founders, cluster_id, false);
+  if (!agreed.ok() || !promise_.holds(cluster_id, parts_.loop.now())) {
+    promise_.take_back(cluster_id);
+    if (agreed.ok()) agreed = Error(Code::kTimeout, "the founders took too long to agree");
+    co_return agreed;
+  }
+  STEPPE_CO_TRY_VOID(co_await enrol({.id = own_.id,
+                                     .cluster_id = cluster_id,
+                                     .raft_id = find_server(founders, own_.id)->raft_id,
+                                     .servers = founders,
+                                     .founder = true}));
+  // Whoever does not hear it now sees it when it looks around.
+  Result<> told = co_await ask_founders(founders, cluster_id, true);
+  if (!told.ok()) parts_.logger.info("a founder was not told yet", {{"error", told.error()}});
+  co_return Result<>();
+}
+
+io::Task<Result<>> Replica::join(const SeenServer& through) {
+  STEPPE_CO_TRY(connections::ServerAddress address, connections::ServerAddress::parse(through.info.rpc_address, 4647));
+  schema::ServerJoinRequest request;
+  fill_record(own_, *request.mutable_server());
+  auto reply =
+      co_await ask<Method::kServerJoin>(parts_.loop, parts_.conn_pool, std::move(address), request, scope_.token());
+  if (!reply.ok())
+    co_return Error(reply.error()).wrap(std::format("{} does not take this server in", through.info.name));
+  co_return co_await take_seat(**reply);
+}
+
+io::Task<Result<>> Replica::take_seat(const schema::ServerJoinReply& reply) {
+  enough_ = reply.enough();
+  if (enough_)
+    co_return Error(Code::kExists,
+                    std::format("the cluster has {} servers and needs no other: this machine is a client of theirs",
+                                reply.servers_size()));
+  STEPPE_CO_TRY(ServerIdentity identity, identity_by(reply, own_.id));
+  co_return co_await enrol(std::move(identity));
+}
+
+// Over the connection that it has as a client: thousands of machines ask this each minute.
+io::Task<bool> Replica::still_not_needed() {
+  const std::vector<connections::ConnectionPtr> held = parts_.conn_pool.servers();
+  if (!std::exchange(enough_, false) || held.empty()) co_return false;
+  schema::ServerJoinRequest request;
+  fill_record(own_, *request.mutable_server());
+  const io::Deadline soon = io::Deadline::in(parts_.loop, kAnswer, scope_.token());
+  auto reply =
+      co_await held.front()->caller->call<Method::kServerJoin>(request, {.home = &parts_.loop, .deadline = soon});
+  if (reply.ok() && !identity_.enrolled()) (void)co_await take_seat(**reply);  // looking around says what is wrong
+  co_return enough_;
+}
+
+// The others say nothing to who was removed: it asks them. Its log goes only after Raft's members are without it: until
+// then its vote counts, and without its log nobody might ever lead again. One answer is enough from whoever is at least as
+// far in the log as this server, and has seen it join.
+io::Task<bool> Replica::was_removed() {
+  const std::vector<ServerInfo> rows = stored_servers(snapshot());
+  const bool listed = rows.empty() || find_server(rows, own_.id) != nullptr;
+  // Who has no vote yet begins no election either, and believes for ever in the leader that it heard last.
+  const bool votes = std::ranges::contains(node_->members().voters, identity_.raft_id);
+  if (established_ || (listed && votes && leader() != nullptr)) co_return false;
+  // In the log's indexes; founders: at once.
+  const uint64_t before = kFirstAssignedRaftId + snapshot().log_offset();
+  const uint64_t joined = identity_.raft_id <= before ? 1 : identity_.raft_id - before;
+  schema::ServerLookRequest request;
+  fill_record(own_, *request.mutable_asker());
+  for (const connections::ConnectionPtr& other : parts_.conn_pool.servers()) {
+    const io::Deadline soon = io::Deadline::in(parts_.loop, kAnswer, scope_.token());
+    auto reply = co_await other->caller->call<Method::kServerLook>(request, {.home = &parts_.loop, .deadline = soon});
+    if (!reply.ok() || (*reply)->cluster_id() != identity_.cluster_id) continue;
+    const schema::ServerLookReply& there = **reply;
+    const bool is_known =
+        std::ranges::any_of(there.known(), [this](const schema::ServerRecord& known) { return known.id() == own_.id; });
+    const bool is_member = std::ranges::contains(there.members(), identity_.raft_id);
+    const bool knows_more = there.applied_index() >= std::max(joined, node_->metrics().applied);
+    if (knows_more && !is_known && !is_member) co_return true;
+  }
+  co_return false;
+}
+
+io::Task<Result<>> Replica::start_anew() {
+  ServerIdentity fresh{.id = Uuid::random(parts_.rng).text()};
+  for (const ServerInfo& server : servers()) {
+    if (server.id != own_.id) fresh.servers.push_back(server);
+  }
+  co_await node_->stop();
+  // From here on the next start goes on with it, wherever this one is cut off.
+  fresh.drops_log = left_ = true;
+  STEPPE_CO_TRY_VOID(co_await keep(std::move(fresh)));
+  co_return co_await drop_log();
+}
+
+io::Task<Result<>> Replica::drop_log() {
+  STEPPE_CO_TRY(const std::vector<io::Directory::Entry> files, co_await parts_.raft_directory.list());
+  for (const io::Directory::Entry& file : files) STEPPE_CO_TRY_VOID(co_await parts_.raft_directory.remove(file.name));
+  co_return co_await parts_.raft_directory.sync();
+}
+
+// A machine that ran alone and is told to join others gives its own cluster up, unless somebody works with that.
+io::Task<bool> Replica::gives_up_alone() {
+  if (servers().size() != 1 || joining_.others.empty() || !joining_.as_needed || !established_) co_return false;
+  const std::vector<SeenServer> seen = co_await look_around();
+  const std::vector<std::string> replaced = replaced_clusters();  // whose servers join this one
+  const auto other = std::ranges::find_if(seen, [&](const SeenServer& one) {
+    return !one.cluster_id.empty() && one.cluster_id != identity_.cluster_id &&
+           !std::ranges::contains(replaced, one.cluster_id);
+  });
+  if (other == seen.end()) co_return false;
+  // Of two that are alone and told to join each other, one has to stay.
+  if (other->known.size() <= 1 && other->cluster_id > identity_.cluster_id) co_return false;
+  if (const size_t jobs = snapshot().job_count(); jobs != 0 && !joining_.discard_alone) {
+    parts_.logger.warn(
+        "this machine is told to join others, and has jobs of its own: it stays alone until they are stopped and "
+        "purged, or its join block says discard = true",
+        {{"jobs", jobs}, {"others", other->cluster_id}});
+    (void)co_await io::sleep_for(parts_.loop, std::chrono::minutes(1), scope_.token());
+    co_return false;
+  }
+  const Result<std::string> kept = co_await put_state_aside();
+  if (!kept.ok()) {
+    parts_.logger.warn("this machine stays alone, as its state cannot be put aside", {{"error", kept.error()}});
+    (void)co_await io::sleep_for(parts_.loop, std::chrono::minutes(1), scope_.token());
+    co_return false;
+  }
+  parts_.logger.warn("what this machine had alone is kept as a snapshot in the server's directory", {{"file", *kept}});
+  for (const ServerInfo& server : other->known) server_->core().servers.push_back(server);
+  co_return true;
+}
+
+io::Task<void> Replica::watch_membership() {
+  int signs = 0, without_leader = 0;
+  while (!scope_.token().stop_requested()) {
+    (void)co_await io::sleep_for(parts_.loop, std::chrono::seconds(2), scope_.token());
+    if (scope_.token().stop_requested() || leaving_) co_return;
+    if (co_await yields()) co_return;
+    without_leader = leader() == nullptr ? without_leader + 1 : 0;
+    if (without_leader % 15 == 3) elsewhere_ = co_await places();
+    if (without_leader % 15 == 3 || !met_.empty()) learn_servers();
+    const bool joins = co_await gives_up_alone();
+    const bool removed = !joins && co_await was_removed();
+    signs = removed ? signs + 1 : 0;
+    if ((signs < 2 && !joins) || leaving_) continue;
+    const std::string_view why =
+        joins ? "this machine ran alone, and is told to join others: it does when it starts again"
+              : "this server was removed from its cluster: its log is dropped, and when it starts again it joins as a "
+                "new one";
+    Result<> anew = co_await start_anew();
+    fail(anew.ok() ? Error(Code::kDenied, std::string(why)) : anew.error());
+    co_return;
+  }
+}
+
+io::Task<Replica::Joined> Replica::join_others(std::vector<connections::ServerAddress> others) {
+  Joined out;
+  schema::ServerLookRequest request;
+  fill_record(own_, *request.mutable_asker());
+  for (const connections::ServerAddress& address : others) {
+    auto reply = co_await ask<Method::kServerLook>(parts_.loop, parts_.conn_pool, address, request, scope_.token());
+    std::string wrong;
+    if (!reply.ok() && reply.error().code() == Code::kNotFound && identity_.enrolled()) {
+      const Outcome<> federated = co_await federation_->join(address);
+      if (!federated.ok()) wrong = federated.error().message();
+    } else if (!reply.ok()) wrong = reply.error().message();
+    else if (identity_.enrolled() && (*reply)->cluster_id() != identity_.cluster_id)
+      wrong = (*reply)->cluster_id().empty()
+                  ? "it is in no cluster yet: have it join this one"
+                  : std::format("it is in another cluster ({}), as this server is ({}): clusters are not merged",
+                                (*reply)->cluster_id(), identity_.cluster_id);
+    if (wrong.empty()) {
+      ++out.count;
+      if (!identity_.enrolled() && !std::ranges::contains(joining_.others, address)) joining_.others.push_back(address);
+    } else {
+      out.error += std::format("{}{}: {}", out.error.empty() ? "" : "; ", address.text(), wrong);
+    }
+  }
+  if (out.count == 0 || identity_.enrolled()) co_return out;
+  (void)co_await enrolled_.wait(io::Deadline::in(parts_.loop, std::chrono::seconds(15), scope_.token()));
+  co_return out;
+}
+
+io::Task<Outcome<>> Replica::answer_look(const schema::ServerLookRequest&, const Call&,
+                                         schema::ServerLookReply& reply) {
+  fill_record(own_, *reply.mutable_self());
+  reply.set_cluster_id(identity_.cluster_id);
+  if (!identity_.enrolled()) reply.set_expects(static_cast<uint32_t>(joining_.expects));
+  for (const ServerInfo& server : servers()) fill_record(server, *reply.add_known());
+  for (std::string& cluster : replaced_clusters()) reply.add_replaces(std::move(cluster));
+  if (node_ == nullptr) co_return Outcome<>();
+  reply.set_applied_index(node_->metrics().applied);
+  const raft::ConfState members = node_->members();
+  for (const auto* list : {&members.voters, &members.voters_outgoing, &members.learners, &members.learners_next})
+    for (const raft::PeerId id : *list) reply.add_members(id);
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Replica::answer_found(const schema::ServerFoundRequest& request, const Call&,
+                                          schema::ServerFoundReply& reply) {
+  const auto refuse = [&reply](std::string why) { reply.set_reason(std::move(why)); };
+  std::vector<ServerInfo> founders;
+  for (const schema::ServerRecord& record : request.founders()) founders.push_back(server_info(record));
+  const ServerInfo* place = find_server(founders, own_.id);
+  if (place == nullptr || place->raft_id == 0 || request.cluster_id().empty()) {
+    refuse("this server is none of the founders");
+  } else if (identity_.enrolled()) {
+    reply.set_agrees(identity_.cluster_id == request.cluster_id());
+    if (!reply.agrees()) refuse(std::format("it is in cluster {}", identity_.cluster_id));
+  } else if (static_cast<int64_t>(founders.size()) != joining_.expects) {
+    refuse(std::format("its bootstrap_expect is {}, not {}", joining_.expects, founders.size()));
+  } else if (!promise_.give(request.cluster_id(), parts_.loop.now())) {
+    refuse("another server founds a cluster with it");
+  } else if (request.commit()) {
+    const raft::PeerId raft_id = place->raft_id;
+    ServerIdentity identity{.id = own_.id,
+                            .cluster_id = request.cluster_id(),
+                            .raft_id = raft_id,
+                            .servers = std::move(founders),
+                            .founder = true};
+    STEPPE_CO_TRY_VOID(co_await enrol(std::move(identity)));
+    reply.set_agrees(true);
+  } else {
+    reply.set_agrees(true);
+  }
+  co_return Outcome<>();
+}
+
+}  // namespace steppe::server

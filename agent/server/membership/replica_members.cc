@@ -1,0 +1,316 @@
+// The members of the cluster: rows of the state, which the leader brings into Raft's configuration one by one.
+#include <algorithm>
+#include <format>
+
+#include "agent/schema/cluster.pb.h"
+#include "agent/schema/log.pb.h"
+#include "agent/server/core/core.h"
+#include "agent/server/core/led.h"
+#include "agent/server/keyring/key_keeper.h"
+#include "agent/server/membership/raft_endpoint.h"
+#include "agent/server/membership/replica.h"
+#include "agent/server/membership/server_selection.h"
+
+namespace steppe::server {
+
+using endpoint::Method;
+using endpoint::Outcome;
+
+namespace {
+
+constexpr Duration kLook = std::chrono::milliseconds(500);
+constexpr Duration kGone = std::chrono::minutes(10);
+constexpr Duration kAnnounce = std::chrono::seconds(2);
+// A learner that is this close to the end of the log votes: the rest comes with the next messages.
+constexpr uint64_t kCaughtUp = 256;
+
+void put_server(schema::LogItems& command, const ServerInfo& server) {
+  schema::ServerRecord record;
+  fill_record(server, record);
+  if (server.raft_id >= kFirstAssignedRaftId) record.clear_raft_id();  // the row's index says it
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(state::kServerItems));
+  write.set_id(server.id);
+  write.set_value(record.SerializeAsString());
+}
+
+}  // namespace
+
+// Nothing that an older program cannot read is written before each server has a newer one.
+io::Task<Outcome<>> Replica::raise_version() {
+  Core& core = server_->core();
+  if (core.store.snapshot().cluster_version() >= state::newest_cluster_version()) co_return Outcome<>();
+  for (const ServerInfo& server : servers()) {
+    if (server.newest_cluster_version >= state::newest_cluster_version()) continue;
+    co_return endpoint::rpc_error(std::format("{} runs a program that is too old for cluster version {}", server.name,
+                                              state::newest_cluster_version()));
+  }
+  schema::LogClusterVersion command;
+  command.set_version(state::newest_cluster_version());
+  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_CLUSTER_VERSION, command));
+  parts_.logger.info("the cluster version was raised: older programs cannot read this server's data any more",
+                     {{"version", state::newest_cluster_version()}});
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Replica::finalize() {
+  for (const ServerInfo& server : servers()) {
+    if (server.newest_cluster_version <= state::newest_cluster_version()) continue;
+    co_return endpoint::rpc_error(
+        std::format("{} runs a newer program than {}, which leads: upgrade that one as well", server.name, own_.name));
+  }
+  STEPPE_CO_TRY_VOID(co_await write_founders());
+  co_return co_await raise_version();
+}
+
+// The first rows: the cluster and those that founded it.
+io::Task<Outcome<>> Replica::write_founders() {
+  Core& core = server_->core();
+  if (core.store.snapshot().item(state::kClusterItems, "cluster")) co_return Outcome<>();
+  STEPPE_CO_TRY_VOID(co_await raise_version());
+  schema::LogItems command;
+  schema::ClusterRecord cluster;
+  cluster.set_id(identity_.cluster_id);
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(state::kClusterItems));
+  write.set_id("cluster");
+  write.set_value(cluster.SerializeAsString());
+  write.set_expected_index(0);
+  for (const ServerInfo& founder : identity_.servers) put_server(command, founder);
+  command.set_unix_ns(parts_.loop.wall().unix_ns);
+  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+  co_return Outcome<>();
+}
+
+io::Task<void> Replica::tend_members(std::stop_token stop) {
+  co_await forget_slices();
+  while (!stop.stop_requested()) {
+    const bool may_go_back = identity_.older && !snapshot().item(state::kClusterItems, "cluster");
+    Outcome<> written;
+    if (!may_go_back) written = co_await write_founders();
+    if (!written.ok()) {
+      parts_.logger.warn("the servers are not written down yet", {{"error", written.error()}});
+    } else if (!may_go_back && !stop.stop_requested()) {
+      co_await forget_the_gone();
+      co_await dismiss_one_too_many();
+      co_await change_one_member();
+      (void)co_await keys_->tend();
+    }
+    (void)co_await io::sleep_for(parts_.loop, kLook, stop);
+  }
+}
+
+// A server that is gone counts against the quorum. It goes where that lets the cluster stand more failures, and where a
+// machine waits for its place; else it is expected back.
+io::Task<void> Replica::forget_the_gone() {
+  const MonoTime now = parts_.loop.now();
+  const std::vector<ServerInfo> rows = stored_servers(snapshot());
+  std::vector<ServerInfo> gone;
+  for (const ServerInfo& server : rows) {
+    if (reaches(server)) {
+      unreached_.erase(server.id);
+    } else if (now - unreached_.try_emplace(server.id, now).first->second >= kGone) {
+      gone.push_back(server);
+    }
+  }
+  const size_t here = rows.size() - gone.size();
+  const auto quorum = [](size_t servers) { return servers / 2 + 1; };
+  if (gone.empty() || here < quorum(rows.size()) || !autopilot_config(snapshot()).cleanup_dead_servers()) co_return;
+  const bool helps = quorum(here) < quorum(rows.size());
+  const bool replaced = waiting_ && now - *waiting_ < std::chrono::minutes(3) && gone.front().as_needed;
+  if (!helps && !replaced) co_return;
+  Outcome<> removed = co_await strike_out(gone.front());
+  if (!removed.ok())
+    parts_.logger.warn("a server that is gone is not removed",
+                       {{"server", gone.front().name}, {"error", removed.error()}});
+}
+
+bool Replica::all_vote(const std::vector<ServerInfo>& rows) const {
+  const raft::ConfState now = members();
+  return now.voters.size() == rows.size() && std::ranges::all_of(rows, [&](const ServerInfo& server) {
+           return reaches(server) && std::ranges::contains(now.voters, server.raft_id);
+         });
+}
+
+io::Task<void> Replica::dismiss_one_too_many() {
+  const ServerInfo* spare = one_too_many(servers(), joining_.target, own_.id);
+  if (spare == nullptr || servers() != stored_servers(snapshot()) || !all_vote(servers())) co_return;
+  const Outcome<> removed = co_await strike_out(*spare);
+  if (!removed.ok()) parts_.logger.warn("a server that is not needed stays one", {{"error", removed.error()}});
+}
+
+// Who was removed may be elected before Raft's members are without it. Only another leader can take it out.
+void Replica::leave_to_another(const std::vector<ServerInfo>& rows) {
+  const raft::ConfState members = node_->members();
+  const raft::NodeMetrics metrics = node_->metrics();
+  const raft::PeerProgress* next = nullptr;
+  for (const raft::PeerProgress& peer : metrics.peers) {
+    const bool fits = peer.recently_active && std::ranges::contains(members.voters, peer.peer) &&
+                      find_raft_member(rows, peer.peer) != nullptr;
+    if (fits && (next == nullptr || peer.match > next->match)) next = &peer;
+  }
+  if (next != nullptr) (void)node_->transfer_leader(next->peer);
+}
+
+// Raft's configuration follows the rows: a new server learns first, and votes once it has caught up.
+io::Task<void> Replica::change_one_member() {
+  const std::vector<ServerInfo> rows = stored_servers(snapshot());
+  const raft::ConfState members = node_->members();
+  if (rows.empty() || !members.voters_outgoing.empty()) co_return;
+  if (find_server(rows, own_.id) == nullptr) {
+    leave_to_another(rows);
+    co_return;
+  }
+  const auto is_in = [](const std::vector<raft::PeerId>& list, raft::PeerId id) {
+    return std::ranges::contains(list, id);
+  };
+  raft::ConfChange change;
+  std::string what;
+  for (const ServerInfo& server : rows) {
+    if (is_in(members.voters, server.raft_id) || is_in(members.learners, server.raft_id)) continue;
+    change.changes = {{raft::ChangeType::kAddLearner, server.raft_id}};
+    what = std::format("{} learns", server.name);
+  }
+  const raft::NodeMetrics metrics = node_->metrics();
+  for (const raft::PeerProgress& peer : metrics.peers) {
+    if (!change.changes.empty() || !is_in(members.learners, peer.peer)) continue;
+    if (!peer.recently_active || peer.match + kCaughtUp < metrics.engine.commit) continue;
+    change.changes = {{raft::ChangeType::kAddVoter, peer.peer}};
+    what =
+        std::format("{} votes", find_raft_member(rows, peer.peer) == nullptr ? "a server"
+                                                                             : find_raft_member(rows, peer.peer)->name);
+  }
+  for (const auto* list : {&members.voters, &members.learners}) {
+    for (const raft::PeerId id : *list) {
+      if (!change.changes.empty() || find_raft_member(rows, id) != nullptr) continue;
+      change.changes = {{raft::ChangeType::kRemove, id}};
+      what = std::format("raft member {} is removed", id);
+    }
+  }
+  if (change.changes.empty()) co_return;
+  Result<raft::Index> done =
+      co_await node_->change_members(std::move(change), io::Deadline::in(parts_.loop, std::chrono::seconds(10)));
+  if (done.ok()) parts_.logger.info("the servers change", {{"what", what}});
+  else parts_.logger.warn("the servers do not change", {{"what", what}, {"error", done.error()}});
+}
+
+io::Task<Outcome<>> Replica::answer_join(const schema::ServerJoinRequest& request, const Call& call,
+                                         schema::ServerJoinReply& reply) {
+  Core& core = server_->core();
+  if (!core.leader) STEPPE_CO_TRY_VOID(co_await wait_to_lead(core, call.deadline()));
+  ServerInfo server = server_info(request.server());
+  if (!Uuid::parse(server.id).ok() || server.rpc_address.empty())
+    co_return endpoint::bad_request("a server needs an id and an address");
+  if (server.region != own_.region)
+    co_return endpoint::rpc_error(
+        std::format("it is of region \"{}\", this cluster of \"{}\"", server.region, own_.region));
+  if (server.newest_cluster_version < core.store.snapshot().cluster_version()) {
+    co_return endpoint::rpc_error(
+        std::format("its program {} is too old for this cluster: start a newer one", server.version));
+  }
+  STEPPE_CO_TRY_VOID(co_await write_founders());
+  const std::vector<ServerInfo> before = stored_servers(snapshot());
+  const ServerInfo* known = find_server(before, server.id);
+  const bool needed =
+      before.size() < joining_.target || (all_vote(before) && needs_as_server(before, joining_.target, server));
+  if (known == nullptr && server.as_needed && !needed) {
+    waiting_ = parts_.loop.now();
+    reply.set_enough(true);
+    for (const ServerInfo& one : before) fill_record(one, *reply.add_servers());
+    co_return Outcome<>();
+  }
+  if (known == nullptr && std::ssize(before) >= kMostServers)
+    co_return endpoint::rpc_error(
+        std::format("a cluster has at most {} servers: make this one a client", kMostServers));
+  if (known != nullptr) server.raft_id = known->raft_id;
+  else server.raft_id = 0;
+  if (known == nullptr || *known != server) {
+    schema::LogItems command;
+    put_server(command, server);
+    command.set_unix_ns(parts_.loop.wall().unix_ns);
+    STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+    parts_.logger.info(known == nullptr ? "a server joins" : "a server has changed",
+                       {{"server", server.name}, {"address", server.rpc_address}});
+  }
+  const std::vector<ServerInfo> now = stored_servers(snapshot());
+  const ServerInfo* joined = find_server(now, server.id);
+  if (joined == nullptr) co_return endpoint::rpc_error("it was removed at once");
+  reply.set_cluster_id(identity_.cluster_id);
+  reply.set_raft_id(joined->raft_id);
+  for (const ServerInfo& one : now) fill_record(one, *reply.add_servers());
+  co_return Outcome<>();
+}
+
+// The others know this server by its row: a new address, name or program is told to the leader.
+io::Task<void> Replica::announce() {
+  while (!scope_.token().stop_requested()) {
+    (void)co_await io::sleep_for(parts_.loop, kAnnounce, scope_.token());
+    const std::vector<ServerInfo> rows = stored_servers(snapshot());
+    const ServerInfo* row = find_server(rows, own_.id);
+    const ServerInfo* leader = this->leader();
+    if (row == nullptr || *row == own_ || leader == nullptr) continue;
+    schema::ServerJoinRequest request;
+    fill_record(own_, *request.mutable_server());
+    const io::Deadline soon = io::Deadline::in(parts_.loop, std::chrono::seconds(10), scope_.token());
+    if (leader->id == own_.id) {
+      schema::LogItems command;
+      put_server(command, own_);
+      (void)co_await server_->core().commands.request(schema::LOG_ITEMS, command);
+    } else if (const connections::ConnectionPtr there = parts_.conn_pool.server(leader->id); there != nullptr) {
+      (void)co_await there->caller->call<Method::kServerJoin>(request, {.home = &parts_.loop, .deadline = soon});
+    }
+  }
+}
+
+raft::ConfState Replica::members() const { return node_ == nullptr ? raft::ConfState() : node_->members(); }
+
+bool Replica::reaches(const ServerInfo& server) const { return server_->core().reaches(server); }
+
+io::Task<Outcome<>> Replica::request(uint32_t log_type, const google::protobuf::Message& command) {
+  STEPPE_CO_TRY_VOID(co_await server_->core().commands.request(log_type, command));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Replica::strike_out(ServerInfo server) {
+  if (servers().size() == 1) co_return endpoint::rpc_error("it is the only server");
+  if (server.id == identity_.id)
+    co_return endpoint::rpc_error(
+        "it is the leader: hand the leadership over first (operator raft transfer-leadership)");
+  schema::LogItems command;
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(state::kServerItems));
+  write.set_id(server.id);
+  write.set_erase(true);
+  command.set_unix_ns(parts_.loop.wall().unix_ns);
+  STEPPE_CO_TRY_VOID(co_await server_->core().commands.request(schema::LOG_ITEMS, command));
+  parts_.logger.warn("a server is removed", {{"server", server.name}, {"id", server.id}});
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Replica::remove(ServerInfo server) {
+  STEPPE_CO_TRY_VOID(co_await strike_out(server));
+  // Raft's configuration follows the rows within moments.
+  const MonoTime limit = parts_.loop.now() + std::chrono::seconds(10);
+  const auto gone = [&] {
+    return !std::ranges::contains(members().voters, server.raft_id) &&
+           !std::ranges::contains(members().learners, server.raft_id);
+  };
+  while (!gone() && parts_.loop.now() < limit)
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(parts_.loop, std::chrono::milliseconds(50), scope_.token()));
+  if (!gone()) co_return endpoint::rpc_error("it is written down as removed; the others have not agreed on it yet");
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Replica::hand_over(ServerInfo to) {
+  if (!std::ranges::contains(members().voters, to.raft_id))
+    co_return endpoint::rpc_error(std::format("{} has no vote yet", to.name));
+  STEPPE_CO_TRY_VOID(node_->transfer_leader(to.raft_id));
+  const MonoTime limit = parts_.loop.now() + std::chrono::seconds(10);
+  while (parts_.loop.now() < limit) {
+    if (const ServerInfo* now = leader(); now != nullptr && now->id == to.id) co_return Outcome<>();
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(parts_.loop, std::chrono::milliseconds(20), scope_.token()));
+  }
+  co_return endpoint::rpc_error(std::format("{} did not take over in time", to.name));
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,53 @@
+// A saved state takes the cluster's place: agent/state/restore.h has how.
+#include "agent/schema/log.pb.h"
+#include "agent/server/core/core.h"
+#include "agent/server/membership/replica.h"
+
+namespace steppe::server {
+
+using endpoint::Outcome;
+
+io::Task<Outcome<>> Replica::restore(schema::LogRestore command, io::Deadline deadline) {
+  if (resting_) co_return endpoint::rpc_error("another restore is under way");
+  // What the scheduler plans on the old state must not be written into the new one.
+  resting_ = true;
+  changed_.pulse();
+  Result<> ended;
+  while (at_work_ && ended.ok()) ended = co_await changed_.wait(deadline);
+  Outcome<> done = ended.ok() ? Outcome<>() : Outcome<>(ended.error());
+  if (done.ok()) {
+    auto replaced = co_await server_->core().commands.request(schema::LOG_RESTORE, command);
+    if (!replaced.ok()) done = replaced.error();
+  }
+  resting_ = false;
+  changed_.pulse();
+  // Whoever reads what was restored finds a leader; another server may be it by now.
+  while (done.ok() && wanted_ && !at_work_) {
+    if (!(co_await changed_.wait(deadline)).ok()) break;
+  }
+  co_return done;
+}
+
+io::Task<void> Replica::forget_slices() {
+  constexpr int kAtOnce = 1000;
+  const uint64_t now = snapshot().index();
+  while (true) {
+    schema::LogItems command;
+    snapshot().each_item(state::kRestoreItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+      if (item.create_index() > now) return true;
+      schema::ItemWrite& write = *command.add_writes();
+      write.set_kind(std::string(state::kRestoreItems));
+      write.set_id(std::string(item.id()));
+      write.set_erase(true);
+      return command.writes().size() < kAtOnce;
+    });
+    if (command.writes().empty()) co_return;
+    command.set_unix_ns(parts_.loop.wall().unix_ns);
+    const auto done = co_await server_->core().commands.request(schema::LOG_ITEMS, command);
+    if (done.ok()) continue;
+    parts_.logger.warn("what is left of a restore stays in the state for now", {{"error", done.error()}});
+    co_return;
+  }
+}
+
+}  // namespace steppe::server

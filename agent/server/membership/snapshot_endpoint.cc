@@ -1,0 +1,163 @@
+#include "agent/server/membership/snapshot_endpoint.h"
+
+#include <format>
+
+#include "agent/schema/cluster.pb.h"
+#include "agent/schema/log.pb.h"
+#include "agent/schema/rpc.pb.h"
+#include "agent/server/core/core.h"
+#include "agent/server/core/led.h"
+#include "agent/server/membership/snapshot_file.h"
+#include "agent/state/packed.h"
+#include "agent/state/writer.h"
+#include "init/base/version.h"
+
+namespace steppe::server {
+
+using endpoint::Method;
+using endpoint::Outcome;
+
+namespace {
+
+constexpr Duration kFounding = std::chrono::seconds(2);
+
+io::Task<std::string> next_piece(io::Loop& loop, SnapshotFileWriter& file) {
+  auto work = [&file] { return file.next(); };
+  co_return co_await io::run_blocking(loop, std::move(work));
+}
+
+endpoint::Failure not_restored(const Error& why) {
+  return {500, why.code(), std::format("snapshot not restored, nothing has changed: {}", why.message())};
+}
+
+}  // namespace
+
+schema::SnapshotFileHead SnapshotEndpoint::head_of(const state::Snapshot& snapshot) const {
+  schema::SnapshotFileHead head;
+  head.set_created_ns(loop_.wall().unix_ns);
+  head.set_index(snapshot.index());
+  head.set_term(replica_.metrics().engine.term);
+  head.set_cluster_id(replica_.identity().cluster_id);
+  head.set_region(core_.settings.region);
+  head.set_program(std::string(kProgramVersion));
+  head.set_cluster_version(snapshot.cluster_version());
+  return head;
+}
+
+// Readers check the file by a digest that comes before it. It is made twice from the same snapshot, which costs time and
+// neither memory nor disk: one that is full is a reason to save a snapshot.
+io::Task<Outcome<>> SnapshotEndpoint::save(const schema::SnapshotSaveRequest& request, const Call& call,
+                                           endpoint::Stream& stream) {
+  if (!request.query().allow_stale()) {
+    if (!core_.leader) STEPPE_CO_TRY_VOID(co_await wait_to_lead(core_, call.deadline()));
+    if (core_.still_leads) STEPPE_CO_TRY_VOID(co_await core_.still_leads(call.deadline()));
+  }
+  const state::Snapshot snapshot = replica_.snapshot();
+  const schema::SnapshotFileHead head = head_of(snapshot);
+  upgrade::Sha256 sum;
+  SnapshotFileWriter first(head, snapshot);
+  while (true) {
+    const std::string piece = co_await next_piece(loop_, first);
+    if (piece.empty()) break;
+    if (call.deadline().stop.stop_requested()) co_return Error(Code::kCancelled, "the reader went away");
+    sum.add(as_bytes(piece));
+  }
+  STEPPE_CO_TRY(const upgrade::Digest digest, sum.finish());
+  std::string told = "sha-256=" + base64(digest);
+  SnapshotFileWriter second(head, snapshot);
+  while (true) {
+    auto piece = std::make_unique<schema::StreamReply>();
+    piece->set_payload(co_await next_piece(loop_, second));
+    if (piece->payload().empty()) co_return Outcome<>();
+    piece->set_digest(std::exchange(told, {}));
+    STEPPE_CO_TRY_VOID(co_await stream.send(std::move(piece), call.deadline()));
+  }
+}
+
+// A file on its way into the log.
+struct SnapshotEndpoint::Upload {
+  std::string attempt;
+  SnapshotFileReader file;
+  state::PersistReader state;  // checks on the way what every server will read
+  uint32_t slices = 0;
+};
+
+io::Task<Outcome<>> SnapshotEndpoint::store_slice(const Upload& upload, uint32_t number, std::string packed) {
+  schema::LogItems command;
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(state::kRestoreItems));
+  write.set_id(state::restore_slice_id(upload.attempt, number));
+  write.set_value(std::move(packed));
+  command.set_unix_ns(loop_.wall().unix_ns);
+  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> SnapshotEndpoint::take_file(Upload& upload, const Call& call, endpoint::Stream& stream) {
+  while (true) {
+    STEPPE_CO_TRY(const std::unique_ptr<schema::StreamReply> piece, co_await stream.receive(call.deadline()));
+    if (piece == nullptr) break;
+    Result<std::vector<std::string>> slices = upload.file.feed(as_bytes(piece->payload()));
+    if (!slices.ok()) co_return slices.error();
+    for (std::string& slice : *slices) {
+      auto work = [&]() -> Result<> {
+        STEPPE_TRY(const std::string bytes, state::unpack_slice(slice));
+        return upload.state.feed(as_bytes(bytes));
+      };
+      STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, std::move(work)));
+      STEPPE_CO_TRY_VOID(co_await store_slice(upload, upload.slices++, std::move(slice)));
+    }
+  }
+  STEPPE_CO_TRY_VOID(upload.file.finish());
+  auto work = [&]() -> Result<> {
+    STEPPE_TRY(const std::unique_ptr<state::Writer> whole, upload.state.finish());
+    return {};
+  };
+  STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, std::move(work)));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> SnapshotEndpoint::restore(const schema::SnapshotRestoreRequest&, const Call& call,
+                                              endpoint::Stream& stream) {
+  if (!core_.leader) STEPPE_CO_TRY_VOID(co_await wait_to_lead(core_, call.deadline()));
+  schema::LogRestore command;
+  // A cluster that was founded a moment ago writes its version down first.
+  const MonoTime patience = loop_.now() + kFounding;
+  while (!core_.commands.allowed(command).ok() && loop_.now() < patience)
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, std::chrono::milliseconds(50), call.deadline().stop));
+  STEPPE_CO_TRY_VOID(core_.commands.allowed(command));
+  if (std::exchange(restoring_, true)) co_return endpoint::too_many("another snapshot is being restored");
+  co_await replica_.forget_slices();
+  auto upload = std::make_unique<Upload>();
+  upload->attempt = Uuid::random(core_.rng).text();
+  Outcome<> done = co_await take_file(*upload, call, stream);
+  if (done.ok()) {
+    const schema::SnapshotFileHead head = upload->file.head();
+    command.set_attempt(upload->attempt);
+    command.set_pieces(upload->slices);
+    command.set_unix_ns(loop_.wall().unix_ns);
+    upload.reset();
+    done = co_await replica_.restore(command, call.deadline());
+    if (done.ok()) {
+      core_.log.warn(
+          "the state was replaced by a saved one",
+          {{"saved_index", head.index()}, {"saved_by", head.cluster_id()}, {"index", replica_.snapshot().index()}});
+    }
+  }
+  if (!done.ok()) co_await replica_.forget_slices();
+  restoring_ = false;
+  if (done.ok() || done.error().code() == Code::kUncertain) co_return done;
+  co_return not_restored(done.error());
+}
+
+void SnapshotEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
+  dispatcher.add_stream<Method::kOperatorSnapshotSave>(
+      loop_,
+      [this](const auto& request, const Call& call, endpoint::Stream& stream) { return save(request, call, stream); });
+  dispatcher.add_stream<Method::kOperatorSnapshotRestore>(
+      loop_, [this](const auto& request, const Call& call, endpoint::Stream& stream) {
+        return restore(request, call, stream);
+      });
+}
+
+}  // namespace steppe::server

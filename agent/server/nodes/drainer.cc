@@ -1,0 +1,112 @@
+#include "agent/server/nodes/drainer.h"
+
+#include <set>
+
+#include "agent/schema/log.pb.h"
+#include "agent/schema/node.pb.h"
+#include "agent/schema/plan.pb.h"
+#include "agent/state/job_key.h"
+
+namespace steppe::server {
+
+using endpoint::Outcome;
+using state::Snapshot;
+
+namespace {
+
+constexpr Duration kDrainGather = std::chrono::milliseconds(250);
+constexpr Duration kDrainRetry = std::chrono::seconds(1);
+constexpr int kHearingPatience = 4;  // times suspect_after: how long a new leader waits to know whom the servers hear
+constexpr size_t kMaxMarks = 1000;  // in one log entry; the rest goes with the next look
+
+}  // namespace
+
+void Drainer::note_node(const Snapshot& snapshot, const NodeId& id) {
+  // Whether another node is heard decides which of its allocs count.
+  if (!clock_.look(snapshot, id, core_.loop.now()) && clock_.drains().empty()) return;
+  pending_ = true;
+  changed_.pulse();
+}
+
+void Drainer::restore(const Snapshot& snapshot) {
+  clock_.look_at_all(snapshot, core_.loop.now());
+  pending_ = !clock_.drains().empty();
+}
+
+io::Task<void> Drainer::run(std::stop_token stop) {
+  led_since_ = core_.loop.now();
+  while (!stop.stop_requested()) {
+    if (!pending_) {
+      io::Deadline deadline{.stop = stop};
+      if (deadline_) deadline.at = *deadline_;
+      static_cast<void>(co_await changed_.wait(deadline));
+    }
+    static_cast<void>(co_await io::sleep_for(core_.loop, kDrainGather, stop));
+    if (stop.stop_requested()) co_return;
+    pending_ = false;
+    Outcome<> done = co_await step();
+    if (done.ok()) continue;
+    core_.log.warn("drain step failed, tried again", {{"error", done.error()}});
+    deadline_ = core_.loop.now() + kDrainRetry;
+  }
+}
+
+io::Task<Outcome<>> Drainer::step() {
+  schema::LogAllocDesiredTransition command;
+  DrainStep step;
+  {
+    const Snapshot snapshot = core_.store.snapshot();
+    const MonoTime now = core_.loop.now();
+    // A leader that was lost may have taken allocs with it.
+    const bool unjudged = core_.servers.size() > 1 && !core_.suspects.judged() &&
+                          now - led_since_ < kHearingPatience * core_.settings.suspects.after;
+    const DrainDoubts doubts{.unheard = *core_.suspects.nodes(), .of_all = unjudged};
+    step = plan_drains(snapshot, clock_, doubts, now);
+    deadline_ = step.deadline;
+    // No entry of the log says that a node is heard again.
+    if (!clock_.drains().empty() && (doubts.of_all || !doubts.unheard.empty()))
+      deadline_ = std::min(deadline_.value_or(now + kDrainRetry), now + kDrainRetry);
+    if (step.migrate.size() > kMaxMarks) {
+      step.migrate.resize(kMaxMarks);
+      pending_ = true;
+    }
+    std::set<std::string> jobs;
+    for (const AllocId& id : step.migrate) {
+      const auto alloc = snapshot.alloc(id);
+      if (!alloc) continue;
+      const state::JobSpecView job = alloc->job();
+      schema::DesiredTransition& transition = (*command.mutable_transitions())[id.text()];
+      transition.set_migrate(true);
+      // Half of a batch job's work is done: whether it may be done again is for its owner to say.
+      if (job.type() == state::JobType::kBatch || job.type() == state::JobType::kSysBatch) transition.set_migrate_disable_placement(true);
+      if (!jobs.insert(state::job_key(alloc->ns(), alloc->job_id())).second) continue;
+      schema::Evaluation eval = new_eval(core_, alloc->ns(), alloc->job_id(), state::text(job.type()), job.priority(), "node-drain");
+      eval.set_node_id(alloc->node_id().text());
+      *command.add_evals() = std::move(eval);
+    }
+  }
+  if (!command.transitions().empty()) {
+    command.set_unix_ns(core_.loop.wall().unix_ns);
+    STEPPE_CO_TRY_VOID(co_await core_.commands.propose(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+  }
+  for (const NodeId& node : step.done) STEPPE_CO_TRY_VOID(co_await finish(node));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Drainer::finish(NodeId node) {
+  // An operator may have ended the drain since the look, and the node may have got new allocs.
+  if (!clock_.drains().contains(node)) co_return Outcome<>();
+  schema::LogNodeDrain command;
+  command.set_node_id(node.text());
+  command.set_drain_completed(true);
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  command.set_updated_at(command.unix_ns() / 1'000'000'000);
+  command.mutable_event()->set_message("Node drain complete");
+  command.mutable_event()->set_subsystem("Drain");
+  command.mutable_event()->set_timestamp(command.unix_ns());
+  STEPPE_CO_TRY_VOID(co_await core_.commands.propose(schema::LOG_NODE_DRAIN, command));
+  core_.log.info("node drained", {{"node", node}});
+  co_return Outcome<>();
+}
+
+}  // namespace steppe::server

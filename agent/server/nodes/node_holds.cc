@@ -1,0 +1,137 @@
+#include "agent/server/nodes/node_holds.h"
+
+#include <format>
+
+#include "agent/schema/log.pb.h"
+#include "agent/schema/node.pb.h"
+#include "agent/schema/rollout.pb.h"
+#include "agent/server/nodes/node_drains.h"
+#include "agent/server/nodes/node_evals.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Outcome;
+
+std::optional<schema::NodeHold> stored_hold(const state::Snapshot& snapshot, const NodeId& node) {
+  const auto row = snapshot.item(kHoldItems, node.text());
+  schema::NodeHold hold;
+  if (!row || !hold.ParseFromString(row->value())) return std::nullopt;
+  return hold;
+}
+
+// A drain that an operator has changed since is the operator's.
+bool drains_for_a_rollout(const state::Snapshot& snapshot, const NodeId& node) {
+  const auto view = snapshot.node(node);
+  if (!view || !view->draining()) return false;
+  const schema::DrainMetadata drain = view->decode().last_drain();
+  return drain.meta().contains("rollout") && drain.updated_at() == drain.started_at();
+}
+
+// nullopt erases it.
+io::Task<Outcome<>> store_hold(Core& core, NodeId node, std::optional<schema::NodeHold> hold) {
+  schema::LogItems command;
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(kHoldItems));
+  write.set_id(node.text());
+  if (hold) write.set_value(hold->SerializeAsString());
+  else write.set_erase(true);
+  command.set_unix_ns(core.loop.wall().unix_ns);
+  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+  co_return Outcome<>();
+}
+
+}  // namespace
+
+std::string holding_rollout(const state::Snapshot& snapshot, const NodeId& node) {
+  const auto hold = stored_hold(snapshot, node);
+  return hold ? hold->rollout_id() : std::string();
+}
+
+std::vector<std::string> ineligible_for(const state::Snapshot& snapshot, const state::NodeView& node) {
+  std::vector<std::string> reasons;
+  if (node.eligible()) return reasons;
+  const auto hold = stored_hold(snapshot, node.id());
+  if (!hold) return reasons;
+  if (hold->by_operator()) reasons.emplace_back("operator");
+  if (!hold->rollout_id().empty()) reasons.emplace_back("rollout");
+  if (hold->fault()) reasons.emplace_back("fault");
+  return reasons;
+}
+
+io::Task<Outcome<bool>> note_operator(Core& core, NodeId node, OperatorWish wish) {
+  std::optional<schema::NodeHold> hold = stored_hold(core.store.snapshot(), node);
+  if (!hold) co_return true;
+  const bool of_rollout = !hold->rollout_id().empty();
+  if (wish == OperatorWish::kKeepAway) {
+    if (hold->by_operator()) co_return true;
+    hold->set_by_operator(true);
+    STEPPE_CO_TRY_VOID(co_await store_hold(core, node, hold));
+    co_return true;
+  }
+  if (of_rollout && !hold->by_operator()) {
+    co_return endpoint::Failure(409, Code::kUnavailable,
+                                std::format("rollout {} keeps work away from this node until its turn is over; "
+                                            "`steppe rollout abort` ends the rollout",
+                                            hold->rollout_id().substr(0, 8)));
+  }
+  if (wish == OperatorWish::kEndDrain) co_return true;
+  hold->set_by_operator(false);
+  if (!of_rollout) hold.reset();
+  STEPPE_CO_TRY_VOID(co_await store_hold(core, node, hold));
+  co_return !of_rollout;
+}
+
+io::Task<Outcome<>> hold_node(Core& core, NodeId node, std::string rollout_id, Duration deadline) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take());
+  std::optional<schema::NodeHold> hold;
+  bool draining = false;
+  {
+    const state::Snapshot snapshot = core.store.snapshot();
+    const auto view = snapshot.node(node);
+    if (!view) co_return Outcome<>();
+    draining = view->draining();
+    hold = stored_hold(snapshot, node);
+    if (!hold) hold.emplace().set_by_operator(!view->eligible());
+  }
+  if (hold->rollout_id() != rollout_id) {
+    hold->set_rollout_id(rollout_id);
+    STEPPE_CO_TRY_VOID(co_await store_hold(core, node, hold));
+  }
+  if (draining) co_return Outcome<>();
+  schema::LogNodeDrain command = drain_command(core, node, "Node drain strategy set by a rollout");
+  schema::DrainStrategy& strategy = *command.mutable_drain_strategy();
+  strategy.set_deadline(deadline.count());
+  strategy.set_started_at(command.unix_ns());
+  if (deadline > Duration::zero()) strategy.set_force_deadline(command.unix_ns() + deadline.count());
+  (*command.mutable_meta())["rollout"] = rollout_id;
+  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> release_node(Core& core, NodeId node) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take());
+  const std::optional<schema::NodeHold> hold = stored_hold(core.store.snapshot(), node);
+  if (!hold) co_return Outcome<>();
+  if (!hold->by_operator() && core.store.snapshot().node(node)) {
+    schema::LogNodeDrain command = drain_command(core, node, "Node marked as eligible for scheduling by a rollout");
+    command.set_mark_eligible(true);
+    STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
+    STEPPE_CO_TRY_VOID(co_await store_node_evals(core, node, done.index));
+  } else if (drains_for_a_rollout(core.store.snapshot(), node)) {
+    const schema::LogNodeDrain command = drain_command(core, node, "Node drain ended by a rollout");
+    STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
+  }
+  co_return co_await store_hold(core, node, std::nullopt);
+}
+
+io::Task<Outcome<>> fault_node(Core& core, NodeId node) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take());
+  std::optional<schema::NodeHold> hold = stored_hold(core.store.snapshot(), node);
+  if (!hold) co_return Outcome<>();
+  hold->clear_rollout_id();
+  hold->set_fault(true);
+  co_return co_await store_hold(core, node, std::move(hold));
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,253 @@
+#include "agent/server/tenancy/namespace_endpoint.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/model/quoted.h"
+#include "agent/model/validate.h"
+#include "agent/schema/codec.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/namespace_rules.h"
+#include "agent/server/core/page.h"
+#include "agent/server/core/query.h"
+#include "agent/server/tenancy/quota_rules.h"
+#include "agent/server/tenancy/variable_rules.h"
+#include "agent/state/job_key.h"
+#include "init/base/text.h"
+#include "init/upgrade/sha256.h"
+
+namespace steppe::server {
+
+using endpoint::bad_request;
+using endpoint::Method;
+using endpoint::Outcome;
+using endpoint::rpc_error;
+using state::Snapshot;
+using state::WatchKey;
+
+namespace {
+
+// Of its JSON, whose maps have an order.
+std::string hash_of_shown(const endpoint::Message& message) {
+  const upgrade::Digest digest = upgrade::sha256(as_bytes(schema::write_json(message)));
+  return {reinterpret_cast<const char*>(digest.data()), digest.size()};
+}
+
+void hash_namespace(schema::NamespaceView& space) {
+  schema::NamespaceView content = space;
+  content.clear_create_index();
+  content.clear_modify_index();
+  space.set_hash(hash_of_shown(content));
+}
+
+std::vector<std::string> what_keeps_namespace(const Snapshot& snapshot, const std::string& name,
+                                              const std::string& region) {
+  bool jobs = false;
+  snapshot.each_job(state::job_key(name, ""), state::Order::kForward, [&](const state::JobView& job) {
+    jobs = job.ns() == name && job.status() != state::JobStatus::kDead;
+    return job.ns() == name && !jobs;
+  });
+  bool allocs = false;
+  snapshot.each_alloc({}, state::Order::kForward, [&](const state::AllocView& alloc) {
+    allocs = !alloc.client_terminal() && alloc.ns() == name;
+    return !allocs;
+  });
+  bool variables = false;
+  each_variable(snapshot, {.space = name}, [&](const VariableRow&) {
+    variables = true;
+    return false;
+  });
+  std::vector<std::string> errors;
+  for (const auto& [has, what] : {std::pair{jobs, "non-terminal jobs"},
+                                  {allocs, "non-terminal allocations"},
+                                  {variables, "variables associated with it"}}) {
+    if (has) errors.push_back(std::format("namespace \"{}\" has {} in regions: [{}]", name, what, region));
+  }
+  return errors;
+}
+
+// What a quota's usage follows from.
+uint64_t watch_quota_usage(const Snapshot& snapshot, std::vector<WatchKey>& keys) {
+  keys.push_back(WatchKey::whole(state::Table::kAllocs));
+  uint64_t index = snapshot.table_index(state::Table::kAllocs);
+  for (const std::string_view kind : {kQuotaItems, kNamespaceItems, kVariableItems}) {
+    keys.push_back(WatchKey::item(kind, {}));
+    index = std::max(index, snapshot.item_index(kind));
+  }
+  return index;
+}
+
+}  // namespace
+
+io::Task<Outcome<>> NamespaceEndpoint::list(const schema::NamespaceRequest& request, const Call& call,
+                                            schema::NamespaceListReply& reply) {
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {WatchKey::item(kNamespaceItems, {})};
+    reply.clear_namespaces();
+    STEPPE_TRY(Page page, Page::open(request.query(), *schema::NamespaceView::descriptor()));
+    std::vector<schema::NamespaceView> spaces = all_namespaces(snapshot);
+    if (page.reverse()) std::ranges::reverse(spaces);
+    for (schema::NamespaceView& space : spaces) {
+      if (!space.name().starts_with(request.query().prefix()) || !call.identity().sees_namespace(space.name()))
+        continue;
+      hash_namespace(space);
+      if (page.take(space.name(), [&]() -> const schema::NamespaceView& { return space; }))
+        *reply.add_namespaces() = std::move(space);
+      if (page.done()) break;
+    }
+    STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
+    return snapshot.item_index(kNamespaceItems);
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> NamespaceEndpoint::get(const schema::NamespaceRequest& request, const Call& call,
+                                           schema::SingleNamespaceReply& reply) {
+  if (!call.identity().sees_namespace(request.name())) co_return endpoint::permission_denied();
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {WatchKey::item(kNamespaceItems, request.name())};
+    reply.clear_namespace_();
+    auto space = find_namespace(snapshot, request.name());
+    if (!space) return snapshot.item_index(kNamespaceItems);
+    hash_namespace(*space);
+    *reply.mutable_namespace_() = *std::move(space);
+    return reply.namespace_().modify_index();
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> NamespaceEndpoint::store(std::string_view kind, std::string name, std::optional<std::string> value,
+                                             schema::GenericReply& reply) {
+  schema::LogItems command;
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(kind));
+  write.set_id(std::move(name));
+  write.set_erase(!value);
+  write.set_value(std::move(value).value_or(""));
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  reply.mutable_meta()->set_index(done.index);
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> NamespaceEndpoint::upsert(const schema::NamespaceUpsertRequest& request, const Call& call,
+                                              schema::GenericReply& reply) {
+  schema::NamespaceView space = request.space();
+  if (!request.name().empty() && request.name() != space.name())
+    co_return bad_request("Namespace name does not match request path");
+  if (const std::vector<std::string> errors = check_namespace(space); !errors.empty()) {
+    co_return rpc_error(
+        std::format("Invalid namespace {}: {}", model::go_quoted(space.name()), model::join_errors(errors)));
+  }
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take(call.deadline()));
+  if (!space.quota().empty() && !find_quota(core_.store.snapshot(), space.quota()))
+    co_return rpc_error(std::format("namespace \"{}\" using non-existent quota \"{}\"", space.name(), space.quota()));
+  space.clear_hash();
+  space.clear_create_index();
+  space.clear_modify_index();
+  co_return co_await store(kNamespaceItems, space.name(), space.SerializeAsString(), reply);
+}
+
+io::Task<Outcome<>> NamespaceEndpoint::remove(const schema::DeleteByNameRequest& request, const Call& call,
+                                              schema::GenericReply& reply) {
+  if (request.name() == "default") co_return rpc_error("can not delete default namespace");
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take(call.deadline()));
+  if (!find_namespace(core_.store.snapshot(), request.name())) co_return rpc_error("namespace not found");
+  const auto errors = what_keeps_namespace(core_.store.snapshot(), request.name(), core_.settings.region);
+  if (!errors.empty()) co_return rpc_error(model::join_errors(errors));
+  co_return co_await store(kNamespaceItems, request.name(), std::nullopt, reply);
+}
+
+io::Task<Outcome<>> NamespaceEndpoint::list_quotas(const schema::QuotaRequest& request, const Call& call,
+                                                   schema::QuotaListReply& reply) {
+  const bool usages = call.row().method == Method::kQuotaListQuotaUsages;
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    reply.clear_quotas();
+    reply.clear_usages();
+    STEPPE_TRY(Page page, Page::open(request.query(), *schema::QuotaSpec::descriptor()));
+    const auto order = page.reverse() ? state::Order::kReverse : state::Order::kForward;
+    snapshot.each_item(kQuotaItems, {}, order, [&](const state::ItemView& item) {
+      auto quota = item.id().starts_with(request.query().prefix()) ? find_quota(snapshot, item.id()) : std::nullopt;
+      if (quota && page.take(item.id(), [&]() -> const schema::QuotaSpec& { return *quota; })) {
+        if (usages) *reply.add_usages() = usage_of_quota(snapshot, *quota, core_.settings.region);
+        else *reply.add_quotas() = *std::move(quota);
+      }
+      return !page.done();
+    });
+    STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
+    if (usages) return watch_quota_usage(snapshot, keys);
+    keys = {WatchKey::item(kQuotaItems, {})};
+    return snapshot.item_index(kQuotaItems);
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> NamespaceEndpoint::get_quota(const schema::QuotaRequest& request, const Call& call,
+                                                 schema::SingleQuotaReply& reply) {
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    reply.clear_quota();
+    reply.clear_usage();
+    const auto quota = find_quota(snapshot, request.name());
+    if (call.row().method == Method::kQuotaGetQuotaUsage) {
+      if (quota) *reply.mutable_usage() = usage_of_quota(snapshot, *quota, core_.settings.region);
+      return watch_quota_usage(snapshot, keys);
+    }
+    keys = {WatchKey::item(kQuotaItems, request.name())};
+    if (quota) *reply.mutable_quota() = *quota;
+    return quota ? quota->modify_index() : snapshot.item_index(kQuotaItems);
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> NamespaceEndpoint::upsert_quota(const schema::QuotaUpsertRequest& request, const Call& call,
+                                                    schema::GenericReply& reply) {
+  schema::QuotaSpec quota = request.quota();
+  if (!request.name().empty() && request.name() != quota.name())
+    co_return bad_request("Quota name does not match request path");
+  if (const std::vector<std::string> errors = check_quota(quota); !errors.empty())
+    co_return rpc_error(
+        std::format("Invalid quota {}: {}", model::go_quoted(quota.name()), model::join_errors(errors)));
+  quota.clear_create_index();
+  quota.clear_modify_index();
+  for (schema::QuotaLimit& limit : *quota.mutable_limits()) {
+    schema::QuotaStorage& storage = *limit.mutable_region_limit()->mutable_storage();
+    if (storage.variables_mb() == 0) storage.set_variables_mb(limit.variables_limit());
+    limit.set_variables_limit(storage.variables_mb());
+    limit.clear_hash();
+    limit.set_hash(hash_of_shown(limit));
+  }
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take(call.deadline()));
+  co_return co_await store(kQuotaItems, quota.name(), quota.SerializeAsString(), reply);
+}
+
+io::Task<Outcome<>> NamespaceEndpoint::remove_quota(const schema::DeleteByNameRequest& request, const Call& call,
+                                                    schema::GenericReply& reply) {
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take(call.deadline()));
+  if (!find_quota(core_.store.snapshot(), request.name())) co_return rpc_error("quota specification not found");
+  const std::vector<std::string> users = namespaces_under(core_.store.snapshot(), request.name());
+  if (!users.empty()) {
+    co_return rpc_error(
+        std::format("quota \"{}\" can't be removed: namespaces use it: [{}]", request.name(), join(users, " ")));
+  }
+  co_return co_await store(kQuotaItems, request.name(), std::nullopt, reply);
+}
+
+void NamespaceEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
+  const auto add = [&]<Method M>(auto member) {
+    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
+      return led(core_, *this, member, request, call, reply);
+    });
+  };
+  add.operator()<Method::kNamespaceListNamespaces>(&NamespaceEndpoint::list);
+  add.operator()<Method::kNamespaceGetNamespace>(&NamespaceEndpoint::get);
+  add.operator()<Method::kNamespaceUpsertNamespaces>(&NamespaceEndpoint::upsert);
+  add.operator()<Method::kNamespaceDeleteNamespaces>(&NamespaceEndpoint::remove);
+  add.operator()<Method::kQuotaListQuotaSpecs>(&NamespaceEndpoint::list_quotas);
+  add.operator()<Method::kQuotaListQuotaUsages>(&NamespaceEndpoint::list_quotas);
+  add.operator()<Method::kQuotaGetQuotaSpec>(&NamespaceEndpoint::get_quota);
+  add.operator()<Method::kQuotaGetQuotaUsage>(&NamespaceEndpoint::get_quota);
+  add.operator()<Method::kQuotaUpsertQuotaSpecs>(&NamespaceEndpoint::upsert_quota);
+  add.operator()<Method::kQuotaDeleteQuotaSpecs>(&NamespaceEndpoint::remove_quota);
+}
+
+}  // namespace steppe::server
