@@ -2,9 +2,11 @@ cmake_minimum_required(VERSION 3.28)
 project(steppe VERSION 0.1.0 LANGUAGES C CXX)
 
 # Two trees: `release` is what ships; `asan` adds ASan, UBSan and fuzzing instrumentation and is shared by unit tests
-# and fuzz targets. A third, `check`, is not optimised: whether another compiler takes the code.
+# and fuzz targets; with STEPPE_PLAIN_TREE it instruments only the rooms of tools/sanitized-rooms and links the others
+# from that release tree. A third, `check`, is not optimised: whether another compiler takes the code.
 set(STEPPE_TREE release CACHE STRING "release, asan or check")
 set_property(CACHE STEPPE_TREE PROPERTY STRINGS release asan check)
+set(STEPPE_PLAIN_TREE "" CACHE PATH "for an asan tree: a release tree that is built already")
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

@@ -98,7 +98,7 @@ extension "gpu" {
 # Debian's archive is the one of this host's apt.
 archive {
   components = ["non-free-firmware"]                   # parts of it beside those that this host has
-  security   = "http://deb.debian.org/debian-security" # its security updates; beside it, unless said; "" for none
+  security   = "http://mirror.example.org/debian-security" # its security updates; beside it, unless said; "" for none
 }
 
 # Rows of the hardening table (`steppe-image inspect` prints it) that this image does without.

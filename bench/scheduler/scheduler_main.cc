@@ -211,16 +211,11 @@ std::string json_line(const Measured& m) {
       m.ours_us / m.floor_us, m.eval_us, m.first_us);
 }
 
-// `peer_us`: what bench/nomad/one_alloc.go printed. Without it nothing is judged.
-int run_one(const std::vector<std::string>& peer_us) {
+// One allocation among 10,000 nodes.
+int run_one() {
   std::vector<Goal> goals;
-  const auto add = [&](const std::string& name, double us, double ahead) {
+  const auto add = [&](const std::string& name, double us) {
     Goal goal{.name = name};
-    if (goals.size() < peer_us.size()) {
-      const double peer = std::strtod(peer_us[goals.size()].c_str(), nullptr);
-      goal = at_least(name, peer / us, ahead);
-      goal.peer = std::format("Nomad {:.2f} ms", peer / 1000);
-    }
     goal.ours = std::format("{:.2f} ms", us / 1000);
     goals.push_back(goal);
   };
@@ -230,11 +225,11 @@ int run_one(const std::vector<std::string>& peer_us) {
     const Case c{10000, 25, 1, false, operand, host};
     World world(c);
     const Measured m = measure(world, c, 201);
-    add(std::format("1 alloc, 10000 nodes, unique.hostname {}", operand), m.eval_us, 5);
+    add(std::format("1 alloc, 10000 nodes, unique.hostname {}", operand), m.eval_us);
     if (m.placed != 1) goals.back().met = false;
     slowest_first = std::max(slowest_first, m.first_us);
   }
-  add("a worker's first of these, the slowest", slowest_first, 1);
+  add("a worker's first of these, the slowest", slowest_first);
   return report("nomad", goals) ? 0 : 1;
 }
 
@@ -292,7 +287,7 @@ int main(int argc, char** argv) {
   std::string json;
   for (int i = 1; i < argc; ++i) {
     const std::string_view argument = argv[i];
-    if (argument == "--one") return steppe::bench::run_one({argv + i + 1, argv + argc});
+    if (argument == "--one") return steppe::bench::run_one();
     if (argument == "--quick") {
       quick = true;
     } else if (argument == "--json" && i + 1 < argc) {

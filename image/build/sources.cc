@@ -10,7 +10,7 @@ namespace steppe::build {
 namespace {
 
 struct Source {
-  std::string uri, release, options;  // "http://deb.debian.org/debian", "trixie", "[signed-by=/usr/share/keyrings/…] "
+  std::string uri, release, options;  // "http://mirror.example.org/debian", "trixie", "[signed-by=/usr/share/keyrings/…] "
 };
 
 // Those with the component main; apt prints a line for each kind of list.
@@ -43,7 +43,7 @@ Result<std::string> more_sources(std::string_view text, const spec::Archive& arc
   if (debian == sources.end() && archive.security) debian = sources.begin();
   if (debian == sources.end())
     return Error(Code::kNotFound, "apt's sources name no archive whose address ends with /debian, beside which its security updates would be: the spec has to say "
-                                  "where they are, archive { security = \"http://deb.debian.org/debian-security\" }, or \"\" for none");
+                                  "where they are, archive { security = \"http://mirror.example.org/debian-security\" }, or \"\" for none");
   return out + std::format("deb {}{} {}-security main{}{}\n", debian->options, archive.security.value_or(debian->uri + "-security"), debian->release,
                            components.empty() ? "" : " ", components);
 }

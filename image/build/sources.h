@@ -11,7 +11,7 @@ namespace steppe::build {
 inline constexpr std::string_view kSourceFormat = "$(REPO_URI) $(RELEASE) $(COMPONENT) $(SIGNED_BY)";
 
 // What packages come from beside those sources, in the form of sources.list(5): `archive.components` of each that has the component main, and the
-// security updates of Debian's archive, which lie beside it (deb.debian.org/debian, deb.debian.org/debian-security) unless the spec says
+// security updates of Debian's archive, which lie beside it (mirror.example.org/debian, mirror.example.org/debian-security) unless the spec says
 // where. `sources` is what apt printed of the host's. kNotFound says what the spec has to name. Pure.
 Result<std::string> more_sources(std::string_view sources, const spec::Archive& archive);
 

@@ -17,7 +17,7 @@ namespace files = std::filesystem;
 
 // As apt prints them: a line for each kind of list, and a variable that it has no value for by its name.
 TEST(Sources, SecurityUpdatesLieBesideTheArchive) {
-  const std::string root = "http://deb.debian.org/debian/ trixie main $(SIGNED_BY)\nhttp://deb.debian.org/debian/ trixie main $(SIGNED_BY)\n";
+  const std::string root = "http://mirror.example.org/debian/ trixie main $(SIGNED_BY)\nhttp://mirror.example.org/debian/ trixie main $(SIGNED_BY)\n";
   const std::string host = "https://packages.example/apt/ stable main /k.gpg\nhttp://mirror/debian/ bookworm main /d.gpg\nhttp://mirror/debian/ bookworm contrib /d.gpg\n";
   const std::string other = "http://mirror/trixie/ trixie main $(SIGNED_BY)\n";
   const struct {
@@ -25,10 +25,10 @@ TEST(Sources, SecurityUpdatesLieBesideTheArchive) {
     spec::Archive archive;
     std::string expected;
   } cases[] = {
-      {root, {}, "deb http://deb.debian.org/debian-security trixie-security main\n"},
+      {root, {}, "deb http://mirror.example.org/debian-security trixie-security main\n"},
       {root, {.components = {"non-free-firmware"}, .security = {}},
-       "deb http://deb.debian.org/debian trixie non-free-firmware\ndeb http://deb.debian.org/debian-security trixie-security main non-free-firmware\n"},
-      {root, {.components = {}, .security = "http://security.debian.org/debian-security"}, "deb http://security.debian.org/debian-security trixie-security main\n"},
+       "deb http://mirror.example.org/debian trixie non-free-firmware\ndeb http://mirror.example.org/debian-security trixie-security main non-free-firmware\n"},
+      {root, {.components = {}, .security = "http://security.example.org/debian-security"}, "deb http://security.example.org/debian-security trixie-security main\n"},
       {root, {.components = {}, .security = ""}, ""},
       {host, {}, "deb [signed-by=/d.gpg] http://mirror/debian-security bookworm-security main\n"},
       {host + "http://mirror/debian-security/ bookworm-security main /d.gpg\n", {}, ""},

@@ -207,7 +207,7 @@ void read_all(Body& body, const Place& place, Spec& spec) {
       if (!is_name(one)) inner.bad("components", std::format("\"{}\" is no component of Debian's archive", one));
     std::string security;
     if (!inner.text("security", security)) return;
-    if (!security.empty() && !is_address(security)) inner.bad("security", "expected an address such as \"http://deb.debian.org/debian-security\", or \"\" for none");
+    if (!security.empty() && !is_address(security)) inner.bad("security", "expected an address such as \"http://mirror.example.org/debian-security\", or \"\" for none");
     spec.archive.security = std::move(security);
   });
   body.block("hardening", [&](Body& inner) {
