@@ -114,7 +114,7 @@ sign {
   key          = "../keys/image.key" # without: the image is signed elsewhere, by `steppe-image sign`
   certificate  = "../keys/image.crt" # required here, but for -sign
   also_trusted = ["../keys/drivers.crt"]  # none: by whose keys extensions may be signed, too
-  enroll       = "off"                    # this; manual, if-safe, force: Secure Boot, see README.md
+  enroll       = "off"                    # this; manual, if-safe, force: Secure Boot, see docs/images.md
   rotation     = "../keys/rotation/first" # none: a step to another key, made by `steppe-image rotate`
 }
 

@@ -1,4 +1,4 @@
-# Machines that start over the network: what servers answer them, and who is let in (README.md).
+# Machines that start over the network: what servers answer them, and who is let in (docs/network-boot.md).
 steppe_room(agent/netboot
   ROOMS init/base init/io init/hcl init/machine init/sys/kernel init/upgrade/verify agent/schema agent/state
         agent/endpoint agent/cipher agent/http agent/images agent/server agent/server/core agent/server/keyring

@@ -137,7 +137,7 @@ TEST(Spec, SaysWhatIsWrongAndWhere) {
   }
 }
 
-// As image/README.md has it: the keys are named by -sign, the rest stands in the spec.
+// As docs/images.md has it: the keys are named by -sign, the rest stands in the spec.
 TEST(Spec, LeavesTheKeysToTheCommandLine) {
   const std::string text = kGood + "sign {\n enroll = \"force\"\n rotation = \"../keys/rotation/first\"\n}\n";
   EXPECT_FALSE(parse_spec(text, "/specs/a.hcl", {}).ok());

@@ -1,5 +1,5 @@
 # All that a machine's configuration may say, each with what holds without it. Nothing here is required but `version`: take what you need.
-# `steppe machine validate FILE` checks yours; which source may set which block stands in README.md, beside this file.
+# `steppe machine validate FILE` checks yours; which source may set which block is in docs/machines.md.
 
 version = 1 # of this format
 
@@ -52,7 +52,7 @@ network {
 # The cluster to join: the same block on each machine, the first ones included. servers = ["provider=mdns"] names nobody: machines of
 # one network find each other. Three of those named here found it, or the one where there are
 # fewer; the cluster keeps three servers, and every other machine works for them. Names of SRV records and the providers of clouds stand here too
-# (agent/discover/README.md).
+# (docs/clusters.md).
 join {
   servers = ["10.0.0.3", "server.example.org:4648", "[fd00::3]:4648"]
   key     = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=" # without: whoever reaches a machine may join as a server. openssl rand -base64 32

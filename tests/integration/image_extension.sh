@@ -158,7 +158,7 @@ refused "modules for another kernel" "drivers.ext: its modules are for kernel .*
 spec "$work/c.hcl" 'extension "none" { modules = ["no_such_module"] }'
 refused "a module that there is not" 'extension "none": .*no module "no_such_module"' image build "$work/c.hcl" -only-extensions -o "$work/c"
 
-# --- Firmware of a package of Debian's, as image/README.md shows it. Its lock stands here; the package comes from the archive once, later builds find it in the store.
+# --- Firmware of a package of Debian's, as docs/images.md shows it. Its lock stands here; the package comes from the archive once, later builds find it in the store.
 firmware=90c04a9fc6443f834290b8c3e51d12a95ece465e83aabe4cd32343be7aee768f
 spec "$work/firmware.hcl" '
 archive { components = ["non-free-firmware"] }

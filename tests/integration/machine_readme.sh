@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) The README's way to a machine of one's own, its commands in its order as they stand there but for devices and addresses: the product on a stick, from
+# (long) The first section of docs/machines.md, its commands in its order as they stand there but for devices and addresses: the product on a stick, from
 # there on the machine's own disk, and the next image beside it, which is found good.
 . "$(dirname "$0")/image_guest.sh"
 [ "$(id -u)" = 0 ] || { printf 'SKIPPED machine_readme: loop devices need root\n'; exit 0; }
@@ -10,24 +10,24 @@ cp /src/image/steppe.{hcl,lock} "$work/here/image/"; ln -s "$bin" "$work/here/bu
 cd "$work/here" || exit 1
 PATH=$bin:$PATH
 section=$work/section
-sed -n '/^## A machine of your own/,/^## Where/p' /src/README.md >"$section"
+sed -n '/^## Your first machine/,/^## Virtual/p' /src/docs/machines.md >"$section"
 sed -n '/^    version = 1$/,/^$/s/^    //p' "$section" >steppe.hcl
 truncate -s 4G "$work/stick"; truncate -s 4G "$work/disk"
 stick=$(losetup -f --show "$work/stick") || { printf 'SKIPPED machine_readme: no loop device can be had here\n'; exit 0; }
 trap 'end_guest; losetup -d "$stick" 2>/dev/null; rm -rf "$work"; exit $((failures > 0))' EXIT
 cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
 
-# follows [PATTERN]: the next command of the README ends well and says that.
+# follows [PATTERN]: the next command of the manual ends well and says that.
 exec 8< <(grep -E '^    (steppe|steppe-image|mcopy|export) ' "$section" | sed 's/ *#.*//; s/^ *//')
 follows() {
   local line code=0
-  read -r -u 8 line || { bad "README: a command more, for \"$*\""; exit 1; }
+  read -r -u 8 line || { bad "manual: a command more, for \"$*\""; exit 1; }
   line=${line//ADDRESS:4646/127.0.0.1:$api_port} line=${line//\/dev\/DISK//dev/vdb} line=${line//\/dev\/sdX/$stick -yes 4294967296}
   case $line in
     export*) eval "$line"; return ;;
   esac
   bash -c "$line" >"$work/out" 2>&1 </dev/null || code=$?
-  if [ $code = 0 ] && { [ $# = 0 ] || grep -Eq -- "$1" "$work/out"; }; then ok "README: $line"; else bad "README: $line (exit code $code, expected \"$*\")"; tail -n 40 "$work/out"; exit 1; fi
+  if [ $code = 0 ] && { [ $# = 0 ] || grep -Eq -- "$1" "$work/out"; }; then ok "manual: $line"; else bad "manual: $line (exit code $code, expected \"$*\")"; tail -n 40 "$work/out"; exit 1; fi
 }
 
 follows '^Configuration is valid!$'
@@ -56,4 +56,4 @@ follows '^version 0\.1\.1 staged'
 follows reboots
 seen "the next image is found good" 1 '^steppe: this image is good$' || exit 1
 answers "and runs" '^Image *= 0\.1\.1' info
-read -r -u 8 line && bad "README: nothing is known of \"$line\"" || ok "that is all of it"
+read -r -u 8 line && bad "manual: nothing is known of \"$line\"" || ok "that is all of it"

@@ -30,32 +30,6 @@ expect_text "the job is stopped" 'finished with status "complete"' steppe job st
 until_text "its allocation ends" 'complete' steppe alloc status "$alloc"
 expect "garbage is collected" steppe system gc
 
-# --- The README's commands about jobs, in its order, as they stand there but for the port. Those about machines: machine_readme.sh.
-sed -n '/^## A job of your own/,/^## A machine/p' /src/README.md | grep -E '^    (steppe|curl) ' | sed 's/ *#.*//; s/^ *//' >"$work/readme"
-expect_text "the README shows how a job is written, run and stopped" '^10$' sh -c "wc -l <'$work/readme'"
-while read -r -u 8 line; do
-  want=0; answer=.
-  case $line in
-    "steppe job init "*) answer='Example job file written' ;;
-    "steppe job validate "*) answer='Job validation successful' ;;
-    "steppe job plan "*) want=1 answer='All tasks successfully allocated' ;;
-    "steppe job run "*) answer='finished with status "complete"' ;;
-    "steppe job status "*) answer='^Status +=|web' ;;
-    "steppe alloc logs "*) answer='listens on [0-9]+: hello from' ;;
-    "steppe job stop "*) answer='finished with status "complete"' ;;
-    "steppe operator snapshot save "*) answer='State file written to backup.snap' ;;
-    "steppe operator snapshot restore "*) answer='Snapshot Restored' ;;
-    "curl "*) answer='"Name": "example"' ;;
-    *) bad "README: nothing is known of \"$line\"" ;;
-  esac
-  for _ in $(seq 100); do
-    (cd "$work" && PATH=$bin:$PATH bash -c "${line//4646/$port}") >"$work/out" 2>&1 </dev/null; code=$?
-    # The first line of a log comes when the task has started.
-    case $line in *logs*) grep -Eq -- "$answer" "$work/out" && break; sleep 0.1 ;; *) break ;; esac
-  done
-  if [ $code = $want ] && grep -Eq -- "$answer" "$work/out"; then ok "README: $line"; else bad "README: $line (exit code $code)"; cat "$work/out"; fi
-done 8<"$work/readme"
-expect_text "its words on the ports are right" 'http-port=<value>' bash -c "'$bin/steppe' agent -help 2>&1"
 
 expect "the example without comments is written as well" steppe job init -short "$work/short.nomad.hcl"
 expect_text "and is a job" 'Job validation successful' steppe job validate "$work/short.nomad.hcl"

@@ -145,6 +145,8 @@ while read -r line; do
     "tools/tidy/style --fix" | "tools/tidy/style --lint") says "documents: $line" '^all laid out$' bash -c 'tools/tidy/style && echo all laid out' ;;
     "tools/sdk/sdk run ninja -C build/release init_hcl_test") says "documents: $line" 'no work to do|Linking' $as_run ;;
     "tools/sdk/sdk run build/release/bin/init_hcl_test") says "documents: $line" 'PASSED' bash -c "tools/sdk/sdk run ninja -C '${STEPPE_RUN_TREE:-build/release}' init_hcl_test >/dev/null; $as_run" ;;
+    tools/reference/update) ok "documents: $line (manual)" ;;
+    tools/tidy/lint) ok "documents: $line (a stage of tools/test)" ;;
     "tools/tidy/tidy") says "documents: $line" 'nothing found' $line ;;
     tools/sdk/packages | tools/sdk/ | tools/tidy/exceptions | tools/tidy/unformatted | tools/decisions/ | tools/ | tools/sdk | tools/tidy) [ -e "$line" ] && ok "documents: $line is there" || bad "documents: $line is not there" ;;
     *) bad "documents: nothing runs \"$line\"" ;;

@@ -30,7 +30,7 @@ schema::RolloutSpec all_at_once() {
   return spec;
 }
 
-// STEPPE_RACK_CLIENTS=100 gives the figure of agent/rollout/README.md.
+// STEPPE_RACK_CLIENTS=100 gives the figure of docs/performance.md.
 TEST(Neighbours, ManyNodesTakeAsLongAsOne) {
   const char* asked = std::getenv("STEPPE_RACK_CLIENTS");
   const size_t clients = parse_uint(asked != nullptr ? asked : "").value_or(15);

@@ -8,7 +8,7 @@
 namespace steppe::server {
 
 // Namespaces, quotas, variables and workload identities of one server: their methods, and what the leader does for
-// them. tenancy.md is their manual.
+// them. docs/jobs.md is their manual.
 class Tenancy {
  public:
   explicit Tenancy(Core& core);
