@@ -15,6 +15,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "advertise.http",
     "advertise.rpc",
     "advertise.serf",
+    "autopilot.",
     "bind_addr",
     "client.alloc_dir",
     "client.artifact.decompression_file_count_limit",
@@ -104,6 +105,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "tls.http",
     "tls.key_file",
     "tls.rpc",
+    "tls.rpc_upgrade_mode",
     "tls.verify_https_client",
     "tls.verify_server_hostname",
 });

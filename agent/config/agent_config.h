@@ -147,8 +147,16 @@ struct Acl {
 };
 
 struct Tls {
-  bool http = false, rpc = false, verify_server_hostname = false, verify_https_client = false, rpc_upgrade_mode = false;
+  bool http = false, rpc = false, verify_https_client = false, rpc_upgrade_mode = false;
+  std::optional<bool> verify_server_hostname;  // only an explicit false accepts certificates without a role's name
   std::string ca_file, cert_file, key_file, tls_cipher_suites, tls_min_version = "tls12";
+};
+
+struct Autopilot {
+  std::optional<bool> cleanup_dead_servers;  // absent: true
+  Duration last_contact_threshold = milliseconds(200), server_stabilization_time = seconds(10);
+  int64_t max_trailing_logs = 250, min_quorum = 0;
+  bool given = false;  // a file has the block
 };
 
 struct Telemetry {
@@ -187,6 +195,7 @@ struct AgentConfig {
   Client client;
   Acl acl;
   Tls tls;
+  Autopilot autopilot;
   Telemetry telemetry;
   Limits limits;
   bool ui_enabled = true;

@@ -29,7 +29,7 @@ void describe_acl(Fields& f, Acl& acl) {
 void describe_tls(Fields& f, Tls& tls) {
   f.flag("http", tls.http);
   f.flag("rpc", tls.rpc);
-  f.flag("verify_server_hostname", tls.verify_server_hostname);
+  f.optional_flag("verify_server_hostname", tls.verify_server_hostname);
   f.flag("verify_https_client", tls.verify_https_client);
   f.flag("rpc_upgrade_mode", tls.rpc_upgrade_mode);
   f.text("ca_file", tls.ca_file);
@@ -82,6 +82,16 @@ void describe_limits(Fields& f, Limits& limits) {
   f.integer("rpc_max_conns_per_client", limits.rpc_max_conns_per_client);
 }
 
+void describe_autopilot(Fields& f, Autopilot& autopilot) {
+  if (f.reading()) autopilot.given = true;
+  f.optional_flag("cleanup_dead_servers", autopilot.cleanup_dead_servers);
+  f.duration("last_contact_threshold", autopilot.last_contact_threshold);
+  f.duration("server_stabilization_time", autopilot.server_stabilization_time);
+  f.integer("max_trailing_logs", autopilot.max_trailing_logs);
+  f.integer("min_quorum", autopilot.min_quorum);
+  ignore_all(f, {"enable_redundancy_zones", "disable_upgrade_migration", "enable_custom_upgrades"});
+}
+
 void describe_ui(Fields& f, AgentConfig& config) {
   f.flag("enabled", config.ui_enabled);
   ignore_all(f, {"show_cli_hints", "content_security_policy", "consul", "vault", "label"});
@@ -93,11 +103,6 @@ void describe_rpc(Fields& f) {
                  "stream_close_timeout", "dial_timeout"});
 }
 void describe_eventlog(Fields& f) { ignore_all(f, {"enabled", "level"}); }
-void describe_autopilot(Fields& f) {
-  ignore_all(f, {"cleanup_dead_servers", "last_contact_threshold", "max_trailing_logs", "min_quorum",
-                 "server_stabilization_time", "enable_redundancy_zones", "disable_upgrade_migration",
-                 "enable_custom_upgrades"});
-}
 void describe_consul(Fields& f) {
   ignore_all(f, {"name",
                  "address",
@@ -193,7 +198,7 @@ void describe(Fields& f, AgentConfig& config) {
   f.block("ui", [&](Fields& in) { describe_ui(in, config); });
   f.block("rpc", describe_rpc);
   f.block("eventlog", describe_eventlog);
-  f.block("autopilot", describe_autopilot);
+  f.block("autopilot", [&](Fields& in) { describe_autopilot(in, config.autopilot); });
   f.block("consul", describe_consul);
   f.block("vault", describe_vault);
   describe_enterprise(f);

@@ -17,6 +17,7 @@ class Fields {
   virtual ~Fields() = default;
   virtual void text(std::string_view key, std::string& value) = 0;
   virtual void flag(std::string_view key, bool& value) = 0;
+  virtual void optional_flag(std::string_view key, std::optional<bool>& value) = 0;
   virtual void integer(std::string_view key, int64_t& value, int64_t least = 0, int64_t most = kMost) = 0;
   virtual void optional_integer(std::string_view key, std::optional<int64_t>& value, int64_t least, int64_t most) = 0;
   virtual void real(std::string_view key, double& value) = 0;

@@ -47,6 +47,9 @@ class Lister final : public Fields {
 
   void text(std::string_view key, std::string& value) override { put(key, value); }
   void flag(std::string_view key, bool& value) override { put(key, value ? "true" : "false"); }
+  void optional_flag(std::string_view key, std::optional<bool>& value) override {
+    put(key, value ? std::format("{}", *value) : "");
+  }
   void integer(std::string_view key, int64_t& value, int64_t, int64_t) override { put(key, std::to_string(value)); }
   void optional_integer(std::string_view key, std::optional<int64_t>& value, int64_t, int64_t) override {
     put(key, value ? std::to_string(*value) : "");

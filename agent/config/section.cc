@@ -57,6 +57,9 @@ void Section::text(std::string_view key, std::string& value) {
 void Section::flag(std::string_view key, bool& value) {
   if (auto found = take(key, Type::boolean())) value = found->boolean();
 }
+void Section::optional_flag(std::string_view key, std::optional<bool>& value) {
+  if (auto found = take(key, Type::boolean())) value = found->boolean();
+}
 void Section::secret(std::string_view key, Secret& value) {
   if (auto found = take(key, Type::string())) value = Secret(found->string());
 }

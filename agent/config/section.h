@@ -26,6 +26,7 @@ class Section final : public Fields {
 
   void text(std::string_view key, std::string& value) override;
   void flag(std::string_view key, bool& value) override;
+  void optional_flag(std::string_view key, std::optional<bool>& value) override;
   void integer(std::string_view key, int64_t& value, int64_t least, int64_t most) override;
   void optional_integer(std::string_view key, std::optional<int64_t>& value, int64_t least, int64_t most) override;
   void real(std::string_view key, double& value) override;

@@ -410,6 +410,9 @@ class Tree final : public Fields {
   explicit Tree(ConfigMap& out) : out_(out) {}
   void text(std::string_view key, std::string& value) override { put(key, value); }
   void flag(std::string_view key, bool& value) override { put(key, value); }
+  void optional_flag(std::string_view key, std::optional<bool>& value) override {
+    if (value) put(key, *value);
+  }
   void integer(std::string_view key, int64_t& value, int64_t, int64_t) override { put(key, value); }
   void optional_integer(std::string_view key, std::optional<int64_t>& value, int64_t, int64_t) override {
     if (value) put(key, *value);

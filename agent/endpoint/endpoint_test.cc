@@ -91,7 +91,8 @@ TEST(TableTest, OpenRowsAreTheListedOnes) {
                                            "Allocations.DiskPiece", "Keyring.ListPublic", "Keyring.GetConfig"};
   // Their handlers judge by namespace and path.
   const std::set<std::string_view> judged = {"Namespace.ListNamespaces", "Namespace.GetNamespace", "Variables.Read", "Variables.List",
-                                             "Variables.Watch", "Variables.Apply", "Variables.Delete"};
+                                             "Variables.Watch", "Variables.Apply", "Variables.Delete", "Search.PrefixSearch",
+                                             "Search.FuzzySearch", "Event.Stream", "NodePool.List"};
   const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;
 }

@@ -11,6 +11,7 @@
 #include "agent/schema/machine.pb.h"
 #include "agent/schema/netboot.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/operating.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/tenancy.pb.h"

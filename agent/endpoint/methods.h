@@ -11,6 +11,7 @@
 // Requests and replies are messages of agent/schema/rpc.proto. Limits: kSmall for identifiers and options, kJob for a job
 // with its source, kBulk for what nodes send, kScarce for work that loads the leader or the machine,
 // kUpload for pieces of an image and a machine's configuration.
+// Search, the event stream and the list of node pools name no capability: their handlers judge each context, topic or pool.
 
 // clang-format off
 #define STEPPE_ENDPOINT_METHODS(X) \
@@ -51,6 +52,7 @@
   X(EvalList, "Eval.List", kRead, kFresh, EvalListRequest, EvalListReply, kRequest, kClient, kSmall, kReadJob) \
   X(EvalCount, "Eval.Count", kRead, kFresh, EvalListRequest, EvalCountReply, kRequest, kClient, kSmall, kReadJob) \
   X(EvalAllocations, "Eval.Allocations", kRead, kFresh, EvalSpecificRequest, EvalAllocationsReply, kObject, kClient, kSmall, kReadJob) \
+  X(EvalDelete, "Eval.Delete", kWrite, kLeader, EvalDeleteRequest, EvalDeleteReply, kNone, kClient, kJob, kManagement) \
   X(DeploymentList, "Deployment.List", kRead, kFresh, DeploymentListRequest, DeploymentListReply, kRequest, kClient, kSmall, kReadJob) \
   X(DeploymentGetDeployment, "Deployment.GetDeployment", kRead, kFresh, DeploymentSpecificRequest, SingleDeploymentReply, kObject, kClient, kSmall, kReadJob) \
   X(DeploymentAllocations, "Deployment.Allocations", kRead, kFresh, DeploymentSpecificRequest, DeploymentAllocationsReply, kObject, kClient, kSmall, kReadJob) \
@@ -106,6 +108,8 @@
   X(AllocationsExec, "Allocations.Exec", kStream, kNode, AllocExecRequest, StreamReply, kObject, kClient, kSmall, kAllocExec) \
   X(NodeMetaRead, "NodeMeta.Read", kRead, kNode, NodeMetaRequest, NodeMetaReply, kNone, kClient, kSmall, kNodeRead) \
   X(NodeMetaApply, "NodeMeta.Apply", kWrite, kNode, NodeMetaApplyRequest, NodeMetaReply, kNone, kClient, kSmall, kNodeWrite) \
+  X(NodeIdentityGet, "NodeIdentity.Get", kRead, kNode, NodeIdentityGetRequest, NodeIdentityGetReply, kNone, kClient, kSmall, kNodeRead) \
+  X(NodeIdentityRenew, "NodeIdentity.Renew", kWrite, kNode, NodeIdentityRenewRequest, NodeIdentityRenewReply, kNone, kClient, kSmall, kNodeWrite) \
   X(ClientStatsStats, "ClientStats.Stats", kRead, kNode, ClientStatsRequest, ClientStatsReply, kNone, kClient, kSmall, kNodeRead) \
   X(FileSystemList, "FileSystem.List", kRead, kNode, FsListRequest, FsListReply, kObject, kClient, kSmall, kReadFs) \
   X(FileSystemStat, "FileSystem.Stat", kRead, kNode, FsStatRequest, FsStatReply, kObject, kClient, kSmall, kReadFs) \
@@ -124,17 +128,18 @@
   X(JobUntagVersion, "Job.UntagVersion", kWrite, kLeader, JobTagRequest, JobTagReply, kRequest, kClient, kSmall, kSubmitJob, kTagJobVersion) \
   X(ScalingListPolicies, "Scaling.ListPolicies", kRead, kLeader, ScalingPolicyListRequest, ScalingPolicyListReply, kRequest, kClient, kSmall, kListScalingPolicies, kReadJob) \
   X(ScalingGetPolicy, "Scaling.GetPolicy", kRead, kLeader, ScalingPolicySpecificRequest, SingleScalingPolicyReply, kRequest, kClient, kSmall, kReadScalingPolicy, kReadJob) \
-  X(SearchPrefixSearch, "Search.PrefixSearch", kRead, kLeader, SearchRequest, SearchReply, kRequest, kClient, kSmall, kReadJob) \
-  X(SearchFuzzySearch, "Search.FuzzySearch", kRead, kLeader, FuzzySearchRequest, FuzzySearchReply, kRequest, kClient, kSmall, kReadJob) \
-  X(EventStream, "Event.Stream", kStream, kServer, EventStreamRequest, StreamReply, kRequest, kClient, kSmall, kReadJob) \
-  X(NodePoolList, "NodePool.List", kRead, kLeader, NodePoolRequest, NodePoolListReply, kNone, kClient, kSmall, kNodePoolRead) \
+  X(SearchPrefixSearch, "Search.PrefixSearch", kRead, kLeader, SearchRequest, SearchReply, kRequest, kClient, kSmall) \
+  X(SearchFuzzySearch, "Search.FuzzySearch", kRead, kLeader, FuzzySearchRequest, FuzzySearchReply, kRequest, kClient, kSmall) \
+  X(EventStream, "Event.Stream", kStream, kServer, EventStreamRequest, StreamReply, kRequest, kClient, kSmall) \
+  X(NodePoolList, "NodePool.List", kRead, kLeader, NodePoolRequest, NodePoolListReply, kNone, kClient, kSmall) \
   X(NodePoolGetNodePool, "NodePool.GetNodePool", kRead, kLeader, NodePoolRequest, SingleNodePoolReply, kNone, kClient, kSmall, kNodePoolRead) \
   X(NodePoolListNodes, "NodePool.ListNodes", kRead, kLeader, NodePoolRequest, NodeListReply, kNone, kClient, kSmall, kNodeRead) \
-  X(NodePoolListJobs, "NodePool.ListJobs", kRead, kLeader, NodePoolRequest, JobListReply, kRequest, kClient, kSmall, kListJobs) \
+  X(NodePoolListJobs, "NodePool.ListJobs", kRead, kLeader, NodePoolRequest, JobListReply, kNone, kClient, kSmall, kNodePoolRead) \
   X(NodePoolUpsertNodePools, "NodePool.UpsertNodePools", kWrite, kLeader, NodePoolUpsertRequest, GenericReply, kNone, kClient, kSmall, kNodePoolWrite) \
   X(NodePoolDeleteNodePools, "NodePool.DeleteNodePools", kWrite, kLeader, NodePoolDeleteRequest, GenericReply, kNone, kClient, kSmall, kNodePoolDelete) \
   X(AgentSchedulers, "Agent.Schedulers", kRead, kHere, AgentRequest, SchedulerWorkersReply, kNone, kClient, kSmall, kAgentRead) \
   X(AgentSchedulersConfig, "Agent.SchedulersConfig", kRead, kHere, AgentRequest, SchedulerWorkersConfigReply, kNone, kClient, kSmall, kAgentRead) \
+  X(AgentSetSchedulersConfig, "Agent.SetSchedulersConfig", kWrite, kHere, SchedulerWorkersConfigRequest, SchedulerWorkersConfigReply, kNone, kClient, kSmall, kAgentWrite) \
   X(AgentHost, "Agent.Host", kRead, kHere, AgentRequest, AgentReply, kNone, kClient, kScarce, kAgentRead) \
   X(AgentMonitor, "Agent.Monitor", kStream, kHere, MonitorRequest, StreamReply, kNone, kClient, kScarce, kAgentRead) \
   X(MachineInfo, "Machine.Info", kRead, kNode, MachineRequest, MachineInfoReply, kNone, kClient, kSmall, kAgentRead) \

@@ -90,8 +90,11 @@ constexpr HttpRoute kRoutes[] = {
     {kGet, "/v1/client/stats", kClientStatsStats, kNone, kField, "host_stats", "", "node_id"},
     {kGet, "/v1/client/metadata", kNodeMetaRead, kNone, kReply, "", "", "node_id"},
     {kPostOnly, "/v1/client/metadata", kNodeMetaApply, kJson, kReply, "", "", "node_id"},
+    {kGet, "/v1/client/identity", kNodeIdentityGet, kNone, kReply, "", "", "node_id"},
+    {kWrites, "/v1/client/identity/renew", kNodeIdentityRenew, kOptional, kReply, "", "", "node_id"},
     // Evaluations
     {kGet, "/v1/evaluations", kEvalList, kNone, kField, "evaluations", "", "status=filter_eval_status job=filter_job_id"},
+    {kDelete, "/v1/evaluations", kEvalDelete, kJson},
     {kGet, "/v1/evaluations/count", kEvalCount, kNone, kReply, "", "", "status=filter_eval_status job=filter_job_id"},
     {kGet, "/v1/evaluation/:eval_id", kEvalGetEval, kNone, kField, "eval", "eval not found", "related=include_related"},
     {kGet, "/v1/evaluation/:eval_id/allocations", kEvalAllocations, kNone, kField, "allocations"},
@@ -111,6 +114,7 @@ constexpr HttpRoute kRoutes[] = {
     {kGet, "/v1/agent/monitor", kAgentMonitor, kNone, kFrames, "", "", "log_level log_json log_include_location plain=plain_text node_id server_id"},
     {kGet, "/v1/agent/schedulers", kAgentSchedulers},
     {kGet, "/v1/agent/schedulers/config", kAgentSchedulersConfig},
+    {kWrites, "/v1/agent/schedulers/config", kAgentSetSchedulersConfig, kJson},
     {kWrites, "/v1/search", kSearchPrefixSearch, kJson},
     {kWrites, "/v1/search/fuzzy", kSearchFuzzySearch, kJson},
     {kGet, "/v1/event/stream", kEventStream, kNone, kFrames, "", "", "topic=topics"},
@@ -184,7 +188,7 @@ constexpr std::string_view kEnterprise[] = {
 // What Nomad answers and nothing here does yet: these paths and all below them.
 constexpr std::string_view kUnbuilt[] = {
     "/v1/acl",             "/v1/agent/monitor/export",
-    "/v1/agent/pprof",        "/v1/agent/reload",    "/v1/client/identity",
+    "/v1/agent/pprof",        "/v1/agent/reload",
     "/v1/operator/upgrade-check", "/v1/plugin",
     "/v1/plugins",            "/v1/service",         "/v1/services",
     "/v1/volume",          "/v1/volumes",

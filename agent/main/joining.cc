@@ -86,6 +86,9 @@ Result<JoinSettings> join_settings(const config::AgentConfig& config) {
     STEPPE_TRY(out.certificate, read_pem("cert_file", config.tls.cert_file));
     STEPPE_TRY(out.private_key, read_pem("key_file", config.tls.key_file));
   }
+  out.rpc_upgrade_mode = config.tls.rpc_upgrade_mode;
+  out.role_names = config.tls.verify_server_hostname.value_or(true);
+  out.autopilot = config.autopilot;
   out.connections_per_address = static_cast<size_t>(config.limits.rpc_max_conns_per_client);
   out.handshake = config.limits.rpc_handshake_timeout;
   return out;

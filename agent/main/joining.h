@@ -36,6 +36,9 @@ struct JoinSettings {
   Duration patience{};                               // until an agent that has met no server ends; zero: never
   Secret key;                                        // that servers share; decoded
   std::string certificate, private_key, authority;   // PEM; empty: made at the start, and proven by the key alone
+  bool rpc_upgrade_mode = false;                     // agents without such a certificate are still accepted
+  bool role_names = true;                            // false only with an explicit verify_server_hostname = false
+  config::Autopilot autopilot;                       // for a cluster that has no stored autopilot configuration
   std::string rpc_bind, serf_bind;                   // IP addresses
   connections::ServerAddress advertise_serf;  // no host: none is configured
   size_t connections_per_address = 100;

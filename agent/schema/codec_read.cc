@@ -213,7 +213,8 @@ class Decoder {
   bool integer(Kind kind, const FieldShape& field, int64_t* number) {
     if (kind == Kind::kString && field.time == Time::kRfc3339) return instant(number);
     if (kind == Kind::kString && field.time == Time::kDurationText) {
-      auto duration = parse_duration(reader_.text());
+      // Nomad's Go library writes a duration that is not set as "".
+      auto duration = parse_duration(reader_.text().empty() ? "0s" : reader_.text());
       if (!duration.ok()) return fail(duration.error().message());
       *number = duration->count();
       return true;

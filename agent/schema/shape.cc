@@ -35,7 +35,6 @@ constexpr IdleKey kIdleKeys[] = {
     {"Node", "IdentitySigningKeyID", "\"\""},  // nodes prove themselves by secrets, not by signed tokens
     {"NodeUpdateReply", "Features", "0"},
     {"NodeUpdateReply", "SignedIdentity", "null"},
-    {"SchedulerConfiguration", "NodeLimitForFeasibilityChecks", "0"},
 };
 
 // The shape of before 0.9, which clients still send: the API shows it no more, and leaves the keys out.

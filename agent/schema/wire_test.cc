@@ -19,6 +19,7 @@
 #include "agent/schema/netboot.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/operating.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -41,6 +42,7 @@ std::vector<std::string> lines() {
                            NetbootRule::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            Variable::descriptor()->file(),
+                           EvalDeleteRequest::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),
                            ServerRecord::descriptor()->file(), KeyringFile::descriptor()->file(),
                            RegionsFile::descriptor()->file()}) {

@@ -118,6 +118,7 @@ AclMethods::Done AclMethods::put_policy(const schema::ACLPolicyRequest& request,
   if (!job.group().empty() && job.job_id().empty()) faults.emplace_back("job ID must be set to set group");
   if (!job.task().empty() && job.group().empty()) faults.emplace_back("group must be set to set task");
   STEPPE_CO_TRY_VOID(refuse_faults("policy", faults));
+  policy.clear_rules_json();
   policy.clear_create_index();
   policy.clear_modify_index();
   schema::LogItems command;

@@ -55,6 +55,14 @@ struct GcThresholds {
   Duration deployment = std::chrono::hours(1);
 };
 
+// Limits of the search endpoints; the last two hold for each context.
+struct SearchLimits {
+  bool fuzzy = true;
+  size_t shortest_term = 2;
+  size_t rows_read = 5000;
+  size_t results = 100;
+};
+
 struct Settings {
   std::string region = "global";
   std::string datacenter = "dc1";
@@ -64,7 +72,16 @@ struct Settings {
   uint16_t serf_port = 4648;
   std::string oidc_issuer;          // the URL that workload identities name; empty: none, and no OpenID discovery
   bool rsa_identities = false;      // they are signed by RS256 instead of EdDSA
+  bool rsa_for_new_cluster = false; // RS256 becomes the default of a cluster whose first root key this server makes
+  bool rsa_if_default = false;      // no algorithm is configured: the cluster's default decides
   size_t workers = 2;
+  std::vector<std::string> enabled_schedulers = {"service", "batch", "system", "sysbatch", "_core"};
+  std::shared_ptr<const schema::SchedulerConfiguration> scheduler_defaults;  // stored if the cluster has none; may be null
+  bool event_stream = true;
+  size_t event_buffer = 100;        // log entries kept for the stream's readers
+  SearchLimits search;
+  int64_t max_job_count = 50'000;   // allocations that one job may ask for; 0: any number
+  Bytes max_job_source = {1'000'000};  // a larger source is not stored with its job
   size_t max_plans = 4096;          // plans that wait; more are refused and their evaluations given back
   size_t max_updates = 65536;       // alloc updates that wait for their batch; more are answered with 429
   Duration update_batch = std::chrono::milliseconds(50);
@@ -110,6 +127,8 @@ struct Core {
   std::function<io::Task<endpoint::Outcome<>>(io::Deadline)> still_leads;
   // Federation::way_to(), on a server that has one.
   std::function<io::Task<endpoint::Outcome<std::shared_ptr<endpoint::Caller>>>(std::string, io::Deadline)> way_to_region;
+  size_t workers = settings.workers;  // as last set through the API, with the job types that they take
+  std::vector<std::string> enabled_schedulers = settings.enabled_schedulers;
   size_t blocking_queries = 0;
   std::shared_ptr<const std::vector<NodeId>> leaving;  // nodes that wait for their turn in a rollout; null: none
   bool broker_overflowed = false;  // an enqueue was refused: scan the state when there is room
@@ -118,6 +137,8 @@ struct Core {
   io::Event evals_ready;    // the broker has something for a worker, or its deadlines changed
   io::Event failed_ready;   // something reached its delivery limit
   io::Event beats_changed;  // heartbeat deadlines changed
+  io::Event workers_changed{loop};
+  io::Event purged{loop};   // a job was purged, or an allocation of a purged job has ended
   io::Permits holds{loop, 1};  // whoever changes why a node is ineligible (node_holds.h)
   io::Permits long_lists{loop, 1};  // threads of the pool that readers may take from the log and the workers
 };

@@ -8,6 +8,7 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/events/read_rights.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
 
@@ -18,6 +19,14 @@ using endpoint::Outcome;
 namespace {
 
 constexpr Duration kHeartbeat = std::chrono::seconds(30);
+constexpr Duration kJudgeAgain = std::chrono::milliseconds(500);  // with ACLs: a reader may lose its rights
+
+Readable readable_of_topic(std::string_view topic) {
+  if (topic == "*") return Readable::kAnything;
+  if (topic == "Node") return Readable::kNodes;
+  if (topic == "NodePool") return Readable::kNodePools;
+  return topic == "Variable" ? Readable::kNamespaced : Readable::kJobs;
+}
 
 // Which events a reader asked for: topics, each with the keys that it wants of it; "*" is any.
 class EventFilter {
@@ -37,6 +46,13 @@ class EventFilter {
   }
 
   bool wants(const StateEvent& event) const { return wants(event, "*") || wants(event, std::string(event.topic)); }
+
+  // One topic that the caller may read is enough: events of the others are left out.
+  bool admits(const endpoint::Call& call) const {
+    return may_ask_for(call, Readable::kJobs) || std::ranges::any_of(wanted_, [&](const auto& topic) {
+             return may_ask_for(call, readable_of_topic(topic.first));
+           });
+  }
 
  private:
   bool wants(const StateEvent& event, const std::string& topic) const {
@@ -86,7 +102,7 @@ bool may_see_event(const endpoint::Call& call, const StateEvent& event) {
   if (!event.space.empty() && call.space() != "*" && call.space() != event.space) return false;
   if (event.topic == "Variable")
     return call.identity().allows_variable(endpoint::VariableAccess::kList, event.space, event.key);
-  if (!event.space.empty()) return call.allows(event.space);
+  if (!event.space.empty()) return may_read_jobs(call, event.space);
   if (event.topic.starts_with("ACL")) return call.identity().allows(endpoint::Capability::kManagement, "");
   if (event.topic == "NodePool") return call.identity().allows_pool(endpoint::Capability::kNodePoolRead, event.key);
   return call.identity().allows(endpoint::Capability::kNodeRead, "");
@@ -123,13 +139,17 @@ io::Task<Outcome<>> send_line(endpoint::Stream& stream, std::string line, io::De
 io::Task<Outcome<>> EventEndpoint::stream(const schema::EventStreamRequest& request, const endpoint::Call& call,
                                           endpoint::Stream& stream) {
   STEPPE_CO_TRY(const EventFilter filter, EventFilter::parse(request));
-  // Where a reader begins may be gone already: it gets what there is. What it misses later it is told of.
-  uint64_t next = request.query().min_query_index();
+  if (!filter.admits(call)) co_return endpoint::permission_denied();
+  if (!core_.settings.event_stream) co_return endpoint::rpc_error("EventBroker not configured");
+  // Where a reader begins may be gone already, or lie in a history that a restore replaced: it gets what there is. What it
+  // misses later it is told of.
+  uint64_t next = std::min(request.query().min_query_index(), core_.commands.applied_index() + 1);
+  next = std::max(next, log_.first_kept());
   bool gap = false;
-  if (const auto first = log_.next(next, gap)) next = first->index;
   STEPPE_CO_TRY_VOID(co_await send_line(stream, "{}\n", call.deadline()));
   MonoTime beat = core_.loop.now() + kHeartbeat;
   while (true) {
+    if (!filter.admits(call)) co_return endpoint::permission_denied();
     const auto entry = log_.next(next, gap);
     if (gap) co_return endpoint::rpc_error("subscription closed by server, client should resubscribe");
     if (entry) {
@@ -140,6 +160,7 @@ io::Task<Outcome<>> EventEndpoint::stream(const schema::EventStreamRequest& requ
     }
     io::Deadline until = call.deadline();
     until.at = std::min(until.at, beat);
+    if (core_.settings.acl.enabled) until.at = std::min(until.at, core_.loop.now() + kJudgeAgain);
     const Result<> woken = co_await log_.grown().wait(until);
     if (!woken.ok() && woken.error().code() != Code::kTimeout) co_return Outcome<>();
     if (core_.loop.now() < beat) continue;

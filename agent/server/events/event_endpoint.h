@@ -9,7 +9,7 @@ namespace steppe::server {
 // Event.Stream: what changes, as it changes, one JSON object a line.
 class EventEndpoint {
  public:
-  explicit EventEndpoint(Core& core) : core_(core), log_(core.loop) {}
+  explicit EventEndpoint(Core& core) : core_(core), log_(core.loop, core.settings.event_buffer) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
   EventLog& log() { return log_; }
 

@@ -40,6 +40,7 @@ std::string_view type_of_command(uint32_t log_type) {
     case schema::LOG_DEPLOYMENT_ALLOC_HEALTH: return "DeploymentAllocHealth";
     case schema::LOG_NODE_POOL_UPSERT: return "NodePoolUpserted";
     case schema::LOG_NODE_POOL_DELETE: return "NodePoolDeleted";
+    case schema::LOG_GC_REAP: return "JobBatchDeregistered";
     default: return "";
   }
 }
@@ -66,6 +67,7 @@ const ItemTopic* topic_of_item(std::string_view key) {
 bool makes_events(const Change& change, uint32_t log_type) {
   const Table table = change.table;
   if (log_type == schema::LOG_ITEMS) return table == Table::kItems && topic_of_item(change.key) != nullptr;
+  if (log_type == schema::LOG_GC_REAP) return table == Table::kJobs && change.kind == Change::Kind::kDelete;
   return table == Table::kJobs || table == Table::kEvals || table == Table::kAllocs || table == Table::kDeployments ||
          table == Table::kNodes || table == Table::kNodePools;
 }
@@ -216,7 +218,7 @@ void EventLog::applied(const state::Snapshot& before, const state::Snapshot& aft
   }
   if (entry->changes.empty()) return;
   entries_.push_back(std::move(entry));
-  if (entries_.size() > kKept) {
+  if (entries_.size() > kept_) {
     dropped_ = entries_.front()->index;
     entries_.pop_front();
   }

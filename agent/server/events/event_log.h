@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -20,9 +21,8 @@ namespace steppe::server {
 // that it touched: nothing is written out for events that nobody reads. Loop thread only.
 class EventLog {
  public:
-  static constexpr size_t kKept = 100;
-
-  explicit EventLog(io::Loop& loop) : grown_(loop) {}
+  // Keeps the last `kept` entries, and one at least.
+  EventLog(io::Loop& loop, size_t kept) : kept_(std::max<size_t>(kept, 1)), grown_(loop) {}
 
   struct Entry {
     uint64_t index = 0;
@@ -37,9 +37,12 @@ class EventLog {
   // The oldest entry of this index or a later one; null when there is none yet. `gap` says that some that were wanted are
   // no longer kept.
   std::shared_ptr<const Entry> next(uint64_t from_index, bool& gap) const;
+  // The lowest index from which a reader misses nothing.
+  uint64_t first_kept() const { return dropped_ + 1; }
   io::Event& grown() { return grown_; }
 
  private:
+  const size_t kept_;
   std::deque<std::shared_ptr<const Entry>> entries_;
   uint64_t dropped_ = 0;  // index of the last entry that was let go
   io::Event grown_;
@@ -57,7 +60,7 @@ struct StateEvent {
   std::string type = {};  // "ACLTokenDeleted"; empty: the entry's
 };
 
-// The events of an entry. Rows of other tables and rows that only garbage collection removes make none. No event holds a
+// The events of an entry. Of what garbage collection removes, only jobs make one. No event holds a
 // token's secret, a variable's items or the id of a lock.
 std::vector<StateEvent> events_of(const EventLog::Entry& entry);
 

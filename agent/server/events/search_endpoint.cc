@@ -11,6 +11,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/query.h"
+#include "agent/server/events/read_rights.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/state/job_key.h"
 #include "init/base/text.h"
@@ -45,9 +46,19 @@ constexpr Context kContexts[] = {
     {"host_volumes", std::nullopt, true},
 };
 constexpr size_t kMostByPrefix = 20;   // of a context
-constexpr size_t kMostByPart = 100;    // of a context
-constexpr size_t kMostLookedAt = 5000; // rows of a context; what else there is shows as truncated
-constexpr size_t kShortestPart = 2;
+
+Readable readable_of(std::string_view context) {
+  if (context == "all") return Readable::kAnything;
+  if (context == "nodes") return Readable::kNodes;
+  if (context == "node_pools") return Readable::kNodePools;
+  return context == "vars" || context == "namespaces" ? Readable::kNamespaced : Readable::kJobs;
+}
+
+// Who reads jobs may name any context, and finds in it what it may see.
+bool may_search(const endpoint::Call& call, std::string_view context) {
+  if (context == "all" && may_ask_for(call, Readable::kNamespaced)) return true;
+  return may_ask_for(call, Readable::kJobs) || may_ask_for(call, readable_of(context));
+}
 
 Outcome<std::vector<Context>> contexts_of(const std::string& name) {
   std::vector<Context> wanted;
@@ -99,7 +110,7 @@ auto visit_ids(const endpoint::Call& call, const IdPrefix& prefix, Collector& fo
   return [&](const View& view) {
     if (!prefix.matches(view.id())) return false;
     if constexpr (requires { view.ns(); }) {
-      if ((call.space() != "*" && view.ns() != call.space()) || !call.allows(view.ns())) return true;
+      if ((call.space() != "*" && view.ns() != call.space()) || !may_read_jobs(call, view.ns())) return true;
     }
     return found.add(view.id().text());
   };
@@ -136,7 +147,7 @@ void find_names(const Snapshot& snapshot, const endpoint::Call& call, Table tabl
     snapshot.each_job(everywhere ? std::string() : state::job_key(call.space(), prefix), state::Order::kForward,
                       [&](const state::JobView& job) {
                         if (!everywhere && (job.ns() != call.space() || !job.id().starts_with(prefix))) return false;
-                        return !call.allows(job.ns()) || found.add(job.id());
+                        return !may_read_jobs(call, job.ns()) || found.add(job.id());
                       });
   } else if (table == Table::kNodePools) {
     snapshot.each_node_pool(prefix, state::Order::kForward, [&](const schema::NodePool& pool) {
@@ -162,13 +173,15 @@ struct PartMatch {
 // What has a part of a name in it, by context. Jobs bring contexts of their own: their groups, tasks, services, commands.
 class PartSearch {
  public:
-  explicit PartSearch(std::string text) : text_(std::move(text)) {}
+  PartSearch(std::string text, const SearchLimits& limits) : limits(limits), text_(std::move(text)) {}
+
+  const SearchLimits limits;
 
   void look(const std::string& context, const std::string& name, std::vector<std::string> scope) {
     const size_t at = lower(name).find(text_);
     if (at == std::string::npos || name.empty()) return;
     std::vector<PartMatch>& found = found_[context];
-    if (found.size() == kMostByPart) truncated_[context] = true;
+    if (found.size() == limits.results) truncated_[context] = true;
     else found.push_back({at, name, std::move(scope)});
   }
 
@@ -217,32 +230,32 @@ class PartSearch {
 
 // Calls look(view) for rows until there were enough, and says whether more are left.
 template <class View, class Look>
-auto visit_some(size_t& seen, bool& more, Look look) {
-  return [&seen, &more, look](const View& view) {
-    more = seen == kMostLookedAt;
+auto visit_some(size_t& left, bool& more, Look look) {
+  return [&left, &more, look](const View& view) {
+    more = left == 0;
     if (more) return false;
-    seen += look(view) ? 1 : 0;
+    left -= look(view) ? 1 : 0;
     return true;
   };
 }
 
 void look_at_context(const Snapshot& snapshot, const endpoint::Call& call, const Context& context, PartSearch& search) {
-  size_t seen = 0;
+  size_t left = search.limits.rows_read;
   bool more = false;
   const auto order = state::Order::kForward;
   const auto readable = [&](std::string_view ns) {
-    return (call.space() == "*" || ns == call.space()) && call.allows(ns);
+    return (call.space() == "*" || ns == call.space()) && may_read_jobs(call, ns);
   };
   switch (*context.table) {
     case Table::kJobs:
-      snapshot.each_job("", order, visit_some<state::JobView>(seen, more, [&](const state::JobView& job) {
+      snapshot.each_job("", order, visit_some<state::JobView>(left, more, [&](const state::JobView& job) {
                           if (!readable(job.ns())) return false;
                           search.look(job.decode());
                           return true;
                         }));
       break;
     case Table::kAllocs:
-      snapshot.each_alloc({}, order, visit_some<state::AllocView>(seen, more, [&](const state::AllocView& alloc) {
+      snapshot.each_alloc({}, order, visit_some<state::AllocView>(left, more, [&](const state::AllocView& alloc) {
                             if (!readable(alloc.ns())) return false;
                             search.look("allocs", alloc.name(), {std::string(alloc.ns()), alloc.id().text()});
                             return true;
@@ -250,20 +263,20 @@ void look_at_context(const Snapshot& snapshot, const endpoint::Call& call, const
       break;
     case Table::kNodes:
       if (!may_read_nodes(call)) return;
-      snapshot.each_node({}, order, visit_some<state::NodeView>(seen, more, [&](const state::NodeView& node) {
+      snapshot.each_node({}, order, visit_some<state::NodeView>(left, more, [&](const state::NodeView& node) {
                            search.look("nodes", std::string(node.name()), {node.id().text()});
                            return true;
                          }));
       break;
     case Table::kNodePools:
-      snapshot.each_node_pool("", order, visit_some<schema::NodePool>(seen, more, [&](const schema::NodePool& pool) {
+      snapshot.each_node_pool("", order, visit_some<schema::NodePool>(left, more, [&](const schema::NodePool& pool) {
                                 if (!may_read_pool(call, pool)) return false;
                                 search.look("node_pools", pool.name(), {pool.name()});
                                 return true;
                               }));
       break;
     case Table::kItems:
-      each_variable(snapshot, {.space = call.space()}, visit_some<VariableRow>(seen, more, [&](const VariableRow& row) {
+      each_variable(snapshot, {.space = call.space()}, visit_some<VariableRow>(left, more, [&](const VariableRow& row) {
                       if (!may_list_variable(call, row)) return false;
                       const std::string path(row.path());
                       search.look("vars", path, {std::string(row.space()), path});
@@ -283,6 +296,7 @@ void look_at_context(const Snapshot& snapshot, const endpoint::Call& call, const
 
 io::Task<Outcome<>> SearchEndpoint::by_prefix(const schema::SearchRequest& request, const Call& call,
                                               schema::SearchReply& reply) {
+  if (!may_search(call, request.context())) co_return endpoint::permission_denied();
   const std::string& prefix = request.query().prefix();
   STEPPE_CO_TRY(const std::vector<Context> wanted, contexts_of(request.context()));
   const std::optional<IdPrefix> ids = uuid_prefix(prefix);
@@ -307,14 +321,17 @@ io::Task<Outcome<>> SearchEndpoint::by_prefix(const schema::SearchRequest& reque
 
 io::Task<Outcome<>> SearchEndpoint::by_part(const schema::FuzzySearchRequest& request, const Call& call,
                                             schema::FuzzySearchReply& reply) {
-  if (request.text().size() < kShortestPart) {
-    co_return endpoint::rpc_error(
-        std::format("fuzzy search query must be at least {} characters, got {}", kShortestPart, request.text().size()));
+  if (!may_search(call, request.context())) co_return endpoint::permission_denied();
+  const SearchLimits& limits = core_.settings.search;
+  if (!limits.fuzzy) co_return endpoint::rpc_error("fuzzy search is not enabled");
+  if (request.text().size() < limits.shortest_term) {
+    co_return endpoint::rpc_error(std::format("fuzzy search query must be at least {} characters, got {}",
+                                              limits.shortest_term, request.text().size()));
   }
   STEPPE_CO_TRY(const std::vector<Context> wanted, contexts_of(request.context()));
   const std::optional<IdPrefix> ids = uuid_prefix(request.text());
   const Snapshot snapshot = core_.store.snapshot();
-  PartSearch search(lower(request.text()));
+  PartSearch search(lower(request.text()), limits);
   uint64_t index = 0;
   for (const Context& context : wanted) {
     (*reply.mutable_truncations())[std::string(context.name)] = false;

@@ -164,7 +164,7 @@ TEST(Events, tellWhatChanged) {
 TEST(Events, keepTheLastHundredEntries) {
   TestCluster cluster;
   for (int i = 0; i < 110; ++i) cluster.call<Method::kJobRegister>(registration(test_job(std::format("j{}", i))));
-  EventLog log(cluster.loop);
+  EventLog log(cluster.loop, 100);
   state::Outcome outcome;
   outcome.log_type = schema::LOG_JOB_REGISTER;
   outcome.changes = {{state::Table::kJobs, state::Change::Kind::kUpsert, {}, std::string("default\0j1", 10)}};
@@ -179,6 +179,12 @@ TEST(Events, keepTheLastHundredEntries) {
   EXPECT_FALSE(gap);
   EXPECT_EQ(log.next(151, gap), nullptr);
   EXPECT_EQ(events_of(*log.next(150, gap)).at(0).key, "j1");
+  // After a restore nothing is kept, and a reader that starts then has missed nothing.
+  outcome.log_type = schema::LOG_RESTORE;
+  outcome.index = 200;
+  log.applied(cluster.snapshot(), cluster.snapshot(), outcome);
+  EXPECT_EQ(log.next(log.first_kept(), gap), nullptr);
+  EXPECT_FALSE(gap);
 }
 
 }  // namespace

@@ -32,7 +32,7 @@ void show_pool(const schema::NodePool& pool, schema::NodePoolView* out) {
   out->set_description(pool.description());
   *out->mutable_meta() = pool.meta();
   if (pool.has_scheduler_configuration()) *out->mutable_scheduler_configuration() = pool.scheduler_configuration();
-  out->set_node_identity_ttl(kIdentityTtl);
+  out->set_node_identity_ttl(pool.node_identity_ttl() == 0 ? kIdentityTtl : pool.node_identity_ttl());
   out->set_create_index(pool.create_index());
   out->set_modify_index(pool.modify_index());
 }
@@ -55,6 +55,7 @@ Outcome<> check_pool(const schema::NodePoolView& pool) {
   if (!algorithm.empty() && algorithm != "binpack" && algorithm != "spread") {
     errors.push_back(std::format("invalid scheduler algorithm \"{}\": binpack or spread", algorithm));
   }
+  if (pool.node_identity_ttl() < 0) errors.emplace_back("node identity TTL must not be negative");
   if (!errors.empty()) {
     return bad_request(std::format("invalid node pool \"{}\": {}", pool.name(), model::join_errors(errors)));
   }
@@ -150,12 +151,14 @@ io::Task<Outcome<>> NodePoolEndpoint::jobs(const schema::NodePoolRequest& reques
     co_return endpoint::permission_denied();
   if (!request.query().prefix().empty()) co_return bad_request("prefix argument not allowed");
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    const std::string space = request.query().namespace_().empty() ? "default" : request.query().namespace_();
     keys = {WatchKey::whole(Table::kJobs), WatchKey::whole(Table::kJobSummary)};
     reply.clear_jobs();
     STEPPE_TRY(Page page, Page::open(request.query(), *schema::Job::descriptor(), key_of_job_token));
     const auto order = page.reverse() ? state::Order::kReverse : state::Order::kForward;
     snapshot.each_job("", order, [&](const state::JobView& job) {
-      const bool here = (call.space() == "*" || job.ns() == call.space()) && call.allows(job.ns());
+      const bool here =
+          (space == "*" || job.ns() == space) && call.identity().allows(endpoint::Capability::kListJobs, job.ns());
       if (!here || job.node_pool() != request.name()) return true;
       if (page.take(state::job_key(job.ns(), job.id()), job_token(job), [&] { return job.decode(); })) {
         job_stub(job, request.meta_fields(), reply.add_jobs());
@@ -178,6 +181,7 @@ io::Task<Outcome<>> NodePoolEndpoint::upsert(const schema::NodePoolUpsertRequest
   pool.set_name(request.pool().name());
   pool.set_description(request.pool().description());
   *pool.mutable_meta() = request.pool().meta();
+  pool.set_node_identity_ttl(request.pool().node_identity_ttl());
   if (request.pool().has_scheduler_configuration()) {
     *pool.mutable_scheduler_configuration() = request.pool().scheduler_configuration();
   }
