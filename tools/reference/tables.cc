@@ -30,6 +30,9 @@ class KeyLister final : public config::Fields {
 
   void text(std::string_view key, std::string& value) override { add(key, "string", value); }
   void flag(std::string_view key, bool& value) override { add(key, "bool", value ? "true" : "false"); }
+  void optional_flag(std::string_view key, std::optional<bool>& value) override {
+    add(key, "bool", value ? std::format("{}", *value) : "");
+  }
   void integer(std::string_view key, int64_t& value, int64_t least, int64_t most) override {
     add(key, integer_type(least, most), std::to_string(value));
   }
