@@ -186,6 +186,6 @@ task_root {
 }
 
 limits {
-  image     = var.arch == "arm64" ? "64MiB" : "34MiB" # Debian does not compress the kernel of arm64
+  image     = var.arch == "arm64" ? "64MiB" : "48MiB" # Debian does not compress the kernel of arm64
   task_root = "8MiB"
 }

@@ -166,6 +166,13 @@ struct Telemetry {
        publish_node_metrics = false;
   TextList prefix_filter;
   bool filter_default = true;
+  std::string statsd_address, datadog_address;
+  TextList datadog_tags, allowed_metadata_keys_in_metrics;
+  bool include_alloc_metadata_in_metrics = false, disable_dispatched_job_summary_metrics = false;
+};
+
+struct UiLabel {
+  std::string text, background_color, text_color;
 };
 
 struct Limits {
@@ -199,6 +206,7 @@ struct AgentConfig {
   Telemetry telemetry;
   Limits limits;
   bool ui_enabled = true;
+  UiLabel ui_label;
   std::map<std::string, Plugin, std::less<>> plugins;
   drivers::ConfigMap kept;  // what files say of keys that nothing acts on, by the names of their blocks: only for showing. No secrets
 };

@@ -159,7 +159,7 @@ TEST(Config, ReadsHcl) {
                 "client.cpu_disable_dmidecode", "client.fingerprint",
                 "client.host_network.private.cidr", "consul.address", "plugin.docker.config",
                 "server.default_scheduler_config.preemption_config.batch_scheduler_enabled", "server.default_scheduler_config.scheduler_algorithm",
-                "server.node_gc_threshold", "telemetry.prometheus_metrics", "telemetry.statsd_address"}));
+                "server.node_gc_threshold"}));
 }
 
 TEST(Config, ActedOn) {

@@ -50,13 +50,13 @@ void describe_telemetry(Fields& f, Telemetry& telemetry) {
   f.flag("publish_node_metrics", telemetry.publish_node_metrics);
   f.texts("prefix_filter", telemetry.prefix_filter);
   f.flag("filter_default", telemetry.filter_default);
+  f.text("statsd_address", telemetry.statsd_address);
+  f.text("datadog_address", telemetry.datadog_address);
+  f.texts("datadog_tags", telemetry.datadog_tags);
+  f.flag("include_alloc_metadata_in_metrics", telemetry.include_alloc_metadata_in_metrics);
+  f.texts("allowed_metadata_keys_in_metrics", telemetry.allowed_metadata_keys_in_metrics);
+  f.flag("disable_dispatched_job_summary_metrics", telemetry.disable_dispatched_job_summary_metrics);
   ignore_all(f, {"statsite_address",
-                 "statsd_address",
-                 "datadog_address",
-                 "datadog_tags",
-                 "include_alloc_metadata_in_metrics",
-                 "allowed_metadata_keys_in_metrics",
-                 "disable_dispatched_job_summary_metrics",
                  "disable_quota_utilization_metrics",
                  "disable_rpc_rate_metrics_labels",
                  "disable_allocation_hook_metrics",
@@ -94,7 +94,12 @@ void describe_autopilot(Fields& f, Autopilot& autopilot) {
 
 void describe_ui(Fields& f, AgentConfig& config) {
   f.flag("enabled", config.ui_enabled);
-  ignore_all(f, {"show_cli_hints", "content_security_policy", "consul", "vault", "label"});
+  ignore_all(f, {"show_cli_hints", "content_security_policy", "consul", "vault"});
+  f.block("label", [&](Fields& in) {
+    in.text("text", config.ui_label.text);
+    in.text("background_color", config.ui_label.background_color);
+    in.text("text_color", config.ui_label.text_color);
+  });
 }
 
 // Blocks of which only the names matter: their keys are known, and nothing here acts on them.

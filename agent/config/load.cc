@@ -122,8 +122,7 @@ constexpr std::string_view kApplianceWritable[] = {"/state/", "/data/", "/var/",
 
 // What a running agent takes over: its log's level, its headers and its node's metadata.
 bool is_reloadable(std::string_view path) {
-  return path == "log_level" || path.starts_with("http_api_response_headers.") || path.starts_with("client.meta.") ||
-         path.starts_with("telemetry.publish_");
+  return path == "log_level" || path.starts_with("http_api_response_headers.") || path.starts_with("client.meta.");
 }
 
 }  // namespace
@@ -169,6 +168,10 @@ Result<> check(const AgentConfig& config, bool dev) {
   if (!config.server.enabled && !config.client.enabled && !dev)
     fault("Must specify either server, client or dev mode for the agent.");
   judge(judge_text("log_level", config.log_level));
+  if (config.telemetry.collection_interval < milliseconds(100)) fault(R"(telemetry.collection_interval: expected "100ms" or more)");
+  for (const std::string& rule : config.telemetry.prefix_filter) {
+    if (!rule.starts_with('+') && !rule.starts_with('-')) fault(std::format("telemetry.prefix_filter: \"{}\" must begin with + or -", rule));
+  }
   if (!config.server.encrypt.empty()) judge(gossip::parse_key(config.server.encrypt.reveal()).wrap("server.encrypt"));
   if (const Duration after = config.server.suspect_after; after != Duration::zero() && (after < seconds(1) || after > hours(1)))
     fault(R"(server.suspect_after: expected "1s" to "1h", or "0s" for never)");

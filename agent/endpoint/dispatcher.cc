@@ -67,6 +67,7 @@ struct Dispatcher::Slot {
   Handler handler;
   StreamHandler stream_handler;
   std::atomic<uint32_t> in_flight = 0;
+  std::atomic<uint64_t> calls = 0;
   Bucket bucket;
 };
 
@@ -159,6 +160,12 @@ Dispatcher::Slot& Dispatcher::slot(Method method) const {
 
 bool Dispatcher::has(Method method) const { return slot(method).loop != nullptr; }
 
+uint64_t Dispatcher::calls() const {
+  uint64_t sum = 0;
+  for (const auto& slot : slots_) sum += slot->calls.load(std::memory_order_relaxed);
+  return sum;
+}
+
 bool Dispatcher::busy() const {
   return std::ranges::any_of(slots_, [](const auto& slot) { return slot->in_flight != 0; });
 }
@@ -230,6 +237,7 @@ io::Task<Outcome<std::unique_ptr<Message>>> Dispatcher::call(Method method, cons
   STEPPE_ASSERT(context.home != nullptr);
   Slot& at = slot(method);
   STEPPE_ASSERT(at.row->kind != Kind::kStream);
+  at.calls.fetch_add(1, std::memory_order_relaxed);
   const uint32_t before = at.in_flight.fetch_add(1);
   InFlight counted(at.in_flight);
   if (before >= at.row->limits.in_flight) co_return too_many(std::format("more than {} calls of {} at once", at.row->limits.in_flight, at.row->name));

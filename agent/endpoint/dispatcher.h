@@ -84,6 +84,8 @@ class Dispatcher final : public Caller {
   bool has(Method method) const;
   // Any thread. Whether a handler is at work. Loops with handlers turn until it is not.
   bool busy() const;
+  // Any thread. How many calls have arrived since the start, streams aside.
+  uint64_t calls() const;
 
   io::Task<Outcome<std::unique_ptr<Message>>> call(Method method, const Message& request, CallContext context) override;
   io::Task<Outcome<std::unique_ptr<Stream>>> open(Method method, const Message& request, CallContext context) override;

@@ -110,6 +110,8 @@
   X(NodeMetaApply, "NodeMeta.Apply", kWrite, kNode, NodeMetaApplyRequest, NodeMetaReply, kNone, kClient, kSmall, kNodeWrite) \
   X(NodeIdentityGet, "NodeIdentity.Get", kRead, kNode, NodeIdentityGetRequest, NodeIdentityGetReply, kNone, kClient, kSmall, kNodeRead) \
   X(NodeIdentityRenew, "NodeIdentity.Renew", kWrite, kNode, NodeIdentityRenewRequest, NodeIdentityRenewReply, kNone, kClient, kSmall, kNodeWrite) \
+  X(AllocationsHistory, "Allocations.History", kRead, kNode, AllocStatsRequest, AgentReply, kObject, kClient, kSmall, kReadJob) \
+  X(ClientStatsHistory, "ClientStats.History", kRead, kNode, ClientStatsRequest, AgentReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientStatsStats, "ClientStats.Stats", kRead, kNode, ClientStatsRequest, ClientStatsReply, kNone, kClient, kSmall, kNodeRead) \
   X(FileSystemList, "FileSystem.List", kRead, kNode, FsListRequest, FsListReply, kObject, kClient, kSmall, kReadFs) \
   X(FileSystemStat, "FileSystem.Stat", kRead, kNode, FsStatRequest, FsStatReply, kObject, kClient, kSmall, kReadFs) \

@@ -31,6 +31,7 @@
   X(ACLOIDCCompleteAuth, "ACL.OIDCCompleteAuth", kWrite, kLeader, ACLLoginRequest, ACLReply, kNone, kAnyone, kScarceJob) \
   X(ACLUpsertOneTimeToken, "ACL.UpsertOneTimeToken", kWrite, kLeader, ACLOneTimeRequest, ACLReply, kNone, kClient, kSmall, kAnyToken) \
   X(ACLExchangeOneTimeToken, "ACL.ExchangeOneTimeToken", kWrite, kLeader, ACLOneTimeRequest, ACLReply, kNone, kAnyone, kSmall) \
+  X(ACLRights, "ACL.Rights", kRead, kHere, VariableReadRequest, AgentReply, kNone, kClient, kSmall, kAnyToken) \
   X(ServerReplicateACL, "Server.ReplicateACL", kRead, kFresh, ACLReadRequest, ACLReply, kNone, kClient, kSmall, kManagement) \
   X(ServerIntroduceOwnNode, "Server.IntroduceOwnNode", kWrite, kLeader, ClientIntroductionRequest, ClientIntroductionReply, kNone, kServer, kSmall, kNodeWrite)
 // clang-format on

@@ -88,6 +88,8 @@ constexpr HttpRoute kRoutes[] = {
     {kGet, "/v1/client/fs/logs/:alloc_id", kFileSystemLogs, kNone, kFrames, "", "", "task type=log_type follow plain=plain_text offset origin"},
     {kGetOrWrite, "/v1/client/gc", kAllocationsGarbageCollectAll, kNone, kEmpty, "", "", "node_id"},
     {kGet, "/v1/client/stats", kClientStatsStats, kNone, kField, "host_stats", "", "node_id"},
+    {kGet, "/v1/client/stats/history", kClientStatsHistory, kNone, kAgent, "", "", "node_id"},
+    {kGet, "/v1/client/allocation/:alloc_id/stats/history", kAllocationsHistory, kNone, kAgent},
     {kGet, "/v1/client/metadata", kNodeMetaRead, kNone, kReply, "", "", "node_id"},
     {kPostOnly, "/v1/client/metadata", kNodeMetaApply, kJson, kReply, "", "", "node_id"},
     {kGet, "/v1/client/identity", kNodeIdentityGet, kNone, kReply, "", "", "node_id"},

@@ -8,6 +8,7 @@
     {kGet, "/v1/acl/token/:id", kACLGetToken, kNone, kField, "token", "ACL token not found"},
     {kWrites, "/v1/acl/token/:id", kACLUpsertTokens, kJson, kField, "token"},
     {kDelete, "/v1/acl/token/:id", kACLDeleteTokens, kNone, kEmpty},
+    {kGet, "/v1/acl/rights", kACLRights, kNone, kAgent, "", "", "path=variable_path"},
     {kGet, "/v1/acl/policies", kACLListPolicies, kNone, kField, "policies"},
     {kGet, "/v1/acl/policy/self", kACLGetClaimPolicies, kNone, kField, "policies"},
     {kGet, "/v1/acl/policy/:id", kACLGetPolicy, kNone, kField, "policy", "ACL policy not found"},

@@ -218,7 +218,7 @@ io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
   } else if (match.wrong_verb || (match.route != nullptr && !verb)) {
     response = Response::text(405, "Invalid method");
   } else if (match.route == nullptr && path->starts_with("/ui")) {
-    response = Response::text(404, "This agent has no web interface yet. Its HTTP API is below /v1/, for example /v1/jobs?pretty\n");
+    response = Response::text(404, "The web UI is turned off on this agent (ui { enabled }). Its HTTP API is below /v1/, for example /v1/jobs?pretty\n");
   } else if (match.route == nullptr) {
     response = Response{404, {}, ""};
   } else if (const std::string region = request.query.value("region"); !region.empty() && region != "global" && region != region_ && path->starts_with("/v1/machine")) {

@@ -18,8 +18,11 @@
 #include "agent/main/agent_endpoint.h"
 #include "agent/main/client_role.h"
 #include "agent/main/cluster_role.h"
+#include "agent/main/front_door.h"
 #include "agent/main/host_endpoint.h"
 #include "agent/main/leaving.h"
+#include "agent/main/metrics_endpoint.h"
+#include "agent/main/rights_endpoint.h"
 #include "agent/main/service_notices.h"
 #include "agent/main/signals.h"
 #include "agent/server/access/acl_endpoint.h"
@@ -118,6 +121,7 @@ class Agent {
   std::unique_ptr<ClientRole> client_;
   std::unique_ptr<AgentEndpoint> endpoint_;
   std::unique_ptr<HostEndpoint> host_;
+  std::optional<MetricsEndpoint> metrics_endpoint_;
   std::unique_ptr<io::Processes> processes_;
   std::unique_ptr<client::ArtifactFetcher> machine_files_;
   std::unique_ptr<machine_api::MachineApi> machine_;
@@ -187,6 +191,8 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   endpoint_->add_methods(dispatcher_);
   host_ = std::make_unique<HostEndpoint>(settings_, *loop_, sink_);
   host_->add_methods(dispatcher_);
+  metrics_endpoint_.emplace(settings_, MetricsEndpoint::Parts{*loop_, *network_, logger_, metrics_, dispatcher_, cluster_->server(), client_.get()});
+  serve_rights(*loop_, dispatcher_);
   processes_ = io::make_posix_processes(*loop_);
   machine_files_ = client::make_artifact_fetcher(*loop_, settings_.program, settings_.artifact);
   machine_api::MachineApi::Options machine{.root = {}, .directory = settings_.data_dir + "/machine"};
@@ -205,11 +211,18 @@ Result<> Agent::listen() {
   api_ = std::make_unique<http::Api>(router_, *loop_, logger_, settings_.region);
   http::ServerOptions options;
   options.extra_headers.assign(settings_.response_headers.begin(), settings_.response_headers.end());
+  options.extra_headers.emplace_back("X-Content-Type-Options", "nosniff");  // a task's file is never run as a script
   options.host_names = settings_.host_names;
   if (!loopback(settings_.bind_address)) options.other_names = http::OtherNames::kPrivate;
   options.connections_per_address = settings_.connections_per_address;
   options.in_pieces = &http::Api::body_in_pieces;
-  http_ = std::make_unique<http::Server>(*loop_, io::system_rng(), logger_, std::move(options), [this](http::Request& request, http::ResponseWriter& writer) { return api_->handle(request, writer); });
+  const config::UiLabel& label = settings_.ui_label;
+  ui::SiteSettings site{settings_.ui_enabled, settings_.acl.enabled, label.text, label.background_color, label.text_color};
+  const auto api = [this](http::Request& request, http::ResponseWriter& writer) {
+    metrics_.count(telemetry::Metric::kHttpRequest);
+    return api_->handle(request, writer);
+  };
+  http_ = std::make_unique<http::Server>(*loop_, io::system_rng(), logger_, std::move(options), front_door(*loop_, std::move(site), api));
   Result<std::unique_ptr<io::Listener>> listener = network_->listen({.ip = settings_.bind_address, .port = settings_.http_port});
   if (!listener.ok()) return std::move(listener).wrap("HTTP API (another agent may be running; see -bind and ports)").error();
   http_address_ = (*listener)->local();
@@ -397,6 +410,7 @@ io::Task<void> Agent::life(int& exit_code) {
     const auto leave = settings_.dev ? client::Client::Leave::kStopTasks : client::Client::Leave::kKeepTasks;
     if (client_) client_->start(leave, [this](const Error& error) { fail(error); });
     announce();
+    metrics_endpoint_->start(scope);
     scope.spawn(cluster_->be_found(scope.token()));
     scope.spawn(cluster_->watch_nodes(scope.token()));
     scope.spawn(cluster_->lose_patience([this](const Error& error) { fail(error); }, scope.token()));

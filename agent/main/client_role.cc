@@ -5,6 +5,8 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/client/api/node_sampler.h"
+#include "agent/main/metrics_endpoint.h"
 #include "agent/main/task_api.h"
 #include "agent/client/api/disk_giver.h"
 #include "agent/fetch/artifact_fetcher.h"
@@ -98,6 +100,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->task_api_->acls = settings.acl.enabled;
   role->link_->open_task_api = std::bind_front(&TaskApi::open, role->task_api_.get());
   role->api_ = std::make_unique<client::ClientApi>(*role->client_, *role->loop_);
+  role->sampler_ = std::make_unique<client::NodeSampler>(*role->client_, sampler_options(settings));
   role->meta_ = std::make_unique<client::NodeMeta>(*role->client_);
   role->disks_ = std::make_unique<client::DiskGiver>(*role->client_, server::disk_token);
   return role;
@@ -110,7 +113,10 @@ void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   api_->serve(dispatcher);
   meta_->serve(dispatcher);
   disks_->serve(dispatcher);
+  sampler_->serve(dispatcher);
 }
+
+std::shared_ptr<const telemetry::Report> ClientRole::metrics() const { return sampler_->report(); }
 
 ClientRole::Standing ClientRole::standing() const {
   const std::lock_guard lock(standing_mutex_);
@@ -146,6 +152,7 @@ io::Task<void> ClientRole::watch_health(std::stop_token stop) {
 io::Task<void> ClientRole::life(client::Client::Leave leave, std::function<void(const Error&)> failed) {
   io::Scope scope(*loop_);
   scope.spawn(watch_health(scope.token()));
+  scope.spawn(sampler_->run(scope.token()));
   static constexpr auto kStopLimit = std::chrono::seconds(35);  // a kill_timeout may be 30 s; PID 1 gives the agent 40, and the servers are told after it
   const Result<> ended = co_await client_->run(stop_.get_token(), leave, kStopLimit);
   scope.request_stop();

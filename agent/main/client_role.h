@@ -17,6 +17,13 @@
 #include "init/base/log.h"
 #include "init/io/epoll_loop.h"
 
+namespace steppe::client {
+class NodeSampler;
+}
+namespace steppe::telemetry {
+class Report;
+}
+
 namespace steppe::agent {
 
 class TaskApi;
@@ -56,6 +63,7 @@ class ClientRole {
   };
   Standing standing() const;
   std::string node_id() const { return standing().node_id; }
+  std::shared_ptr<const telemetry::Report> metrics() const;  // any thread
   bool healthy() const { return heartbeating_.load(); }
   // Any thread, but one only. Whether the client's loop has turned since the last question, or has no more to do.
   bool turned() { return turned_.exchange(false) || ended_.load(); }
@@ -78,6 +86,7 @@ class ClientRole {
   std::unique_ptr<client::ClientApi> api_;
   std::unique_ptr<client::NodeMeta> meta_;
   std::unique_ptr<client::DiskGiver> disks_;
+  std::unique_ptr<client::NodeSampler> sampler_;
   std::string node_name_;
   std::atomic<bool> heartbeating_ = false;
   std::atomic<bool> turned_ = true, ended_ = false;

@@ -266,6 +266,9 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.node = node_of(config);
   settings.node.tls_enabled = config.tls.http;
   settings.chroot_env.insert(config.client.chroot_env.begin(), config.client.chroot_env.end());
+  settings.telemetry = config.telemetry;
+  settings.ui_enabled = config.ui_enabled;
+  settings.ui_label = config.ui_label;
   settings.response_headers.insert(config.http_api_response_headers.begin(), config.http_api_response_headers.end());
   settings.gc_max_allocs = config.client.gc_max_allocs;
   settings.gc_parallel_destroys = config.client.gc_parallel_destroys;

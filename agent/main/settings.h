@@ -9,6 +9,7 @@
 #include "agent/cli/core/flags.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/client/fingerprint/fingerprint.h"
+#include "agent/config/agent_config.h"
 #include "agent/config/client_options.h"
 #include "agent/main/joining.h"
 #include "agent/main/log_sink.h"
@@ -60,6 +61,9 @@ struct Settings {
   drivers::ExecOptions exec_plugin;
   drivers::RawExecOptions raw_exec_plugin;  // enabled with -dev, and by an option of old files, too
   config::ClientOptions options;
+  config::Telemetry telemetry;
+  bool ui_enabled = true;
+  config::UiLabel ui_label;
   std::vector<std::string> ignored;  // keys and flags that are known and not acted on yet
   std::vector<std::string> config_paths;  // read again on SIGHUP
   std::string shown;                 // the configuration as JSON, for whoever asks the API

@@ -134,18 +134,6 @@ io::Task<Outcome<>> ClusterEndpoint::force_periodic(const schema::PeriodicForceR
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> ClusterEndpoint::metrics(const schema::AgentRequest& request, const Call&, schema::AgentReply& reply) {
-  if (request.format() == "prometheus") {
-    reply.set_content_type("text/plain; version=0.0.4");
-    reply.set_body(core_.metrics.prometheus());
-  } else {
-    reply.set_content_type("application/json");
-    reply.set_body(schema::write_json(core_.metrics.summary()));
-  }
-  reply.set_http_status(200);
-  co_return Outcome<>();
-}
-
 void ClusterEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   const auto add = [&]<Method M>(auto member) {
     dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) { return (this->*member)(request, call, reply); });
@@ -163,7 +151,6 @@ void ClusterEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add_led.operator()<Method::kSystemReconcileJobSummaries>(&ClusterEndpoint::reconcile_summaries);
   add_led.operator()<Method::kSystemGarbageCollect>(&ClusterEndpoint::garbage_collect);
   add_led.operator()<Method::kPeriodicForce>(&ClusterEndpoint::force_periodic);
-  add.operator()<Method::kAgentMetrics>(&ClusterEndpoint::metrics);
 }
 
 }  // namespace steppe::server

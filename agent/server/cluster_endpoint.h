@@ -30,7 +30,6 @@ class ClusterEndpoint {
   Done garbage_collect(const schema::SystemRequest& request, const Call& call, schema::GenericReply& reply);
   Done force_periodic(const schema::PeriodicForceRequest& request, const Call& call, schema::PeriodicForceReply& reply);
   Done reconcile_summaries(const schema::SystemRequest& request, const Call& call, schema::GenericReply& reply);
-  Done metrics(const schema::AgentRequest& request, const Call& call, schema::AgentReply& reply);
 
   Core& core_;
   PeriodicLauncher& periodic_;

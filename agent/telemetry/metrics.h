@@ -1,6 +1,7 @@
 #pragma once
 
-// Every metric the agent has: one row each. X(Enumerator, kind, "name", "help"). Names are Nomad's where it has the metric.
+// The metrics without labels: one row each. Those with labels are added to a Report (report.h).
+// X(Enumerator, kind, "name", "help"). Names are Nomad's where it has the metric.
 // A gauge shows its last value; a counter counts events; a sample collects values (milliseconds for durations).
 
 // clang-format off
@@ -33,16 +34,8 @@
   X(GossipRefused, kCounter, "nomad.serf.refused", "Gossip datagrams that were cut, changed, replayed or of another key") \
   X(ClientUpdates, kCounter, "nomad.nomad.client.update_alloc", "Allocation updates received from nodes") \
   X(BlockingQueries, kGauge, "nomad.nomad.rpc.query.blocking", "Blocking queries that wait") \
-  X(RpcRequest, kCounter, "nomad.nomad.rpc.request", "Requests to server methods") \
-  X(RpcError, kCounter, "nomad.nomad.rpc.request_error", "Requests that were answered with an error") \
+  X(RpcRequest, kCounter, "nomad.nomad.rpc.request", "Calls that reached this agent, over HTTP or RPC") \
   X(HttpRequest, kCounter, "nomad.nomad.http.request", "HTTP requests") \
-  X(HttpError, kCounter, "nomad.nomad.http.request_error", "HTTP requests answered with a status of 400 or above") \
   X(GcEvals, kCounter, "nomad.nomad.core.gc_evals", "Evaluations removed by garbage collection") \
-  X(GcAllocs, kCounter, "nomad.nomad.core.gc_allocs", "Allocations removed by garbage collection") \
-  X(ClientAllocsRunning, kGauge, "nomad.client.allocations.running", "Allocations that run on this node") \
-  X(ClientAllocsPending, kGauge, "nomad.client.allocations.pending", "Allocations that start on this node") \
-  X(ClientAllocsTerminal, kGauge, "nomad.client.allocations.terminal", "Ended allocations that this node still keeps") \
-  X(ClientUptime, kGauge, "nomad.client.uptime", "Seconds since the client started") \
-  X(TaskStarts, kCounter, "nomad.client.allocs.start", "Tasks started on this node") \
-  X(TaskRestarts, kCounter, "nomad.client.allocs.restart", "Tasks restarted on this node")
+  X(GcAllocs, kCounter, "nomad.nomad.core.gc_allocs", "Allocations removed by garbage collection")
 // clang-format on

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
-#include <format>
 
 #include "agent/schema/stats.pb.h"
+#include "agent/telemetry/report.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
 
@@ -12,6 +12,8 @@ namespace steppe::telemetry {
 namespace {
 
 constexpr Duration kInterval = std::chrono::seconds(10);
+constexpr size_t kQuantileSamples = 512;
+constexpr int64_t kQuantileIntervals = 6;
 
 constexpr MetricRow kRows[] = {
 #define STEPPE_TELEMETRY_ROW(e, kind, name, help) {Metric::k##e, Kind::kind, name, help},
@@ -24,12 +26,6 @@ std::string go_time(int64_t unix_ns) {
   std::string text = format_rfc3339({unix_ns - unix_ns % 1'000'000'000});
   text.replace(text.find('T'), 1, " ");
   text.replace(text.find('Z'), 1, " +0000 UTC");
-  return text;
-}
-
-std::string prometheus_name(std::string_view name) {
-  std::string text(name);
-  std::ranges::replace(text, '.', '_');
   return text;
 }
 
@@ -77,6 +73,11 @@ void Registry::record(Metric metric, double value) {
   const std::lock_guard lock(mutex_);
   Cell& cell = cells_[static_cast<size_t>(metric)];
   roll(cell, now);
+  cell.set = true;
+  if (kRows[static_cast<size_t>(metric)].kind == Kind::kSample) {
+    if (cell.latest.size() < kQuantileSamples) cell.latest.emplace_back();
+    cell.latest[cell.total.count % kQuantileSamples] = {now, value};
+  }
   cell.current.add(value);
   cell.total.add(value);
 }
@@ -96,7 +97,7 @@ schema::MetricsSummary Registry::summary() const {
       continue;
     }
     roll(cell, now);
-    const Aggregate& last = cell.last;
+    const Aggregate& last = clock_.now() - started_ < kInterval ? cell.total : cell.last;
     if (last.count == 0) continue;
     schema::SampledValue* value = row.kind == Kind::kCounter ? summary.add_counters() : summary.add_samples();
     const auto n = static_cast<double>(last.count);
@@ -112,19 +113,23 @@ schema::MetricsSummary Registry::summary() const {
   return summary;
 }
 
-std::string Registry::prometheus() const {
-  std::string text;
+void Registry::report(Report& out) const {
+  const int64_t now = interval();
   const std::lock_guard lock(mutex_);
   for (const MetricRow& row : kRows) {
     const Cell& cell = cells_[static_cast<size_t>(row.metric)];
-    const std::string name = prometheus_name(row.name);
-    const std::string_view kind = row.kind == Kind::kGauge ? "gauge" : row.kind == Kind::kCounter ? "counter" : "summary";
-    text += std::format("# HELP {} {}\n# TYPE {} {}\n", name, row.help, name, kind);
-    if (row.kind == Kind::kGauge) text += std::format("{} {}\n", name, cell.gauge);
-    if (row.kind == Kind::kCounter) text += std::format("{} {}\n", name, cell.total.sum);
-    if (row.kind == Kind::kSample) text += std::format("{}_sum {}\n{}_count {}\n", name, cell.total.sum, name, cell.total.count);
+    if (!cell.set) continue;
+    if (row.kind == Kind::kGauge) out.gauge(row.name, nullptr, cell.gauge);
+    if (row.kind == Kind::kCounter) out.counter(row.name, nullptr, cell.total.sum);
+    if (row.kind == Kind::kSample) {
+      std::vector<double> recent;
+      for (const auto& [when, value] : cell.latest) {
+        if (now - when <= kQuantileIntervals) recent.push_back(value);
+      }
+      out.summary(row.name, std::move(recent), cell.total.sum, cell.total.count);
+    }
+    out.describe(row.name, row.help);
   }
-  return text;
 }
 
 }  // namespace steppe::telemetry

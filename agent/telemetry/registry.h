@@ -6,6 +6,8 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "agent/telemetry/metrics.h"
 #include "init/base/clock.h"
@@ -15,6 +17,8 @@ class MetricsSummary;
 }
 
 namespace steppe::telemetry {
+
+class Report;
 
 enum class Metric : uint16_t {
 #define STEPPE_TELEMETRY_ENUMERATE(e, ...) k##e,
@@ -36,17 +40,18 @@ std::span<const MetricRow> metric_rows();
 // The agent's numbers. Thread-safe, bounded: a fixed number of metrics, two intervals of ten seconds each.
 class Registry {
  public:
-  explicit Registry(const Clock& clock) : clock_(clock) {}
+  explicit Registry(const Clock& clock) : clock_(clock), started_(clock.now()) {}
 
   void set(Metric metric, double value);           // gauges
   void count(Metric metric, uint64_t events = 1);  // counters
   void sample(Metric metric, double value);        // samples
   void sample(Metric metric, Duration duration) { sample(metric, std::chrono::duration<double, std::milli>(duration).count()); }
 
-  // /v1/metrics: gauges as they are, counters and samples of the last whole interval.
+  // /v1/metrics: gauges as they are, counters and samples of the last whole interval. Until there is
+  // one, they are since the start.
   schema::MetricsSummary summary() const;
-  // The text exposition format 0.0.4: counters and samples since the start.
-  std::string prometheus() const;
+  // Adds each metric that was ever set: counters and sums since the start, quantiles of the latest samples.
+  void report(Report& out) const;
 
  private:
   struct Aggregate {
@@ -64,12 +69,14 @@ class Registry {
     Aggregate current;
     Aggregate last;
     int64_t interval = -1;  // which interval `current` is of
+    std::vector<std::pair<int64_t, double>> latest;  // a ring of samples, each with its interval
   };
   void record(Metric metric, double value);
   static void roll(Cell& cell, int64_t interval);
   int64_t interval() const;
 
   const Clock& clock_;
+  const MonoTime started_;
   mutable std::mutex mutex_;
   mutable std::array<Cell, static_cast<size_t>(Metric::kCount)> cells_;
 };

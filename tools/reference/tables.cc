@@ -95,7 +95,8 @@ std::string capabilities_of(const endpoint::Row& row) {
     const auto capability = static_cast<endpoint::Capability>(i);
     if (row.any_of.has(capability)) append_word(names, ", ", code(endpoint::capability_name(capability)));
   }
-  return names.empty() ? "no token needed" : names;
+  if (!names.empty()) return names;
+  return row.certificate == endpoint::CertificateRole::kClient ? "the rights on each item" : "no token needed";
 }
 
 std::string_view place_of(const endpoint::Row& row) {

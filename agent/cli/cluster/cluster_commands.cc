@@ -6,6 +6,7 @@
 #include <map>
 
 #include "agent/cli/alloc/commands.h"
+#include "agent/cli/cluster/browser.h"
 #include "agent/cli/cluster/commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/node/commands.h"
@@ -153,7 +154,7 @@ io::Task<int> status(Context& context, const Flags& flags) {
   co_return usage(context, std::format("Unable to resolve ID: \"{}\"", id));
 }
 
-// Where the agent's page shows something. No browser is started: it may be another machine's.
+// Prints and opens the page of the web UI that shows something.
 io::Task<int> web_address(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes no or one optional argument, [<identifier>]");
   std::string url = context.options().address;
@@ -176,8 +177,18 @@ io::Task<int> web_address(Context& context, const Flags& flags) {
   }
   http::Query query = in_space(context.options().space);
   if (!context.options().region.empty()) query.add("region", context.options().region);
+  if (flags.on("authenticate")) {
+    const Result<http::Response> made = co_await context.request("POST", "/v1/acl/token/onetime", {});
+    if (!made.ok()) co_return fail(context, "creating one-time token", made.error());
+    json::Reader reader(made->body);
+    for (json::Kind kind = reader.next(); kind != json::Kind::kEnd && kind != json::Kind::kError; kind = reader.next()) {
+      if (kind == json::Kind::kKey && reader.text() == "OneTimeSecretID" && reader.next() == json::Kind::kString) query.add("ott", std::string(reader.text()));
+    }
+  }
   const std::string text = query.text();
-  context.ui().line(std::format("URL for web UI: {}{}{}", url, text.empty() ? "" : "?", text));
+  if (!text.empty()) url += "?" + text;
+  context.ui().line("URL for web UI: " + url);
+  if (!flags.on("show-url")) open_in_browser(context.environment(), url);
   co_return 0;
 }
 

@@ -9,9 +9,9 @@ std::vector<Command> cluster_rows() {
   return {
       {"ui",
        "[id]",
-       "print the address of the agent's web page, or of what the id names there",
-       {{"show-url", kSwitch, "kept for compatibility: no browser is started"},
-        {"authenticate", kSwitch, "kept for compatibility"}},
+       "open the web UI, or its page for what the id names",
+       {{"show-url", kSwitch, "only print the address"},
+        {"authenticate", kSwitch, "put a one-time token into the address, which signs the browser in"}},
        web_address},
       {"deployment list",
        "",

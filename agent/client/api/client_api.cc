@@ -5,6 +5,7 @@
 #include <format>
 #include <span>
 
+#include "agent/client/api/host_reading.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -267,29 +268,14 @@ io::Task<Outcome<>> ClientApi::collect_all(const schema::ClientGarbageCollectReq
 io::Task<Outcome<>> ClientApi::node_stats(const schema::ClientStatsRequest& request, const Call&, schema::ClientStatsReply& reply) {
   if (!request.node_id().empty() && request.node_id() != client_.node().id()) co_return not_found("node");
   std::string alloc_dir = client_.alloc_dir();
-  struct Looked {
-    HostSample sample;
-    std::optional<kernel::FileSystemUsage> disk;
-  };
-  auto work = [alloc_dir]() -> Looked {
-    Looked out;
-    out.sample.meminfo = kernel::read_host_file("/proc/meminfo").value_or("");
-    out.sample.stat = kernel::read_host_file("/proc/stat", Bytes::mib(1)).value_or("");
-    out.sample.uptime = kernel::read_host_file("/proc/uptime").value_or("");
-    auto root = kernel::Beneath::at(alloc_dir);
-    if (!root.ok()) return out;
-    auto fd = root->open_directory(".");
-    if (!fd.ok()) return out;
-    auto usage = kernel::file_system_usage(*fd);
-    if (usage.ok()) out.disk = *usage;
-    return out;
-  };
-  Looked looked = co_await io::run_blocking(loop_, std::move(work));
+  auto work = [alloc_dir, gpus = gpus_of(client_.node())] { return read_host(alloc_dir, gpus); };
+  HostReading looked = co_await io::run_blocking(loop_, std::move(work));
   looked.sample.at = loop_.now();
   schema::HostStats& out = *reply.mutable_host_stats();
   out.set_timestamp(loop_.wall().unix_ns);
   host_stats(looked.sample, host_before_, static_cast<double>(client_.node().node_resources().cpu().cpu_shares()), out);
   host_before_ = std::move(looked.sample);
+  add_device_stats(looked.gpus, out);
   if (looked.disk) {
     schema::HostDiskStats& disk = *out.mutable_alloc_dir_stats();
     disk.set_mountpoint(alloc_dir);

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/client/api/usage.h"
+#include "agent/client/client.h"
+#include "agent/client/metrics/usage_history.h"
+#include "agent/endpoint/dispatcher.h"
+#include "agent/telemetry/report.h"
+
+namespace steppe::client {
+
+// Measures the host and each task at intervals, so that a scrape or a chart only reads the result. Client loop.
+class NodeSampler {
+ public:
+  struct Options {
+    bool node_metrics = false;
+    bool allocation_metrics = false;
+    Duration interval = std::chrono::seconds(1);
+    telemetry::LabelPairs labels;        // for every series
+    std::vector<std::string> meta_keys;  // of a task's metadata, which become labels of its series
+  };
+
+  // `client` outlives the sampler.
+  NodeSampler(Client& client, Options options) : client_(client), options_(std::move(options)) {}
+
+  // Registers the methods that return the history.
+  void serve(endpoint::Dispatcher& dispatcher);
+  io::Task<void> run(std::stop_token stop);
+  // Any thread. Never null; empty before the first sample.
+  std::shared_ptr<const telemetry::Report> report() const;
+
+ private:
+  struct TaskRecord {
+    telemetry::Labels labels;
+    uint64_t labels_index = 0;  // the version of the allocation that they were made from
+    UsageHistory history;
+  };
+  using TaskRecords = std::map<std::string, TaskRecord, std::less<>>;  // by task name
+
+  io::Task<void> sample_host(telemetry::Report& out);
+  io::Task<void> sample_task(std::string alloc_id, std::string name, telemetry::Report& out);
+  void count_allocations(telemetry::Report& out) const;
+  telemetry::Labels node_labels(telemetry::LabelPairs more = {}) const;
+  telemetry::Labels task_labels(const schema::Allocation& alloc, const std::string& task) const;
+  io::Task<endpoint::Outcome<>> alloc_history(const schema::AllocStatsRequest& request, const endpoint::Call& call,
+                                              schema::AgentReply& reply);
+  io::Task<endpoint::Outcome<>> host_history(const schema::ClientStatsRequest& request, schema::AgentReply& reply);
+
+  Client& client_;
+  const Options options_;
+  UsageMeter meter_{0};
+  std::optional<HostSample> host_before_;
+  UsageHistory host_history_;
+  std::map<std::string, TaskRecords, std::less<>> records_;  // by allocation id
+  mutable std::mutex mutex_;
+  std::shared_ptr<const telemetry::Report> report_ = std::make_shared<telemetry::Report>();  // guarded by mutex_
+};
+
+}  // namespace steppe::client

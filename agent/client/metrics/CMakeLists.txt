@@ -1,0 +1,2 @@
+# GPU sensors, and the recent history of CPU and memory use. api/node_sampler.h publishes them.
+steppe_room(agent/client/metrics ROOMS agent/schema init/base init/json init/sys/kernel)

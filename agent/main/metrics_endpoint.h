@@ -1,0 +1,56 @@
+#pragma once
+
+#include <memory>
+#include <stop_token>
+#include <string>
+
+#include "agent/client/api/node_sampler.h"
+#include "agent/endpoint/dispatcher.h"
+#include "agent/main/client_role.h"
+#include "agent/main/settings.h"
+#include "agent/server/membership/replica.h"
+#include "agent/telemetry/exposition.h"
+#include "init/io/stream.h"
+
+namespace steppe::agent {
+
+client::NodeSampler::Options sampler_options(const Settings& settings);
+
+// Gathers the metrics of the agent's roles, for /v1/metrics and for statsd. Server loop.
+class MetricsEndpoint {
+ public:
+  struct Parts {  // all outlive the endpoint
+    io::Loop& loop;
+    io::Network& network;
+    log::Logger logger;
+    telemetry::Registry& registry;
+    endpoint::Dispatcher& dispatcher;
+    server::Replica* server;  // null without that role
+    const ClientRole* client;
+  };
+
+  // Registers its method with the dispatcher.
+  MetricsEndpoint(const Settings& settings, Parts parts);
+  // Starts a sender for each statsd address of the configuration.
+  void start(io::Scope& scope);
+
+ private:
+  struct Gathered {
+    telemetry::Report registry, server;
+    std::shared_ptr<const telemetry::Report> client = std::make_shared<telemetry::Report>();
+    telemetry::Reports all() const { return {&registry, &server, client.get()}; }
+  };
+
+  Gathered gather();
+  io::Task<endpoint::Outcome<>> answer(const schema::AgentRequest& request, schema::AgentReply& reply);
+  io::Task<void> send_to(std::string address, telemetry::StatsdEncoder encoder, std::stop_token stop);
+  io::Task<Result<>> send_once(const std::string& address, std::vector<std::string> datagrams, std::stop_token stop);
+
+  const config::Telemetry options_;
+  const telemetry::LabelPairs labels_;
+  const telemetry::NameFilter filter_;
+  Parts parts_;
+  uint64_t calls_counted_ = 0;
+};
+
+}  // namespace steppe::agent

@@ -1,0 +1,82 @@
+import { Signal } from "../signal";
+import { base, stored } from "../site";
+
+export class ApiError extends Error {
+  /** `status` is 0 when the agent did not answer. */
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+export const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
+
+export interface Answer {
+  body: string;
+  index: string;
+}
+
+const keptToken = stored("localStorage", "token");
+export const token = new Signal(keptToken.read());
+token.listen(() => keptToken.write(token.value));
+addEventListener("storage", () => token.set(keptToken.read()));
+
+const keptRegion = stored("sessionStorage", "region");
+export const region = new URLSearchParams(location.search).get("region") ?? keptRegion.read();
+keptRegion.write(region);
+
+/** Whether the last plain request got any answer. */
+export const reachable = new Signal(true);
+/** Counts this page's writes. */
+export const writes = new Signal(0);
+
+/** A template tag that percent-encodes every value: api`/v1/job/${id}?namespace=${namespace}`. */
+export function api(parts: TemplateStringsArray, ...values: (string | number | boolean)[]): string {
+  return String.raw(parts, ...values.map(encodeURIComponent));
+}
+
+export const withQuery = (path: string, query: string) => `${path}${path.includes("?") ? "&" : "?"}${query}`;
+export const inRegion = (path: string) => (region ? withQuery(path, api`region=${region}`) : path);
+export const agentUrl = (path: string) => new URL(`..${path}`, base).href;
+export const socketUrl = (path: string) => agentUrl(path).replace(/^http/, "ws");
+
+export async function request(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<Response> {
+  let response: Response;
+  try {
+    response = await fetch(agentUrl(inRegion(path)), {
+      method,
+      signal,
+      cache: "no-store",
+      headers: token.value ? { "X-Nomad-Token": token.value } : {},
+      body: body === undefined ? undefined : JSON.stringify(body),
+    });
+  } catch {
+    if (!signal?.aborted) reachable.set(false);
+    throw new ApiError(0, "The agent does not answer.");
+  }
+  reachable.set(response.status !== 502 && response.status !== 504);
+  if (!response.ok) throw new ApiError(response.status, (await response.text()) || response.statusText);
+  return response;
+}
+
+export async function fetchAnswer(path: string, signal?: AbortSignal): Promise<Answer> {
+  const response = await request("GET", path, undefined, signal);
+  return { body: await response.text(), index: response.headers.get("X-Nomad-Index") ?? "" };
+}
+
+export async function put<T = unknown>(path: string, body?: unknown, method = "PUT"): Promise<T> {
+  const text = await (await request(method, path, body)).text();
+  writes.set(writes.value + 1);
+  return (text ? JSON.parse(text) : undefined) as T;
+}
+export const remove = (path: string) => put(path, undefined, "DELETE");
+
+/** Saves as a file of no particular type, so that the browser never renders a task's content. */
+export function save(name: string, parts: BlobPart[]) {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
+  link.download = name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}

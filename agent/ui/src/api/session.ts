@@ -1,0 +1,88 @@
+// Who is signed in, and what that token may do.
+import { setParameter } from "../router";
+import { Signal } from "../signal";
+import { acls, base, stored } from "../site";
+import { api, ApiError, messageOf, put, token } from "./http";
+import { refusals, useLive } from "./live";
+import { get } from "./socket";
+import type { Token } from "./types";
+
+export const session = new Signal<{ self?: Token; problem?: string }>({});
+let checking = "";
+
+async function check() {
+  const secret = token.value;
+  if (!acls || !secret || checking === secret) return;
+  checking = secret;
+  try {
+    const self = await get<Token>("/v1/acl/token/self");
+    if (token.value === secret && session.value.self?.SecretID !== secret) session.set({ self });
+  } catch (error) {
+    if (token.value === secret && error instanceof ApiError && (error.status === 403 || error.status === 404)) {
+      session.set({ problem: "Your token has expired, was revoked or is not known here. Sign in again to continue." });
+      token.set("");
+    }
+  }
+  checking = "";
+}
+refusals.listen(() => void check());
+token.listen(() => {
+  if (token.value || session.value.self) session.set({});
+  void check();
+});
+
+const pendingLogin = stored("sessionStorage", "login");
+const redirectUri = new URL("settings/tokens", base).href;
+
+export async function startSingleSignOn(method: string) {
+  const nonce = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  const login = { AuthMethodName: method, ClientNonce: nonce, RedirectURI: redirectUri };
+  const { AuthURL } = await put<{ AuthURL: string }>("/v1/acl/oidc/auth-url", login);
+  if (!/^https?:/.test(AuthURL)) throw new Error("The provider's address is not a web address.");
+  pendingLogin.write(JSON.stringify({ login, back: location.href }));
+  location.assign(AuthURL);
+}
+
+/** Completes a sign-in that the address carries: a one-time token, or a provider's answer. Returns where to go next. */
+export async function restoreSession(): Promise<string | undefined> {
+  const query = new URLSearchParams(location.search);
+  const once = query.get("ott");
+  const pending = pendingLogin.read();
+  try {
+    if (once) {
+      setParameter("ott", "");
+      const answer = await put<{ Token: Token }>("/v1/acl/token/onetime/exchange", { OneTimeSecretID: once });
+      token.set(answer.Token.SecretID);
+    } else if (pending && (query.has("state") || query.has("error"))) {
+      pendingLogin.write("");
+      if (query.has("error")) throw new Error(query.get("error_description") ?? query.get("error") ?? "");
+      const { login, back } = JSON.parse(pending) as { login: object; back: string };
+      const answer = { State: query.get("state"), Code: query.get("code"), Iss: query.get("iss") ?? "" };
+      token.set((await put<Token>("/v1/acl/oidc/complete-auth", { ...login, ...answer })).SecretID);
+      return back;
+    }
+  } catch (error) {
+    session.set({ problem: `Signing in failed: ${messageOf(error)}` });
+  }
+  void check();
+}
+
+export interface Rights {
+  known: boolean;
+  /** Any one of the capabilities, in this namespace or for the whole cluster. */
+  has(...capabilities: string[]): boolean;
+  anywhere(...capabilities: string[]): boolean;
+  variable(access: string): boolean;
+}
+
+export function useRights(namespace = "default", variablePath = ""): Rights {
+  const path = acls ? api`/v1/acl/rights?namespace=${namespace}&path=${variablePath}` : null;
+  const { data } = useLive<Record<"Capabilities" | "Anywhere" | "Variables", string[]>>(path, { poll: 10_000 });
+  const among = (held: string[] | undefined, wanted: string[]) => !acls || wanted.some((one) => held?.includes(one));
+  return {
+    known: !acls || !!data,
+    has: (...wanted) => among(data?.Capabilities, wanted),
+    anywhere: (...wanted) => among(data?.Anywhere, wanted),
+    variable: (access) => among(data?.Variables, [access]),
+  };
+}

@@ -1,0 +1,135 @@
+import { useEffect, useRef } from "preact/hooks";
+import { api, reachable, region, token } from "./api/http";
+import { useLive } from "./api/live";
+import { session, useRights } from "./api/session";
+import { connection } from "./api/socket";
+import logo from "./logo.svg";
+import SignIn from "./pages/sign_in";
+import { Overlays } from "./parts/action";
+import { usePath } from "./router";
+import { Route } from "./routes";
+import { Signal, useSignal } from "./signal";
+import { acls, base, label, stored } from "./site";
+
+const SECTIONS = {
+  "": "Overview",
+  jobs: "Jobs",
+  clients: "Nodes",
+  rollouts: "Rollouts",
+  services: "Services",
+  storage: "Volumes",
+  variables: "Variables",
+  servers: "Servers",
+  namespaces: "Namespaces",
+  administration: "Access",
+};
+
+const keptTheme = stored("localStorage", "theme");
+const theme = new Signal(keptTheme.read());
+const applyTheme = () => (document.documentElement.style.colorScheme = theme.value);
+applyTheme();
+theme.listen(() => {
+  keptTheme.write(theme.value);
+  applyTheme();
+});
+
+function Settings() {
+  const { self } = useSignal(session);
+  const regions = useLive<string[]>("/v1/regions", { poll: 60_000 }).data ?? [];
+  return (
+    <div class="settings">
+      {regions.length > 1 && (
+        <select
+          aria-label="Region"
+          value={region}
+          onChange={(e) => location.assign(base.href + api`?region=${e.currentTarget.value}`)}
+        >
+          <option value="">This region</option>
+          {regions.map((name) => (
+            <option value={name}>{name}</option>
+          ))}
+        </select>
+      )}
+      <select aria-label="Theme" value={useSignal(theme)} onChange={(e) => theme.set(e.currentTarget.value)}>
+        <option value="">Auto theme</option>
+        <option value="light">Light</option>
+        <option value="dark">Dark</option>
+      </select>
+      {acls && <a href="settings/tokens">{self ? self.Name || "Signed in" : "Sign in"}</a>}
+    </div>
+  );
+}
+
+function ConnectionBanner() {
+  const lost = useSignal(connection) === "lost";
+  const answers = useSignal(reachable);
+  if (!lost) return null;
+  return (
+    <div class={`notice ${answers ? "warn" : "bad"}`} role="alert">
+      {answers ? (
+        <>
+          <strong>Live updates are interrupted.</strong> The page refreshes every few seconds. If this lasts, check that
+          your proxy passes WebSockets.
+        </>
+      ) : (
+        <>
+          <strong>The connection to the agent is lost.</strong> What you see may be out of date. Reconnecting…
+        </>
+      )}
+    </div>
+  );
+}
+
+export function App() {
+  const path = usePath();
+  const section = path[0] === "allocations" ? "jobs" : (path[0] ?? "");
+  const { problem } = useSignal(session);
+  const signedIn = !!useSignal(token);
+  const rights = useRights();
+  const powerless = rights.known && !rights.anywhere("list-jobs", "read-job") && !rights.has("node:read");
+  const mustSignIn = acls && !signedIn && section !== "settings" && (!!problem || powerless);
+  const main = useRef<HTMLElement>(null);
+  const page = path.slice(0, 2).join("/");
+  const first = useRef(page);
+  useEffect(() => {
+    if (first.current !== page) main.current?.focus({ preventScroll: true });
+    first.current = page;
+    // On a phone the menu scrolls sideways.
+    document.querySelector("aside [aria-current]")?.scrollIntoView({ inline: "center", block: "nearest" });
+  }, [page]);
+  return (
+    <>
+      <button class="skip" onClick={() => main.current?.focus()}>
+        Skip to content
+      </button>
+      <aside>
+        <a class="brand" href="./">
+          <img src={logo} alt="" width={28} height={28} />
+          Steppe
+        </a>
+        {label.text && (
+          <span class="label" style={{ backgroundColor: label.background, color: label.color }}>
+            {label.text}
+          </span>
+        )}
+        <nav aria-label="Main">
+          {Object.entries(SECTIONS).map(([link, name]) => (
+            <a href={link || "./"} aria-current={link === section ? "page" : undefined}>
+              {name}
+            </a>
+          ))}
+        </nav>
+        <Settings />
+      </aside>
+      <main ref={main} tabIndex={-1}>
+        <ConnectionBanner />
+        {mustSignIn && <SignIn />}
+        {/* Hidden, not removed: what was typed outlasts an expired token. */}
+        <div hidden={mustSignIn}>
+          <Route key={page} path={path} />
+        </div>
+      </main>
+      <Overlays />
+    </>
+  );
+}

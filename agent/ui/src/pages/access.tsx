@@ -1,0 +1,219 @@
+import { useState } from "preact/hooks";
+import { api, put, remove } from "../api/http";
+import { useLive } from "../api/live";
+import { useRights } from "../api/session";
+import { find } from "../api/socket";
+import type { Token } from "../api/types";
+import { commaList, shortId } from "../format";
+import { Action, type Field, type Values } from "../parts/action";
+import { Ago, Card, Empty, Loaded, Notice, Page, Tabs, Text } from "../parts/basics";
+import { Table } from "../parts/table";
+import { go } from "../router";
+import type { PageProps } from "../routes";
+import { acls } from "../site";
+
+interface Policy {
+  Name: string;
+  Description: string;
+  Rules: string;
+}
+
+const policyPath = (name: string) => api`/v1/acl/policy/${name}`;
+const policyFields = (policy?: Policy): Field[] => [
+  { name: "description", label: "Description", value: policy?.Description },
+  {
+    name: "rules",
+    label: "Rules",
+    type: "lines",
+    required: true,
+    value: policy?.Rules ?? 'namespace "default" {\n  policy = "read"\n}\n',
+  },
+];
+
+async function createPolicy({ name = "", description, rules }: Values) {
+  if (await find(policyPath(name))) throw new Error(`The policy ${name} exists already.`);
+  await put(policyPath(name), { Name: name, Description: description, Rules: rules });
+}
+
+function Policies({ allowed }: { allowed: boolean }) {
+  const add = (
+    <Action
+      label="Create"
+      kind="primary"
+      allowed={allowed}
+      ask="Create a policy"
+      fields={[{ name: "name", label: "Name", required: true }, ...policyFields()]}
+      run={createPolicy}
+    />
+  );
+  return (
+    <Card title="Policies" actions={add}>
+      <Loaded live={useLive<Policy[]>("/v1/acl/policies")} what="policies">
+        {(rows) => (
+          <Table
+            label="List of policies"
+            rows={rows}
+            rowKey={(p) => p.Name}
+            empty={<Empty title="No policies">Create one, and then a token that has it.</Empty>}
+            columns={[
+              {
+                name: "Name",
+                cell: (p) => (
+                  <a class="name" href={api`administration/policies/${p.Name}`}>
+                    {p.Name}
+                  </a>
+                ),
+              },
+              { name: "Description", cell: (p) => p.Description },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function OnePolicy({ name, allowed }: { name: string; allowed: boolean }) {
+  const path = policyPath(name);
+  return (
+    <Loaded live={useLive<Policy>(path)} what="this policy">
+      {(policy) => (
+        <Card
+          title={name}
+          actions={
+            <>
+              <Action
+                label="Edit"
+                allowed={allowed}
+                ask={`Edit ${name}`}
+                fields={policyFields(policy)}
+                run={({ description, rules }) => put(path, { ...policy, Description: description, Rules: rules })}
+              />
+              <Action
+                label="Delete"
+                kind="danger"
+                allowed={allowed}
+                ask={`Delete policy ${name}?`}
+                text="Tokens that have it lose its rights at once."
+                run={() => remove(path).then(() => go("administration/policies"))}
+              />
+            </>
+          }
+        >
+          {policy.Description && <p>{policy.Description}</p>}
+          <Text label="Rules">{policy.Rules}</Text>
+        </Card>
+      )}
+    </Loaded>
+  );
+}
+
+const TOKEN_FIELDS: Field[] = [
+  { name: "name", label: "Name", required: true },
+  { name: "type", label: "Type", options: ["client", "management"] },
+  { name: "policies", label: "Policies", hint: "Separated by commas" },
+  { name: "roles", label: "Roles", hint: "Separated by commas" },
+  { name: "ttl", label: "Expires after", hint: "Such as 8h; empty for never" },
+];
+
+function Tokens({ allowed }: { allowed: boolean }) {
+  const [made, setMade] = useState<Token>();
+  const create = async ({ name, type, policies, roles, ttl }: Values) =>
+    setMade(
+      await put<Token>("/v1/acl/token", {
+        Name: name,
+        Type: type,
+        Policies: commaList(policies),
+        Roles: commaList(roles).map((Name) => ({ Name })),
+        ExpirationTTL: ttl || undefined,
+      }),
+    );
+  const grants = (t: Token) =>
+    t.Type === "management"
+      ? "everything"
+      : [...(t.Policies ?? []), ...(t.Roles ?? []).map((role) => `role ${role.Name}`)].join(", ");
+  return (
+    <Card
+      title="Tokens"
+      actions={
+        <Action
+          label="Create"
+          kind="primary"
+          allowed={allowed}
+          ask="Create a token"
+          fields={TOKEN_FIELDS}
+          run={create}
+        />
+      }
+    >
+      {made && (
+        <Notice tone="good">
+          Copy the secret of “{made.Name}” now, because this page does not show it again: <code>{made.SecretID}</code>
+        </Notice>
+      )}
+      <Loaded live={useLive<Token[]>("/v1/acl/tokens")} what="tokens">
+        {(rows) => (
+          <Table
+            label="List of tokens"
+            rows={rows}
+            rowKey={(t) => t.AccessorID}
+            order="Name"
+            empty={null}
+            columns={[
+              { name: "Name", cell: (t) => t.Name, sort: (t) => t.Name },
+              { name: "Allows", cell: grants },
+              { name: "Accessor", cell: (t) => <span class="id">{shortId(t.AccessorID)}</span>, wide: true },
+              { name: "Created", cell: (t) => <Ago time={t.CreateTime} />, sort: (t) => t.CreateTime, wide: true },
+              {
+                name: "Expires",
+                cell: (t) => (t.ExpirationTime ? <Ago time={t.ExpirationTime} /> : "never"),
+                wide: true,
+              },
+              {
+                name: "Actions",
+                cell: (t) => (
+                  <Action
+                    label="Revoke"
+                    kind="danger"
+                    allowed={allowed}
+                    ask={`Revoke ${t.Name || shortId(t.AccessorID)}?`}
+                    text="Whoever uses it loses access at once."
+                    run={() => remove(api`/v1/acl/token/${t.AccessorID}`)}
+                  />
+                ),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export default function Access({ path: [tab, name] }: PageProps) {
+  const allowed = useRights().has("management");
+  if (!acls) {
+    return (
+      <Page title="Access">
+        <Card>
+          <Empty title="ACLs are off">
+            Anyone who reaches this agent can do everything. Set <code>acl {"{ enabled = true }"}</code> on every agent,
+            then run <code>steppe acl bootstrap</code>.
+          </Empty>
+        </Card>
+      </Page>
+    );
+  }
+  return (
+    <Page title="Access">
+      <Tabs at="administration" names={["Tokens", "Policies"]} current={tab === "policies" ? tab : ""} />
+      {tab !== "policies" ? (
+        <Tokens allowed={allowed} />
+      ) : name ? (
+        <OnePolicy name={name} allowed={allowed} />
+      ) : (
+        <Policies allowed={allowed} />
+      )}
+    </Page>
+  );
+}

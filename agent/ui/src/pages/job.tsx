@@ -1,0 +1,442 @@
+import { useEffect, useState } from "preact/hooks";
+import { api, put } from "../api/http";
+import { useJobs } from "../api/lists";
+import { useLive } from "../api/live";
+import { useRights } from "../api/session";
+import type { Allocation, Deployment, Diff, Evaluation, Job, JobName, List, Submission } from "../api/types";
+import { bytes, megahertz, MIB, shortId, sum, toBase64 } from "../format";
+import { jobPath, restartJob, sourceOf, startJob, stopJob } from "../model/job_actions";
+import { isLive, jobHealth } from "../model/status";
+import { Action, type Field, type Values } from "../parts/action";
+import { Allocations } from "../parts/allocations";
+import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
+import { Changes } from "../parts/diff";
+import { Logs } from "../parts/logs";
+import { Table } from "../parts/table";
+import { WhyFailing, WhyUnplaced } from "../parts/why";
+import { go, jobLink, useNamespacedName, useParameter } from "../router";
+import type { PageProps } from "../routes";
+import { JobList } from "./jobs";
+
+const launches = (job: Job) => !!job.Periodic || (!!job.ParameterizedJob && !job.Dispatched);
+const useEvaluations = (job: JobName) => useLive<Evaluation[]>(jobPath(job, "/evaluations"));
+
+function Dispatch({ job }: { job: Job }) {
+  const allowed = useRights(job.Namespace).has("dispatch-job");
+  const { MetaRequired, MetaOptional, Payload } = job.ParameterizedJob ?? {};
+  const keys = [...(MetaRequired ?? []), ...(MetaOptional ?? [])];
+  const fields: Field[] = keys.map((key) => ({
+    name: `meta ${key}`,
+    label: key,
+    required: MetaRequired?.includes(key),
+  }));
+  if (Payload !== "forbidden")
+    fields.push({ name: "payload", label: "Payload", type: "lines", required: Payload === "required" });
+  const run = async (values: Values) => {
+    const Meta = Object.fromEntries(keys.map((key) => [key, values[`meta ${key}`]]).filter(([, value]) => value));
+    const answer = await put<{ DispatchedJobID: string }>(jobPath(job, "/dispatch"), {
+      Meta,
+      Payload: toBase64(values["payload"] ?? ""),
+    });
+    go(jobLink(answer.DispatchedJobID, job.Namespace));
+  };
+  return (
+    <Action label="Dispatch" kind="primary" allowed={allowed} ask={`Dispatch ${job.Name}`} fields={fields} run={run} />
+  );
+}
+
+function JobActions({ job }: { job: Job }) {
+  const rights = useRights(job.Namespace);
+  const may = (capability: string) => rights.has("submit-job", capability);
+  const edit = (
+    <Action label="Edit" allowed={may("plan-job")} run={async () => go(`${jobLink(job.ID, job.Namespace)}/edit`)} />
+  );
+  if (job.Stop) {
+    return (
+      <>
+        {edit}
+        <Action
+          label="Start"
+          kind="primary"
+          allowed={may("register-job")}
+          run={() => startJob(job)}
+          done="The job was started."
+        />
+        <Action
+          label="Purge"
+          kind="danger"
+          allowed={may("purge-job")}
+          ask={`Purge ${job.Name}?`}
+          text="Its definition and all its versions are removed for good."
+          run={() => stopJob(job, true).then(() => go("jobs"))}
+        />
+      </>
+    );
+  }
+  return (
+    <>
+      {job.ParameterizedJob && !job.Dispatched && <Dispatch job={job} />}
+      {job.Periodic && (
+        <Action
+          label="Launch now"
+          allowed={may("force-periodic-job") || may("dispatch-job")}
+          run={() => put(jobPath(job, "/periodic/force"))}
+          done="The job was launched."
+        />
+      )}
+      {edit}
+      {!launches(job) && (
+        <Action
+          label="Restart"
+          allowed={rights.has("alloc-lifecycle")}
+          ask={`Restart ${job.Name}?`}
+          text="Its allocations restart in place, one after another. Keep this page open until they have."
+          run={() => restartJob(job)}
+          done="All allocations were restarted."
+        />
+      )}
+      <Action
+        label="Stop"
+        kind="danger"
+        allowed={may("deregister-job")}
+        ask={`Stop ${job.Name}?`}
+        text="All its allocations stop. You can start it again later."
+        run={() => stopJob(job)}
+        done="The job was stopped."
+      />
+    </>
+  );
+}
+
+function DeploymentProgress({ job }: { job: Job }) {
+  const deployment = useLive<Deployment | null>(jobPath(job, "/deployment")).data;
+  const rights = useRights(job.Namespace);
+  if (!deployment || deployment.JobVersion !== job.Version) return null;
+  const groups = Object.entries(deployment.TaskGroups ?? {});
+  const paused = deployment.Status === "paused";
+  const change = (verb: string, body: object) => () =>
+    put(api`/v1/deployment/${verb}/${deployment.ID}?namespace=${job.Namespace}`, {
+      DeploymentID: deployment.ID,
+      ...body,
+    });
+  const may = (verb: string) => rights.has("submit-job", `${verb}-deployment`);
+  const actions = (paused || deployment.Status === "running") && (
+    <>
+      {groups.some(([, group]) => group.DesiredCanaries > 0 && !group.Promoted) && (
+        <Action
+          label="Promote"
+          kind="primary"
+          allowed={may("promote")}
+          ask="Promote the canaries?"
+          text="The remaining allocations are replaced by the new version."
+          run={change("promote", { All: true })}
+        />
+      )}
+      <Action label={paused ? "Resume" : "Pause"} allowed={may("pause")} run={change("pause", { Pause: !paused })} />
+      <Action
+        label="Fail"
+        kind="danger"
+        allowed={may("fail")}
+        ask="Fail this deployment?"
+        text="It stops where it is. A job with auto_revert returns to its last stable version."
+        run={change("fail", {})}
+      />
+    </>
+  );
+  return (
+    <Card title={`Deployment of version ${deployment.JobVersion}`} actions={actions}>
+      <p>
+        <Status of={deployment.Status === "running" ? "in progress" : deployment.Status} />{" "}
+        {deployment.StatusDescription}
+      </p>
+      {groups.map(
+        ([name, { DesiredTotal: total, PlacedAllocs: placed, HealthyAllocs: healthy, UnhealthyAllocs: unhealthy }]) => (
+          <div class="progress" key={name}>
+            <span>{name}</span>
+            <Bar
+              total={Math.max(total, placed)}
+              parts={[
+                ["good", healthy],
+                ["bad", unhealthy],
+                ["busy", Math.max(0, placed - healthy - unhealthy)],
+              ]}
+            />
+            <span class="dim">
+              {healthy} of {total} healthy{unhealthy > 0 && `, ${unhealthy} unhealthy`}
+            </span>
+          </div>
+        ),
+      )}
+    </Card>
+  );
+}
+
+function Groups({ job, allocs }: { job: Job; allocs: Allocation[] }) {
+  const allowed = useRights(job.Namespace).has("submit-job", "scale-job");
+  const scalable = !job.Type.startsWith("sys") && !job.Stop && !launches(job);
+  return (
+    <Card title="Groups">
+      <Table
+        label="List of groups"
+        rows={job.TaskGroups}
+        rowKey={(g) => g.Name}
+        empty={null}
+        columns={[
+          { name: "Name", cell: (g) => g.Name },
+          {
+            name: "Running",
+            cell: (g) =>
+              allocs.filter((a) => a.TaskGroup === g.Name && a.ClientStatus === "running").length +
+              (scalable ? `/${g.Count}` : ""),
+          },
+          { name: "Tasks", cell: (g) => g.Tasks.map((task) => `${task.Name} (${task.Driver})`).join(", "), wide: true },
+          {
+            name: "Each reserves",
+            wide: true,
+            cell: (g) =>
+              `${megahertz(sum(g.Tasks.map((t) => t.Resources.CPU)))}, ${bytes(MIB * sum(g.Tasks.map((t) => t.Resources.MemoryMB)))}`,
+          },
+          {
+            name: "Actions",
+            cell: (g) =>
+              scalable && (
+                <Action
+                  label="Scale"
+                  allowed={allowed}
+                  ask={`Scale group ${g.Name}`}
+                  fields={[{ name: "count", label: "Count", type: "number", value: g.Count, required: true }]}
+                  run={({ count }) =>
+                    put(jobPath(job, "/scale"), {
+                      Target: { Group: g.Name },
+                      Count: Number(count),
+                      Message: "scaled in the web UI",
+                    })
+                  }
+                />
+              ),
+          },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Diagnosis({ job, allocs }: { job: Job; allocs: Allocation[] }) {
+  const evaluations = (useEvaluations(job).data ?? []).toSorted((a, b) => b.CreateIndex - a.CreateIndex);
+  const allowed = useRights(job.Namespace).has("submit-job", "evaluate-job");
+  if (job.Stop) return null;
+  // A system job has no blocked evaluation: its latest one says what was left out.
+  const waits = evaluations.some((one) => one.Status === "blocked");
+  const failures = (
+    waits ? evaluations.find((one) => one.FailedTGAllocs) : job.Type.startsWith("sys") ? evaluations[0] : undefined
+  )?.FailedTGAllocs;
+  const current = allocs.filter((alloc) => alloc.JobVersion === job.Version);
+  const unreplaced = current.some(
+    (alloc) => alloc.ClientStatus === "failed" && !alloc.NextAllocation && alloc.DesiredStatus === "run",
+  );
+  const troubled = unreplaced || current.some((alloc) => alloc.ClientStatus === "pending");
+  return (
+    <>
+      {failures && <WhyUnplaced job={job} failures={failures} />}
+      <WhyFailing allocs={troubled ? current : current.filter(isLive)} />
+      {unreplaced && (
+        <p>
+          <Action
+            label="Retry failed allocations"
+            allowed={allowed}
+            run={() => put(jobPath(job, "/evaluate"), { JobID: job.ID, EvalOptions: { ForceReschedule: true } })}
+            done="They are being replaced."
+          />
+        </p>
+      )}
+    </>
+  );
+}
+
+function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
+  return (
+    <>
+      <Diagnosis job={job} allocs={allocs} />
+      <Card>
+        <Facts
+          of={{
+            Type: job.Type,
+            Namespace: job.Namespace,
+            Version: job.Version,
+            Priority: job.Priority,
+            "Node pool": job.NodePool,
+            Datacenters: job.Datacenters?.join(", "),
+            Schedule: job.Periodic?.Spec || job.Periodic?.Specs?.join("; "),
+            Parent: job.ParentID && <a href={jobLink(job.ParentID, job.Namespace)}>{job.ParentID}</a>,
+            Submitted: <Ago time={job.SubmitTime} />,
+          }}
+        />
+      </Card>
+      <DeploymentProgress job={job} />
+      <Groups job={job} allocs={allocs} />
+      {launches(job) ? <JobList parent={job} /> : <Allocations allocs={allocs} of="job" />}
+      {job.Meta && (
+        <Card title="Metadata">
+          <Pairs of={job.Meta} />
+        </Card>
+      )}
+    </>
+  );
+}
+
+function Versions({ job }: { job: Job }) {
+  const live = useLive<{ Versions: Job[]; Diffs: List<Diff> }>(`${jobPath(job, "/versions")}&diffs=true`);
+  const allowed = useRights(job.Namespace).has("submit-job", "revert-job");
+  const revert = ({ Version }: Job) => (
+    <Action
+      label="Revert"
+      allowed={allowed}
+      ask={`Revert to version ${Version}?`}
+      text="Its definition is submitted as a new version and deployed."
+      run={() =>
+        put(jobPath(job, "/revert"), { JobID: job.ID, JobVersion: Version, EnforcePriorVersion: job.Version }).then(
+          () => go(jobLink(job.ID, job.Namespace)),
+        )
+      }
+    />
+  );
+  return (
+    <Loaded live={live} what="the versions">
+      {({ Versions, Diffs }) =>
+        Versions.map((version, i) => (
+          <Card
+            key={version.Version}
+            title={`Version ${version.Version}`}
+            actions={
+              <>
+                {version.VersionTag && <Status of={version.VersionTag.Name} />}
+                {version.Stable && <Status of="stable" />}
+                <span class="dim">
+                  <Ago time={version.SubmitTime} />
+                </span>
+                {version.Version === job.Version ? <Status of="current" /> : revert(version)}
+              </>
+            }
+          >
+            {Diffs?.[i] ? <Changes diff={Diffs[i]} /> : <p class="dim">The oldest version that is kept.</p>}
+          </Card>
+        ))
+      }
+    </Loaded>
+  );
+}
+
+function Definition({ job }: { job: Job }) {
+  const { ID, Namespace, Version } = job;
+  const [source, setSource] = useState<Submission>();
+  const [form] = useParameter("form");
+  useEffect(() => {
+    sourceOf({ ID, Namespace }, Version).then(setSource, () => setSource(undefined));
+  }, [ID, Namespace, Version]);
+  return (
+    <Card
+      title={`Version ${Version}`}
+      actions={source && <Choice name="form" label="Form" options={["file", "JSON"]} />}
+    >
+      <Text label="Definition">{source && form !== "JSON" ? source.Source : JSON.stringify(job, null, 2)}</Text>
+    </Card>
+  );
+}
+
+function Services({ job }: { job: Job }) {
+  const services = job.TaskGroups.flatMap((group) =>
+    [group, ...group.Tasks].flatMap((owner) =>
+      (owner.Services ?? []).map((service) => ({ ...service, owner: owner.Name })),
+    ),
+  );
+  return (
+    <Card>
+      {services.length > 0 && (
+        <Notice tone="idle">
+          The job declares these services. This version of Steppe does not register them or run their checks.
+        </Notice>
+      )}
+      <Table
+        label="List of services"
+        rows={services}
+        rowKey={(s) => `${s.owner} ${s.Name} ${s.PortLabel}`}
+        empty={<Empty title="This job declares no services">The ports of each allocation are on its page.</Empty>}
+        columns={[
+          { name: "Name", cell: (s) => s.Name },
+          { name: "Declared by", cell: (s) => s.owner, wide: true },
+          { name: "Port", cell: (s) => s.PortLabel },
+          { name: "Tags", cell: (s) => s.Tags?.join(", "), wide: true },
+          { name: "Checks", cell: (s) => s.Checks?.map((check) => `${check.Type} ${check.Path}`).join(", ") },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Evaluations({ job }: { job: Job }) {
+  return (
+    <Card>
+      <Loaded live={useEvaluations(job)} what="the evaluations">
+        {(rows) => (
+          <Table
+            label="List of evaluations"
+            rows={rows}
+            rowKey={(e) => e.ID}
+            order="-Created"
+            empty={<Empty title="No evaluations">Old ones are garbage collected.</Empty>}
+            columns={[
+              { name: "ID", cell: (e) => <span class="id">{shortId(e.ID)}</span>, wide: true },
+              { name: "Status", cell: (e) => <Status of={e.Status} />, sort: (e) => e.Status },
+              { name: "Triggered by", cell: (e) => e.TriggeredBy },
+              {
+                name: "Result",
+                cell: (e) =>
+                  e.FailedTGAllocs
+                    ? `could not place ${Object.keys(e.FailedTGAllocs).join(", ")}`
+                    : e.StatusDescription,
+                wide: true,
+              },
+              { name: "Created", cell: (e) => <Ago time={e.CreateTime} />, sort: (e) => e.CreateIndex },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+const TABS = ["Overview", "Logs", "Versions", "Definition", "Services", "Evaluations"];
+
+export default function JobPage({ path: [named = "", tab = ""] }: PageProps) {
+  const name = useNamespacedName(named);
+  const live = useLive<Job>(jobPath(name));
+  const allocs = useLive<Allocation[]>(live.data ? jobPath(name, "/allocations") : null, { bulk: true }).data ?? [];
+  const row = useJobs().data?.find((one) => one.ID === name.ID && one.Namespace === name.Namespace);
+  const rights = useRights(name.Namespace);
+  const known = TABS.some((one) => one.toLowerCase() === tab && tab !== "overview");
+  const running = allocs.filter(isLive);
+  return (
+    <Page
+      title={live.data?.Name ?? name.ID}
+      above={[["Jobs", "jobs"]]}
+      status={row && jobHealth(row).status}
+      actions={live.data && <JobActions job={live.data} />}
+    >
+      <Tabs at={jobLink(name.ID, name.Namespace)} names={TABS} current={known ? tab : ""} />
+      <Loaded live={live} what="this job">
+        {(job) => (
+          <>
+            {!known && <Summary job={job} allocs={allocs} />}
+            {tab === "logs" && (
+              <Logs allocs={running.length > 0 ? running : allocs} allowed={rights.has("read-logs", "read-fs")} />
+            )}
+            {tab === "versions" && <Versions job={job} />}
+            {tab === "definition" && <Definition job={job} />}
+            {tab === "services" && <Services job={job} />}
+            {tab === "evaluations" && <Evaluations job={job} />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,154 @@
+import { useMemo } from "preact/hooks";
+import { useJobs } from "../api/lists";
+import { useRights } from "../api/session";
+import type { JobStatus } from "../api/types";
+import { distinct, matches, plural } from "../format";
+import { restartJob, startJob, stopJob } from "../model/job_actions";
+import { type JobHealth, jobHealth, toneOf } from "../model/status";
+import { Action, forEach } from "../parts/action";
+import { Ago, Bar, Card, Choice, Empty, Loaded, Page, Search, Status } from "../parts/basics";
+import { type Column, Table, useSelection } from "../parts/table";
+import { go, jobLink, useParameter } from "../router";
+
+type Row = JobStatus & JobHealth;
+const keyOf = (job: JobStatus) => `${job.ID}@${job.Namespace}`;
+
+const COLUMNS: Column<Row>[] = [
+  {
+    name: "Name",
+    cell: (job) => (
+      <a class="name" href={jobLink(job.ID, job.Namespace)}>
+        {job.Name}
+      </a>
+    ),
+    sort: (job) => job.Name,
+  },
+  { name: "Status", cell: (job) => <Status of={job.status} />, sort: (job) => job.status },
+  {
+    name: "Running",
+    sort: (job) => job.running,
+    cell: ({ running, wanted, status }) => (
+      <span class="meter">
+        <Bar total={wanted ?? running} parts={[[toneOf(status) === "busy" ? "busy" : "good", running]]} />
+        {wanted === undefined ? running : `${running}/${wanted}`}
+      </span>
+    ),
+  },
+  { name: "Type", cell: (job) => job.Type, sort: (job) => job.Type, wide: true },
+  { name: "Namespace", cell: (job) => job.Namespace, sort: (job) => job.Namespace, wide: true },
+  { name: "Submitted", cell: (job) => <Ago time={job.SubmitTime} />, sort: (job) => job.SubmitTime, wide: true },
+];
+
+function BulkActions({ jobs, done }: { jobs: Row[]; done: () => void }) {
+  const rights = useRights();
+  const count = plural(jobs.length, "job");
+  const names =
+    jobs
+      .slice(0, 10)
+      .map((job) => job.Name)
+      .join(", ") + (jobs.length > 10 ? ", …" : "");
+  const all = (act: (job: Row) => Promise<unknown>) => () => forEach(jobs, (job) => job.Name, act).then(done);
+  return (
+    <div class="row tools">
+      <strong>{count} selected</strong>
+      <Action
+        label="Start"
+        allowed={rights.anywhere("submit-job", "register-job")}
+        run={all(startJob)}
+        done={`Started ${count}.`}
+      />
+      <Action
+        label="Restart"
+        allowed={rights.anywhere("alloc-lifecycle")}
+        ask={`Restart ${count}?`}
+        text={names}
+        run={all(restartJob)}
+        done={`Restarted ${count}.`}
+      />
+      <Action
+        label="Stop"
+        kind="danger"
+        allowed={rights.anywhere("submit-job", "deregister-job")}
+        ask={`Stop ${count}?`}
+        text={names}
+        run={all((job) => stopJob(job))}
+        done={`Stopped ${count}.`}
+      />
+    </div>
+  );
+}
+
+/** The jobs without a parent, or those that `parent` has launched. */
+export function JobList({ parent }: { parent?: { ID: string; Namespace: string } }) {
+  const live = useJobs();
+  const all = useMemo(() => live.data?.map((job) => ({ ...job, ...jobHealth(job) })) ?? [], [live.data]);
+  const jobs = all.filter((job) =>
+    parent ? job.ParentID === parent.ID && job.Namespace === parent.Namespace : !job.ParentID,
+  );
+  const [search] = useParameter("search");
+  const [status] = useParameter("status");
+  const [type] = useParameter("type");
+  const [namespace] = useParameter("namespace");
+  const rows = jobs.filter(
+    (job) =>
+      matches(search, job.Name, job.ID) &&
+      (!status || job.status === status) &&
+      (!type || job.Type === type) &&
+      (!namespace || namespace === "*" || job.Namespace === namespace),
+  );
+  const selection = useSelection();
+  const selected = rows.filter((job) => selection.keys.has(keyOf(job)));
+  const empty =
+    jobs.length > 0 ? (
+      <Empty title="No job matches">Change the search or the filters.</Empty>
+    ) : parent ? (
+      <Empty title="Nothing launched yet">The jobs that this one launches appear here.</Empty>
+    ) : (
+      <Empty title="No jobs yet">
+        <a href="jobs/run">Run a job</a> from a file, or use <code>steppe job run</code>.
+      </Empty>
+    );
+  return (
+    <Card title={parent && "Launched jobs"}>
+      <div class="row tools">
+        <Search label="Search jobs" />
+        <Choice name="status" label="Status" all="Any status" options={distinct(jobs.map((job) => job.status))} />
+        {!parent && <Choice name="type" label="Type" all="Any type" options={distinct(jobs.map((job) => job.Type))} />}
+        {!parent && (
+          <Choice
+            name="namespace"
+            label="Namespace"
+            all="Any namespace"
+            options={distinct(jobs.map((job) => job.Namespace))}
+          />
+        )}
+      </div>
+      {selected.length > 0 && <BulkActions jobs={selected} done={() => selection.set(new Set())} />}
+      <Loaded live={live} what="jobs">
+        {() => (
+          <Table
+            label="List of jobs"
+            rows={rows}
+            columns={COLUMNS}
+            rowKey={keyOf}
+            order={parent ? "-Submitted" : "Name"}
+            selection={selection}
+            empty={empty}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export default function Jobs() {
+  const allowed = useRights().anywhere("submit-job", "plan-job");
+  return (
+    <Page
+      title="Jobs"
+      actions={<Action label="Run a job" kind="primary" allowed={allowed} run={async () => go("jobs/run")} />}
+    >
+      <JobList />
+    </Page>
+  );
+}

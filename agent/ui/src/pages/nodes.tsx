@@ -1,0 +1,99 @@
+import { useMemo } from "preact/hooks";
+import { useJobs, useNodes } from "../api/lists";
+import type { Node } from "../api/types";
+import { bytes, distinct, groupBy, matches, megahertz, MIB, plural } from "../format";
+import { isLive, nodeStatus } from "../model/status";
+import { Card, Choice, Empty, Loaded, Page, Search, Status, Tabs } from "../parts/basics";
+import { DrainActions } from "../parts/drain";
+import { HeatMap } from "../parts/gpus";
+import { Table, useSelection } from "../parts/table";
+import { nodeLink, useParameter } from "../router";
+import type { PageProps } from "../routes";
+
+const mhz = (node: Node) => node.NodeResources?.Cpu.CpuShares ?? 0;
+const memory = (node: Node) => (node.NodeResources?.Memory.MemoryMB ?? 0) * MIB;
+
+function NodeList({ nodes }: { nodes: Node[] }) {
+  const jobs = useJobs().data;
+  const placed = useMemo(
+    () => groupBy(jobs?.flatMap((job) => job.Allocs?.filter(isLive) ?? []) ?? [], (alloc) => alloc.NodeID),
+    [jobs],
+  );
+  const count = (node: Node) => placed.get(node.ID)?.length ?? 0;
+  const [search] = useParameter("search");
+  const [status] = useParameter("status");
+  const [datacenter] = useParameter("datacenter");
+  const rows = nodes.filter(
+    (node) =>
+      matches(search, node.Name, node.ID, node.Address ?? "", node.NodeClass, node.NodePool) &&
+      (!status || nodeStatus(node) === status) &&
+      (!datacenter || node.Datacenter === datacenter),
+  );
+  const selection = useSelection();
+  const selected = rows.filter((node) => selection.keys.has(node.ID));
+  return (
+    <Card>
+      <div class="row tools">
+        <Search label="Search nodes" />
+        <Choice name="status" label="Status" all="Any status" options={distinct(nodes.map(nodeStatus))} />
+        <Choice
+          name="datacenter"
+          label="Datacenter"
+          all="Any datacenter"
+          options={distinct(nodes.map((node) => node.Datacenter))}
+        />
+      </div>
+      {selected.length > 0 && (
+        <div class="row tools">
+          <strong>{plural(selected.length, "node")} selected</strong>
+          <DrainActions nodes={selected} />
+        </div>
+      )}
+      <Table
+        label="List of nodes"
+        rows={rows}
+        rowKey={(n) => n.ID}
+        order="Name"
+        selection={selection}
+        empty={
+          nodes.length > 0 ? (
+            <Empty title="No node matches">Change the search or the filters.</Empty>
+          ) : (
+            <Empty title="No nodes yet">
+              Start one with <code>steppe agent -client -servers ADDRESS</code>.
+            </Empty>
+          )
+        }
+        columns={[
+          {
+            name: "Name",
+            cell: (n) => (
+              <a class="name" href={nodeLink(n.ID)}>
+                {n.Name}
+              </a>
+            ),
+            sort: (n) => n.Name,
+          },
+          { name: "Status", cell: (n) => <Status of={nodeStatus(n)} />, sort: nodeStatus },
+          { name: "Allocations", cell: count, sort: count },
+          { name: "CPU", cell: (n) => megahertz(mhz(n)), sort: mhz, wide: true },
+          { name: "Memory", cell: (n) => bytes(memory(n)), sort: memory, wide: true },
+          { name: "Datacenter", cell: (n) => n.Datacenter, sort: (n) => n.Datacenter, wide: true },
+          { name: "Pool", cell: (n) => n.NodePool, sort: (n) => n.NodePool, wide: true },
+          { name: "Address", cell: (n) => <span class="id">{n.Address}</span>, wide: true },
+        ]}
+      />
+    </Card>
+  );
+}
+
+export default function Nodes({ path: [tab = ""] }: PageProps) {
+  return (
+    <Page title="Nodes">
+      <Tabs at="clients" names={["All nodes", "GPUs"]} current={tab} />
+      <Loaded live={useNodes("?resources=true")} what="nodes">
+        {(nodes) => (tab ? <HeatMap nodes={nodes} /> : <NodeList nodes={nodes} />)}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,203 @@
+import { useEffect, useState } from "preact/hooks";
+import { api, messageOf, put } from "../api/http";
+import { useNamespaces } from "../api/lists";
+import { useRights } from "../api/session";
+import { get } from "../api/socket";
+import type { Diff, Job, JobName, PlacementFailure, Submission, Table } from "../api/types";
+import { jobPath, sourceOf, variablesOf } from "../model/job_actions";
+import { Action } from "../parts/action";
+import { Card, Choice, Notice, Page } from "../parts/basics";
+import { Changes } from "../parts/diff";
+import type { EditorProps } from "../parts/editor";
+import { lazy } from "../parts/lazy";
+import { WhyUnplaced } from "../parts/why";
+import { go, jobLink, useNamespacedName, useParameter } from "../router";
+import type { PageProps } from "../routes";
+
+const Editor = lazy<EditorProps>(() => import("../parts/editor"));
+
+const EXAMPLE = `variable "greeting" {
+  default = "hello"
+}
+
+job "example" {
+  group "app" {
+    count = 1
+
+    task "app" {
+      driver = "exec"
+
+      config {
+        command = "/bin/sh"
+        args    = ["-c", "while true; do echo \${var.greeting}; sleep 5; done"]
+      }
+
+      resources {
+        cpu    = 100
+        memory = 64
+      }
+    }
+  }
+}
+`;
+
+interface Draft {
+  source: string;
+  variables: string;
+  note?: string;
+}
+
+interface Plan {
+  job: Job;
+  submission: Submission;
+  Diff: Diff;
+  FailedTGAllocs: Table<PlacementFailure>;
+  JobModifyIndex: number;
+  Warnings: string;
+}
+
+/** A version that was registered through the API has no file. The latest file is offered then. */
+async function draftOf(name: JobName, form: string): Promise<Draft> {
+  const { Versions } = await get<{ Versions: Job[] }>(jobPath(name, "/versions"));
+  for (const version of form === "file" ? Versions : []) {
+    const found = await sourceOf(name, version.Version);
+    if (!found) continue;
+    const note =
+      version === Versions[0]
+        ? undefined
+        : `The current version has no file of its own. This is the file of version ${version.Version}; the plan shows what running it would change.`;
+    return { source: found.Source, variables: variablesOf(found), note };
+  }
+  return { source: JSON.stringify({ Job: Versions[0] }, null, 2), variables: "" };
+}
+
+async function makePlan({ source, variables }: Draft, namespace: string): Promise<Plan> {
+  const isJson = source.trimStart().startsWith("{");
+  const parsed = isJson
+    ? (JSON.parse(source) as Job & { Job?: Job })
+    : await put<Job & { Job?: Job }>(api`/v1/jobs/parse?namespace=${namespace}`, {
+        JobHCL: source,
+        Variables: variables,
+      });
+  const job = parsed.Job ?? parsed;
+  job.Namespace ||= namespace;
+  job.ID ||= job.Name;
+  if (!job.ID) throw new Error("The job has neither an ID nor a Name.");
+  const submission = { Source: source, Format: isJson ? "json" : "hcl2", Variables: variables };
+  return { ...(await put<Plan>(jobPath(job, "/plan"), { Job: job, Diff: true })), job, submission };
+}
+
+function Review({ plan, back }: { plan: Plan; back: () => void }) {
+  const { job, submission, JobModifyIndex } = plan;
+  const allowed = useRights(job.Namespace).has("submit-job", "register-job");
+  // The index makes the run fail if somebody changed the job after the plan.
+  const run = async () => {
+    await put(jobPath(job), { Job: job, Submission: submission, EnforceIndex: true, JobModifyIndex });
+    go(jobLink(job.ID, job.Namespace));
+  };
+  return (
+    <Card
+      title={`Plan for ${job.ID} in namespace ${job.Namespace}`}
+      actions={
+        <>
+          <button onClick={back}>Back</button>
+          <Action label="Run" kind="primary" allowed={allowed} run={run} />
+        </>
+      }
+    >
+      {plan.FailedTGAllocs ? (
+        <WhyUnplaced job={job} failures={plan.FailedTGAllocs} />
+      ) : (
+        <Notice tone="good">All allocations can be placed.</Notice>
+      )}
+      {plan.Warnings && (
+        <Notice tone="warn">
+          <span class="lines">{plan.Warnings}</span>
+        </Notice>
+      )}
+      {plan.Diff.TaskGroups?.filter((group) => group.Updates).map((group) => (
+        <p>
+          <strong>{group.Name}</strong>:{" "}
+          {Object.entries(group.Updates ?? {})
+            .map(([what, count]) => `${count} ${what}`)
+            .join(", ")}
+        </p>
+      ))}
+      <Changes diff={plan.Diff} />
+    </Card>
+  );
+}
+
+export default function RunJob({ path: [named = "", tab] }: PageProps) {
+  const editing = tab === "edit";
+  const { ID, Namespace } = useNamespacedName(named);
+  const [form] = useParameter("form", "file");
+  const spaces = (useNamespaces().data ?? [])
+    .map((space) => space.Name)
+    .sort((a, b) => Number(b === "default") - Number(a === "default"));
+  const [chosen] = useParameter("namespace", spaces[0] ?? "default");
+  const namespace = editing ? Namespace : chosen;
+  const allowed = useRights(namespace).has("submit-job", "plan-job");
+  const [draft, setDraft] = useState<Draft>({ source: editing ? "" : EXAMPLE, variables: "" });
+  const [result, setResult] = useState<{ plan?: Plan; error?: string }>({});
+  const fail = (error: unknown) => setResult({ error: messageOf(error) });
+  useEffect(() => {
+    if (editing) draftOf({ ID, Namespace }, form).then(setDraft, fail);
+  }, [editing, ID, Namespace, form]);
+  const edit = (change: Partial<Draft>) => setDraft((before) => ({ ...before, ...change }));
+  const above: [string, string][] = editing
+    ? [
+        ["Jobs", "jobs"],
+        [ID, jobLink(ID, Namespace)],
+      ]
+    : [["Jobs", "jobs"]];
+  const actions = (
+    <>
+      <label class="button">
+        Open a file
+        <input
+          class="unseen"
+          type="file"
+          onChange={(e) => e.currentTarget.files?.[0]?.text().then((source) => edit({ source }), fail)}
+        />
+      </label>
+      {editing ? (
+        <Choice name="form" label="Form" options={["file", "JSON"]} />
+      ) : (
+        <Choice name="namespace" label="Namespace" options={spaces} />
+      )}
+      <Action
+        label="Plan"
+        kind="primary"
+        allowed={allowed}
+        run={() => makePlan(draft, namespace).then((plan) => setResult({ plan }), fail)}
+      />
+    </>
+  );
+  return (
+    <Page title={editing ? `Edit ${ID}` : "Run a job"} above={above}>
+      {result.plan && <Review plan={result.plan} back={() => setResult({})} />}
+      <div hidden={!!result.plan}>
+        {draft.note && <Notice tone="warn">{draft.note}</Notice>}
+        {result.error && (
+          <div class="notice bad lines id" role="alert">
+            {result.error}
+          </div>
+        )}
+        <Card title="Job file" actions={actions}>
+          <Editor label="Job file" value={draft.source} onChange={(source) => edit({ source })} />
+          <label class="field">
+            <span>Variables</span>
+            <textarea
+              rows={3}
+              spellcheck={false}
+              placeholder={'greeting = "hi"'}
+              value={draft.variables}
+              onInput={(e) => edit({ variables: e.currentTarget.value })}
+            />
+          </label>
+        </Card>
+      </div>
+    </Page>
+  );
+}

@@ -1,0 +1,60 @@
+import { useLive } from "../api/live";
+import type { List } from "../api/types";
+import { plural } from "../format";
+import { Ago, Card, Facts, Loaded, Page, Status } from "../parts/basics";
+import { Table } from "../parts/table";
+
+export const HEALTH_PATH = "/v1/operator/autopilot/health";
+export interface ClusterHealth {
+  Healthy: boolean;
+  FailureTolerance: number;
+  Servers: List<{
+    ID: string;
+    Name: string;
+    Address: string;
+    Version: string;
+    Leader: boolean;
+    Voter: boolean;
+    Healthy: boolean;
+    LastIndex: number;
+    StableSince: string;
+  }>;
+}
+
+export default function Servers() {
+  const live = useLive<ClusterHealth>(HEALTH_PATH, { poll: 3000 });
+  return (
+    <Page title="Servers" status={live.data && (live.data.Healthy ? "healthy" : "unhealthy")}>
+      <Card>
+        <Loaded live={live} what="the servers' health">
+          {(health) => (
+            <>
+              <Facts
+                of={{
+                  Voters: health.Servers?.filter((server) => server.Voter).length,
+                  "Can lose": plural(health.FailureTolerance, "server"),
+                }}
+              />
+              <Table
+                label="List of servers"
+                rows={health.Servers ?? []}
+                rowKey={(s) => s.ID}
+                order="Name"
+                empty={null}
+                columns={[
+                  { name: "Name", cell: (s) => s.Name, sort: (s) => s.Name },
+                  { name: "Status", cell: (s) => <Status of={s.Healthy ? "healthy" : "unhealthy"} /> },
+                  { name: "Role", cell: (s) => (s.Leader ? "leader" : s.Voter ? "voter" : "non-voter") },
+                  { name: "Address", cell: (s) => <span class="id">{s.Address}</span>, wide: true },
+                  { name: "API version", cell: (s) => s.Version, wide: true },
+                  { name: "Last index", cell: (s) => s.LastIndex, wide: true },
+                  { name: "Last change", cell: (s) => <Ago time={s.StableSince} />, wide: true },
+                ]}
+              />
+            </>
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}

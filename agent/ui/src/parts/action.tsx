@@ -1,0 +1,168 @@
+// Buttons that change something: the question before, and the result after.
+import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { messageOf } from "../api/http";
+import { Signal, useSignal } from "../signal";
+
+export interface Field {
+  name: string;
+  label: string;
+  type?: "text" | "number" | "checkbox" | "lines";
+  value?: string | number;
+  required?: boolean;
+  options?: string[];
+  hint?: string;
+}
+/** By the fields' names. A checkbox is "on" or absent. */
+export type Values = Partial<Record<string, string>>;
+
+interface Props {
+  label: string;
+  run: (values: Values) => Promise<unknown>;
+  allowed?: boolean;
+  kind?: "primary" | "danger";
+  /** The title of a dialog that opens first. */
+  ask?: string;
+  text?: ComponentChildren;
+  fields?: Field[];
+  done?: string;
+}
+
+const question = new Signal<Props | undefined>(undefined);
+const toast = new Signal<{ text: string; failed?: boolean } | undefined>(undefined);
+
+function announce(text: string, failed = false) {
+  const shown = { text, failed };
+  toast.set(shown);
+  if (!failed) setTimeout(() => toast.value === shown && toast.set(undefined), 4000);
+}
+
+export function Action(props: Props) {
+  const { label, run, allowed = true, kind, ask, done } = props;
+  const [busy, setBusy] = useState(false);
+  const click = async () => {
+    if (ask) return question.set(props);
+    setBusy(true);
+    try {
+      await run({});
+      if (done) announce(done);
+    } catch (error) {
+      announce(`${label} failed: ${messageOf(error)}`, true);
+    }
+    setBusy(false);
+  };
+  return (
+    <button
+      type="button"
+      class={kind}
+      disabled={!allowed || busy}
+      title={allowed ? undefined : "Your token does not allow this"}
+      onClick={click}
+    >
+      {label}
+    </button>
+  );
+}
+
+/** Acts on every item, whatever happens to the others, and then reports those that failed. */
+export async function forEach<T>(items: T[], name: (item: T) => string, act: (item: T) => Promise<unknown>) {
+  const failures: string[] = [];
+  for (const item of items) await act(item).catch((error) => failures.push(`${name(item)}: ${messageOf(error)}`));
+  if (failures.length > 0) throw new Error(`${failures.length} of ${items.length} failed.\n${failures.join("\n")}`);
+}
+
+export function Input({ name, label, type = "text", value, required, options, hint }: Field) {
+  const common = { name, required, defaultValue: value?.toString(), spellcheck: false };
+  if (type === "checkbox")
+    return (
+      <label class="check">
+        <input type="checkbox" name={name} /> {label}
+      </label>
+    );
+  return (
+    <label class="field">
+      <span>{label}</span>
+      {options ? (
+        <select name={name}>
+          {options.map((option) => (
+            <option>{option}</option>
+          ))}
+        </select>
+      ) : type === "lines" ? (
+        <textarea rows={8} {...common} />
+      ) : type === "number" ? (
+        <input type="number" min={0} {...common} />
+      ) : (
+        <input type="text" autocomplete="off" {...common} />
+      )}
+      {hint && <small>{hint}</small>}
+    </label>
+  );
+}
+
+export const valuesOf = (form: HTMLFormElement) => Object.fromEntries(new FormData(form)) as Values;
+
+/** Stays open on an error, so that what was typed is not lost. */
+function Dialog({ label, run, kind, ask, text, fields, done }: Props) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [state, setState] = useState<{ busy?: boolean; error?: string }>({});
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const submit = async (form: HTMLFormElement) => {
+    setState({ busy: true });
+    try {
+      await run(valuesOf(form));
+      dialog.current?.close();
+      if (done) announce(done);
+    } catch (error) {
+      if (dialog.current?.open) setState({ error: messageOf(error) });
+      else announce(`${label} failed: ${messageOf(error)}`, true);
+    }
+  };
+  return (
+    <dialog ref={dialog} aria-labelledby="question" onClose={() => question.set(undefined)}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          void submit(event.currentTarget);
+        }}
+      >
+        <h2 id="question">{ask}</h2>
+        {text && <p>{text}</p>}
+        {fields?.map((field) => (
+          <Input key={field.name} {...field} />
+        ))}
+        {state.error && (
+          <div class="notice bad lines" role="alert">
+            {state.error}
+          </div>
+        )}
+        <div class="row end">
+          <button type="button" onClick={() => dialog.current?.close()}>
+            {state.busy ? "Close" : "Cancel"}
+          </button>
+          <button class={kind === "danger" ? "primary danger" : "primary"} disabled={state.busy}>
+            {label}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+export function Overlays() {
+  const asked = useSignal(question);
+  const shown = useSignal(toast);
+  return (
+    <>
+      {asked && <Dialog {...asked} />}
+      <div role="status">
+        {shown && (
+          <div class={`toast notice ${shown.failed ? "bad" : "good"}`}>
+            <span class="lines">{shown.text}</span>
+            {shown.failed && <button onClick={() => toast.set(undefined)}>Dismiss</button>}
+          </div>
+        )}
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,73 @@
+import { api, put } from "../api/http";
+import { useRights } from "../api/session";
+import type { Node } from "../api/types";
+import { plural } from "../format";
+import { Action, forEach, type Values } from "./action";
+
+/** The controls that move work off nodes and back. Each acts on those of the nodes that it applies to. */
+export function DrainActions({ nodes }: { nodes: Node[] }) {
+  const allowed = useRights().has("node:write");
+  const draining = nodes.filter((node) => node.Drain);
+  const still = nodes.filter((node) => !node.Drain);
+  const eligible = still.filter((node) => node.SchedulingEligibility === "eligible");
+  const ineligible = still.filter((node) => node.SchedulingEligibility !== "eligible");
+  const named = (some: Node[]) => (some.length === 1 ? some[0]?.Name : plural(some.length, "node"));
+  const change = (some: Node[], verb: string, body: object) =>
+    forEach(
+      some,
+      (node) => node.Name,
+      (node) => put(api`/v1/node/${node.ID}/${verb}`, body),
+    );
+  const drain = ({ minutes, system }: Values) =>
+    change(still, "drain", { DrainSpec: { Deadline: Number(minutes) * 60e9 || -1, IgnoreSystemJobs: !!system } });
+  return (
+    <>
+      {ineligible.length > 0 && (
+        <Action
+          label="Make eligible"
+          allowed={allowed}
+          run={() => change(ineligible, "eligibility", { Eligibility: "eligible" })}
+          done="New work can be placed again."
+        />
+      )}
+      {eligible.length > 0 && (
+        <Action
+          label="Make ineligible"
+          allowed={allowed}
+          run={() => change(eligible, "eligibility", { Eligibility: "ineligible" })}
+          done="No new work will be placed."
+        />
+      )}
+      {draining.length > 0 && (
+        <Action
+          label="Stop draining"
+          allowed={allowed}
+          run={() => change(draining, "drain", { DrainSpec: null, MarkEligible: true })}
+          done="The drain was stopped."
+        />
+      )}
+      {still.length > 0 && (
+        <Action
+          label="Drain"
+          kind="danger"
+          allowed={allowed}
+          ask={`Drain ${named(still)}?`}
+          run={drain}
+          done="The drain has begun."
+          text="Allocations move to other nodes, and no new ones are placed until the node is made eligible."
+          fields={[
+            {
+              name: "minutes",
+              label: "Deadline in minutes",
+              type: "number",
+              value: 60,
+              required: true,
+              hint: "What is left then is stopped. 0 stops everything at once.",
+            },
+            { name: "system", label: "Keep system jobs running", type: "checkbox" },
+          ]}
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,57 @@
+import { Signal, useSignal } from "./signal";
+import { base } from "./site";
+
+const address = new Signal(location.href);
+addEventListener("popstate", () => address.set(location.href));
+
+/** `to` is relative to /ui/, as all links of the UI are. */
+export function go(to: string, how: "pushState" | "replaceState" = "pushState") {
+  history[how](null, "", new URL(to, base));
+  address.set(location.href);
+  if (how === "pushState") scrollTo(0, 0);
+}
+
+addEventListener("click", (event) => {
+  const link = (event.target as Element).closest("a");
+  if (!link?.href.startsWith(base.href) || link.target || link.hash) return;
+  if (event.button !== 0 || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+  event.preventDefault();
+  go(link.href);
+});
+
+function decode(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
+}
+
+/** The segments of the path below /ui/. */
+export function usePath(): string[] {
+  return new URL(useSignal(address)).pathname.slice(base.pathname.length).split("/").filter(Boolean).map(decode);
+}
+
+export function setParameter(name: string, value: string) {
+  const url = new URL(location.href);
+  if (value) url.searchParams.set(name, value);
+  else url.searchParams.delete(name);
+  go(url.href, "replaceState");
+}
+
+/** State that is kept in the address, so that it survives a reload and can be shared. */
+export function useParameter(name: string, otherwise = ""): [string, (value: string) => void] {
+  const value = new URL(useSignal(address)).searchParams.get(name) ?? otherwise;
+  return [value, (next) => setParameter(name, next === otherwise ? "" : next)];
+}
+
+export const jobLink = (id: string, namespace: string) => `jobs/${encodeURIComponent(id)}@${namespace}`;
+export const nodeLink = (id: string) => `clients/${id}`;
+export const allocationLink = (id: string) => `allocations/${id}`;
+
+/** Reads "NAME@NAMESPACE", or "NAME" with the parameter "namespace". */
+export function useNamespacedName(segment: string): { ID: string; Namespace: string } {
+  const [otherwise] = useParameter("namespace", "default");
+  const [, ID = segment, Namespace = otherwise] = /^(.*)@([\w-]+)$/s.exec(segment) ?? [];
+  return { ID, Namespace };
+}

@@ -1,0 +1,107 @@
+// pages.js [PATTERN]: fills a cluster, then checks and photographs each page whose name matches, in four forms.
+import { agent, call, launch, openPage, person, rootToken, runJob, until } from "./browser.js";
+import { photograph } from "./screenshots.js";
+
+const job = (id, script, { top = "", group = "", memory = 64 } = {}) => `job "${id}" {
+  ${top}
+  group "app" {
+    ${group}
+    task "main" {
+      driver = "raw_exec"
+      config {
+        command = "/bin/sh"
+        args    = ["-c", "${script}"]
+      }
+      resources { memory = ${memory} }
+    }
+  }
+}`;
+const SERVES = "i=0; while sleep 2; do i=$((i+7)); echo $(date +%T) GET /products/$i 200 $((i%13+3))ms; done";
+const QUICK = 'update {\n min_healthy_time = "1s"\n max_parallel = 4\n}';
+const storefront = (count) =>
+  job("storefront", SERVES, { top: QUICK, group: `count = ${count}\nnetwork {\n port "http" {}\n}` });
+
+await runJob(storefront(3));
+await runJob(job("checkout", "exec sleep 900", { top: QUICK, group: "count = 2" }));
+await runJob(job("log-shipper", "exec sleep 900", { top: 'type = "system"' }));
+await runJob(
+  job("mailer", "echo cannot reach the relay >&2; exit 1", { group: 'restart {\n attempts = 0\n mode = "fail"\n}' }),
+);
+await runJob(job("train-model", "true", { top: 'type = "batch"', memory: 512 << 10 }));
+await runJob(job("backup", "true", { top: 'type = "batch"\nperiodic { crons = ["0 3 * * *"] }' }));
+await call("PUT", "/v1/namespace/research", { Name: "research", Description: "Experiments on the GPU rigs" });
+await call("PUT", "/v1/var/nomad/jobs/checkout", { Items: { db_user: "shop", db_password: "sesame" } });
+await call("PUT", "/v1/acl/policy/deploy", {
+  Name: "deploy",
+  Description: "Runs jobs",
+  Rules: 'namespace "default" {\n  policy = "write"\n}\n',
+});
+await call("PUT", "/v1/acl/token", { Name: "ci", Type: "client", Policies: ["deploy"], ExpirationTTL: "8h" });
+await until(
+  "it is deployed",
+  async () => (await call("GET", "/v1/job/storefront/deployment"))?.Status === "successful",
+);
+await runJob(storefront(4));
+const alloc = (await call("GET", "/v1/job/storefront/allocations")).find((one) => one.ClientStatus === "running").ID;
+const rig = (await call("GET", "/v1/nodes")).find((node) => node.Name === "rig-2").ID;
+
+const browser = await launch();
+const { page, errors } = await openPage(browser);
+const { press, see } = person(page);
+// Name: address, a text that shows when the page is complete, and what to do first.
+const PAGES = {
+  "sign-in": ["", "steppe acl bootstrap"],
+  jobs: ["jobs", "storefront"],
+  run: ["jobs/run", "resources"],
+  plan: ["jobs/run", "Plan for", () => press("Plan")],
+  job: ["jobs/storefront@default", "4 of 4 healthy"],
+  dialog: ["jobs/storefront@default", "Scale group", () => press("Scale")],
+  failing: ["jobs/mailer@default", "exited with code"],
+  unplaced: ["jobs/train-model@default", "rig-2"],
+  periodic: ["jobs/backup@default", "Nothing launched"],
+  logs: ["jobs/storefront@default/logs", "GET /products"],
+  versions: ["jobs/storefront@default/versions", "Count"],
+  definition: ["jobs/storefront@default/definition", 'job "storefront"'],
+  "job-services": ["jobs/storefront@default/services", "declares no"],
+  evaluations: ["jobs/train-model@default/evaluations", "blocked"],
+  allocation: [`allocations/${alloc}`, "of 64 MiB"],
+  files: [`allocations/${alloc}/files?path=/alloc/logs`, "main.stdout.0"],
+  terminal: [
+    `allocations/${alloc}/terminal`,
+    "secrets",
+    () => press("Connect").then(() => page.getByLabel("Terminal input").pressSequentially("ls\n")),
+  ],
+  nodes: ["clients", "rig-2"],
+  gpus: ["clients/gpus", "83 °C"],
+  node: [`clients/${rig}`, "83 °C"],
+  attributes: [`clients/${rig}/attributes`, "kernel.name"],
+  rollouts: ["rollouts", "No machine is waiting"],
+  services: ["services", "no service discovery"],
+  volumes: ["storage", "uploads"],
+  variables: ["variables", "nomad/jobs/checkout"],
+  variable: ["variables/var/nomad/jobs/checkout@default", "db_user"],
+  "new-variable": ["variables/new", "Add an item"],
+  servers: ["servers", "leader"],
+  namespaces: ["namespaces", "research"],
+  tokens: ["administration", "deploy"],
+  policies: ["administration/policies", "Runs jobs"],
+  policy: ["administration/policies/deploy", "write"],
+  token: ["settings/tokens", "Sign out"],
+  overview: ["", "no node can take it"],
+};
+
+for (const [name, [path, text, prepare]] of Object.entries(PAGES)) {
+  const wanted = new RegExp(process.argv[2] ?? "").test(name);
+  if (!wanted && name !== "sign-in") continue;
+  await page.goto(`${agent}/ui/${path}`);
+  await prepare?.();
+  await see(text);
+  if (wanted) errors.push(...(await photograph(page, name)));
+  if (name === "sign-in") {
+    await page.getByLabel("Token").fill(rootToken);
+    await press("Sign in");
+  }
+  console.log(errors.length > 0 ? `FAILED  ${name}\n${errors.join("\n")}` : `ok      ${name}`);
+  if (errors.splice(0).length > 0) process.exitCode = 1;
+}
+await browser.close();

@@ -1,0 +1,22 @@
+import { accessibilityFindings, sleep } from "./browser.js";
+
+const SIZES = { phone: { width: 390, height: 800 }, desktop: { width: 1366, height: 760 } };
+
+/** Writes four screenshots to build/screenshots. Returns what is wrong with the page in any of those forms. */
+export async function photograph(page, name) {
+  const findings = [];
+  await page.locator(".loading").first().waitFor({ state: "hidden" });
+  for (const [size, viewport] of Object.entries(SIZES)) {
+    await page.setViewportSize(viewport);
+    await sleep(200);
+    for (const colorScheme of ["dark", "light"]) {
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: `/src/build/screenshots/${name}-${size}-${colorScheme}.png`, fullPage: true });
+      // Each theme and each size once.
+      if ((size === "phone") === (colorScheme === "dark")) findings.push(...(await accessibilityFindings(page)));
+    }
+    if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth))
+      findings.push(`${name} is too wide for a ${size}`);
+  }
+  return findings;
+}

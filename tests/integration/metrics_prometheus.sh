@@ -1,0 +1,9 @@
+#!/usr/bin/env bash
+# (long) (host) metrics.sh with a real Prometheus: the one in PATH (conda-forge: prometheus), which the build root sees as a copy.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+program=$(command -v prometheus) || { echo "SKIPPED: no prometheus in PATH"; exit 0; }
+mkdir -p build/test
+cp -L "$program" build/test/prometheus
+trap 'rm -f build/test/prometheus' EXIT
+tools/sdk/sdk run tests/integration/metrics.sh /src/build/test/prometheus
