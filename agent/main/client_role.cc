@@ -118,6 +118,13 @@ void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
 
 std::shared_ptr<const telemetry::Report> ClientRole::metrics() const { return sampler_->report(); }
 
+io::Task<void> ClientRole::update_metrics(io::Loop& home) const {
+  if (!thread_.joinable() || ended_) co_return;
+  co_await io::MoveTo{*loop_};
+  co_await sampler_->catch_up();
+  co_await io::MoveTo{home};
+}
+
 ClientRole::Standing ClientRole::standing() const {
   const std::lock_guard lock(standing_mutex_);
   return standing_;

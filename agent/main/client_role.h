@@ -64,6 +64,7 @@ class ClientRole {
   Standing standing() const;
   std::string node_id() const { return standing().node_id; }
   std::shared_ptr<const telemetry::Report> metrics() const;  // any thread
+  io::Task<void> update_metrics(io::Loop& home) const;       // on the thread that called start(); comes back to `home`
   bool healthy() const { return heartbeating_.load(); }
   // Any thread, but one only. Whether the client's loop has turned since the last question, or has no more to do.
   bool turned() { return turned_.exchange(false) || ended_.load(); }

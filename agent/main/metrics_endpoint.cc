@@ -57,6 +57,7 @@ MetricsEndpoint::Gathered MetricsEndpoint::gather() {
 }
 
 io::Task<endpoint::Outcome<>> MetricsEndpoint::answer(const schema::AgentRequest& request, schema::AgentReply& reply) {
+  if (parts_.client != nullptr) co_await parts_.client->update_metrics(parts_.loop);
   const Gathered gathered = gather();
   if (request.format() == "prometheus") {
     reply.set_content_type("text/plain; version=0.0.4");

@@ -42,7 +42,7 @@ job "nap" {
 HCL
 scrape() { curl -s "http://$net.$1:4646/v1/metrics?format=prometheus"; }
 until_text "a running allocation is counted" '^nomad_client_allocations_running\{.*datacenter="dc1".*host="node-1"\} 1$' scrape 1
-until_text "a task's memory, with its metadata" '^nomad_client_allocs_memory_usage\{job="nap",.*team="a \\"b\\""\} [1-9]' scrape 1
+expect_text "a task's memory, with its metadata" '^nomad_client_allocs_memory_usage\{job="nap",.*team="a \\"b\\""\} [1-9]' scrape 1
 expect_text "what it reserves" '^nomad_client_allocs_memory_allocated\{.*task="t".*\} 33554432$' scrape 1
 until_text "the job's summary" '^nomad_nomad_job_summary_running\{job="nap".*\} 2$' scrape 1
 expect_text "quantiles" '^nomad_nomad_fsm_apply\{quantile="0.99"\} [0-9]' scrape 1

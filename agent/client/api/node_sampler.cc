@@ -18,6 +18,9 @@ using telemetry::Report;
 constexpr double kBytesPerMiB = 1 << 20;
 // A node with many tasks is sampled less often: the pause is at least this many times as long as the sample took.
 constexpr int kPauseFactor = 10;
+constexpr size_t kMostAllocsOnDemand = 100;
+
+bool task_runs(const std::unique_ptr<TaskRunner>& task) { return task->snapshot().state() == "running"; }
 
 void report_gpu(const GpuSensors& gpu, const Labels& labels, Report& out) {
   if (gpu.celsius) out.gauge("steppe.client.gpu.temperature_celsius", labels, *gpu.celsius);
@@ -159,8 +162,7 @@ void NodeSampler::count_allocations(Report& out) const {
       ++terminal;
       continue;
     }
-    const auto runs = [](const auto& task) { return task->snapshot().state() == "running"; };
-    ++(std::ranges::any_of(runner->tasks(), runs) ? running : pending);
+    ++(std::ranges::any_of(runner->tasks(), task_runs) ? running : pending);
     disk += runner->alloc().allocated_resources().shared().disk_mb();
     for (const auto& [name, task] : runner->alloc().allocated_resources().tasks()) {
       cpu += task.cpu().cpu_shares();
@@ -188,7 +190,7 @@ io::Task<void> NodeSampler::sample_task(std::string alloc_id, std::string name, 
   AllocRunner* alloc = client_.left() ? nullptr : client_.find(alloc_id);
   TaskRunner* task = alloc == nullptr ? nullptr : alloc->task(name);
   if (task == nullptr) co_return;
-  TaskRecord& record = records_[alloc_id][name];  // only run() removes records
+  TaskRecord& record = records_[alloc_id][name];  // only sample() removes records
   if (options_.allocation_metrics) {
     if (!record.labels || record.labels_index != alloc->alloc().alloc_modify_index()) {
       record.labels = task_labels(alloc->alloc(), name);
@@ -206,6 +208,36 @@ io::Task<void> NodeSampler::sample_task(std::string alloc_id, std::string name, 
   if (options_.allocation_metrics) report_usage(*stats, usage.cpu_stats(), record.labels, out);
 }
 
+size_t NodeSampler::running_tasks() const {
+  size_t count = 0;
+  for (const auto& [id, alloc] : client_.allocs()) count += std::ranges::count_if(alloc->tasks(), task_runs);
+  return count;
+}
+
+io::Task<void> NodeSampler::sample() {
+  const Result<io::Permits::Held> turn = co_await turn_.take();
+  if (client_.left() || client_.node().id().empty()) co_return;
+  auto next = std::make_shared<Report>();
+  co_await sample_host(*next);
+  if (client_.left()) co_return;
+  count_allocations(*next);
+  const size_t running = running_tasks();
+  std::erase_if(records_, [this](const auto& entry) { return client_.find(entry.first) == nullptr; });
+  std::vector<std::pair<std::string, std::string>> tasks;
+  for (const auto& [id, alloc] : client_.allocs()) {
+    for (const auto& task : alloc->tasks()) tasks.emplace_back(id, task->name());
+  }
+  for (auto& [id, name] : tasks) co_await sample_task(std::move(id), std::move(name), *next);
+  sampled_tasks_ = running;
+  const std::lock_guard lock(mutex_);
+  report_ = std::move(next);
+}
+
+io::Task<void> NodeSampler::catch_up() {
+  if (client_.left() || client_.allocs().size() > kMostAllocsOnDemand) co_return;
+  if (sampled_tasks_ != running_tasks()) co_await sample();
+}
+
 io::Task<void> NodeSampler::run(std::stop_token stop) {
   io::Loop& loop = client_.loop();
   const bool publishes = options_.node_metrics || options_.allocation_metrics;
@@ -213,22 +245,10 @@ io::Task<void> NodeSampler::run(std::stop_token stop) {
   Duration pause = std::chrono::seconds(1);
   while (true) {
     const Result<> slept = co_await io::sleep_for(loop, pause, stop);
-    if (!slept.ok() || client_.left()) co_return;
-    if (client_.node().id().empty()) continue;
+    if (!slept.ok()) co_return;
     const MonoTime began = loop.now();
-    auto next = std::make_shared<Report>();
-    co_await sample_host(*next);
-    if (client_.left()) co_return;
-    count_allocations(*next);
-    std::erase_if(records_, [this](const auto& entry) { return client_.find(entry.first) == nullptr; });
-    std::vector<std::pair<std::string, std::string>> tasks;
-    for (const auto& [id, alloc] : client_.allocs()) {
-      for (const auto& task : alloc->tasks()) tasks.emplace_back(id, task->name());
-    }
-    for (auto& [id, name] : tasks) co_await sample_task(std::move(id), std::move(name), *next);
+    co_await sample();
     pause = std::max(interval, std::min<Duration>(kPauseFactor * (loop.now() - began), std::chrono::seconds(30)));
-    const std::lock_guard lock(mutex_);
-    report_ = std::move(next);
   }
 }
 

@@ -32,6 +32,9 @@ class NodeSampler {
   // Registers the methods that return the history.
   void serve(endpoint::Dispatcher& dispatcher);
   io::Task<void> run(std::stop_token stop);
+  // Samples at once if there is no sample yet, or the number of running tasks has changed since. A node with many
+  // allocations does not, so that scrapes stay cheap.
+  io::Task<void> catch_up();
   // Any thread. Never null; empty before the first sample.
   std::shared_ptr<const telemetry::Report> report() const;
 
@@ -43,6 +46,8 @@ class NodeSampler {
   };
   using TaskRecords = std::map<std::string, TaskRecord, std::less<>>;  // by task name
 
+  size_t running_tasks() const;
+  io::Task<void> sample();
   io::Task<void> sample_host(telemetry::Report& out);
   io::Task<void> sample_task(std::string alloc_id, std::string name, telemetry::Report& out);
   void count_allocations(telemetry::Report& out) const;
@@ -54,6 +59,8 @@ class NodeSampler {
 
   Client& client_;
   const Options options_;
+  io::Permits turn_{client_.loop(), 1};  // one sample at a time
+  std::optional<size_t> sampled_tasks_;
   UsageMeter meter_{0};
   std::optional<HostSample> host_before_;
   UsageHistory host_history_;
