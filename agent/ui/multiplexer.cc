@@ -1,5 +1,6 @@
 #include "agent/ui/multiplexer.h"
 
+#include <algorithm>
 #include <map>
 
 #include "init/base/text.h"

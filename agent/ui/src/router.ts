@@ -27,9 +27,11 @@ function decode(segment: string): string {
   }
 }
 
-/** The segments of the path below /ui/. */
+/** The segments of the path below /ui/. A job's "NAME@NAMESPACE" is one segment, even if the name has slashes. */
 export function usePath(): string[] {
-  return new URL(useSignal(address)).pathname.slice(base.pathname.length).split("/").filter(Boolean).map(decode);
+  const path = new URL(useSignal(address)).pathname.slice(base.pathname.length).split("/").filter(Boolean).map(decode);
+  const end = path[0] === "jobs" ? path.findLastIndex((segment) => segment.includes("@")) : -1;
+  return end > 1 ? ["jobs", path.slice(1, end + 1).join("/"), ...path.slice(end + 1)] : path;
 }
 
 export function setParameter(name: string, value: string) {
@@ -45,7 +47,12 @@ export function useParameter(name: string, otherwise = ""): [string, (value: str
   return [value, (next) => setParameter(name, next === otherwise ? "" : next)];
 }
 
-export const jobLink = (id: string, namespace: string) => `jobs/${encodeURIComponent(id)}@${namespace}`;
+/** Slashes stay as they are where they can: some proxies decode %2F, and the agent would then misjudge the page's depth. */
+export function jobLink(id: string, namespace: string): string {
+  const parts = id.split("/");
+  const plain = parts.every((part) => !/^\.{0,2}$/.test(part));
+  return `jobs/${(plain ? parts : [id]).map(encodeURIComponent).join("/")}@${namespace}`;
+}
 export const nodeLink = (id: string) => `clients/${id}`;
 export const allocationLink = (id: string) => `allocations/${id}`;
 

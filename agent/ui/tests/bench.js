@@ -11,7 +11,7 @@ function register(ID, Count, { Priority = 50, address, Driver = "raw_exec", Conf
   const Tasks = [
     { Name: "t", Driver, Config, Resources: { CPU: 20, MemoryMB: 16 }, LogConfig: { MaxFiles: 1, MaxFileSizeMB: 1 } },
   ];
-  const TaskGroups = [{ Name: "g", Count, Tasks, EphemeralDisk: { SizeMB: 2 }, Update: { MaxParallel: 0 } }];
+  const TaskGroups = [{ Name: "g", Count, Tasks, EphemeralDisk: { SizeMB: 10 }, Update: { MaxParallel: 0 } }];
   return call("PUT", "/v1/jobs", { Job: { ID, Name: ID, Type: "service", Priority, TaskGroups } }, address);
 }
 

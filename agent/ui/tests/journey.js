@@ -214,6 +214,11 @@ const steps = {
     await confirm("Dispatch", { day: "Monday" });
     await see("Monday");
     await status("complete");
+    // Its id has a slash, which Nomad's links encode.
+    for (const url of [page.url(), page.url().replace("report/", "report%2F")]) {
+      await page.goto(url);
+      await see("Monday");
+    }
   },
   async "a variable is written and stays hidden until asked for"() {
     await menu("Variables");

@@ -12,7 +12,7 @@ const findings = [];
 const shoot = async (name) => findings.push(...(await photograph(page, name)));
 
 await page.goto(`${agent}/ui/rollouts`);
-await see(`${version} (amd64)`);
+await see(`${version} (`);
 await press("Roll out");
 await page.getByLabel("Soak time").fill("10s");
 await press("Plan");

@@ -97,7 +97,7 @@ export default function Overview() {
           link="jobs"
           name="Jobs"
           value={active?.filter(({ status }) => !needsAttention(status)).length}
-          of={`of ${active?.length} in order`}
+          of={`of ${active?.length.toLocaleString("en")} in order`}
         />
         <Figure
           link="jobs"
@@ -109,7 +109,7 @@ export default function Overview() {
           link="clients"
           name="Nodes"
           value={nodes.data?.filter((node) => nodeStatus(node) === "ready").length}
-          of={`of ${nodes.data?.length} ready`}
+          of={`of ${nodes.data?.length.toLocaleString("en")} ready`}
         />
         <Figure
           link="servers"
@@ -126,7 +126,7 @@ export default function Overview() {
                 {(all) =>
                   all.length > 0 ? (
                     <p>
-                      <Status of="healthy" /> Nothing that you can see needs attention.
+                      <Status of="healthy" /> Nothing needs attention.
                     </p>
                   ) : (
                     <Empty title="No jobs yet">

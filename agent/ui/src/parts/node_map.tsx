@@ -1,5 +1,5 @@
 import { Component } from "preact";
-import { useMemo } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import type { JobStatus, Node } from "../api/types";
 import { groupBy, matches, plural } from "../format";
 import { isLive, nodeStatus, toneOf } from "../model/status";
@@ -7,6 +7,8 @@ import { allocationLink, nodeLink } from "../router";
 
 /** With more nodes than this, each is one tile instead of a card. */
 const MOST_CARDS = 48;
+/** A large map appears over several frames, so that the page keeps responding. */
+const TILES_A_FRAME = 200;
 const MOST_SQUARES = 60;
 const collator = new Intl.Collator("en", { numeric: true });
 
@@ -28,11 +30,11 @@ class Tile extends Component<{ id: string; name: string; status: string; count: 
     return (
       <a
         href={nodeLink(id)}
-        class={`${toneOf(status)} ${status === "ready" ? "" : "marked"}`}
+        class={`${toneOf(status)} ${status !== "ready" ? "marked" : count > 0 ? "" : "vacant"}`}
         title={text}
         aria-label={text}
       >
-        {count}
+        {count || ""}
       </a>
     );
   }
@@ -79,11 +81,15 @@ export function NodeMap({ nodes, jobs, search }: { nodes: Node[]; jobs?: JobStat
     (node) =>
       matches(search, node.Name, node.Datacenter, nodeStatus(node)) || on(node).some((one) => matches(search, one.job)),
   );
+  const [drawn, draw] = useState(TILES_A_FRAME);
+  useEffect(() => {
+    if (drawn < shown.length) draw(drawn + TILES_A_FRAME);
+  }, [drawn, shown.length]);
   if (shown.length === 0) return <p class="empty">No node matches.</p>;
   return (
     <>
       {Array.from(
-        groupBy(shown, (node) => node.Datacenter),
+        groupBy(shown.slice(0, drawn), (node) => node.Datacenter),
         ([datacenter, members]) => (
           <div key={datacenter}>
             <h3>
