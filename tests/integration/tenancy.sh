@@ -119,6 +119,11 @@ sed 's/job "web"/job "more"/' web.hcl >more.hcl
 expect_text "a job beyond it is told so" 'Quota limit hit "memory exhausted \(1200 needed > 1000 limit\)"' steppe job plan more.hcl
 expect_text "a command under a lock has it alone" '^outer$' steppe var lock solo "$bin/steppe var lock -early-return solo echo inner | tr -d '\n'; echo outer"
 expect_text "and nobody else writes it" 'The variable is locked' steppe var lock solo "$bin/steppe var put -force solo a=b; true"
+"$bin/steppe" var lock solo "setsid sh -c 'echo \$\$ >$work/locked.pid; exec sleep 300' & wait" >/dev/null 2>&1 &
+holder=$!
+until_text "a command under a lock starts another" '^[0-9]+$' cat "$work/locked.pid"
+kill "$holder"; wait "$holder"
+expect "which has ended when the stopped holder has" test ! -d "/proc/$(cat "$work/locked.pid")"
 expect_text "then it is free" '^next$' steppe var lock -early-return solo echo next
 
 old_key=$(steppe operator api /v1/operator/keyring/keys | jq -r '.[0].KeyID')

@@ -9,6 +9,7 @@
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
 #include "init/io/scope.h"
+#include "init/sys/kernel/descendants.h"
 
 namespace steppe::cli {
 
@@ -93,12 +94,24 @@ io::SpawnOptions command_under_lock(const Context& context, const Flags& flags) 
   return options;
 }
 
+// What a stopped command leaves behind would work on beside the lock's next holder.
+io::Task<void> end_descendants(Context& context, const kernel::Descendants& descendants, const MonoTime* until) {
+  for (int number = SIGTERM; descendants.signal(context.loop().now() >= *until ? SIGKILL : number) != 0; number = 0) {
+    (void)co_await io::sleep_for(context.loop(), kLockLook, {});
+    descendants.reap(0);
+    if (signal_for_lock_holder != 0) (void)descendants.signal(SIGKILL);  // a second signal: no more patience
+  }
+}
+
 // The command is killed when the lock's TTL is over: its delay has to pass before anybody else gets it.
-io::Task<Result<>> watch_locked(Context& context, io::Child& child, const MonoTime* until) {
-  bool lost = false;
+io::Task<Result<>> watch_locked(Context& context, io::Child& child, const kernel::Descendants& descendants,
+                                const MonoTime* until) {
+  bool lost = false, interrupted = false;
   while (true) {
+    descendants.reap(child.pid());
     const Result<io::ExitStatus> ended = co_await child.wait(io::Deadline::in(context.loop(), kLockLook));
     if (!ended.ok() && ended.error().code() != Code::kTimeout) co_return ended.error();
+    if (ended.ok() && (lost || interrupted)) co_await end_descendants(context, descendants, until);
     if (ended.ok() && lost) co_return Error(Code::kUnavailable, "the lock was lost, and the command killed");
     if (ended.ok() && ended->ok()) co_return Result<>();
     if (ended.ok()) {
@@ -107,6 +120,7 @@ io::Task<Result<>> watch_locked(Context& context, io::Child& child, const MonoTi
     }
     if (const int number = signal_for_lock_holder; number != 0) {
       signal_for_lock_holder = 0;
+      interrupted = true;
       (void)child.signal(number);
     }
     lost = lost || context.loop().now() >= *until;
@@ -133,9 +147,10 @@ io::Task<int> var_lock(Context& context, const Flags& flags) {
   io::Scope scope(context.loop());
   scope.spawn(keep_lock(context, *terms, &until, scope.token()));
   const std::unique_ptr<io::Processes> processes = io::make_posix_processes(context.loop());
+  const kernel::Descendants descendants;
   const Result<std::unique_ptr<io::Child>> child = processes->spawn(command_under_lock(context, flags));
   Result<> done = child.ok() ? Result<>() : Result<>(child.error());
-  if (done.ok()) done = co_await watch_locked(context, **child, &until);
+  if (done.ok()) done = co_await watch_locked(context, **child, descendants, &until);
   for (const int number : {SIGINT, SIGTERM}) (void)std::signal(number, SIG_DFL);
   scope.request_stop();
   co_await scope.join();
