@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <mutex>
 
+#include "agent/main/repeated_warnings.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
 
@@ -55,6 +56,6 @@ class FdSink final : public log::Sink {
 
 }  // namespace
 
-std::shared_ptr<log::Sink> make_log_sink(int fd, LogFormat format) { return std::make_shared<FdSink>(fd, format); }
+std::shared_ptr<log::Sink> make_log_sink(int fd, LogFormat format) { return count_repeated_warnings(std::make_shared<FdSink>(fd, format)); }
 
 }  // namespace steppe::agent
