@@ -122,6 +122,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   last_heartbeat_ = loop_.now();  // who was never heard has as long as others
   STEPPE_CO_TRY_VOID(co_await open());
   co_await look_at_home();
+  co_await read_history();
   if (!doubted_) co_await restore();
   scope_.spawn(serve_registration());
   scope_.spawn(end_cut_off());
@@ -193,7 +194,7 @@ io::Task<void> Client::restore() {
     auto copy = std::make_unique<schema::Allocation>(*stored.alloc);
     auto runner = std::make_unique<AllocRunner>(*context_, std::move(copy), [this, id] { mark(id); });
     runner->restore(std::move(stored));
-    if (!runner->desired_to_run()) runner->request_stop(TaskMachine::KillMode::kOrderly);
+    if (!runner->desired_to_run() || history_.orphans.contains(id)) runner->request_stop(TaskMachine::KillMode::kOrderly);
     allocs_[id] = std::move(runner);
     dirty_.insert(id);
   }
@@ -207,7 +208,10 @@ io::Task<Result<>> Client::register_and_report() {
   if (!taken.ok() && taken.error().code() == Code::kExists) co_await stand_refused(taken.error());
   STEPPE_CO_TRY(ServerLink::Registered registered, std::move(taken));
   ttl_ = registered.heartbeat_ttl;
+  STEPPE_CO_TRY_VOID(co_await compare_history());
+  if (!waiting_.empty()) co_return Result<>();
   registered_.set();
+  back_in_touch_.pulse();
   // Ready only after the servers know what our allocs are doing: else they would act on an old picture.
   STEPPE_CO_TRY_VOID(co_await flush_updates(kCallLimit));
   const MonoTime asked = loop_.now();
@@ -217,6 +221,18 @@ io::Task<Result<>> Client::register_and_report() {
   last_heartbeat_ = asked;
   if (!ready_) logger_.info("node is registered", {{"node_id", identity_.id}});
   ready_ = heartbeat_ok_ = true;
+  co_return Result<>();
+}
+
+io::Task<Result<>> Client::heartbeat() {
+  if (!waiting_.empty()) STEPPE_CO_TRY_VOID(co_await compare_history());
+  if (node_changed_.is_set()) co_return Result<>();  // it registers first
+  const bool waits = !waiting_.empty();
+  const MonoTime asked = loop_.now();
+  STEPPE_CO_TRY(const ServerLink::Registered beat, co_await servers_.update_status(identity_.id, identity_.secret, waits ? "initializing" : "ready",
+                                                                                   io::Deadline::in(loop_, kCallLimit, scope_.token())));
+  ttl_ = beat.heartbeat_ttl;
+  if (!waits) last_heartbeat_ = asked;
   co_return Result<>();
 }
 
@@ -232,24 +248,16 @@ io::Task<void> Client::serve_registration() {
       if (refused_) co_return;
       known = done.ok();
     } else {
-      const MonoTime asked = loop_.now();
-      auto beat = co_await servers_.update_status(identity_.id, identity_.secret, "ready",
-                                                  io::Deadline::in(loop_, kCallLimit, scope_.token()));
-      if (beat.ok()) {
-        ttl_ = beat->heartbeat_ttl;
-        last_heartbeat_ = asked;
-      } else {
-        done = beat.error();
-        // The servers forgot us (purged, or their state was lost): start over.
-        if (beat.error().code() == Code::kNotFound) known = false;
-        // A copy of this node has spoken for it, and for its allocs.
-        if (beat.error().code() == Code::kExists) {
-          for (const auto& [id, alloc] : allocs_) mark(id);
-          node_changed_.set();
-        }
+      done = co_await heartbeat();
+      // The servers forgot us (purged, or their state was lost): start over.
+      if (!done.ok() && done.error().code() == Code::kNotFound) known = false;
+      // A copy of this node has spoken for it, and for its allocs.
+      if (!done.ok() && done.error().code() == Code::kExists) {
+        for (const auto& [id, alloc] : allocs_) mark(id);
+        node_changed_.set();
       }
     }
-    heartbeat_ok_ = done.ok();
+    heartbeat_ok_ = done.ok() && waiting_.empty();
     if (!done.ok()) {
       logger_.warn("servers do not answer", {{"error", done.error()}});
       failures = std::min(failures + 1, 10);
@@ -337,48 +345,56 @@ io::Task<void> Client::watch_allocs() {
   int failures = 0;
   (void)co_await registered_.wait({.stop = scope_.token()});
   while (!scope_.token().stop_requested()) {
+    if (!waiting_.empty()) {
+      index = 0;
+      (void)co_await back_in_touch_.wait({.stop = scope_.token()});
+      continue;
+    }
     auto changed = co_await servers_.get_client_allocs(identity_.id, identity_.secret, index,
                                                        io::Deadline::in(loop_, kBlockingQuery + kCallLimit, scope_.token()));
     if (refused_) co_return;
-    if (!changed.ok()) {
-      if (scope_.token().stop_requested()) co_return;
-      logger_.warn("allocs cannot be watched", {{"error", changed.error()}});
-      (void)co_await io::sleep_for(loop_, backoff(failures++, rng_), scope_.token());
-      continue;
+    Result<bool> fetched = false;
+    if (changed.ok()) {
+      context_->disk_tokens = std::move(changed->disk_tokens);
+      fetched = co_await fetch_changed(changed->allocs);
+    } else {
+      fetched = changed.error();
     }
-    failures = 0;
-    context_->disk_tokens = std::move(changed->disk_tokens);
-    std::vector<std::string> wanted;
-    std::set<std::string> all;
-    for (const auto& [id, modified] : changed->allocs) {
-      all.insert(id);
-      auto seen = seen_.find(id);
-      if (seen == seen_.end() || seen->second < modified) wanted.push_back(id);
+    Result<> done;
+    if (fetched.ok()) {
+      std::set<std::string> listed;
+      for (const auto& [id, modified] : changed->allocs) listed.insert(id);
+      done = co_await drop_gone(std::move(listed), *fetched || index == 0);
+    } else {
+      done = fetched.error();
     }
-    bool complete = true;
-    for (size_t at = 0; at < wanted.size() && complete; at += kAllocsPerFetch) {
-      std::vector<std::string> part(wanted.begin() + static_cast<ptrdiff_t>(at),
-                                    wanted.begin() + static_cast<ptrdiff_t>(std::min(at + kAllocsPerFetch, wanted.size())));
-      auto fetched = co_await servers_.get_allocs(identity_.secret, std::move(part), io::Deadline::in(loop_, kCallLimit, scope_.token()));
-      complete = fetched.ok();
-      if (!fetched.ok()) {
-        logger_.warn("allocs cannot be fetched", {{"error", fetched.error()}});
-        break;
-      }
-      for (auto& alloc : *fetched) {
-        seen_[alloc->id()] = std::max(alloc->alloc_modify_index(), changed->allocs[alloc->id()]);
-        add(std::move(alloc));
-      }
-    }
-    if (!complete) {
-      (void)co_await io::sleep_for(loop_, backoff(failures++, rng_), scope_.token());
-      continue;
-    }
-    // An index that went back means that the servers were restored from a snapshot: start over.
-    index = changed->index < index ? 0 : changed->index;
-    co_await clear_leftovers_once(all);
-    co_await drop_gone(std::move(all));
+    if (scope_.token().stop_requested()) co_return;
+    // The next server may have another history, in which this index is far ahead.
+    index = done.ok() && changed->index >= index ? changed->index : 0;
+    failures = done.ok() ? 0 : failures + 1;
+    if (done.ok()) continue;
+    logger_.warn("allocs cannot be watched", {{"error", done.error()}});
+    (void)co_await back_in_touch_.wait(io::Deadline::in(loop_, backoff(failures - 1, rng_), scope_.token()));
   }
+}
+
+// False: nothing had changed.
+io::Task<Result<bool>> Client::fetch_changed(std::map<std::string, uint64_t> listed) {
+  std::vector<std::string> wanted;
+  for (const auto& [id, modified] : listed) {
+    auto seen = seen_.find(id);
+    if (seen == seen_.end() || seen->second < modified) wanted.push_back(id);
+  }
+  for (size_t at = 0; at < wanted.size(); at += kAllocsPerFetch) {
+    std::vector<std::string> part(wanted.begin() + static_cast<ptrdiff_t>(at),
+                                  wanted.begin() + static_cast<ptrdiff_t>(std::min(at + kAllocsPerFetch, wanted.size())));
+    STEPPE_CO_TRY(auto fetched, co_await servers_.get_allocs(identity_.secret, std::move(part), io::Deadline::in(loop_, kCallLimit, scope_.token())));
+    for (auto& alloc : fetched) {
+      seen_[alloc->id()] = std::max(alloc->alloc_modify_index(), listed[alloc->id()]);
+      add(std::move(alloc));
+    }
+  }
+  co_return !wanted.empty();
 }
 
 // Before the next alloc can come: whatever stands in the directories and belongs to none that is known, is nobody's.
@@ -400,17 +416,23 @@ io::Task<void> Client::clear_leftovers_once(std::set<std::string> wanted) {
   for (const std::string& what : found.problems) logger_.warn("leftovers are not cleared away", {{"error", what}});
 }
 
-// What the servers no longer list was collected there: it vanishes here, too.
-io::Task<void> Client::drop_gone(std::set<std::string> wanted) {
-  std::vector<std::string> gone;
+// What the servers no longer list was collected there, unless their history has changed: it vanishes here, too.
+io::Task<Result<>> Client::drop_gone(std::set<std::string> listed, bool news) {
+  std::set<std::string> gone;
   for (const auto& [id, alloc] : allocs_) {
-    if (!wanted.contains(id)) gone.push_back(id);
+    if (!listed.contains(id) && !history_.orphans.contains(id) && !collecting_.contains(id)) gone.insert(id);
   }
-  std::erase_if(seen_, [&](const auto& entry) { return !wanted.contains(entry.first); });
+  if (news || !gone.empty()) {
+    STEPPE_CO_TRY(std::optional<std::set<std::string>> collected, co_await compare_history());
+    if (collected) gone = *std::move(collected);
+  }
+  if (!waiting_.empty()) co_return Result<>();
+  co_await clear_leftovers_once(listed);
+  std::erase_if(seen_, [&](const auto& entry) { return !listed.contains(entry.first); });
   for (const std::string& id : gone) {
     if (collecting_.insert(id).second) scope_.spawn(destroy(id));
   }
-  co_return;
+  co_return Result<>();
 }
 
 io::Task<void> Client::destroy(std::string alloc_id) {
@@ -439,6 +461,7 @@ io::Task<Result<>> Client::flush_updates(Duration limit) {
   std::vector<std::unique_ptr<schema::Allocation>> states;
   for (const std::string& id : sending) {
     AllocRunner* alloc = find(id);
+    if (!waiting_.empty() || history_.orphans.contains(id)) continue;  // these servers do not know it
     if (alloc != nullptr && !alloc->recovering()) states.push_back(alloc->status());  // it marks itself once it is recovered
   }
   Result<> sent;
@@ -487,6 +510,7 @@ bool Client::reported(const std::string& alloc_id) const { return !dirty_.contai
 std::vector<std::string> Client::finished_oldest_first() const {
   std::vector<std::pair<int64_t, std::string>> found;
   for (const auto& [id, alloc] : allocs_) {
+    if (!waiting_.empty() || history_.orphans.contains(id)) continue;
     if (alloc->finished() && !alloc->disk_wanted() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
   }
   std::ranges::sort(found);
@@ -503,7 +527,8 @@ io::Task<void> Client::collect_garbage() {
     bool full = usage.ok() && (usage->used_percent > config_.gc_disk_usage_threshold ||
                                usage->inodes_used_percent > config_.gc_inode_usage_threshold);
     std::vector<std::string> finished = finished_oldest_first();
-    size_t excess = allocs_.size() > config_.gc_max_allocs ? allocs_.size() - config_.gc_max_allocs : 0;
+    const size_t most = config_.gc_max_allocs + history_.orphans.size();
+    size_t excess = allocs_.size() > most ? allocs_.size() - most : 0;
     if (full) excess = std::max<size_t>(excess, config_.gc_parallel_destroys);
     for (size_t i = 0; i < std::min(excess, finished.size()); ++i) {
       if (!collecting_.insert(finished[i]).second) continue;

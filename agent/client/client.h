@@ -47,6 +47,7 @@ struct ClientConfig {
   Duration disk_patience = std::chrono::minutes(2);  // with a node that does not answer for the disk that it has
   // Which agent and which machine this is (node_home.h). Without a run nobody looks for copies of the node.
   std::string run, hardware;
+  bool rejoins_unasked = false;  // the operator has said beforehand that the tasks of an earlier cluster may be stopped
 };
 
 // Little enough room that the next writer may find none: under 5 %, and under 1 GiB.
@@ -81,6 +82,14 @@ class Client {
   // True once run() lets go of the allocs: nobody asks anything of them any more.
   bool left() const { return left_; }
 
+  // client_history.cc. Why the node takes no work until an operator says rejoin(); empty: it does not wait.
+  const std::string& waiting() const { return waiting_; }
+  const std::string& cluster_id() const { return history_.cluster_id; }
+  // Allocs that the servers' history does not have: stopped, and kept with their directories until delete_orphans().
+  const std::set<std::string>& orphans() const { return history_.orphans; }
+  io::Task<Result<>> rejoin();
+  io::Task<Result<>> delete_orphans();
+
   AllocRunner* find(std::string_view alloc_id);
   const std::map<std::string, std::unique_ptr<AllocRunner>, std::less<>>& allocs() const { return allocs_; }
   // Forgets one finished alloc (kUnavailable while it runs), or all of them.
@@ -104,6 +113,13 @@ class Client {
   io::Task<Result<ServerLink::Registered>> register_as_whom_we_are();
   io::Task<void> stand_refused(Error why);
 
+  // client_history.cc
+  io::Task<void> read_history();
+  io::Task<Result<>> keep_history();
+  io::Task<Result<std::optional<std::set<std::string>>>> compare_history();
+  void adopt_history(const ServerLink::History& theirs, const std::set<std::string>& unknown);
+  void set_waiting(std::string why);
+
   io::Task<Result<>> open();
   io::Task<void> restore();
   void fill_meta(schema::Node& node) const;
@@ -117,10 +133,12 @@ class Client {
   io::Task<Result<kernel::FileSystemUsage>> look_at_disk();
   io::Task<void> keep_prepared();
   io::Task<Result<>> register_and_report();
+  io::Task<Result<>> heartbeat();
+  io::Task<Result<bool>> fetch_changed(std::map<std::string, uint64_t> listed);
   io::Task<Result<>> flush_updates(Duration limit);
   void add(std::unique_ptr<schema::Allocation> alloc);
   void mark(const std::string& alloc_id);
-  io::Task<void> drop_gone(std::set<std::string> wanted);
+  io::Task<Result<>> drop_gone(std::set<std::string> listed, bool news);
   io::Task<void> clear_leftovers_once(std::set<std::string> wanted);
   io::Task<void> destroy(std::string alloc_id);
   bool reported(const std::string& alloc_id) const;
@@ -152,6 +170,16 @@ class Client {
   std::set<std::string> dirty_, sending_, collecting_;  // changed since the servers were told; being told; being removed
   io::Event dirty_event_, registered_, node_changed_, meta_saved_;
   io::Event allocs_changed_;  // pulsed
+  io::Event back_in_touch_{loop_};  // pulsed when the node has registered: the watch of its allocs need not pause any longer
+  struct KnownHistory {
+    std::string cluster_id;  // empty: none yet
+    uint64_t restored_index = 0;
+    std::set<std::string> orphans;
+  };
+  KnownHistory history_;
+  io::Permits comparing_{loop_, 1};
+  std::string waiting_;
+  std::string offered_cluster_, accepted_cluster_;  // the other one that it waits at; the one that an operator said yes to
   Duration ttl_ = std::chrono::seconds(10);
   MonoTime last_heartbeat_{};
   bool ready_ = false;

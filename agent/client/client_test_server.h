@@ -51,6 +51,18 @@ class FakeServer final : public ServerLink {
   std::map<std::string, std::string> disk_tokens;
   std::function<Result<>(const schema::DiskPieceRequest&, schema::DiskPieceReply&)> pieces;
 
+  std::optional<History> told_history;  // none: servers that are too old to name theirs
+
+  io::Task<Result<History>> history(std::string, std::string, std::vector<std::string> ids, io::Deadline) override {
+    if (!told_history) co_return Error(Code::kUnsupported, "no such method");
+    History out = *told_history;
+    out.index = index_;
+    for (const std::string& id : ids) {
+      if (allocs_.contains(id)) out.known.insert(id);
+    }
+    co_return out;
+  }
+
   io::Task<Result<>> disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply,
                                 io::Deadline) override {
     co_return pieces(request, reply);

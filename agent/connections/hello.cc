@@ -70,6 +70,11 @@ Result<NodeKeys> shown_keys(const tls::Link& link, NodeKeys keys, End end, const
   return keys;
 }
 
+// Outside upgrade mode the handshake has refused every other certificate already.
+bool by_certificate(const tls::PeerCertificate& certificate, const Trust& trust) {
+  return trust.certificates.authority && (certificate.trusted || !trust.certificates.upgrade_mode);
+}
+
 bool any(const NodeKeys& keys) { return !keys.own.empty() || !keys.signature.empty(); }
 
 Error not_introduced() {
@@ -140,6 +145,7 @@ Result<Peer> meet(const tls::Link& link, const schema::Hello& hello, const Card&
   }
   STEPPE_TRY(const Secret proved, common_key(link, trust.keys, end, hello));
   STEPPE_TRY(peer.role, judge(link.peer_certificate(), peer.card, own, trust, !proved.empty()));
+  peer.certified = by_certificate(link.peer_certificate(), trust);
   return peer;
 }
 
@@ -160,7 +166,8 @@ Result<endpoint::CertificateRole> judge(const tls::PeerCertificate& certificate,
   using Role = endpoint::CertificateRole;
   const bool server = !peer.server_id.empty();
   const Role of_server = peer.region == own.region ? Role::kServer : Role::kOtherRegion;
-  if (trust.authority) {
+  if (by_certificate(certificate, trust)) {
+    if (!trust.certificates.role_names) return server ? of_server : Role::kClient;
     const auto has = [&](std::string_view role) {
       return std::ranges::contains(certificate.names, std::format("{}.{}.nomad", role, peer.region));
     };
@@ -200,7 +207,7 @@ io::Task<Result<Peer>> greet(tls::Link& link, const Card& own, Purpose purpose, 
   peer.knows_node = any(known);
   peer.nodes_prove = answer.nodes_prove();
   peer.takes_doors = answer.takes_doors() && !hello.node_id().empty();
-  const bool vouched = trust.authority || !trust.keys.empty();
+  const bool vouched = peer.certified || !trust.keys.empty();
   if (trust.node.insists && !vouched && !peer.knows_node) co_return stranger(answer.name());
   co_return peer;
 }
@@ -215,7 +222,7 @@ io::Task<Result<Peer>> welcome(tls::Link& link, const Card& own, const Trust& tr
     NodeKeys keys = trust.rule.keys_of(peer->card.node_id, hello.introduction());
     STEPPE_CO_TRY(const NodeKeys shown, shown_keys(link, std::move(keys), End::kDialled, hello));
     STEPPE_CO_TRY_VOID(add_node_proofs(link, shown, End::kWasDialled, answer));
-    peer->knows_node = any(shown) || !key.empty() || trust.authority;
+    peer->knows_node = any(shown) || !key.empty() || peer->certified;
     answer.set_nodes_prove(trust.rule.nodes_prove);
     if (trust.rule.nodes_prove && !peer->knows_node) peer = not_introduced();
   }

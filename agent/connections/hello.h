@@ -16,6 +16,8 @@
 //   trust here            the peer shows                          it may call as
 //   own authority (tls)   a certificate over server.REGION.nomad  server
 //                         a certificate over client.REGION.nomad  client
+//     without role names  any certificate of the authority        server, or client, as it says
+//     in upgrade mode     no certificate of the authority         as in the rows below
 //   a key (encrypt)       a proof of the key                      server, or client, as it says
 //                         none, and says that it is a client      client
 //                         none, and says that it is a server      refused
@@ -42,8 +44,14 @@ struct Card {
 // Which end calls methods on the connection.
 enum class Purpose : uint8_t { kCalls = 0, kCalled = 1 };  // the one that dialled; the one that was dialled
 
-struct Trust {
+struct CertificateRules {
   bool authority = false;  // certificates are checked against the owner's own authority
+  bool role_names = true;  // false: tls.verify_server_hostname = false
+  bool upgrade_mode = false;  // tls.rpc_upgrade_mode
+};
+
+struct Trust {
+  CertificateRules certificates;
   std::vector<Secret> keys;  // that servers share, the one in use first
   NodeRule rule;  // of a server
   NodeStanding node;  // of a client
@@ -53,6 +61,7 @@ struct Peer {
   Card card;
   Purpose purpose = Purpose::kCalls;
   endpoint::CertificateRole role = endpoint::CertificateRole::kAnyone;
+  bool certified = false;  // by a certificate of our authority
   bool knows_node = false;  // a server that proved that it knows this node, or a node that proved itself
   bool nodes_prove = false;  // it takes only nodes that do
   bool takes_doors = false;  // a server that calls this node over this very connection (reverse_sessions.cc)

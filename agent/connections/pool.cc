@@ -14,6 +14,8 @@ namespace {
 // that what comes back is not stormed by all at once.
 constexpr Duration kFirstPause = std::chrono::milliseconds(200);
 constexpr Duration kLongestPause = std::chrono::seconds(5);
+// When no server has a leader, a client stays this long with each: thousands of handshakes would slow the election.
+constexpr Duration kStayWithoutLeader = std::chrono::seconds(15);
 constexpr Duration kNodeKnown = std::chrono::seconds(5);
 
 Duration pause_after(int failures, Rng& rng) {
@@ -66,6 +68,15 @@ void Pool::set_node(std::string node_id, NodeStanding standing) {
   settings_.card.node_id = std::move(node_id);
   settings_.trust.node = std::move(standing);
   changed_.pulse();
+}
+
+void Pool::renew(tls::Credentials credentials, CertificateRules rules) {
+  settings_.credentials = std::move(credentials);
+  settings_.trust.certificates = rules;
+  if (!rules.authority || rules.upgrade_mode) return;
+  for (const auto& [number, connection] : std::map(sessions_)) {
+    if (!connection->peer.certified) connection->session->close({});
+  }
 }
 
 void Pool::drop_nodes(Duration age, const std::function<bool(const std::string& node_id)>& which) {
@@ -269,56 +280,94 @@ io::Task<void> Pool::keep(std::shared_ptr<Held> held) {
 }
 
 void Pool::hold_one(std::vector<ServerAddress> addresses) {
-  any_of_ = std::move(addresses);
+  any_of_.clear();
+  for (ServerAddress& address : addresses) {
+    if (!std::ranges::contains(any_of_, address)) any_of_.push_back(std::move(address));
+  }
+  // An order of its own for each client: those of a failed server spread over the others.
+  for (size_t i = any_of_.size(); i > 1; --i) std::swap(any_of_[i - 1], any_of_[rng_.below(i)]);
   if (!std::exchange(holds_one_, true)) scope_.spawn(keep_one(scope_.token()));
 }
 
+void Pool::try_another_server() {
+  if (one_ == nullptr || !one_->session->open_for_use() || any_of_.size() < 2) return;
+  const Duration age = loop_.now() - one_->since;
+  if (age >= 4 * kStayWithoutLeader) moves_ = 0;
+  if (moves_ >= any_of_.size() && age < kStayWithoutLeader) return;
+  ++moves_;
+  logger_.warn("the server has no leader: trying another one", {{"server", one_->peer.card.name}});
+  one_->session->close({});
+}
+
+size_t Pool::release_clients() {
+  size_t count = 0;
+  for (const auto& [number, connection] : std::map(sessions_)) {
+    if (!connection->peer.card.cluster_id.empty()) continue;
+    connection->session->close({});
+    ++count;
+  }
+  return count;
+}
+
 io::Task<void> Pool::keep_one(std::stop_token stop) {
-  int failures = 0;
+  size_t failures = 0;
   // Servers may ask which node this is.
   const io::Deadline known = io::Deadline::in(loop_, kNodeKnown, stop);
   while (settings_.card.node_id.empty()) {
     const Result<> changed = co_await changed_.wait(known);
     if (!changed.ok()) break;
   }
+  while (any_of_.empty()) {
+    if (!(co_await io::sleep_for(loop_, kLongestPause, stop)).ok()) co_return;
+  }
   ServerAddress address;
+  std::string cluster_id;  // of the last server
   while (!stop.stop_requested()) {
-    // Not the one that has just failed: a dead machine takes seconds to say so.
-    const size_t drawn = rng_.below(any_of_.size());
-    const size_t other = any_of_.size() > 1 && any_of_[drawn] == address ? 1 + rng_.below(any_of_.size() - 1) : 0;
-    address = any_of_[(drawn + other) % any_of_.size()];
+    // In turn, so the one that has just failed comes last: a dead machine takes seconds to say so.
+    const auto last = std::ranges::find(any_of_, address);
+    address = last == any_of_.end() || last + 1 == any_of_.end() ? any_of_.front() : *(last + 1);
     auto made = co_await connect_in_region(address, Purpose::kCalls, stop);
     if (stop.stop_requested()) co_return;
-    // A machine that is a server as needed, or one that waits for others, has no cluster to work for.
-    if (made.ok() && (*made)->peer.card.cluster_id.empty()) {
-      made = Error(Code::kUnavailable, std::format("{} is in no cluster", (*made)->peer.card.name));
+    if (made.ok()) {
+      const Card& server = (*made)->peer.card;
+      // A machine that is a server as needed, or one that waits for others, has no cluster to work for.
+      if (server.cluster_id.empty()) {
+        made = Error(Code::kUnavailable, std::format("{} is in no cluster", server.name));
+      } else if (!cluster_id.empty() && server.cluster_id != cluster_id && failures + 1 < any_of_.size()) {
+        made = Error(Code::kUnavailable, std::format("{} is in another cluster: the others come first", server.name));
+      }
     }
     if (!made.ok()) {
       tell(address.text(), made.error());
-      const bool looked_at_all = ++failures % static_cast<int>(any_of_.size()) == 0;
-      if (looked_at_all) (void)co_await io::sleep_for(loop_, pause_after(failures, rng_), stop);
+      const bool looked_at_all = ++failures % any_of_.size() == 0;
+      if (looked_at_all) (void)co_await io::sleep_for(loop_, pause_after(static_cast<int>(failures), rng_), stop);
       continue;
     }
     failures = 0;
+    cluster_id = (*made)->peer.card.cluster_id;
     told_.erase(address.text());
-    logger_.info("connected to a server", {{"server", (*made)->peer.card.name}, {"address", address.text()}});
-    one_ = *made;
-    std::stop_source with_it;
-    const std::stop_callback end(stop, [&] { (*made)->session->close(); });
-    io::Scope beside(loop_);
-    // To the same server, where the address stands for several.
-    const ServerAddress same = ServerAddress::parse(one_->address, address.port).value_or(address);
-    beside.spawn(one_->peer.takes_doors ? offer_doors(one_, with_it.get_token())
-                                        : be_called(same, with_it.get_token()));
-    changed_.pulse();
-    co_await carry(*made);
-    with_it.request_stop();
-    co_await beside.join();
-    if (!stop.stop_requested()) logger_.warn("the connection to the server ended", {{"server", one_->peer.card.name}});
-    one_.reset();
-    changed_.pulse();
+    co_await work_for(*std::move(made), address, stop);
     (void)co_await io::sleep_for(loop_, pause_after(0, rng_), stop);
   }
+}
+
+io::Task<void> Pool::work_for(ConnectionPtr server, ServerAddress address, std::stop_token stop) {
+  logger_.info("connected to a server", {{"server", server->peer.card.name}, {"address", address.text()}});
+  one_ = server;
+  std::stop_source with_it;
+  const std::stop_callback end(stop, [&] { server->session->close(); });
+  io::Scope beside(loop_);
+  // To the same server, where the address stands for several.
+  const ServerAddress same = ServerAddress::parse(server->address, address.port).value_or(address);
+  beside.spawn(server->peer.takes_doors ? offer_doors(server, with_it.get_token())
+                                        : be_called(same, with_it.get_token()));
+  changed_.pulse();
+  co_await carry(server);
+  with_it.request_stop();
+  co_await beside.join();
+  if (!stop.stop_requested()) logger_.warn("the connection to the server ended", {{"server", server->peer.card.name}});
+  one_.reset();
+  changed_.pulse();
 }
 
 // A second connection with turned roles, for a server that takes no door: an older one, or one that was greeted before this

@@ -61,11 +61,15 @@ class Pool {
 
   void hold(std::vector<ServerAddress> addresses);
   void hold_one(std::vector<ServerAddress> addresses);
+  // The server of hold_one() cannot serve this client: the next one is tried. While none can, each gets some time.
+  void try_another_server();
+  // This server cannot serve its clients: their connections are closed, and they go on to other servers. Returns how many.
+  size_t release_clients();
   // A connection of its own, to a server of any region: whoever gets it closes its session.
   io::Task<Result<ConnectionPtr>> dial(ServerAddress address, io::Deadline deadline);
 
-  // For new connections; those that stand go on with what they had.
-  void renew(tls::Credentials credentials) { settings_.credentials = std::move(credentials); }
+  // For new connections. Those that stand go on, unless certificates are required now and their peer has shown none.
+  void renew(tls::Credentials credentials, CertificateRules rules);
   void set_keys(std::vector<Secret> keys) { settings_.trust.keys = std::move(keys); }
   const std::vector<Secret>& keys() const { return settings_.trust.keys; }
   void ping_nodes(Duration after) { settings_.card.pings = after; }
@@ -110,6 +114,7 @@ class Pool {
   io::Task<void> carry(ConnectionPtr connection);
   io::Task<void> keep(std::shared_ptr<Held> held);
   io::Task<void> keep_one(std::stop_token stop);
+  io::Task<void> work_for(ConnectionPtr server, ServerAddress address, std::stop_token stop);
   io::Task<void> be_called(ServerAddress address, std::stop_token stop);
   io::Task<Result<ConnectionPtr>> connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline);
   io::Task<Result<ConnectionPtr>> connect_in_region(const ServerAddress& address, Purpose purpose,
@@ -135,7 +140,8 @@ class Pool {
   io::Scope scope_;
   io::Event changed_;
   std::map<std::string, std::shared_ptr<Held>> held_;  // by address
-  std::vector<ServerAddress> any_of_;                  // hold_one()
+  std::vector<ServerAddress> any_of_;  // hold_one(), in the order in which this client tries them
+  size_t moves_ = 0;  // by try_another_server(), since a connection last held
   bool holds_one_ = false;
   ConnectionPtr one_;
   std::map<std::string, ConnectionPtr, std::less<>> nodes_;  // that are called over connections which end here

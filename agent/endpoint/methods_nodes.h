@@ -9,5 +9,8 @@
   X(NodeDrainSelf, "Node.DrainSelf", kWrite, kLeader, NodeDrainSelfRequest, NodeDrainStatusReply, kNone, kClient, kSmall, kNodeSelf) \
   X(NodeReplace, "Node.Replace", kWrite, kLeader, NodeReplaceRequest, NodeReplaceReply, kNone, kClient, kSmall, kNodeWrite) \
   X(AllocationsDiskPiece, "Allocations.DiskPiece", kRead, kNode, DiskPieceRequest, DiskPieceReply, kNone, kAnyone, kSmall) \
-  X(ServerLeave, "Server.Leave", kWrite, kLeader, RaftPeerRequest, GenericReply, kNone, kServer, kSmall, kOperatorWrite)
+  X(ServerLeave, "Server.Leave", kWrite, kLeader, RaftPeerRequest, GenericReply, kNone, kServer, kSmall, kOperatorWrite) \
+  X(NodeHistory, "Node.History", kRead, kFresh, NodeHistoryRequest, NodeHistoryReply, kNone, kClient, kBulk, kNodeSelf) \
+  X(ClientHistoryRead, "ClientHistory.Read", kRead, kNode, ClientHistoryRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeRead) \
+  X(ClientHistoryResolve, "ClientHistory.Resolve", kWrite, kNode, ClientHistoryResolveRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeWrite)
 // clang-format on

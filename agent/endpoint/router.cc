@@ -135,7 +135,11 @@ io::Task<Outcome<std::unique_ptr<Message>>> Router::route(Method method, const M
     }
     const io::Deadline deadline = context.deadline;
     auto ask = [&](Caller& leader) { return leader.call(method, request, context); };
-    co_return co_await ask_leader(ask, deadline);
+    auto reply = co_await ask_leader(ask, deadline);
+    // A blocking read also ends this way when the leader merely changes.
+    if (!reply.ok() && at.kind == Kind::kWrite && reply.error().message() == no_cluster_leader().message())
+      reach_.found_no_leader();
+    co_return reply;
   }
   STEPPE_CO_TRY(const Way way, co_await way_to_node(at, request, context));
   if (way.here != nullptr) co_return co_await way.here->call(method, request, std::move(context));

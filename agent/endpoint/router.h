@@ -20,6 +20,8 @@ class Reach {
   virtual bool leads() const = 0;   // and the leader
   // The leader, when another agent is; a client's connection to any server. Null: none is reached now.
   virtual std::shared_ptr<Caller> leader() = 0;
+  // What leader() gave has found no leader for a write: a client may have better luck with another server.
+  virtual void found_no_leader() {}
   // Returns when what leads() and leader() say may have changed.
   virtual io::Task<Result<>> changed(io::Deadline deadline) = 0;
 

@@ -1,3 +1,5 @@
 // Rows of route.cc: a node's identity, and what it hands on when it leaves.
 {kGet, "/v1/node/:node_id/drain", kNodeDrainStatus, kNone},
 {kWrites, "/v1/node/:node_id/replace", kNodeReplace, kOptional},
+{kGet, "/v1/client/history", kClientHistoryRead, kNone, kReply, "", "", "node_id"},
+{kWrites, "/v1/client/history", kClientHistoryResolve, kJson, kReply, "", "", "node_id"},

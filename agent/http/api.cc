@@ -24,6 +24,7 @@ namespace {
 
 constexpr size_t kCompressAbove = 1 << 10;
 constexpr size_t kEncodeOnLoop = 16 << 10;  // bytes of a reply as protobuf
+constexpr size_t kDecodeOnLoop = 32 << 10;  // bytes of a request as JSON
 constexpr Duration kLongestWait = std::chrono::minutes(5);  // the servers', and what a query gets that names none
 
 // Lists of errors end in empty lines, which a body has no use for.
@@ -223,6 +224,8 @@ io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
     response = Response{404, {}, ""};
   } else if (const std::string region = request.query.value("region"); !region.empty() && region != "global" && region != region_ && path->starts_with("/v1/machine")) {
     response = Response::text(500, "No path to region: a machine's verbs act on the machine that is asked");
+  } else if (request.body.size() > kDecodeOnLoop && match.route->body != endpoint::RequestBody::kData) {
+    return serve_large(match, request, writer);
   } else {
     auto message = build_request(match, request);
     if (message.ok()) {
@@ -238,6 +241,17 @@ io::Task<void> Api::send(const Request& request, std::shared_ptr<const SharedRes
                          ResponseWriter& writer) {
   logger_.debug("request complete", {{"method", request.method}, {"path", request.path}, {"status", response->status}});
   static_cast<void>(co_await writer.send(std::move(response)));
+}
+
+// The loop also carries consensus: it must not stand still while a large body is decoded.
+io::Task<void> Api::serve_large(endpoint::RouteMatch match, Request& request, ResponseWriter& writer) {
+  Result<io::Permits::Held> turn = co_await pool_turns_.take();
+  auto work = [&] { return build_request(match, request); };
+  auto message = co_await io::run_blocking(loop_, std::move(work));
+  if (turn.ok()) turn->give_back();
+  if (!message.ok()) co_return co_await send(request, compressed(request, to_response(message.error())), writer);
+  Exchange exchange{request, *match.route, std::move(*message), token_of(request), writer.stop()};
+  co_await serve(std::make_unique<Exchange>(std::move(exchange)), writer);
 }
 
 io::Task<void> Api::serve(std::unique_ptr<Exchange> exchange, ResponseWriter& writer) {
@@ -356,6 +370,17 @@ bool Api::body_in_pieces(std::string_view method, std::string_view path) {
   const auto verb = endpoint::parse_verb(method);
   const endpoint::RouteMatch match = verb ? endpoint::match_route(*verb, path) : endpoint::RouteMatch{};
   return match.route != nullptr && match.route->body == endpoint::RequestBody::kStream;
+}
+
+// A method's limit is that of its request as protobuf. As indented JSON, with names and nulls, the same is several times longer.
+Bytes Api::body_limit(std::string_view method, std::string_view path) {
+  constexpr uint64_t kLongerAsJson = 4;
+  constexpr Bytes kLeast = Bytes::mib(3);
+  const auto verb = endpoint::parse_verb(method);
+  const Result<std::string> decoded = percent_decode(path, false);
+  const endpoint::RouteMatch match = verb && decoded.ok() ? endpoint::match_route(*verb, *decoded) : endpoint::RouteMatch{};
+  if (match.route == nullptr) return kLeast;
+  return {std::max(kLeast.count, endpoint::row(match.route->method).limits.body.count * kLongerAsJson)};
 }
 
 io::Task<void> Api::answer_upload(Exchange& exchange, ResponseWriter& writer) {

@@ -26,6 +26,8 @@ class Api {
   static Secret token_in(const Request& request);
   // ServerOptions::in_pieces, by the routes.
   static bool body_in_pieces(std::string_view method, std::string_view path);
+  // ServerOptions::body_limit, by the routes.
+  static Bytes body_limit(std::string_view method, std::string_view path);
 
  private:
   struct Exchange;
@@ -33,6 +35,7 @@ class Api {
   using Answer = ParkedQueries::Answer;
 
   io::Task<void> send(const Request& request, std::shared_ptr<const SharedResponse> response, ResponseWriter& writer);
+  io::Task<void> serve_large(endpoint::RouteMatch match, Request& request, ResponseWriter& writer);
   io::Task<void> serve(std::unique_ptr<Exchange> exchange, ResponseWriter& writer);
   io::Task<Answer> answer(Exchange& exchange);
   io::Task<Answer> ask(Exchange& exchange);

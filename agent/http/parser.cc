@@ -77,16 +77,18 @@ struct RequestParser::Impl {
   beast::request_parser<GrowingBody> parser;
   Bytes limit;
   InPieces rule;
+  BodyLimit limit_of;
   bool judged = false;
   bool in_pieces = false;
 };
 
-RequestParser::RequestParser(MessageLimits limits, InPieces in_pieces) : impl_(std::make_unique<Impl>()) {
+RequestParser::RequestParser(MessageLimits limits, InPieces in_pieces, BodyLimit body_limit) : impl_(std::make_unique<Impl>()) {
   impl_->parser.eager(true);
   impl_->parser.header_limit(limits.header_bytes);
   impl_->parser.body_limit(boost::none);  // feed() has it: only the header says whether there is one
   impl_->limit = limits.body;
   impl_->rule = std::move(in_pieces);
+  impl_->limit_of = std::move(body_limit);
 }
 RequestParser::~RequestParser() = default;
 RequestParser::RequestParser(RequestParser&&) noexcept = default;
@@ -95,9 +97,13 @@ Result<size_t> RequestParser::feed(std::string_view bytes) {
   STEPPE_TRY(const size_t used, feed_all(impl_->parser, bytes));
   if (!header_done()) return used;
   const auto& message = impl_->parser.get();
-  if (!std::exchange(impl_->judged, true) && impl_->rule)
-    impl_->in_pieces = impl_->rule(std::string_view(message.method_string()), path_of(std::string_view(message.target())));
   const uint64_t announced = impl_->parser.content_length().value_or(0);
+  if (!std::exchange(impl_->judged, true)) {
+    const std::string_view method(message.method_string()), path = path_of(std::string_view(message.target()));
+    impl_->in_pieces = impl_->rule && impl_->rule(method, path);
+    const bool has_body = announced != 0 || impl_->parser.chunked();
+    if (impl_->limit_of && has_body) impl_->limit.count = std::min(impl_->limit.count, impl_->limit_of(method, path).count);
+  }
   if (!impl_->in_pieces && std::max<uint64_t>(announced, message.body().size()) > impl_->limit.count)
     return parse_error(beast::make_error_code(beast::error::body_limit));
   return used;

@@ -18,7 +18,10 @@ class RequestParser {
   // Whether the body of a request is taken piece by piece, and then may have any size. By method and path, still encoded.
   using InPieces = std::function<bool(std::string_view method, std::string_view path)>;
 
-  explicit RequestParser(MessageLimits limits, InPieces in_pieces = {});
+  // A lower limit than MessageLimits::body for this request, likewise.
+  using BodyLimit = std::function<Bytes(std::string_view method, std::string_view path)>;
+
+  explicit RequestParser(MessageLimits limits, InPieces in_pieces = {}, BodyLimit body_limit = {});
   ~RequestParser();
   RequestParser(RequestParser&&) noexcept;
 

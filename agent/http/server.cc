@@ -15,6 +15,7 @@ namespace {
 
 constexpr size_t kFirstRead = 1000;  // holds most requests; what an idle connection costs
 constexpr size_t kLaterReads = 16 << 10;
+constexpr size_t kUpload = 16 << 10;  // a longer request counts against the share of its address
 constexpr size_t kSendSlice = 120 << 10;  // of a long body; between two, other connections have their turn
 constexpr size_t kWebSocketKey = 24;  // base64 of 16 bytes, RFC 6455
 
@@ -202,7 +203,7 @@ class Server::Connection final : public ResponseWriter {
 
   io::Task<Result<Request>> read_request() {
     body_.reset();
-    RequestParser parser(server_.options_.limits, server_.options_.in_pieces);
+    RequestParser parser(server_.options_.limits, server_.options_.in_pieces, server_.options_.body_limit);
     bool continued = false;
     size_t room = kFirstRead;
     io::Deadline until = deadline(server_.options_.idle);
@@ -228,6 +229,7 @@ class Server::Connection final : public ResponseWriter {
       if (!parser.started() && there == 0) until = deadline(server_.options_.header_deadline);
       hold(count);
       if (server_.held_ > server_.options_.bodies.count) co_return Error(Code::kUnavailable, "too many bytes of requests at once: try again later");
+      if (over_share()) co_return Error(Code::kUnavailable, "too many bytes of requests at once from this address: try again later");
     }
     if (buffer_.empty()) buffer_.shrink_to_fit();  // the handler may wait for minutes
     STEPPE_CO_TRY(Request request, parser.take());
@@ -257,8 +259,18 @@ class Server::Connection final : public ResponseWriter {
   void hold(size_t count) {
     held_ += count;
     server_.held_ += count;
+    if (held_ <= kUpload) return;
+    if (uploaded_ == 0) address_ = stream_->peer().ip;
+    server_.uploading_[address_] += held_ - std::exchange(uploaded_, held_);
   }
-  void let_go() { server_.held_ -= std::exchange(held_, 0); }
+  void let_go() {
+    server_.held_ -= std::exchange(held_, 0);
+    if (uploaded_ != 0 && (server_.uploading_[address_] -= std::exchange(uploaded_, 0)) == 0) server_.uploading_.erase(address_);
+  }
+  // One request alone may be as large as its own limit allows.
+  bool over_share() const {
+    return uploaded_ != 0 && server_.uploading_[address_] > std::max(uploaded_, server_.options_.bodies.count / 4);
+  }
 
   // What arrived is not a request that we serve: say so if anybody may still listen.
   io::Task<void> answer_broken(const Error& error) {
@@ -267,6 +279,7 @@ class Server::Connection final : public ResponseWriter {
     if (error.code() == Code::kInvalid) status = 400;
     if (error.code() == Code::kUnavailable) status = 429;
     if (status == 0) co_return;
+    let_go();
     keep_alive_ = false;
     answered_ = false;
     request_.method = "GET";
@@ -311,6 +324,8 @@ class Server::Connection final : public ResponseWriter {
   std::unique_ptr<io::Stream> stream_;
   std::string buffer_;  // bytes behind the current request
   uint64_t held_ = 0;
+  uint64_t uploaded_ = 0;  // what of it is counted for `address_`
+  std::string address_;
   Request request_;
   std::optional<RequestParser> body_;  // of a request whose body comes in pieces
   bool continue_due_ = false;

@@ -50,7 +50,7 @@ enum class OtherNames : uint8_t {
 struct ServerOptions {
   MessageLimits limits;
   size_t connections = 4096;           // beyond: the oldest listener backlog waits
-  Bytes bodies = Bytes::mib(64);       // of all requests that are being read or answered; beyond: 429
+  Bytes bodies = Bytes::mib(64);       // of all requests that are being read or answered; beyond: 429. The uploads of one address get a quarter
   size_t connections_per_address = 100;  // beyond: raw 429; 0 is no limit; Unix sockets have none
   Duration idle = std::chrono::minutes(2);          // between requests
   Duration header_deadline = std::chrono::seconds(10);
@@ -63,6 +63,7 @@ struct ServerOptions {
   OtherNames other_names = OtherNames::kNone;
   bool check_origin = true;            // requests of foreign web pages are refused (403)
   RequestParser::InPieces in_pieces;   // whose body the handler reads as it comes: of any size, on a connection of its own
+  RequestParser::BodyLimit body_limit = {};  // by route; a body that announces more is refused unread (413)
 };
 
 // Serves HTTP/1.1 on listeners. All on one loop. Every connection lives in the server's scope.
@@ -96,6 +97,7 @@ class Server {
   io::Event slot_free_;
   size_t connections_ = 0;
   uint64_t held_ = 0;  // bytes of requests that are not answered yet
+  std::map<std::string, uint64_t> uploading_;  // those of large requests, by address
   std::map<std::string, size_t> per_address_;
   std::chrono::sys_seconds date_of_;
   std::string date_;

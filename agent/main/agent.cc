@@ -216,6 +216,7 @@ Result<> Agent::listen() {
   if (!loopback(settings_.bind_address)) options.other_names = http::OtherNames::kPrivate;
   options.connections_per_address = settings_.connections_per_address;
   options.in_pieces = &http::Api::body_in_pieces;
+  options.body_limit = &http::Api::body_limit;
   const config::UiLabel& label = settings_.ui_label;
   ui::SiteSettings site{settings_.ui_enabled, settings_.acl.enabled, label.text, label.background_color, label.text_color};
   const auto api = [this](http::Request& request, http::ResponseWriter& writer) {
@@ -229,9 +230,8 @@ Result<> Agent::listen() {
   if (!settings_.tls.certificate.empty()) {
     STEPPE_TRY(identity_,
                tls::ServerIdentity::from_pem(settings_.tls.certificate, settings_.tls.key, settings_.tls.client_authority).wrap("tls"));
-    *listener = identity_->listen(std::move(*listener));
   }
-  http_->serve(std::move(*listener));
+  http_->serve(tls_when_set(std::move(*listener), identity_));
   return {};
 }
 
@@ -274,24 +274,27 @@ void Agent::report(io::Scope& scope) {
 void Agent::fail(const Error& error) {
   // From any thread.
   loop_->post([this, error] {
-    logger_.error("the agent ends because of an error", {{"error", error}});
+    if (cluster_->starts_again()) logger_.warn("the agent starts again", {{"why", error}});
+    else logger_.error("the agent ends because of an error", {{"error", error}});
     failing_ = true;
     failed_.set();
   });
 }
 
-// All or none. TLS itself is not begun or ended this way: others would have to do so in the same moment.
+// All or none. TLS is turned on this way, but never off.
 Result<> Agent::renew_certificates(const Settings& fresh) {
   std::optional<tls::Credentials> among_agents;
   std::optional<tls::ServerIdentity> of_api;
-  if (!settings_.join.authority.empty() && !fresh.join.authority.empty()) {
+  if (!fresh.join.authority.empty()) {
     STEPPE_TRY(among_agents, make_credentials(fresh.join));
   }
-  if (identity_ && !fresh.tls.certificate.empty()) {
+  if (!fresh.tls.certificate.empty()) {
     STEPPE_TRY(of_api, tls::ServerIdentity::from_pem(fresh.tls.certificate, fresh.tls.key, fresh.tls.client_authority).wrap("tls"));
   }
-  if (among_agents) cluster_->renew(*std::move(among_agents));
-  if (of_api) identity_->become(*of_api);
+  if (among_agents) cluster_->renew(*std::move(among_agents), fresh.join);
+  if (of_api && identity_) identity_->become(*of_api);
+  else if (of_api) identity_ = of_api;
+  if ((identity_ && !of_api) || (!settings_.join.authority.empty() && !among_agents)) logger_.warn("tls stays on until the agent is restarted");
   return {};
 }
 
@@ -372,7 +375,7 @@ io::Task<void> Agent::drain_node() {
 }
 
 io::Task<void> Agent::shut_down() {
-  sd_notify(0, "STOPPING=1");
+  if (!cluster_->starts_again()) sd_notify(0, "STOPPING=1");
   const bool with_machine = (client_ || leaves_) && co_await machine_->going_down();
   // PID 1 has no time for a drain, and a machine that restarts is the same server afterwards.
   if (with_machine && std::exchange(leaves_, false)) logger_.info("the machine goes down: this agent does not leave its cluster");
@@ -427,7 +430,7 @@ io::Task<void> Agent::life(int& exit_code) {
   failed_.set();
   scope.request_stop();
   co_await scope.join();
-  exit_code = failing_ ? 1 : 0;
+  exit_code = cluster_->starts_again() ? kStartAgain : failing_ ? 1 : 0;
 }
 
 void Agent::clean_up() {

@@ -201,8 +201,14 @@ io::Task<Outcome<>> AgentEndpoint::health(const schema::AgentRequest& request, c
     writer.end_object();
   };
   writer.begin_object();
-  if (client_ != nullptr && request.type() != "server") part("client", client_->healthy(), "no known servers");
-  if (server_ != nullptr && request.type() != "client") part("server", server_->leading(), "No cluster leader");
+  if (client_ != nullptr && request.type() != "server") {
+    const std::string waiting = client_->standing().waiting;
+    part("client", client_->healthy(), waiting.empty() ? "no known servers" : waiting);
+  }
+  if (server_ != nullptr && !server_->works_for_others() && request.type() != "client") {
+    const std::string trouble = server_->trouble();
+    part("server", trouble.empty(), trouble);
+  }
   writer.end_object();
   reply.set_content_type("application/json");
   reply.set_http_status(healthy ? 200 : 500);
@@ -214,7 +220,9 @@ io::Task<Outcome<>> AgentEndpoint::parse(const schema::JobsParseRequest& request
   jobspec::ParseOptions options;  // no files: the server's are none of the caller's business
   options.rng = &io::system_rng();
   if (!request.variables().empty()) options.var_files.push_back({"input.hcl", request.variables()});
-  Result<schema::Job> job = jobspec::parse("input.hcl", request.job_hcl(), options);
+  auto work = [&] { return jobspec::parse("input.hcl", request.job_hcl(), options); };
+  const Result<io::Permits::Held> turn = co_await parsing_.take();
+  Result<schema::Job> job = co_await io::run_blocking(loop_, std::move(work));
   if (!job.ok()) co_return endpoint::bad_request(job.error().message());
   *reply.mutable_job() = std::move(*job);
   if (request.canonicalize()) model::canonicalize_as_sent(reply.mutable_job());

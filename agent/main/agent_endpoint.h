@@ -32,6 +32,7 @@ class AgentEndpoint {
   io::Loop& loop_;
   server::Replica* server_;
   ClientRole* client_;
+  io::Permits parsing_{loop_, 1};  // job files are parsed on the pool, whose other threads the log needs
 };
 
 }  // namespace steppe::agent

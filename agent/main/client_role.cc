@@ -10,6 +10,7 @@
 #include "agent/main/task_api.h"
 #include "agent/client/api/disk_giver.h"
 #include "agent/fetch/artifact_fetcher.h"
+#include "agent/client/history_endpoint.h"
 #include "agent/client/node_home.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/keyring/introduction.h"
@@ -68,6 +69,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.state_dir = real_path(places.state_dir);
   config.run = Uuid::random(io::system_rng()).text();
   config.hardware = client::hardware_digest("");
+  config.rejoins_unasked = settings.join.discard_alone;
   config.state_reader = {settings.program, {std::string(client::kStateReadCommand)}};
   config.alloc_dir = places.alloc_dir;
   config.region = settings.region;
@@ -112,6 +114,7 @@ ClientRole::~ClientRole() { STEPPE_ASSERT(!thread_.joinable()); }
 void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   api_->serve(dispatcher);
   meta_->serve(dispatcher);
+  client::serve_history(dispatcher, *client_);
   disks_->serve(dispatcher);
   sampler_->serve(dispatcher);
 }
@@ -150,6 +153,7 @@ io::Task<void> ClientRole::watch_health(std::stop_token stop) {
     standing_.node_secret = Secret(client_->node().secret_id());
     known = !client_->node().id().empty();
     standing_.registered = client_->ready();
+    standing_.waiting = client_->waiting();
     standing_.allocs = client_->allocs().size();
     standing_.heartbeat_ttl = client_->heartbeat_ttl();
     standing_.since_heartbeat = loop_->now() - client_->last_heartbeat();

@@ -57,6 +57,7 @@ class ClientRole {
     std::string node_id;  // empty until the store told who we are, and once the servers have refused that
     Secret node_secret;
     std::vector<std::string> servers;
+    std::string waiting;  // Client::waiting()
     size_t allocs = 0;
     bool registered = false;  // once at least
     Duration heartbeat_ttl{}, since_heartbeat{};

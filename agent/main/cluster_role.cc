@@ -31,7 +31,28 @@ constexpr int64_t kFounders = 3;  // of machines that only say whom they join
 
 bool any_address(const std::string& ip) { return ip == "0.0.0.0" || ip == "::"; }
 
+void warn_of_lax_certificates(const log::Logger& logger, const JoinSettings& join) {
+  if (join.authority.empty()) return;
+  if (join.rpc_upgrade_mode)
+    logger.warn("tls.rpc_upgrade_mode is on: agents without a certificate are accepted. Turn it off once all have one");
+  if (!join.role_names)
+    logger.warn("tls.verify_server_hostname is false: any certificate of the authority may join as a server");
+}
+
+server::AutopilotRules configured_autopilot(const config::Autopilot& config) {
+  return {.cleanup_dead_servers = config.cleanup_dead_servers.value_or(true),
+          .last_contact_threshold = config.last_contact_threshold,
+          .max_trailing_logs = static_cast<uint64_t>(config.max_trailing_logs),
+          .min_quorum = static_cast<uint64_t>(config.min_quorum),
+          .server_stabilization_time = config.server_stabilization_time};
+}
+
 }  // namespace
+
+void ClusterRole::renew(tls::Credentials credentials, const JoinSettings& fresh) {
+  warn_of_lax_certificates(parts_.logger, fresh);
+  conn_pool_->renew(std::move(credentials), certificate_rules(fresh));
+}
 
 Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& settings, Parts parts,
                                                          std::function<void(const Error&)> failed) {
@@ -39,7 +60,8 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
   const JoinSettings& join = settings.join;
   STEPPE_TRY(tls::Credentials credentials, make_credentials(join));
   connections::Pool::Settings connections{.credentials = std::move(credentials)};
-  connections.trust.authority = !join.authority.empty();
+  connections.trust.certificates = certificate_rules(join);
+  warn_of_lax_certificates(role->parts_.logger, join);
   if (!join.key.empty()) connections.trust.keys = {join.key};
   if (settings.client) role->introduced_ = access((settings.state_dir + kIntroduced).c_str(), F_OK) == 0;
   if (settings.server) {
@@ -103,9 +125,10 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server::Replica::Joining joining{
       .expects = join.bootstrap_expect, .others = join.servers, .as_needed = join.as_needed};
   joining.target = join.server_target;
+  joining.autopilot = configured_autopilot(join.autopilot);
   joining.discard_alone = join.discard_alone;
   joining.pause = std::min<Duration>(joining.pause, join.retry_interval);
-  // A server that is told of no others is a cluster by itself.
+  // A server that is told of no others is a cluster by itself, until another one invites it.
   if (joining.expects == 0 && joining.others.empty()) joining.expects = 1;
   // Alone among others that are told the same, each would found a cluster of its own.
   const auto names_many = [](const connections::ServerAddress& one) {

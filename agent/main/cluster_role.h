@@ -23,6 +23,9 @@
 
 namespace steppe::agent {
 
+// In place of an exit code from run_agent(): the configuration is read again, and the agent runs anew in this process.
+inline constexpr int kStartAgain = -1;
+
 // What ties an agent to the others: its connections and, where it is a server, its place in the cluster. Main loop only.
 class ClusterRole {
  public:
@@ -51,8 +54,10 @@ class ClusterRole {
   io::Task<void> be_found(std::stop_token stop);
   // Returns at once, or once the time is over in which a server had to be met (`retry_max`): then the agent fails.
   io::Task<void> lose_patience(std::function<void(const Error&)> failed, std::stop_token stop);
-  // The certificate for connections that are made from now on.
-  void renew(tls::Credentials credentials) { conn_pool_->renew(std::move(credentials)); }
+  // After a reload: the certificate for connections that are made from now on, and what is asked of peers.
+  void renew(tls::Credentials credentials, const JoinSettings& fresh);
+  // The server has failed only to join as a new one: the agent starts again.
+  bool starts_again() const { return server_ != nullptr && server_->rejoins(); }
   // The addresses that heartbeats bring: a client finds its next server among them.
   void hear_of_servers(const std::vector<std::string>& addresses);
   io::Task<void> stop();

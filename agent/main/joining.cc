@@ -52,6 +52,37 @@ Result<std::string> read_pem(std::string_view key, const std::string& path) {
   return io::read_path(path, kLargestPem).wrap(std::format("tls.{}", key));
 }
 
+// Hands out one connection that was accepted already.
+class Accepted final : public io::Listener {
+ public:
+  Accepted(std::unique_ptr<io::Stream> stream, io::Address local)
+      : stream_(std::move(stream)), local_(std::move(local)) {}
+  io::Task<Result<std::unique_ptr<io::Stream>>> accept(io::Deadline) override { co_return std::move(stream_); }
+  io::Address local() const override { return local_; }
+
+ private:
+  std::unique_ptr<io::Stream> stream_;
+  io::Address local_;
+};
+
+class OptionalTls final : public io::Listener {
+ public:
+  OptionalTls(std::unique_ptr<io::Listener> below, const std::optional<tls::ServerIdentity>& identity)
+      : below_(std::move(below)), identity_(identity) {}
+  io::Task<Result<std::unique_ptr<io::Stream>>> accept(io::Deadline deadline) override {
+    STEPPE_CO_TRY(std::unique_ptr<io::Stream> plain, co_await below_->accept(deadline));
+    if (!identity_) co_return plain;
+    const std::unique_ptr<io::Listener> secure =
+        identity_->listen(std::make_unique<Accepted>(std::move(plain), local()));
+    co_return co_await secure->accept(deadline);
+  }
+  io::Address local() const override { return below_->local(); }
+
+ private:
+  std::unique_ptr<io::Listener> below_;
+  const std::optional<tls::ServerIdentity>& identity_;
+};
+
 }  // namespace
 
 Result<JoinSettings> join_settings(const config::AgentConfig& config) {
@@ -117,7 +148,18 @@ Result<ApiTls> api_tls(const config::AgentConfig& config) {
 Result<tls::Credentials> make_credentials(const JoinSettings& join) {
   // Nobody reads this name, and an agent's own may have letters that a certificate may not.
   if (join.authority.empty()) return tls::Credentials::generate("steppe-agent");
-  return tls::Credentials::from_pem(join.certificate, join.private_key, join.authority).wrap("tls");
+  STEPPE_TRY(tls::Credentials credentials,
+             tls::Credentials::from_pem(join.certificate, join.private_key, join.authority).wrap("tls"));
+  return join.rpc_upgrade_mode ? credentials.taking_strangers() : credentials;
+}
+
+connections::CertificateRules certificate_rules(const JoinSettings& join) {
+  return {.authority = !join.authority.empty(), .role_names = join.role_names, .upgrade_mode = join.rpc_upgrade_mode};
+}
+
+std::unique_ptr<io::Listener> tls_when_set(std::unique_ptr<io::Listener> below,
+                                           const std::optional<tls::ServerIdentity>& identity) {
+  return std::make_unique<OptionalTls>(std::move(below), identity);
 }
 
 }  // namespace steppe::agent

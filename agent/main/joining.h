@@ -1,12 +1,16 @@
 #pragma once
 
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "agent/config/agent_config.h"
+#include "agent/connections/hello.h"
 #include "agent/connections/server_address.h"
 #include "agent/server/core/core.h"
 #include "agent/tls/mutual.h"
+#include "agent/tls/server_identity.h"
 #include "init/base/clock.h"
 #include "init/base/secret.h"
 
@@ -55,5 +59,10 @@ Result<ApiTls> api_tls(const config::AgentConfig& config);
 
 // Of the connections between agents: the configured ones, or a key and certificate made now.
 Result<tls::Credentials> make_credentials(const JoinSettings& join);
+connections::CertificateRules certificate_rules(const JoinSettings& join);
+
+// Speaks TLS on what `below` accepts whenever `identity` is set: a reload may set it. `identity` outlives the listener.
+std::unique_ptr<io::Listener> tls_when_set(std::unique_ptr<io::Listener> below,
+                                           const std::optional<tls::ServerIdentity>& identity);
 
 }  // namespace steppe::agent

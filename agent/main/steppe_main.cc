@@ -11,6 +11,7 @@
 #include "agent/fetch/document_child.h"
 #include "agent/client/store/state_recovery.h"
 #include "agent/main/agent.h"
+#include "agent/main/cluster_role.h"
 #include "agent/main/completion.h"
 #include "agent/main/image_command.h"
 #include "agent/main/portable.h"
@@ -136,6 +137,9 @@ int main(int argc, char** argv) {
   }
   if (!words.empty() && words[0] == "image" && steppe::agent::is_for_the_builder(words))
     return steppe::agent::run_image_command(steppe::agent::directory_of_program(), {words.begin() + 1, words.end()}, environment);
-  if (!words.empty() && words[0] == "agent") return run_agent(program, {words.begin() + 1, words.end()}, environment);
+  while (!words.empty() && words[0] == "agent") {
+    const int code = run_agent(program, {words.begin() + 1, words.end()}, environment);
+    if (code != steppe::agent::kStartAgain) return code;
+  }
   return run_command_line(std::move(program), std::move(words), environment);
 }

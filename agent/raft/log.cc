@@ -26,8 +26,7 @@ std::optional<uint64_t> number_of(std::string_view name, std::string_view prefix
 }
 
 Error broken(uint64_t segment, std::string_view what) {
-  return {Code::kCorrupt, std::format("log segment {}: {}. Nothing was altered. Join this server anew with an empty data "
-                                      "directory, or restore its directory from a copy", segment, what)};
+  return {Code::kCorrupt, std::format("log segment {}: {}. Nothing was altered", segment, what)};
 }
 
 io::Task<Result<std::string>> read_all(io::File& file) {
@@ -107,8 +106,7 @@ Result<Saved> reconcile(SnapshotPoint base, HardState hard, std::vector<Entry> e
   if (base.index > snapshot.index) {
     return Error(Code::kCorrupt,
                  std::format("the log begins after entry {} but the newest readable snapshot ends at entry {}: entries between "
-                             "them are lost. Join this server anew with an empty data directory, or restore its directory "
-                             "from a copy", base.index, snapshot.index));
+                             "them are lost", base.index, snapshot.index));
   }
   const Index last = entries.empty() ? base.index : entries.back().index;
   const uint64_t covered = snapshot.index - base.index;  // entries that the snapshot stands for
@@ -210,7 +208,7 @@ io::Task<Result<DiskLog::Opened>> DiskLog::open(io::Directory& directory, Settin
   STEPPE_CO_TRY_VOID(co_await read_segments(*log, replay));
   if (!replay.any && snapshot.index != 0) {
     co_return Error(Code::kCorrupt, std::format("there is a snapshot up to entry {} but no log beside it: this server's votes are "
-                                                "lost. Join it anew with an empty data directory", snapshot.index));
+                                                "lost", snapshot.index));
   }
   log->boot_ = replay.any ? replay.boot : std::move(boot);
   const bool founded = !log->boot_.voters.empty();

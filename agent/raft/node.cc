@@ -27,6 +27,8 @@ std::string id_list(const std::vector<PeerId>& ids) {
 
 constexpr Duration kSpaceRetry = std::chrono::seconds(1);
 constexpr Duration kSnapshotRetry = std::chrono::minutes(1);  // kSpaceRetry, when a follower waits for one
+// Followers that lose their leader at the same moment campaign one after the other, so that their votes do not split.
+constexpr Duration kFirstCampaign = std::chrono::milliseconds(10), kNextCampaign = std::chrono::milliseconds(60);
 constexpr const char* kSnapshotPart = "snapshot.part";
 
 }  // namespace
@@ -127,7 +129,8 @@ io::Task<void> Node::tick_loop() {
   while (!scope_.token().stop_requested() && !failed_) {
     (void)co_await io::sleep_for(parts_.loop, settings_.tick, scope_.token());
     if (scope_.token().stop_requested() || failed_) break;
-    engine_->tick();
+    if (!diverged_) engine_->tick();
+    if (starved_) note_state();  // run() waits for space, while the others may have elected another leader
     mark_due_ = true;
     kick();
   }
@@ -382,6 +385,42 @@ void Node::peer_unreachable(PeerId peer) {
   engine_->report_unreachable(peer);
   kick();
 }
+
+void Node::peer_disconnected(PeerId peer) {
+  if (!check_running().ok() || diverged_) return;
+  const EngineStatus status = engine_->status();
+  if (status.role != Role::kFollower || status.leader != peer || !status.voter || std::exchange(leader_gone_, true)) return;
+  // A follower refuses votes for one election timeout after it heard its leader: that time passes now.
+  (void)engine_->set_election_timeout(2 * settings_.election_ticks - 1);
+  for (uint64_t tick = 0; tick < settings_.election_ticks; ++tick) engine_->tick();
+  const auto earlier = [&](PeerId voter) { return voter != peer && voter < settings_.id; };
+  scope_.spawn(succeed_leader(kFirstCampaign + kNextCampaign * std::ranges::count_if(engine_->conf_state().voters, earlier)));
+  kick();
+}
+
+io::Task<void> Node::succeed_leader(Duration delay) {
+  const Term term = engine_->status().term;
+  if (!(co_await io::sleep_for(parts_.loop, delay, scope_.token())).ok() || failed_) co_return;
+  const EngineStatus status = engine_->status();
+  if (std::exchange(leader_gone_, false) && status.term == term && status.role == Role::kFollower) (void)engine_->campaign();
+  drawn_.reset();
+  kick();
+}
+
+std::optional<Duration> Node::overdue(PeerId peer) const {
+  const auto last = answered_.find(peer);
+  if (last == answered_.end()) return std::nullopt;
+  const Duration between_heartbeats = settings_.tick * static_cast<int64_t>(settings_.heartbeat_ticks);
+  return std::max(Duration::zero(), parts_.loop.now() - last->second - between_heartbeats);
+}
+
+void Node::note_commit(Index index) {
+  if (applied_ < awaited_) return;
+  awaited_ = index;
+  awaited_since_ = parts_.loop.now();
+}
+
+Duration Node::lag() const { return applied_ < awaited_ ? parts_.loop.now() - awaited_since_ : Duration::zero(); }
 
 io::Task<void> Node::prepare_segment() {
   const Result<> prepared = co_await log_->prepare();

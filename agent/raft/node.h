@@ -24,6 +24,7 @@
 namespace steppe::raft {
 
 struct ChunkFrame;
+struct Message;
 
 struct NodeSettings {
   PeerId id = 0;
@@ -75,6 +76,7 @@ struct NodeMetrics {
 //   new         start() -> running | (error) new                       recovery reads, it never repairs damage
 //   running     disk or restore error -> failed                        a failed fsync is never repeated
 //   running     no space for a segment -> running, tries each second   proposals pile up to their bound
+//   running     the leader shows that this log lost entries -> lost    it answers and votes no more
 //   running     stop() -> stopped                                      writes that wait end with kUncertain
 //   failed      stop() -> stopped                                      proposals: kUnavailable
 class Node {
@@ -91,6 +93,9 @@ class Node {
     std::function<void(const Error&)> on_failure;
     // Tests put faults between node and log.
     std::function<std::unique_ptr<LogStore>(std::unique_ptr<LogStore>)> wrap_log;
+    // Called once, when the leader's messages prove that this disk went back in time, or that the group lacks entries that
+    // were applied here. This log can never follow that leader. Empty: such messages are only refused.
+    std::function<void(const Error&)> on_diverged = {};
   };
 
   Node(Parts parts, NodeSettings settings);
@@ -121,6 +126,9 @@ class Node {
   // Bytes from the transport. Any content is allowed.
   void receive(PeerId from, std::string bytes);
   void peer_unreachable(PeerId peer);
+  // The peer closed its connection. If it is the leader, an election begins without waiting for the timeout. Pre-votes make
+  // a false alarm harmless: members that still hear the leader refuse them.
+  void peer_disconnected(PeerId peer);
   // Takes a snapshot now (also done by itself, see NodeSettings) and compacts the log.
   io::Task<Result<>> take_snapshot();
 
@@ -129,6 +137,12 @@ class Node {
   ConfState members() const;
   NodeMetrics metrics() const;
   bool failed() const { return failed_.has_value(); }
+  // Why the log cannot grow now.
+  const std::optional<Error>& starved() const { return starved_; }
+  // On a leader: how long the peer's answer to a heartbeat is overdue. nullopt: it has never answered.
+  std::optional<Duration> overdue(PeerId peer) const;
+  // On a follower: how long ago it heard of a committed entry that it has still not applied.
+  Duration lag() const;
 
  private:
   struct Pending;
@@ -151,6 +165,11 @@ class Node {
   io::Task<void> receive_chunks();
   io::Task<Result<>> take_chunk(PeerId from, ChunkFrame frame);
   void receive_message(std::string_view bytes);
+  void note_message(const Message& message);
+  void note_commit(Index index);
+  bool contradicts_applied(const Message& message) const;
+  void diverge(const Error& error);
+  io::Task<void> succeed_leader(Duration delay);
   io::Task<Result<Index>> wait_for(Result<Index> index, io::Deadline deadline, OnFullDisk full);
   void starve(const Error& error);
   void refuse_starved();
@@ -186,6 +205,11 @@ class Node {
     uint64_t log_bytes = 0;  // kept for it so far
   };
   std::map<PeerId, CatchingUp> catching_up_;
+  std::map<PeerId, MonoTime> answered_;  // when each follower last did
+  Index awaited_ = 0;                    // a commit index that the leader named, and since when it is waited for
+  MonoTime awaited_since_;
+  bool leader_gone_ = false;             // its connection closed, and it was not heard since
+  bool diverged_ = false;
   Index snapshot_index_ = 0;
   uint64_t bytes_since_snapshot_ = 0;
   bool snapshotting_ = false;

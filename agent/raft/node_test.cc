@@ -275,7 +275,7 @@ TEST(Node, DamageIsRefusedWithAdvice) {
   const Result<> started = solo.start();
   ASSERT_FALSE(started.ok());
   EXPECT_EQ(started.error().code(), Code::kCorrupt);
-  EXPECT_NE(started.error().message().find("empty data directory"), std::string::npos);
+  EXPECT_NE(started.error().message().find("Nothing was altered"), std::string::npos);
 }
 
 TEST(Node, BytesFromPeersMayBeAnything) {

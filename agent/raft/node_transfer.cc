@@ -1,5 +1,8 @@
 #include "agent/raft/node_transfer.h"
 
+#include <algorithm>
+#include <format>
+
 #include "agent/raft/message.h"
 #include "agent/raft/wire.h"
 
@@ -145,7 +148,7 @@ Index Node::spare_for_peers(Index compact_to, uint64_t log_bytes) {
 }
 
 void Node::receive(PeerId from, std::string bytes) {
-  if (!check_running().ok() || bytes.empty()) return;
+  if (!check_running().ok() || bytes.empty() || diverged_) return;
   switch (static_cast<FrameKind>(bytes[0])) {
     case FrameKind::kMessage: return receive_message(std::string_view(bytes).substr(1));
     case FrameKind::kChunk: (void)incoming_->frames.try_push({from, std::move(bytes)}); return;  // full: it comes again
@@ -162,8 +165,38 @@ void Node::receive(PeerId from, std::string bytes) {
   ++refused_messages_;
 }
 
+// A leader of this term or a later one has every entry that was applied here, and terms never fall along a log.
+bool Node::contradicts_applied(const Message& message) const {
+  const auto contradicts = [this](Index index, Term term) {
+    return (index <= applied_ && term > applied_term_) || (index >= applied_ && term < applied_term_);
+  };
+  bool found = false;
+  if (message.type == MessageType::kSnapshot) found = contradicts(message.snapshot.index, message.snapshot.term);
+  if (message.type == MessageType::kAppend) {
+    found = contradicts(message.index, message.log_term) ||
+            std::ranges::any_of(message.entries, [&](const Entry& entry) { return contradicts(entry.index, entry.term); });
+  }
+  return found && message.term >= engine_->status().term;
+}
+
+void Node::diverge(const Error& error) {
+  diverged_ = true;
+  parts_.on_diverged(error);
+}
+
+void Node::note_message(const Message& message) {
+  const bool answer = message.type == MessageType::kHeartbeatResponse || message.type == MessageType::kAppendResponse;
+  if (answer && !message.reject) answered_[message.from] = parts_.loop.now();
+  if (message.type != MessageType::kAppend && message.type != MessageType::kHeartbeat) return;
+  leader_gone_ = false;
+  note_commit(message.commit);
+}
+
 void Node::receive_message(std::string_view bytes) {
   const auto message = decode_message(as_bytes(bytes));
+  if (message.ok() && parts_.on_diverged && contradicts_applied(*message)) {
+    return diverge(Error(Code::kCorrupt, std::format("the leader's log lacks entries that this server has applied (up to index {}): another server has lost acknowledged writes, for example by starting from an old copy of its directory", applied_)));
+  }
   if (message.ok() && message->type == MessageType::kSnapshot) {
     // Its content comes first; a message without it is late, the leader will send another.
     const auto& whole = incoming_->whole;
@@ -171,6 +204,10 @@ void Node::receive_message(std::string_view bytes) {
   }
   const Result<> stepped = engine_->step(as_bytes(bytes));
   if (stepped.ok() && message.ok() && message->type == MessageType::kSnapshot) incoming_->accepted = true;
+  if (stepped.ok() && message.ok()) note_message(*message);
+  if (!stepped.ok() && stepped.error().code() == Code::kCorrupt && parts_.on_diverged) {
+    return diverge(Error(Code::kCorrupt, std::format("this server's log ends at index {}, but it has acknowledged later entries: its disk went back in time", engine_->status().last_index)));
+  }
   if (!stepped.ok() && stepped.error().code() != Code::kUnavailable) {
     ++refused_messages_;
     const auto level = stepped.error().code() == Code::kCorrupt ? log::Level::kError : log::Level::kDebug;
@@ -202,6 +239,7 @@ io::Task<void> Node::receive_chunks() {
 io::Task<Result<>> Node::take_chunk(PeerId from, ChunkFrame frame) {
   Incoming& incoming = *incoming_;
   const auto answer = [&](uint64_t next) { parts_.transport.send(from, encode_frame(ChunkAckFrame{frame.transfer, next})); };
+  note_commit(frame.index);
   if (incoming.accepted) co_return {};  // its file must stay as it is; the piece comes again
   if (incoming.transfer != frame.transfer || incoming.from != from) {
     if (frame.offset != 0) co_return {};  // of an attempt that was given up

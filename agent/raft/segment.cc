@@ -51,7 +51,7 @@ bool durable_once(uint64_t segment, std::string_view bytes, uint64_t hole, SealF
 Error damaged(uint64_t segment, uint64_t offset) {
   return {Code::kCorrupt,
           std::format("log segment {} is damaged at byte {}: it was written completely once and has changed since. Nothing "
-                      "was altered. Join this server anew with an empty data directory, or restore its directory from a copy",
+                      "was altered",
                       segment, offset)};
 }
 

@@ -81,7 +81,8 @@ Conductor::Conductor(server::Replica& replica)
 std::vector<Seat> Conductor::seats() const {
   const raft::ConfState members = replica_.members();
   const raft::NodeMetrics metrics = replica_.metrics();
-  const uint64_t trailing = server::autopilot_config(core_.store.snapshot()).max_trailing_logs();
+  const uint64_t trailing =
+      server::autopilot_rules(core_.store.snapshot(), replica_.configured_autopilot()).max_trailing_logs;
   std::vector<Seat> all;
   for (const server::ServerInfo& one : replica_.servers()) {
     Seat seat{.server_id = one.id, .name = one.name, .leads = one.id == replica_.identity().id};

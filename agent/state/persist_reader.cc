@@ -38,7 +38,7 @@ std::string_view section_name(Section section) {
 constexpr size_t kMaxVersions = 100000;  // of one job: a bound for what a record may make us reserve
 
 Error damaged(std::string_view what) {
-  return Error(Code::kCorrupt, std::format("persisted state: {}; restore an older one or fetch it from a peer", what));
+  return Error(Code::kCorrupt, std::format("persisted state: {}", what));
 }
 
 template <class Message>

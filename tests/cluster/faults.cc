@@ -201,7 +201,10 @@ io::Task<void> Faults::remove_server() {
 // The spare comes, or goes for good: its owner removes it and switches it off.
 io::Task<void> Faults::change_spare() {
   SimServer& spare = *world_.servers.back();
+  // With it, two sets of bootstrap_expect servers might have no server in common.
+  if (world_.some_may_found() && !world_.founders_are_enrolled()) co_return;
   if (world_.resting.erase(&spare) != 0) {
+    world_.autopilot_may_remove = true;
     world_.tell(std::format("{} comes as one more server", spare.ip()));
     if (!spare.up()) world_.boot(spare);
     co_return;
@@ -214,10 +217,12 @@ io::Task<void> Faults::supervise() {
     for (const auto& server : world_.servers) {
       if (server->up() && !server->failure.empty()) {
         const std::string id = server->replica().identity().id;
-        const bool expected = server->failure.find("was removed from its cluster") != std::string::npos;
-        if (!expected || !world_.removed.contains(id))
-          world_.violate(std::format("{} ends: {}", server->ip(), server->failure));
-        world_.tell(std::format("{} ends as it was removed", server->ip()));
+        const bool removed = server->failure.contains("was removed from its cluster") &&
+                             (world_.removed.contains(id) || world_.autopilot_may_remove);
+        const bool went_back = server->failure.contains("went back in time") && world_.disks_go_back;
+        const std::string what = std::format("{} ends: {}", server->ip(), server->failure);
+        if (removed || went_back) world_.tell(what);
+        else world_.violate(what);
         server->end(End::kKilled);
       }
       const bool back = !server->up() && !world_.resting.contains(server.get()) && world_.rng.chance(1, 3);

@@ -154,14 +154,21 @@ void Judge::look_at_state(const state::Snapshot& snapshot) {
 
 std::string Judge::unrest() {
   if (std::string why = unrest_of_servers(); !why.empty()) return why;
+  if (std::string why = unrest_of_nodes(); !why.empty()) return why;
+  const state::Snapshot snapshot = world_.leader()->replica().snapshot();
+  if (std::string why = unrest_of_work(snapshot); !why.empty()) return why;
+  return unrest_on_the_ground(snapshot);
+}
+
+std::string Judge::unrest_of_nodes() {
+  if (world_.leader() == nullptr) return "nobody leads";
   const state::Snapshot snapshot = world_.leader()->replica().snapshot();
   for (const auto& node : world_.nodes) {
     const auto view = snapshot.node(*NodeId::parse(node->node_id()));
     if (!view || !view->placeable())
       return std::format("{} is {}", node->ip(), view ? state::text(view->status()) : "unknown");
   }
-  if (std::string why = unrest_of_work(snapshot); !why.empty()) return why;
-  return unrest_on_the_ground(snapshot);
+  return {};
 }
 
 std::string Judge::unrest_of_servers() {
@@ -172,6 +179,7 @@ std::string Judge::unrest_of_servers() {
   const uint64_t index = leader->replica().metrics().applied;
   size_t running = 0;
   for (const auto& server : world_.servers) {
+    if (!server->up() && !world_.resting.contains(server.get())) return std::format("{} is off", server->ip());
     if (!server->up()) continue;
     ++running;
     const server::ServerIdentity& who = server->replica().identity();

@@ -22,13 +22,14 @@ class Judge {
   // What keeps a calm cluster from being at rest; empty: nothing. Then all servers hold the same state, every node is ready,
   // every job has what it asked for, and nothing else runs.
   std::string unrest();
+  std::string unrest_of_servers();
+  std::string unrest_of_nodes();
   uint64_t newest_index() const { return newest_ ? newest_.index() : 0; }  // of the state, on any server
 
  private:
   void look_at_servers();
   void look_at_state(const state::Snapshot& snapshot);
   void look_at_nodes(const state::Snapshot& snapshot);
-  std::string unrest_of_servers();
   std::string unrest_of_work(const state::Snapshot& snapshot) const;
   std::string unrest_of_job(const state::Snapshot& snapshot, const state::JobView& job) const;
   std::string unrest_on_the_ground(const state::Snapshot& snapshot) const;

@@ -1,5 +1,6 @@
 #include "tests/cluster/mutants.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -153,12 +154,32 @@ class Answers final : public Before {
       case Mutant::kJoinIsNotWritten:
         if (method == Method::kServerJoin) return join(request, std::move(context));
         break;
+      case Mutant::kJoiningIsOneWay:
+        if (method == Method::kServerLook) return anonymous(std::move(context));
+        break;
+      case Mutant::kReinstalledServerVotesTwice:
+        if (method == Method::kServerJoin) return disguised(request, std::move(context));
+        break;
       default: break;
     }
     return real_.call(method, request, std::move(context));
   }
 
  private:
+  io::Task<Reply> anonymous(CallContext context) {
+    const schema::ServerLookRequest request;
+    co_return co_await real_.call(Method::kServerLook, request, std::move(context));
+  }
+
+  // The same address in another spelling, so that the leader does not see whom the server replaces.
+  io::Task<Reply> disguised(const Message& request, CallContext context) {
+    const auto changed = copy_of<schema::ServerJoinRequest>(request);
+    schema::ServerRecord& server = *changed->mutable_server();
+    server.set_name(server.id());
+    server.set_rpc_address(server.rpc_address().substr(0, server.rpc_address().find(':')));
+    co_return co_await real_.call(Method::kServerJoin, *changed, std::move(context));
+  }
+
   io::Task<Reply> stale(const Message& request, CallContext context) {
     const auto changed = copy_of<schema::JobSpecificRequest>(request);
     changed->mutable_query()->set_allow_stale(true);
@@ -266,13 +287,16 @@ class ToLeader final : public Before {
 
 class Reach final : public endpoint::Reach {
  public:
-  Reach(SimServer::Program& program, Mutant mutant) : real_(program.ways), mutant_(mutant) {}
+  Reach(endpoint::Reach& real, Mutant mutant) : real_(real), mutant_(mutant) {}
   bool serves() const override { return real_.serves(); }
   bool leads() const override { return real_.leads(); }
   std::shared_ptr<endpoint::Caller> leader() override {
     std::shared_ptr<endpoint::Caller> leader = real_.leader();
     if (leader == nullptr) return nullptr;
     return std::make_shared<ToLeader>(std::move(leader), mutant_);
+  }
+  void found_no_leader() override {
+    if (mutant_ != Mutant::kClientStaysWithItsServer) real_.found_no_leader();
   }
   io::Task<Result<>> changed(io::Deadline deadline) override { return real_.changed(std::move(deadline)); }
   io::Task<Result<>> catch_up(io::Deadline deadline) override {
@@ -312,9 +336,31 @@ class StaleAllocs final : public Before {
   }
 };
 
+// A client that never asks for the servers' history, and waits for the highest index that it has seen.
+class KeptIndex final : public Before {
+ public:
+  using Before::Before;
+  io::Task<Reply> call(Method method, const Message& request, CallContext context) override {
+    if (method == Method::kNodeHistory) co_return Error(Code::kUnsupported, "no history");
+    if (method != Method::kNodeGetClientAllocs) co_return co_await real_.call(method, request, std::move(context));
+    const auto changed = copy_of<schema::NodeSpecificRequest>(request);
+    highest_ = std::max(highest_, changed->query().min_query_index());
+    changed->mutable_query()->set_min_query_index(highest_);
+    co_return co_await real_.call(method, *changed, std::move(context));
+  }
+
+ private:
+  uint64_t highest_ = 0;
+};
+
 }  // namespace
 
+std::unique_ptr<endpoint::Reach> plant_in_routes(Mutant mutant, endpoint::Reach& routes) {
+  return mutant == Mutant::kClientStaysWithItsServer ? std::make_unique<Reach>(routes, mutant) : nullptr;
+}
+
 std::unique_ptr<endpoint::Caller> plant_in_client(Mutant mutant, endpoint::Caller& router) {
+  if (mutant == Mutant::kClientKeepsItsIndex) return std::make_unique<KeptIndex>(router);
   if (mutant != Mutant::kClientBelievesAnyServer) return nullptr;
   return std::make_unique<StaleAllocs>(router);
 }
@@ -323,9 +369,14 @@ SimServer::Seams plant(Mutant mutant) {
   SimServer::Seams seams;
   if (mutant == Mutant::kNone) return seams;
   seams.answers = [mutant](SimServer::Program& program) { return std::make_unique<Answers>(program, mutant); };
-  seams.reach = [mutant](SimServer::Program& program) { return std::make_unique<Reach>(program, mutant); };
+  seams.reach = [mutant](SimServer::Program& program) { return std::make_unique<Reach>(program.ways, mutant); };
   if (mutant == Mutant::kNewLeaderForgetsTheNodes)
     seams.settings = [](server::Settings& settings) { settings.heartbeats.after_election = Duration(0); };
+  seams.joining = [mutant](server::Replica::Joining& joining) {
+    if (mutant == Mutant::kReinstalledServerVotesTwice || mutant == Mutant::kDeadServersStayVoters)
+      joining.autopilot.cleanup_dead_servers = false;
+    if (mutant == Mutant::kClientStaysWithItsServer) joining.release_clients_after = Duration::max();
+  };
   return seams;
 }
 
@@ -363,6 +414,11 @@ std::string_view mutant_name(Mutant mutant) {
     case Mutant::kPlanIsNotChecked: return "a plan is not checked against the state of now";
     case Mutant::kFitIsNotChecked: return "whether allocs fit is not checked";
     case Mutant::kOneServerSkipsAnEntry: return "one server skips an entry";
+    case Mutant::kJoiningIsOneWay: return "a server knows only those that it has dialled";
+    case Mutant::kReinstalledServerVotesTwice: return "a reinstalled server votes twice";
+    case Mutant::kDeadServersStayVoters: return "dead servers stay voters";
+    case Mutant::kClientKeepsItsIndex: return "a client does not notice that the servers' history has changed";
+    case Mutant::kClientStaysWithItsServer: return "a client stays with a server that has lost the others";
     case Mutant::kClientForgetsAnAlloc: return "a restarted client forgets an alloc";
     case Mutant::kClientForgetsWhatIsOver: return "a restarted client forgets what is over";
     case Mutant::kClientForgetsWhoItIs: return "a restarted client forgets who it is";

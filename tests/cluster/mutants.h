@@ -40,6 +40,12 @@ enum class Mutant : uint8_t {
   kPlanIsNotChecked,  // against what was placed since
   kFitIsNotChecked,  // neither room nor ports
   kOneServerSkipsAnEntry,
+  // What operators meet (operator.h)
+  kJoiningIsOneWay,  // a server knows only those that it has dialled
+  kReinstalledServerVotesTwice,
+  kDeadServersStayVoters,
+  kClientKeepsItsIndex,  // whatever history the servers have
+  kClientStaysWithItsServer,
   // Clients
   kClientForgetsAnAlloc,  // when it restarts
   kClientForgetsWhatIsOver,
@@ -59,6 +65,8 @@ SimServer::Seams plant(Mutant mutant);
 void plant_in_disks(Mutant mutant, SimServer& server);
 // What a client asks instead of its Router; null: that.
 std::unique_ptr<endpoint::Caller> plant_in_client(Mutant mutant, endpoint::Caller& router);
+// What a client's Router asks instead of `routes`; null: those.
+std::unique_ptr<endpoint::Reach> plant_in_routes(Mutant mutant, endpoint::Reach& routes);
 
 // For as long as it lives, the functions that this program links in place of the product's have this bug.
 class Linked {

@@ -60,6 +60,8 @@ SimNode::SimNode(sim::SimLoop& loop, Rng& rng, sim::SimNetwork& network, Ground&
 
 MonoTime SimNode::last_beat() const { return whole_ != nullptr ? whole_->last_beat() : last_beat_; }
 
+client::Client* SimNode::client() { return whole_ != nullptr ? whole_->client() : nullptr; }
+
 SimNode::~SimNode() {
   end(End::kKilled);
   const bool gone = loop_.run_until([this] { return dying_ == 0; }, 10min);
@@ -73,7 +75,9 @@ void SimNode::boot(const std::vector<std::string>& servers, bool trace) {
   held->network = network_.host(ip_);
   held->resolver = endpoint::open_resolver();
   held->dispatcher = std::make_unique<endpoint::Dispatcher>(*held->resolver, own_loop_);
-  held->router = std::make_unique<endpoint::Router>(own_loop_, *held->dispatcher, held->ways);
+  held->reach = plant_in_routes(mutant_, held->ways);
+  endpoint::Reach& reach = held->reach != nullptr ? *held->reach : held->ways;
+  held->router = std::make_unique<endpoint::Router>(own_loop_, *held->dispatcher, reach);
   const std::string name = "client-" + ip_.substr(ip_.rfind('.') + 1);
   connections::Pool::Settings connections{.credentials = *tls::Credentials::generate(name)};
   connections.card = {.region = "global", .name = name, .node_id = id_};
@@ -85,6 +89,11 @@ void SimNode::boot(const std::vector<std::string>& servers, bool trace) {
   held->link = std::make_unique<client::EndpointLink>(asks, own_loop_, "global");
   std::vector<connections::ServerAddress> addresses;
   for (const std::string& server : servers) addresses.push_back({server, 4647});
+  held->link->on_servers = [pool = held->conn_pool.get(), addresses](const std::vector<std::string>& heard) {
+    std::vector<connections::ServerAddress> all = addresses;
+    for (const std::string& text : heard) all.push_back(*connections::ServerAddress::parse(text, 4647));
+    pool->hold_one(std::move(all));
+  };
   held->conn_pool->hold_one(std::move(addresses));
   program_ = held;
   if (whole_ != nullptr) {

@@ -17,6 +17,10 @@
 #include "tests/cluster/mutants.h"
 #include "tests/cluster/servers.h"
 
+namespace steppe::client {
+class Client;
+}
+
 namespace steppe::cluster {
 
 // What runs on the machines in truth, whatever servers and clients believe.
@@ -66,6 +70,7 @@ class SimNode {
   const std::string& ip() const { return ip_; }
   const std::string& node_id() const { return id_; }
   const std::string& node_secret() const { return secret_; }
+  client::Client* client();  // null: the model, or no program runs
   sim::MachineLoop& loop() { return own_loop_; }
   MonoTime last_beat() const;  // the last heartbeat that a server answered was sent then
   bool tasks_fail = true;
@@ -128,6 +133,7 @@ struct SimNode::Program {
   std::unique_ptr<endpoint::Resolver> resolver;
   std::unique_ptr<endpoint::Dispatcher> dispatcher;
   server::Routes ways{[] { return std::string(); }};
+  std::unique_ptr<endpoint::Reach> reach;  // before the ways, when a test put something there
   std::unique_ptr<endpoint::Router> router;
   std::unique_ptr<connections::Pool> conn_pool;
   std::unique_ptr<endpoint::Caller> asks;  // before the router, when a test put something there

@@ -6,6 +6,7 @@
 #include "init/base/assert.h"
 #include "tests/cluster/faults.h"
 #include "tests/cluster/judge.h"
+#include "tests/cluster/operator.h"
 #include "tests/cluster/users.h"
 
 namespace steppe::cluster {
@@ -58,6 +59,8 @@ SeedReport run_seed(const World::Options& options) {
     world.loop.run_until([&] { return reading == 0; }, 5min);
     if (const std::string found = world.history.find_contradiction(); !found.empty()) world.violate(found);
   }
+  // The model of a client, in which the last bugs are planted, knows nothing of restores.
+  if (!broken() && options.mutant < Mutant::kClientForgetsAnAlloc) Operator(world, judge).work();
   world.note(world.loop.turns());
   SeedReport report{.violation = world.violation,
                     .story = world.story(),

@@ -22,6 +22,7 @@ struct SeedReport {
 // for a while (Faults). Then everything heals, and what waits has to finish. The rules: what users were answered about jobs
 // is linearizable, whichever agent they asked; one leader a term, one cluster, one state on all servers; no alloc, no
 // instance and no port twice; no node that was just heard of is lost; at the end everything runs that should, and nothing else.
+// Then an operator replaces servers and restores snapshots, under the rules of operator.h.
 SeedReport run_seed(const World::Options& options);
 
 }  // namespace steppe::cluster

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <format>
 
+#include "agent/schema/cluster.pb.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
@@ -11,6 +12,9 @@
 
 namespace steppe::cluster {
 namespace {
+
+using endpoint::Method;
+using endpoint::Outcome;
 
 class TraceSink final : public log::Sink {
  public:
@@ -23,6 +27,13 @@ class TraceSink final : public log::Sink {
   std::string who_;
 };
 
+std::vector<connections::ServerAddress> rpc_addresses(const std::vector<std::string>& ips) {
+  std::vector<connections::ServerAddress> out;
+  out.reserve(ips.size());
+  for (const std::string& ip : ips) out.push_back({ip, 4647});
+  return out;
+}
+
 void add_server_methods(SimServer::Program& program, const std::string& images) {
   program.replica->add_methods(*program.dispatcher);
   program.operators = std::make_unique<server::RaftEndpoint>(*program.replica, program.loop);
@@ -30,6 +41,43 @@ void add_server_methods(SimServer::Program& program, const std::string& images) 
   if (images.empty()) return;
   program.rollouts = std::make_unique<rollout::Service>(*program.replica, program.ways, images);
   program.rollouts->add_methods(*program.dispatcher);
+}
+
+endpoint::CallContext context_of(io::Loop& loop) {
+  return {.home = &loop, .peer = {endpoint::CertificateRole::kServer, ""}};
+}
+
+io::Task<void> save(endpoint::Router& router, io::Loop& loop, bool stale, std::optional<Outcome<std::string>>& out) {
+  schema::SnapshotSaveRequest request;
+  request.mutable_query()->set_allow_stale(stale);
+  auto stream = co_await router.open(Method::kOperatorSnapshotSave, request, context_of(loop));
+  std::string file;
+  while (stream.ok()) {
+    auto piece = co_await (*stream)->receive({});
+    if (!piece.ok()) stream = piece.error();
+    else if (*piece == nullptr) break;
+    else file += (*piece)->payload();
+  }
+  if (stream.ok()) out = std::move(file);
+  else out = stream.error();
+}
+
+io::Task<void> restore(endpoint::Router& router, io::Loop& loop, std::string file, std::optional<Outcome<>>& out) {
+  auto stream =
+      co_await router.open(Method::kOperatorSnapshotRestore, schema::SnapshotRestoreRequest(), context_of(loop));
+  if (!stream.ok()) {
+    out = stream.error();
+    co_return;
+  }
+  constexpr size_t kPiece = 700;
+  for (size_t at = 0; at < file.size(); at += kPiece) {
+    auto piece = std::make_unique<schema::StreamReply>();
+    piece->set_payload(file.substr(at, kPiece));
+    if (!(co_await (*stream)->send(std::move(piece), {})).ok()) break;
+  }
+  (*stream)->finish();
+  auto answer = co_await (*stream)->receive({});
+  out = answer.ok() ? Outcome<>() : Outcome<>(answer.error());
 }
 
 }  // namespace
@@ -103,15 +151,13 @@ void SimServer::boot(const Options& options) {
   joining.as_needed = options.as_needed;
   joining.target = options.target;
   joining.discard_alone = options.discard_alone;
-  for (const std::string& other : options.join) joining.others.push_back({other, 4647});
+  joining.autopilot = options.autopilot;
+  joining.others = rpc_addresses(options.join);
+  if (options.seams.joining) options.seams.joining(joining);
   server::Replica::Parts parts{
       own_loop_, rng_, logger, program->metrics, *program->directory, *program->raft_directory, *program->conn_pool};
   program->replica = std::make_unique<server::Replica>(std::move(parts), std::move(settings), own, std::move(joining));
-  if (options.as_needed) {
-    std::vector<connections::ServerAddress> others;
-    for (const std::string& other : options.join) others.push_back({other, 4647});
-    program->conn_pool->hold_one(std::move(others));
-  }
+  if (options.as_needed) program->conn_pool->hold_one(rpc_addresses(options.join));
   program->replica->on_failure = [this, own = program.get()](const Error& error) {
     if (program_.get() == own) failure = error.message();
   };
@@ -190,6 +236,33 @@ void SimServer::put_log_file(const std::string& name, std::string bytes) {
   inode->durable_size = bytes.size();
   inode->durable = inode->content = std::move(bytes);
   raft_disk_.files()[name] = std::move(inode);
+}
+
+void SimServer::wipe() {
+  SimServer blank(loop_, rng_, network_, "");
+  copy_disks_from(blank);
+}
+
+void SimServer::copy_disks_from(SimServer& other) {
+  STEPPE_ASSERT(program_ == nullptr);
+  disk_.copy_from(other.disk_);
+  raft_disk_.copy_from(other.raft_disk_);
+}
+
+Outcome<std::string> SimServer::save_snapshot(bool stale) {
+  std::optional<Outcome<std::string>> out;
+  io::start_root(loop_, save(router(), own_loop_, stale, out), [] {});
+  if (!loop_.run_until([&] { return out.has_value(); }, std::chrono::minutes(1)))
+    return Error(Code::kTimeout, "no answer");
+  return *out;
+}
+
+Outcome<> SimServer::restore_snapshot(std::string file) {
+  std::optional<Outcome<>> out;
+  io::start_root(loop_, restore(router(), own_loop_, std::move(file), out), [] {});
+  if (!loop_.run_until([&] { return out.has_value(); }, std::chrono::minutes(1)))
+    return Error(Code::kTimeout, "no answer");
+  return *out;
 }
 
 void SimServer::cut_power() {

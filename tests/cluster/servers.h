@@ -38,6 +38,7 @@ class SimServer {
     std::function<std::unique_ptr<endpoint::Reach>(Program&)> reach;     // instead of the Routes
     std::function<void(server::Settings&)> settings;
     std::function<std::unique_ptr<endpoint::Resolver>(Program&)> judges = {};  // instead of the Resolver
+    std::function<void(server::Replica::Joining&)> joining = {};
   };
   struct Options {
     int64_t expects = 3;
@@ -52,6 +53,7 @@ class SimServer {
     acl::Settings acl = {};
     Seams seams = {};
     std::string images = {};  // a real directory for their files; empty: this server knows no rollouts
+    server::AutopilotRules autopilot = {};
   };
   // Starts the program; false when it ended with an error, which `failure` has.
   bool start(const Options& options);
@@ -67,6 +69,12 @@ class SimServer {
 
   // The next program runs at this IP address.
   void move(std::string ip) { ip_ = std::move(ip); }
+  // While no program runs: the machine gets blank disks, or those of `other` as they are now.
+  void wipe();
+  void copy_disks_from(SimServer& other);
+  // `operator snapshot save` and `restore`, asked of this server.
+  endpoint::Outcome<std::string> save_snapshot(bool stale = false);
+  endpoint::Outcome<> restore_snapshot(std::string file);
   // What an earlier program left.
   void put_log_file(const std::string& name, std::string bytes);
 

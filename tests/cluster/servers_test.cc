@@ -327,12 +327,14 @@ TEST(Servers, WhoWasRemovedWhileItWasAwayNoticesToo) {
 TEST(Servers, WhoIsBehindHearsALeaderThatItHasNotHeardOf) {
   SimServers servers(12, 6);
   const std::vector<std::string> founders{"10.0.0.1", "10.0.0.2", "10.0.0.3"};
-  for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(servers[i].start({.expects = 3, .join = founders}));
+  const server::AutopilotRules keep_the_dead{.cleanup_dead_servers = false};
+  for (size_t i = 0; i < 3; ++i)
+    ASSERT_TRUE(servers[i].start({.expects = 3, .join = founders, .autopilot = keep_the_dead}));
   ASSERT_NE(servers.wait_for_leader(), nullptr);
   ASSERT_TRUE(servers.run_until([&] { return all_know(servers, 3); }, 10s));
   servers[0].cut_power();
   for (size_t i = 3; i < 6; ++i) {
-    ASSERT_TRUE(servers[i].start({.expects = 0, .join = founders}));
+    ASSERT_TRUE(servers[i].start({.expects = 0, .join = founders, .autopilot = keep_the_dead}));
     ASSERT_TRUE(servers.run_until([&] { return servers[i].replica().metrics().engine.voter; }, 60s));
   }
   SimServer* leader = servers.wait_for_leader();

@@ -17,43 +17,6 @@ bool knows(SimServer& server, const std::string& id) {
   return server.up() && server.replica().snapshot().job("default", id).has_value();
 }
 
-endpoint::CallContext context_of(io::Loop& loop) {
-  return {.home = &loop, .peer = {endpoint::CertificateRole::kServer, ""}};
-}
-
-io::Task<void> save(endpoint::Router& router, io::Loop& loop, bool stale, std::optional<Outcome<std::string>>& out) {
-  schema::SnapshotSaveRequest request;
-  request.mutable_query()->set_allow_stale(stale);
-  auto stream = co_await router.open(Method::kOperatorSnapshotSave, request, context_of(loop));
-  std::string file;
-  while (stream.ok()) {
-    auto piece = co_await (*stream)->receive({});
-    if (!piece.ok()) stream = piece.error();
-    else if (*piece == nullptr) break;
-    else file += (*piece)->payload();
-  }
-  if (stream.ok()) out = std::move(file);
-  else out = stream.error();
-}
-
-io::Task<void> restore(endpoint::Router& router, io::Loop& loop, std::string file, std::optional<Outcome<>>& out) {
-  auto stream =
-      co_await router.open(Method::kOperatorSnapshotRestore, schema::SnapshotRestoreRequest(), context_of(loop));
-  if (!stream.ok()) {
-    out = stream.error();
-    co_return;
-  }
-  constexpr size_t kPiece = 700;
-  for (size_t at = 0; at < file.size(); at += kPiece) {
-    auto piece = std::make_unique<schema::StreamReply>();
-    piece->set_payload(file.substr(at, kPiece));
-    if (!(co_await (*stream)->send(std::move(piece), {})).ok()) break;
-  }
-  (*stream)->finish();
-  auto answer = co_await (*stream)->receive({});
-  out = answer.ok() ? Outcome<>() : Outcome<>(answer.error());
-}
-
 class Snapshots : public testing::Test {
  protected:
   void found(size_t count = 3) {
@@ -65,18 +28,8 @@ class Snapshots : public testing::Test {
     SimServer* leader = servers_.wait_for_leader();
     return leader == &servers_[0] ? servers_[1] : servers_[0];
   }
-  Outcome<std::string> saved(SimServer& server, bool stale = false) {
-    std::optional<Outcome<std::string>> out;
-    io::start_root(servers_.loop, save(server.router(), server.loop(), stale, out), [] {});
-    if (!servers_.run_until([&] { return out.has_value(); }, 60s)) return Error(Code::kTimeout, "no answer");
-    return *out;
-  }
-  Outcome<> restored(SimServer& server, std::string file) {
-    std::optional<Outcome<>> out;
-    io::start_root(servers_.loop, restore(server.router(), server.loop(), std::move(file), out), [] {});
-    if (!servers_.run_until([&] { return out.has_value(); }, 60s)) return Error(Code::kTimeout, "no answer");
-    return *out;
-  }
+  static Outcome<std::string> saved(SimServer& server, bool stale = false) { return server.save_snapshot(stale); }
+  static Outcome<> restored(SimServer& server, std::string file) { return server.restore_snapshot(std::move(file)); }
   void add(const std::string& job) {
     const auto done = servers_.wait_for_leader()->call<Method::kJobRegister>(small_job(job));
     ASSERT_TRUE(done.ok()) << done.error().message();
@@ -155,10 +108,8 @@ TEST_F(Snapshots, WithoutALeaderOnlyStaleOnesAreSaved) {
   SimServers fresh(5, 1);
   ASSERT_TRUE(fresh[0].start({.expects = 1}));
   ASSERT_NE(fresh.wait_for_leader(), nullptr);
-  std::optional<Outcome<>> out;
-  io::start_root(fresh.loop, restore(fresh[0].router(), fresh[0].loop(), *file, out), [] {});
-  ASSERT_TRUE(fresh.run_until([&] { return out.has_value(); }, 60s));
-  ASSERT_TRUE(out->ok()) << out->error().message();
+  const Outcome<> out = restored(fresh[0], *file);
+  ASSERT_TRUE(out.ok()) << out.error().message();
   EXPECT_TRUE(knows(fresh[0], "saved"));
   EXPECT_GT(fresh[0].replica().snapshot().index(), index);
   const auto more = fresh[0].call<Method::kJobRegister>(small_job("more"));

@@ -21,6 +21,7 @@ class WholeClient {
   io::Task<void> run(client::ServerLink& servers, const schema::Node& node, log::Logger logger, std::stop_token stop);
   // What is left of that program reaches no file of the next one's, and no task.
   void end(End how);
+  client::Client* client() { return client_; }  // null: no program runs
   MonoTime last_beat() const;  // the last heartbeat that a server answered was sent then
 
  private:
@@ -33,7 +34,7 @@ class WholeClient {
   SimTasks tasks_;
   std::filesystem::path base_;
   uint64_t life_ = 0;
-  const client::Client* client_ = nullptr;
+  client::Client* client_ = nullptr;
   MonoTime last_beat_{};  // of the programs before
 };
 

@@ -1,5 +1,6 @@
 #include "tests/cluster/world.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <format>
 
@@ -20,12 +21,42 @@ World::World(const Options& options) : options_(options), rng(options.seed), loo
   }
   // Five that each wait for any three others.
   expects_ = founders == 5 && rng.chance(1, 2) ? 3 : static_cast<int64_t>(founders);
+  draw_join_graph();
+  autopilot_may_remove = founders > 3;
   small_logs_ = rng.chance(1, 2);
   resting.insert(servers.back().get());
   const size_t clients = 2 + rng.below(3);
   for (size_t i = 1; i <= clients; ++i) {
     nodes.push_back(std::make_unique<SimNode>(loop, rng, network, ground, std::format("10.0.1.{}", i), options.mutant));
   }
+}
+
+// All name all; or a random tree whose edges point either way, with bootstrap_expect on all servers or on one.
+void World::draw_join_graph() {
+  configs_[servers.back()->ip()] = {.expects = 0, .join = founders_};
+  const bool complete = rng.chance(1, 3);
+  const bool on_one = !complete && rng.chance(1, 3);
+  const size_t one = rng.below(founders_.size());
+  for (size_t i = 0; i < founders_.size(); ++i) {
+    configs_[founders_[i]].expects = on_one && i != one ? 0 : expects_;
+    if (complete) configs_[founders_[i]].join = founders_;
+    if (complete || i == 0) continue;
+    const size_t other = rng.below(i);
+    if (rng.chance(2, 3)) configs_[founders_[i]].join.push_back(founders_[other]);
+    else configs_[founders_[other]].join.push_back(founders_[i]);
+  }
+}
+
+bool World::founders_are_enrolled() const {
+  return std::all_of(servers.begin(), servers.begin() + std::ssize(founders_),
+                     [](const auto& server) { return server->up() && server->replica().enrolled(); });
+}
+
+SimServer& World::add_server(JoinConfig config) {
+  servers.push_back(std::make_unique<SimServer>(loop, rng, network, std::format("10.0.0.{}", servers.size() + 1)));
+  configure(*servers.back(), std::move(config));
+  autopilot_may_remove = true;
+  return *servers.back();
 }
 
 World::~World() {
@@ -60,9 +91,9 @@ std::string World::story() const {
 }
 
 void World::boot(SimServer& server) {
-  const bool spare = &server == servers.back().get();
+  const JoinConfig& config = configs_.at(server.ip());
   SimServer::Options options{
-      .expects = spare ? 0 : expects_, .join = founders_, .trace = options_.trace, .seams = plant(options_.mutant)};
+      .expects = config.expects, .join = config.join, .trace = options_.trace, .seams = plant(options_.mutant)};
   const auto planted = std::move(options.seams.settings);
   options.seams.settings = [planted, small = small_logs_](server::Settings& settings) {
     settings.raft.max_entry = {128 << 10};

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -34,10 +35,18 @@ class World {
   void note(uint64_t number);  // into the trace alone
   std::string story() const;
 
+  // What a server's configuration file says of the others.
+  struct JoinConfig {
+    int64_t expects = 0;
+    std::vector<std::string> join;
+  };
+  void configure(SimServer& server, JoinConfig config) { configs_[server.ip()] = std::move(config); }
+  SimServer& add_server(JoinConfig config);  // a new machine, switched off
   void boot(SimServer& server);
   void boot(SimNode& node) { node.boot(founders_, options_.trace); }
   // Some of those that may found the cluster are enough for it.
   bool some_may_found() const { return static_cast<size_t>(expects_) < founders_.size(); }
+  bool founders_are_enrolled() const;
   // Waits for the program to end in order, and starts it again.
   io::Task<void> restart(SimServer& server);
   SimServer* leader();
@@ -58,19 +67,24 @@ class World {
   sim::SimNetwork network;
   Ground ground;
   History history;
-  std::vector<std::unique_ptr<SimServer>> servers;  // the last one is the spare
+  std::vector<std::unique_ptr<SimServer>> servers;  // during the storm, the last one is the spare
   std::vector<std::unique_ptr<SimNode>> nodes;
   std::set<std::string> removed;   // ids of servers that an operator removed, or may have
   std::set<std::string> surely_removed;
   std::set<std::string> jobs;      // that users speak of
   std::set<SimServer*> resting;    // meant to be off
   bool storm = true;
+  bool autopilot_may_remove = false;  // there have been more than three servers
+  bool disks_go_back = false;  // an operator starts servers from old copies
   std::string violation;
   uint64_t trace = 0xcbf29ce484222325;
   uint64_t answered = 0, uncertain = 0, faults = 0;
 
  private:
+  void draw_join_graph();
+
   std::vector<std::string> founders_;
+  std::map<std::string, JoinConfig> configs_;  // by IP address
   int64_t expects_ = 0;
   bool small_logs_ = false;  // snapshots all the time
   std::deque<std::string> story_;

@@ -100,7 +100,7 @@ other_id() { on "$1" steppe operator raft list-peers | awk -v me="server-$2" 'in
 now=$(leader "$old"); next=$((now % 3 + 1))
 expect_text "an operator hands the leadership over" '^Transferred leadership' on "$old" steppe operator raft transfer-leadership -peer-id="$(other_id "$old" "$next")"
 until_text "the other one leads" "^$next$" leader "$old"
-expect_text "the servers are healthy, and one may fail" '^FailureTolerance: 1$' on "$old" steppe operator autopilot health
+until_text "the servers are healthy, and one may fail" '^FailureTolerance: 1$' on "$old" steppe operator autopilot health
 
 cat >"$work/lonely.hcl" <<HCL
 data_dir  = "$work/lonely"

@@ -66,7 +66,8 @@ expect_text "a write without space is refused, with the reason and what to do" '
 put $((number += 1)); expect_text "the next one too" 'no space for the raft log' cat "$work/answer"
 expect_text "the command line says so" 'Error submitting job: Unexpected response code: 500 \(no space for the raft log' steppe job run -detach "$work/steady.hcl"
 expect_text "reads are served" '"steady"' curl -s -m 5 "$api/v1/jobs"
-expect_text "the agent is alive and says that it is not lost" '^"127' curl -s -m 5 "$api/v1/status/leader"
+until_text "it names no leader while it cannot commit" '^No cluster leader' curl -s -m 5 "$api/v1/status/leader"
+expect_text "and its health says why" 'no space for the raft log' curl -s -m 5 "$api/v1/agent/health"
 [ "$(steady_pid)" = "$pid" ] && ok "the running task goes on" || bad "the running task goes on"
 expect_text "the log tells an operator once" '^1$' grep -c 'no space for the raft log: writes wait until there is' "$work/agent.log"
 

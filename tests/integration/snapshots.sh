@@ -50,7 +50,9 @@ index=$(on 1 curl -sD - -o /dev/null "http://$net.1:4646/v1/jobs" | tr -d '\r' |
 expect_text "the snapshot is restored through a follower or the leader" '^Snapshot Restored$' on 2 steppe operator snapshot restore "$work/1.snap"
 expect_text "the later job is gone" 'No job\(s\) with prefix or ID' on 3 steppe job status later
 expect_text "the saved one runs as before" "^$alloc\$" running 3 saved
-until_text "the node ends what the state does not have" '^1$' sh -c "find $work/client4/alloc -mindepth 1 -maxdepth 1 -name '*-*-*' | wc -l"
+until_text "the node keeps what the state does not have" "$work/client4/alloc/" on 4 steppe node orphans -self
+expect "until an operator deletes it" on 4 steppe node orphans -self -delete
+until_text "then it is gone" '^1$' sh -c "find $work/client4/alloc -mindepth 1 -maxdepth 1 -name '*-*-*' | wc -l"
 after=$(curl -sD - -o /dev/null "http://$net.1:4646/v1/jobs" | tr -d '\r' | sed -n 's/^X-Nomad-Index: //p')
 expect "indexes went on ($index, then $after)" test "$after" -gt "$index"
 job again
@@ -69,9 +71,8 @@ until_text "it leads" "$net.1:4647" on 1 steppe operator api /v1/status/leader
 until_text "its node comes back with what runs there" "^$alloc\$" running 1 saved
 expect "it takes work" on 1 steppe job run -detach "$work/again.hcl"
 start server2; start server3
-until_text "the lost ones come back and end" 'recovered without it' tail -n 5 "$work/server2.log"
-until_text "both" 'recovered without it' tail -n 5 "$work/server3.log"
-for n in 2 3; do wait "${pids[server$n]}"; start "server$n"; done
-until_text "started again, they join" '^3$' sh -c "STEPPE_ADDR=http://$net.2:4646 $bin/steppe operator raft list-peers | grep -c true"
+until_text "the lost ones come back and give up their place" 'recovered without it' cat "$work/server2.log"
+until_text "both" 'recovered without it' cat "$work/server3.log"
+until_text "they join as new servers" '^3 alive, 3 vote$' sh -c "export STEPPE_ADDR=http://$net.1:4646; echo \$($bin/steppe server members | grep -c alive) alive, \$($bin/steppe operator raft list-peers | grep -c true) vote"
 expect_text "their old state is kept" '^Cluster ' sh -c "$bin/steppe operator snapshot inspect $work/server2/server/left-*.snap"
 expect_text "the job never stopped" "^$alloc\$" running 3 saved

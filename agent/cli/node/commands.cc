@@ -104,6 +104,17 @@ std::vector<Command> node_replace_rows() {
        "let the next new machine of a node's name become that node",
        {{"cancel", kSwitch, "take that back"}},
        node_replace},
+      {"node rejoin",
+       "[<node>]",
+       "let a node that has tasks of another cluster stop them and join this one",
+       {{"all", kSwitch, "every node that waits for this"}, {"self", kSwitch, "the node of the agent that is asked"}},
+       node_rejoin},
+      {"node orphans",
+       "[<node>]",
+       "list the allocations that a node keeps though the servers do not know them",
+       {{"delete", kSwitch, "delete them and their directories"},
+        {"self", kSwitch, "the node of the agent that is asked"}},
+       node_orphans},
   };
 }
 

@@ -12,6 +12,8 @@ void add_node_commands(std::vector<Command>& all);
 io::Task<int> node_status(Context& context, const Flags& flags);
 io::Task<int> node_drain(Context& context, const Flags& flags);
 io::Task<int> node_replace(Context& context, const Flags& flags);
+io::Task<int> node_rejoin(Context& context, const Flags& flags);
+io::Task<int> node_orphans(Context& context, const Flags& flags);
 io::Task<int> node_eligibility(Context& context, const Flags& flags);
 io::Task<int> node_pool_list(Context& context, const Flags& flags);
 io::Task<int> node_pool_info(Context& context, const Flags& flags);

@@ -37,6 +37,7 @@ io::Task<Result<ServerLink::Registered>> EndpointLink::register_node(std::shared
   schema::NodeRegisterRequest request;
   request.mutable_write()->set_region(region_);
   *request.mutable_node() = *node;
+  untold_ = node->status_description();
   schema::NodeHello said;
   said.set_run(hello.run);
   said.set_hardware(hello.hardware);
@@ -91,8 +92,14 @@ io::Task<Result<ServerLink::Registered>> EndpointLink::update_status(std::string
   schema::NodeHello said;
   said.set_run(hello.run);
   request.set_identity(said.SerializeAsString());
+  if (!untold_.empty()) {
+    request.mutable_node_event()->set_message(untold_);
+    request.mutable_node_event()->set_subsystem("Cluster");
+    request.mutable_node_event()->set_timestamp(home_.wall().unix_ns);
+  }
   auto reply = co_await caller_.call<endpoint::Method::kNodeUpdateStatus>(request, context(std::move(deadline), secret));
   if (!reply.ok()) co_return Error(reply.error());
+  untold_.clear();
   co_return heard(**reply);
 }
 
@@ -144,6 +151,23 @@ io::Task<Result<>> EndpointLink::update_allocs(std::string node_id, std::string 
     if (!reply.ok()) co_return Error(reply.error());
   }
   co_return Result<>();
+}
+
+io::Task<Result<ServerLink::History>> EndpointLink::history(std::string node_id, std::string secret,
+                                                            std::vector<std::string> alloc_ids, io::Deadline deadline) {
+  schema::NodeHistoryRequest request;
+  request.mutable_query()->set_region(region_);
+  request.set_node_id(node_id);
+  request.set_secret_id(secret);
+  for (std::string& id : alloc_ids) request.add_alloc_ids(std::move(id));
+  auto reply = co_await caller_.call<endpoint::Method::kNodeHistory>(request, context(std::move(deadline), secret));
+  if (!reply.ok()) co_return Error(reply.error());
+  const schema::NodeHistoryReply& theirs = **reply;
+  co_return History{.cluster_id = theirs.cluster_id(),
+                    .replaces = {theirs.replaces().begin(), theirs.replaces().end()},
+                    .restored_index = theirs.restored_index(),
+                    .index = theirs.meta().index(),
+                    .known = {theirs.known().begin(), theirs.known().end()}};
 }
 
 // Without this node's secret: another node reads the call.

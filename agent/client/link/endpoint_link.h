@@ -31,6 +31,8 @@ class EndpointLink final : public ServerLink, public WorkloadLink {
                                                                                 io::Deadline deadline) override;
   io::Task<Result<>> update_allocs(std::string node_id, std::string secret,
                                    std::vector<std::unique_ptr<schema::Allocation>> allocs, io::Deadline deadline) override;
+  io::Task<Result<History>> history(std::string node_id, std::string secret, std::vector<std::string> alloc_ids,
+                                    io::Deadline deadline) override;
   io::Task<Result<>> disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply, io::Deadline deadline) override;
 
   WorkloadLink* workloads() override { return this; }
@@ -49,6 +51,7 @@ class EndpointLink final : public ServerLink, public WorkloadLink {
   io::Loop& home_;
   std::string region_;
   std::vector<std::string> servers_;
+  std::string untold_;  // the status description of the last registration, until a heartbeat has made it a node event
 };
 
 }  // namespace steppe::client

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -63,6 +64,17 @@ class ServerLink {
   virtual io::Task<Result<>> update_allocs(std::string node_id, std::string secret,
                                            std::vector<std::unique_ptr<schema::Allocation>> allocs,
                                            io::Deadline deadline) = 0;
+  // Which history the servers have, and which of these allocs it holds: NodeHistoryReply of nodes.proto.
+  struct History {
+    std::string cluster_id;
+    std::vector<std::string> replaces = {};
+    uint64_t restored_index = 0, index = 0;
+    std::set<std::string> known = {};
+  };
+  // kUnsupported: the servers are too old to say.
+  virtual io::Task<Result<History>> history(std::string /*node_id*/, std::string /*secret*/, std::vector<std::string> /*alloc_ids*/, io::Deadline) {
+    co_return Error(Code::kUnsupported, "the servers do not name their history");
+  }
   // Of an alloc on another node. Request and reply outlive the call.
   virtual io::Task<Result<>> disk_piece(const schema::DiskPieceRequest&, schema::DiskPieceReply&, io::Deadline) {
     co_return Error(Code::kUnsupported, "no other node is reached from here");

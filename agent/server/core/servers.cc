@@ -70,9 +70,7 @@ io::Task<Result<std::optional<ServerIdentity>>> read_identity(io::Directory& dir
   if (there.ok() && !*there) co_return std::nullopt;
   if (!there.ok() && there.error().code() != Code::kCorrupt) co_return there.error();
   if (!there.ok() || file.id().empty()) {
-    co_return Error(Code::kCorrupt,
-                    "the server's file \"identity\" is damaged: restore it from a backup, or move the whole directory "
-                    "away to have this server join as a new one");
+    co_return Error(Code::kCorrupt, "the server's file \"identity\" is damaged");
   }
   ServerIdentity out{.id = file.id(),
                      .cluster_id = file.cluster_id(),

@@ -45,8 +45,8 @@ io::Task<Result<std::vector<Secret>>> read_recovery_keys(io::Directory& director
   if (!frame.ok() || !file.ParseFromString(std::string(frame->text(kTag)))) {
     co_return Error(
         Code::kCorrupt,
-        "the server's file \"keyring\" is damaged: restore it from a backup; where other servers run, move it "
-        "away, and they give this one its keys again");
+        "the server's file \"keyring\" is damaged: move it away. Other servers give this one its keys again; without "
+        "any, run `operator root keyring recover` with the recovery key");
   }
   for (const schema::RecoveryKey& key : file.keys()) out.emplace_back(key.key());
   co_return out;

@@ -15,8 +15,12 @@ class ServerJoinReply;
 //
 //   seen                                             to do
 //   a server of a cluster                            join it; a founder that missed its founding takes its place there
-//   enough others (bootstrap_expect) without one     the lowest ids found a cluster; the lowest of them leads that
+//   enough others (bootstrap_expect) without one     the lowest ids found a cluster; the lowest of them leads that. Servers
+//                                                    without bootstrap_expect count, last, and never lead a founding
 //   fewer                                            wait, and look again
+//
+// A server sees those that it is told to join, those that have asked it, and all that these see: any connected graph of joins
+// shows every server to every other.
 //
 // Every server sees the same when all see each other, so one of them leads. When not all do, two may try at once: a server
 // promises itself to one founding at a time (Promise), and a founding needs the promise of all its founders before any of
@@ -28,6 +32,8 @@ struct SeenServer {
   std::string cluster_id;  // empty: in none
   int64_t expects = 0;  // bootstrap_expect
   std::vector<ServerInfo> known = {};  // with Raft ids, when it is in a cluster
+  bool founds_with_any = false;  // it has no bootstrap_expect, and never was in a cluster
+  bool stays = false;  // it does not give its cluster up
 };
 
 struct FoundingStep {

@@ -20,7 +20,6 @@ using endpoint::Outcome;
 namespace {
 
 constexpr std::string_view kAutopilot = "autopilot";
-constexpr uint64_t kCloseToTheEnd = 250;  // MaxTrailingLogs
 
 const ServerInfo* find_peer(const std::vector<ServerInfo>& servers, const schema::RaftPeerRequest& request) {
   for (const ServerInfo& server : servers) {
@@ -37,21 +36,6 @@ endpoint::Failure no_such_peer(const schema::RaftPeerRequest& request, int statu
 }
 
 }  // namespace
-
-schema::AutopilotConfiguration autopilot_config(const state::Snapshot& snapshot) {
-  schema::AutopilotConfiguration out;
-  if (const auto stored = snapshot.item(state::kClusterItems, kAutopilot);
-      stored && out.ParseFromString(stored->value())) {
-    out.set_create_index(stored->create_index());
-    out.set_modify_index(stored->modify_index());
-    return out;
-  }
-  out.set_cleanup_dead_servers(true);
-  out.set_last_contact_threshold("200ms");
-  out.set_max_trailing_logs(kCloseToTheEnd);
-  out.set_server_stabilization_time("10s");
-  return out;
-}
 
 io::Task<Outcome<>> RaftEndpoint::configuration(const schema::EmptyRequest&, const Call&,
                                                 schema::RaftConfigurationReply& reply) {
@@ -107,39 +91,32 @@ io::Task<Outcome<>> RaftEndpoint::transfer(const schema::RaftPeerRequest& reques
 
 io::Task<Outcome<>> RaftEndpoint::health(const schema::EmptyRequest&, const Call&, schema::AgentReply& reply) {
   schema::AutopilotHealth health;
-  const raft::ConfState members = replica_.members();
-  const raft::NodeMetrics metrics = replica_.metrics();
-  int64_t healthy_voters = 0;
+  const std::vector<MemberHealth> members = replica_.member_health();
+  const raft::Term term = replica_.metrics().engine.term;
   health.set_healthy(true);
-  for (const ServerInfo& server : replica_.servers()) {
-    const bool own = server.id == replica_.identity().id;
-    const auto progress = std::ranges::find(metrics.peers, server.raft_id, &raft::PeerProgress::peer);
-    const uint64_t index = own ? metrics.engine.last_index : progress == metrics.peers.end() ? 0 : progress->match;
-    const bool reached = own || (progress != metrics.peers.end() && progress->recently_active);
-    const bool well = reached && index + kCloseToTheEnd >= metrics.engine.commit;
-    auto& [was_well, since] = stable_since_[server.id];
-    if (since == 0 || was_well != well) since = loop_.wall().unix_ns;
-    was_well = well;
+  for (const MemberHealth& member : members) {
+    const ServerInfo& server = member.server;
+    auto& [was_healthy, since] = stable_since_[server.id];
+    if (since == 0 || was_healthy != member.healthy) since = loop_.wall().unix_ns;
+    was_healthy = member.healthy;
     schema::ServerHealth& out = *health.add_servers();
     out.set_id(server.id);
-    out.set_name(server.name + "." + server.region);
+    out.set_name(member_name(server));
     out.set_address(server.rpc_address);
-    out.set_serf_status(reached ? "alive" : "failed");
+    out.set_serf_status(member.unreachable_for ? "failed" : "alive");
     out.set_version(std::string(kNomadVersion));
-    out.set_leader(own);
-    out.set_last_contact("0s");
-    out.set_last_term(metrics.engine.term);
-    out.set_last_index(index);
-    out.set_healthy(well);
-    out.set_voter(std::ranges::contains(members.voters, server.raft_id));
+    out.set_leader(server.id == replica_.identity().id);
+    out.set_last_contact(format_duration(std::chrono::floor<std::chrono::milliseconds>(member.last_contact)));
+    out.set_last_term(term);
+    out.set_last_index(member.last_index);
+    out.set_healthy(member.healthy);
+    out.set_voter(member.voter);
     out.set_stable_since(since);
-    if (out.voter()) health.add_voters(server.id);
-    if (out.voter() && well) ++healthy_voters;
-    if (!well) health.set_healthy(false);
+    if (member.voter) health.add_voters(server.id);
+    if (!member.healthy) health.set_healthy(false);
   }
   health.set_leader(replica_.identity().id);
-  const auto quorum = static_cast<int64_t>(members.voters.size() / 2 + 1);
-  health.set_failure_tolerance(std::max<int64_t>(0, healthy_voters - quorum));
+  health.set_failure_tolerance(failure_tolerance(members, replica_.members().voters.size()));
   reply.set_content_type("application/json");
   reply.set_http_status(health.healthy() ? 200 : 429);
   reply.set_body(schema::write_json(health));
@@ -148,7 +125,7 @@ io::Task<Outcome<>> RaftEndpoint::health(const schema::EmptyRequest&, const Call
 
 io::Task<Outcome<>> RaftEndpoint::get_autopilot(const schema::EmptyRequest&, const Call&,
                                                 schema::AutopilotConfiguration& reply) {
-  reply = autopilot_config(replica_.snapshot());
+  reply = autopilot_config(replica_.snapshot(), replica_.configured_autopilot());
   co_return Outcome<>();
 }
 
@@ -197,17 +174,27 @@ io::Task<Outcome<>> RaftEndpoint::force_leave(const schema::ServerForceLeaveRequ
                                               schema::GenericReply&) {
   if (request.node().empty()) co_return endpoint::bad_request("missing node to force leave");
   const std::vector<ServerInfo> servers = replica_.servers();
+  // A name may be that of a dead server and of its replacement.
+  const ServerInfo* alive = nullptr;
+  bool removed = false;
   for (const ServerInfo& server : servers) {
-    if (request.node() != server.name && request.node() != server.name + "." + server.region) continue;
-    if (replica_.reaches(server))
-      co_return endpoint::rpc_error(
-          std::format("{} is alive: stop it first, or remove it by its id: operator raft remove-peer -peer-id={}",
-                      request.node(), server.id));
-    co_return co_await replica_.remove(server);
+    if (request.node() != server.name && request.node() != member_name(server)) continue;
+    if (replica_.reaches(server)) {
+      alive = &server;
+      continue;
+    }
+    STEPPE_CO_TRY_VOID(co_await replica_.remove(server));
+    removed = true;
   }
-  STEPPE_CO_TRY(const bool abroad, co_await replica_.federation().force_leave(request.node()));
-  if (abroad) co_return Outcome<>();
-  co_return endpoint::rpc_error(std::format("agent: No node found with name '{}'", request.node()));
+  if (removed) co_return Outcome<>();
+  if (alive != nullptr) {
+    co_return endpoint::rpc_error(
+        std::format("{} is alive: stop it first, or remove it by its id: operator raft remove-peer -peer-id={}",
+                    request.node(), alive->id));
+  }
+  // A name that nobody knows is no error: autopilot may have been faster, and scripts repeat themselves.
+  STEPPE_CO_TRY_VOID(co_await replica_.federation().force_leave(request.node()));
+  co_return Outcome<>();
 }
 
 io::Task<Outcome<>> RaftEndpoint::finalize(const schema::ClusterFinalizeRequest&, const Call&, schema::GenericReply&) {

@@ -7,10 +7,6 @@
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/snapshot_endpoint.h"
 
-namespace steppe::schema {
-class AutopilotConfiguration;
-}
-
 namespace steppe::server {
 
 // What operators ask of the servers themselves: Operator.Raft*, Operator.Snapshot*, Operator.Autopilot*, Operator.ServerHealth, Server.JoinOthers,
@@ -40,8 +36,5 @@ class RaftEndpoint {
   SnapshotEndpoint snapshots_;
   std::map<std::string, std::pair<bool, int64_t>> stable_since_;  // healthy or not, and since when, by server id
 };
-
-// The stored configuration, or the default one.
-schema::AutopilotConfiguration autopilot_config(const state::Snapshot& snapshot);
 
 }  // namespace steppe::server

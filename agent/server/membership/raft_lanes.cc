@@ -91,9 +91,12 @@ io::Task<void> RaftLanes::receive(const connections::Peer& peer, std::unique_ptr
   if (!introduced) deliver(peer, **std::move(greeting));
   while (true) {
     auto message = co_await channel->receive({.stop = channel->stop()});
-    if (!message.ok() || !*message || scope_.token().stop_requested()) co_return;
+    if (scope_.token().stop_requested()) co_return;
+    if (!message.ok() || !*message) break;
     deliver(peer, **std::move(message));
   }
+  if (const ServerInfo* from = members_.by_server_id(peer.card.server_id); from != nullptr && node_ != nullptr)
+    node_->peer_disconnected(from->raft_id);
 }
 
 void RaftLanes::deliver(const connections::Peer& peer, std::string message) {

@@ -4,7 +4,9 @@
 #include <format>
 
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/server/core/core.h"
+#include "agent/server/core/led.h"
 #include "agent/server/keyring/key_keeper.h"
 #include "agent/server/membership/shared_keys.h"
 #include "agent/server/membership/state_image.h"
@@ -20,6 +22,17 @@ namespace {
 io::Task<void> free_replaced_state(state::Store& store, io::Loop& loop) {
   constexpr size_t kStep = 4096;
   while (store.reclaim(kStep)) co_await io::yield(loop);
+}
+
+// A copy of the directory is no way back: it has forgotten votes and acknowledged writes, and may win an election without them.
+Error with_way_back(const Error& error) {
+  if (error.code() != Code::kCorrupt) return error;
+  return {Code::kCorrupt,
+          std::format("{}. If most other servers are running, move the directory \"server\" of this agent's data_dir "
+                      "away and start the agent again: it joins as a new server and gets the state from them. If not, "
+                      "run `operator cluster recover` on an undamaged server, or restore an `operator snapshot save` "
+                      "file into a new cluster. Never start a server from an earlier copy of its directory",
+                      error.message())};
 }
 
 }  // namespace
@@ -104,7 +117,8 @@ Replica::Replica(Parts parts, Settings settings, ServerInfo own, Joining joining
                                                      .own = [this] { return own_; },
                                                      .met = [this](ServerInfo server) { meet(std::move(server)); }});
   server_->core().reaches = [this](const ServerInfo& server) {
-    return server.id == own_.id || parts_.conn_pool.server(server.id) != nullptr;
+    // Until there is a cluster, the servers are those that have just answered.
+    return server.id == own_.id || !identity_.enrolled() || parts_.conn_pool.server(server.id) != nullptr;
   };
   keys_ = std::make_unique<KeyKeeper>(KeyKeeper::Parts{.loop = parts_.loop,
                                                        .rng = parts_.rng,
@@ -149,6 +163,9 @@ void Replica::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kServerFound>(&Replica::answer_found);
   add.operator()<Method::kServerJoin>(&Replica::answer_join);
   add.operator()<Method::kServerBarrier>(&Replica::answer_barrier);
+  dispatcher.add<Method::kNodeHistory>(parts_.loop, [this](const auto& request, const Call& call, auto& reply) {
+    return led(core(), *this, &Replica::answer_history, request, call, reply);
+  });
 }
 
 // A log without the file is from a program that knew no other servers: it was member 1, alone.
@@ -171,9 +188,7 @@ io::Task<Result<>> Replica::find_identity() {
         "recover` with this agent's data_dir");
   }
   if (known && known->began && !has_log) {
-    co_return Error(Code::kCorrupt,
-                    "the server's log is gone, and with it what it promised to the others: restore it from a backup, "
-                    "or move the file \"identity\" beside it away to have this server join as a new one");
+    co_return Error(Code::kCorrupt, "the server's log is gone, and with it what it promised to the others");
   }
   identity_ = known ? *std::move(known) : ServerIdentity{.id = Uuid::random(parts_.rng).text()};
   own_.id = identity_.id;
@@ -184,6 +199,7 @@ io::Task<Result<>> Replica::find_identity() {
     if (identity_.enrolled() || server.id == own_.id || !address.ok()) continue;
     joining_.others.push_back(*std::move(address));
     joining_.expects = 0;
+    was_member_ = true;
   }
   const bool alone = joining_.others.empty() && joining_.expects == 1;
   if (!identity_.enrolled() && (has_log || alone)) {
@@ -200,7 +216,7 @@ io::Task<Result<>> Replica::find_identity() {
 }
 
 io::Task<Result<>> Replica::start() {
-  STEPPE_CO_TRY_VOID(co_await find_identity());
+  if (const Result<> found = co_await find_identity(); !found.ok()) co_return with_way_back(found.error());
   STEPPE_CO_TRY_VOID(co_await keys_->read());
   STEPPE_CO_TRY_VOID(co_await shared_keys_->read());
   parts_.conn_pool.set_server(identity_.id, identity_.cluster_id);
@@ -223,6 +239,7 @@ io::Task<Result<>> Replica::begin() {
   }
   const auto lead_it = [this](const raft::Leadership& leadership) { lead(leadership); };
   const auto failed = [this](const Error& error) { fail(error); };
+  const auto diverged = [this](const Error& error) { scope_.spawn(leave_diverged(error)); };
   node_ = std::make_unique<raft::Node>(raft::Node::Parts{.loop = parts_.loop,
                                                          .rng = parts_.rng,
                                                          .directory = parts_.raft_directory,
@@ -231,9 +248,10 @@ io::Task<Result<>> Replica::begin() {
                                                          .logger = parts_.logger,
                                                          .on_leadership = lead_it,
                                                          .on_failure = failed,
-                                                         .wrap_log = {}},
+                                                         .wrap_log = {},
+                                                         .on_diverged = diverged},
                                        std::move(settings));
-  STEPPE_CO_TRY_VOID(co_await node_->start());
+  if (const Result<> started = co_await node_->start(); !started.ok()) co_return with_way_back(started.error());
   // Of a log that was there already; a founder's has entries from the start that no disk holds yet.
   if (!identity_.began && !files.empty()) {
     STEPPE_CO_TRY_VOID(co_await parts_.raft_directory.sync());
@@ -248,6 +266,9 @@ io::Task<Result<>> Replica::begin() {
   scope_.spawn(announce());
   scope_.spawn(keys_->fetch_missing(scope_.token()));
   scope_.spawn(watch_membership());
+  scope_.spawn(watch_trouble());
+  // What a machine joins are its like, perhaps thousands, and each of them asks by itself.
+  if (!joining_.as_needed) scope_.spawn(invite_others());
   scope_.spawn(failure_detector_->listen(scope_.token()));
   co_return Result<>();
 }
@@ -369,6 +390,7 @@ struct HowFar {
 // A question that was sent before a call says nothing of what was committed in between: the call takes the next one.
 io::Task<Result<>> Replica::catch_up(io::Deadline deadline) {
   if (node_ == nullptr || leader() == nullptr) co_return Error(Code::kUnavailable, "no leader is known");
+  if (node_->starved()) co_return Error(*node_->starved());
   if (next_question_ == nullptr) next_question_ = std::make_shared<HowFar>(parts_.loop);
   const std::shared_ptr<HowFar> question = next_question_;
   if (!std::exchange(asking_, true)) scope_.spawn(ask_how_far(question));
@@ -440,6 +462,7 @@ io::Task<void> Replica::follow_leadership() {
         duties_on_ = restored;
         at_work_ = true;
         server_->establish();
+        streaks_.clear();
         office_ = std::make_unique<std::stop_source>();
         duties_.spawn(tend_members(office_->get_token()));
         duties_.spawn(failure_detector_->judge(office_->get_token()));

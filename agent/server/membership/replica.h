@@ -11,6 +11,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/raft/node.h"
 #include "agent/server/core/servers.h"
+#include "agent/server/membership/autopilot.h"
 #include "agent/server/membership/founding.h"
 #include "agent/server/membership/raft_lanes.h"
 #include "agent/server/server.h"
@@ -38,8 +39,10 @@ class SharedKeys;
 //              start(): none yet -> looking
 //   looking    found together with others, or taken in by a cluster -> member
 //   member     leads or follows, until stop()
-//   member     removed by an operator, or by the leader while it was gone -> on_failure: its log is dropped, as the others
-//              have it, and the next start looks for a place as a new server
+//   member     removed while it runs -> on_failure: its log is dropped, as the others have it, and the next start looks for a
+//              place as a new server
+//   member     removed while it was away; alone, empty and invited; its log cannot follow the leader's; its cluster was
+//              recovered without it -> the same, and rejoins() asks for that next start at once
 class Replica {
  public:
   struct Parts {
@@ -61,6 +64,8 @@ class Replica {
     Duration not_needed = std::chrono::minutes(1);
     size_t target = 3;  // servers that the cluster keeps while this one leads (server_selection.h)
     bool discard_alone = false;  // a machine that ran alone joins others though it has jobs
+    AutopilotRules autopilot = {};  // until an operator stores a configuration
+    Duration release_clients_after = std::chrono::seconds(3);  // of trouble(); an ordinary election is over sooner
   };
 
   // `own` without its ids. What is handed in outlives the replica.
@@ -98,6 +103,13 @@ class Replica {
   raft::NodeMetrics metrics() const;
   raft::ConfState members() const;
   bool reaches(const ServerInfo& server) const;
+  // Why this server cannot serve now: no leader, a full disk, a log that is behind. Empty: it can.
+  std::string trouble() const;
+  // On the leader: every server of the state.
+  std::vector<MemberHealth> member_health();
+  const AutopilotRules& configured_autopilot() const { return joining_.autopilot; }
+  // After on_failure: this server has given up its place, and joins as a new one when it is started again. No operator is needed.
+  bool rejoins() const { return rejoins_; }
 
   // For operators, on the leader. The server is a member no more; one that still runs joins as a new one.
   io::Task<endpoint::Outcome<>> remove(ServerInfo server);
@@ -113,7 +125,7 @@ class Replica {
   io::Task<void> forget_slices();
   io::Task<endpoint::Outcome<>> request(uint32_t log_type, const google::protobuf::Message& command);
   // A server that is in no cluster yet asks these, too; returns when it has joined, or what keeps it from that. One that is in
-  // a cluster only looks whether they are of the same. With those of other regions it federates.
+  // a cluster invites them. With those of other regions it federates.
   struct Joined {
     int64_t count = 0;
     std::string error;
@@ -148,7 +160,11 @@ class Replica {
 
   // replica_joining.cc
   io::Task<void> look_for_cluster();
-  io::Task<std::vector<SeenServer>> look_around();
+  io::Task<std::vector<SeenServer>> look_around(std::vector<connections::ServerAddress> asked);
+  void note_contact(const std::string& rpc_address);
+  std::vector<connections::ServerAddress> contacts();
+  io::Task<void> invite_others();
+  std::string why_not_joined(const schema::ServerLookReply& other);
   io::Task<std::vector<connections::ServerAddress>> places();
   io::Task<Result<>> take(const FoundingStep& step, const std::vector<SeenServer>& seen);
   io::Task<Result<>> found(std::vector<ServerInfo> founders);
@@ -160,20 +176,30 @@ class Replica {
   Done answer_look(const schema::ServerLookRequest& request, const Call& call, schema::ServerLookReply& reply);
   Done answer_found(const schema::ServerFoundRequest& request, const Call& call, schema::ServerFoundReply& reply);
 
+  // replica_health.cc
+  io::Task<void> watch_trouble();
+  Done answer_history(const schema::NodeHistoryRequest& request, const Call& call, schema::NodeHistoryReply& reply);
+
+  // replica_yielding.cc
+  std::vector<std::string> replaced_clusters();
+  io::Task<bool> yields();
+  io::Task<Result<std::string>> put_state_aside(std::string name);
+  bool may_give_up_cluster();
+  io::Task<bool> gives_up_alone();
+  io::Task<void> leave_diverged(Error why);
+  io::Task<void> rejoin(std::string why);
+
   // replica_members.cc
   io::Task<void> tend_members(std::stop_token stop);
   io::Task<endpoint::Outcome<>> write_founders();
   io::Task<endpoint::Outcome<>> raise_version();
-  io::Task<void> change_one_member();
+  io::Task<bool> follow_rows();
+  io::Task<void> steer();
+  io::Task<void> change_member(raft::ConfChange::Single change, std::string what);
   void leave_to_another(const std::vector<ServerInfo>& rows);
   io::Task<void> announce();
   io::Task<void> watch_membership();
   io::Task<bool> was_removed();
-  std::vector<std::string> replaced_clusters();
-  io::Task<bool> yields();
-  io::Task<Result<std::string>> put_state_aside();
-  io::Task<bool> gives_up_alone();
-  io::Task<void> forget_the_gone();
   Done strike_out(ServerInfo server);
   bool all_vote(const std::vector<ServerInfo>& rows) const;
   io::Task<void> dismiss_one_too_many();
@@ -199,7 +225,9 @@ class Replica {
   io::Event changed_;
   io::Event enrolled_;
   io::Permits writing_;  // the file "identity"
-  bool yielding_ = false;  // to a cluster that took the place of ours
+  bool yielding_ = false;  // it is giving up its place in this cluster
+  bool rejoins_ = false;
+  bool was_member_ = false;  // of a cluster that it looks for again: it helps to found no other
   bool leaving_ = false;  // of its own will
   bool left_ = false;  // its cluster: who it was there is written no more
   std::shared_ptr<HowFar> next_question_;  // that has not been sent: whoever asks now is served by it
@@ -218,7 +246,11 @@ class Replica {
   bool named_ = false;  // among those that we are to join: one that may found
   std::string refused_;  // why one of the servers that were asked last does not talk to this one
   bool enough_ = false;  // the cluster did not need us when we asked last
-  std::map<std::string, MonoTime> unreached_;  // servers, and since when
+  std::map<std::string, MonoTime> contacts_;  // RPC addresses of servers outside our cluster, and when each last spoke
+  struct Streak {
+    std::optional<MonoTime> unreachable, stable;  // since when
+  };
+  std::map<std::string, Streak> streaks_;  // by server id, since we lead
   std::optional<MonoTime> waiting_;  // when a machine last asked for a server's place
   bool wanted_ = false;  // raft says that we lead
   bool established_ = false;  // leader duties run

@@ -1,6 +1,7 @@
 // How a server that is in no cluster comes into one: founding.h has the rules.
 #include <algorithm>
 #include <format>
+#include <set>
 
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/core/core.h"
@@ -15,6 +16,8 @@ using endpoint::Outcome;
 namespace {
 
 constexpr Duration kAnswer = std::chrono::seconds(5);
+constexpr Duration kContactForgotten = std::chrono::minutes(1);
+constexpr Duration kFirstInvitation = std::chrono::seconds(1), kRarestInvitation = std::chrono::seconds(15);
 
 // One call on a connection of its own, which is closed behind it. kNotFound: that server is of another region.
 template <Method M>
@@ -52,9 +55,26 @@ io::Task<std::vector<connections::ServerAddress>> Replica::places() {
   co_return out;
 }
 
-io::Task<std::vector<SeenServer>> Replica::look_around() {
+void Replica::note_contact(const std::string& rpc_address) {
+  if (std::ssize(contacts_) < kMostServers || contacts_.contains(rpc_address))
+    contacts_[rpc_address] = parts_.loop.now();
+}
+
+std::vector<connections::ServerAddress> Replica::contacts() {
+  std::erase_if(contacts_, [this](const auto& entry) { return parts_.loop.now() - entry.second > kContactForgotten; });
+  std::vector<connections::ServerAddress> out;
+  for (const auto& [text, last] : contacts_) {
+    if (auto address = connections::ServerAddress::parse(text, 4647); address.ok()) out.push_back(*std::move(address));
+  }
+  return out;
+}
+
+// Asks `asked`, those that have asked this server, and all that they know.
+io::Task<std::vector<SeenServer>> Replica::look_around(std::vector<connections::ServerAddress> asked) {
   std::vector<SeenServer> seen;
-  std::vector<connections::ServerAddress> asked = co_await places();
+  for (connections::ServerAddress& contact : contacts()) {
+    if (!std::ranges::contains(asked, contact)) asked.push_back(std::move(contact));
+  }
   refused_.clear();
   schema::ServerLookRequest request;
   fill_record(own_, *request.mutable_asker());
@@ -73,6 +93,9 @@ io::Task<std::vector<SeenServer>> Replica::look_around() {
     SeenServer one{
         .info = server_info((*reply)->self()), .cluster_id = (*reply)->cluster_id(), .expects = (*reply)->expects()};
     for (const schema::ServerRecord& record : (*reply)->known()) one.known.push_back(server_info(record));
+    one.founds_with_any = (*reply)->founds_with_any();
+    one.stays = (*reply)->stays();
+    if (!identity_.enrolled() && contacts_.contains(one.info.rpc_address)) note_contact(one.info.rpc_address);
     for (const ServerInfo& other : one.known) {
       auto address = connections::ServerAddress::parse(other.rpc_address, 4647);
       const bool fresh = other.id != own_.id && address.ok() && !std::ranges::contains(asked, *address);
@@ -92,7 +115,8 @@ io::Task<void> Replica::look_for_cluster() {
       continue;
     }
     if (identity_.enrolled()) break;
-    const std::vector<SeenServer> seen = co_await look_around();
+    std::vector<connections::ServerAddress> configured = co_await places();
+    const std::vector<SeenServer> seen = co_await look_around(std::move(configured));
     if (identity_.enrolled() || scope_.token().stop_requested()) break;  // a founder asked us meanwhile
     const bool may_found = !joining_.as_needed || named_;
     const FoundingStep step = next_step(own_, may_found ? joining_.expects : 0, seen);
@@ -140,6 +164,7 @@ io::Task<Result<>> Replica::enrol(ServerIdentity identity) {
   STEPPE_CO_TRY_VOID(co_await write_identity(parts_.directory, identity));
   identity_ = std::move(identity);
   own_.raft_id = identity_.raft_id;
+  contacts_.clear();
   server_->core().servers = identity_.servers;
   parts_.logger.info(
       "in a cluster",
@@ -269,37 +294,6 @@ io::Task<Result<>> Replica::drop_log() {
   co_return co_await parts_.raft_directory.sync();
 }
 
-// A machine that ran alone and is told to join others gives its own cluster up, unless somebody works with that.
-io::Task<bool> Replica::gives_up_alone() {
-  if (servers().size() != 1 || joining_.others.empty() || !joining_.as_needed || !established_) co_return false;
-  const std::vector<SeenServer> seen = co_await look_around();
-  const std::vector<std::string> replaced = replaced_clusters();  // whose servers join this one
-  const auto other = std::ranges::find_if(seen, [&](const SeenServer& one) {
-    return !one.cluster_id.empty() && one.cluster_id != identity_.cluster_id &&
-           !std::ranges::contains(replaced, one.cluster_id);
-  });
-  if (other == seen.end()) co_return false;
-  // Of two that are alone and told to join each other, one has to stay.
-  if (other->known.size() <= 1 && other->cluster_id > identity_.cluster_id) co_return false;
-  if (const size_t jobs = snapshot().job_count(); jobs != 0 && !joining_.discard_alone) {
-    parts_.logger.warn(
-        "this machine is told to join others, and has jobs of its own: it stays alone until they are stopped and "
-        "purged, or its join block says discard = true",
-        {{"jobs", jobs}, {"others", other->cluster_id}});
-    (void)co_await io::sleep_for(parts_.loop, std::chrono::minutes(1), scope_.token());
-    co_return false;
-  }
-  const Result<std::string> kept = co_await put_state_aside();
-  if (!kept.ok()) {
-    parts_.logger.warn("this machine stays alone, as its state cannot be put aside", {{"error", kept.error()}});
-    (void)co_await io::sleep_for(parts_.loop, std::chrono::minutes(1), scope_.token());
-    co_return false;
-  }
-  parts_.logger.warn("what this machine had alone is kept as a snapshot in the server's directory", {{"file", *kept}});
-  for (const ServerInfo& server : other->known) server_->core().servers.push_back(server);
-  co_return true;
-}
-
 io::Task<void> Replica::watch_membership() {
   int signs = 0, without_leader = 0;
   while (!scope_.token().stop_requested()) {
@@ -309,18 +303,58 @@ io::Task<void> Replica::watch_membership() {
     without_leader = leader() == nullptr ? without_leader + 1 : 0;
     if (without_leader % 15 == 3) elsewhere_ = co_await places();
     if (without_leader % 15 == 3 || !met_.empty()) learn_servers();
-    const bool joins = co_await gives_up_alone();
-    const bool removed = !joins && co_await was_removed();
+    if (co_await gives_up_alone()) co_return;
+    const bool removed = co_await was_removed();
     signs = removed ? signs + 1 : 0;
-    if ((signs < 2 && !joins) || leaving_) continue;
-    const std::string_view why =
-        joins ? "this machine ran alone, and is told to join others: it does when it starts again"
-              : "this server was removed from its cluster: its log is dropped, and when it starts again it joins as a "
-                "new one";
-    Result<> anew = co_await start_anew();
-    fail(anew.ok() ? Error(Code::kDenied, std::string(why)) : anew.error());
+    if (signs < 2 || leaving_) continue;
+    if (std::exchange(yielding_, true)) co_return;
+    // A server that has applied its own removal was running then: an operator wants it gone.
+    const std::vector<ServerInfo> rows = stored_servers(snapshot());
+    if (rows.empty() || find_server(rows, own_.id) != nullptr)
+      co_return co_await rejoin("this server was removed from its cluster while it was away");
+    const Result<> anew = co_await start_anew();
+    fail(anew.ok() ? Error(Code::kDenied,
+                           "this server was removed from its cluster: its log is dropped, and when it starts again it "
+                           "joins as a new one")
+                   : anew.error());
     co_return;
   }
+}
+
+// Those that this server is told to join may know nobody themselves, and may start at any time. So may a wiped server at
+// the address of a member.
+io::Task<void> Replica::invite_others() {
+  std::set<connections::ServerAddress> elsewhere;  // this server itself, and other regions
+  Duration pause = kFirstInvitation;
+  while ((co_await io::sleep_for(parts_.loop, pause, scope_.token())).ok() && !yielding_ && !leaving_) {
+    pause = std::min(2 * pause, kRarestInvitation);
+    std::vector<connections::ServerAddress> invited = co_await places();
+    for (const ServerInfo& member : servers()) {
+      const auto address = connections::ServerAddress::parse(member.rpc_address, 4647);
+      if (!address.ok()) continue;
+      const connections::ServerAddress for_joining{.host = address->host, .port = member.serf_port};
+      std::erase_if(invited, [&](const auto& one) { return one == *address || one == for_joining; });
+      if (!reaches(member)) invited.push_back(*address);
+    }
+    schema::ServerLookRequest request;
+    fill_record(own_, *request.mutable_asker());
+    for (const connections::ServerAddress& address : invited) {
+      if (elsewhere.contains(address)) continue;
+      auto reply = co_await ask<Method::kServerLook>(parts_.loop, parts_.conn_pool, address, request, scope_.token());
+      if (reply.ok()) (void)why_not_joined(**reply);
+      else if (reply.error().code() == Code::kExists || reply.error().code() == Code::kNotFound)
+        elsewhere.insert(address);
+    }
+  }
+}
+
+// Of a server that has answered an invitation. Empty: it is in this cluster, or one of the two goes to the other.
+std::string Replica::why_not_joined(const schema::ServerLookReply& other) {
+  if (!identity_.enrolled() || other.cluster_id().empty() || other.cluster_id() == identity_.cluster_id) return {};
+  if (may_give_up_cluster()) note_contact(other.self().rpc_address());
+  if (may_give_up_cluster() || (other.known_size() <= 1 && !other.stays())) return {};
+  return std::format("it is in another cluster ({}), as this server is ({}): clusters are not merged",
+                     other.cluster_id(), identity_.cluster_id);
 }
 
 io::Task<Replica::Joined> Replica::join_others(std::vector<connections::ServerAddress> others) {
@@ -333,12 +367,9 @@ io::Task<Replica::Joined> Replica::join_others(std::vector<connections::ServerAd
     if (!reply.ok() && reply.error().code() == Code::kNotFound && identity_.enrolled()) {
       const Outcome<> federated = co_await federation_->join(address);
       if (!federated.ok()) wrong = federated.error().message();
-    } else if (!reply.ok()) wrong = reply.error().message();
-    else if (identity_.enrolled() && (*reply)->cluster_id() != identity_.cluster_id)
-      wrong = (*reply)->cluster_id().empty()
-                  ? "it is in no cluster yet: have it join this one"
-                  : std::format("it is in another cluster ({}), as this server is ({}): clusters are not merged",
-                                (*reply)->cluster_id(), identity_.cluster_id);
+    } else {
+      wrong = reply.ok() ? why_not_joined(**reply) : reply.error().message();
+    }
     if (wrong.empty()) {
       ++out.count;
       if (!identity_.enrolled() && !std::ranges::contains(joining_.others, address)) joining_.others.push_back(address);
@@ -351,8 +382,15 @@ io::Task<Replica::Joined> Replica::join_others(std::vector<connections::ServerAd
   co_return out;
 }
 
-io::Task<Outcome<>> Replica::answer_look(const schema::ServerLookRequest&, const Call&,
+io::Task<Outcome<>> Replica::answer_look(const schema::ServerLookRequest& request, const Call&,
                                          schema::ServerLookReply& reply) {
+  // A machine that is a server as needed finds the founders by itself, and may be one of thousands.
+  const schema::ServerRecord& asker = request.asker();
+  const bool may_move = !identity_.enrolled() || may_give_up_cluster();
+  if (may_move && !asker.rpc_address().empty() && (!asker.as_needed() || asker.raft_id() != 0))
+    note_contact(asker.rpc_address());
+  reply.set_founds_with_any(!identity_.enrolled() && joining_.expects == 0 && !was_member_);
+  reply.set_stays(!may_move);
   fill_record(own_, *reply.mutable_self());
   reply.set_cluster_id(identity_.cluster_id);
   if (!identity_.enrolled()) reply.set_expects(static_cast<uint32_t>(joining_.expects));
@@ -377,7 +415,9 @@ io::Task<Outcome<>> Replica::answer_found(const schema::ServerFoundRequest& requ
   } else if (identity_.enrolled()) {
     reply.set_agrees(identity_.cluster_id == request.cluster_id());
     if (!reply.agrees()) refuse(std::format("it is in cluster {}", identity_.cluster_id));
-  } else if (static_cast<int64_t>(founders.size()) != joining_.expects) {
+  } else if (was_member_) {
+    refuse("it waits for the cluster that it was in");
+  } else if (joining_.expects != 0 && std::ssize(founders) != joining_.expects) {
     refuse(std::format("its bootstrap_expect is {}, not {}", joining_.expects, founders.size()));
   } else if (!promise_.give(request.cluster_id(), parts_.loop.now())) {
     refuse("another server founds a cluster with it");

@@ -7,7 +7,6 @@
 #include "agent/server/core/core.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/key_keeper.h"
-#include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/server_selection.h"
 
@@ -19,10 +18,10 @@ using endpoint::Outcome;
 namespace {
 
 constexpr Duration kLook = std::chrono::milliseconds(500);
-constexpr Duration kGone = std::chrono::minutes(10);
+constexpr Duration kLookSoon = std::chrono::milliseconds(20);
+constexpr Duration kHurry = std::chrono::seconds(1);  // after a change of the servers: the next step often follows
+constexpr Duration kWaitsForPlace = std::chrono::minutes(3);  // a machine that does asks each minute
 constexpr Duration kAnnounce = std::chrono::seconds(2);
-// A learner that is this close to the end of the log votes: the rest comes with the next messages.
-constexpr uint64_t kCaughtUp = 256;
 
 void put_server(schema::LogItems& command, const ServerInfo& server) {
   schema::ServerRecord record;
@@ -84,6 +83,7 @@ io::Task<Outcome<>> Replica::write_founders() {
 
 io::Task<void> Replica::tend_members(std::stop_token stop) {
   co_await forget_slices();
+  MonoTime hurry_until = parts_.loop.now();
   while (!stop.stop_requested()) {
     const bool may_go_back = identity_.older && !snapshot().item(state::kClusterItems, "cluster");
     Outcome<> written;
@@ -91,38 +91,29 @@ io::Task<void> Replica::tend_members(std::stop_token stop) {
     if (!written.ok()) {
       parts_.logger.warn("the servers are not written down yet", {{"error", written.error()}});
     } else if (!may_go_back && !stop.stop_requested()) {
-      co_await forget_the_gone();
-      co_await dismiss_one_too_many();
-      co_await change_one_member();
+      const bool settled = co_await follow_rows();
+      if (settled) co_await steer();
+      else hurry_until = parts_.loop.now() + kHurry;
       (void)co_await keys_->tend();
     }
-    (void)co_await io::sleep_for(parts_.loop, kLook, stop);
+    (void)co_await io::sleep_for(parts_.loop, parts_.loop.now() < hurry_until ? kLookSoon : kLook, stop);
   }
 }
 
-// A server that is gone counts against the quorum. It goes where that lets the cluster stand more failures, and where a
-// machine waits for its place; else it is expected back.
-io::Task<void> Replica::forget_the_gone() {
-  const MonoTime now = parts_.loop.now();
-  const std::vector<ServerInfo> rows = stored_servers(snapshot());
-  std::vector<ServerInfo> gone;
-  for (const ServerInfo& server : rows) {
-    if (reaches(server)) {
-      unreached_.erase(server.id);
-    } else if (now - unreached_.try_emplace(server.id, now).first->second >= kGone) {
-      gone.push_back(server);
-    }
+io::Task<void> Replica::steer() {
+  const bool waits = waiting_ && parts_.loop.now() - *waiting_ < kWaitsForPlace;
+  const std::optional<AutopilotStep> step =
+      next_autopilot_step(member_health(), autopilot_rules(snapshot(), joining_.autopilot),
+                          waits ? Vacancy::kMachineWaits : Vacancy::kNobodyWaits);
+  if (!step) co_return co_await dismiss_one_too_many();
+  if (step->kind == AutopilotStep::Kind::kPromote) {
+    co_return co_await change_member({raft::ChangeType::kAddVoter, step->server.raft_id},
+                                     std::format("{} votes", step->server.name));
   }
-  const size_t here = rows.size() - gone.size();
-  const auto quorum = [](size_t servers) { return servers / 2 + 1; };
-  if (gone.empty() || here < quorum(rows.size()) || !autopilot_config(snapshot()).cleanup_dead_servers()) co_return;
-  const bool helps = quorum(here) < quorum(rows.size());
-  const bool replaced = waiting_ && now - *waiting_ < std::chrono::minutes(3) && gone.front().as_needed;
-  if (!helps && !replaced) co_return;
-  Outcome<> removed = co_await strike_out(gone.front());
-  if (!removed.ok())
-    parts_.logger.warn("a server that is gone is not removed",
-                       {{"server", gone.front().name}, {"error", removed.error()}});
+  parts_.logger.info("autopilot removes a server", {{"server", step->server.name}, {"why", step->why}});
+  const Outcome<> removed = co_await strike_out(step->server);
+  if (removed.ok()) (void)co_await follow_rows();
+  else parts_.logger.warn("a dead server is not removed", {{"server", step->server.name}, {"error", removed.error()}});
 }
 
 bool Replica::all_vote(const std::vector<ServerInfo>& rows) const {
@@ -152,44 +143,37 @@ void Replica::leave_to_another(const std::vector<ServerInfo>& rows) {
   if (next != nullptr) (void)node_->transfer_leader(next->peer);
 }
 
-// Raft's configuration follows the rows: a new server learns first, and votes once it has caught up.
-io::Task<void> Replica::change_one_member() {
+// Raft's configuration follows the rows, one change at a time: a new server begins as a learner. True: there was nothing to do.
+io::Task<bool> Replica::follow_rows() {
   const std::vector<ServerInfo> rows = stored_servers(snapshot());
   const raft::ConfState members = node_->members();
-  if (rows.empty() || !members.voters_outgoing.empty()) co_return;
+  if (rows.empty() || !members.voters_outgoing.empty()) co_return false;
   if (find_server(rows, own_.id) == nullptr) {
     leave_to_another(rows);
-    co_return;
+    co_return false;
   }
-  const auto is_in = [](const std::vector<raft::PeerId>& list, raft::PeerId id) {
-    return std::ranges::contains(list, id);
-  };
-  raft::ConfChange change;
-  std::string what;
   for (const ServerInfo& server : rows) {
-    if (is_in(members.voters, server.raft_id) || is_in(members.learners, server.raft_id)) continue;
-    change.changes = {{raft::ChangeType::kAddLearner, server.raft_id}};
-    what = std::format("{} learns", server.name);
-  }
-  const raft::NodeMetrics metrics = node_->metrics();
-  for (const raft::PeerProgress& peer : metrics.peers) {
-    if (!change.changes.empty() || !is_in(members.learners, peer.peer)) continue;
-    if (!peer.recently_active || peer.match + kCaughtUp < metrics.engine.commit) continue;
-    change.changes = {{raft::ChangeType::kAddVoter, peer.peer}};
-    what =
-        std::format("{} votes", find_raft_member(rows, peer.peer) == nullptr ? "a server"
-                                                                             : find_raft_member(rows, peer.peer)->name);
+    if (std::ranges::contains(members.voters, server.raft_id) ||
+        std::ranges::contains(members.learners, server.raft_id))
+      continue;
+    co_await change_member({raft::ChangeType::kAddLearner, server.raft_id}, std::format("{} learns", server.name));
+    co_return false;
   }
   for (const auto* list : {&members.voters, &members.learners}) {
     for (const raft::PeerId id : *list) {
-      if (!change.changes.empty() || find_raft_member(rows, id) != nullptr) continue;
-      change.changes = {{raft::ChangeType::kRemove, id}};
-      what = std::format("raft member {} is removed", id);
+      if (find_raft_member(rows, id) != nullptr) continue;
+      co_await change_member({raft::ChangeType::kRemove, id}, std::format("raft member {} is removed", id));
+      co_return false;
     }
   }
-  if (change.changes.empty()) co_return;
-  Result<raft::Index> done =
-      co_await node_->change_members(std::move(change), io::Deadline::in(parts_.loop, std::chrono::seconds(10)));
+  co_return true;
+}
+
+io::Task<void> Replica::change_member(raft::ConfChange::Single change, std::string what) {
+  raft::ConfChange one;
+  one.changes = {change};
+  const Result<raft::Index> done =
+      co_await node_->change_members(std::move(one), io::Deadline::in(parts_.loop, std::chrono::seconds(10)));
   if (done.ok()) parts_.logger.info("the servers change", {{"what", what}});
   else parts_.logger.warn("the servers do not change", {{"what", what}, {"error", done.error()}});
 }
@@ -211,8 +195,12 @@ io::Task<Outcome<>> Replica::answer_join(const schema::ServerJoinRequest& reques
   STEPPE_CO_TRY_VOID(co_await write_founders());
   const std::vector<ServerInfo> before = stored_servers(snapshot());
   const ServerInfo* known = find_server(before, server.id);
-  const bool needed =
-      before.size() < joining_.target || (all_vote(before) && needs_as_server(before, joining_.target, server));
+  if (yielding_) co_return endpoint::no_cluster_leader();
+  const bool replaces = std::ranges::any_of(before, [&](const ServerInfo& old) {
+    return !reaches(old) && (old.rpc_address == server.rpc_address || old.name == server.name);
+  });
+  const bool needed = (replaces && before.size() <= joining_.target) || before.size() < joining_.target ||
+                      (all_vote(before) && needs_as_server(before, joining_.target, server));
   if (known == nullptr && server.as_needed && !needed) {
     waiting_ = parts_.loop.now();
     reply.set_enough(true);

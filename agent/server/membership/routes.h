@@ -24,6 +24,9 @@ class Routes final : public endpoint::Reach {
   bool serves() const override { return replica_ != nullptr && !replica_->works_for_others(); }
   bool leads() const override { return replica_ != nullptr && replica_->leading(); }
   std::shared_ptr<endpoint::Caller> leader() override;
+  void found_no_leader() override {
+    if (!serves()) conn_pool_->try_another_server();
+  }
   io::Task<Result<>> changed(io::Deadline deadline) override;
   io::Task<Result<>> catch_up(io::Deadline deadline) override { return replica_->catch_up(std::move(deadline)); }
   std::optional<std::string> node_of_alloc(std::string_view alloc_id) override;
