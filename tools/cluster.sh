@@ -132,6 +132,8 @@ bootstrapped() {
   n=$(speaker) && NOMAD_TOKEN= on_node "$n" acl bootstrap "${state#"$repo/"}/token" >/dev/null 2>"$state/bootstrap.log"
 }
 
+formed() { bootstrapped && whole || { echo "waiting for the machines to boot and form a cluster"; return 1; }; }
+
 start_cluster() {
   local count=$1 n dir
   rm -f "$state/cluster.job"  # it is run anew below
@@ -144,8 +146,7 @@ start_cluster() {
     power_on "$n"
   done
   echo "$port" >"$state/agent.port"
-  for _ in $(seq 300); do bootstrapped && whole && break; sleep 1; done
-  whole || { tail -n 15 "$state"/node-*/console.log; die "the machines did not form a cluster"; }
+  await 900 formed || { tail -n 15 "$state"/node-*/console.log; die "the machines did not form a cluster"; }
 }
 
 end_cluster() {
@@ -163,12 +164,15 @@ need_machines() {
   [ -n "$(nodes)" ] || die "there are no machines yet: tools/run starts them"
   (flock -n 9) 9>"$state/lock" || die "tools/run is still starting the machines"
 }
-need_node() {
+need_known_node() {
   local name=${1#node-}
   need_machines
   [ -n "$1" ] || die "which machine? For example: node-$(nodes | head -n 1)"
   [ -d "$(node_dir "$name")" ] || die "there is no machine \"$1\": there are $(nodes | sed 's/^/node-/' | paste -sd' ')"
-  node_alive "$name" || die "node-$name does not run: tools/run --heal starts it"
+}
+need_node() {
+  need_known_node "$1"
+  node_alive "${1#node-}" || die "node-${1#node-} does not run: tools/run --heal starts it"
 }
 kill_node() {
   need_node "$1"; local n=${1#node-}
@@ -191,6 +195,42 @@ heal_nodes() {
     elif [ -e "$(node_dir "$n")/cut" ]; then set_plug "$n" in && rm "$(node_dir "$n")/cut" && say "node-$n is with the others again"; fi
   done
   wait_whole " again"; show_cluster
+}
+
+# Lines "ID MACHINE".
+voters() { api /v1/operator/raft/configuration | sdk jq -er '.Servers[] | select(.Voter) | "\(.ID) \(.Address | split(":")[0] | split(".")[3])"' 2>/dev/null; }
+stored() {
+  api '/v1/jobs?namespace=*' | sdk jq -r '.[] | "job \(.Namespace)/\(.ID)"' &&
+    api '/v1/vars?namespace=*' | sdk jq -r '.[] | "variable \(.Namespace)/\(.Path)"'
+}
+note_before_replacing() { { voters >"$state/voters" && stored >"$state/stored"; } 2>/dev/null || { echo "waiting for a leader"; return 1; }; }
+# $1: the machine. As many servers vote as before, and its old self is none of them.
+replaced() {
+  local old now; old=$(awk -v n="$1" '$2 == n { print $1 }' "$state/voters")
+  grep -aq '^steppe: ready' "$(node_dir "$1")/console.log" || { echo "node-$1 boots"; return 1; }
+  now=$(voters) && [ "$(wc -l <<<"$now")" -ge "$(wc -l <"$state/voters")" ] && [[ -z $old || $now != *"$old"* ]] ||
+    { echo "waiting for the new server's vote"; return 1; }
+  whole || { echo "waiting for all nodes and the job's instances"; return 1; }
+  stored >"$state/stored.now"
+}
+replace_node() {
+  need_known_node "$1"
+  local n=${1#node-} dir other left=0 lost start=$SECONDS; dir=$(node_dir "$n")
+  [ "$(cat "$dir/machine.image" 2>/dev/null)" = "$(sed -n 's/^  sha256 //p' "$state/image/log" 2>/dev/null)" ] || die "the image that node-$n began with is gone: tools/run --stop, then tools/run"
+  any_node_alive || die "no machine runs: tools/run starts them"
+  await 120 note_before_replacing || die "the cluster has no leader, so no disk is erased: tools/run --heal brings the machines back"
+  while read -r _ other; do
+    [ "$other" != "$n" ] && node_alive "$other" && [ ! -e "$(node_dir "$other")/cut" ] && left=$((left + 1))
+  done <"$state/voters"
+  [ $((2 * left)) -gt "$(wc -l <"$state/voters")" ] ||
+    die "without node-$n, $left of $(wc -l <"$state/voters") servers are left, which is no majority: its disk is not erased. Three servers must run (tools/run --heal)"
+  say "node-$n gets a blank disk$([ "$n" = "$(leader_node)" ] && echo ', the leader')"
+  end "node-$n/machine" qemu-system KILL
+  rm -f "$dir/machine.image" "$dir/cut"; make_node_disk "$dir"; power_on "$n"
+  await 900 replaced "$n" || { show_cluster; die "node-$n did not come back (console: $dir/console.log)"; }
+  lost=$(grep -vxFf "$state/stored.now" "$state/stored") && die "gone since node-$n was replaced: $lost"
+  say "node-$n is replaced after $((SECONDS - start)) s; still there: $(grep -c '^job ' "$state/stored") job(s), $(grep -c '^variable ' "$state/stored") variable(s)"
+  show_cluster
 }
 
 # The image of this checkout's programs with the next version, signed by its key, on all machines. Words go to `rollout start`.
