@@ -111,9 +111,15 @@ async function scale() {
   const browser = await launch();
   const { page, errors } = await openPage(browser);
   const tools = await page.context().newCDPSession(page);
+  // The least of several, because a list may be in the middle of being replaced.
   const heap = async () => {
-    await tools.send("HeapProfiler.collectGarbage");
-    return (await tools.send("Runtime.getHeapUsage")).usedSize / 1e6;
+    let least = Infinity;
+    for (let i = 0; i < 6; i++) {
+      await sleep(700);
+      await tools.send("HeapProfiler.collectGarbage");
+      least = Math.min(least, (await tools.send("Runtime.getHeapUsage")).usedSize / 1e6);
+    }
+    return least;
   };
   const traced = async (what) => {
     await browser.startTracing(page, { categories: ["disabled-by-default-devtools.timeline"] });

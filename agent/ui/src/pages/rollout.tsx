@@ -87,7 +87,7 @@ export default function RolloutPage({ path: [id = ""] }: PageProps) {
       <Loaded live={live} what="this rollout">
         {({ Rollout: rollout, Nodes: nodes }) => (
           <>
-            {rollout.StatusDescription && (
+            {rollout.StatusDescription && rollout.Status !== "complete" && (
               <Notice tone={rollout.Status === "paused" ? "warn" : "idle"}>{rollout.StatusDescription}</Notice>
             )}
             <Card>

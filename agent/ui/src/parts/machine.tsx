@@ -71,7 +71,7 @@ export function MachineDetails({ node }: { node: Node }) {
   );
   return (
     <>
-      <Card title="Image" actions={reboot}>
+      <Card title="Image" actions={info.data && reboot}>
         <Loaded live={info} what="this machine">
           {(it) => (
             <Facts
