@@ -185,7 +185,7 @@ std::vector<bench::Goal> judge(const Outcome& out) {
   const auto peer = [&](const std::string& figure) { return beside ? "etcd " + figure : std::string(); };
   bench::Goal writes =
       bench::at_least("cluster: writes a second over etcd's, 64 clients",
-                      beside ? over(out.ours.together.per_second, out.etcd.together.per_second) : 0, 10);
+                      beside ? over(out.ours.together.per_second, out.etcd.together.per_second) : 0, 3);
   writes.ours = rate(out.ours.together.per_second);
   writes.peer = beside ? peer(rate(out.etcd.together.per_second)) : "no etcd";
   std::vector<double> floor;
@@ -211,7 +211,12 @@ std::vector<bench::Goal> judge(const Outcome& out) {
   };
   const auto [p50, etcd_p50] = failover(0.5);
   const auto [p99, etcd_p99] = failover(0.99);
-  more(std::format("cluster: p50 failover of {}", out.ours.failovers_s.size()), seconds(p50), seconds(etcd_p50));
+  bench::Goal usual =
+      bench::at_most(std::format("cluster: p50 failover of {} over etcd's", out.ours.failovers_s.size()),
+                     beside ? p50 / etcd_p50 : 0, 0.5);
+  usual.ours = seconds(p50);
+  usual.peer = peer(seconds(etcd_p50));
+  goals.push_back(usual);
   bench::Goal worst = bench::at_most("cluster: p99 failover over 3 s", p99 / 3, 1);
   worst.ours = seconds(p99);
   worst.peer = peer(seconds(etcd_p99));

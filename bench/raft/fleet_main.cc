@@ -1,10 +1,11 @@
 // Clients of one server, as many as asked for: each has the connections, heartbeats and long polls of a real one, and
-// nothing to run. Says "ready SECONDS" once all are, and goes on until its standard input ends.
+// nothing to run. With the word "work" they fetch their allocs and report them running. Says "ready SECONDS" once all are, and goes on until its standard input ends.
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <cstdio>
 #include <format>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "agent/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
+#include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/membership/routes.h"
 #include "init/base/ids.h"
@@ -26,7 +28,10 @@ namespace {
 constexpr Duration kCall = std::chrono::seconds(60);
 constexpr Duration kLongPoll = std::chrono::minutes(6);
 
-std::shared_ptr<const schema::Node> small_node(const std::string& id, const std::string& secret, size_t number) {
+enum class Work : uint8_t { kNone, kTaken };
+
+std::shared_ptr<const schema::Node> small_node(const std::string& id, const std::string& secret, size_t number,
+                                               Work work) {
   auto out = std::make_shared<schema::Node>();
   out->set_id(id);
   out->set_secret_id(secret);
@@ -36,14 +41,20 @@ std::shared_ptr<const schema::Node> small_node(const std::string& id, const std:
     (*out->mutable_attributes())[name] = std::format("the {} of this node", name);
   out->mutable_node_resources()->mutable_cpu()->set_cpu_shares(3000);
   out->mutable_node_resources()->mutable_memory()->set_memory_mb(8000);
+  if (work == Work::kNone) return out;
+  out->mutable_node_resources()->mutable_disk()->set_disk_mb(1'000'000);
+  (*out->mutable_attributes())["driver.raw_exec"] = "1";
+  schema::DriverInfo& driver = (*out->mutable_drivers())["raw_exec"];
+  driver.set_detected(true);
+  driver.set_healthy(true);
   return out;
 }
 
 class Client {
  public:
-  Client(io::Loop& loop, io::Network& network, const tls::Credentials& credentials, size_t number)
+  Client(io::Loop& loop, io::Network& network, const tls::Credentials& credentials, size_t number, Work work)
       : loop_(loop), id_(NodeId::random(io::system_rng()).text()), secret_(Uuid::random(io::system_rng()).text()) {
-    node_ = small_node(id_, secret_, number);
+    node_ = small_node(id_, secret_, number, work);
     resolver_ = endpoint::open_resolver();
     dispatcher_ = std::make_unique<endpoint::Dispatcher>(*resolver_, loop);
     router_ = std::make_unique<endpoint::Router>(loop, *dispatcher_, routes_);
@@ -81,7 +92,9 @@ class Client {
     while (!stop.stop_requested()) {
       const auto allocs =
           co_await link_->get_client_allocs(id_, secret_, index, io::Deadline::in(loop_, kLongPoll, stop));
-      if (allocs.ok()) index = allocs->index;
+      Result<> done = allocs.ok() ? Result<>() : Result<>(allocs.error());
+      if (done.ok()) done = co_await run_new(allocs->allocs, stop);
+      if (done.ok()) index = allocs->index;
       else (void)co_await io::sleep_for(loop_, std::chrono::seconds(1), stop);
     }
   }
@@ -89,6 +102,28 @@ class Client {
   io::Task<void> stop() { return conn_pool_->stop(); }
 
  private:
+  io::Task<Result<>> run_new(const std::map<std::string, uint64_t>& listed, std::stop_token stop) {
+    std::vector<std::string> ids;
+    for (const auto& [id, modified] : listed) {
+      if (!running_.contains(id)) ids.push_back(id);
+    }
+    if (ids.empty()) co_return Result<>();
+    const io::Deadline deadline = io::Deadline::in(loop_, kCall, stop);
+    STEPPE_CO_TRY_VOID(co_await link_->history(id_, secret_, {running_.begin(), running_.end()}, deadline));
+    STEPPE_CO_TRY(const auto allocs, co_await link_->get_allocs(secret_, ids, deadline));
+    std::vector<std::unique_ptr<schema::Allocation>> states;
+    for (const auto& alloc : allocs) {
+      schema::Allocation& state = *states.emplace_back(std::make_unique<schema::Allocation>());
+      state.set_id(alloc->id());
+      state.set_node_id(id_);
+      state.set_client_status("running");
+      (*state.mutable_task_states())["t"].set_state("running");
+    }
+    STEPPE_CO_TRY_VOID(co_await link_->update_allocs(id_, secret_, std::move(states), deadline));
+    for (const auto& alloc : allocs) running_.insert(alloc->id());
+    co_return Result<>();
+  }
+
   io::Loop& loop_;
   const std::string id_, secret_;
   std::shared_ptr<const schema::Node> node_;
@@ -98,9 +133,10 @@ class Client {
   std::unique_ptr<endpoint::Router> router_;
   std::unique_ptr<connections::Pool> conn_pool_;
   std::unique_ptr<client::EndpointLink> link_;
+  std::set<std::string> running_;
 };
 
-io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string address) {
+io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string address, Work work) {
   const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
   const auto credentials = tls::Credentials::generate("fleet");
   const auto server = connections::ServerAddress::parse(address, 4647);
@@ -112,7 +148,7 @@ io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string address) {
   const MonoTime begun = loop.now();
   while (ready < count) {
     while (clients.size() < count && clients.size() < ready + kAtOnce) {
-      clients.push_back(std::make_unique<Client>(loop, *network, *credentials, clients.size() + 1));
+      clients.push_back(std::make_unique<Client>(loop, *network, *credentials, clients.size() + 1, work));
       clients.back()->connect(*server);
       scope.spawn(clients.back()->beat(ready, scope.token()));
       scope.spawn(clients.back()->poll(scope.token()));
@@ -131,14 +167,15 @@ io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string address) {
 
 int main_of(int count, char** words) {
   const size_t clients = count > 1 ? parse_uint(words[1]).value_or(0) : 0;
-  if (count != 3 || clients == 0) {
-    std::fputs("raft-fleet CLIENTS SERVER:PORT\n", stderr);
+  const Work work = count == 4 && std::string_view(words[3]) == "work" ? Work::kTaken : Work::kNone;
+  if ((count != 3 && work == Work::kNone) || clients == 0) {
+    std::fputs("raft-fleet CLIENTS SERVER:PORT [work]\n", stderr);
     return 2;
   }
   if (!kernel::raise_open_files().ok()) return 1;
   auto loop = io::EpollLoop::create(1);
   if (!loop.ok()) return 1;
-  io::start_root(**loop, run_fleet(**loop, clients, words[2]), [&loop] { (*loop)->stop(); });
+  io::start_root(**loop, run_fleet(**loop, clients, words[2], work), [&loop] { (*loop)->stop(); });
   (*loop)->run();
   return 0;
 }

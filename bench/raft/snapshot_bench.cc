@@ -234,6 +234,7 @@ io::Task<Result<bench::Goal>> measure_waits(io::Loop& loop, Member& leader) {
 
 // The highest resident memory on the way, less what there was before and what the state grew by.
 io::Task<Result<bench::Goal>> measure_install(io::Loop& loop, Member& leader, Member& other, std::string name) {
+  std::printf("%s: taking and sending a snapshot\n", name.c_str());
   schema::LogItems missed;
   missed.add_writes()->set_kind("bench");
   STEPPE_CO_TRY_VOID(co_await leader.node.propose(missed.SerializeAsString()));
@@ -267,12 +268,21 @@ struct Sizes {
 
 io::Task<Result<bool>> measure(io::Loop& loop, Member& leader, Member& other, Sizes sizes) {
   Filler filler(leader.machine);
-  for (uint64_t placed = 0; placed < sizes.allocs; placed += kPlan) filler.add_job();
+  for (uint64_t placed = 0; placed < sizes.allocs; placed += kPlan) {
+    if (placed % 250'000 == 0) std::printf("filling: %lu of %lu allocs\n", placed, sizes.allocs);
+    filler.add_job();
+  }
   STEPPE_CO_TRY_VOID(co_await leader.node.start());
   while (!leader.node.leadership().established) (void)co_await io::sleep_for(loop, std::chrono::milliseconds(10), {});
   STEPPE_CO_TRY(const bench::Goal waits, co_await measure_waits(loop, leader));
   if (sizes.megabytes == 0) co_return bench::report("snapshot", {waits});
-  while (heap_mb() < sizes.megabytes) filler.add_job();
+  // mallinfo2 walks all free lists: it is asked a few times, and the jobs between are estimated.
+  for (double heap = 0; (heap = heap_mb()) < sizes.megabytes;) {
+    const auto jobs = static_cast<double>(leader.machine.store.snapshot().job_count());
+    std::printf("filling: %.0f of %.0f MB\n", heap, sizes.megabytes);
+    const auto more = static_cast<int>(std::clamp((sizes.megabytes - heap) * jobs / heap, 1.0, 500.0));
+    for (int i = 0; i < more; ++i) filler.add_job();
+  }
   const std::string name = std::format("install {:.0f} MB", heap_mb());
   STEPPE_CO_TRY_VOID(co_await other.node.start());
   other.wire.other = &leader.node;
@@ -294,6 +304,7 @@ io::Task<void> run(io::Loop& loop, Member& leader, Member& other, Sizes sizes, R
 
 int main(int argc, char** argv) {
   if (argc < 2) return std::fprintf(stderr, "usage: raft_snapshot_bench DIRECTORY [ALLOCS [MEGABYTES]]\n"), 2;
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);  // progress shows through a pipe, too
   const Sizes sizes{argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1'000'000,
                     argc > 3 ? std::strtod(argv[3], nullptr) : 2000};
   const std::string path = std::filesystem::absolute(argv[1]).string() + "/snapshot-bench";
