@@ -239,6 +239,7 @@ ExprPtr ExpressionParser::parse_object() {
     if (stream_.take(TokenKind::kCloseBrace)) break;
     if (!parse_object_item(object, deepest)) return nullptr;
     if (stream_.take(TokenKind::kComma) || stream_.take(TokenKind::kNewline)) continue;
+    if (dialect_ != Dialect::kHcl2 && (stream_.at(TokenKind::kIdentifier) || stream_.at(TokenKind::kOpenQuote))) continue;
     if (!expect(TokenKind::kCloseBrace, "Missing attribute separator",
                 "A line end or a comma must separate each attribute of an object from the next, and \"}\" end it.")) {
       return nullptr;
@@ -248,8 +249,38 @@ ExprPtr ExpressionParser::parse_object() {
   return finish({open.range.start, stream_.last_end()}, std::move(object), deepest);
 }
 
+// HCL 1: driver.raw_exec.enable is one name.
+ExprPtr ExpressionParser::parse_dotted_key() {
+  Range name = stream_.next().range;
+  while (stream_.take(TokenKind::kDot)) {
+    if (stream_.at(TokenKind::kIdentifier) || stream_.at(TokenKind::kNumber)) stream_.next();
+    name.end = stream_.last_end();
+  }
+  return make(name, LiteralExpr{Value(stream_.source().slice(name))});
+}
+
+// HCL 1: what follows the name of a block inside an object. Each label is an object around the body.
+ExprPtr ExpressionParser::parse_block_value() {
+  Level level(*this);
+  if (!level.ok()) return nullptr;
+  if (stream_.at(TokenKind::kOpenBrace)) return parse_object();
+  if (!stream_.at(TokenKind::kOpenQuote)) {
+    expect(TokenKind::kOpenBrace, "Invalid block definition", "Expected a label in quotes or an opening brace \"{\".");
+    return nullptr;
+  }
+  ExprPtr label = parse_quoted();
+  ExprPtr body = label ? parse_block_value() : nullptr;
+  if (!body) return nullptr;
+  const Range range{label->range.start, stream_.last_end()};
+  const uint32_t deepest = std::max(label->depth, body->depth);
+  ObjectExpr object;
+  object.items.push_back({std::move(label), std::move(body)});
+  return finish(range, std::move(object), deepest);
+}
+
 ExprPtr ExpressionParser::parse_object_key() {
   const Token& token = stream_.peek();
+  if (dialect_ != Dialect::kHcl2 && token.kind == TokenKind::kIdentifier) return parse_dotted_key();
   TokenKind second = stream_.peek_second().kind;
   if (token.kind == TokenKind::kIdentifier && (second == TokenKind::kAssign || second == TokenKind::kColon)) {
     Token name = stream_.next();
@@ -269,12 +300,13 @@ ExprPtr ExpressionParser::parse_object_key() {
 bool ExpressionParser::parse_object_item(ObjectExpr& object, uint32_t& deepest) {
   ExprPtr key = parse_object_key();
   if (!key) return false;
-  if (!stream_.take(TokenKind::kAssign) &&
+  const bool block = dialect_ != Dialect::kHcl2 && (stream_.at(TokenKind::kOpenBrace) || stream_.at(TokenKind::kOpenQuote));
+  if (!block && !stream_.take(TokenKind::kAssign) &&
       !expect(TokenKind::kColon, "Missing attribute value",
               "Expected an attribute value, introduced by an equals sign (\"=\") or a colon (\":\").")) {
     return false;
   }
-  ExprPtr value = parse();
+  ExprPtr value = block ? parse_block_value() : parse();
   if (!value) return false;
   deepest = std::max({deepest, key->depth, value->depth});
   object.items.push_back({std::move(key), std::move(value)});

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "init/hcl/ast.h"
+#include "init/hcl/parser.h"
 #include "init/hcl/token_stream.h"
 
 namespace steppe::hcl {
@@ -9,7 +10,7 @@ namespace steppe::hcl {
 // gives up its own node too and leaves recovery to the body parser.
 class ExpressionParser {
  public:
-  explicit ExpressionParser(TokenStream& stream) : stream_(stream) {}
+  explicit ExpressionParser(TokenStream& stream, Dialect dialect = Dialect::kHcl2) : stream_(stream), dialect_(dialect) {}
 
   ExprPtr parse();
   // A quoted template or a heredoc, whose opening mark is the next token.
@@ -62,6 +63,8 @@ class ExpressionParser {
   ExprPtr parse_object();
   bool parse_object_item(ObjectExpr& object, uint32_t& deepest);
   ExprPtr parse_object_key();
+  ExprPtr parse_dotted_key();
+  ExprPtr parse_block_value();
   bool at_for();
   bool parse_for_intro(ForIntro& intro);
   ExprPtr parse_for(bool object);
@@ -84,6 +87,7 @@ class ExpressionParser {
   ExprPtr build_template(std::vector<TemplateToken> parts, Range range);
 
   TokenStream& stream_;
+  Dialect dialect_;
   uint32_t nesting_ = 0;
   bool gave_up_ = false;
 };

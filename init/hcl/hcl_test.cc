@@ -305,6 +305,38 @@ TEST(BodySyntax, ConfigurationDialect) {
   EXPECT_TRUE(diagnostics.has_errors());
 }
 
+TEST(BodySyntax, OlderFilesHaveBlocksAndDotsInsideObjects) {
+  const Source source{"t.hcl", "c = {\n  a.b.1 = 1 d = 2\n  volume \"data\" {\n    path = 3\n  }\n  e { f = 4 }\n}\n"};
+  Diagnostics diagnostics;
+  const Body body = parse_body(source, diagnostics, Dialect::kConfiguration);
+  ASSERT_FALSE(diagnostics.has_errors()) << diagnostics.text();
+  const auto& items = std::get<ObjectExpr>(body.attributes[0].expr->node).items;
+  ASSERT_EQ(items.size(), 4u);
+  EXPECT_EQ(std::get<LiteralExpr>(items[0].key->node).value.string(), "a.b.1");
+  EXPECT_EQ(std::get<LiteralExpr>(std::get<ObjectExpr>(items[2].value->node).items[0].key->node).value.string(), "data");
+  parse_body(source, diagnostics);
+  EXPECT_TRUE(diagnostics.has_errors());
+}
+
+// Any text that is written in quotes, with backslashes where they are needed, is read back as it was.
+TEST(BodySyntax, DataKeepsItsTexts) {
+  const auto read = [](const std::string& value) {
+    Diagnostics diagnostics;
+    const Body body = parse_body({"t.hcl", "a = " + value}, diagnostics, Dialect::kData);
+    return diagnostics.has_errors() ? diagnostics.text() : std::get<LiteralExpr>(body.attributes[0].expr->node).value.string();
+  };
+  EXPECT_EQ(read("<<EOT\r\n${X:-1} %{ $${a}\r\n\r\nEOT\r\n"), "${X:-1} %{ $${a}\n\n");
+  constexpr std::string_view kSigns = "$%{}~\"\\a";
+  for (size_t number = 0; number < 8 * 8 * 8 * 8; ++number) {
+    std::string text, quoted;
+    for (size_t rest = number; text.size() < 4; rest /= 8) {
+      text += kSigns[rest % 8];
+      quoted += text.back() == '"' || text.back() == '\\' ? std::string{'\\', text.back()} : std::string(1, text.back());
+    }
+    ASSERT_EQ(read('"' + quoted + '"'), text);
+  }
+}
+
 std::string repeat(std::string_view text, size_t count) {
   std::string out;
   for (size_t i = 0; i < count; ++i) out += text;

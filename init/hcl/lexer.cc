@@ -62,6 +62,7 @@ class Lexer {
       : source_(source), text_(source.text), diagnostics_(diagnostics) {}
 
   std::vector<Token> run(LexMode mode) {
+    sequences_ = mode != LexMode::kData;
     if (!check_text()) return finish();
     if (text_.starts_with("\xEF\xBB\xBF")) at_ = 3;  // a byte order mark at the very start is skipped
     if (mode == LexMode::kTemplate) modes_.push_back({Mode::kBare});
@@ -281,7 +282,7 @@ class Lexer {
       return;
     }
     std::string_view two = text_.substr(at_, 2);
-    if (two == "${" || two == "%{") {
+    if (sequences_ && (two == "${" || two == "%{")) {
       bool trims = text_.substr(at_ + 2, 1) == "~";
       auto open = static_cast<uint32_t>(at_);
       push(two[0] == '$' ? TokenKind::kOpenInterpolation : TokenKind::kOpenDirective, trims ? 3 : 2, trims);
@@ -298,7 +299,7 @@ class Lexer {
       std::string_view three = text_.substr(end, 3);
       if (three == "$${" || three == "%%{") {
         end += 3;
-      } else if (three.starts_with("${") || three.starts_with("%{")) {
+      } else if (sequences_ && (three.starts_with("${") || three.starts_with("%{"))) {
         break;
       } else if (kind == Mode::kQuote && text_[end] == '"') {
         break;
@@ -319,6 +320,7 @@ class Lexer {
   Diagnostics& diagnostics_;
   size_t at_ = 0;
   bool failed_ = false;
+  bool sequences_ = true;
   std::vector<Mode> modes_;
   std::vector<Token> tokens_;
 };

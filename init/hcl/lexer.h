@@ -10,7 +10,8 @@ namespace steppe::hcl {
 // How deep templates may stand inside templates ("${"${…}"}").
 inline constexpr size_t kMaxTemplateDepth = 64;
 
-enum class LexMode : uint8_t { kExpression, kTemplate };  // kTemplate: the whole text is a bare template
+// kTemplate: the whole text is a bare template. kData: strings and heredocs hold no template sequences.
+enum class LexMode : uint8_t { kExpression, kTemplate, kData };
 
 // Splits a text into tokens that end with kEnd, in one pass. Comments and white space are left out. Faults go to
 // `diagnostics` and end the list early: what follows a broken token is guesswork. The byte ranges of neighbours never

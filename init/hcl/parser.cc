@@ -13,7 +13,7 @@ namespace {
 class BodyParser {
  public:
   BodyParser(TokenStream& stream, Dialect dialect)
-      : stream_(stream), expressions_(stream), lenient_(dialect == Dialect::kConfiguration) {}
+      : stream_(stream), expressions_(stream, dialect), lenient_(dialect != Dialect::kHcl2) {}
 
   // Up to `end`: kEnd or kCloseBrace, which stays.
   Body parse_items(TokenKind end) {
@@ -214,7 +214,7 @@ const Attribute* Body::find(std::string_view name) const {
 
 Body parse_body(const Source& source, Diagnostics& diagnostics, Dialect dialect) {
   size_t before = diagnostics.error_count();
-  std::vector<Token> tokens = lex(source, LexMode::kExpression, diagnostics);
+  std::vector<Token> tokens = lex(source, dialect == Dialect::kData ? LexMode::kData : LexMode::kExpression, diagnostics);
   // A broken token hides the end of what it stands in: anything said after it would mislead.
   if (diagnostics.error_count() != before) return {};
   TokenStream stream(source, std::move(tokens), diagnostics);

@@ -12,8 +12,10 @@ namespace steppe::hcl {
 // into `source`, only ranges. Time and memory are linear in the text; nesting beyond kMaxSyntaxDepth is an error.
 //
 // kConfiguration also takes what configuration files written for HCL 1 contain: quoted attribute names, commas between
-// the items of a block, and several of them on one line.
-enum class Dialect : uint8_t { kHcl2, kConfiguration };
+// the items of a block, several of them on one line, and dotted names and blocks inside `name = { }`.
+// kData is the same for files that hold people's texts, such as secrets: "${" and "%{" mean nothing, and a heredoc's lines
+// end in "\n" also where the file has "\r\n".
+enum class Dialect : uint8_t { kHcl2, kConfiguration, kData };
 Body parse_body(const Source& source, Diagnostics& diagnostics, Dialect dialect = Dialect::kHcl2);
 
 // One expression that is the whole text. Null after an error.

@@ -69,7 +69,9 @@ bool ExpressionParser::decode_text(const Token& token, Escapes escapes, std::str
   out.reserve(text.size());
   for (size_t at = 0; at < text.size();) {
     std::string_view three = text.substr(at, 3);
-    if (three == "$${" || three == "%%{") {
+    const bool data = dialect_ == Dialect::kData;
+    if (data && three.starts_with("\r\n")) ++at;
+    if (!data && (three == "$${" || three == "%%{")) {
       out += three.substr(1);
       at += 3;
       continue;
@@ -80,9 +82,9 @@ bool ExpressionParser::decode_text(const Token& token, Escapes escapes, std::str
     }
     size_t begin = at;
     char next = at + 1 < text.size() ? text[at + 1] : '\0';
-    constexpr std::string_view kNames = "nrt\"\\", kMeanings = "\n\r\t\"\\";
+    constexpr std::string_view kNames = "nrt\"\\abfv", kMeanings = "\n\r\t\"\\\a\b\f\v";
     uint32_t code = 0;
-    if (size_t found = kNames.find(next); found != kNames.npos && next != '\0') {
+    if (size_t found = kNames.find(next); found < (data ? kNames.size() : kNames.find('a'))) {
       out += kMeanings[found];
       at += 2;
     } else if ((next == 'u' || next == 'U') && read_code_point(text, at, code)) {
