@@ -76,7 +76,9 @@ class Formatter {
       case Value::Kind::kList: return list(value, spec, depth);
       case Value::Kind::kMap: return map(value, spec, depth);
       case Value::Kind::kRecord: return record(value, spec, depth);
-      case Value::Kind::kObject: return text((*value.object())->text(), plain(spec, 's'));
+      case Value::Kind::kObject:
+        return text((*value.object())->text(),
+                    std::u32string_view(U"xXq").contains(spec.verb) ? spec : plain(spec, 's'));
     }
   }
 

@@ -8,4 +8,8 @@ namespace steppe::gotemplate {
 // discovery". "" for all others.
 std::string_view provider_of(std::string_view function);
 
+// Whether a task's template can call this function without a provider. Servers have no need of the functions themselves, so
+// this is a list of names, which a test compares with them.
+bool is_task_function(std::string_view function);
+
 }  // namespace steppe::gotemplate

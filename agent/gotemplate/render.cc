@@ -16,6 +16,9 @@ namespace {
 constexpr size_t kMaxOutput = 64u << 20;
 constexpr int kMaxBlocks = 800;  // blocks and templates in each other
 
+constexpr int kMaxExecuted = 16;
+constexpr std::string_view kExecuteTemplate = "executeTemplate";
+
 using Words = std::span<const Term>;
 
 class Evaluator {
@@ -121,7 +124,8 @@ class Evaluator {
       for (size_t i = 0; i < over.list()->size() && !ended; ++i)
         STEPPE_TRY_VOID(once(Value(static_cast<int64_t>(i)), (*over.list())[i]));
     } else if (over.map() != nullptr) {
-      for (const auto& [key, item] : over.map()->entries) {
+      const auto entries = over.map()->entries;  // the body may change the map
+      for (const auto& [key, item] : entries) {
         if (!ended) STEPPE_TRY_VOID(once(Value(key), item));
       }
     } else if (const std::optional<uint64_t> count = counter(over)) {
@@ -222,10 +226,33 @@ class Evaluator {
   Result<Value> call(const std::string& name, Words words, const Value& dot, const std::optional<Value>& last) {
     auto found = functions_.find(name);
     if (found == functions_.end() && (name == "and" || name == "or")) return shortcut(name, words, dot, last);
-    if (found == functions_.end()) found = builtins().find(name);
     STEPPE_TRY(const std::vector<Value> given, arguments(words, dot, last));
+    if (found == functions_.end() && name == kExecuteTemplate) return execute_template(given);
+    if (found == functions_.end()) found = builtins().find(name);
     Result<Value> out = found->second(given);
     return out.ok() ? out : std::move(out).error().wrap(name);
+  }
+
+  Result<Value> execute_template(std::span<const Value> given) {
+    const std::string* name = given.empty() || given.size() > 2 ? nullptr : given[0].text();
+    if (name == nullptr) return Error(Code::kInvalid, "executeTemplate takes a template's name, and its data");
+    const auto found = source_.defined.find(*name);
+    if (found == source_.defined.end())
+      return Error(Code::kInvalid, std::format("template {} is not defined", quote_text(*name, Quote::kPlain)));
+    // Each level holds a pipeline's frames besides those of a block.
+    if (executing_ == kMaxExecuted)
+      return Error(Code::kExhausted, std::format("more than {} calls of executeTemplate in each other", kMaxExecuted));
+    const Value data = given.size() == 2 ? given[1] : Value();
+    std::vector<Variable> outer = std::exchange(variables_, {{"$", data}});
+    const size_t begin = out_.size();
+    ++executing_;
+    const Result<Flow> done = walk(found->second, data);
+    --executing_;
+    variables_ = std::move(outer);
+    if (!done.ok()) return done.error();
+    Value text(out_.substr(begin));
+    out_.resize(begin);
+    return text;
   }
 
   // The first argument that decides; those after it are not evaluated.
@@ -306,6 +333,7 @@ class Evaluator {
   std::vector<Variable> variables_;
   uint64_t steps_ = 0;
   int depth_ = 0;
+  int executing_ = 0;
 };
 
 }  // namespace
@@ -313,7 +341,8 @@ class Evaluator {
 Result<std::string> render(std::string_view text, const Value& data, const Functions& functions,
                            const Options& options) {
   const auto known = [&](std::string_view name) {
-    return functions.contains(name) || builtins().contains(name) || name == "and" || name == "or";
+    return functions.contains(name) || builtins().contains(name) || name == "and" || name == "or" ||
+           (options.execute_template && name == kExecuteTemplate);
   };
   STEPPE_TRY(const Template parsed, parse(text, options, known));
   return Evaluator(parsed, functions, options).run(data);

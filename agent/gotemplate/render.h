@@ -16,6 +16,7 @@ struct Options {
   // What `.name` gives where a map has no such key: what prints as "<no value>", the zero of the map's values, or an error.
   enum class MissingKey : uint8_t { kNoValue, kZero, kError };
   MissingKey missing_key = MissingKey::kNoValue;
+  bool execute_template = false;  // `executeTemplate NAME [DATA]` gives the text of a defined template
   uint64_t max_steps = 5'000'000;  // commands, and turns of ranges
 };
 

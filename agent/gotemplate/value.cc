@@ -5,7 +5,7 @@
 namespace steppe::gotemplate {
 
 Value::Value(List items) : data_(std::make_shared<const List>(std::move(items))) {}
-Value::Value(Map entries) : data_(std::make_shared<const Map>(std::move(entries))) {}
+Value::Value(Map entries) : data_(std::shared_ptr<const Map>(std::make_shared<Map>(std::move(entries)))) {}
 Value::Value(Record fields) : data_(std::make_shared<const Record>(std::move(fields))) {}
 
 const List* Value::list() const {
@@ -17,6 +17,8 @@ const Map* Value::map() const {
   const auto* found = std::get_if<std::shared_ptr<const Map>>(&data_);
   return found == nullptr ? nullptr : found->get();
 }
+
+Map* Value::editable_map() const { return map() == nullptr || map()->shared ? nullptr : const_cast<Map*>(map()); }
 
 const Record* Value::record() const {
   const auto* found = std::get_if<std::shared_ptr<const Record>>(&data_);

@@ -34,7 +34,7 @@ class Object {
   virtual std::string text() const = 0;
 };
 
-// What a template works on: one of Go's kinds, immutable and cheap to copy.
+// What a template works on: one of Go's kinds, cheap to copy, and immutable but for editable_map().
 class Value {
  public:
   enum class Kind : uint8_t { kNil, kBool, kInt, kUint, kFloat, kText, kList, kMap, kRecord, kObject };
@@ -65,6 +65,8 @@ class Value {
   const std::string* text() const { return std::get_if<std::string>(&data_); }
   const List* list() const;
   const Map* map() const;
+  // For the few functions that change a map in place, as every copy of this value then sees. Null also for a shared one.
+  Map* editable_map() const;
   const Record* record() const;
   const std::shared_ptr<Object>* object() const { return std::get_if<std::shared_ptr<Object>>(&data_); }
 
@@ -81,6 +83,7 @@ struct Map {
   std::map<std::string, Value, std::less<>> entries;
   Value zero;
   Value methods;  // a Record of what its type has beside the keys, and before them; mostly nil
+  bool shared = false;  // other renderings read it: it must not change
 };
 
 struct Record {

@@ -91,12 +91,12 @@ bool any_in(const List& wanted, const Value& in, bool found) {
   return std::ranges::any_of(wanted, [&](const Value& one) { return contains(in, one).truth() == found; });
 }
 
-// What of `over` is not empty wins where it is asked to; what is empty below is always filled.
+// With `override` all of `over` wins, also false, 0 and ""; without, it fills what is empty below.
 Map merged(Map under, const Map& over, bool override) {
   for (const auto& [key, value] : over.entries) {
     Value& held = under.entries[key];
     if (held.map() != nullptr && value.map() != nullptr) held = Value(merged(*held.map(), *value.map(), override));
-    else if (!held.truth() || (override && value.truth())) held = value;
+    else if (!held.truth() || override) held = value;
   }
   return under;
 }
@@ -179,6 +179,37 @@ Value by_tag(const List& services) {
   return out;
 }
 
+Value by_port(const List& services) {
+  std::map<std::string, List> groups;
+  for (const Value& service : services) groups[show(member(service, "Port"))].push_back(service);
+  Map out;
+  for (auto& [port, group] : groups) out.entries[port] = Value(std::move(group));
+  return out;
+}
+
+// `keys` is "a,b|int": the group's name joins the values of the services' metadata, numbers padded so that they sort.
+Result<Value> by_meta(std::string keys, List services) {
+  std::map<std::string, List> groups;
+  for (const Value& service : services) {
+    Texts parts;
+    for (std::string_view key : split(keys, ',')) {
+      const bool number = key.ends_with("|int");
+      if (number) key.remove_suffix(4);
+      const Value found = member(member(service, "ServiceMeta"), key);
+      if (!number) {
+        parts.push_back(found.truth() ? show(found) : std::format("_no_{}_", key));
+        continue;
+      }
+      STEPPE_TRY(const int64_t value, parse_int(found.truth() ? show(found) : "0"));
+      parts.push_back(std::format("{:05}", value));
+    }
+    groups[join(parts, "_")].push_back(service);
+  }
+  Map out;
+  for (auto& [name, group] : groups) out.entries[name] = Value(std::move(group));
+  return Value(std::move(out));
+}
+
 // ---- scratch ----
 
 // Notes of one template. Nothing else has hold of it.
@@ -254,6 +285,8 @@ void add_data_functions(Functions& out) {
   out["explodeMap"] = typed(+explode_map);
   out["byKey"] = typed(+by_key);
   out["byTag"] = typed(+[](List services) { return by_tag(services); });
+  out["byPort"] = typed(+[](List services) { return by_port(services); });
+  out["byMeta"] = typed(+by_meta);
   out["scratch"] = [scratch = std::shared_ptr<Object>(std::make_shared<Scratch>())](Arguments) -> Result<Value> {
     return Value(scratch);
   };

@@ -10,4 +10,7 @@ namespace steppe::gotemplate {
 // `timestamp` tells. Each call makes a new scratch, so a template gets a table of its own.
 Functions consul_template_functions(WallTime now);
 
+// A time.Time in UTC: `.Format "2006-01-02"`, `.Unix`, `.Year`.
+Value time_value(WallTime time);
+
 }  // namespace steppe::gotemplate

@@ -16,6 +16,39 @@ struct LibraryRow {
 
 // What consul-template 0.42 makes of each.
 constexpr LibraryRow kLibraryRows[] = {
+    {R"x({{ base64Decode "aGVs\r\nbG8=\n" }} {{ sprig_b64dec "aGk=\n" }})x", "hello hi"},
+    {R"x({{ mergeMapWithOverride (sprig_dict "a" true "b" 1 "c" "x") (sprig_dict "a" false "b" 0 "c" "") | toJSON }})x",
+     R"({"a":false,"b":0,"c":""})"},
+    {R"x({{ $d := sprig_dict "a" 1 }}{{ $_ := sprig_set $d "b" 2 }}{{ range $k, $v := $d }}{{ $_ := sprig_unset $d "a" }}{{ end }}{{ $d }})x",
+     "map[b:2]"},
+    {R"x({{ $d := sprig_dict }}{{ sprig_set $d "self" (sprig_list $d) }})x", nullptr},
+    {R"x({{ $d := sprig_dict "a" (sprig_dict "x" 1) }}{{ $e := sprig_deepCopy $d }}{{ $_ := sprig_merge $d (sprig_dict "a" (sprig_dict "x" 2 "y" 3)) }}{{ $d }} {{ $e }} {{ sprig_mustMergeOverwrite $e $d (sprig_dict "a" 0) }})x",
+     "map[a:map[x:1 y:3]] map[a:map[x:1]] map[a:0]"},
+    {R"x({{ sprig_pluck "a" (sprig_dict "a" 1) (sprig_dict "b" 2) }} {{ sprig_slice (sprig_list 1 2 3) 1 }} {{ sprig_chunk 2 (sprig_list 1 2 3) }})x",
+     "[1] [2 3] [[1 2] [3]]"},
+    {R"x({{ sprig_slice (sprig_list 1) 2 }})x", nullptr},
+    {R"x({{ sprig_regexFind "[0-9]+" "a12b3" }} {{ sprig_regexFindAll "[0-9]" "a12b3" -1 }} {{ sprig_regexSplit "z+" "pizza" -1 }} {{ sprig_regexSplit "," "a,b,c" 2 }})x",
+     "12 [1 2 3] [pi a] [a b,c]"},
+    {R"x({{ sprig_regexReplaceAllLiteral "a(x*)b" "-ab-" "${1}" }} {{ sprig_regexQuoteMeta "1.2" }} {{ (sprig_splitn "$" 2 "a$b$c")._1 }})x",
+     R"(-${1}- 1\.2 b$c)"},
+    {R"x({{ sprig_snakecase "HTTPServer" }} {{ sprig_kebabcase "FirstName" }} {{ sprig_camelcase "http_server" }} {{ sprig_swapcase "aB" }} {{ sprig_untitle "A Bc" }} {{ sprig_initials "a bc" }})x",
+     "http_server first-name HttpServer Ab a bc ab"},
+    {R"x({{ sprig_wrap 5 "aa bb cc" }} {{ sprig_b32enc "hi" }} {{ sprig_b32dec "NBUQ====" }})x",
+     "aa bb\ncc NBUQ==== hi"},
+    {R"x({{ sprig_addf 0.1 0.2 }} {{ sprig_mulf "1.5" 2 }} {{ sprig_divf 10 4 }} {{ sprig_seq 3 }}|{{ sprig_seq 0 2 5 }}|{{ sprig_toDecimal "0777" }} {{ sprig_duration "95" }})x",
+     "0.3 3 2.5 1 2 3|0 2 4|511 1m35s"},
+    {R"x({{ sprig_divf 1 0 }})x", nullptr},
+    {R"x({{ sprig_int "1.0" }} {{ sprig_int "0x10" }} {{ sprig_join "," "a" }} {{ sprig_round 1.26 1 0.7 }} {{ sprig_fromJson "{" }})x",
+     "1 16 a 1.2 <no value>"},
+    {R"x({{ sprig_mustFromJson "{" }})x", nullptr},
+    {R"x({{ $u := sprig_urlParse "http://me:pw@db:80/a?b=1#c" }}{{ $u.hostname }} {{ $u.userinfo }} {{ sprig_urlJoin $u }})x",
+     "db me:pw http://me:pw@db:80/a?b=1#c"},
+    {R"x({{ range sprig_list "^1.2" "~1.2.0" ">= 1.2, <2 || 3" "1.1 - 1.3" "1.x" ">1.3" "!=1.3.4" }}{{ sprig_semverCompare . "v1.3.4" }} {{ end }}{{ sprig_semverCompare ">1" "2.0.0-rc1" }} {{ (sprig_semver "1.2.3-a").Minor }})x",
+     "true false true true true false false false 2"},
+    {R"x({{ sprig_date "2006.01.02 15:04:05.000" 86400 }} {{ sprig_date "02.01.2006" (sprig_dateModify "-24h" 86400) }})x",
+     "1970.01.02 00:00:00.000 01.01.1970"},
+    {R"x({{ range $k, $v := byPort (sprig_list (sprig_dict "Port" 80)) }}{{ $k }}{{ end }} {{ range $k, $v := byMeta "a,n|int" (sprig_list (sprig_dict "ServiceMeta" (sprig_dict "n" "7"))) }}{{ $k }}{{ end }})x",
+     "80 _no_a__00007"},
     {"{{ \"a,b,,c\" | split \",\" }}{{ split \",\" \"\" }}", "[a b  c][]"},
     {"{{ range split \" \" \" a b c \" }}[{{.}}]{{end}}", "[a][b][c]"},
     {"{{ splitToMap \",\" \":\" \"a:1,b:2,c\" }} {{ (splitToMap \",\" \":\" \"a:1\").a }}", "map[a:1 b:2] 1"},
@@ -224,6 +257,21 @@ TEST(Providers, AreNamed) {
   EXPECT_EQ(provider_of("secret"), "Vault");
   EXPECT_EQ(provider_of("nomadService"), "service discovery");
   EXPECT_EQ(provider_of("toJSON"), "");
+}
+
+TEST(Library, ServersKnowEachFunctionByName) {
+  for (const auto& [name, function] : consul_template_functions({})) EXPECT_TRUE(is_task_function(name)) << name;
+  for (const char* name : {"sprig_htpasswd", "spew_dump", "plugin", "writeToFile", "sprig_", "upper"})
+    EXPECT_FALSE(is_task_function(name)) << name;
+}
+
+TEST(Library, ExecuteTemplateGivesText) {
+  const Functions functions = consul_template_functions({});
+  const char* text = R"({{ define "w" }}hello {{ . }}{{ end }}<{{ executeTemplate "w" "you" | toUpper }}>)";
+  EXPECT_EQ(render(text, Value(), functions, {.execute_template = true}).value(), "<HELLO YOU>");
+  EXPECT_FALSE(render(text, Value(), functions).ok());
+  const char* endless = R"({{ define "w" }}{{ executeTemplate "w" }}{{ end }}{{ executeTemplate "w" }})";
+  EXPECT_EQ(render(endless, Value(), functions, {.execute_template = true}).error().code(), Code::kExhausted);
 }
 
 }  // namespace

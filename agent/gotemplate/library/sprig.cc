@@ -1,8 +1,9 @@
-// Sprig's functions (masterminds.github.io/sprig), which consul-template offers as sprig_NAME: those that neither make keys
-// and certificates nor change a value that others hold.
+// Sprig's functions (masterminds.github.io/sprig), which consul-template offers as sprig_NAME: those that give the same
+// result each time and make no keys or certificates.
 #include <zlib.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 
 #include "agent/gotemplate/builtins.h"
@@ -15,19 +16,6 @@ namespace steppe::gotemplate {
 namespace {
 
 constexpr int64_t kMaxItems = 1'000'000;
-
-// What Sprig makes of any value where it wants a number: 0 of what is none.
-int64_t number_of(const Value& value) {
-  if (value.integer() != nullptr) return *value.integer();
-  if (value.natural() != nullptr) return static_cast<int64_t>(*value.natural());
-  if (value.boolean() != nullptr) return *value.boolean() ? 1 : 0;
-  if (value.real() != nullptr) return std::fabs(*value.real()) < 9e18 ? static_cast<int64_t>(*value.real()) : 0;
-  return value.text() != nullptr ? parse_int(*value.text()).value_or(0) : 0;
-}
-double real_of(const Value& value) {
-  if (value.real() != nullptr) return *value.real();
-  return value.text() != nullptr ? parse_double(*value.text()).value_or(0) : static_cast<double>(number_of(value));
-}
 
 bool alike(const Value& a, const Value& b) { return a.kind() == b.kind() && (a.is_nil() || show(a) == show(b)); }
 
@@ -190,13 +178,19 @@ void add_texts(Functions& out) {
                                      {"toUnescapedJSON", "toRawJson"},
                                      {"parseJSON", "fromJson"},
                                      {"regexMatch", "regexMatch"},
-                                     {"join", "join"},
                                      {"sha256Hex", "sha256sum"}}) {
     Functions known;
     add_text_functions(known);
     add_data_functions(known);
     out[theirs] = known[ours];
   }
+  out["join"] = typed(+[](std::string glue, Value items) {
+    Texts parts;
+    for (const Value& item : items.list() != nullptr ? *items.list() : List{items}) {
+      if (!item.is_nil()) parts.push_back(show(item));
+    }
+    return join(parts, glue);
+  });
   out["trunc"] = typed(+cut);
   out["substr"] = typed(+part);
   out["repeat"] = typed(+repeat);
@@ -271,10 +265,14 @@ void add_numbers(Functions& out) {
   out["float64"] = typed(+[](Value value) { return real_of(value); });
   out["ceil"] = typed(+[](Value value) { return std::ceil(real_of(value)); });
   out["floor"] = typed(+[](Value value) { return std::floor(real_of(value)); });
-  out["round"] = typed(+[](Value value, int64_t places) {
-    const double scale = std::pow(10.0, static_cast<double>(std::clamp<int64_t>(places, -300, 300)));
-    return std::round(real_of(value) * scale) / scale;
-  });
+  out["round"] = [](Arguments arguments) -> Result<Value> {
+    if (arguments.size() < 2 || arguments.size() > 3) return Error(Code::kInvalid, "wrong number of args: want 2 or 3");
+    const double scale = std::pow(10.0, static_cast<double>(std::clamp<int64_t>(number_of(arguments[1]), -300, 300)));
+    const double scaled = real_of(arguments[0]) * scale;
+    if (arguments.size() == 2) return Value(std::round(scaled) / scale);
+    return Value((scaled - std::trunc(scaled) >= real_of(arguments[2]) ? std::ceil(scaled) : std::floor(scaled)) /
+                 scale);
+  };
   out["until"] = typed(+[](int64_t stop) { return count_up(0, stop, stop < 0 ? -1 : 1); });
   out["untilStep"] = typed(+count_up);
 }
@@ -376,6 +374,27 @@ void add_choices(Functions& out) {
 
 }  // namespace
 
+int64_t number_of(const Value& value) {
+  if (value.integer() != nullptr) return *value.integer();
+  if (value.natural() != nullptr) return static_cast<int64_t>(*value.natural());
+  if (value.boolean() != nullptr) return *value.boolean() ? 1 : 0;
+  if (value.real() != nullptr) return std::fabs(*value.real()) < 9e18 ? static_cast<int64_t>(*value.real()) : 0;
+  if (value.text() == nullptr && value.object() == nullptr) return 0;
+  const std::string shown = show(value);
+  std::string_view text = shown;
+  if (const size_t dot = text.find('.'); dot != text.npos && text.find_first_not_of('0', dot + 1) == text.npos)
+    text = text.substr(0, dot);
+  int64_t hexadecimal = 0;
+  if (!text.starts_with("0x")) return parse_int(text).value_or(0);
+  return std::from_chars(text.data() + 2, text.data() + text.size(), hexadecimal, 16).ptr == text.data() + text.size()
+             ? hexadecimal
+             : 0;
+}
+double real_of(const Value& value) {
+  if (value.real() != nullptr) return *value.real();
+  return value.text() != nullptr ? parse_double(*value.text()).value_or(0) : static_cast<double>(number_of(value));
+}
+
 void add_sprig_functions(Functions& out) {
   Functions all;
   add_texts(all);
@@ -384,6 +403,22 @@ void add_sprig_functions(Functions& out) {
   add_lists(all);
   add_maps(all);
   add_choices(all);
+  add_sprig_words(all);
+  add_sprig_collections(all);
+  add_sprig_versions(all);
+  // Sprig's "must" forms return an error where the plain ones panic. Here both do.
+  for (const std::string name :
+       {"Append",     "Chunk",     "Compact",      "DeepCopy",   "First",           "FromJson",
+        "Has",        "Initial",   "Last",         "Merge",      "MergeOverwrite",  "Prepend",
+        "Push",       "RegexFind", "RegexFindAll", "RegexMatch", "RegexReplaceAll", "RegexReplaceAllLiteral",
+        "RegexSplit", "Rest",      "Reverse",      "Slice",      "ToJson",          "ToPrettyJson",
+        "ToRawJson",  "Uniq",      "Without"}) {
+    all["must" + name] = all.at(lower(name.substr(0, 1)) + name.substr(1));
+  }
+  all["fromJson"] =
+      typed(+[](std::string text) { return text.empty() ? Value() : parse_json(std::move(text)).value_or(Value()); });
+  for (const std::string name : {"Base", "Clean", "Dir", "Ext", "IsAbs"})
+    all["os" + name] = all.at(lower(name.substr(0, 1)) + name.substr(1));
   for (auto& [name, function] : all) out["sprig_" + name] = std::move(function);
 }
 

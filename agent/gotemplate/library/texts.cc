@@ -38,6 +38,12 @@ std::string url_safe(std::string text, bool to_url) {
   return text;
 }
 
+// Go's decoder skips line breaks, and the `base64` program writes them.
+Result<std::string> decode_base64(std::string text) {
+  std::erase_if(text, [](char c) { return c == '\n' || c == '\r'; });
+  return unbase64(text);
+}
+
 Result<std::string> indent(int64_t spaces, std::string text) {
   if (spaces < 0 || spaces > 10'000) return {Code::kInvalid, "indent takes 0 to 10000 spaces"};
   std::string out;
@@ -174,6 +180,20 @@ Result<Value> regex_replace(std::string pattern, std::string replacement, std::s
   return Value(out + text.substr(std::min(at, text.size())));
 }
 
+Result<std::vector<std::string_view>> regex_matches(const std::string& pattern, std::string_view text, int64_t most) {
+  STEPPE_TRY(const std::unique_ptr<RE2> expression, compile(pattern));
+  std::vector<std::string_view> all;
+  for (size_t from = 0; from <= text.size() && (most < 0 || std::cmp_less(all.size(), most));) {
+    re2::StringPiece found;
+    if (!expression->Match({text.data(), text.size()}, from, text.size(), RE2::UNANCHORED, &found, 1)) break;
+    const auto begin = static_cast<size_t>(found.data() - text.data());
+    const bool behind_last = !all.empty() && all.back().data() + all.back().size() == found.data();
+    if (!found.empty() || !behind_last) all.push_back(text.substr(begin, found.size()));
+    from = begin + std::max<size_t>(found.size(), 1);
+  }
+  return all;
+}
+
 Result<bool> regex_match(std::string pattern, std::string text) {
   STEPPE_TRY(const std::unique_ptr<RE2> expression, compile(pattern));
   return RE2::PartialMatch(text, *expression);
@@ -211,9 +231,9 @@ void add_text_functions(Functions& out) {
   });
   out["splitToMap"] = typed(+split_to_map);
   out["base64Encode"] = typed(+[](std::string text) { return base64(as_bytes(text)); });
-  out["base64Decode"] = typed(+[](std::string text) { return unbase64(text); });
+  out["base64Decode"] = typed(+decode_base64);
   out["base64URLEncode"] = typed(+[](std::string text) { return url_safe(base64(as_bytes(text)), true); });
-  out["base64URLDecode"] = typed(+[](std::string text) { return unbase64(url_safe(std::move(text), false)); });
+  out["base64URLDecode"] = typed(+[](std::string text) { return decode_base64(url_safe(std::move(text), false)); });
   out["sha256Hex"] = typed(+[](std::string text) { return hash_hex("SHA256", text); });
   out["md5sum"] = typed(+[](std::string text) { return hash_hex("MD5", text); });
   out["hmacSHA256Hex"] = typed(+hmac_hex);

@@ -78,8 +78,14 @@ void add_text_functions(Functions& out);
 void add_data_functions(Functions& out);
 void add_number_functions(Functions& out);
 void add_sprig_functions(Functions& out);
+// Parts of the last, by their names without the prefix.
+void add_sprig_words(Functions& out);
+void add_sprig_collections(Functions& out);
+void add_sprig_versions(Functions& out);
 
 // Shared between families.
+int64_t number_of(const Value& value);  // what Sprig makes of any value where it wants a number: 0 of what is none
+double real_of(const Value& value);
 Result<Value> parse_json(std::string text);
 enum class Escape : uint8_t { kHtml, kNone };
 std::string to_json(const Value& value, std::string_view indent, Escape escape);
@@ -88,6 +94,8 @@ std::string replace_all(std::string text, std::string_view from, std::string_vie
 std::string trim_set(std::string_view text, std::string_view set);
 Result<Value> regex_replace(std::string pattern, std::string replacement, std::string text);
 Result<bool> regex_match(std::string pattern, std::string text);
+// The first `most` matches, as parts of `text`; all of them if it is negative.
+Result<std::vector<std::string_view>> regex_matches(const std::string& pattern, std::string_view text, int64_t most);
 std::string hash_hex(const char* kind, std::string_view text);
 
 }  // namespace steppe::gotemplate
