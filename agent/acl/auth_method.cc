@@ -166,7 +166,8 @@ Result<schema::ACLClaims> map_claims(const schema::Value& claims, const schema::
   for (const auto& [place, name] : config.claim_mappings()) {
     const schema::Value& claim = claim_at(claims, place);
     if (is_absent(claim)) continue;
-    STEPPE_TRY((*out.mutable_value())[name], claim_text(claim, place));
+    STEPPE_TRY((*out.mutable_value())[name],
+               claim.has_list() ? Result<std::string>(schema::write_json(claim)) : claim_text(claim, place));
   }
   for (const auto& [place, name] : config.list_claim_mappings()) {
     const schema::Value& claim = claim_at(claims, place);

@@ -174,11 +174,17 @@ std::string spoken(const BlockForm& form) {
   return words;
 }
 
+// "node_pool" is "NodePool".
+std::string json_name(std::string_view key) {
+  std::string name;
+  for (const std::string_view word : split(key, '_'))
+    name.append(1, static_cast<char>(word[0] - 'a' + 'A')).append(word.substr(1));
+  return name;
+}
+
 // A block as Nomad's refusals show it: a value in Go's syntax.
 std::string shown_block(const BlockForm& form, const Item& block) {
-  std::string type, policy;
-  for (const std::string_view word : split(form.key, '_'))
-    type.append(1, static_cast<char>(word[0] - 'a' + 'A')).append(word.substr(1));
+  std::string policy;
   std::vector<std::string> capabilities;
   bool variables = false;
   for (const Item& item : block.items) {
@@ -194,7 +200,7 @@ std::string shown_block(const BlockForm& form, const Item& block) {
     fields.push_back("Capabilities:[]string" + (capabilities.empty() ? "(nil)" : "{" + join(capabilities, ", ") + "}"));
   if (form.area == Area::kNamespace)
     fields.push_back(std::format("Variables:(*acl.VariablesPolicy)({})", variables ? "..." : "nil"));
-  return std::format("&acl.{}Policy{{{}}}", type, join(fields, ", "));
+  return std::format("&acl.{}Policy{{{}}}", json_name(form.key), join(fields, ", "));
 }
 
 Error invalid_policy(const BlockForm& form, const Item& block, const std::string& word) {
@@ -299,7 +305,64 @@ Result<> add_labelled(const BlockForm& form, const Item& block, const std::strin
   return {};
 }
 
+// The capabilities that the block lists, then those that its `policy` or they imply.
+std::vector<std::string> capabilities_in(const BlockForm& form, const Item& block, Rights rights) {
+  std::vector<std::string> names;
+  const auto add = [&](std::string_view name, Rights needs) {
+    if ((rights & needs) == needs && !std::ranges::contains(names, name)) names.emplace_back(name);
+  };
+  for (const Item& item : block.items) {
+    if (lower(item.key) != "capabilities") continue;
+    for (const std::string& name : item.texts) add(name, 0);
+  }
+  if ((rights & kDeny) != 0) return {"deny"};
+  for (unsigned i = 0; form.area == Area::kNamespace && i <= static_cast<unsigned>(kLastNamespaced); ++i)
+    add(endpoint::capability_name(static_cast<endpoint::Capability>(i)), rights_of(i));
+  for (const Word& word : form.words) {
+    if (word.rights != kOtherRight) add(word.text, word.rights);
+  }
+  return names;
+}
+
+Result<> show_block(const BlockForm& form, const Item& block, schema::Value& out) {
+  std::vector<Rule> rules;
+  STEPPE_TRY_VOID(add_rule(form, block, {.area = form.area, .name = block.key, .path = {}}, rules));
+  auto& fields = *out.mutable_object()->mutable_fields();
+  if (form.area != Area::kCluster) fields[form.area == Area::kVariable ? "PathSpec" : "Name"].set_text(block.key);
+  if (form.area != Area::kVariable) fields["Policy"].set_text("");
+  if (form.area == Area::kNamespace) fields["Variables"].set_null(true);
+  if (!form.words.empty()) {
+    auto& list = *fields["Capabilities"].mutable_list();
+    for (const std::string& name : capabilities_in(form, block, rules.back().rights)) list.add_items()->set_text(name);
+  }
+  for (const Item& item : block.items) {
+    if (lower(item.key) == "policy") fields["Policy"].set_text(item.texts[0]);
+    if (lower(item.key) != "variables") continue;
+    auto& paths = *(*fields["Variables"].mutable_object()->mutable_fields())["Paths"].mutable_list();
+    for (const Item& path : item.items) {
+      for (const Item& named : path.items) STEPPE_TRY_VOID(show_block(kPathForm, named, *paths.add_items()));
+    }
+  }
+  return {};
+}
+
 }  // namespace
+
+Result<std::string> policy_json(std::string_view text) {
+  STEPPE_TRY_VOID(parse_policy(text));
+  STEPPE_TRY(const std::vector<Item> items, read_items(text));
+  schema::Value out;
+  for (const BlockForm& form : kBlockForms) {
+    const bool many = form.area != Area::kCluster;
+    schema::Value& shown = (*out.mutable_object()->mutable_fields())[json_name(form.key) + (many ? "s" : "")];
+    for (const Item& item : items) {
+      if (lower(item.key) != form.key) continue;
+      for (const Item& block : many ? std::span(item.items) : std::span(&item, 1))
+        STEPPE_TRY_VOID(show_block(form, block, many ? *shown.mutable_list()->add_items() : shown));
+    }
+  }
+  return schema::write_json(out);
+}
 
 Result<std::vector<Rule>> parse_policy(std::string_view text) {
   std::vector<Rule> rules;

@@ -37,4 +37,7 @@ inline constexpr size_t kLongestPolicy = size_t{1} << 20;
 // evaluated, so time and memory are linear in the text. An empty text has no rules.
 Result<std::vector<Rule>> parse_policy(std::string_view text);
 
+// The same as the API's RulesJSON: an object for each block, with its `policy` spelt out among its capabilities.
+Result<std::string> policy_json(std::string_view text);
+
 }  // namespace steppe::acl

@@ -80,6 +80,7 @@ io::Task<Result<>> Client::open() {
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
   context_->workloads = servers_.workloads();
+  context_->templates = config_.templates;
   context_->hold_to_disk = config_.hold_to_disk;
   context_->disk_interval = config_.disk_interval;
   context_->unfinished = [this](std::string_view id) {

@@ -30,6 +30,7 @@ struct ClientConfig {
   Duration max_kill_timeout = std::chrono::seconds(30);
   std::map<std::string, HostVolume> host_volumes;
   UserRules users;
+  TemplateRules templates;
   size_t gc_max_allocs = 50;
   bool hold_to_disk = false;  // see ClientContext
   Duration disk_interval = std::chrono::seconds(30);

@@ -16,31 +16,31 @@ const std::vector<device::Interface> kMachine = {
 TEST(AddressTemplate, NamesAnAddressOfTheMachine) {
   const std::pair<const char*, const char*> cases[] = {
       {"10.0.0.1", "10.0.0.1"},
-      {"{{ GetPrivateIP }}", "192.168.1.7"},
-      {"{{GetPrivateIP}}:4646", "192.168.1.7:4646"},
+      {"{{- GetPrivateIP -}} ", "10.0.0.7"},
+      {"{{GetPrivateIP}}:4646", "10.0.0.7:4646"},
       {"{{ GetPublicIP }}", "93.184.215.14"},
       {"{{ GetInterfaceIP \"wg0\" }}", "10.0.0.7"},
       {"{{ GetInterfaceIP `^eth0$` }}", "192.168.1.7"},
       {"{{ GetPrivateInterfaces | include \"network\" \"10.0.0.0/8\" | attr \"address\" }}", "10.0.0.7"},
       {"{{ GetPublicInterfaces | exclude \"type\" \"IPv4\" | attr \"address\" }}", "2a01:4f8::7"},
-      {"{{ GetAllInterfaces|include \"name\" \"^eth0\"|attr \"address\" }}", "10.9.0.1"},
+      {"{{ GetAllInterfaces|include \"name\" \"^eth0\"|attr \"address\" }}", "192.168.1.7"},
       {"{{ GetAllInterfaces | include \"network\" \"127.0.0.0/9\" | attr \"name\" }}", "lo"},
   };
   for (const auto& [text, address] : cases) EXPECT_EQ(fill_address(text, &kMachine).value_or("none"), address) << text;
 }
 
 TEST(AddressTemplate, SaysWhatToWriteInstead) {
-  for (const char* text : {"{{ GetDefaultInterfaces | attr \"address\" }}", "{{ GetInterfaceIP }}", "{{ GetInterfaceIP \"eth[01]\" }}", "{{ GetPrivateIP | join }}", "{{ GetAllInterfaces }}",
-                           "{{ GetAllInterfaces | include \"flags\" \"up\" | attr \"address\" }}", "{{ GetAllInterfaces | include \"network\" \"ten\" | attr \"address\" }}",
+  for (const char* text : {"{{ GetInterfaceIP }}", "{{ GetInterfaceIP \"eth[01\" }}", "{{ GetPrivateIP | join }}", "{{ GetPrivateIP",
+                           "{{ GetAllInterfaces | include \"network\" \"ten\" | attr \"address\" }}",
                            "{{ GetAllInterfaces | attr \"mtu\" }}", "{{ }}", "{{ | }}", "{{ GetInterfaceIP \"eth0 }}"}) {
     const auto filled = fill_address(text, &kMachine);
     ASSERT_FALSE(filled.ok()) << text;
-    EXPECT_NE(filled.error().message().find("or one of {{ GetPrivateIP }}"), std::string::npos) << filled.error().message();
+    EXPECT_NE(filled.error().message().find("such as {{ GetPrivateIP }}"), std::string::npos) << filled.error().message();
     const auto anywhere = fill_address(text, nullptr);
     ASSERT_FALSE(anywhere.ok()) << text;
     EXPECT_EQ(anywhere.error().message(), filled.error().message());
   }
-  EXPECT_EQ(fill_address("{{ GetPrivateIP", &kMachine).error().message(), "\"{{ GetPrivateIP\": a template ends in }}");
+  EXPECT_EQ(fill_address("{{ GetInterfaceIP \"eth1\" }}:80", &kMachine).error().code(), Code::kNotFound);
   EXPECT_EQ(fill_address("{{ GetInterfaceIP \"eth1\" }}", &kMachine).error().message(), "{{ GetInterfaceIP \"eth1\" }}: no interface of this machine has such an address");
 }
 

@@ -40,7 +40,13 @@ struct SchedulerDefaults {
   std::string algorithm = "binpack";
   bool memory_oversubscription = false, reject_job_registration = false, pause_eval_broker = false;
   bool preempt_system = true, preempt_sysbatch = false, preempt_batch = false, preempt_service = false;
-  int64_t node_limit = 100;
+  int64_t node_limit = 0;
+  bool given = false;  // a file has the block
+};
+
+struct Search {
+  bool fuzzy_enabled = true;
+  int64_t limit_query = 5000, limit_results = 100, min_term_length = 2;
 };
 
 struct ClientIntroduction {
@@ -57,7 +63,7 @@ struct Server {
   std::string redundancy_zone;
   Duration suspect_after = seconds(4), site_heartbeat_grace = minutes(2);  // ours: agent/server/core/suspects.h
   std::string authoritative_region, data_dir;
-  int64_t raft_multiplier = 1, raft_snapshot_threshold = 8192, raft_trailing_logs = 10240;
+  int64_t raft_multiplier = 1, raft_snapshot_threshold = 8192, raft_trailing_logs = 1024;
   Duration raft_snapshot_interval = seconds(120);
   std::optional<int64_t> num_schedulers;
   TextList enabled_schedulers;
@@ -73,11 +79,12 @@ struct Server {
   int64_t job_default_priority = 50, job_max_priority = 100, job_max_count = 50000, job_tracked_versions = 6;
   std::string job_max_source_size = "1M";
   std::string oidc_issuer;
-  std::string identity_algorithm = "EdDSA";  // ours: or "RS256"
+  std::string identity_algorithm;  // ours: "RS256" or "EdDSA"; empty: as the cluster was founded
   Duration start_timeout = seconds(30);
   ServerJoin join;
   ClientIntroduction introduction;
   SchedulerDefaults scheduler;
+  Search search;
 };
 
 struct Reserved {
@@ -97,6 +104,7 @@ struct HostNetwork {
 struct TemplateSettings {
   TextList function_denylist = {"executeTemplate", "plugin", "writeToFile"};
   bool disable_file_sandbox = false;
+  Duration wait_min{}, wait_max{}, bounds_min{}, bounds_max{};  // 0: not said
 };
 
 struct ArtifactLimits {
@@ -189,7 +197,8 @@ struct AgentConfig {
   std::string region = "global", datacenter = "dc1", name, data_dir, plugin_dir,
               bind_addr = "0.0.0.0";  // name: the host's
   std::string log_level = "INFO", log_file;
-  bool log_json = false, log_include_location = false;
+  bool log_json = false, log_include_location = false, enable_syslog = false;
+  std::string syslog_facility = "LOCAL0";
   Duration log_rotate_duration = hours(24);
   int64_t log_rotate_bytes = 0, log_rotate_max_files = 0;
   bool enable_debug = false, leave_on_interrupt = false, leave_on_terminate = false;

@@ -156,10 +156,7 @@ TEST(Config, ReadsHcl) {
   EXPECT_FALSE(std::get<bool>(std::get<drivers::ConfigMap>(gc.at("dangling_containers").value).at("enabled").value));
   EXPECT_EQ(loaded.warnings,
             (std::vector<std::string>{
-                "client.cpu_disable_dmidecode", "client.fingerprint",
-                "client.host_network.private.cidr", "consul.address", "plugin.docker.config",
-                "server.default_scheduler_config.preemption_config.batch_scheduler_enabled", "server.default_scheduler_config.scheduler_algorithm",
-                "server.node_gc_threshold"}));
+                "client.host_network.private.cidr", "consul.address", "plugin.docker.config"}));
 }
 
 TEST(Config, ActedOn) {
@@ -263,12 +260,12 @@ TEST(Config, CheckJudgesWhatTheStartReads) {
       {"bind_addr = \"192.168.1.500\"", "bind_addr \"192.168.1.500\": expected an IP address"},
       {"bind_addr = \"eth0\"", "bind_addr \"eth0\": expected an IP address"},
       {"bind_addr = \"fe80::1\"", "bind_addr \"fe80::1\": an address of a link alone"},
-      {"bind_addr = \"{{ GetDefaultInterfaces }}\"", "bind_addr: {{ GetDefaultInterfaces }}: unknown"},
+      {"bind_addr = \"{{ GetDefaultInterfaces }}\"", "GetDefaultInterfaces }}\": expected an IP address"},
       {"bind_addr = \"{{ GetAllInterfaces | attr \\\"name\\\" }}\"", "attr \"name\" }}\": expected an IP address"},
       {"addresses { http = \"10.0.0.5:4646\" }", "addresses.http \"10.0.0.5:4646\": expected an IP address"},
       {"advertise { http = \"10.0.0.5:99999\" }", "advertise.http \"10.0.0.5:99999\": expected an address, or an address and a port"},
-      {"advertise { http = \"{{ GetPrivateIP | first }}\" }", "advertise.http: {{ GetPrivateIP | first }}: unknown: first"},
-      {"client { network_interface = \"{{ GetEth0 }}\" }", "client.network_interface: {{ GetEth0 }}: unknown"},
+      {"advertise { http = \"{{ GetPrivateIP | first }}\" }", "advertise.http: {{ GetPrivateIP | first }}: line 1: function \"first\""},
+      {"client { network_interface = \"{{ GetEth0 }}\" }", "client.network_interface: {{ GetEth0 }}: line 1: function"},
       {"client { artifact { http_max_size = \"100 gigs\" } }", "client.artifact.http_max_size: \"100 gigs\" is no size"},
       {"client { artifact { decompression_size_limit = \"much\" } }", "client.artifact.decompression_size_limit: \"much\" is no size"},
       {"plugin \"exec\" { config { default_pid_mode = \"none\" } }", "exec plugin: config key \"default_pid_mode\": must be \"private\" or \"host\""},
@@ -308,13 +305,41 @@ TEST(Config, takesWhatPeopleHave) {
   }
   const Loaded older = load_texts({"client {\n  stats {\n    collection_interval = \"5s\"\n  }\n}\nvault {\n  allow_unauthenticated = true\n  task_token_ttl = \"5s\"\n}\nconsul {\n  allow_unauthenticated = true\n}\n"});
   EXPECT_EQ(older.error, "");
-  EXPECT_TRUE(std::ranges::contains(older.warnings, "client.stats"));
+  EXPECT_TRUE(std::ranges::contains(older.warnings, "vault.task_token_ttl"));
+}
+
+TEST(Config, OlderSyntax) {
+  const Loaded loaded = load_texts({"client = {\n  options = {\n    driver.raw_exec.enable = \"1\"\n  }\n  host_volume \"a\" {\n    path = \"/a\"\n  }\n"
+                                    "  host_volume \"b\" { path = \"/b\" }\n}\nplugin = { raw_exec = { config { enabled = true } } }\nconsul { enabled = true }\nlog_level = \"OFF\""});
+  ASSERT_EQ(loaded.error, "");
+  EXPECT_EQ(loaded.config.client.options.at("driver.raw_exec.enable"), "1");
+  EXPECT_EQ(loaded.config.client.host_volumes.size(), 2u);
+  EXPECT_EQ(loaded.config.client.host_volumes.at("b").path, "/b");
+  EXPECT_TRUE(loaded.config.plugins.at("raw_exec").config.contains("enabled"));
+  EXPECT_EQ(loaded.warnings, TextList{"consul.enabled"});
+}
+
+TEST(Config, KeysWithoutAMeaningCauseNoWarning) {
+  EXPECT_EQ(load_texts({"disable_update_check = true\nenable_debug = true\nserver { raft_protocol = 3, raft_multiplier = 2 }"}).warnings, TextList{"server.raft_multiplier"});
+}
+
+TEST(Config, JoinsGoOnWithoutAnUnknownProvider) {
+  AgentConfig config;
+  TextList warnings;
+  const std::vector<device::Interface> machine = {{"eth0", true, false, {{"192.168.1.7", 24}}}};
+  config.server.join.retry_join = {"provider=linode api_token=MARK", "{{ GetPrivateIP }}:1", "exec=/bin/servers"};
+  ASSERT_TRUE(prepare_joins(config, &machine, warnings).ok());
+  EXPECT_EQ(config.server.join.retry_join, (TextList{"192.168.1.7:1", "exec=/bin/servers"}));
+  ASSERT_EQ(warnings.size(), 1u);
+  EXPECT_TRUE(warnings[0].contains("linode") && !warnings[0].contains("MARK"));
+  config.server.join.retry_join = {"provider=linode"};
+  EXPECT_FALSE(prepare_joins(config, &machine, warnings).ok());
 }
 
 TEST(Config, WhereItListensOnAMachine) {
   const std::vector<device::Interface> machine = {{"eth0", true, false, {{"192.168.1.7", 24}}}, {"lo", true, true, {{"127.0.0.1", 8}}}};
   EXPECT_TRUE(check_listens("", machine).ok());
-  for (const char* here : {"0.0.0.0", "::", "127.0.0.2", "192.168.1.7", "{{ GetInterfaceIP \\\"eth0\\\" }}"}) {
+  for (const char* here : {"0.0.0.0", "::", "[::]", "localhost", "127.0.0.2", "192.168.1.7", "{{ GetInterfaceIP \\\"eth0\\\" }}"}) {
     const Result<> found = check_listens(std::string("bind_addr = \"") + here + "\"", machine);
     EXPECT_TRUE(found.ok()) << here << ": " << found.error().message();
   }

@@ -166,7 +166,8 @@ void describe_logging(Fields& f, AgentConfig& config) {
   f.duration("log_rotate_duration", config.log_rotate_duration);
   f.integer("log_rotate_bytes", config.log_rotate_bytes);
   f.integer("log_rotate_max_files", config.log_rotate_max_files);
-  ignore_all(f, {"enable_syslog", "syslog_facility"});
+  f.flag("enable_syslog", config.enable_syslog);
+  f.text("syslog_facility", config.syslog_facility);
 }
 
 }  // namespace

@@ -52,7 +52,15 @@ void describe_template(Fields& f, TemplateSettings& templates) {
   f.texts("function_denylist", templates.function_denylist);
   f.texts("function_blacklist", templates.function_denylist);
   f.flag("disable_file_sandbox", templates.disable_file_sandbox);
-  ignore_all(f, {"max_stale", "block_query_wait", "wait", "wait_bounds", "consul_retry", "vault_retry", "nomad_retry",
+  f.block("wait", [&](Fields& in) {
+    in.duration("min", templates.wait_min);
+    in.duration("max", templates.wait_max);
+  });
+  f.block("wait_bounds", [&](Fields& in) {
+    in.duration("min", templates.bounds_min);
+    in.duration("max", templates.bounds_max);
+  });
+  ignore_all(f, {"max_stale", "block_query_wait", "consul_retry", "vault_retry", "nomad_retry",
                  "vault_default_lease_duration", "use_client_consul_token"});
 }
 

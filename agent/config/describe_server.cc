@@ -36,6 +36,7 @@ void describe_jobs(Fields& f, Server& server) {
 }
 
 void describe_scheduler(Fields& f, SchedulerDefaults& scheduler) {
+  if (f.reading()) scheduler.given = true;
   f.text("scheduler_algorithm", scheduler.algorithm);
   f.flag("memory_oversubscription_enabled", scheduler.memory_oversubscription);
   f.flag("reject_job_registration", scheduler.reject_job_registration);
@@ -89,8 +90,12 @@ void describe_server(Fields& f, Server& server) {
   f.block("server_join", [&](Fields& in) { describe_join(in, server.join); });
   f.block("default_scheduler_config", [&](Fields& in) { describe_scheduler(in, server.scheduler); });
   f.block("plan_rejection_tracker", [](Fields& in) { ignore_all(in, {"enabled", "node_threshold", "node_window"}); });
-  f.block("search",
-          [](Fields& in) { ignore_all(in, {"fuzzy_enabled", "limit_query", "limit_results", "min_term_length"}); });
+  f.block("search", [&](Fields& in) {
+    in.flag("fuzzy_enabled", server.search.fuzzy_enabled);
+    in.integer("limit_query", server.search.limit_query);
+    in.integer("limit_results", server.search.limit_results);
+    in.integer("min_term_length", server.search.min_term_length);
+  });
   f.block("client_introduction", [&](Fields& in) {
     in.text("enforcement", server.introduction.enforcement);
     in.duration("default_identity_ttl", server.introduction.default_identity_ttl);

@@ -6,13 +6,16 @@
 #include "drivers/api/plugin_options.h"
 #include "init/base/byte_size.h"
 #include "init/base/log.h"
+#include "init/base/text.h"
 
 namespace steppe::config {
 namespace {
 
 constexpr std::string_view kDirectories[] = {"data_dir", "plugin_dir", "server.data_dir", "client.state_dir",
                                              "client.alloc_dir"};
-constexpr std::string_view kSizes[] = {"client.artifact.http_max_size", "client.artifact.decompression_size_limit"};
+constexpr std::string_view kSizes[] = {"client.artifact.http_max_size", "client.artifact.decompression_size_limit",
+                                       "server.job_max_source_size"};
+constexpr std::string_view kTlsVersions[] = {"", "tls10", "tls11", "tls12", "tls13"};
 
 }  // namespace
 
@@ -20,15 +23,18 @@ Result<> judge_text(std::string_view path, std::string_view value) {
   if (std::ranges::contains(kDirectories, path) && !value.empty() && !value.starts_with('/')) {
     return Error(Code::kInvalid, std::format("{} must be given as an absolute path: got {}", path, value));
   }
-  if (path == "log_level" && !log::parse_level(value).ok()) {
+  if (path == "log_level" && !log::parse_level(value).ok() && lower(value) != "off") {
     return Error(Code::kInvalid,
-                 std::format("log_level \"{}\" is unknown: expected TRACE, DEBUG, INFO, WARN or ERROR", value));
+                 std::format("log_level \"{}\" is unknown: expected TRACE, DEBUG, INFO, WARN, ERROR or OFF", value));
   }
   if (path == "machine_api" && value != "open" && value != "closed") {
     return Error(Code::kInvalid, std::format("machine_api \"{}\" is unknown: expected open or closed", value));
   }
   if (path == "server.identity_algorithm" && value != "EdDSA" && value != "RS256") {
     return Error(Code::kInvalid, std::format("{} \"{}\" is unknown: expected EdDSA or RS256", path, value));
+  }
+  if (path == "tls.tls_min_version" && !std::ranges::contains(kTlsVersions, value)) {
+    return Error(Code::kInvalid, std::format("{} \"{}\" is unknown: expected tls12 or tls13", path, value));
   }
   if (path == "datacenter" && value.find_first_of("*?[]") != std::string_view::npos) {
     return Error(Code::kInvalid, "datacenter must not contain a wildcard");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/config/address_template.h"
 #include "agent/config/json_body.h"
 #include "agent/config/judge.h"
 #include "agent/config/places.h"
@@ -115,6 +116,16 @@ TextMap list_all(AgentConfig config, std::set<std::string>& secrets) {
   return out;
 }
 
+bool can_listen_on(const kernel::IpAddress& address, const std::vector<device::Interface>& machine) {
+  if (address == kernel::IpAddress{.size = address.size} || kernel::IpPrefix::parse("127.0.0.0/8").value().contains(address)) return true;
+  for (const device::Interface& one : machine) {
+    for (const device::InterfaceAddress& has : one.addresses) {
+      if (const auto parsed = kernel::IpAddress::parse(has.text); parsed.ok() && *parsed == address) return true;
+    }
+  }
+  return false;
+}
+
 // What decides on an appliance whether a block is enough: its image gives both (init/machine/node/configure.cc).
 constexpr const char* kApplianceSettings = "data_dir = \"/state/agent\"\nclient {\n  enabled = true\n}\nserver {\n  enabled          = true\n  bootstrap_expect = 1\n}\n";
 // The last ones are in memory.
@@ -189,6 +200,10 @@ Result<> check(const AgentConfig& config, bool dev) {
   for (auto& [name, volume] : config.client.host_volumes) {
     if (volume.path.empty()) fault(std::format("client.host_volume \"{}\" has no path", name));
   }
+  for (const std::string& name : config.server.enabled_schedulers) {
+    if (name != "service" && name != "batch" && name != "system" && name != "sysbatch" && name != "_core")
+      fault(std::format("server.enabled_schedulers: \"{}\" is unknown: expected service, batch, system or sysbatch", name));
+  }
   if (config.acl.token_min_expiration_ttl > config.acl.token_max_expiration_ttl)
     fault("acl.token_min_expiration_ttl is above acl.token_max_expiration_ttl");
   const std::string& algorithm = config.server.scheduler.algorithm;
@@ -217,19 +232,33 @@ Result<> check_alone(const AgentConfig& config) {
   return {};
 }
 
-Result<> check_joins(const AgentConfig& config) {
-  for (const auto& [key, list] : std::initializer_list<std::pair<std::string_view, const TextList&>>{{"server.start_join", config.server.join.start_join},
-                                                                                                    {"server.retry_join", config.server.join.retry_join},
-                                                                                                    {"client.servers", config.client.servers},
-                                                                                                    {"client.server_join.start_join", config.client.join.start_join},
-                                                                                                    {"client.server_join.retry_join", config.client.join.retry_join}}) {
-    for (const std::string& text : list) {
-      if (discover::is_provider(text)) {
-        STEPPE_TRY_VOID(discover::parse_provider(text).wrap(key));
+Result<> prepare_joins(AgentConfig& config, const std::vector<device::Interface>* machine, std::vector<std::string>& warnings) {
+  const std::pair<std::string_view, TextList*> lists[] = {{"server.start_join", &config.server.join.start_join},
+                                                          {"server.retry_join", &config.server.join.retry_join},
+                                                          {"client.servers", &config.client.servers},
+                                                          {"client.server_join.start_join", &config.client.join.start_join},
+                                                          {"client.server_join.retry_join", &config.client.join.retry_join}};
+  for (const auto& [key, list] : lists) {
+    TextList usable;
+    Result<> unknown;
+    for (const std::string& text : *list) {
+      // A template may hold '=', and a provider's credentials may hold braces.
+      if (text.contains("provider") || text.starts_with("exec=") || !text.contains("{{")) {
+        usable.push_back(text);
       } else {
-        STEPPE_TRY_VOID(io::HostAddress::parse(text, 1).wrap(key));
+        STEPPE_TRY(usable.emplace_back(), fill_address(text, machine).wrap(key));
+      }
+      if (!discover::is_provider(usable.back())) {
+        STEPPE_TRY_VOID(io::HostAddress::parse(usable.back(), 1).wrap(key));
+      } else if (const auto provider = discover::parse_provider(usable.back()).wrap(key); !provider.ok()) {
+        if (provider.error().code() != Code::kUnsupported) return provider.error();
+        unknown = provider.error();
+        warnings.push_back(provider.error().message());
+        usable.pop_back();
       }
     }
+    if (usable.empty()) STEPPE_TRY_VOID(unknown);  // a server would found a cluster of its own
+    *list = std::move(usable);
   }
   const bool knows_one = !config.client.servers.empty() || !config.client.join.start_join.empty() || !config.client.join.retry_join.empty();
   if (config.client.enabled && !config.server.enabled && !knows_one)
@@ -273,7 +302,7 @@ Result<> check_text(const std::string& name, const std::string& text) {
   std::vector<std::string> ignored;
   STEPPE_TRY_VOID(load({{"the image", kApplianceSettings}, {name, text}}, &config, &ignored));
   STEPPE_TRY_VOID(check(config, false).wrap(name + ", agent"));
-  STEPPE_TRY_VOID(check_joins(config).wrap(name + ", agent"));
+  STEPPE_TRY_VOID(prepare_joins(config, nullptr, ignored).wrap(name + ", agent"));
   STEPPE_TRY_VOID(check_alone(config).wrap(name + ", agent"));
   for (auto& [key, path] : std::initializer_list<std::pair<std::string_view, const std::string&>>{
            {"data_dir", config.data_dir}, {"server.data_dir", config.server.data_dir}, {"client.state_dir", config.client.state_dir}, {"client.alloc_dir", config.client.alloc_dir}}) {
@@ -286,15 +315,11 @@ Result<> check_text(const std::string& name, const std::string& text) {
 Result<> check_listens(const std::string& text, const std::vector<device::Interface>& machine) {
   AgentConfig config;
   STEPPE_TRY_VOID(load({{"the image", kApplianceSettings}, {"agent", text}}, &config, nullptr));
-  STEPPE_TRY(const std::string listens, listen_address(config, &machine));
-  const kernel::IpAddress address = kernel::IpAddress::parse(listens).value();
-  if (address == kernel::IpAddress{.size = address.size} || kernel::IpPrefix::parse("127.0.0.0/8").value().contains(address)) return {};
-  for (const device::Interface& one : machine) {
-    for (const device::InterfaceAddress& has : one.addresses) {
-      if (const auto parsed = kernel::IpAddress::parse(has.text); parsed.ok() && *parsed == address) return {};
-    }
+  STEPPE_TRY(const std::vector<std::string> all, listen_addresses(config, &machine));
+  for (const std::string& listens : all) {
+    if (!can_listen_on(kernel::IpAddress::parse(listens).value(), machine)) return {Code::kInvalid, listens + " is no address of this machine"};
   }
-  return {Code::kInvalid, listens + " is no address of this machine"};
+  return {};
 }
 
 }  // namespace steppe::config

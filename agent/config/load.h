@@ -36,8 +36,10 @@ Result<> check_listens(const std::string& text, const std::vector<device::Interf
 // line for each fault.
 Result<> check(const AgentConfig& config, bool dev);
 
-// Whether the agent can come to the others that it needs: addresses that are none, a client that knows no server.
-Result<> check_joins(const AgentConfig& config);
+// Whether the agent can come to the others that it needs: addresses that are none, a client that knows no server. Fills the
+// address templates of the lists (see places.h for `machine`), and drops with a warning each entry of a provider that is not
+// built, unless its list has nothing else.
+Result<> prepare_joins(AgentConfig& config, const std::vector<device::Interface>* machine, std::vector<std::string>& warnings);
 
 // Of a directory's entries those that are configuration files (*.hcl, *.json; no leading dot or trailing '~'), in the
 // order in which they are read.

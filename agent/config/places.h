@@ -14,7 +14,10 @@ namespace steppe::config {
 
 enum class Service : uint8_t { kHttp, kRpc, kSerf };
 
-// The IP address that the API, or another service, listens on.
+// The IP addresses that the API, or another service, listens on: one at least, and several only by addresses.http, where
+// loopback comes last. (blocks) On a machine, names are resolved.
+Result<std::vector<std::string>> listen_addresses(const AgentConfig& config, const std::vector<device::Interface>* machine, Service service = Service::kHttp);
+// The first of them.
 Result<std::string> listen_address(const AgentConfig& config, const std::vector<device::Interface>* machine, Service service = Service::kHttp);
 
 // By which others reach the API.

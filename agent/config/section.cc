@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/config/ignored_keys.h"
 #include "agent/config/judge.h"
 #include "init/base/text.h"
 
@@ -23,7 +24,12 @@ std::optional<Value> Section::evaluate(const hcl::Attribute& attribute) {
 }
 
 void Section::note(std::string_view key) {
-  if (!acted_on(path_of(key))) reading_.ignored.insert(path_of(key));
+  if (!acted_on(path_of(key))) note_ignored(key);
+}
+
+void Section::note_ignored(std::string_view key) {
+  const IgnoredKeys* row = why_ignored(path_of(key));
+  if (row == nullptr || row->warns) reading_.ignored.insert(path_of(key));
 }
 
 void Section::bad(const hcl::Attribute& attribute, std::string why) {
@@ -232,7 +238,7 @@ void Section::ignored(std::string_view key) {
   bool given = attribute != nullptr;
   for (const hcl::Block& block : body_.blocks) given = given || block.type == key;
   if (!given) return;
-  reading_.ignored.insert(path_of(key));
+  note_ignored(key);
   drivers::ConfigValue& kept = kept_block()[std::string(key)];
   if (holds_secret(key)) {
     kept = "<redacted>";
@@ -298,6 +304,8 @@ void Section::finish() {
   std::vector<std::string_view> names(known_.begin(), known_.end());
   auto report = [&](std::string_view name, hcl::Range place) {
     if (known_.contains(name)) return;
+    // Nomad passes over unknown keys in these blocks, and nothing here acts on any of theirs.
+    if (path_ == "consul" || path_ == "vault") return note_ignored(name);
     std::string_view near = hcl::nearest_name(name, names);
     reading_.diagnostics.error(reading_.source, place, "Unknown configuration key",
                                std::format("\"{}\" is not a key of the agent's configuration.{}", path_of(name),

@@ -52,6 +52,7 @@ class Section final : public Fields {
     return path_.empty() ? std::string(key) : path_ + "." + std::string(key);
   }
   void note(std::string_view key);
+  void note_ignored(std::string_view key);
   void bad(const hcl::Attribute& attribute, std::string why);     // of a wrong type
   void reject(const hcl::Attribute& attribute, std::string why);  // of a value that cannot be
   void judge_each(const hcl::Body& body);

@@ -5,6 +5,7 @@
 #include "agent/discover/cloud/cloud.h"
 #include "agent/discover/kept_answer.h"
 #include "agent/discover/neighbours.h"
+#include "agent/discover/program.h"
 #include "agent/discover/srv.h"
 #include "init/io/resolve.h"
 #include "init/io/wait.h"
@@ -71,7 +72,10 @@ io::Task<FoundAddresses> look_up(io::Loop& loop, ServerAddress address, std::sto
     co_return co_await io::run_blocking(loop, work);
   if (source->asking || !source->kept.due(loop.now())) co_return source->kept.answer();
   source->asking = true;
-  FoundAddresses found = co_await io::run_blocking(loop, work);
+  FoundAddresses found = std::vector<io::Address>();
+  if (source->provider.kind == ProviderKind::kProgram)
+    found = co_await discover::find_by_program(loop, source->provider, address.port, stop);
+  else found = co_await io::run_blocking(loop, work);
   source->asking = false;
   if (stop.stop_requested()) co_return found;
   const std::string fault = found.ok() ? "" : found.error().message();

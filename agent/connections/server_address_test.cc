@@ -77,6 +77,21 @@ TEST(ServerAddress, ASilentProviderDoesNotHoldUpAStop) {
   EXPECT_EQ(cloud.found.error().code(), Code::kCancelled);
 }
 
+TEST(ServerAddress, AProgramPrintsAddresses) {
+  const auto found_by = [](const char* text) {
+    LoopbackCloud run;
+    run.address = ServerAddress::configured(text, 4648).value();
+    EXPECT_FALSE(run.address.text().contains("127"));
+    run.run("unused");
+    return run.found;
+  };
+  EXPECT_EQ(found_by("exec=echo 127.0.0.9 127.0.0.8:1").value(),
+            (std::vector<io::Address>{{"", "127.0.0.9", 4648}, {"", "127.0.0.8", 1}}));
+  EXPECT_EQ(found_by("exec=/bin/false").error().message(), "the program ended with exit code 1");
+  EXPECT_EQ(found_by("exec=yes").error().code(), Code::kExhausted);
+  EXPECT_FALSE(ServerAddress::parse("exec=/bin/true", 1).ok()) << "callers of the API run nothing";
+}
+
 TEST(ServerAddress, EachOfManyComesFirstSometimes) {
   std::vector<io::Address> all(12);
   for (uint16_t port = 0; io::Address & one : all) one.port = ++port;

@@ -50,6 +50,7 @@ io::Task<void> serve(io::Loop& loop, io::MulticastSocket socket, std::string typ
 Result<std::vector<io::Address>> find_neighbours(const Provider& provider, const Clock& clock) {
   std::vector<io::MulticastSocket> sockets;
   for (const char* group : kGroups) {
+    if (provider.get(std::string_view(group).contains(':') ? "v6" : "v4") == "false") continue;
     if (auto socket = io::MulticastSocket::ask(group, kPort); socket.ok()) sockets.push_back(*std::move(socket));
   }
   for (const io::MulticastSocket& socket : sockets) socket.say(question(provider.type, 1));

@@ -95,6 +95,8 @@ Result<> check_dns_keys(Provider& provider) {
     provider.type = "_" + provider.get("service") + "._" + provider.get("proto", "tcp") + "." + provider.get("domain");
   } else {
     provider.type = provider.get("service", "_steppe._tcp") + "." + provider.get("domain", "local");
+    if (const size_t dots = provider.type.find(".."); dots != std::string::npos)
+      provider.type.erase(dots, 1);  // service=_x._tcp.
   }
   STEPPE_TRY_VOID(expect(provider.type.size() <= 253, "a service and a domain of at most 253 bytes together"));
   STEPPE_TRY(provider.timeout, parse_duration(provider.get("timeout", "1s")).wrap("timeout"));
@@ -129,7 +131,8 @@ Result<> check_keys(Provider& provider) {
                         has("tag_name") != has("vm_scale_set"),
                     "either tag_name= and tag_value=, or resource_group= and vm_scale_set=");
     case Kind::kDigitalOcean: return expect(has("tag_name"), "tag_name=");
-    case Kind::kHetzner: break;
+    case Kind::kHetzner:
+    case Kind::kProgram: break;
   }
   return {};
 }
@@ -148,6 +151,14 @@ Result<Provider> parse_provider(std::string_view text) {
     return Error(Code::kInvalid, std::format("a provider of more than {} bytes", kLongestProvider));
   Provider out;
   text = trim(text);
+  if (constexpr std::string_view kExec = "exec="; text.starts_with(kExec)) {
+    const std::string_view command = trim(text.substr(kExec.size()));
+    STEPPE_TRY_VOID(expect(!command.empty(), "a program after exec="));
+    out.kind = Kind::kProgram;
+    out.shown = std::format("exec={}", command.substr(0, command.find(' ')));  // its arguments may be credentials
+    out.values.emplace("exec", Secret(std::string(command)));
+    return out;
+  }
   for (int word = 1; !text.empty(); ++word)
     STEPPE_TRY_VOID(take_pair(text, out).wrap(std::format("word {} of the provider", word)));
   const std::string name = out.get("provider");

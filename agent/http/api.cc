@@ -106,13 +106,12 @@ Response with_own_status(const pb::Message& reply, Response response) {
   return response;
 }
 
-Response show_fixed(const endpoint::FixedAnswer& answer, const Request& request) {
+Response show_fixed(const endpoint::FixedAnswer& answer) {
   if (answer.body.empty()) return Response{answer.status, {}, ""};
   if (answer.status != 200) return Response::text(answer.status, std::string(answer.body));
-  // Answered at once, a watcher would ask again without a pause.
-  if (parse_uint(request.query.value("index")).value_or(0) > 0)
-    return Response::text(501, "this list is always empty, and takes no blocking query");
-  return Response::json(std::string(answer.body));
+  Response response = Response::json(std::string(answer.body));
+  response.headers.emplace_back("X-Nomad-Index", "1");
+  return response;
 }
 
 // Between agents a change of eligibility has a heartbeat's reply; the API shows what it shows of a drain.
@@ -211,7 +210,7 @@ io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
   } else if (*path == "/") {
     response = Response{307, {{"Location", "/ui/"}}, ""};
   } else if (match.fixed != nullptr) {
-    response = show_fixed(*match.fixed, request);
+    return send_fixed(*match.fixed, request, writer);
   } else if (match.enterprise) {
     response = Response::text(501, "Nomad Enterprise only endpoint");
   } else if (match.unserved) {
@@ -235,6 +234,15 @@ io::Task<void> Api::handle(Request& request, ResponseWriter& writer) {
     response = to_response(message.error());
   }
   return send(request, compressed(request, std::move(response)), writer);
+}
+
+// A list that never changes lets a blocking query wait for all of its time.
+io::Task<void> Api::send_fixed(const endpoint::FixedAnswer& answer, const Request& request, ResponseWriter& writer) {
+  if (answer.status == 200 && parse_uint(request.query.value("index")).value_or(0) > 0) {
+    const Duration wait = parse_duration(request.query.value("wait")).value_or(kLongestWait);
+    static_cast<void>(co_await io::sleep_for(loop_, wait > Duration::zero() ? std::min(wait, kLongestWait) : kLongestWait, writer.stop()));
+  }
+  co_await send(request, compressed(request, show_fixed(answer)), writer);
 }
 
 io::Task<void> Api::send(const Request& request, std::shared_ptr<const SharedResponse> response,
@@ -297,7 +305,8 @@ io::Task<Api::Answer> Api::encode(Exchange& exchange, Outcome<std::unique_ptr<en
   const auto whole = [&] {
     const std::unique_ptr<endpoint::Message> message = std::move(*reply);  // freeing a long one takes time, too
     Response response = show(exchange.route, *message, exchange.request);
-    add_meta(*message, response.headers);
+    // Nomad's web UI would copy an index into the parsed job.
+    if (exchange.route.method != endpoint::Method::kJobParse) add_meta(*message, response.headers);
     return compressed(exchange.request, std::move(response));
   };
   std::shared_ptr<const SharedResponse> response;
@@ -342,8 +351,10 @@ io::Task<void> Api::answer_stream(Exchange& exchange, ResponseWriter& writer) {
     if (!(co_await writer.write((*piece)->payload())).ok()) co_return;  // the reader went away
     piece = co_await (*stream)->receive(until);
   }
-  // A failure in the middle leaves the body without its end: the client sees that it was cut.
-  if (piece.ok()) static_cast<void>(co_await writer.finish());
+  // A failure in the middle leaves the body without its end: the client sees that it was cut. A stream that has no end of its
+  // own ends in order with the agent.
+  const bool endless = exchange.route.method == endpoint::Method::kEventStream || exchange.route.method == endpoint::Method::kAgentMonitor;
+  if (piece.ok() || (endless && exchange.stop.stop_requested())) static_cast<void>(co_await writer.finish());
 }
 
 namespace {

@@ -34,6 +34,7 @@ class Api {
 
   using Answer = ParkedQueries::Answer;
 
+  io::Task<void> send_fixed(const endpoint::FixedAnswer& answer, const Request& request, ResponseWriter& writer);
   io::Task<void> send(const Request& request, std::shared_ptr<const SharedResponse> response, ResponseWriter& writer);
   io::Task<void> serve_large(endpoint::RouteMatch match, Request& request, ResponseWriter& writer);
   io::Task<void> serve(std::unique_ptr<Exchange> exchange, ResponseWriter& writer);

@@ -39,6 +39,8 @@ bool host_allowed(std::string_view host, const std::vector<std::string>& names, 
   const std::string wanted = lower(name);
   if (wanted.empty() || ip_literal(wanted) || wanted == "localhost" || wanted.ends_with(".localhost")) return true;
   if (std::ranges::any_of(names, [&](const std::string& allowed) { return equals_ignoring_case(wanted, allowed); })) return true;
+  // As in certificates, "*." stands for one label.
+  if (const size_t dot = wanted.find('.'); dot != std::string::npos && std::ranges::contains(names, "*" + wanted.substr(dot), lower)) return true;
   if (others == OtherNames::kNone) return false;
   // RFC 6762 and 8375, ICANN's resolutions on private use and on collisions, home routers, Consul.
   static constexpr std::string_view kPrivate[] = {".local", ".home.arpa", ".internal", ".home", ".corp", ".lan", ".consul"};

@@ -16,6 +16,7 @@ struct Context {
   hcl::Budget& budget;
   hcl::Diagnostics& diagnostics;
   const hcl::Scope* scope = nullptr;
+  bool mark_empty = false;  // see ParseOptions
 
   // Evaluates with run-time references kept as text.
   std::optional<hcl::Value> evaluate(const hcl::Expr& expr, const hcl::Scope& scope) const;

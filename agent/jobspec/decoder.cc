@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/schema/job.pb.h"
+#include "agent/schema/written_empty.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
 
@@ -74,6 +75,11 @@ void to_schema_value(const hcl::Value& value, schema::Value* into) {
   }
   auto* fields = into->mutable_object()->mutable_fields();
   for (const auto& [key, item] : value.mapping()) to_schema_value(item, &(*fields)[key]);
+}
+
+// For lists and maps.
+void Decoder::note_written(const FieldRow& row, Message* into) const {
+  if (context_.mark_empty) schema::mark_written_empty(into, *field_of(into, row.proto));
 }
 
 void Decoder::decode(const BlockVisit& block, const BlockTable& table, Message* into) {
@@ -249,6 +255,7 @@ void Decoder::decode_list(const hcl::Attribute& attribute, const FieldRow& row, 
                             row.kind == FieldKind::kStringList ? "strings" : "numbers", value.type_name()));
   }
   reflection->ClearField(into, field);
+  note_written(row, into);
   for (const hcl::Value& item : value.sequence()) {
     if (item.is_null()) return fail("an item is null");
     if (row.kind == FieldKind::kStringList) {
@@ -285,6 +292,7 @@ bool Decoder::decode_block(const BlockVisit& block, const BlockTable& table, Mes
     }
   }
   if (is_map(row->kind)) {
+    note_written(*row, into);
     decode_map_block(block, *row, into);
     return true;
   }
@@ -327,6 +335,14 @@ google::protobuf::Message* Decoder::target_of(const BlockVisit& block, const Fie
     const Message& other = reflection->GetRepeatedMessage(*into, field, i);
     if (other.GetReflection()->GetString(other, field->message_type()->map_key()) != key) continue;
     reflection->RemoveLast(into, field);
+    if (row.key == "volume") {
+      context_.diagnostics.warning(context_.source, block.range, "Duplicate volume block",
+                                   std::format("Another volume block is named \"{}\": this one replaces it.", key));
+      Message* earlier = reflection->MutableRepeatedMessage(into, field, i);
+      Message* volume = earlier->GetReflection()->MutableMessage(earlier, field->message_type()->map_value());
+      volume->Clear();
+      return volume;
+    }
     context_.error(block.range, std::format("Duplicate {} block", block.type),
                    std::format("Another {} block is named \"{}\".", block.type, key));
     return nullptr;

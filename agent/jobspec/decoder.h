@@ -51,6 +51,7 @@ class Decoder {
   void check_required(const BlockVisit& block, const BlockTable& table);
   void finish(const BlockVisit& block, Message* into);
   void finish_scaling(const BlockVisit& block, Message* into);
+  void note_written(const FieldRow& row, Message* into) const;
   bool spend(hcl::Range range, size_t bytes) { return context_.spend(range, 1, bytes); }
 
   const Context& context_;

@@ -83,6 +83,7 @@ void Decoder::decode_map_attribute(const hcl::Attribute& attribute, const FieldR
                                value->type_name()));
     return;
   }
+  note_written(row, into);
   for (const auto& [key, item] : value->mapping()) add_map_entry(row, attribute.expr->range, key, item, into);
 }
 

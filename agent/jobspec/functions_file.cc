@@ -137,10 +137,18 @@ class Files {
  public:
   Files(FileReader& reader, std::string base) : reader_(reader), base_(std::move(base)) {}
 
-  Result<std::string> path_of(const Value& value) {
-    STEPPE_TRY(std::string path, expand_home(value.string()));
-    if (!path.starts_with('/')) path = base_ + "/" + path;
-    return clean(path);
+  // The same where the path is absolute, or the job file is in the working directory.
+  struct Paths {
+    std::string working, beside_job;
+  };
+  Result<Paths> paths_of(const Value& value) {
+    STEPPE_TRY(const std::string path, expand_home(value.string()));
+    return Paths{clean(path), clean(path.starts_with('/') ? path : base_ + "/" + path)};
+  }
+
+  void warn_of(const Paths& paths) {
+    reader_.note_ambiguity(std::format("{} in the working directory is read; {} beside the job file is different",
+                                       paths.working, paths.beside_job));
   }
 
   Result<std::string> expand_home(std::string path) {
@@ -157,9 +165,12 @@ class Files {
   }
 
   Result<std::string> contents(const Value& value, hcl::Budget& budget) {
-    STEPPE_TRY(std::string path, path_of(value));
+    STEPPE_TRY(const Paths paths, paths_of(value));
+    const bool beside = paths.beside_job != paths.working && reader_.exists(paths.beside_job).value_or(false);
+    const std::string& path = beside && !reader_.exists(paths.working).value_or(false) ? paths.beside_job : paths.working;
     auto text = reader_.read(path);
     if (!text.ok()) return std::move(text).wrap("read " + path).error();
+    if (beside && path == paths.working && reader_.read(paths.beside_job).value_or(*text) != *text) warn_of(paths);
     if (text->size() > kMaxFileBytes)
       return Error(Code::kExhausted,
                    std::format("{} has {} bytes; at most {} are read", path, text->size(), kMaxFileBytes));
@@ -168,7 +179,17 @@ class Files {
   }
 
   Result<Value> matching(const Value& directory, const Value& pattern, hcl::Budget& budget) {
-    STEPPE_TRY(std::string path, path_of(directory));
+    STEPPE_TRY(const Paths paths, paths_of(directory));
+    Result<Value> here = matching_in(paths.working, pattern, budget);
+    if (paths.beside_job == paths.working) return here;
+    Result<Value> beside = matching_in(paths.beside_job, pattern, budget);
+    if (!beside.ok() || (here.ok() && beside->sequence().empty())) return here;
+    if (!here.ok() || here->sequence().empty()) return beside;
+    if (Value::compare(*here, *beside) != 0) warn_of(paths);
+    return here;
+  }
+
+  Result<Value> matching_in(const std::string& path, const Value& pattern, hcl::Budget& budget) {
     auto names = reader_.list(path);
     if (!names.ok()) return std::move(names).wrap("list " + path).error();
     PathPattern wanted(clean(pattern.string()), budget);
@@ -182,9 +203,9 @@ class Files {
   }
 
   Result<Value> exists(const Value& value) {
-    STEPPE_TRY(std::string path, path_of(value));
-    STEPPE_TRY(bool found, reader_.exists(path));
-    return Value(found);
+    STEPPE_TRY(const Paths paths, paths_of(value));
+    STEPPE_TRY(const bool found, reader_.exists(paths.working));
+    return Value(found || reader_.exists(paths.beside_job).value_or(false));
   }
 
  private:

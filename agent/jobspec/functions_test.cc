@@ -157,7 +157,7 @@ TEST_F(Functions, FilesComeFromTheGivenReader) {
   EXPECT_EQ(run("file(\"~/h\")"), "\"home\"");
   EXPECT_EQ(run("filebase64(\"bin\")"), "\"//4=\"");
   EXPECT_NE(run("file(\"bin\")").find("not valid UTF-8"), std::string::npos);
-  EXPECT_NE(run("file(\"none\")").find("/job/none: no such file"), std::string::npos);
+  EXPECT_NE(run("file(\"none\")").find("none: no such file"), std::string::npos);
   EXPECT_EQ(run("fileexists(\"a.txt\")"), "true");
   EXPECT_EQ(run("fileexists(\"b.txt\")"), "false");
   EXPECT_EQ(run("fileset(\".\", \"**/*.yml\")"), "[\"conf/deep/y.yml\",\"conf/x.yml\"]");

@@ -26,11 +26,7 @@ constexpr Waiting kWaiting[] = {
     {"Task", "consul", "consul"},
     {"Task", "csi_plugin_config", "csi_plugin"},
     {"Task", "schedule", "schedule"},
-    {"Task", "scaling_policies", "scaling"},
-    {"TaskArtifact", "chown", "chown"},
     {"VolumeMount", "selinux_label", "selinux_label"},
-    {"Template", "uid", "uid"},
-    {"Template", "gid", "gid"},
     {"Resources", "numa", "numa"},
     {"NetworkResource", "dns", "dns"},
     {"NetworkResource", "hostname", "hostname"},
@@ -48,6 +44,7 @@ constexpr Limited kLimited[] = {
     {"Task", "driver", "driver", "exec raw_exec mock mock_driver"},
     {"NetworkResource", "mode", "mode", "host"},
     {"Service", "provider", "provider", "consul"},  // placed only where that is: implied_constraints.h
+    {"Secret", "provider", "provider", "nomad"},
     {"VolumeRequest", "type", "type", "host"},
     {"VolumeMount", "propagation_mode", "propagation_mode", "private"},
 };
@@ -160,7 +157,11 @@ class Finder {
     const auto calls = gotemplate::find_calls(entry.embedded_tmpl(), options);
     if (!calls.ok()) return add(join(path, calls.error().message()));
     for (const gotemplate::Call& call : *calls) {
-      if (gotemplate::provider_of(call.function).empty()) continue;
+      if (gotemplate::provider_of(call.function).empty()) {
+        if (!gotemplate::is_task_function(call.function))
+          add(join(path, std::format("function \"{}\"", call.function)));
+        continue;
+      }
       add(join(path, call.argument.empty() ? call.function : std::format("{} \"{}\"", call.function, call.argument)));
     }
   }

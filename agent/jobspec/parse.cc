@@ -60,7 +60,7 @@ Result<schema::Job> parse(std::string_view file_name, std::string_view text, con
   hcl::Budget budget;
   hcl::FunctionTable functions = make_functions(options);
   hcl::Scope scope;
-  Context context{source, functions, budget, diagnostics, &scope};
+  Context context{source, functions, budget, diagnostics, &scope, options.mark_empty};
   const hcl::Block* block = find_job(file, context);
   Variables variables(source, functions, budget, diagnostics);
   variables.declare(file);

@@ -15,8 +15,8 @@ class Job;
 
 namespace steppe::jobspec {
 
-// What file(), fileset() and their like may see. Paths are as the job file names them, relative ones already joined to
-// the job file's directory. A reader that refuses everything is written by passing none at all.
+// What file(), fileset() and their like may see. A relative path is looked for in the working directory, and then beside
+// the job file. A reader that refuses everything is written by passing none at all.
 class FileReader {
  public:
   virtual ~FileReader() = default;
@@ -26,6 +26,8 @@ class FileReader {
   virtual Result<std::vector<std::string>> list(const std::string& directory) = 0;
   virtual Result<std::string> working_directory() = 0;
   virtual Result<std::string> home_directory() = 0;
+  // Both places have something of a relative path, and not the same.
+  virtual void note_ambiguity(const std::string& /*warning*/) {}
 };
 
 struct VarFile {
@@ -38,9 +40,10 @@ struct ParseOptions {
   std::vector<VarFile> var_files;                  // in the order given; later ones win
   std::map<std::string, std::string> environment;  // NOMAD_VAR_name; everything else in it is ignored
   FileReader* files = nullptr;                     // none: the file functions are refused (the server's parse endpoint)
-  std::string base_directory = ".";                // what relative paths of file functions start from
+  std::string base_directory = ".";                // of the job file
   Rng* rng = nullptr;                              // for uuidv4 and bcrypt; none: they are refused
   bool strict = true;                              // a value for an undeclared variable is an error, not a warning
+  bool mark_empty = false;                         // `tags = []` and `env {}` print so, not as null (schema/written_empty.h)
 };
 
 struct Findings {

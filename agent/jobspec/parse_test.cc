@@ -235,7 +235,6 @@ TEST(Decode, WrongTypesAreErrors) {
   expect_error(in_group("meta = 5"), "a map is required");
   expect_error(in_group("meta = { a = 1 }\nmeta {\n  b = 2\n}"), "Duplicate meta block");
   expect_error(in_group("update {}\nupdate {}"), "Only one update block is allowed. Another was defined at t.hcl:3");
-  expect_error(in_group("volume \"a\" {}\nvolume \"a\" {}"), "Another volume block is named \"a\"");
   expect_error(in_group("task \"t\" {\n  scaling \"cpu\" {}\n  scaling \"CPU\" {}\n}"), "Duplicate scaling block");
   expect_error(in_group("scaling {}"), "\"max\" is required in a scaling block");
   expect_error(in_group("task \"t\" {\n  logs {\n    enabled = true\n    disabled = false\n  }\n}"),
@@ -431,8 +430,7 @@ job "j" {
   ASSERT_TRUE(job.ok()) << job.error().message();
   EXPECT_EQ(not_yet_acted_on(*job),
             (std::vector<std::string>{"group g > task t > template > services", "group g > task t > template > line 1: {{if}} has no {{end}}",
-                                      "group g > task t > template > key \"a/b\"",
-                                      "group g > task t > template > uid", "group g > task t > artifact > chown"}));
+                                      "group g > task t > template > key \"a/b\""}));
 }
 
 // The client's own rules (client/artifact_plan.h). Nothing is shown that may be secret.

@@ -22,7 +22,9 @@
 #include "agent/main/host_endpoint.h"
 #include "agent/main/leaving.h"
 #include "agent/main/metrics_endpoint.h"
+#include "agent/main/repeated_warnings.h"
 #include "agent/main/rights_endpoint.h"
+#include "agent/main/server_settings.h"
 #include "agent/main/service_notices.h"
 #include "agent/main/signals.h"
 #include "agent/server/access/acl_endpoint.h"
@@ -42,7 +44,7 @@ namespace steppe::agent {
 
 namespace {
 
-constexpr size_t kPoolThreads = 4;
+constexpr size_t kPoolThreads = 2;  // beside those of the scheduler workers
 constexpr Duration kLastCalls = std::chrono::seconds(5);  // a command inside a task that ignores its end is killed by then
 
 // mkdir -p with mode 0700 below a path that only the administrator controls.
@@ -68,7 +70,7 @@ class Agent {
   Agent(Settings settings, std::unique_ptr<io::EpollLoop> loop, std::unique_ptr<Signals> signals)
       : settings_(std::move(settings)),
         sink_(std::make_shared<LogTap>(make_log_sink(STDOUT_FILENO, settings_.log_format))),
-        logger_(sink_, &io::system_clock(), settings_.log_level),
+        logger_(sink_, &io::system_clock(), log::Level::kTrace),
         loop_(std::move(loop)),
         signals_(std::move(signals)),
         metrics_(io::system_clock()),
@@ -86,6 +88,7 @@ class Agent {
   void clean_up();
 
  private:
+  Result<> open_logs();
   Result<> make_places();
   void name_addresses();
   std::string address_for_neighbours() const;
@@ -133,6 +136,21 @@ class Agent {
   bool leaves_ = false;  // the cluster, by the signal that ends it
 };
 
+Result<> Agent::open_logs() {
+  sink_->set_level(settings_.log_level);
+  if (!settings_.log_file.path.empty()) {
+    // An agent that ran while the key had no effect still starts.
+    auto file = open_log_file(settings_.log_file, settings_.log_format, io::system_clock().wall());
+    if (file.ok()) sink_->add_sink(count_repeated_warnings(*std::move(file)));
+    else logger_.error("log_file is not written", {{"error", file.error()}});
+  }
+  if (!settings_.syslog_facility.empty()) {
+    STEPPE_TRY(auto syslog, open_syslog(settings_.syslog_facility, settings_.log_format).wrap("syslog_facility"));
+    sink_->add_sink(count_repeated_warnings(std::move(syslog)));
+  }
+  return {};
+}
+
 Result<> Agent::make_places() {
   if (settings_.data_dir.empty()) {
     char name[] = "/tmp/steppe-dev-XXXXXX";
@@ -170,6 +188,7 @@ void Agent::name_addresses() {
 }
 
 Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& environment) {
+  STEPPE_TRY_VOID(open_logs());
   if (Result<> raised = kernel::raise_open_files(); !raised.ok()) logger_.warn("few tasks and connections fit", {{"error", raised.error()}});
   STEPPE_TRY_VOID(make_places().wrap("data directory"));
   name_addresses();
@@ -228,10 +247,14 @@ Result<> Agent::listen() {
   if (!listener.ok()) return std::move(listener).wrap("HTTP API (another agent may be running; see -bind and ports)").error();
   http_address_ = (*listener)->local();
   if (!settings_.tls.certificate.empty()) {
-    STEPPE_TRY(identity_,
-               tls::ServerIdentity::from_pem(settings_.tls.certificate, settings_.tls.key, settings_.tls.client_authority).wrap("tls"));
+    STEPPE_TRY(identity_, api_identity(settings_.tls));
+  }
+  std::vector<std::unique_ptr<io::Listener>> more;
+  for (const std::string& ip : settings_.more_bind_addresses) {
+    STEPPE_TRY(more.emplace_back(), network_->listen({.ip = ip, .port = http_address_.port}).wrap("HTTP API"));
   }
   http_->serve(tls_when_set(std::move(*listener), identity_));
+  for (std::unique_ptr<io::Listener>& one : more) http_->serve(tls_when_set(std::move(one), identity_));
   return {};
 }
 
@@ -289,7 +312,7 @@ Result<> Agent::renew_certificates(const Settings& fresh) {
     STEPPE_TRY(among_agents, make_credentials(fresh.join));
   }
   if (!fresh.tls.certificate.empty()) {
-    STEPPE_TRY(of_api, tls::ServerIdentity::from_pem(fresh.tls.certificate, fresh.tls.key, fresh.tls.client_authority).wrap("tls"));
+    STEPPE_TRY(of_api, api_identity(fresh.tls));
   }
   if (among_agents) cluster_->renew(*std::move(among_agents), fresh.join);
   if (of_api && identity_) identity_->become(*of_api);
@@ -307,8 +330,8 @@ void Agent::reload() {
     logger_.error("configuration not reloaded: this agent goes on as it was", {{"error", done.error()}});
     return;
   }
-  logger_ = log::Logger(sink_, &io::system_clock(), fresh->log_level);
-  logger_.info("configuration reloaded", {{"log_level", log::level_name(fresh->log_level)}});
+  sink_->set_level(fresh->log_level);
+  logger_.info("configuration reloaded", {{"log_level", fresh->log_level ? log::level_name(*fresh->log_level) : "off"}});
 }
 
 io::Task<void> Agent::watch_failure() {
@@ -444,7 +467,7 @@ void Agent::clean_up() {
 Result<int> run_agent(Settings settings, const std::map<std::string, std::string, std::less<>>& environment) {
   signal(SIGPIPE, SIG_IGN);
   STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP}));
-  STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(kPoolThreads));
+  STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(kPoolThreads + std::max<size_t>(scheduler_workers(settings.server_config), 2)));
   Agent agent(std::move(settings), std::move(loop), std::move(signals));
   Result<> prepared = agent.prepare(environment);
   if (!prepared.ok()) {

@@ -25,13 +25,7 @@ namespace steppe::agent {
 using endpoint::Method;
 using endpoint::Outcome;
 
-Result<Settings> reload_settings(const Settings& settings) {
-  std::vector<std::string> words;
-  if (settings.dev) words.push_back("-dev");
-  for (const std::string& path : settings.config_paths) words.insert(words.end(), {"-config", path});
-  if (!settings.dev) words.insert(words.end(), {"-data-dir", settings.data_dir, "-server"});
-  return read_settings(words, {});
-}
+Result<Settings> reload_settings(const Settings& settings) { return read_settings(settings.words, {}); }
 
 void AgentEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<Method::kAgentSelf>(loop_, [this](const auto& request, const Call& call, auto& reply) { return self(request, call, reply); });

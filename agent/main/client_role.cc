@@ -7,6 +7,7 @@
 
 #include "agent/client/api/node_sampler.h"
 #include "agent/main/metrics_endpoint.h"
+#include "agent/client/identity_endpoint.h"
 #include "agent/main/task_api.h"
 #include "agent/client/api/disk_giver.h"
 #include "agent/fetch/artifact_fetcher.h"
@@ -33,6 +34,14 @@ std::string real_path(const std::string& path) {
   std::error_code failed;
   const std::string real = std::filesystem::canonical(path, failed);
   return failed ? path : real;
+}
+
+void set_collection(const Settings& settings, client::ClientConfig& config) {
+  config.gc_max_allocs = static_cast<size_t>(settings.gc_max_allocs);
+  config.gc_parallel_destroys = static_cast<size_t>(settings.gc_parallel_destroys);
+  config.gc_disk_usage_threshold = settings.gc_disk_usage_threshold;
+  config.gc_inode_usage_threshold = settings.gc_inode_usage_threshold;
+  config.gc_interval = settings.gc_interval;
 }
 
 }  // namespace
@@ -76,12 +85,9 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.host_env = std::move(host_env);
   config.max_kill_timeout = settings.max_kill_timeout;
   config.users = {settings.options.denied_users, settings.options.checked_drivers};
+  config.templates = settings.templates;
   config.hold_to_disk = settings.options.hold_to_disk;
-  config.gc_max_allocs = static_cast<size_t>(settings.gc_max_allocs);
-  config.gc_parallel_destroys = static_cast<size_t>(settings.gc_parallel_destroys);
-  config.gc_disk_usage_threshold = settings.gc_disk_usage_threshold;
-  config.gc_inode_usage_threshold = settings.gc_inode_usage_threshold;
-  config.gc_interval = settings.gc_interval;
+  set_collection(settings, config);
   config.host_volumes = settings.node.host_volumes;
   config.refresh_network = [about, without_ipv4 = 0](schema::Node& known) mutable { return client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4); };
   client::ArtifactSettings artifact = settings.artifact;
@@ -103,6 +109,8 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->link_->open_task_api = std::bind_front(&TaskApi::open, role->task_api_.get());
   role->api_ = std::make_unique<client::ClientApi>(*role->client_, *role->loop_);
   role->sampler_ = std::make_unique<client::NodeSampler>(*role->client_, sampler_options(settings));
+  role->api_->remote_exec = settings.remote_exec;
+  role->region_ = settings.region;
   role->meta_ = std::make_unique<client::NodeMeta>(*role->client_);
   role->disks_ = std::make_unique<client::DiskGiver>(*role->client_, server::disk_token);
   return role;
@@ -112,6 +120,7 @@ ClientRole::ClientRole() = default;
 ClientRole::~ClientRole() { STEPPE_ASSERT(!thread_.joinable()); }
 
 void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
+  client::serve_identity(dispatcher, *client_, region_);
   api_->serve(dispatcher);
   meta_->serve(dispatcher);
   client::serve_history(dispatcher, *client_);

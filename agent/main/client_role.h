@@ -89,7 +89,7 @@ class ClientRole {
   std::unique_ptr<client::NodeMeta> meta_;
   std::unique_ptr<client::DiskGiver> disks_;
   std::unique_ptr<client::NodeSampler> sampler_;
-  std::string node_name_;
+  std::string node_name_, region_;
   std::atomic<bool> heartbeating_ = false;
   std::atomic<bool> turned_ = true, ended_ = false;
   mutable std::mutex standing_mutex_;

@@ -8,6 +8,7 @@
 #include "agent/discover/neighbours.h"
 #include "agent/discover/srv.h"
 #include "agent/main/provider_link.h"
+#include "agent/main/server_settings.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
@@ -110,8 +111,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server.heartbeats = {join.min_heartbeat_ttl, join.heartbeat_grace, std::max(0.1, join.max_heartbeats_per_second),
                        join.failover_heartbeat_ttl};
   server.suspects = join.suspects;
-  server.oidc_issuer = settings_.oidc_issuer;
-  server.rsa_identities = settings_.rsa_identities;
+  apply_server_config(settings_.server_config, server);
   server.introduction = join.introduction;
   server::ServerInfo own{.name = server.name,
                          .region = server.region,

@@ -20,6 +20,7 @@ namespace steppe::agent {
 struct ApiTls {
   std::string certificate, key;
   std::string client_authority;  // whoever asks must show a certificate of it; empty: anybody may ask
+  std::string min_version, cipher_suites;
 };
 
 // How an agent comes to others, as its configuration says it.
@@ -56,6 +57,7 @@ Result<JoinSettings> join_settings(const config::AgentConfig& config);
 Result<> find_introduction(JoinSettings& join, const std::string& state_dir);
 
 Result<ApiTls> api_tls(const config::AgentConfig& config);
+Result<tls::ServerIdentity> api_identity(const ApiTls& settings);
 
 // Of the connections between agents: the configured ones, or a key and certificate made now.
 Result<tls::Credentials> make_credentials(const JoinSettings& join);

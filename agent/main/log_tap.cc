@@ -26,19 +26,24 @@ void LogTap::Listener::add(const log::Record& record) {
 }
 
 void LogTap::write(const log::Record& record) {
-  next_->write(record);
+  if (static_cast<int>(record.level) >= least_) {
+    for (const std::shared_ptr<log::Sink>& sink : next_) sink->write(record);
+  }
+  if (!listening_) return;
   const std::lock_guard lock(mutex_);
   std::erase_if(listeners_, [&](const std::weak_ptr<Listener>& one) {
     const std::shared_ptr<Listener> listener = one.lock();
     if (listener) listener->add(record);
     return !listener;
   });
+  listening_ = !listeners_.empty();
 }
 
 std::shared_ptr<LogTap::Listener> LogTap::listen(log::Level least, LogFormat format) {
   auto listener = std::make_shared<Listener>(least, format);
   const std::lock_guard lock(mutex_);
   listeners_.push_back(listener);
+  listening_ = true;
   return listener;
 }
 

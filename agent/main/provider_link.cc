@@ -2,9 +2,13 @@
 
 #include <format>
 
+#include "agent/acl/jwt.h"
 #include "agent/http/client.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/value.pb.h"
 #include "agent/tls/tls_stream.h"
 #include "init/base/text.h"
+#include "init/base/version.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/resolve.h"
 
@@ -12,6 +16,8 @@ namespace steppe::agent {
 namespace {
 
 constexpr Duration kProviderAnswersWithin = std::chrono::seconds(10);
+constexpr int kMostRedirects = 5;
+constexpr size_t kLongestReason = 300;
 
 struct ProviderPlace {
   bool secure = false;
@@ -45,13 +51,39 @@ Result<ProviderPlace> place_of_provider(std::string_view url) {
   return place;
 }
 
-}  // namespace
+// Of the body only OAuth's own two fields are told (RFC 6749, 5.2).
+Error provider_refusal(const ProviderPlace& place, const http::Response& response) {
+  std::string text = std::format("{} answers {} for {}", place.host, response.status, place.request.path);
+  schema::Value body;
+  if (!schema::read_json(response.body, &body).ok()) body.Clear();
+  for (const char* field : {"error", "error_description"}) {
+    if (const std::string& said = acl::member(body, field).text(); !said.empty())
+      text += ": " + to_utf8(said.substr(0, kLongestReason));
+  }
+  return {Code::kUnavailable, std::move(text)};
+}
 
-io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network, acl::WebRequest asked) {
-  STEPPE_CO_TRY(ProviderPlace place, place_of_provider(asked.url));
+// Where a redirect leads; empty if it is not followed. Credentials stay with the host that they were meant for.
+std::string redirected(const ProviderPlace& from, const acl::WebRequest& asked, const http::Response& response) {
+  const std::string* location = http::find_header(response.headers, "Location");
+  if (response.status / 100 != 3 || location == nullptr || !asked.form.empty()) return {};
+  const std::string scheme = from.secure ? "https:" : "http:";
+  std::string url = *location;
+  if (url.starts_with("//")) url = scheme + url;
+  else if (url.starts_with('/')) url = std::format("{}//{}{}", scheme, from.authority, url);
+  else if (!url.contains("://"))
+    url = std::format("{}//{}{}{}", scheme, from.authority,
+                      from.request.path.substr(0, from.request.path.rfind('/') + 1), url);
+  const Result<ProviderPlace> to = place_of_provider(url);
+  if (!to.ok() || (from.secure && !to->secure) || (!asked.authorization.empty() && to->authority != from.authority))
+    return {};
+  return url;
+}
+
+io::Task<Result<http::Response>> ask_once(io::Loop& loop, io::Network& network, ProviderPlace place,
+                                          const acl::WebRequest& asked, io::Deadline deadline) {
   if (asked.authorization.reveal().find_first_of("\r\n") != std::string::npos)
     co_return Error(Code::kInvalid, "the provider's access token has a line break");
-  const io::Deadline deadline = io::Deadline::in(loop, kProviderAnswersWithin);
   auto look_up = [host = place.host, port = place.port] { return io::resolve(host, port); };
   STEPPE_CO_TRY(std::vector<io::Address> addresses, co_await io::run_blocking(loop, std::move(look_up)));
   http::Target target{std::move(addresses), place.authority};
@@ -66,13 +98,24 @@ io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network,
   request.method = asked.form.empty() ? "GET" : "POST";
   request.body = asked.form.reveal();
   request.headers.emplace_back("Accept", "application/json");
+  request.headers.emplace_back("User-Agent", std::format("Steppe/{}", kProgramVersion));
   if (!asked.form.empty()) request.headers.emplace_back("Content-Type", "application/x-www-form-urlencoded");
   if (!asked.authorization.empty()) request.headers.emplace_back("Authorization", asked.authorization.reveal());
   http::Client client(loop, network, io::system_rng(), std::move(target), {.body = Bytes::mib(1)});
-  STEPPE_CO_TRY(http::Response response, co_await client.call(std::move(request), deadline));
-  if (response.status != 200)
-    co_return Error(Code::kUnavailable, std::format("{} answers {}", place.host, response.status));
-  co_return std::move(response.body);
+  co_return co_await client.call(std::move(request), deadline);
+}
+
+}  // namespace
+
+io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network, acl::WebRequest asked) {
+  const io::Deadline deadline = io::Deadline::in(loop, kProviderAnswersWithin);
+  for (int redirects = 0;; ++redirects) {
+    STEPPE_CO_TRY(const ProviderPlace place, place_of_provider(asked.url));
+    STEPPE_CO_TRY(http::Response response, co_await ask_once(loop, network, place, asked, deadline));
+    if (response.status == 200) co_return std::move(response.body);
+    asked.url = redirected(place, asked, response);
+    if (asked.url.empty() || redirects == kMostRedirects) co_return provider_refusal(place, response);
+  }
 }
 
 }  // namespace steppe::agent

@@ -8,8 +8,8 @@
 
 namespace steppe::agent {
 
-// acl::Settings::fetch over HTTP or HTTPS: 10 s and 1 MiB at most, no redirects, no proxy. kUnavailable for a status other
-// than 200; its body is not told, since anybody may cause the question.
+// acl::Settings::fetch over HTTP or HTTPS: 10 s and 1 MiB at most, no proxy. A GET follows five redirects, but none from
+// HTTPS to HTTP. kUnavailable for a status other than 200.
 io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network, acl::WebRequest asked);
 
 }  // namespace steppe::agent

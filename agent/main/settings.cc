@@ -12,9 +12,11 @@
 #include "agent/config/load.h"
 #include "agent/config/places.h"
 #include "agent/config/shown.h"
+#include "agent/tls/certificate.h"
 #include "init/base/byte_size.h"
 #include "init/base/text.h"
 #include "init/base/version.h"
+#include "init/io/host_address.h"
 
 namespace steppe::agent {
 
@@ -68,8 +70,6 @@ std::string host_name() {
 // What -dev changes before the files and flags are read.
 void set_dev_defaults(config::AgentConfig& config) {
   config.bind_addr = "127.0.0.1";
-  config.server.enabled = true;
-  config.client.enabled = true;
   config.client.network_interface = "lo";
 }
 
@@ -87,8 +87,8 @@ Result<> apply_flags(const Flags& flags, config::AgentConfig& config) {
   set("node-pool", config.client.node_pool);
   set("log-level", config.log_level);
   set("network-interface", config.client.network_interface);
-  if (flags.on("server")) config.server.enabled = true;
-  if (flags.on("client")) config.client.enabled = true;
+  if (flags.on("server") || flags.on("dev")) config.server.enabled = true;
+  if (flags.on("client") || flags.on("dev")) config.client.enabled = true;
   if (flags.on("log-json")) config.log_json = true;
   STEPPE_TRY(config.server.bootstrap_expect, flags.number("bootstrap-expect", config.server.bootstrap_expect));
   STEPPE_TRY(config.ports.http, flags.number("http-port", config.ports.http));
@@ -109,10 +109,42 @@ Result<> apply_flags(const Flags& flags, config::AgentConfig& config) {
   return {};
 }
 
+// Verifiers of workload identities come by the issuer's name, and clients by those of the certificate.
+void add_own_names(const config::AgentConfig& config, Settings& settings) {
+  if (const std::vector<std::string_view> parts = split(config.server.oidc_issuer, '/'); parts.size() > 2) {
+    if (const auto issuer = io::HostAddress::parse(parts[2], 443); issuer.ok()) settings.host_names.push_back(issuer->host);
+  }
+  if (const auto chain = tls::read_certificates(settings.tls.certificate, "certificate"); chain.ok())
+    std::ranges::move(tls::names_of(chain->front().get()), std::back_inserter(settings.host_names));
+}
+
+Result<> set_logging(const config::AgentConfig& config, Settings& settings) {
+  settings.log_level.reset();
+  if (lower(config.log_level) != "off") {
+    STEPPE_TRY(settings.log_level, log::parse_level(config.log_level));
+  }
+  settings.log_format = config.log_json ? LogFormat::kJson : LogFormat::kText;
+  settings.log_file = {config.log_file, config.log_rotate_duration, {static_cast<uint64_t>(config.log_rotate_bytes)}, static_cast<size_t>(config.log_rotate_max_files)};
+  if (config.enable_syslog) settings.syslog_facility = config.syslog_facility.empty() ? "LOCAL0" : config.syslog_facility;
+  return {};
+}
+
+client::TemplateRules template_rules(const config::TemplateSettings& config) {
+  const auto or_none = [](Duration limit) { return limit > Duration::zero() ? limit : Duration::max(); };
+  return {.denied_functions = config.function_denylist,
+          .host_files = config.disable_file_sandbox,
+          .wait = std::min(config.wait_min, or_none(config.wait_max)),
+          .least_wait = config.bounds_min,
+          .most_wait = or_none(config.bounds_max)};
+}
+
 // Where the API listens, and by which addresses and names it is reached.
 Result<> set_places(config::AgentConfig& config, Settings& settings) {
-  const std::vector<device::Interface> machine = device::enumerate_interfaces().value_or(std::vector<device::Interface>{});
-  STEPPE_TRY(settings.bind_address, config::listen_address(config, &machine));
+  const std::vector<device::Interface> machine = device::enumerate_with_routes().value_or(std::vector<device::Interface>{});
+  STEPPE_TRY_VOID(config::prepare_joins(config, &machine, settings.ignored));
+  STEPPE_TRY(const std::vector<std::string> listens, config::listen_addresses(config, &machine));
+  settings.bind_address = listens.front();
+  settings.more_bind_addresses.assign(listens.begin() + 1, listens.end());
   STEPPE_TRY(config.client.network_interface, config::tasks_interface(config, &machine));
   STEPPE_TRY(config::Advertised advertised, config::advertised_place(config, &machine));
   settings.advertise_address = std::move(advertised.host);
@@ -133,6 +165,7 @@ Result<> set_places(config::AgentConfig& config, Settings& settings) {
   for (const std::string& name : {config.name, host_name(), settings.advertise_address}) {
     if (!name.empty()) settings.host_names.push_back(name);
   }
+  add_own_names(config, settings);
   return {};
 }
 
@@ -199,6 +232,7 @@ std::string shown_of(config::AgentConfig config, const Settings& settings, const
   config.addresses = {settings.bind_address, settings.join.rpc_bind, settings.join.serf_bind};
   config.advertise = {authority(own, settings.advertise_http_port), settings.advertise_rpc.empty() ? authority(own, settings.rpc_port) : settings.advertise_rpc,
                       authority(own, settings.serf_port)};
+  for (const std::string& ip : settings.more_bind_addresses) config.addresses.http += " " + ip;
   config::Origin origin{.dev = settings.dev, .paths = settings.config_paths, .files = {}};
   for (const config::File& file : files) origin.files.push_back(file.name);
   return config::show_as_nomad(config, origin);
@@ -225,6 +259,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   STEPPE_TRY(const Flags flags, Flags::parse(agent_flags(), words));
   if (!flags.words().empty()) return Error(Code::kInvalid, std::format("agent takes no argument \"{}\" (flags stand before arguments; see -help)", flags.words()[0]));
   Settings settings;
+  settings.words = words;
   settings.dev = flags.on("dev");
   settings.config_paths = flags.list("config");
   config::AgentConfig config;
@@ -233,18 +268,15 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   STEPPE_TRY_VOID(config::load(files, &config, &settings.ignored));
   STEPPE_TRY_VOID(apply_flags(flags, config));
   STEPPE_TRY_VOID(config::check(config, settings.dev));
-  STEPPE_TRY_VOID(config::check_joins(config));
-  if (!config.server.enabled && !config.client.enabled) {
-    return Error(Code::kInvalid, "Must specify either server, client or dev mode for the agent.");
-  }
   settings.options = config::read_client_options(config.client.options);
   for (const std::string& key : settings.options.unknown) settings.ignored.push_back("client.options." + key);
   settings.server = config.server.enabled;
   settings.client = config.client.enabled;
   settings.data_dir = config.data_dir;
   settings.server_dir = config.server.data_dir;
-  settings.oidc_issuer = config.server.oidc_issuer;
-  settings.rsa_identities = config.server.identity_algorithm == "RS256";
+  settings.server_config = config.server;
+  settings.templates = template_rules(config.client.templates);
+  settings.remote_exec = !config.client.disable_remote_exec;
   settings.state_dir = config.client.state_dir;
   settings.alloc_dir = config.client.alloc_dir;
   settings.program = path_of_program();
@@ -257,8 +289,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   for (const std::string_view name : {"NOMAD_CLIENT_INTRO_TOKEN", "STEPPE_CLIENT_INTRO_TOKEN"}) {
     if (const auto given = environment.find(name); given != environment.end() && !given->second.empty()) settings.join.introduction_token = given->second;
   }
-  STEPPE_TRY(settings.log_level, log::parse_level(config.log_level));
-  settings.log_format = config.log_json ? LogFormat::kJson : LogFormat::kText;
+  STEPPE_TRY_VOID(set_logging(config, settings));
   settings.shown = shown_of(config, settings, files);
   settings.encrypted = !config.server.encrypt.empty();
   settings.acl = acl_of(config);

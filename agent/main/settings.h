@@ -11,7 +11,9 @@
 #include "agent/client/fingerprint/fingerprint.h"
 #include "agent/config/agent_config.h"
 #include "agent/config/client_options.h"
+#include "agent/client/context/template_rules.h"
 #include "agent/main/joining.h"
+#include "agent/main/log_file.h"
 #include "agent/main/log_sink.h"
 #include "drivers/api/plugin_options.h"
 #include "init/base/log.h"
@@ -26,13 +28,15 @@ struct Settings {
   bool client = false;
   std::string data_dir;             // absolute; empty with -dev: a directory of its own, removed at the end
   std::string server_dir, state_dir, alloc_dir;  // absolute; empty: below data_dir (server, client, alloc)
-  std::string oidc_issuer;
-  bool rsa_identities = false;
+  config::Server server_config;     // for apply_server_config()
+  client::TemplateRules templates;
+  bool remote_exec = true;
   std::string program;              // path of this executable
   std::string executor;             // path of steppe-executor; empty: the one that belongs to this program
   std::string name;                 // of the node; empty: the host's name
   std::string region = "global";
   std::string bind_address = "127.0.0.1";
+  std::vector<std::string> more_bind_addresses;  // of the API
   std::string advertise_address;    // by which others reach this agent; empty: where it listens, or its interface's
   uint16_t advertise_http_port = 4646;
   uint16_t http_port = 4646;
@@ -42,7 +46,9 @@ struct Settings {
   JoinSettings join;
   acl::Settings acl;
   bool machine_open = false;        // machine_api = "open"
-  log::Level log_level = log::Level::kInfo;
+  std::optional<log::Level> log_level = log::Level::kInfo;  // absent: OFF
+  LogFileSettings log_file;
+  std::string syslog_facility;      // empty: no syslog
   LogFormat log_format = LogFormat::kText;
   client::NodeConfig node;
   std::map<std::string, std::string> chroot_env;  // of the exec driver; empty: the default
@@ -65,7 +71,8 @@ struct Settings {
   bool ui_enabled = true;
   config::UiLabel ui_label;
   std::vector<std::string> ignored;  // keys and flags that are known and not acted on yet
-  std::vector<std::string> config_paths;  // read again on SIGHUP
+  std::vector<std::string> config_paths;
+  std::vector<std::string> words;    // of the command line: read again on SIGHUP
   std::string shown;                 // the configuration as JSON, for whoever asks the API
   bool encrypted = false;            // gossip and RPC between servers need a key
 };

@@ -54,9 +54,9 @@ TEST_F(SettingsTest, TemplatesNameThisMachine) {
   EXPECT_EQ(settings.advertise_address, "127.0.0.1");
   EXPECT_EQ(settings.advertise_http_port, 80);
   EXPECT_EQ(settings.node.network_interface, "lo");
-  const auto refused = read("bind_addr = \"{{ GetDefaultInterfaces }}\"");
+  const auto refused = read("bind_addr = \"{{ GetNoInterfaces }}\"");
   ASSERT_FALSE(refused.ok());
-  EXPECT_TRUE(refused.error().message().starts_with("bind_addr: {{ GetDefaultInterfaces }}: ")) << refused.error().message();
+  EXPECT_TRUE(refused.error().message().starts_with("bind_addr: {{ GetNoInterfaces }}: ")) << refused.error().message();
 }
 
 TEST_F(SettingsTest, WhatCheckRefusesDoesNotStart) {
@@ -73,6 +73,18 @@ TEST_F(SettingsTest, WhatCheckRefusesDoesNotStart) {
   ASSERT_FALSE(not_here.ok());
   EXPECT_EQ(not_here.error().message(), "bind_addr: {{ GetInterfaceIP \"nowhere9\" }}: no interface of this machine has such an address");
   EXPECT_TRUE(read("plugin \"raw_exec\" { config { enabled = false } }").value().raw_exec_plugin.enabled) << "with -dev";
+}
+
+TEST_F(SettingsTest, SeveralAddressesOfTheApi) {
+  const Settings settings = read("addresses { http = \"localhost  10.0.0.5 [::1] 127.0.0.1\" }").value();
+  EXPECT_EQ(settings.bind_address, "10.0.0.5");
+  EXPECT_EQ(settings.more_bind_addresses, (std::vector<std::string>{"127.0.0.1", "::1"}));
+  EXPECT_FALSE(read("bind_addr = \"127.0.0.1 127.0.0.2\"").ok());
+}
+
+TEST_F(SettingsTest, DevHasBothRolesWhateverAFileSays) {
+  const Settings settings = read("client { enabled = false }\nserver { enabled = false }").value();
+  EXPECT_TRUE(settings.client && settings.server);
 }
 
 TEST_F(SettingsTest, ByWhichNamesTheApiIsAsked) {

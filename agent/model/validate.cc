@@ -1,5 +1,6 @@
 #include "agent/model/validate.h"
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -59,7 +60,6 @@ void validate_affinities(const google::protobuf::RepeatedPtrField<schema::Affini
                !valid.ok()) {
       inner.add("{}", valid.error().message());
     }
-    check_sides(affinity.l_target(), affinity.r_target(), &inner);
     inner.require(affinity.weight() >= -100 && affinity.weight() <= 100,
                   "Affinity weight must be within the range [-100,100]");
     inner.require(affinity.weight() != 0, "Affinity weight cannot be zero");
@@ -227,14 +227,25 @@ void warn_of_memory(const schema::Job& job, Findings* out) {
   }
 }
 
+void warn_of_affinities(const google::protobuf::RepeatedPtrField<schema::Affinity>& affinities, Findings* out) {
+  for (const schema::Affinity& affinity : affinities) {
+    Findings sides;
+    parts::check_sides(affinity.l_target(), affinity.r_target(), &sides);
+    for (const std::string& why : sides.list()) out->add("An affinity names what no node has: {}", why);
+  }
+}
+
 Findings warnings_of(const schema::Job& job, const JobLimits& limits) {
   Findings out;
+  warn_of_affinities(job.affinities(), &out);
   int promoting = 0;
   int updated = 0;
   for (const auto& group : job.task_groups()) {
     Findings inner;
     parts::warn_group(job, group, &inner);
     out.nest(std::format("Group {} has warnings", go_quoted(group.name())), inner);
+    warn_of_affinities(group.affinities(), &out);
+    for (const auto& task : group.tasks()) warn_of_affinities(task.affinities(), &out);
     promoting += group.update().auto_promote();
     updated += group.update().max_parallel() > 0;
   }
@@ -274,7 +285,29 @@ Verdict validate(const schema::Job& job, const JobLimits& limits) {
   parts::validate_spreads(job.spreads(), system, &findings);
   validate_group_list(job, limits, &findings);
   validate_kinds(job, &findings);
-  return {.errors = findings.take(), .warnings = warnings_of(job, limits).take()};
+  Verdict verdict{.errors = findings.take(), .warnings = warnings_of(job, limits).take()};
+  std::ranges::move(misplaced_exposes(job), std::back_inserter(limits.exposes_registered ? verdict.warnings : verdict.errors));
+  return verdict;
+}
+
+std::vector<std::string> misplaced_exposes(const schema::Job& job) {
+  Findings out;
+  for (const auto& group : job.task_groups()) {
+    for (const auto& service : group.services()) {
+      if (service.connect().has_sidecar_service()) continue;
+      for (const auto& check : service.checks()) {
+        if (check.expose()) out.add("exposed service check {}->{}->{} requires use of sidecar_proxy", group.name(), service.name(), check.name());
+      }
+    }
+    for (const auto& task : group.tasks()) {
+      for (const auto& service : task.services()) {
+        for (const auto& check : service.checks()) {
+          if (check.expose()) out.add("exposed service check {}[{}]->{}->{} is not a task-group service", group.name(), task.name(), service.name(), check.name());
+        }
+      }
+    }
+  }
+  return out.take();
 }
 
 Result<> validate_update(const schema::Job& old_job, const schema::Job& new_job) {

@@ -17,6 +17,7 @@ struct JobLimits {
   int64_t max_priority = 100;
   int64_t max_count = 50000;  // allocations of one job, over all its groups
   bool memory_oversubscription = true;  // whether `memory_max` counts where the job runs
+  bool exposes_registered = false;      // the job as registered has misplaced_exposes(): they are warnings
 };
 
 // All that is wrong, and all that is doubtful, in the order of the job's structure.
@@ -34,6 +35,9 @@ struct Verdict {
 // Judges a canonical job (see canonicalize.h). Pure; never stops at the first error. Whether drivers, node pools, secrets
 // providers and plugins exist is not asked here.
 Verdict validate(const schema::Job& job, const JobLimits& limits = {});
+
+// A message for each check with `expose` that no Connect sidecar serves.
+std::vector<std::string> misplaced_exposes(const schema::Job& job);
 
 // What may not change between two versions of one job: namespace, id, type, parent, and whether it is periodic or
 // parameterized. kInvalid with Nomad's text.

@@ -246,7 +246,9 @@ void validate_networks(const schema::TaskGroup& group, Findings* out) {
     const std::string& host = network.hostname();
     out->require(host.empty() || host.find("${") != std::string::npos || is_host_name(host), "Hostname is not a valid DNS name");
   }
+  const std::map<std::string, std::string> of_group = seen.labels;
   for (const auto& task : group.tasks()) {
+    seen.labels = of_group;  // each task has its own labels
     for (const auto& network : task.resources().networks()) {
       for (const auto* ports : {&network.reserved_ports(), &network.dynamic_ports()}) {
         for (const auto& port : *ports) validate_port(network, port, task.name() + " task network", &seen, out);

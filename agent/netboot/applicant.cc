@@ -74,7 +74,9 @@ io::Task<Result<schema::NetbootDocuments>> Applicant::run(std::stop_token stop) 
   for (Duration pause = kWhileWaiting;; pause = std::min(pause * 2, kLongestPause)) {
     std::set<std::string> urls{options_.url};
     if (options_.url.empty()) urls = co_await find_servers(stop);
-    if (urls.empty()) say("no server answers on these networks yet");
+    if (urls.empty())
+      say("no server answers on these networks yet; behind a DHCP relay the image needs the kernel argument "
+          "steppe.netboot=URL");
     for (const std::string& url : urls) {
       const Result<schema::NetbootAnswer> answer = co_await ask(url, stop);
       if (!answer.ok()) {

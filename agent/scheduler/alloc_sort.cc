@@ -75,14 +75,15 @@ struct Filter {
 };
 Filter filter_batch(const schema::Allocation& alloc) {
   if (model::server_terminal(alloc)) {
-    // Ended by a drain's deadline: it is not run again.
-    if (alloc.desired_transition().migrate_disable_placement()) return {.untainted = true};
+    // Ended by a drain's deadline: it is run again only when somebody asks for it.
+    const auto& transition = alloc.desired_transition();
+    if (transition.migrate_disable_placement()) return {.untainted = !transition.force_reschedule(), .ignored = transition.force_reschedule()};
     // Stopped before any task started is not done.
     const bool done = !alloc.task_states().empty() && model::ran_successfully(alloc);
     return done ? Filter{.untainted = true} : Filter{.ignored = true};
   }
   if (alloc.client_status() == "lost") return {.ignored = true};
-  if (alloc.client_status() == "failed") return {};
+  if (alloc.client_status() == "failed" || alloc.client_status() == "unknown") return {};
   return {.untainted = true};
 }
 Filter filter_service(const schema::Allocation& alloc) {
@@ -91,6 +92,7 @@ Filter filter_service(const schema::Allocation& alloc) {
   return {};
 }
 
+// The policy's delay counts from when the alloc became unknown.
 model::Reschedule decide_disconnecting(const ReconcileInput& input, const JobAlloc& item,
                                        const schema::ReschedulePolicy& policy) {
   model::Reschedule out;
@@ -99,8 +101,14 @@ model::Reschedule decide_disconnecting(const ReconcileInput& input, const JobAll
   const schema::RescheduleTracker* tracker =
       item.alloc->has_reschedule_tracker() ? &item.alloc->reschedule_tracker() : nullptr;
   if (!model::attempts_left(policy, tracker, input.now)) return out;
-  out.verdict = model::RescheduleVerdict::kNow;
-  out.at = input.now;
+  const WallTime since = unknown_since(*item.alloc).value_or(input.now);
+  out.delay = model::next_delay(policy, tracker, since);
+  if (out.delay >= lost_after(item)) return out;  // it is lost before, and replaced then
+  out.at = since + out.delay;
+  // Allocs that are due within one window share an evaluation.
+  const bool followup = item.alloc->client_status() == "unknown" && input.eval->triggered_by() == "alloc-reschedule";
+  const bool due = out.at - input.now <= (followup ? kFollowupWindow : Duration::zero());
+  out.verdict = due ? model::RescheduleVerdict::kNow : model::RescheduleVerdict::kLater;
   return out;
 }
 
@@ -120,6 +128,10 @@ model::Reschedule decide(const ReconcileInput& input, const schema::Deployment* 
   if (group == nullptr) return {};
   const schema::ReschedulePolicy& policy = group->reschedule_policy();
   if (what == RescheduleOf::kDisconnecting) return decide_disconnecting(input, item, policy);
+  if (alloc.client_status() == "unknown" && fate_of(input, alloc) != NodeFate::kFine) {
+    const model::Reschedule out = decide_disconnecting(input, item, policy);
+    return out.verdict == model::RescheduleVerdict::kNow ? out : model::Reschedule();  // its evaluation exists
+  }
   if (alloc.client_status() != "failed") return {};
   const auto& transition = alloc.desired_transition();
   if (transition.force_reschedule()) return model::reschedule_decision(alloc, policy, failed_at(alloc, input.now), input.now);
@@ -193,7 +205,7 @@ RescheduleSets sort_by_reschedule(const ReconcileInput& input, const schema::Dep
     }
     sets.untainted.push_back(item);
     // A follow-up evaluation that is already on its way is not made twice.
-    if (verdict.verdict == model::RescheduleVerdict::kLater && alloc.followup_eval_id().empty()) {
+    if (verdict.verdict == model::RescheduleVerdict::kLater && (what == RescheduleOf::kDisconnecting || alloc.followup_eval_id().empty())) {
       sets.later.push_back({item, verdict.at});
     }
   }

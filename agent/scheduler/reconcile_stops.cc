@@ -192,6 +192,10 @@ void Reconciler::handle_disconnecting(GroupState& g, const AllocSet& disconnecti
   const RescheduleSets due = sort_by_reschedule(in_, current_, disconnecting, RescheduleOf::kDisconnecting);
   g.reschedule_now.insert(g.reschedule_now.end(), due.now.begin(), due.now.end());
   g.untainted = merged(g.untainted, due.untainted);
+  // The alloc itself names the evaluation of its timeout.
+  make_followups(due.later, "alloc-reschedule", "created for delayed rescheduling");
+  for (const DueLater& later : due.later) out_.followup_of.erase(later.alloc.alloc->id());
+  g.desired->set_reschedule_later(g.desired->reschedule_later() + due.later.size());
 }
 
 bool Reconciler::keeps_original(const JobAlloc& original, const JobAlloc& replacement) const {
@@ -238,6 +242,7 @@ void Reconciler::handle_reconnecting(GroupState& g, const AllocSet& reconnecting
       g.untainted = without(g.untainted, {loser});
     }
     out_.reconnect_updates.push_back(with_state(alloc, alloc.client_status(), in_.now));
+    out_.reconnect_updates.back().clear_followup_eval_id();  // that of its timeout would keep a later failure waiting
     g.untainted = merged(g.untainted, {item});
   }
 }

@@ -382,13 +382,28 @@ TEST(Reconcile, NodesThatGoAway) {
          w.in.tainted["gone"] = NodeFate::kDisconnected;
        },
        "place: [1]<a1 lost\nstop: a1 (alloc is lost since its node is down) lost\n"},
-      {"disconnected with lost_after: unknown, with a replacement",
+      {"disconnected with lost_after: unknown, and replaced after reschedule.delay",
        [](World& w) {
          w.each_group([](schema::TaskGroup& g) { g.mutable_disconnect()->set_lost_after(60 * kSecond); });
          w.running(3), w.allocs[1].set_node_id("gone");
          w.in.tainted["gone"] = NodeFate::kDisconnected;
        },
-       "place: [1]<a1 reschedule\ndisconnect: a1 unknown\nlater: max-disconnect-timeout in 60s\n"},
+       "disconnect: a1 unknown\nlater: max-disconnect-timeout in 60s, alloc-reschedule in 30s\n"},
+      {"unknown: one is past reschedule.delay, the other not",
+       [](World& w) {
+         w.each_group([](schema::TaskGroup& g) { g.mutable_disconnect()->set_lost_after(600 * kSecond); });
+         w.running(3);
+         w.in.tainted["n2"] = NodeFate::kDisconnected;
+         for (const int i : {1, 2}) {
+           w.allocs[i].set_node_id("n2");
+           w.allocs[i].set_client_status("unknown");
+           auto& state = *w.allocs[i].add_alloc_states();
+           state.set_field("ClientStatus");
+           state.set_value("unknown");
+           state.set_time(kNow.unix_ns - 30 * kSecond / i);
+         }
+       },
+       "place: [1]<a1 reschedule\n"},
       {"disconnected, replace = false: unknown, and that is all",
        [](World& w) {
          w.each_group([](schema::TaskGroup& g) {
@@ -399,6 +414,11 @@ TEST(Reconcile, NodesThatGoAway) {
          w.in.tainted["gone"] = NodeFate::kDisconnected;
        },
        "disconnect: a1 unknown\nlater: max-disconnect-timeout in 60s\n"},
+  });
+}
+
+TEST(Reconcile, NodesThatStayAway) {
+  check({
       {"unknown with a replacement: left alone",
        [](World& w) {
          w.each_group([](schema::TaskGroup& g) { g.mutable_disconnect()->set_lost_after(600 * kSecond); });

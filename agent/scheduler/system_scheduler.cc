@@ -167,8 +167,9 @@ class SystemRun {
     const auto ordinal = run_.cluster.columns().ordinal(run_.view_of(alloc).node_id());
     if (model::terminal(alloc)) {
       // A sysbatch run that ended, well or not, is over for this version.
-      const bool ran = !model::server_terminal(alloc) || model::ran_successfully(alloc) ||
-                       alloc.desired_transition().migrate_disable_placement();
+      const auto& transition = alloc.desired_transition();
+      const bool ran = !model::server_terminal(alloc) ||
+                       (transition.migrate_disable_placement() ? !transition.force_reschedule() : model::ran_successfully(alloc));
       if (sysbatch_ && ran && ordinal && of_current_version(item) && alloc.client_status() != "lost") {
         work.occupied.insert({*ordinal, index_of(item)});
         desired.set_ignore(desired.ignore() + 1);

@@ -5,6 +5,7 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/shape.h"
 #include "agent/schema/value.pb.h"
+#include "agent/schema/written_empty.h"
 #include "init/base/assert.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
@@ -120,7 +121,7 @@ class Encoder {
     const int size = reflection.FieldSize(message, descriptor);
     if (size == 0) {
       const bool beside = field.list_beside != nullptr && reflection.FieldSize(message, field.list_beside) > 0;
-      writer_.raw(field.empty_as_list || beside ? "[]" : "null");
+      writer_.raw(field.empty_as_list || beside || is_written_empty(reflection.GetUnknownFields(message), *descriptor) ? "[]" : "null");
       return;
     }
     writer_.begin_array();
@@ -154,7 +155,7 @@ class Encoder {
   void map(const Message& message, const Reflection& reflection, const FieldShape& field) {
     const int size = reflection.FieldSize(message, field.field);
     if (size == 0) {
-      writer_.raw(field.empty_as_list ? "{}" : "null");
+      writer_.raw(field.empty_as_list || is_written_empty(reflection.GetUnknownFields(message), *field.field) ? "{}" : "null");
       return;
     }
     std::vector<Entry> entries;

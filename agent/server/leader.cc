@@ -44,10 +44,7 @@ void Leader::start() {
   core_.leader_known = true;
   stop_ = std::make_unique<std::stop_source>();
   restore();
-  if (workers_.empty()) {
-    for (size_t i = 0; i < core_.settings.workers; ++i) workers_.push_back(std::make_unique<Worker>(core_, applier_));
-  }
-  for (const auto& worker : workers_) scope_.spawn(worker->run(stop_->get_token()));
+  scope_.spawn(run_workers());
   scope_.spawn(run_broker_timer());
   scope_.spawn(run_heartbeats());
   scope_.spawn(run_failed_reaper());
@@ -59,6 +56,7 @@ void Leader::start() {
   scope_.spawn(deployments_.run(stop_->get_token()));
   scope_.spawn(drainer_.run(stop_->get_token()));
   scope_.spawn(periodic_.run(stop_->get_token()));
+  scope_.spawn(purged_.run(stop_->get_token()));
   core_.leads.set();
   core_.log.info("leadership established", {{"index", core_.commands.applied_index()}});
 }
@@ -85,6 +83,7 @@ void Leader::restore() {
   remember_capacity(snapshot);
   snapshot.each_eval({}, state::Order::kForward, [&](const state::EvalView& eval) {
     if (!eval.terminal()) track_eval(core_, eval.decode());
+    purged_.note(snapshot, eval.ns(), eval.job_id());
     return true;
   });
   deployments_.restore(snapshot);
@@ -152,7 +151,10 @@ void Leader::applied(const Snapshot& before, const Snapshot& after, const state:
       case Table::kNodes: node_changed(before, after, NodeId(change.id), outcome.index); break;
       case Table::kAllocs: alloc_changed(before, after, AllocId(change.id), outcome.index); break;
       case Table::kJobs: job_changed(after, change.key); break;
-      case Table::kDeployments: deployments_.note(DeploymentId(change.id)); break;
+      case Table::kDeployments:
+        deployments_.note(DeploymentId(change.id));
+        if (const auto deployment = after.deployment(DeploymentId(change.id))) purged_.note(after, deployment->ns(), deployment->job_id());
+        break;
       case Table::kSchedulerConfig: core_.evals_ready.pulse(); break;
       default: break;
     }
@@ -180,6 +182,7 @@ void Leader::alloc_changed(const Snapshot& before, const Snapshot& after, const 
   drainer_.note_alloc();
   if (!was || was->client_terminal()) return;
   if (now && !now->client_terminal()) return;
+  purged_.note(after, was->ns(), was->job_id());
   if (const auto node = after.node(was->node_id()); node && node->placeable()) free_capacity(*node, index);
 }
 
@@ -193,6 +196,32 @@ void Leader::job_changed(const Snapshot& after, const std::string& key) {
   const size_t zero = key.find('\0');
   const auto job = after.job(key.substr(0, zero), key.substr(zero + 1));
   if (!job || job->stop()) core_.blocked.untrack(key);
+  if (!job) purged_.note(after, key.substr(0, zero), key.substr(zero + 1));
+}
+
+// An operator's configuration, also one that is stored meanwhile, stays.
+io::Task<void> Leader::store_scheduler_defaults() {
+  const std::stop_token stop = stop_->get_token();
+  while (core_.settings.scheduler_defaults && !core_.store.snapshot().scheduler_config() && !stop.stop_requested()) {
+    schema::LogSchedulerConfig command;
+    *command.mutable_config() = *core_.settings.scheduler_defaults;
+    command.set_cas(true);
+    const auto done = co_await core_.commands.propose(schema::LOG_SCHEDULER_CONFIG, command);
+    if (!done.ok()) static_cast<void>(co_await io::sleep_for(core_.loop, kRetry, stop));
+  }
+}
+
+// Workers beyond the wanted number stay, and take nothing.
+io::Task<void> Leader::run_workers() {
+  const std::stop_token stop = stop_->get_token();
+  co_await store_scheduler_defaults();
+  for (size_t running = 0; !stop.stop_requested();) {
+    for (; running < std::max<size_t>(core_.workers, 1); ++running) {
+      if (running == workers_.size()) workers_.push_back(std::make_unique<Worker>(core_, applier_, running, worker_threads_));
+      scope_.spawn(workers_[running]->run(stop));
+    }
+    static_cast<void>(co_await core_.workers_changed.wait({.stop = stop}));
+  }
 }
 
 io::Task<void> Leader::run_broker_timer() {

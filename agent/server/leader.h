@@ -1,10 +1,12 @@
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <vector>
 
 #include "agent/server/core/core.h"
 #include "agent/server/jobs/deployment_watcher.h"
+#include "agent/server/jobs/purged_jobs.h"
 #include "agent/server/nodes/drainer.h"
 #include "agent/server/jobs/periodic.h"
 #include "agent/server/scheduling/plan_applier.h"
@@ -17,7 +19,7 @@ namespace steppe::server {
 // established, that is when everything committed by earlier leaders is applied here; stopped when it goes.
 class Leader {
  public:
-  Leader(Core& core, PlanApplier& applier) : core_(core), applier_(applier), deployments_(core), drainer_(core), periodic_(core), scope_(core.loop) {}
+  Leader(Core& core, PlanApplier& applier) : core_(core), applier_(applier), deployments_(core), drainer_(core), periodic_(core), purged_(core), scope_(core.loop) {}
 
   void start();
   // Returns when nothing of it runs any more. May be started again.
@@ -35,6 +37,8 @@ class Leader {
   void free_capacity(const state::NodeView& node, uint64_t index);
   void show_gauges();
 
+  io::Task<void> store_scheduler_defaults();
+  io::Task<void> run_workers();
   io::Task<void> run_broker_timer();
   io::Task<void> run_heartbeats();
   io::Task<void> node_missed(NodeId node);
@@ -50,6 +54,8 @@ class Leader {
   DeploymentWatcher deployments_;
   Drainer drainer_;
   PeriodicLauncher periodic_;
+  PurgedJobs purged_;
+  io::Permits worker_threads_{core_.loop, std::max<size_t>(core_.settings.workers, 2)};  // the pool has more, for the log
   io::Scope scope_;
   std::unique_ptr<std::stop_source> stop_;  // of this term of office
   std::vector<std::unique_ptr<Worker>> workers_;

@@ -212,10 +212,11 @@ std::vector<std::string> names_of(const X509* certificate) {
     const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
     if (name->type == GEN_DNS) out.push_back(text_of(name->d.dNSName));
   }
-  if (!out.empty()) return out;
   const X509_NAME* subject = X509_get_subject_name(certificate);
   const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-  if (at >= 0) out.push_back(text_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))));
+  if (at < 0) return out;
+  std::string common = text_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+  if (!std::ranges::contains(out, common)) out.push_back(std::move(common));
   return out;
 }
 

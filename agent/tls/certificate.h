@@ -63,7 +63,7 @@ Result<std::string> write_public_pem(const EVP_PKEY* key);
 // What the context's end shows: the certificate, with those between it and its authority behind it, and its key.
 Result<> use_certificate(SSL_CTX* context, std::string_view certificate, std::string_view key);
 
-// The DNS names of the subjectAltName; without any, the common name.
+// The DNS names of the subjectAltName, then the common name if it is not among them.
 std::vector<std::string> names_of(const X509* certificate);
 // "2026-12-23T03:14:32Z"
 std::string date_text(const ASN1_TIME* time);

@@ -2,10 +2,12 @@
 
 #include <openssl/ssl.h>
 
+#include <format>
 #include <utility>
 
 #include "agent/tls/certificate.h"
 #include "agent/tls/tls_stream.h"
+#include "init/base/text.h"
 
 namespace steppe::tls {
 namespace {
@@ -65,10 +67,27 @@ Result<ServerIdentity> ServerIdentity::from_pem(std::string_view certificate, st
   if (!client_authority.empty()) {
     STEPPE_TRY(const std::vector<Certificate> authorities, read_certificates(client_authority, "certificate of the authority"));
     for (const Certificate& one : authorities) X509_STORE_add_cert(SSL_CTX_get_cert_store(context.get()), one.get());
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(context.get()), X509_V_FLAG_PARTIAL_CHAIN);  // it may be an intermediate one
     SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   }
   out.context_ = std::make_shared<std::shared_ptr<void>>(std::move(context));
   return out;
+}
+
+Result<> ServerIdentity::restrict_to(std::string_view min_version, std::string_view cipher_suites) {
+  auto* context = static_cast<SSL_CTX*>(context_->get());
+  if (min_version == "tls13") SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
+  std::string list;
+  for (const std::string_view word : split(cipher_suites, ',')) {
+    std::string name(trim(word));
+    if (name.empty()) continue;
+    if (name.ends_with("_POLY1305")) name += "_SHA256";  // Go's older spelling
+    const std::string_view ours = OPENSSL_cipher_name(name.c_str());
+    if (ours == "(NONE)") return Error(Code::kInvalid, std::format("tls_cipher_suites: \"{}\" is unknown", trim(word)));
+    if (!ours.starts_with("TLS_")) list.append(ours).append(":");  // those of TLS 1.3 are always on
+  }
+  if (!list.empty() && SSL_CTX_set_cipher_list(context, list.c_str()) != 1) return openssl_error(Code::kInvalid, "tls_cipher_suites");
+  return {};
 }
 
 std::unique_ptr<io::Listener> ServerIdentity::listen(std::unique_ptr<io::Listener> below, std::string to_plain_http) const {

@@ -19,6 +19,10 @@ class ServerIdentity {
   // As its owner configured it, in PEM. With `client_authority` only clients are served that show a certificate of it.
   static Result<ServerIdentity> from_pem(std::string_view certificate, std::string_view key, std::string_view client_authority);
 
+  // `min_version` is "tls13", or an older one for TLS 1.2. `cipher_suites` holds IANA's names for TLS 1.2, separated by commas;
+  // empty: OpenSSL's default. kInvalid names a suite that is unknown.
+  Result<> restrict_to(std::string_view min_version, std::string_view cipher_suites);
+
   // What a client pins: "sha256//" and base64 of the digest of the public key (RFC 7469), as `curl --pinnedpubkey` takes it.
   const std::string& pin() const { return pin_; }
 

@@ -151,6 +151,8 @@ Result<> set_client(SSL_CTX* context, const ClientTls& settings) {
     STEPPE_TRY(const std::vector<Certificate> authorities, read_certificates(settings.authority, "certificate of the authority"));
     for (const Certificate& one : authorities) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), one.get());
   }
+  // An authority is trusted as it is, also when another one signed it.
+  X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
   if (settings.certificate.empty()) return {};
   return use_certificate(context, settings.certificate, settings.key);
 }

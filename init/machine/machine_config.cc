@@ -318,7 +318,8 @@ Result<> check_server(std::string_view text) {
 Result<> check_join_server(std::string_view text) {
   if (text.contains('=')) {
     const bool printable = std::ranges::none_of(text, [](unsigned char c) { return c < 0x20 || c == 0x7f; });
-    if (printable && (text.starts_with("provider=") || text.contains(" provider="))) return {};
+    // The agent runs what follows exec=, and this block may have come unsigned from a netboot server.
+    if (printable && !trim(text).starts_with("exec=") && (text.starts_with("provider=") || text.contains(" provider="))) return {};
     // Not shown: it may hold a credential.
     return {Code::kInvalid, "is no provider: expected one line of provider=NAME key=value …"};
   }

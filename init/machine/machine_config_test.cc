@@ -141,6 +141,7 @@ TEST(MachineConfig, JoinIsChecked) {
     const std::string said = faults(block(line));
     EXPECT_TRUE(said.contains("api_token=****") && !said.contains("MARK")) << said;
   }
+  EXPECT_TRUE(faults(block(R"(servers = [" exec=/bin/true provider=mdns"])")).contains("is no provider"));
   const auto echo = [](const std::string&, const std::string& text) { return Result<>(Code::kInvalid, text); };
   EXPECT_EQ(validate_machine_config("x", block(R"(servers = ["a", "provider=x k=\"v\""])"), echo).error().message(),
             R"(join.servers: server { retry_join = ["provider=x k=\"v\""] })");

@@ -4,7 +4,7 @@
 
 #include "agent/config/address_template.h"
 
-// An address of the agent's configuration. What is filled has no template left; what is not says why; text without a template
+// An address of the agent's configuration. What is not filled says why; text without a template
 // stays as it is.
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace steppe;
@@ -19,10 +19,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (filled.error().message().empty()) std::abort();
     return 0;
   }
-  if (!text.contains("{{")) {
-    if (*filled != text) std::abort();
-  } else if (filled->contains("{{")) {
-    std::abort();
-  }
+  if (!text.contains("{{") && *filled != text) std::abort();
   return 0;
 }

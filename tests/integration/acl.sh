@@ -141,12 +141,17 @@ expect_text "a method for OIDC" 'Client Secret *= redacted' steppe acl auth-meth
             \"AllowedRedirectURIs\": [\"http://$back/oidc/callback\"], $claims}"
 expect_text "keeps its secret when it is changed" 'TTL *= 20m0s' steppe acl auth-method update -max-token-ttl 20m sso
 expect "its rule" steppe acl binding-rule create -auth-method sso -selector 'dev in list.groups' -bind-type policy -bind-name deploy
-expect_text "leads back to listed addresses alone" 'AllowedRedirectURIs' as "" steppe login -oidc-callback-addr "localhost:$((port + 2))"
+expect_text "leads back to listed addresses alone" 'AllowedRedirectURIs' as "" steppe login -oidc-callback-addr "127.0.0.1:$((port + 2))"
 as "" timeout 120 "$bin/steppe" login -oidc-callback-addr "$back" >login.out 2>&1 </dev/null & logging_in=$!
 until_text "a login names the provider's page" "^$provider/authorization" cat login.out
 expect_text "which a browser visits" 'Go back' curl -sSL "$(grep "^$provider" login.out)"
 wait "$logging_in"
 expect_text "and has its policy" 'Policies *= \[deploy\]' cat login.out
+as "" timeout 120 "$bin/steppe" login -oidc-callback-addr "localhost:$((port + 2))" >again.out 2>&1 </dev/null & logging_in=$!
+until_text "a login may come back to any port of loopback" "^$provider/authorization" cat again.out
+curl -sSL "$(grep "^$provider" again.out)" >/dev/null; wait "$logging_in"
+expect_text "at a provider that wants the secret in the form" 'Policies *= \[deploy\]' cat again.out
+expect_text "a policy has its rules as JSON too" '"RulesJSON": ?\{.*"Namespaces"' steppe operator api /v1/acl/policy/deploy
 
 once=$(steppe operator api -X POST /v1/acl/token/onetime </dev/null | jq -r .OneTimeToken.OneTimeSecretID)
 exchange() { as "" steppe operator api -X POST /v1/acl/token/onetime/exchange <<<"{\"OneTimeSecretID\": \"$once\"}"; }

@@ -12,7 +12,7 @@ expect_text "and there is no other" '^400$' status acl/token/some
 for list in 'volumes?type=csi' 'volumes?type=host' volumes/claims 'plugins?type=csi'; do
   expect_text "$list is empty" '^\[\]$' get "$list" .
 done
-expect_text "a watcher of such a list does not spin" '^501$' status 'volumes?index=1'
+expect_text "a watcher of such a list waits" '^200 [1-9]' curl -s -o /dev/null -w '%{http_code} %{time_total}' "$STEPPE_ADDR/v1/volumes?index=1&wait=1s"
 expect_text "a feature that is not built is off" '^\[false,""\]$' get "node/$node" '[.GCVolumesOnNodeGC, .IdentitySigningKeyID]'
 expect_text "in the scheduler, too" '^0$' get operator/scheduler/configuration .SchedulerConfig.NodeLimitForFeasibilityChecks
 expect_text "a root key that is not there is not removed" 'root key not found' curl -s -X DELETE "$STEPPE_ADDR/v1/operator/keyring/key/none"

@@ -57,6 +57,9 @@ job "$1" {
     disconnect {
       $2
     }
+    reschedule {
+      delay = "5s"
+    }
     task "t" {
       driver = "raw_exec"
       config {

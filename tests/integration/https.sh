@@ -73,6 +73,17 @@ cp good.hcl agent.hcl; kill -HUP "$agent_pid"; until_text "a new one is read" 'c
 [ "$(serial)" != "$before" ] && ok "and shown" || bad "the certificate is the old one"
 expect_text "whom it signed is served still" 'ready' steppe node status
 
+# An authority that is not a root, and TLS 1.3 alone.
+issue() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj "/CN=$1" -keyout "$1.key" -out "$1.pem" "${@:2}" 2>/dev/null; }
+issue middle -CA nomad-agent-ca.pem -CAkey nomad-agent-ca-key.pem
+issue server.global.nomad -CA middle.pem -CAkey middle.key -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:localhost,DNS:server.global.nomad
+stop_agent
+sed -e 's/nomad-agent-ca.pem/middle.pem/; s/global-server-nomad-key.pem/server.global.nomad.key/; s/global-server-nomad.pem/server.global.nomad.pem/' \
+  -e 's/verify_https_client.*/tls_min_version = "tls13"/' agent.hcl >middle.hcl
+NOMAD_CACERT=$work/middle.pem start_agent -config middle.hcl
+expect_text "an intermediate authority is trusted by itself" 'ready' "$bin/steppe" node status -ca-cert middle.pem
+expect_text "a version below tls_min_version is refused" 'protocol version' curl -sS --cacert middle.pem --tls-max 1.2 "$STEPPE_ADDR/v1/status/leader"
+
 stop_agent; sed -i 's/  http  .*//' agent.hcl
 STEPPE_ADDR=http://127.0.0.1:$port start_agent -config agent.hcl
 expect_text "and so is HTTPS where nobody speaks it" 'in place of https' "$bin/steppe" node status

@@ -39,9 +39,13 @@ class Provider(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         path, _, query = self.path.partition("?")
         asked = dict(urllib.parse.parse_qsl(query))
-        if path == "/.well-known/openid-configuration":
+        if not self.headers["User-Agent"]:
+            self.answer("", 403)
+        elif path == "/moved-keys":
+            self.answer("", 301, "/keys")
+        elif path == "/.well-known/openid-configuration":
             places = {f"{name}_endpoint": f"{issuer}/{name}" for name in ("authorization", "token", "userinfo")}
-            self.answer({"issuer": issuer, "jwks_uri": issuer + "/keys", **places})
+            self.answer({"issuer": issuer, "jwks_uri": issuer + "/moved-keys", **places})
         elif path == "/keys":
             modulus = subprocess.check_output(["openssl", "rsa", "-in", key, "-noout", "-modulus"], text=True).strip()
             self.answer({"keys": [{"kty": "RSA", "kid": "one", "e": "AQAB", "n": encoded(bytes.fromhex(modulus[8:]))}]})
@@ -59,11 +63,13 @@ class Provider(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         form = dict(urllib.parse.parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
         visit = visits[form["code"]]
-        client = "Basic " + base64.b64encode(f"cluster:{client_secret}".encode()).decode()
+        basic = "Basic " + base64.b64encode(f"cluster:{client_secret}".encode()).decode()
+        # The first visit takes the secret only by Basic, later ones only in the form.
+        known = self.headers["Authorization"] == basic if form["code"] == "code-0" else form.get("client_secret") == client_secret
         challenge = encoded(hashlib.sha256(form["code_verifier"].encode()).digest())
-        if self.headers["Authorization"] != client or challenge != visit["code_challenge"]:
+        if not known or challenge != visit["code_challenge"]:
             return self.answer("", 401)
-        return self.answer({"access_token": "access", "id_token": signed(aud="cluster", nonce=visit["nonce"])})
+        return self.answer({"access_token": "access", "id_token": signed(aud="cluster", nonce=visit["nonce"], groups=["stale"])})
 
 
 http.server.HTTPServer(("127.0.0.1", port), Provider).serve_forever()

@@ -77,8 +77,7 @@ exactly database 'group shop > task database > driver = "docker"' 'group shop > 
   'group shop > task shop > service > provider = "nomad"' 'group shop > network > mode = "bridge"' \
   'group shop > task database > template > nomadService "shop"'
 waits rolling-service 'Constraint .*consul.version.*: 1 nodes excluded by filter'
-exactly rolling-service 'group frontend > network > mode = "bridge"' 'group frontend > network > dns' \
-  'group frontend > task server > artifact > chown'
+exactly rolling-service 'group frontend > network > mode = "bridge"' 'group frontend > network > dns'
 waits spread 'No nodes were eligible for evaluation'
 exactly spread 'group cache > task redis > driver = "docker"'
 runs dispatch

@@ -12,6 +12,8 @@ done
 expect "the README has at most 120 lines" test "$(wc -l </src/README.md)" -le 120
 expect "the reference tables are current" /src/tools/reference/update --check
 
+expect_text "each key without effect has its reason" '^0$' grep -c 'NO REASON' /src/docs/reference/configuration-keys.md
+
 commands_of() { grep -E '^    (steppe|curl) ' "$1" | sed 's/ *#.*//; s/^ *//'; }
 commands_of /src/docs/getting-started.md >"$work/commands"
 expect "the page has its commands" test "$(wc -l <"$work/commands")" -ge 9

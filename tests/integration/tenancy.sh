@@ -15,6 +15,7 @@ server {
   enabled          = true
   bootstrap_expect = 1
   oidc_issuer      = "https://cluster.example"
+  identity_algorithm = "EdDSA"
 }
 client { enabled = true }
 plugin "raw_exec" {
@@ -129,7 +130,7 @@ expect_text "then it is free" '^next$' steppe var lock -early-return solo echo n
 old_key=$(steppe operator api /v1/operator/keyring/keys | jq -r '.[0].KeyID')
 steppe operator root keyring rotate -now -full >/dev/null
 stop_agent
-sed -i 's/^  oidc_issuer .*/&\n  identity_algorithm = "RS256"/' agent.hcl
+sed -i 's/"EdDSA"/"RS256"/' agent.hcl
 start_agent -config agent.hcl
 until_text "a full rotation ends" "^inactive$" bash -c "curl -s $STEPPE_ADDR/v1/operator/keyring/keys | jq -r '.[0].State'"
 steppe var put peers/b host=beta >/dev/null

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/config/fields.h"
+#include "agent/config/ignored_keys.h"
 #include "agent/endpoint/route.h"
 #include "init/base/text.h"
 
@@ -24,9 +25,9 @@ class KeyLister final : public config::Fields {
  public:
   struct Block {
     std::string rows;
-    std::string ignored;
   };
   const std::map<std::string, Block>& blocks() const { return blocks_; }
+  std::map<const config::IgnoredKeys*, std::string> ignored_by_row;  // null: no row has them
 
   void text(std::string_view key, std::string& value) override { add(key, "string", value); }
   void flag(std::string_view key, bool& value) override { add(key, "bool", value ? "true" : "false"); }
@@ -49,7 +50,9 @@ class KeyLister final : public config::Fields {
   void map(std::string_view key, config::TextMap&) override { add(key, "map of strings", ""); }
   void secret(std::string_view key, Secret&) override { add(key, "string, secret", ""); }
   void opaque(std::string_view key, drivers::ConfigMap&) override { add(key, "block", ""); }
-  void ignored(std::string_view key) override { append_word(current().ignored, ", ", code(path_of(key))); }
+  void ignored(std::string_view key) override {
+    append_word(ignored_by_row[config::why_ignored(path_of(key))], ", ", code(path_of(key)));
+  }
   bool reading() const override { return false; }
 
   void block(std::string_view key, const std::function<void(Fields&)>& inside) override {
@@ -120,9 +123,15 @@ std::string configuration_tables() {
   std::string out;
   for (const auto& [name, block] : lister.blocks()) {
     out += std::format("\n## {}\n", name.empty() ? "Top level" : code(name));
-    if (!block.rows.empty()) out += "\n| key | type | default |\n|---|---|---|\n" + block.rows;
-    if (!block.ignored.empty()) out += std::format("\nAccepted without effect: {}.\n", block.ignored);
+    out += "\n| key | type | default |\n|---|---|---|\n" + block.rows;
   }
+  out += "\n## Accepted without effect\n\n| keys | why | warning |\n|---|---|---|\n";
+  for (const config::IgnoredKeys& row : config::ignored_keys()) {
+    const std::string& keys = lister.ignored_by_row[&row];
+    if (!keys.empty()) out += std::format("| {} | {} | {} |\n", keys, row.reason, row.warns ? "yes" : "no");
+  }
+  if (const std::string& keys = lister.ignored_by_row[nullptr]; !keys.empty())
+    out += std::format("| {} | NO REASON | yes |\n", keys);
   return out;
 }
 

@@ -242,6 +242,10 @@ io::Task<int> eval_delete(Context& context, const Flags& flags) {
   }
   const Result<http::Response> done = co_await context.request("DELETE", "/v1/evaluations", {}, delete_body(flags));
   if (!done.ok()) co_return fail(context, "deleting evaluations", done.error());
+  // Those whose allocations still run were passed over.
+  if (const auto answer = read_api_data(done->body, "", DataUse::kJson);
+      answer.ok() && !field(*answer, "Count").is_nil())
+    count = static_cast<uint64_t>(number_in(*answer, "Count"));
   context.ui().line(count == 0 ? "No evaluations were deleted"
                                : std::format("Successfully deleted {} evaluation{}", count, count == 1 ? "" : "s"));
   co_return 0;

@@ -147,7 +147,7 @@ io::Task<Result<http::Response>> Context::exchange(std::string method, std::stri
   const io::Deadline deadline = io::Deadline::in(loop_, std::chrono::minutes(6));
   http::Request request = make_request(std::move(method), std::move(path), std::move(query), std::move(body));
   Result<http::Response> response = co_await client.call(std::move(request), deadline);
-  const bool unknown = !response.ok() && response.error().code() == Code::kDenied && target_.secure;
+  const bool unknown = !response.ok() && response.error().code() == Code::kDenied && response.error().message().ends_with("self-signed certificate");
   if (unknown) {
     co_return Error(Code::kDenied, std::format("agent at {}: {}; a machine that waits for its configuration is told one by `{} machine configure {} FILE`",
                                                options_.address, response.error().message(), program_, host_));

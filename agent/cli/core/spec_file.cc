@@ -41,7 +41,7 @@ class SpecReader {
   SpecReader(const std::string& path, const std::string& text) : source_{path, text} {}
 
   Result<std::string> read(std::string_view type) {
-    const hcl::Body body = hcl::parse_body(source_, diagnostics_);
+    const hcl::Body body = hcl::parse_body(source_, diagnostics_, hcl::Dialect::kData);
     std::string out;
     json::Writer writer(&out);
     write_body(writer, body, type);

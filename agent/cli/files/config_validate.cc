@@ -42,7 +42,7 @@ io::Task<int> config_validate(Context& context, const Flags& flags) {
   std::vector<std::string> ignored;
   if (Result<> loaded = config::load(*files, &config, &ignored); !loaded.ok()) co_return fail(context, "parsing configuration", loaded.error());
   Result<> checked = config::check(config, false);
-  if (checked.ok()) checked = config::check_joins(config);
+  if (checked.ok()) checked = config::prepare_joins(config, nullptr, ignored);
   if (!checked.ok()) co_return usage(context, "Configuration is not valid:\n" + checked.error().message());
   if (!ignored.empty()) context.ui().warn(printable("Not acted on by this version: " + join(ignored, ", ")));
   if (!config.tls.http || !config.tls.verify_https_client) {

@@ -1,6 +1,7 @@
 #include "agent/cli/job/job_file.h"
 
 #include <format>
+#include <set>
 
 #include "agent/jobspec/parse.h"
 #include "agent/schema/codec.h"
@@ -34,6 +35,9 @@ class PathReader final : public jobspec::FileReader {
     if (home == environment_.end()) return Error(Code::kNotFound, "HOME is not set");
     return home->second;
   }
+  void note_ambiguity(const std::string& warning) override { warnings.insert(warning); }
+
+  std::set<std::string> warnings;
 
  private:
   static constexpr int kDeepest = 32;
@@ -123,12 +127,14 @@ Result<JobFile> read_job_file(Context& context, const Flags& flags, const std::s
   options.base_directory = directory_of(path);
   options.rng = &io::system_rng();
   options.strict = !flags.given("hcl2-strict") || flags.on("hcl2-strict");
+  options.mark_empty = flags.given("output") && flags.on("output");
   jobspec::Findings findings;
   Result<schema::Job> parsed = jobspec::parse(path == "-" ? "<stdin>" : path, file.text, options, &findings);
   // Each mistake begins a line with its place, which is where editors look for it.
   if (!parsed.ok()) return Error(parsed.error().code(), std::format("Error parsing job file from {}:\n{}", path, parsed.error().message()));
   *job = *std::move(parsed);
   file.warnings = std::move(findings.warnings);
+  for (const std::string& warning : reader.warnings) file.warnings += (file.warnings.empty() ? "" : "\n") + warning;
   return file;
 }
 

@@ -42,6 +42,13 @@ int print_job_file(Context& context, const schema::Job& job) {
   gotemplate::Record shown = *data->record();
   for (auto& [name, value] : shown.fields) {
     if (!value.truth() && std::ranges::contains(kOfServers, name)) value = {};
+    if (name != "Periodic" || value.record() == nullptr || !job.periodic().specs().empty()) continue;
+    // Servers show an empty list here.
+    gotemplate::Record periodic = *value.record();
+    for (auto& [key, item] : periodic.fields) {
+      if (key == "Specs") item = {};
+    }
+    value = std::move(periodic);
   }
   context.ui().line(data_json(gotemplate::Record{.type = "", .fields = {{"Job", std::move(shown)}}}));
   return 0;

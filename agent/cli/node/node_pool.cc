@@ -90,12 +90,14 @@ class PoolFile {
   void read_pool(const hcl::Block& block, schema::NodePoolView& pool) {
     pool.set_name(block.labels[0].text);
     for (const hcl::Attribute& attribute : block.body.attributes) {
-      if (attribute.name != "description") unexpected(attribute.name_range, attribute.name, "description");
+      if (attribute.name == "node_identity_ttl") read_ttl(attribute, pool);
+      else if (attribute.name != "description")
+        unexpected(attribute.name_range, attribute.name, "description or node_identity_ttl");
       else if (auto text = text_of(attribute)) pool.set_description(*text);
     }
     for (const hcl::Block& part : block.body.blocks) {
       const bool meta = part.type == "meta";
-      if (!meta && part.type != "scheduler_configuration") {
+      if (!meta && part.type != "scheduler_config" && part.type != "scheduler_configuration") {
         unexpected(part.header, part.type, "meta or scheduler_configuration");
         continue;
       }
@@ -105,6 +107,12 @@ class PoolFile {
         else if (text) read_scheduler(attribute, *text, *pool.mutable_scheduler_configuration());
       }
     }
+  }
+
+  void read_ttl(const hcl::Attribute& attribute, schema::NodePoolView& pool) {
+    const Result<Duration> ttl = parse_duration(text_of(attribute).value_or("0s"));
+    if (ttl.ok()) pool.set_node_identity_ttl(ttl->count());
+    else unexpected(attribute.name_range, attribute.name, "a duration such as \"24h\" as its value");
   }
 
   void read_scheduler(const hcl::Attribute& attribute, const std::string& text,

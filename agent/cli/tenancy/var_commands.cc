@@ -31,6 +31,17 @@ std::string path_of(std::string_view variable) {
   return out;
 }
 
+// In quotes unless HCL takes it for a name.
+std::string hcl_key(const std::string& key) {
+  const auto in_name = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == '-'; };
+  const bool name =
+      !key.empty() && key != "for" && (std::isalpha(static_cast<unsigned char>(key[0])) != 0 || key[0] == '_');
+  if (name && std::ranges::all_of(key, in_name)) return key;
+  std::string quoted;
+  json::append_quoted(&quoted, key);
+  return quoted;
+}
+
 std::string as_hcl(const gotemplate::Value& variable) {
   std::string out = std::format(
       "\nnamespace    = \"{}\"\npath         = \"{}\"\ncreate_index = {}  # Set by server\nmodify_index = {}  # Set by "
@@ -40,11 +51,11 @@ std::string as_hcl(const gotemplate::Value& variable) {
       number_in(variable, "ModifyIndex"), number_in(variable, "CreateTime"), number_in(variable, "ModifyTime"));
   const auto& items = map_in(variable, "Items");
   size_t width = 0;
-  for (const auto& [key, value] : items) width = std::max(width, key.size());
+  for (const auto& [key, value] : items) width = std::max(width, hcl_key(key).size());
   for (const auto& [key, value] : items) {
     std::string quoted;
     json::append_quoted(&quoted, text_in(field(variable, "Items"), key));
-    out += std::format("  {:>{}} = {}\n", key, width, quoted);
+    out += std::format("  {:>{}} = {}\n", hcl_key(key), width, quoted);
   }
   return out + "}\n";
 }
@@ -241,11 +252,26 @@ void warn_of_keys(Ui& ui, const Draft& draft, const Flags& flags) {
                       join(warnings, "\n")));
 }
 
+Result<> check_items(const std::string& json) {
+  STEPPE_TRY(const gotemplate::Value whole, read_api_data(json, "", DataUse::kJson));
+  if (whole.map() == nullptr) return Error(Code::kInvalid, "expected an object with Path and Items");
+  for (const auto& [name, items] : whole.map()->entries) {
+    if (lower(name) != "items" || items.is_nil()) continue;
+    if (items.map() == nullptr) return Error(Code::kInvalid, "Items: expected an object of strings");
+    for (const auto& [key, value] : items.map()->entries) {
+      if (value.text() == nullptr)
+        return Error(Code::kInvalid, std::format("Items.{}: expected a string: write the value in quotes", key));
+    }
+  }
+  return {};
+}
+
 // A whole variable from a file, or from standard input.
 Result<Draft> read_draft(std::string_view reference, const Flags& flags) {
   const std::string path(reference == "-" ? reference : reference.substr(1));
   const bool json = path.ends_with(".json") || (flags.text("in", "json") == "json" && !path.ends_with(".hcl"));
   STEPPE_TRY(const std::string text, read_spec({path, "Variable", json}));
+  STEPPE_TRY_VOID(check_items(text));
   STEPPE_TRY(const gotemplate::Value variable, read_api_data(text, "Variable", DataUse::kJson));
   Draft draft{.path = text_in(variable, "Path"),
               .space = text_in(variable, "Namespace"),

@@ -422,6 +422,7 @@ Outcome<std::vector<std::string>> action_of(const schema::Allocation& alloc, con
 io::Task<Outcome<>> ClientApi::exec(const schema::AllocExecRequest& request, const Call& call, endpoint::Stream& stream) {
   auto alloc = find(request.alloc_id(), call);
   if (!alloc.ok()) co_return alloc.error();
+  if (!remote_exec) co_return Failure(403, Code::kDenied, "Permission denied: this node has client.disable_remote_exec");
   TaskRunner* task = (*alloc)->task(request.task());
   if (task == nullptr) co_return Failure(404, Code::kNotFound, std::format("unknown task name \"{}\"", request.task()));
   // A command in a task without isolation runs on the node itself.

@@ -18,6 +18,8 @@ class ClientApi {
  public:
   ClientApi(Client& client, io::Loop& loop);
 
+  bool remote_exec = true;  // false: client.disable_remote_exec
+
   // Adds the handlers. Before the first call; the dispatcher must not be called after this object is gone.
   void serve(endpoint::Dispatcher& dispatcher);
 

@@ -10,6 +10,7 @@
 
 #include "agent/client/store/state_store.h"
 #include "agent/client/context/task_env.h"
+#include "agent/client/context/template_rules.h"
 #include "agent/fetch/fetcher.h"
 #include "drivers/api/driver.h"
 #include "init/base/log.h"
@@ -107,6 +108,7 @@ struct ClientContext {
   std::optional<std::map<std::string, std::string>> disk_tokens = {};
   Duration disk_patience = std::chrono::minutes(2);
   UserRules users = {};
+  TemplateRules templates = {};
   WorkloadLink* workloads = nullptr;
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes

@@ -74,7 +74,7 @@ std::string cpuset_text(std::vector<uint64_t> cores) {
   return out;
 }
 
-TaskEnv::TaskEnv(const EnvSources& sources) : node_(sources.node), region_(sources.region) {
+TaskEnv::TaskEnv(const EnvSources& sources) : secrets_(sources.secrets), node_(sources.node), region_(sources.region) {
   add_identity(sources);
   add_resources(sources);
   add_meta(sources);
@@ -205,6 +205,7 @@ std::vector<std::string> TaskEnv::host_list() const {
 
 std::optional<std::string> TaskEnv::lookup(std::string_view key) const {
   if (auto found = variables_.find(key); found != variables_.end()) return found->second;
+  if (auto found = secrets_.find(key); found != secrets_.end()) return found->second;
   if (key == "node.region") return region_;
   if (!key.starts_with("node.") && !key.starts_with("attr.") && !key.starts_with("meta.")) return std::nullopt;
   auto value = model::resolve_target(node_, std::format("${{{}}}", key));

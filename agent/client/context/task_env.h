@@ -34,6 +34,7 @@ struct EnvSources {
   EnvMap host;       // the agent's own environment after filter_host_env()
   EnvMap hooks;      // of devices and other hooks
   EnvMap templates;  // of templates with env = true
+  EnvMap secrets = {};  // "secret.NAME.KEY": for ${...} alone, not part of the environment
 };
 
 // The environment of a task, and ${...} replaced in its fields. Layers, weakest first: NOMAD_* and meta, host, the
@@ -64,6 +65,7 @@ class TaskEnv {
   void add_port(std::string_view label, std::string_view ip, int64_t port, int64_t to);
 
   EnvMap variables_;
+  EnvMap secrets_;
   std::set<std::string, std::less<>> of_host_;  // which of them
   const schema::Node& node_;
   std::string region_;

@@ -285,6 +285,7 @@ void fingerprint_host(const MachineView& machine, schema::Node& node) {
     // Debian names its point release there alone.
     if (attributes["os.name"] == "debian") set("os.version", read_trimmed(root + "/etc/debian_version"));
   }
+  set("plugins.secrets.nomad.version", "1.0.0");  // the built-in provider of `secret` blocks
   set("os.signals",
       "SIGABRT,SIGALRM,SIGBUS,SIGCHLD,SIGCONT,SIGFPE,SIGHUP,SIGILL,SIGINT,SIGIO,SIGIOT,SIGKILL,SIGPIPE,SIGPROF,SIGQUIT,"
       "SIGSEGV,SIGSTOP,SIGSYS,SIGTERM,SIGTRAP,SIGTSTP,SIGTTIN,SIGTTOU,SIGURG,SIGUSR1,SIGUSR2,SIGWINCH,SIGXCPU,SIGXFSZ");

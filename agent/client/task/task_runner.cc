@@ -134,7 +134,8 @@ io::Task<TaskRunner::HookResult> TaskRunner::run_hooks() {
   if (!prepared_once_ && machine_.snapshot().attempt == 0 && machine_.snapshot().restarts == 0) {
     record(event::with_message(event::kTaskSetup, "Building Task Directory"));
   }
-  HookResult failure = validate();
+  HookResult failure = co_await read_secrets(prepare_stop_.get_token());
+  if (!failure) failure = validate();
   if (failure) co_return failure;
   failure = co_await write_dispatch_payload();
   if (failure) co_return failure;
@@ -192,9 +193,6 @@ io::Task<TaskRunner::HookResult> TaskRunner::fetch_artifacts() {
   // What does not fit there would cost the alloc its life a moment later.
   const Bytes disk_bytes = context_.hold_to_disk ? Bytes::mib(disk_limit_mb(owner_.alloc())) : Bytes{};
   for (const schema::TaskArtifact& artifact : artifacts) {
-    if (artifact.chown()) {
-      co_return HookFailure{event::with_detail(event::kArtifactFailed, "download_error", "artifact: chown is not supported yet"), false};
-    }
     TaskEnv env = environment();
     Place target = place(artifact.relative_dest());
     auto directory = owner_.directory().root().sub(target.directory);
@@ -203,7 +201,7 @@ io::Task<TaskRunner::HookResult> TaskRunner::fetch_artifacts() {
     }
     ArtifactFetcher::Request request;
     request.source = env.replace(artifact.getter_source());
-    request.destination = std::move(target.path);
+    request.destination = target.path;
     request.mode = artifact.getter_mode().empty() ? "any" : artifact.getter_mode();
     for (const auto& [key, value] : artifact.getter_options()) request.options[key] = env.replace(value);
     for (const auto& [key, value] : artifact.getter_headers()) request.headers[key] = env.replace(value);
@@ -219,6 +217,10 @@ io::Task<TaskRunner::HookResult> TaskRunner::fetch_artifacts() {
       if (disk_bytes.count != 0 && why.ends_with(std::format("{} bytes", disk_bytes.count))) why += ", the group's ephemeral_disk";
       // What is not there, not allowed or not what was expected may be a moment later: it is published while the job starts.
       co_return HookFailure{event::with_detail(event::kArtifactFailed, "download_error", std::move(why)), true};
+    }
+    if (artifact.chown()) {
+      const Result<> given = co_await io::run_blocking(context_.loop, [&, user = env.replace(task_->user())] { return give_to_user(*directory, target.path, user); });
+      if (!given.ok()) co_return HookFailure{event::with_detail(event::kArtifactFailed, "download_error", "chown: " + given.error().message()), false};
     }
     for (const std::string& note : *fetched) record(event::with_message(event::kHookMessage, std::format("artifact {}: {}", artifact.getter_source(), note)));
   }
@@ -251,13 +253,13 @@ TaskPaths TaskRunner::task_paths() const {
 
 TaskEnv TaskRunner::environment() const {
   return TaskEnv({owner_.alloc(), *task_, *context_.node, context_.region, task_paths(),
-                  context_.host_env, identity_env(), template_env_});
+                  context_.host_env, identity_env(), template_env_, secrets_});
 }
 
 TaskRunner::Place TaskRunner::place(std::string_view destination) const {
   const std::string shared = owner_.directory().shared_path(), own = owner_.directory().task_path(name_);
   const TaskEnv env({owner_.alloc(), *task_, *context_.node, context_.region, {shared, own + "/local", own + "/secrets"},
-                     context_.host_env, {}, template_env_});
+                     context_.host_env, {}, template_env_, secrets_});
   std::string path = env.replace(destination);
   Place out{name_, path};
   for (const auto& [host, directory] : {std::pair(shared + "/", std::string("alloc")), std::pair(own + "/", name_)}) {

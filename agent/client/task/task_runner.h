@@ -9,6 +9,7 @@
 #include "agent/client/context/client_context.h"
 #include "agent/client/context/task_env.h"
 #include "agent/client/lifecycle/task_machine.h"
+#include "agent/client/task/file_owner.h"
 #include "agent/client/templates/template_variables.h"
 #include "drivers/api/driver.h"
 #include "init/base/secret.h"
@@ -128,6 +129,9 @@ class TaskRunner {
   void close_task_api();
   io::Task<bool> pause_for_servers(int failures, Error why, std::stop_token stop);  // false: stopped
 
+  // task_secrets.cc
+  io::Task<HookResult> read_secrets(std::stop_token stop);
+
   // task_templates.cc
   struct Rendered;
   struct Changes;
@@ -142,7 +146,10 @@ class TaskRunner {
   io::Task<void> render_anew(size_t position, schema::Template entry, Changes* changes, std::stop_token stop);
   io::Task<Result<>> fetch_variables(uint64_t min_index, std::stop_token stop);
   io::Task<Result<>> await_variables(uint64_t min_index, std::stop_token stop);
-  io::Task<Result<bool>> put_file(Place target, Secret content, uint32_t mode);  // whether it held something else
+  io::Task<Result<bool>> put_file(Place target, Secret content, uint32_t mode, FileOwner owner = {});  // whether it held something else
+  std::function<Result<std::string>(const std::string& path)> template_files(const kernel::Beneath& root) const;
+  io::Task<void> await_changed_file(io::Scope& waiting);
+  io::Task<Result<>> await_change(std::stop_token stop);
   io::Task<void> act_on(Changes changes, std::stop_token stop);
   io::Task<void> signal_change(std::string name, std::string why);
   io::Task<Result<>> run_script(schema::ChangeScript script, std::stop_token stop);
@@ -174,6 +181,8 @@ class TaskRunner {
   };
   std::map<std::string, Token> tokens_;  // by the identity's name
   std::shared_ptr<const KnownVariables> variables_ = std::make_shared<const KnownVariables>();
+  std::set<VariableKey> secret_keys_;      // while the `secret` blocks are read
+  EnvMap secrets_;
   std::vector<VariableReads> reads_;       // of each template
   io::Permits writing_{context_.loop, 1};  // what an ended attempt still writes comes before the next one's files
   std::stop_source follow_stop_{std::nostopstate};

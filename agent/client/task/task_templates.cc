@@ -1,9 +1,9 @@
-// The part of TaskRunner that renders a task's templates, and again when variables that they read change.
+// The part of TaskRunner that renders a task's templates, and again when variables or files that they read change.
 //
 //   before an attempt   each template in order; the task waits for variables that do not exist yet
 //   while it runs       one query waits for all that they read. A template whose variables changed is rendered; if its
 //                       text differs from the file, that is replaced and its change_mode applies. One that lacks a
-//                       variable now, or fails, leaves its file as it is
+//                       variable now, or fails, leaves its file as it is. Files are looked at every two seconds
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,6 +18,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/text.h"
+#include "init/io/path_file.h"
 
 namespace steppe::client {
 namespace {
@@ -27,13 +28,39 @@ constexpr int kMostRenderRounds = 32;  // variables whose names stand in variabl
 constexpr Duration kVariablesLimit = std::chrono::seconds(10);
 constexpr Duration kVariablesWait = std::chrono::minutes(6);
 constexpr Duration kScriptLook = std::chrono::milliseconds(50);
+constexpr Duration kFileLook = std::chrono::seconds(2);
 
 uint32_t mode_of_template(const schema::Template& entry) {
   return entry.perms().empty() ? 0644 : static_cast<uint32_t>(std::strtoul(entry.perms().c_str(), nullptr, 8)) & 0777;
 }
 
-bool may_read_variables(const schema::Template& entry) {
-  return !entry.once() && (!entry.source_path().empty() || entry.embedded_tmpl().contains("nomadVar"));
+FileOwner owner_of_template(const schema::Template& entry) {
+  const auto id = [](int64_t given) {
+    return given > 0 && given < FileOwner::kAgents ? static_cast<uint32_t>(given) : FileOwner::kAgents;
+  };
+  return {id(entry.uid()), id(entry.gid())};
+}
+
+TemplateSyntax syntax_of_template(const schema::Template& entry) {
+  TemplateSyntax syntax{.missing_is_error = entry.err_missing_key()};
+  if (!entry.left_delim().empty()) syntax.left = entry.left_delim();
+  if (!entry.right_delim().empty()) syntax.right = entry.right_delim();
+  return syntax;
+}
+
+// Whether its text may change while the task runs.
+bool may_change(const schema::Template& entry) {
+  return !entry.once() && (!entry.source_path().empty() || entry.embedded_tmpl().contains("nomadVar") ||
+                           reads_files(entry.embedded_tmpl(), syntax_of_template(entry)));
+}
+
+Duration wait_of_template(const schema::Template& entry, const TemplateRules& rules) {
+  if (!entry.wait().has_min()) return rules.wait;
+  return std::min(std::max(Duration(entry.wait().min()), rules.least_wait), rules.most_wait);
+}
+
+size_t hash_of_file(const Result<std::string>& content) {
+  return content.ok() ? std::hash<std::string>()(*content) : static_cast<size_t>(content.error().code());
 }
 
 // Nobody reads what a script prints, and it must not wait for that.
@@ -62,7 +89,7 @@ bool TaskRunner::refused_for_good(const Error& error) {
   return error.code() == Code::kInvalid || error.code() == Code::kUnsupported || error.code() == Code::kCorrupt;
 }
 
-io::Task<Result<bool>> TaskRunner::put_file(Place target, Secret content, uint32_t mode) {
+io::Task<Result<bool>> TaskRunner::put_file(Place target, Secret content, uint32_t mode, FileOwner owner) {
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take());
   const kernel::Beneath root = owner_.directory().root();
   auto work = [&]() -> Result<bool> {
@@ -72,11 +99,20 @@ io::Task<Result<bool>> TaskRunner::put_file(Place target, Secret content, uint32
       STEPPE_TRY_VOID(tree.make_directories(target.path.substr(0, slash), 0755));
     const bool same = before.ok() && *before == content.reveal();
     const auto info = tree.stat(target.path);
-    if (!same || !info.ok() || info->mode != mode)
-      STEPPE_TRY_VOID(tree.write(target.path, as_bytes(content.reveal()), mode));
+    if (!same || !info.ok() || info->mode != mode || !owner.owns(*info))
+      STEPPE_TRY_VOID(write_owned(tree, target.path, as_bytes(content.reveal()), mode, owner));
     return !same;
   };
   co_return co_await io::run_blocking(context_.loop, std::move(work));
+}
+
+std::function<Result<std::string>(const std::string&)> TaskRunner::template_files(const kernel::Beneath& root) const {
+  if (!context_.templates.host_files) return task_files(root);
+  return [of_task = task_files(root)](const std::string& path) {
+    Result<std::string> own = of_task(path);
+    const bool of_host = !own.ok() && path.starts_with('/') && io::kind_of_path(path) == io::PathKind::kFile;
+    return of_host ? io::read_path(path, kLargestTemplate) : own;
+  };
 }
 
 // Of what is known now.
@@ -84,18 +120,25 @@ io::Task<TaskRunner::Rendered> TaskRunner::render_known(schema::Template entry) 
   const std::shared_ptr<const schema::Node> node = context_.node;  // `env` looks into it
   const std::shared_ptr<const KnownVariables> known = variables_;
   const TaskEnv env = environment();
-  TemplateSyntax syntax{.missing_is_error = entry.err_missing_key()};
-  if (!entry.left_delim().empty()) syntax.left = entry.left_delim();
-  if (!entry.right_delim().empty()) syntax.right = entry.right_delim();
+  const TemplateSyntax syntax = syntax_of_template(entry);
   const Place source = place(entry.source_path());
   const kernel::Beneath root = owner_.directory().root();
   Rendered out{.text = std::string()};
   const VariableScope scope{*known, out.reads, owner_.alloc().namespace_(), context_.region};
-  const TemplateSources sources{.file = task_files(root), .now = context_.loop.wall(), .variables = &scope};
+  const auto files = template_files(root);
+  const auto noted_file = [&](const std::string& path) {
+    Result<std::string> content = files(path);
+    out.reads.files[path] = hash_of_file(content);
+    return content;
+  };
+  const TemplateSources sources{noted_file, context_.loop.wall(), &scope, context_.templates.denied_functions};
+  const std::string host_source = context_.templates.host_files ? env.replace(entry.source_path()) : "";
   const bool has_secrets = !tokens_.empty();
   std::string text = entry.embedded_tmpl();
   auto work = [&]() -> Result<std::string> {
-    if (!source.path.empty()) {
+    if (host_source.starts_with('/')) {
+      STEPPE_TRY(text, files(host_source));
+    } else if (!source.path.empty()) {
       STEPPE_TRY(const kernel::Beneath from, root.sub(source.directory));
       STEPPE_TRY(text, from.read(source.path, kLargestTemplate));
     }
@@ -118,7 +161,7 @@ io::Task<Result<>> TaskRunner::fetch_variables(uint64_t min_index, std::stop_tok
     own[0].set_name("default");
     STEPPE_CO_TRY_VOID(co_await sign(std::move(own), stop));
   }
-  std::set<VariableKey> keys;
+  std::set<VariableKey> keys = secret_keys_;
   for (const VariableReads& reads : reads_) {
     for (const auto& [key, version] : reads.versions) keys.insert(key);
   }
@@ -175,7 +218,8 @@ io::Task<TaskRunner::HookResult> TaskRunner::render_templates() {
     }
     Result<bool> done = out.text.ok() ? Result<bool>(true) : Result<bool>(out.text.error());
     if (done.ok())
-      done = co_await put_file(place(templates[i].dest_path()), Secret(*out.text), mode_of_template(templates[i]));
+      done = co_await put_file(place(templates[i].dest_path()), Secret(*out.text), mode_of_template(templates[i]),
+                               owner_of_template(templates[i]));
     if (!done.ok()) {
       const Code code = done.error().code();
       const bool may_improve = code == Code::kUnavailable || code == Code::kIo || code == Code::kExhausted ||
@@ -208,13 +252,15 @@ io::Task<void> TaskRunner::recall_template_env(std::vector<schema::Template> tem
 io::Task<void> TaskRunner::render_anew(size_t position, schema::Template entry, Changes* changes,
                                        std::stop_token stop) {
   Rendered out = co_await render(position, entry, stop);
-  if (stop.stop_requested() || reads_[position].versions.empty()) co_return;
+  if (stop.stop_requested() || !reads_[position].any()) co_return;
   if (!out.reads.missing.empty()) {
     record(event::with_message(event::kTemplate, "Missing: " + join(out.reads.missing, ", ")));
     co_return;
   }
   Result<bool> changed = out.text.ok() ? Result<bool>(true) : Result<bool>(out.text.error());
-  if (changed.ok()) changed = co_await put_file(place(entry.dest_path()), Secret(*out.text), mode_of_template(entry));
+  if (changed.ok())
+    changed = co_await put_file(place(entry.dest_path()), Secret(*out.text), mode_of_template(entry),
+                                owner_of_template(entry));
   if (stop.stop_requested()) co_return;
   if (!changed.ok()) {
     record(event::with_message(event::kTemplate, std::format("template {} stays as it was: {}", entry.dest_path(),
@@ -283,6 +329,42 @@ io::Task<void> TaskRunner::act_on(Changes changes, std::stop_token stop) {
   }
 }
 
+// Stops `waiting` once a file that a template has read is different.
+io::Task<void> TaskRunner::await_changed_file(io::Scope& waiting) {
+  const kernel::Beneath root = owner_.directory().root();
+  const auto files = template_files(root);
+  while ((co_await io::sleep_for(context_.loop, kFileLook, waiting.token())).ok()) {
+    for (size_t i = 0; i < reads_.size(); ++i) {
+      if (reads_[i].files.empty()) continue;
+      auto differs = [&files, before = reads_[i].files] {
+        return std::ranges::any_of(before,
+                                   [&](const auto& file) { return hash_of_file(files(file.first)) != file.second; });
+      };
+      const bool changed = co_await io::run_blocking(context_.loop, std::move(differs));
+      if (waiting.token().stop_requested()) co_return;
+      reads_[i].files_changed = changed;
+    }
+    if (std::ranges::any_of(reads_, &VariableReads::files_changed)) waiting.request_stop();
+  }
+}
+
+// Until a variable or a file may have changed. An error is that of the servers.
+io::Task<Result<>> TaskRunner::await_change(std::stop_token stop) {
+  io::Scope waiting(context_.loop);
+  const std::stop_callback relay(stop, [&waiting] { waiting.request_stop(); });
+  if (std::ranges::any_of(reads_, [](const VariableReads& reads) { return !reads.files.empty(); }))
+    waiting.spawn(await_changed_file(waiting));
+  Result<> fetched;
+  if (std::ranges::any_of(reads_, [](const VariableReads& reads) { return !reads.versions.empty(); })) {
+    const bool all_known = std::ranges::none_of(reads_, &VariableReads::unknown);
+    fetched = co_await fetch_variables(all_known ? variables_->index : 0, waiting.token());
+    if (waiting.token().stop_requested()) fetched = {};
+    waiting.request_stop();
+  }
+  co_await waiting.join();
+  co_return fetched;
+}
+
 io::Task<void> TaskRunner::follow_templates(Found found, std::stop_token stop) {
   const std::vector<schema::Template> templates(task_->templates().begin(), task_->templates().end());
   reads_.resize(templates.size());
@@ -291,33 +373,33 @@ io::Task<void> TaskRunner::follow_templates(Found found, std::stop_token stop) {
   for (size_t i = 0; i < templates.size(); ++i) {
     const schema::Template& entry = templates[i];
     if (entry.once()) reads_[i] = {};
-    if (may_read_variables(entry)) quiet = std::max(quiet, Duration(entry.wait().min()));
+    if (may_change(entry)) quiet = std::max(quiet, wait_of_template(entry, context_.templates));
     const bool first = found == Found::kStarted && machine_.snapshot().restarts == 0;
     if (first && entry.change_mode() == "script" && entry.change_script().run_on_first_render())
       changes.scripts.push_back(entry.change_script());
   }
-  bool recalling = found == Found::kRunning && std::ranges::any_of(templates, may_read_variables);
+  bool recalling = found == Found::kRunning && std::ranges::any_of(templates, may_change);
   if (recalling) co_await recall_template_env(templates, stop);
   if (recalling) co_await sign_recalled(stop);
+  // Without the values of its `secret` blocks a template would render differently, and restart the task.
+  if (recalling && co_await read_secrets(stop)) co_return;
   const auto outdated = [this](const VariableReads& reads) { return reads.outdated_by(*variables_); };
-  const auto follows = [](const VariableReads& reads) { return !reads.versions.empty(); };
   for (int failures = 0; !stop.stop_requested();) {
     for (size_t i = 0; i < templates.size() && !stop.stop_requested(); ++i) {
-      if (recalling ? may_read_variables(templates[i]) : outdated(reads_[i]))
+      if (recalling ? may_change(templates[i]) : outdated(reads_[i]))
         co_await render_anew(i, templates[i], &changes, stop);
     }
     recalling = false;
     co_await act_on(std::exchange(changes, {}), stop);
-    if (stop.stop_requested() || std::ranges::none_of(reads_, follows)) co_return;
+    if (stop.stop_requested() || std::ranges::none_of(reads_, &VariableReads::any)) co_return;
     if (std::ranges::any_of(reads_, outdated)) continue;
-    const bool all_known = std::ranges::none_of(reads_, &VariableReads::unknown);
-    const Result<> fetched = co_await fetch_variables(all_known ? variables_->index : 0, stop);
+    const Result<> fetched = co_await await_change(stop);
     if (fetched.ok()) failures = 0;
     else (void)co_await pause_for_servers(failures++, fetched.error(), stop);
     // wait.min: changes that follow each other are one.
     if (quiet <= Duration::zero() || stop.stop_requested() || std::ranges::none_of(reads_, outdated)) continue;
     const Result<> slept = co_await io::sleep_for(context_.loop, quiet, stop);
-    if (slept.ok()) (void)co_await fetch_variables(0, stop);
+    if (slept.ok() && !variables_->by_key.empty()) (void)co_await fetch_variables(0, stop);
   }
 }
 

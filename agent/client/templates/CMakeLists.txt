@@ -1,3 +1,4 @@
 # Renders template blocks.
 steppe_room(agent/client/templates
-  ROOMS agent/client/context agent/gotemplate agent/gotemplate/library agent/schema init/base init/json)
+  ROOMS agent/client/context agent/gotemplate agent/gotemplate/library agent/schema agent/sockaddr init/base
+        init/json init/sys/device)

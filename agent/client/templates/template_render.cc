@@ -6,6 +6,7 @@
 #include "agent/gotemplate/library/library.h"
 #include "agent/gotemplate/providers.h"
 #include "agent/gotemplate/render.h"
+#include "agent/sockaddr/sockaddr.h"
 #include "init/base/text.h"
 #include "init/json/reader.h"
 
@@ -31,7 +32,7 @@ void add_environment(gotemplate::Functions& out, const TaskEnv& env) {
   };
   out["mustEnv"] = [&env](Arguments arguments) -> Result<Value> {
     STEPPE_TRY(const std::string name, name_in(arguments, 1));
-    if (auto value = env.lookup(name)) return Value(*std::move(value));
+    if (auto value = env.lookup(name); value && !value->empty()) return Value(*std::move(value));
     return Error(Code::kInvalid, std::format("\"{}\" is not set", name));
   };
   out["envOrDefault"] = [&env](Arguments arguments) -> Result<Value> {
@@ -41,14 +42,25 @@ void add_environment(gotemplate::Functions& out, const TaskEnv& env) {
   };
 }
 
+// The arguments are one template of go-sockaddr, without its braces.
+Result<Value> machine_address(Arguments arguments) {
+  std::vector<std::string> words;
+  for (const Value& word : arguments) {
+    if (word.text() == nullptr) return Error(Code::kInvalid, "takes texts alone");
+    words.push_back(*word.text());
+  }
+  STEPPE_TRY(const std::vector<device::Interface> machine, device::enumerate_with_routes());
+  STEPPE_TRY(sockaddr::Rendered found, sockaddr::render("{{ " + join(words, " ") + " }}", machine));
+  return Value(std::move(found.text));
+}
+
 // What is there by name and gives nothing here: each says why.
-void add_refusals(gotemplate::Functions& out, const std::vector<gotemplate::Call>& calls) {
-  static constexpr std::string_view kDisabled[] = {"executeTemplate", "plugin", "writeToFile"};
+void add_refusals(gotemplate::Functions& out, const std::vector<gotemplate::Call>& calls, const std::vector<std::string>& denied) {
   for (const gotemplate::Call& call : calls) {
     const std::string_view provider = gotemplate::provider_of(call.function);
-    const bool disabled = std::ranges::contains(kDisabled, call.function);
+    const bool disabled = std::ranges::any_of(denied, [&](const std::string& pattern) { return glob_match(pattern, call.function); });
     if (provider.empty() && !disabled) continue;
-    std::string why = disabled ? "the function is disabled" : std::format("templates get nothing from {} yet", provider);
+    std::string why = disabled ? "the function is disabled by the node's client.template.function_denylist" : std::format("templates get nothing from {} yet", provider);
     out[call.function] = [why = std::move(why)](Arguments) -> Result<Value> { return Error(Code::kUnsupported, why); };
   }
 }
@@ -61,14 +73,22 @@ Result<std::string> render_template(std::string_view text, const TaskEnv& env, c
   STEPPE_TRY(const std::vector<gotemplate::Call> calls, gotemplate::find_calls(text, options));
   gotemplate::Functions functions = gotemplate::consul_template_functions(sources.now);
   add_environment(functions, env);
-  add_refusals(functions, calls);
+  functions["sockaddr"] = machine_address;
   if (sources.variables != nullptr) add_variable_functions(functions, *sources.variables);
   functions["file"] = [&sources](Arguments arguments) -> Result<Value> {
     STEPPE_TRY(const std::string path, name_in(arguments, 1));
     STEPPE_TRY(std::string content, sources.file(path));
     return Value(std::move(content));
   };
+  add_refusals(functions, calls, sources.denied_functions);
+  options.execute_template = true;
   return gotemplate::render(text, Value(), functions, options);
+}
+
+bool reads_files(std::string_view text, const TemplateSyntax& syntax) {
+  if (!text.contains("file")) return false;
+  const auto calls = gotemplate::find_calls(text, {.left = syntax.left, .right = syntax.right});
+  return calls.ok() && std::ranges::contains(*calls, "file", &gotemplate::Call::function);
 }
 
 namespace {

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/gotemplate/format.h"
+#include "agent/gotemplate/library/library.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 
@@ -35,7 +36,8 @@ gotemplate::Value text_with_fields(std::string text, gotemplate::Record fields) 
 
 gotemplate::Value variable_time(int64_t unix_ns) {
   const std::string text = format_rfc3339(WallTime{unix_ns});
-  return text_with_fields(text, {"nanoTime", {{"Time", text}, {"Unix", unix_ns / 1'000'000'000}}});
+  return text_with_fields(
+      text, {"nanoTime", {{"Time", gotemplate::time_value({unix_ns})}, {"Unix", unix_ns / 1'000'000'000}}});
 }
 
 gotemplate::Value variable_metadata(const schema::Variable& variable) {
@@ -53,23 +55,35 @@ gotemplate::Value variable_items(const schema::Variable& variable) {
   const auto item = [&](const std::string& key, const std::string& value) {
     return text_with_fields(value, {"NomadVarItem", {{"Key", key}, {"Value", value}, {"Metadata", metadata}}});
   };
-  gotemplate::Map map{.zero = item("", "")};
+  gotemplate::Map map{.zero = item("", ""), .shared = true};
+  gotemplate::Map plain{.zero = "", .shared = true};
   gotemplate::List keys;
   gotemplate::List values;
   gotemplate::List tuples;
   for (const auto& [key, value] :
        std::map<std::string, std::string>(variable.items().begin(), variable.items().end())) {
     map.entries.emplace(key, item(key, value));
+    plain.entries.emplace(key, value);
     keys.emplace_back(key);
     values.emplace_back(value);
     tuples.emplace_back(gotemplate::Record{"NomadVarTuple", {{"K", key}, {"V", value}}});
   }
-  const gotemplate::Record parent{
-      "NomadVariable",
-      {{"Namespace", variable.namespace_()}, {"Path", variable.path()}, {"Items", map}, {"Metadata", metadata}}};
-  map.methods = gotemplate::Record{
-      "NomadVarItems",
-      {{"Keys", keys}, {"Values", values}, {"Tuples", tuples}, {"Metadata", metadata}, {"Parent", parent}}};
+  const gotemplate::Record parent{"NomadVariable",
+                                  {{"Namespace", variable.namespace_()},
+                                   {"Path", variable.path()},
+                                   {"Items", map},
+                                   {"Metadata", metadata},
+                                   {"CreateIndex", variable.create_index()},
+                                   {"ModifyIndex", variable.modify_index()},
+                                   {"CreateTime", variable_time(variable.create_time())},
+                                   {"ModifyTime", variable_time(variable.modify_time())}}};
+  map.methods = gotemplate::Record{"NomadVarItems",
+                                   {{"Keys", keys},
+                                    {"Values", values},
+                                    {"Tuples", tuples},
+                                    {"Metadata", metadata},
+                                    {"Parent", parent},
+                                    {"ItemsMap", plain}}};
   return map;
 }
 
@@ -136,10 +150,10 @@ bool VariableReads::unknown() const {
 }
 
 bool VariableReads::outdated_by(const KnownVariables& known) const {
-  return std::ranges::any_of(versions, [&](const auto& read) {
-    const auto found = known.by_key.find(read.first);
-    return found != known.by_key.end() && found->second.version != read.second;
-  });
+  return files_changed || std::ranges::any_of(versions, [&](const auto& read) {
+           const auto found = known.by_key.find(read.first);
+           return found != known.by_key.end() && found->second.version != read.second;
+         });
 }
 
 void add_variable_functions(gotemplate::Functions& out, const VariableScope& scope) {

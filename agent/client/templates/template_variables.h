@@ -40,7 +40,10 @@ struct KnownVariables {
 struct VariableReads {
   std::map<VariableKey, std::string> versions;  // "": unknown
   std::vector<std::string> missing;             // what it waits for: "nomad.var.block(path@default.global)"
+  std::map<std::string, size_t> files;          // read by `file`: a hash of the content, or of the error
+  bool files_changed = false;                   // set by whoever looked at them again
 
+  bool any() const { return !versions.empty() || !files.empty(); }
   bool unknown() const;
   bool outdated_by(const KnownVariables& known) const;
 };

@@ -88,6 +88,7 @@ Result<> run_search(Search& search) {
     case Provider::Kind::kGce: return search_gce(search);
     case Provider::Kind::kHetzner: return search_hetzner(search);
     case Provider::Kind::kMdns:
+    case Provider::Kind::kProgram:
     case Provider::Kind::kSrv: break;
   }
   return Error(Code::kInvalid, search.provider.shown + " is no cloud");

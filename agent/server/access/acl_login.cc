@@ -69,6 +69,46 @@ endpoint::Failure login_refused(const Error& why) {
   return {401, Code::kDenied, "unable to validate provided token: " + why.message()};
 }
 
+// A program on the user's machine listens on any port that is free (RFC 8252, 7.3).
+std::string without_loopback_port(std::string_view uri) {
+  for (const std::string_view host : {"://localhost:", "://127.0.0.1:", "://[::1]:"}) {
+    const size_t at = uri.find("://");
+    if (at == std::string_view::npos || !uri.substr(at).starts_with(host)) continue;
+    const std::string_view rest =
+        uri.substr(std::min(uri.find_first_not_of("0123456789", at + host.size()), uri.size()));
+    if (rest.empty() || rest.starts_with('/')) return std::string(uri.substr(0, at + host.size() - 1)).append(rest);
+  }
+  return std::string(uri);
+}
+
+// The rule's name with the claims as they are if there is such a policy or role, else with the claims in lower case.
+std::string bound_name(const state::Snapshot& snapshot, const schema::ACLBindingRule& rule,
+                       std::map<std::string, std::string> values) {
+  std::string name = acl::fill_in(rule.bind_name(), values).value_or("");
+  if (rule.bind_type() == "policy" ? snapshot.item(kPolicyItems, name).has_value()
+                                   : role_by_name(snapshot, name).has_value())
+    return name;
+  for (auto& [key, value] : values) value = lower(value);
+  return acl::fill_in(rule.bind_name(), values).value_or("");
+}
+
+// Some providers take the client's secret only by Basic and some only in the form, and not all say which.
+io::Task<Result<std::string>> exchange_code(const acl::Settings& settings, const schema::Value& provider,
+                                            acl::WebRequest request, std::string client, Secret secret) {
+  acl::WebRequest in_form = request;
+  in_form.form = Secret(request.form.reveal() + "&client_id=" + client +
+                        (secret.empty() ? "" : "&client_secret=" + form_text(secret.reveal())));
+  const schema::Value& methods = acl::member(provider, "token_endpoint_auth_methods_supported");
+  if (secret.empty() ||
+      (acl::claim_names(methods, "client_secret_post") && !acl::claim_names(methods, "client_secret_basic")))
+    co_return co_await settings.fetch(std::move(in_form));
+  request.authorization = Secret("Basic " + base64(as_bytes(client + ":" + form_text(secret.reveal()))));
+  Result<std::string> by_basic = co_await settings.fetch(std::move(request));
+  if (by_basic.ok() || by_basic.error().code() != Code::kUnavailable) co_return by_basic;
+  Result<std::string> by_form = co_await settings.fetch(std::move(in_form));
+  co_return by_form.ok() ? std::move(by_form) : std::move(by_basic);
+}
+
 // What an update leaves out stays.
 void merge_auth_method(schema::ACLAuthMethod& method, const schema::ACLAuthMethod& before) {
   if (method.type().empty()) method.set_type(before.type());
@@ -214,7 +254,7 @@ AclMethods::Done AclMethods::bind(const schema::ACLAuthMethod& method, const sch
   each_acl_item(snapshot, kBindingItems, [&](const state::ItemView& item) {
     const auto rule = acl_row<schema::ACLBindingRule>(kBindingItems, item);
     if (rule.auth_method() != method.name() || !acl::selects(rule, *mapped)) return true;
-    const std::string name = acl::fill_in(rule.bind_name(), values).value_or("");
+    const std::string name = bound_name(snapshot, rule, values);
     if (rule.bind_type() == "management") {
       token.set_type("management");
     } else if (rule.bind_type() == "policy") {
@@ -247,7 +287,7 @@ AclMethods::Done AclMethods::bind(const schema::ACLAuthMethod& method, const sch
 AclMethods::Done AclMethods::login(const schema::ACLLoginRequest& request, const Call&, Reply& reply) {
   if (request.login_token().empty()) co_return bad_request("invalid login request: missing login token");
   STEPPE_CO_TRY(const schema::ACLAuthMethod method, method_of_login(core_, request.auth_method(), "JWT"));
-  const Result<schema::Value> claims = co_await verify(method.config(), request.login_token());
+  const Result<schema::Value> claims = co_await verify(method.config(), std::string(trim(request.login_token())));
   if (!claims.ok()) co_return login_refused(claims.error());
   co_return co_await bind(method, *claims, reply);
 }
@@ -257,7 +297,8 @@ AclMethods::Done AclMethods::begin_visit(const schema::ACLLoginRequest& request,
     co_return bad_request("invalid OIDC auth-url request: missing client nonce, or it is too long");
   STEPPE_CO_TRY(const schema::ACLAuthMethod method, method_of_login(core_, request.auth_method(), "OIDC"));
   const schema::ACLAuthConfig& config = method.config();
-  if (!std::ranges::contains(config.redirect_uris(), request.redirect_uri()))
+  if (!std::ranges::contains(config.redirect_uris(), without_loopback_port(request.redirect_uri()),
+                             without_loopback_port))
     co_return bad_request("invalid OIDC auth-url request: the redirect URI is not among AllowedRedirectURIs");
   const Result<schema::Value> provider = co_await discover(config);
   if (!provider.ok()) co_return login_refused(provider.error());
@@ -301,11 +342,9 @@ io::Task<Result<schema::Value>> AclMethods::redeem(const schema::ACLAuthMethod& 
   if (!item || item->modify_index() != method.modify_index())
     co_return Error(Code::kDenied, "the auth method was changed");
   STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(kAuthMethodItems, *item));
-  const std::string client = form_text(config.client_id());
-  if (opened.secret.empty()) form += "&client_id=" + client;
-  else exchange.authorization = Secret("Basic " + base64(as_bytes(client + ":" + form_text(opened.secret.reveal()))));
   exchange.form = Secret(std::move(form));
-  const Result<std::string> exchanged = co_await core_.settings.acl.fetch(std::move(exchange));
+  const Result<std::string> exchanged = co_await exchange_code(core_.settings.acl, provider, std::move(exchange),
+                                                               form_text(config.client_id()), opened.secret);
   STEPPE_CO_TRY(const schema::Value tokens, provider_json(exchanged));
   const std::string id_token = acl::member(tokens, "id_token").text();
   STEPPE_CO_TRY(schema::Value claims, co_await verify(config, id_token));
@@ -322,7 +361,9 @@ io::Task<Result<schema::Value>> AclMethods::redeem(const schema::ACLAuthMethod& 
   STEPPE_CO_TRY(const schema::Value user, provider_json(told));
   if (acl::member(user, "sub").text() != acl::member(claims, "sub").text())
     co_return Error(Code::kDenied, "the provider's user info is of another subject");
-  claims.mutable_object()->mutable_fields()->insert(user.object().fields().begin(), user.object().fields().end());
+  for (const auto& [name, value] : user.object().fields()) {
+    if (name != "iss") (*claims.mutable_object()->mutable_fields())[name] = value;
+  }
   co_return claims;
 }
 

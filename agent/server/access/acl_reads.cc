@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/acl/policy.h"
 #include "agent/server/access/acl_methods.h"
 #include "agent/server/core/page.h"
 
@@ -173,7 +174,10 @@ Outcome<> AclMethods::look_at_policies(const state::Snapshot& snapshot, const Re
   }
   reply.clear_policy();
   if (!all && !own.contains(request.id())) return endpoint::permission_denied();
-  if (auto policy = acl_row<schema::ACLPolicy>(snapshot, kPolicyItems, request.id())) *reply.mutable_policy() = *policy;
+  if (auto policy = acl_row<schema::ACLPolicy>(snapshot, kPolicyItems, request.id())) {
+    policy->set_rules_json(acl::policy_json(policy->rules()).value_or(""));
+    *reply.mutable_policy() = *policy;
+  }
   return {};
 }
 

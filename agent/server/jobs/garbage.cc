@@ -62,7 +62,7 @@ class Collector {
   }
 
  private:
-  bool aged(int64_t unix_ns, Duration threshold) const { return forced_ || unix_ns + threshold.count() <= now_.unix_ns; }
+  bool aged(int64_t unix_ns, Duration threshold) const { return forced_ || unix_ns <= now_.unix_ns - threshold.count(); }
 
   // What an eval leaves behind can be told from its allocs: all of them go, or (false) it stays.
   bool eval_allocs(const state::EvalView& eval, Duration threshold, std::vector<AllocId>& going) const {

@@ -49,6 +49,17 @@ Outcome<> check_scale(const Snapshot& snapshot, const state::JobView& view, cons
   return {};
 }
 
+Outcome<> check_total_count(const schema::Job& job, int64_t most) {
+  if (most == 0) return {};
+  int64_t left = most;
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    if (group.count() > left)
+      return bad_request(std::format("total count was greater than configured job_max_count: {}", most));
+    left -= group.count();
+  }
+  return {};
+}
+
 Outcome<> check_scale_request(const schema::JobScaleRequest& request) {
   if (request.job_id().empty()) return bad_request("missing job ID");
   if (!request.target().contains("Group")) return bad_request("missing task group name for scaling action");
@@ -67,10 +78,10 @@ void count_alloc(const state::AllocView& alloc, schema::TaskGroupScaleStatus& gr
 }
 
 // Made of the names that it belongs to: a policy keeps its id for as long as its group has one.
-Uuid policy_id(const schema::Job& job, const schema::TaskGroup& group) {
+Uuid policy_id(const schema::Job& job, std::string_view owner) {
   Uuid id;
   for (size_t half = 0; half < 2; ++half) {
-    const uint64_t value = state::Digest(half + 1).add(job.namespace_()).add(job.id()).add(group.name()).value();
+    const uint64_t value = state::Digest(half + 1).add(job.namespace_()).add(job.id()).add(owner).value();
     std::memcpy(id.bytes.data() + half * 8, &value, 8);
   }
   id.bytes[6] = (id.bytes[6] & std::byte{0x0f}) | std::byte{0x80};  // a UUID of version 8: of our own making
@@ -78,9 +89,12 @@ Uuid policy_id(const schema::Job& job, const schema::TaskGroup& group) {
   return id;
 }
 
-schema::ScalingPolicy shown_policy(const schema::Job& job, const schema::TaskGroup& group) {
-  schema::ScalingPolicy policy = group.scaling();
-  policy.set_id(policy_id(job, group).text());
+schema::ScalingPolicy shown_policy(const schema::Job& job, const schema::TaskGroup& group, schema::ScalingPolicy policy,
+                                   const schema::Task* task = nullptr) {
+  const std::string owner =
+      task == nullptr ? group.name() : std::format("{0}{3}{1}{3}{2}", group.name(), task->name(), policy.type(), '\0');
+  policy.set_id(policy_id(job, owner).text());
+  if (task != nullptr) (*policy.mutable_target())["Task"] = task->name();
   if (policy.type().empty()) policy.set_type("horizontal");
   (*policy.mutable_target())["Namespace"] = job.namespace_();
   (*policy.mutable_target())["Job"] = job.id();
@@ -106,7 +120,11 @@ void each_policy(const Snapshot& snapshot, const endpoint::Call& call,
       return true;
     const schema::Job job = view.decode();
     for (const schema::TaskGroup& group : job.task_groups()) {
-      if (group.has_scaling()) visit(job, shown_policy(job, group));
+      if (group.has_scaling()) visit(job, shown_policy(job, group, group.scaling()));
+      for (const schema::Task& task : group.tasks()) {
+        for (const schema::ScalingPolicy& policy : task.scaling_policies())
+          visit(job, shown_policy(job, group, policy, &task));
+      }
     }
     return true;
   });
@@ -116,7 +134,11 @@ void each_policy(const Snapshot& snapshot, const endpoint::Call& call,
 
 void show_policies(schema::Job* job) {
   for (schema::TaskGroup& group : *job->mutable_task_groups()) {
-    if (group.has_scaling()) *group.mutable_scaling() = shown_policy(*job, group);
+    if (group.has_scaling()) *group.mutable_scaling() = shown_policy(*job, group, group.scaling());
+    for (schema::Task& task : *group.mutable_tasks()) {
+      for (schema::ScalingPolicy& policy : *task.mutable_scaling_policies())
+        policy = shown_policy(*job, group, policy, &task);
+    }
   }
 }
 
@@ -149,7 +171,9 @@ io::Task<Outcome<>> JobEndpoint::scale(const schema::JobScaleRequest& request, c
       co_return co_await note_scaling(core_, call.space(), request.job_id(), name, std::move(event));
     }
     STEPPE_CO_TRY_VOID(check_scale(snapshot, *view, *group, request));
+    const bool grows = request.count() > group->count();
     group->set_count(request.count());
+    if (grows) STEPPE_CO_TRY_VOID(check_total_count(job, core_.settings.max_job_count));
     if (auto source = job_source(snapshot, view->ns(), view->id(), view->version())) {
       *command.mutable_submission() = *std::move(source);
     }

@@ -23,7 +23,7 @@ using endpoint::rpc_error;
 
 namespace {
 
-constexpr size_t kMaxSource = 1'000'000;
+constexpr int64_t kAnyCount = int64_t{1} << 40;
 
 bool known_pool(const state::Snapshot& snapshot, const std::string& pool) {
   return pool == "default" || pool == "all" || snapshot.node_pool(pool).has_value();
@@ -36,6 +36,31 @@ Outcome<int64_t> eval_priority(const Core& core, int64_t wanted, int64_t of_job)
     return endpoint::bad_request(std::format("eval priority must be between 1 and {}, got {}", core.settings.max_priority, wanted));
   }
   return wanted;
+}
+
+// A batch allocation that a drain has killed is not run again until somebody runs or evaluates its job.
+void release_drained(const state::Snapshot& snapshot, const schema::Job& job, schema::LogAllocDesiredTransition& command) {
+  if (job.type() != "batch" && job.type() != "sysbatch") return;
+  for (const state::AllocView& alloc : snapshot.allocs_by_job(job.namespace_(), job.id(), state::Incarnation::kCurrent)) {
+    if (!alloc.migrate() || alloc.force_reschedule() || alloc.desired_status() == state::DesiredStatus::kRun) continue;
+    if (alloc.decode(state::WithJob::kNo).desired_transition().migrate_disable_placement())
+      (*command.mutable_transitions())[alloc.id().text()].set_force_reschedule(true);
+  }
+}
+
+// Stores the evaluation of a job that was submitted unchanged.
+io::Task<Outcome<state::Outcome>> evaluate_unchanged(Core& core, const schema::Job& job, const schema::Evaluation& eval) {
+  schema::LogAllocDesiredTransition released;
+  release_drained(core.store.snapshot(), job, released);
+  if (!released.transitions().empty()) {
+    *released.add_evals() = eval;
+    released.set_unix_ns(core.loop.wall().unix_ns);
+    co_return co_await core.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, released);
+  }
+  schema::LogEvalUpsert upsert;
+  *upsert.add_evals() = eval;
+  upsert.set_unix_ns(core.loop.wall().unix_ns);
+  co_return co_await core.commands.request(schema::LOG_EVAL_UPSERT, upsert);
 }
 
 // Keeps the registered resources of tasks that still exist.
@@ -76,6 +101,7 @@ bool has_own_work(const schema::Job& job) { return !model::is_periodic(job) && !
 
 model::JobLimits job_limits(const Core& core, const state::Snapshot& snapshot, const std::string& node_pool) {
   model::JobLimits out{.max_priority = core.settings.max_priority};
+  out.max_count = core.settings.max_job_count == 0 ? kAnyCount : std::min(core.settings.max_job_count, kAnyCount);
   out.memory_oversubscription = scheduler_config(snapshot).memory_oversubscription_enabled();
   const auto pool = snapshot.node_pool(node_pool);
   if (pool && pool->scheduler_configuration().has_memory_oversubscription_enabled()) {
@@ -100,12 +126,14 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   model::canonicalize(job, {.priority = core.settings.default_priority});
   if (job->region().empty() || job->region() == "global") job->set_region(core.settings.region);
   model::add_implied_constraints(job);
-  model::Verdict verdict = model::validate(*job, job_limits(core, snapshot, job->node_pool()));
+  const auto existing = snapshot.job(job->namespace_(), job->id());
+  model::JobLimits limits = job_limits(core, snapshot, job->node_pool());
+  limits.exposes_registered = existing && !model::misplaced_exposes(*job).empty() && !model::misplaced_exposes(existing->decode()).empty();
+  model::Verdict verdict = model::validate(*job, limits);
   if (!verdict.ok()) return rpc_error(verdict.error_text());
   if (job->region() != core.settings.region) return rpc_error(std::format("No path to region {}", job->region()));
   if (const std::vector<std::string> errors = check_places(snapshot, *job); !errors.empty()) return rpc_error(model::join_errors(errors));
   // Only the servers make children, whose tasks have the parent's identity.
-  const auto existing = snapshot.job(job->namespace_(), job->id());
   job->set_parent_id(existing ? std::string(existing->parent_id()) : "");
   if (!existing && job->dispatched()) return rpc_error("job can't be submitted with 'Dispatched' set");
   if (existing) {
@@ -175,9 +203,9 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
     *command.mutable_job() = std::move(job);
     if (request.has_submission()) {
       *command.mutable_submission() = request.submission();
-      if (request.submission().source().size() + request.submission().variables().size() > kMaxSource) {
+      if (request.submission().source().size() + request.submission().variables().size() > core_.settings.max_job_source.count) {
         command.clear_submission();
-        reply.set_warnings(reply.warnings() + "1 warning(s):\n\n* the job's source is larger than 1 MB and was not kept");
+        reply.set_warnings(reply.warnings() + "1 warning(s):\n\n* the job's source is larger than server.job_max_source_size and was not kept");
       }
     }
     command.set_deployment_id(request.deployment_id());
@@ -188,10 +216,7 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
     reply.set_job_modify_index(unchanged_index);
     done.index = core_.commands.applied_index();
     if (command.has_eval()) {
-      schema::LogEvalUpsert upsert;
-      *upsert.add_evals() = command.eval();
-      upsert.set_unix_ns(now);
-      STEPPE_CO_TRY(done, co_await core_.commands.request(schema::LOG_EVAL_UPSERT, upsert));
+      STEPPE_CO_TRY(done, co_await evaluate_unchanged(core_, job, command.eval()));
     }
   }
   if (!reply.eval_id().empty()) reply.set_eval_create_index(done.index);
@@ -249,6 +274,7 @@ io::Task<Outcome<>> JobEndpoint::evaluate(const schema::JobEvaluateRequest& requ
     eval->set_job_modify_index(job.modify_index());
     reply.set_job_modify_index(job.modify_index());
     reply.set_eval_id(eval->id());
+    release_drained(snapshot, job, command);
     if (request.eval_options().force_reschedule()) {
       for (const state::AllocView& alloc : snapshot.allocs_by_job(job.namespace_(), job.id(), state::Incarnation::kCurrent)) {
         if (alloc.client_status() == state::ClientStatus::kFailed && !alloc.force_reschedule()) {

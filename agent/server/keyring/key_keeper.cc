@@ -149,6 +149,7 @@ io::Task<Outcome<>> KeyKeeper::found_keyring() {
   std::vector<schema::ItemWrite> writes{std::move(named)};
   if (!ring_.active()) {
     STEPPE_CO_TRY(schema::ItemWrite first, ring_.new_root_key(id, root_key::kActive, parts_.loop.wall()));
+    if (parts_.core.settings.rsa_for_new_cluster) first = Keyring::with_rsa_by_default(std::move(first));
     writes.push_back(std::move(first));
   }
   co_return co_await write(std::move(writes));
@@ -206,8 +207,8 @@ io::Task<Outcome<>> KeyKeeper::tend() {
   // Before all else: tasks wait for it.
   for (const RootKey& key : keys) {
     const bool signs = key.record.state() == root_key::kActive || key.record.state() == root_key::kPrepublished;
-    if (signs && parts_.core.settings.rsa_identities && key.record.rsa_modulus().empty() &&
-        ring_.has(key.record.recovery_key())) {
+    if (signs && (parts_.core.settings.rsa_identities || key.record.rsa_by_default()) &&
+        key.record.rsa_modulus().empty() && ring_.has(key.record.recovery_key())) {
       co_return co_await add_rsa_half(key);
     }
   }

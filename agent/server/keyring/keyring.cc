@@ -166,6 +166,18 @@ bool Keyring::in_use(std::string_view key_id) const {
   return used;
 }
 
+bool Keyring::rsa_by_default() const {
+  const std::optional<RootKey> key = active();
+  return key && key->record.rsa_by_default();
+}
+
+schema::ItemWrite Keyring::with_rsa_by_default(schema::ItemWrite first) {
+  schema::RootKeyRecord flag;
+  flag.set_rsa_by_default(true);
+  first.mutable_value()->append(flag.SerializeAsString());  // protobuf merges what is concatenated
+  return first;
+}
+
 Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key, std::string_view state, WallTime now,
                                                 int64_t publish_time) {
   const auto recovery = recovery_keys_.find(recovery_key);
@@ -182,6 +194,7 @@ Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key,
   record.set_state(std::string(state));
   record.set_create_time(now.unix_ns);
   record.set_publish_time(publish_time);
+  record.set_rsa_by_default(rsa_by_default());
   record.set_recovery_key(recovery_key);
   STEPPE_TRY(*record.mutable_public_key(), public_key_of(Secret(secrets.signing())));
   const Secret clear(secrets.SerializeAsString());

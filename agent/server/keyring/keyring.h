@@ -86,9 +86,12 @@ class Keyring {
   // ---- Root keys ----
   std::vector<RootKey> root_keys() const;  // by create index
   std::optional<RootKey> active() const;
+  static schema::ItemWrite with_rsa_by_default(schema::ItemWrite first);
   // Whether a sealed row needs it.
   bool in_use(std::string_view key_id) const;
-  // A new one, encrypted by the recovery key of that id.
+  // Whether the cluster was founded with RS256 as its default for workload identities.
+  bool rsa_by_default() const;
+  // A new one, encrypted by the recovery key of that id. It inherits rsa_by_default().
   Result<schema::ItemWrite> new_root_key(const std::string& recovery_key, std::string_view state, WallTime now,
                                          int64_t publish_time = 0);
   static schema::ItemWrite with_state(const RootKey& key, std::string_view state);

@@ -84,9 +84,10 @@ schema::JsonWebKey rsa_web_key(const RootKey& key) {
 Result<std::string> sign_rsa_token(Keyring& keyring, const google::protobuf::Message& claims) {
   const std::optional<RootKey> key = keyring.active();
   if (!key || key->record.rsa_modulus().empty()) {
-    return Error(Code::kUnavailable,
-                 "the active root key has no RSA half yet: try again. The leader makes it, if its configuration has "
-                 "server.identity_algorithm = \"RS256\" too");
+    return Error(
+        Code::kUnavailable,
+        "the active root key has no RSA half yet: try again. The leader makes it; in a cluster that was founded "
+        "with EdDSA, only if its configuration has server.identity_algorithm = \"RS256\" too");
   }
   STEPPE_TRY(const Secret private_key, keyring.rsa_half(*key));
   schema::TokenHeader header;

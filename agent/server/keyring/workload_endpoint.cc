@@ -17,6 +17,10 @@ namespace {
 
 constexpr int kMostIdentitiesAtOnce = 64;
 
+bool signs_by_rsa(const Core& core) {
+  return core.settings.rsa_identities || (core.settings.rsa_if_default && core.keyring->rsa_by_default());
+}
+
 }  // namespace
 
 io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& request, const Call&,
@@ -29,7 +33,7 @@ io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& 
   if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
   if (alloc->client_terminal()) co_return endpoint::bad_request("the allocation has ended");
   const WorkloadSigning signing{core_.settings.region, core_.settings.oidc_issuer, core_.loop.wall(),
-                                core_.settings.rsa_identities};
+                                signs_by_rsa(core_)};
   for (const std::string& name : request.names()) {
     STEPPE_CO_TRY(*reply.add_tokens(), sign_workload(*core_.keyring, snapshot, *alloc, request.task(), name, signing));
   }
@@ -74,7 +78,7 @@ io::Task<Outcome<>> WorkloadEndpoint::discovery(schema::OpenIdConfigurationReply
   set_meta(core_, 0, reply.mutable_meta());
   if (issuer.empty()) co_return Outcome<>();
   schema::OpenIdConfiguration& out = *reply.mutable_configuration();
-  if (core_.settings.rsa_identities) out.add_algorithms(std::string(kRsaAlgorithm));
+  if (signs_by_rsa(core_)) out.add_algorithms(std::string(kRsaAlgorithm));
   out.add_algorithms("EdDSA");
   out.set_issuer(issuer);
   out.set_jwks_uri(issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/jwks.json");

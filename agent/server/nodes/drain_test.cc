@@ -188,7 +188,7 @@ TEST_F(Drain, NeverBelowTheFloorWhileNodesDrainTogether) {
   EXPECT_GT(cluster_.allocs("web").size(), 16U) << "little was moved";
 }
 
-TEST_F(Drain, BatchIsWaitedForAndNotRunAgainAndSystemGoesLast) {
+TEST_F(Drain, BatchIsWaitedForAndRunAgainOnlyIfAskedAndSystemGoesLast) {
   const std::string from = add("from");
   for (const char* type : {"batch", "sysbatch", "system"}) submit(test_job(type, 1, type));
   cluster_.obey(from);
@@ -207,15 +207,19 @@ TEST_F(Drain, BatchIsWaitedForAndNotRunAgainAndSystemGoesLast) {
   pass();
   EXPECT_EQ(node(from).last_drain().status(), "complete");
   set_eligibility(from, "eligible");
-  for (const char* type : {"batch", "sysbatch"}) {
-    schema::JobEvaluateRequest again;
-    again.set_job_id(type);
-    cluster_.call<Method::kJobEvaluate>(again);
-    cluster_.settle();
-    EXPECT_TRUE(on(from, type).empty()) << type;
-  }
+  cluster_.settle();
+  EXPECT_TRUE(on(from, "sysbatch").empty());
   EXPECT_EQ(cluster_.allocs("batch").size(), 1U);
   EXPECT_EQ(on(from, "system").size(), 1U);
+  for (int time = 1; time <= 2; ++time) {
+    schema::JobEvaluateRequest again;
+    again.set_job_id("sysbatch");
+    cluster_.call<Method::kJobEvaluate>(again);
+    submit(test_job("batch", 1, "batch"));
+    cluster_.settle();
+    EXPECT_EQ(on(from, "sysbatch").size(), 1U) << time;
+    EXPECT_EQ(cluster_.allocs("batch").size(), 2U) << time;
+  }
 }
 
 TEST_F(Drain, IgnoringSystemJobsStillWaitsForSysbatch) {

@@ -85,14 +85,13 @@ io::Task<Outcome<>> NodeEndpoint::allocs(const schema::NodeSpecificRequest& requ
     });
     return allocs;
   };
+  const Uuid id = Uuid::parse(request.node_id()).value_or(Uuid());  // no node has the nil id
   ListQuery query;
-  query.look = [&request, readable](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
-    STEPPE_TRY(const Uuid id, parse_id("node", request.node_id()));
+  query.look = [id, readable](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::allocs_of_node(id)};
     return index_of_allocs(snapshot, readable(snapshot, id));
   };
-  query.choose = [&request, readable](const Snapshot& snapshot) -> Outcome<endpoint::Listing> {
-    STEPPE_TRY(const Uuid id, parse_id("node", request.node_id()));
+  query.choose = [id, readable](const Snapshot& snapshot) -> Outcome<endpoint::Listing> {
     return whole_allocs(snapshot, readable(snapshot, id));
   };
   return answer_list(core_, request.query(), call, reply, std::move(query));

@@ -3,6 +3,7 @@
 
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/operating.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/list_answer.h"
@@ -158,6 +159,7 @@ void ObjectEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kAllocStop>(&ObjectEndpoint::stop_alloc);
   add.operator()<Method::kEvalGetEval>(&ObjectEndpoint::get_eval);
   add.operator()<Method::kEvalList>(&ObjectEndpoint::list_evals);
+  add.operator()<Method::kEvalDelete>(&ObjectEndpoint::delete_evals);
   add.operator()<Method::kEvalCount>(&ObjectEndpoint::count_evals);
   add.operator()<Method::kEvalAllocations>(&ObjectEndpoint::eval_allocs);
 }

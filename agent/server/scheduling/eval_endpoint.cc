@@ -1,5 +1,9 @@
 #include <algorithm>
+#include <format>
 
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/log.pb.h"
+#include "agent/schema/operating.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/scheduling/object_endpoint.h"
@@ -41,7 +45,64 @@ void add_related(const Snapshot& snapshot, schema::Evaluation* eval) {
   }
 }
 
+// Garbage collection finds allocs by their evaluation, so that stays while one of them runs or may be rescheduled.
+bool may_delete(const Snapshot& snapshot, const state::EvalView& eval) {
+  const auto job = snapshot.job(eval.ns(), eval.job_id());
+  if (!job || job->stop() || job->status() == state::JobStatus::kDead) return true;
+  return std::ranges::all_of(snapshot.allocs_by_eval(eval.id()), [](const state::AllocView& alloc) {
+    if (!alloc.client_terminal()) return false;
+    return alloc.client_status() != state::ClientStatus::kFailed || alloc.desired_status() != state::DesiredStatus::kRun ||
+           !alloc.decode(state::WithJob::kNo).next_allocation().empty();
+  });
+}
+
+// A filter passes over what may not be deleted; an id that names such a one is an error.
+Outcome<std::vector<EvalId>> evals_to_delete(const Snapshot& snapshot, const schema::EvalDeleteRequest& request) {
+  std::vector<EvalId> ids;
+  for (const std::string& text : request.eval_ids()) {
+    STEPPE_TRY(const Uuid id, parse_id("eval", text));
+    const auto eval = snapshot.eval(EvalId(id));
+    if (!eval) return endpoint::Failure(404, Code::kNotFound, "eval not found: " + text);
+    if (!may_delete(snapshot, *eval)) return endpoint::bad_request(std::format("eval {} is not safe to delete: its allocations are not over", text));
+    if (!std::ranges::contains(ids, eval->id())) ids.push_back(eval->id());
+  }
+  if (request.filter().empty()) return ids;
+  schema::QueryOptions whole;
+  whole.set_filter(request.filter());
+  STEPPE_TRY(Page all, Page::open(whole, *schema::Evaluation::descriptor()));
+  snapshot.each_eval({}, state::Order::kForward, [&](const state::EvalView& eval) {
+    if (all.take("", [&] { return eval.decode(); }) && may_delete(snapshot, eval)) ids.push_back(eval.id());
+    return !all.done();
+  });
+  schema::QueryMeta unused;
+  STEPPE_TRY_VOID(all.finish(&unused));
+  return ids;
+}
+
 }  // namespace
+
+io::Task<Outcome<>> ObjectEndpoint::delete_evals(const schema::EvalDeleteRequest& request, const Call&, schema::EvalDeleteReply& reply) {
+  constexpr size_t kIdsPerEntry = 10'000;
+  if (request.eval_ids().empty() == request.filter().empty()) co_return endpoint::bad_request("evals must be deleted by either ID or filter");
+  if (!scheduler_config(core_.store.snapshot()).pause_eval_broker())
+    co_return endpoint::bad_request("eval broker is enabled; eval broker must be paused to delete evals");
+  auto work = [&request, snapshot = core_.store.snapshot()] { return evals_to_delete(snapshot, request); };
+  STEPPE_CO_TRY(const std::vector<EvalId> ids, co_await io::run_blocking(core_.loop, std::move(work)));
+  for (size_t from = 0; from < ids.size(); from += kIdsPerEntry) {
+    const auto some = std::span(ids).subspan(from, std::min(kIdsPerEntry, ids.size() - from));
+    schema::LogGcReap command;
+    for (const EvalId& id : some) command.add_eval_ids(id.text());
+    command.set_unix_ns(core_.loop.wall().unix_ns);
+    STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_GC_REAP, command));
+    for (const EvalId& id : some) {
+      core_.broker.forget(id);
+      core_.blocked.forget(id);
+    }
+  }
+  reply.set_count(static_cast<int64_t>(ids.size()));
+  reply.mutable_meta()->set_index(core_.commands.applied_index());
+  co_return Outcome<>();
+}
 
 io::Task<Outcome<>> ObjectEndpoint::get_eval(const schema::EvalSpecificRequest& request, const Call& call, schema::SingleEvalReply& reply) {
   auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {

@@ -25,6 +25,7 @@ class ObjectEndpoint {
   Done list_evals(const schema::EvalListRequest& request, const Call& call, schema::EvalListReply& reply);
   Done count_evals(const schema::EvalListRequest& request, const Call& call, schema::EvalCountReply& reply);
   Done eval_allocs(const schema::EvalSpecificRequest& request, const Call& call, schema::EvalAllocationsReply& reply);
+  Done delete_evals(const schema::EvalDeleteRequest& request, const Call& call, schema::EvalDeleteReply& reply);
 
   Core& core_;
 };

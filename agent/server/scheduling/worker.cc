@@ -1,5 +1,6 @@
 #include "agent/server/scheduling/worker.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "agent/schema/plan.pb.h"
@@ -22,13 +23,24 @@ const std::set<JobType> kTypes = {JobType::kService, JobType::kBatch, JobType::k
 
 }  // namespace
 
-Worker::Worker(Core& core, PlanApplier& applier) : core_(core), applier_(applier), scheduler_(std::make_unique<scheduler::Scheduler>()) {}
+Worker::Worker(Core& core, PlanApplier& applier, size_t position, io::Permits& threads)
+    : core_(core), applier_(applier), position_(position), threads_(threads), scheduler_(std::make_unique<scheduler::Scheduler>()) {}
 Worker::~Worker() = default;
+
+// Only the leader's workers work. Operators give one server few workers so that the others do its share: where there are
+// others, the first worker stands in for theirs.
+std::set<JobType> Worker::job_types() const {
+  if (position_ == 0 && core_.servers.size() > 1) return kTypes;
+  if (position_ >= core_.workers) return {};
+  std::set<JobType> types = kTypes;
+  std::erase_if(types, [&](JobType type) { return !std::ranges::contains(core_.enabled_schedulers, state::text(type)); });
+  return types;
+}
 
 io::Task<void> Worker::run(std::stop_token stop) {
   while (!stop.stop_requested()) {
     const bool paused = scheduler_config(core_.store.snapshot()).pause_eval_broker();
-    const auto delivery = paused ? std::nullopt : core_.broker.dequeue(kTypes, core_.loop.now());
+    const auto delivery = paused ? std::nullopt : core_.broker.dequeue(job_types(), core_.loop.now());
     if (!delivery) {
       static_cast<void>(co_await core_.evals_ready.wait({.stop = stop}));
       continue;
@@ -54,6 +66,7 @@ io::Task<void> Worker::run(std::stop_token stop) {
 }
 
 io::Task<scheduler::Outcome> Worker::schedule(const schema::Evaluation& eval, const scheduler::Options& options) {
+  const Result<io::Permits::Held> thread = co_await threads_.take();
   const MonoTime began = core_.loop.now();
   auto work = [this, &eval, &options, snapshot = core_.store.snapshot(), leaving = core_.leaving] {
     scheduler::Options all = options;

@@ -19,13 +19,15 @@ namespace steppe::server {
 // acknowledges it. What fails on the way is given back and delivered again. Runs as long as this server leads.
 class Worker {
  public:
-  Worker(Core& core, PlanApplier& applier);
+  // `position` among the server's workers; `threads` limits how many of them are on the pool at a time.
+  Worker(Core& core, PlanApplier& applier, size_t position, io::Permits& threads);
   ~Worker();
 
   // Until `stop`.
   io::Task<void> run(std::stop_token stop);
 
  private:
+  std::set<state::JobType> job_types() const;
   io::Task<endpoint::Outcome<>> process(const schema::Evaluation& eval, const Uuid& token, std::stop_token stop);
   io::Task<endpoint::Outcome<>> finish(const scheduler::Outcome& outcome);
   io::Task<endpoint::Outcome<>> store(std::vector<schema::Evaluation> evals);
@@ -33,6 +35,8 @@ class Worker {
 
   Core& core_;
   PlanApplier& applier_;
+  const size_t position_;
+  io::Permits& threads_;
   std::unique_ptr<scheduler::Scheduler> scheduler_;
 };
 

@@ -8,7 +8,7 @@
 
 namespace steppe::server {
 
-// Agent.Schedulers and Agent.SchedulersConfig: the workers of this server.
+// Shows the scheduler workers of this server, and changes them until its next start.
 class WorkerEndpoint {
  public:
   explicit WorkerEndpoint(Core& core);
@@ -20,6 +20,8 @@ class WorkerEndpoint {
 
   Done workers(const schema::AgentRequest& request, const Call& call, schema::SchedulerWorkersReply& reply);
   Done config(const schema::AgentRequest& request, const Call& call, schema::SchedulerWorkersConfigReply& reply);
+  Done set_config(const schema::SchedulerWorkersConfigRequest& request, const Call& call,
+                  schema::SchedulerWorkersConfigReply& reply);
 
   Core& core_;
   std::vector<std::string> ids_;  // one a worker
