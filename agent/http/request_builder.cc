@@ -18,8 +18,6 @@ using endpoint::Outcome;
 
 namespace {
 
-// Each task is completed, validated and applied on the thread that also sends the leader's heartbeats.
-constexpr int kMostTasks = 2500;
 // A variable of 64 KiB is shorter even if every byte is escaped.
 constexpr size_t kLongestVariableBody = 512 << 10;
 
@@ -170,11 +168,6 @@ Outcome<> check_job(endpoint::Method method, const pb::Message& root, std::strin
   }
   const pb::Message& job = root.GetReflection()->GetMessage(root, field);
   const std::string id = job.GetReflection()->GetString(job, job.GetDescriptor()->FindFieldByName("id"));
-  int tasks = 0;
-  for (const schema::TaskGroup& group : static_cast<const schema::Job&>(job).task_groups()) tasks += std::max(1, group.tasks_size());
-  if (tasks > kMostTasks) {
-    return endpoint::too_large(std::format("the job defines {} tasks, at most {} are allowed: split it into several jobs, or use a group's count", tasks, kMostTasks));
-  }
   if (id.empty() && method == kJobRegister) return endpoint::bad_request("Job ID hasn't been provided");
   if (id.empty() && method == kJobPlan) return endpoint::bad_request("Job must have a valid ID");
   return {};

@@ -8,10 +8,10 @@ job_of() {
   jq -cn --argjson n "$1" '{Job: {ID: "many", Type: "batch", Datacenters: ["nowhere"], TaskGroups:
     [range($n) | {Name: "g\(.)", Tasks: [{Name: "t", Driver: "raw_exec", Config: {command: "/bin/true"}}]}]}}' >"$work/body"
 }
-job_of 2500
-expect_text "a job at the limit is taken" ' 200$' put jobs
-job_of 2501
-expect_text "one task more is refused" 'at most 2500 are allowed.* 413$' put jobs
+job_of 3000
+expect_text "a job of thousands of tasks is taken" ' 200$' put jobs
+job_of 150000
+expect_text "one that could never be stored is refused" ' 413$' put jobs
 jq -cn '{Items: [range(60000) | {key: tostring, value: ""}] | from_entries}' >"$work/body"
 expect_text "a huge variable is refused" 'limited to 64KiB.* 400$' put var/huge
 
