@@ -21,7 +21,9 @@ io::Task<void> Faults::rage() {
   for (const auto& server : world_.servers) {
     const auto count = [this, one = server.get()] {
       uint64_t& left = cut_in_[one->ip()];
-      if (left == 0 || --left != 0 || !one->up()) return;
+      if (left == 0) return;
+      --left;
+      if (left != 0 || !one->up()) return;
       world_.tell(std::format("{} loses its power at a disk operation", one->ip()));
       one->end(End::kPowerCut);
     };
@@ -115,6 +117,7 @@ void Faults::end_some(End how) {
 
 void Faults::cut_links() {
   std::vector<std::string> all;
+  all.reserve(world_.servers.size());
   for (const auto& server : world_.servers) all.push_back(server->ip());
   for (const auto& node : world_.nodes) all.push_back(node->ip());
   std::string one = any_machine();

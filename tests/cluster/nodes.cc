@@ -88,6 +88,7 @@ void SimNode::boot(const std::vector<std::string>& servers, bool trace) {
   endpoint::Caller& asks = held->asks != nullptr ? *held->asks : *held->router;
   held->link = std::make_unique<client::EndpointLink>(asks, own_loop_, "global");
   std::vector<connections::ServerAddress> addresses;
+  addresses.reserve(servers.size());
   for (const std::string& server : servers) addresses.push_back({server, 4647});
   held->link->on_servers = [pool = held->conn_pool.get(), addresses](const std::vector<std::string>& heard) {
     std::vector<connections::ServerAddress> all = addresses;

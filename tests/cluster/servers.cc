@@ -283,6 +283,7 @@ SimServers::~SimServers() {
 
 std::vector<std::string> SimServers::addresses() const {
   std::vector<std::string> out;
+  out.reserve(servers_.size());
   for (const auto& server : servers_) out.push_back(server->ip());
   return out;
 }

@@ -124,7 +124,7 @@ new_task() {
   local name=$2
   task_number=$((task_number + 1))
   kind[$name]=$1
-  driver[$name]=raw_exec; [ $((task_number % 2)) = 0 ] && driver[$name]=exec
+  driver[$name]=raw_exec; [ $((task_number % 2)) = 0 ] && driver[$name]="exec"
   chatty[$name]=no; [ "$1" = count ] && [ $((task_number % 5)) -lt 2 ] && chatty[$name]=yes
   code[$name]=$task_number
   draw 300; linger[$name]=$((50 + drawn))

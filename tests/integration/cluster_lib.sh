@@ -1,5 +1,6 @@
 # Sourced by the tests of clusters, after lib.sh: agents on loopback addresses of their own, $net.1 and up. Servers 1 to 3 share
 # a key, clients work for them.
+# shellcheck disable=SC2154 # variables are shared with the script that sources this
 net=127.2.$((RANDOM % 250 + 1))
 cluster_key=$(openssl rand -base64 32)
 declare -A pids=()

@@ -1,7 +1,7 @@
-"""firmware_state.py SOCKET FILE: stops the machine behind a QMP socket when it first reads its disk, and saves it in FILE.
+"""firmware_state.py SOCKET FILE: stops the machine behind a QMP socket at its first disk read, and saves it in FILE.
 
-The machine's disk has the id "disk" and is throttled to one request a second, so that it is caught before it read more than the
-partition table. Two hundred machines then start from there, each with a disk of its own.
+The machine's disk has the id "disk" and is throttled to one request a second, so that it is caught before it read
+more than the partition table. Two hundred machines then start from there, each with a disk of its own.
 """
 import json
 import socket
@@ -32,7 +32,8 @@ lines.readline()
 ask("qmp_capabilities")
 while not has_read():
     time.sleep(0.01)
-# It is saved while it runs, or it would stand still in whoever takes it up; any pause is allowed, so that this takes one pass.
+# It is saved while it runs, or it would stand still in whoever takes it up.
+# Any pause is allowed, so that this takes one pass.
 ask("migrate-set-parameters", **{"downtime-limit": 60000, "max-bandwidth": 1 << 40})
 ask("migrate", uri="file:" + sys.argv[2])
 while (status := ask("query-migrate")["status"]) != "completed":

@@ -2,6 +2,7 @@
 
 identity_provider.py PORT KEY CLIENT_SECRET; GET /jwt?aud=A gives a token as a CI system would.
 """
+
 import base64
 import hashlib
 import http.server
@@ -23,7 +24,9 @@ def encoded(data):
 def signed(**claims):
     claims.update(iss=issuer, sub="ann", iat=int(time.time()), exp=int(time.time()) + 600)
     text = ".".join(encoded(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "one"}, claims))
-    return text + "." + encoded(subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", key], input=text.encode()))
+    return (
+        text + "." + encoded(subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", key], input=text.encode()))
+    )
 
 
 class Provider(http.server.BaseHTTPRequestHandler):
@@ -65,11 +68,17 @@ class Provider(http.server.BaseHTTPRequestHandler):
         visit = visits[form["code"]]
         basic = "Basic " + base64.b64encode(f"cluster:{client_secret}".encode()).decode()
         # The first visit takes the secret only by Basic, later ones only in the form.
-        known = self.headers["Authorization"] == basic if form["code"] == "code-0" else form.get("client_secret") == client_secret
+        known = (
+            self.headers["Authorization"] == basic
+            if form["code"] == "code-0"
+            else form.get("client_secret") == client_secret
+        )
         challenge = encoded(hashlib.sha256(form["code_verifier"].encode()).digest())
         if not known or challenge != visit["code_challenge"]:
             return self.answer("", 401)
-        return self.answer({"access_token": "access", "id_token": signed(aud="cluster", nonce=visit["nonce"], groups=["stale"])})
+        return self.answer(
+            {"access_token": "access", "id_token": signed(aud="cluster", nonce=visit["nonce"], groups=["stale"])}
+        )
 
 
 http.server.HTTPServer(("127.0.0.1", port), Provider).serve_forever()

@@ -79,7 +79,7 @@ done
 spec "$work/b.hcl" 's/03:04:05Z/03:04:06Z/'
 expect "a build of another date" image build "$work/b.hcl" -o "$work/third"
 if cmp -s "$work/first/steppe-0.0.7-amd64.efi" "$work/third/steppe-0.0.7-amd64.efi"; then bad "the date makes a difference"; else ok "the date makes a difference"; fi
-[ -z "$(ls -A "$work/first" | grep part)" ] && ok "nothing is left behind" || bad "left behind: $(ls -A "$work/first")"
+[ -z "$(find "$work/first" -mindepth 1 -maxdepth 1 -name '*part*')" ] && ok "nothing is left behind" || bad "left behind: $(ls -A "$work/first")"
 
 # --- The disk, as others read it.
 expect "sfdisk finds nothing wrong" sfdisk --verify "$work/first/steppe-0.0.7-amd64.raw"

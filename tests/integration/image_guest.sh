@@ -1,4 +1,5 @@
 # Sourced by the tests that start images under QEMU: a small image over the build root's own kernel, and guests on UEFI firmware.
+# shellcheck disable=SC2034 # variables are shared with the script that sources this
 set -uo pipefail
 bin=${STEPPE_BIN:-/src/build/release/bin}
 work=$(mktemp -d /tmp/steppe-boot-XXXXXX)
@@ -109,7 +110,7 @@ said() { cat "$console" 2>/dev/null | tr -d '\r' | grep -Eac -- "$1"; }
 # seen NAME COUNT PATTERN: the console has it that often, in the end.
 seen() {
   local i
-  for i in $(seq $((${STEPPE_VM_DEADLINE:-420} * 2))); do
+  for _ in $(seq $((${STEPPE_VM_DEADLINE:-420} * 2))); do
     [ "$(said "$3")" -ge "$2" ] && { ok "$1"; return 0; }
     [ -d "/proc/$guest_pid" ] || break
     sleep 0.5

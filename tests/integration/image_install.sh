@@ -53,10 +53,11 @@ answers "with the extension that its image needs" '^notes .* mounted .*running, 
 
 # "NAME ID" of the node that the agent is, once it is registered.
 node() {
-  local i got
-  for i in $(seq 240); do got=$(steppe node status -json 2>/dev/null | jq -r '.[] | .Name + " " + .ID'); [ -n "$got" ] && break; sleep 0.5; done
+  local got
+  for _ in $(seq 240); do got=$(steppe node status -json 2>/dev/null | jq -r '.[] | .Name + " " + .ID'); [ -n "$got" ] && break; sleep 0.5; done
   printf '%s' "$got"
 }
+# shellcheck disable=SC2053 # a pattern
 is_node() { local got; got=$(node); [[ $got == $2 ]] && ok "$1" || bad "$1: the node is \"$got\", expected \"$2\""; }
 is_node "with the medium's configuration" 'first *'
 first=$(node)
@@ -109,7 +110,7 @@ truncate -s 3G "$other"
 told=(-fw_cfg "name=opt/steppe/config,file=$work/steppe.hcl")
 new_firmware
 console=$work/network
-disk_order= machine "$other" -kernel "$made.vmlinuz" -initrd "$made.initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests" "${told[@]}"
+disk_order='' machine "$other" -kernel "$made.vmlinuz" -initrd "$made.initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests" "${told[@]}"
 seen "a machine without any medium is up" 1 '^steppe: ready$' || exit 1
 refuses "it has no image to copy: refused, with what to do" '404 .*machine install -image' install /dev/vda
 refuses "a boot loader that nobody signed: refused" '403 .*boot loader.*not signed' install -image "$made.efi" -loader /usr/lib/systemd/boot/efi/systemd-bootx64.efi /dev/vda
@@ -126,7 +127,7 @@ power_off "it powers off" || exit 1
 
 new_firmware
 console=$work/anew
-disk_order= machine "$other" -kernel "$made.vmlinuz" -initrd "$made.initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests steppe.diskless" "${told[@]}"
+disk_order='' machine "$other" -kernel "$made.vmlinuz" -initrd "$made.initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests steppe.diskless" "${told[@]}"
 seen "over the network again, told to leave disks alone: it is up" 1 '^steppe: ready$' || exit 1
 answers "it has the extension" '^extension notes 0\.0\.7 is on this machine' extension add "$made.extensions/notes.ext"
 refuses "what its disk holds is not overwritten unasked" '409 .*an installation of Steppe: say -wipe' install -image "$made.efi" /dev/vda

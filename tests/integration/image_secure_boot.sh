@@ -71,13 +71,13 @@ HCL
 # does NAME DISK PATTERN...: a machine of that disk starts, keeps what it writes there, and its log has all of them in the end. Its firmware's variables are
 # the next one's.
 does() {
-  local name=$1 disk=$2 i all pattern
+  local name=$1 disk=$2 all pattern
   shift 2
   mapfile -t words < <(snapshot=off secure "$disk")
   guest "$work/log" "${words[@]}" -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$api_port-:4646" -device virtio-net-pci,netdev=net,romfile= \
     -fw_cfg "name=opt/steppe/config,file=$work/machine.hcl"
   until_line "$name: it starts" "$work/log" '^steppe: ready$' || return 1
-  for i in $(seq "${STEPPE_VM_DEADLINE:-420}"); do
+  for _ in $(seq "${STEPPE_VM_DEADLINE:-420}"); do
     steppe machine logs -n 5000 >"$work/out" 2>&1
     all=yes
     for pattern in "$@"; do grep -Eq -- "$pattern" "$work/out" || all=no; done

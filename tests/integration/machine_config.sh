@@ -4,7 +4,7 @@
 set -uo pipefail
 [ "${1:-}" = inside ] || exec unshare --net --mount --uts "$0" inside
 . "$(dirname "$0")/lib.sh"
-node= told=
+node='' told=
 quit() { [ -z "$node" ] || { kill -TERM "$node" 2>/dev/null; wait "$node" 2>/dev/null; node=; }; }
 trap 'quit; kill $(jobs -p) 2>/dev/null; wait 2>/dev/null; rm -rf "$work"; exit $((failures > 0))' EXIT
 [ "$(id -u)" = 0 ] || { printf 'SKIPPED machine_config: network namespaces need root\n'; exit 0; }

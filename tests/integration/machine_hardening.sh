@@ -139,7 +139,7 @@ grep -aq '^steppe: setting ' <(tr -d '\r' <"$work/good.log") && bad "a setting w
 for want in '^task runs$' 'inet6 fec0::' '^0$' '^nameserver '; do grep -Eq "$want" "$work/task" && ok "a task: $want" || { bad "a task: $want"; cat "$work/task"; }; done
 
 steppe job run "$work/root.hcl" >"$work/out" 2>&1
-for i in $(seq 240); do steppe alloc logs -job root >"$work/root.out" 2>/dev/null; grep -q '^nameserver' "$work/root.out" && break; sleep 1; done
+for _ in $(seq 240); do steppe alloc logs -job root >"$work/root.out" 2>/dev/null; grep -q '^nameserver' "$work/root.out" && break; sleep 1; done
 [ "$(head -n 1 "$work/root.out")" = busybox ] && grep -q '^nameserver ' "$work/root.out" && ok "a job has an extension as its root" || { bad "a job has an extension as its root"; cat "$work/out" "$work/root.out"; steppe job status root; }
 
 # The mutant: one argument left out, and one setting not in PID 1's file.

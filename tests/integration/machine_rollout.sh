@@ -7,7 +7,7 @@
 set -uo pipefail
 repo=$(cd "$(dirname "$0")/../.." && pwd)
 cd "$repo" || exit 1
-failures=0 prober= nodes=${STEPPE_ROLLOUT_NODES:-5}
+failures=0 prober='' nodes=${STEPPE_ROLLOUT_NODES:-5}
 if [ -z "${STEPPE_RUN_STATE:-}" ]; then
   export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/rollout-$$
   trap '[ -z "$prober" ] || kill "$prober"; tools/run --stop >/dev/null 2>&1; rm -rf "$state"; exit $((failures > 0))' EXIT

@@ -124,6 +124,7 @@ done
 if judge 1 "$work/forgetful" --states 400 --never-flushed; then bad "a disk that forgets flushes was not noticed"; else ok "a disk that forgets flushes is noticed: $(sed -n 's/^bad state[^:]*:[^:]*: //p' "$work/forgetful" | head -n 1)"; fi
 
 # What a machine does before it looks at its disk is always the same: it is done once, and every boot goes on from there.
+# shellcheck disable=SC2054 # the commas are QEMU's
 words=(-machine q35 -accel tcg,thread=single -cpu max -smp 1 -m 384 -nodefaults -display none -no-reboot -device virtio-rng-pci -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -device virtio-blk-pci,drive=disk,bootindex=0)
 cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/firmware.vars"
 qemu-system-x86_64 "${words[@]}" -serial null -drive "if=pflash,format=raw,file=$work/firmware.vars" -drive "if=none,id=disk,format=raw,snapshot=on,throttling.iops-total=1,file=$record/before1" \
@@ -147,7 +148,7 @@ note_end() {
   if wait "$1"; then booted=$((booted + 1)); else wrong=$((wrong + 1)); printf 'state %s did not boot into a repaired machine; its console follows\n' "$2"; tr -d '\r' <"$work/console-${2%% *}" | tail -c 1500; fi
   [ $(((booted + wrong) % 20)) != 0 ] || printf '%s of %s states booted\n' "$booted" "$boots"
 }
-previous= previous_name=
+previous='' previous_name=
 while read -r part cut version; do
   boot_state "$part" "$cut" "$version" & current=$!
   [ -n "$previous" ] && note_end "$previous" "$previous_name"

@@ -2,8 +2,8 @@
 
 Usage: rollout_probe.py STATE PORT COUNT, for the machines of tools/run. Prints its figures at its end.
 
-Whoever cuts a machine's power adds its name to STATE/cuts first. What ran there is struck: it is probed on, and its silence
-is counted apart until it answers again. Every other silence is a failure.
+Whoever cuts a machine's power adds its name to STATE/cuts first. What ran there is struck: it is probed on, and its
+silence is counted apart until it answers again. Every other silence is a failure.
 """
 
 import asyncio

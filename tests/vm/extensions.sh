@@ -1,5 +1,6 @@
 # Sourced by tests/vm/run: machines whose image names extensions. Each is an image that steppe-image makes, with the probe in the agent's
 # place, started as kernel and initrd. There is no ESP: what would lie on it lies in the root, at the same place.
+# shellcheck disable=SC2034,SC2154 # variables are shared with the script that sources this
 
 # name | tags | mutant, under which it fails | time | what it shows
 extensions='

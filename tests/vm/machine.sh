@@ -3,6 +3,7 @@
 # make_machine WORK KERNEL VARIANT builds WORK/initrd as the image builder would: /init, /modules with their order, and /root.sqfs. What
 # looks inside is in that root alone: its /usr/bin/steppe is tests/vm/probe.cc, which runs as PID 1's one service, starts the real
 # agent (/usr/bin/steppe-agent) in its place, and reports on the console. The product has no switch for any of it.
+# shellcheck disable=SC2034,SC2154,SC2054 # variables are shared with the script that sources this; commas are QEMU's
 
 # The modules NAME needs, each after what it needs itself.
 module_closure() {
@@ -159,7 +160,7 @@ tell_machine() {
   settings=$machine_settings arguments=
   case $1 in
     maintenance | no-dhcp-typed) settings= ;;
-    maintenance-alone) settings= arguments=steppe.standalone ;;
+    maintenance-alone) settings='' arguments=steppe.standalone ;;
     broken-config) settings=${machine_settings/hostname /hostnam } ;;
     clock*) settings=$machine_settings$(printf 'time {\n  servers = ["10.0.2.2:%s"]\n}' "$port") ;;
   esac
@@ -177,7 +178,7 @@ put_document() {
 # Until the machine has asked for an address at least NUMBER times, by what the link carried (DHCPDISCOVER, RFC 2132 9.6).
 until_asked() {
   local i
-  for i in $(seq $((deadline * 5))); do
+  for _ in $(seq $((deadline * 5))); do
     [ "$(LC_ALL=C grep -aoP '\x63\x82\x53\x63\x35\x01\x01' "$work/frames" 2>/dev/null | wc -l)" -lt "$1" ] || return 0
     sleep 0.2
   done

@@ -3,6 +3,7 @@
 #
 # The images are those of the image builder over the build root's small kernel, made once and kept in the build directory until a program
 # changes. Firmware and kernel speak on one serial line, which is the console that is judged.
+# shellcheck disable=SC2034,SC2154 # variables are shared with the script that sources this
 
 # name | tags | mutant, under which it fails | what it shows
 media='
@@ -191,7 +192,7 @@ boot_media() {
   qemu-system-x86_64 -accel tcg -cpu max -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/serial" -device virtio-rng-pci "${words[@]}" </dev/null >"$work/qemu.log" 2>&1 &
   guest=$!
   wrong='nothing was looked at'
-  for i in $(seq $((deadline * 2))); do
+  for _ in $(seq $((deadline * 2))); do
     # Colours and cursor movements of the firmware stand between and before words.
     tr -d '\r' <"$work/serial" | sed 's/\x1b\[[0-9;=]*[A-Za-z]//g' >"$work/console"
     wrong=$(judge_media "$variant" "$work/console")

@@ -2,6 +2,7 @@
 #
 # The image is that of image/steppe.hcl over its own kernel, made once and kept in the build directory until a program or the spec changes.
 # The programs for arm64 are those of `tools/sdk/arm64 build`, which is called first; the builder and the command line are this machine's.
+# shellcheck disable=SC2034,SC2154 # variables are shared with the script that sources this
 
 # name | tags | mutant, under which it fails | what it shows
 products='
@@ -100,7 +101,7 @@ script_job() {
   machine_steppe() { timeout 60 env STEPPE_ADDR="http://127.0.0.1:$port" "$build/bin/steppe" "$@"; }
   for i in $(seq "$deadline"); do machine_steppe node status >"$work/out" 2>&1 && grep -q ready "$work/out" && break; sleep 1; done
   machine_steppe job run -detach -var "word=$word" "$repo/tests/vm/script.nomad.hcl" >"$work/out" 2>&1 || { printf 'the job was not accepted: %s\n' "$(cat "$work/out")"; return 0; }
-  for i in $(seq "$deadline"); do
+  for _ in $(seq "$deadline"); do
     alloc=$(machine_steppe operator api /v1/job/script/allocations 2>/dev/null | jq -r '.[0].ID // empty' 2>/dev/null) || true
     [ -z "$alloc" ] || machine_steppe alloc logs "$alloc" >"$work/out" 2>/dev/null || true
     ! grep -q "^script $word on vm-7" "$work/out" || return 0
@@ -149,7 +150,7 @@ take_disk() {
 }
 
 run_product() {
-  local row=$1 name mutant variant work wrong port guest arm64= started=$SECONDS deadline=$deadline
+  local row=$1 name mutant variant work wrong port guest arm64='' started=$SECONDS deadline=$deadline
   name=$(field "$row" 1); mutant=$(field "$row" 3)
   if [ "$name" = arm64 ]; then
     "$repo/tools/sdk/arm64" build >"$build/arm64.log" 2>&1 || { printf 'FAIL %-15s %3d s  the programs for arm64 are not built:\n' "$name" $((SECONDS - started)); tail -n 40 "$build/arm64.log"; return 1; }

@@ -4,6 +4,7 @@
 # nothing of booting. The first machine has the disk image (on virtio: the small kernel knows no USB) and takes introduced nodes alone; the others
 # have no disk, and start one after the other.
 # Each is seen to be kept out before it is let in. STEPPE_VM_WAYS="pxe http ipxe" says which of them are tried.
+# shellcheck disable=SC2034,SC2154 # variables are shared with the script that sources this
 
 # name | tags | what it shows
 racks='

@@ -2,6 +2,7 @@
 #
 # The disk is what the image builder writes, an ESP that reaches the image's end, on a disk that is larger. Each boot is one of machine.sh,
 # with the disk beside it; between two boots the disk may be changed from outside.
+# shellcheck disable=SC2034,SC2154 # variables are shared with the script that sources this
 
 # name | tags | mutant | boots | what it shows
 storages='

@@ -67,7 +67,7 @@ Value from_hcl(const hcl::Value& value) {
 }
 
 // By the job language's own reader.
-Result<Value> parse_yaml(std::string text) {
+Result<Value> parse_yaml(const std::string& text) {
   if (text.empty()) return Value(Map());
   const jobspec::ParseOptions options;
   const hcl::FunctionTable functions = jobspec::make_functions(options);
@@ -140,19 +140,19 @@ struct Tree {
   }
 };
 
-Result<Value> explode_map(Map map) {
+Result<Value> explode_map(const Map& map) {
   Tree tree;
   for (const auto& [path, value] : map.entries) STEPPE_TRY_VOID(tree.put(path, value));
   return tree.to_value();
 }
 
-Result<Value> explode(List pairs) {
+Result<Value> explode(const List& pairs) {
   Tree tree;
   for (const Value& pair : pairs) STEPPE_TRY_VOID(tree.put(show(member(pair, "Key")), member(pair, "Value")));
   return tree.to_value();
 }
 
-Value by_key(List pairs) {
+Value by_key(const List& pairs) {
   std::map<std::string, Map> groups;
   for (const Value& pair : pairs) {
     const std::string path = show(member(pair, "Key"));
@@ -188,7 +188,7 @@ Value by_port(const List& services) {
 }
 
 // `keys` is "a,b|int": the group's name joins the values of the services' metadata, numbers padded so that they sort.
-Result<Value> by_meta(std::string keys, List services) {
+Result<Value> by_meta(const std::string& keys, const List& services) {
   std::map<std::string, List> groups;
   for (const Value& service : services) {
     Texts parts;
@@ -256,7 +256,7 @@ class Scratch final : public Object {
 
 }  // namespace
 
-Result<Value> parse_json(std::string text) {
+Result<Value> parse_json(const std::string& text) {
   if (text.empty()) return Value(Map());
   json::Reader in(text);
   STEPPE_TRY(Value out, read_json(in, in.next()));
@@ -267,25 +267,25 @@ Result<Value> parse_json(std::string text) {
 void add_data_functions(Functions& out) {
   out["parseJSON"] = typed(+parse_json);
   out["parseYAML"] = typed(+parse_yaml);
-  out["toJSON"] = typed(+[](Value value) { return to_json(value, "", Escape::kHtml); });
-  out["toJSONPretty"] = typed(+[](Value value) { return to_json(value, "  ", Escape::kHtml); });
-  out["toUnescapedJSON"] = typed(+[](Value value) { return to_json(value, "", Escape::kNone); });
-  out["toUnescapedJSONPretty"] = typed(+[](Value value) { return to_json(value, "  ", Escape::kNone); });
-  out["toYAML"] = typed(+[](Value value) { return to_yaml(value); });
-  out["toTOML"] = typed(+[](Value value) { return to_toml(value); });
-  out["in"] = typed(+[](Value in, Value wanted) { return contains(in, wanted); });
-  out["contains"] = typed(+[](Value wanted, Value in) { return contains(in, wanted); });
-  out["containsAll"] = typed(+[](List wanted, Value in) { return !any_in(wanted, in, false); });
-  out["containsAny"] = typed(+[](List wanted, Value in) { return any_in(wanted, in, true); });
-  out["containsNone"] = typed(+[](List wanted, Value in) { return !any_in(wanted, in, true); });
-  out["containsNotAll"] = typed(+[](List wanted, Value in) { return any_in(wanted, in, false); });
-  out["mergeMap"] = typed(+[](Map under, Map over) { return merged(std::move(under), over, false); });
-  out["mergeMapWithOverride"] = typed(+[](Map under, Map over) { return merged(std::move(under), over, true); });
+  out["toJSON"] = typed(+[](const Value& value) { return to_json(value, "", Escape::kHtml); });
+  out["toJSONPretty"] = typed(+[](const Value& value) { return to_json(value, "  ", Escape::kHtml); });
+  out["toUnescapedJSON"] = typed(+[](const Value& value) { return to_json(value, "", Escape::kNone); });
+  out["toUnescapedJSONPretty"] = typed(+[](const Value& value) { return to_json(value, "  ", Escape::kNone); });
+  out["toYAML"] = typed(+[](const Value& value) { return to_yaml(value); });
+  out["toTOML"] = typed(+[](const Value& value) { return to_toml(value); });
+  out["in"] = typed(+[](const Value& in, const Value& wanted) { return contains(in, wanted); });
+  out["contains"] = typed(+[](const Value& wanted, const Value& in) { return contains(in, wanted); });
+  out["containsAll"] = typed(+[](const List& wanted, const Value& in) { return !any_in(wanted, in, false); });
+  out["containsAny"] = typed(+[](const List& wanted, const Value& in) { return any_in(wanted, in, true); });
+  out["containsNone"] = typed(+[](const List& wanted, const Value& in) { return !any_in(wanted, in, true); });
+  out["containsNotAll"] = typed(+[](const List& wanted, const Value& in) { return any_in(wanted, in, false); });
+  out["mergeMap"] = typed(+[](Map under, const Map& over) { return merged(std::move(under), over, false); });
+  out["mergeMapWithOverride"] = typed(+[](Map under, const Map& over) { return merged(std::move(under), over, true); });
   out["explode"] = typed(+explode);
   out["explodeMap"] = typed(+explode_map);
   out["byKey"] = typed(+by_key);
-  out["byTag"] = typed(+[](List services) { return by_tag(services); });
-  out["byPort"] = typed(+[](List services) { return by_port(services); });
+  out["byTag"] = typed(+[](const List& services) { return by_tag(services); });
+  out["byPort"] = typed(+[](const List& services) { return by_port(services); });
   out["byMeta"] = typed(+by_meta);
   out["scratch"] = [scratch = std::shared_ptr<Object>(std::make_shared<Scratch>())](Arguments) -> Result<Value> {
     return Value(scratch);

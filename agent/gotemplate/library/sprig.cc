@@ -23,20 +23,20 @@ List items_of(const Value& value) { return value.list() == nullptr ? List() : *v
 
 // ---- Texts ----
 
-std::string cut(int64_t count, std::string text) {
+std::string cut(int64_t count, const std::string& text) {
   const auto size = static_cast<int64_t>(text.size());
   if (count < 0) return -count >= size ? text : text.substr(static_cast<size_t>(size + count));
   return text.substr(0, static_cast<size_t>(std::min(count, size)));
 }
 
-std::string part(int64_t start, int64_t end, std::string text) {
+std::string part(int64_t start, int64_t end, const std::string& text) {
   const auto size = static_cast<int64_t>(text.size());
   if (start < 0) return text.substr(0, static_cast<size_t>(std::clamp<int64_t>(end, 0, size)));
   if (end < 0 || end > size) end = size;
   return start >= end ? "" : text.substr(static_cast<size_t>(start), static_cast<size_t>(end - start));
 }
 
-Result<std::string> repeat(int64_t count, std::string text) {
+Result<std::string> repeat(int64_t count, const std::string& text) {
   if (count < 0 || static_cast<uint64_t>(count) * std::max<size_t>(text.size(), 1) > (16u << 20))
     return {Code::kExhausted, "repeat makes 16 MiB at most"};
   std::string out;
@@ -46,7 +46,7 @@ Result<std::string> repeat(int64_t count, std::string text) {
 
 Result<std::string> indented(int64_t spaces, std::string text) {
   STEPPE_TRY(const std::string pad, repeat(spaces, " "));
-  return pad + replace_all(std::move(text), "\n", "\n" + pad);
+  return pad + replace_all(text, "\n", "\n" + pad);
 }
 
 std::string quotes(Arguments arguments, char mark) {
@@ -151,20 +151,21 @@ std::string kind_name(const Value& value) {
 
 void add_paths(Functions& out) {
   out["base"] = typed(+base_name);
-  out["clean"] = typed(+[](std::string path) { return clean_path(path); });
-  out["dir"] = typed(+[](std::string path) {
+  out["clean"] = typed(+[](const std::string& path) { return clean_path(path); });
+  out["dir"] = typed(+[](const std::string& path) {
     return clean_path(path.substr(0, path.rfind('/') == path.npos ? 0 : path.rfind('/') + 1));
   });
-  out["ext"] = typed(+[](std::string path) {
+  out["ext"] = typed(+[](const std::string& path) {
     const std::string name = path.ends_with('/') ? "" : base_name(path);
     return name.rfind('.') == name.npos ? "" : name.substr(name.rfind('.'));
   });
-  out["isAbs"] = typed(+[](std::string path) { return path.starts_with('/'); });
+  out["isAbs"] = typed(+[](const std::string& path) { return path.starts_with('/'); });
 }
 
 void add_texts(Functions& out) {
-  out["trim"] = typed(+[](std::string text) { return std::string(trim(text)); });
-  out["trimAll"] = out["trimall"] = typed(+[](std::string set, std::string text) { return trim_set(text, set); });
+  out["trim"] = typed(+[](const std::string& text) { return std::string(trim(text)); });
+  out["trimAll"] = out["trimall"] =
+      typed(+[](const std::string& set, const std::string& text) { return trim_set(text, set); });
   for (const auto& [ours, theirs] : {std::pair("trimPrefix", "trimPrefix"),
                                      {"trimSuffix", "trimSuffix"},
                                      {"toUpper", "upper"},
@@ -184,7 +185,7 @@ void add_texts(Functions& out) {
     add_data_functions(known);
     out[theirs] = known[ours];
   }
-  out["join"] = typed(+[](std::string glue, Value items) {
+  out["join"] = typed(+[](const std::string& glue, const Value& items) {
     Texts parts;
     for (const Value& item : items.list() != nullptr ? *items.list() : List{items}) {
       if (!item.is_nil()) parts.push_back(show(item));
@@ -199,7 +200,7 @@ void add_texts(Functions& out) {
     STEPPE_TRY(const std::string inside, indented(spaces, std::move(text)));
     return "\n" + inside;
   });
-  out["abbrev"] = typed(+[](int64_t width, std::string text) {
+  out["abbrev"] = typed(+[](int64_t width, const std::string& text) {
     return width < 4 || static_cast<size_t>(width) >= text.size()
                ? text
                : text.substr(0, static_cast<size_t>(width - 3)) + "...";
@@ -208,9 +209,10 @@ void add_texts(Functions& out) {
     std::erase_if(text, [](char c) { return std::string_view(" \t\r\n\v\f").contains(c); });
     return text;
   });
-  out["contains"] = typed(+[](std::string wanted, std::string text) { return text.contains(wanted); });
-  out["hasPrefix"] = typed(+[](std::string wanted, std::string text) { return text.starts_with(wanted); });
-  out["hasSuffix"] = typed(+[](std::string wanted, std::string text) { return text.ends_with(wanted); });
+  out["contains"] = typed(+[](const std::string& wanted, const std::string& text) { return text.contains(wanted); });
+  out["hasPrefix"] =
+      typed(+[](const std::string& wanted, const std::string& text) { return text.starts_with(wanted); });
+  out["hasSuffix"] = typed(+[](const std::string& wanted, const std::string& text) { return text.ends_with(wanted); });
   out["quote"] = [](Arguments arguments) -> Result<Value> { return Value(quotes(arguments, '"')); };
   out["squote"] = [](Arguments arguments) -> Result<Value> { return Value(quotes(arguments, '\'')); };
   out["cat"] = [](Arguments arguments) -> Result<Value> {
@@ -220,17 +222,18 @@ void add_texts(Functions& out) {
     }
     return Value(join(out, " "));
   };
-  out["plural"] = typed(+[](std::string one, std::string many, int64_t count) { return count == 1 ? one : many; });
-  out["toString"] = typed(+[](Value value) { return show(value); });
-  out["sha1sum"] = typed(+[](std::string text) { return hash_hex("SHA1", text); });
-  out["sha512sum"] = typed(+[](std::string text) { return hash_hex("SHA512", text); });
+  out["plural"] =
+      typed(+[](const std::string& one, const std::string& many, int64_t count) { return count == 1 ? one : many; });
+  out["toString"] = typed(+[](const Value& value) { return show(value); });
+  out["sha1sum"] = typed(+[](const std::string& text) { return hash_hex("SHA1", text); });
+  out["sha512sum"] = typed(+[](const std::string& text) { return hash_hex("SHA512", text); });
   out["adler32sum"] = typed(+[](std::string text) {
     return std::to_string(::adler32(1, reinterpret_cast<const Bytef*>(text.data()), static_cast<uInt>(text.size())));
   });
-  out["regexReplaceAll"] = typed(+[](std::string pattern, std::string text, std::string replacement) {
-    return regex_replace(std::move(pattern), std::move(replacement), std::move(text));
+  out["regexReplaceAll"] = typed(+[](const std::string& pattern, std::string text, const std::string& replacement) {
+    return regex_replace(pattern, replacement, std::move(text));
   });
-  out["fail"] = typed(+[](std::string why) { return Result<std::string>(Code::kInvalid, why); });
+  out["fail"] = typed(+[](const std::string& why) { return Result<std::string>(Code::kInvalid, why); });
 }
 
 void add_numbers(Functions& out) {
@@ -247,10 +250,10 @@ void add_numbers(Functions& out) {
       [](int64_t a, int64_t b) { return static_cast<int64_t>(static_cast<uint64_t>(a) * static_cast<uint64_t>(b)); });
   out["max"] = out["biggest"] = fold([](int64_t a, int64_t b) { return std::max(a, b); });
   out["min"] = fold([](int64_t a, int64_t b) { return std::min(a, b); });
-  out["sub"] = typed(+[](Value a, Value b) {
+  out["sub"] = typed(+[](const Value& a, const Value& b) {
     return static_cast<int64_t>(static_cast<uint64_t>(number_of(a)) - static_cast<uint64_t>(number_of(b)));
   });
-  out["add1"] = typed(+[](Value a) { return static_cast<int64_t>(static_cast<uint64_t>(number_of(a)) + 1); });
+  out["add1"] = typed(+[](const Value& a) { return static_cast<int64_t>(static_cast<uint64_t>(number_of(a)) + 1); });
   for (const bool rest : {false, true}) {
     out[rest ? "mod" : "div"] = [rest](Arguments arguments) -> Result<Value> {
       if (arguments.size() != 2) return Error(Code::kInvalid, "wrong number of args: want 2");
@@ -260,11 +263,11 @@ void add_numbers(Functions& out) {
       return Value(rest ? a % b : a / b);
     };
   }
-  out["int"] = out["int64"] = typed(+[](Value value) { return number_of(value); });
-  out["atoi"] = typed(+[](std::string text) { return parse_int(text).value_or(0); });
-  out["float64"] = typed(+[](Value value) { return real_of(value); });
-  out["ceil"] = typed(+[](Value value) { return std::ceil(real_of(value)); });
-  out["floor"] = typed(+[](Value value) { return std::floor(real_of(value)); });
+  out["int"] = out["int64"] = typed(+[](const Value& value) { return number_of(value); });
+  out["atoi"] = typed(+[](const std::string& text) { return parse_int(text).value_or(0); });
+  out["float64"] = typed(+[](const Value& value) { return real_of(value); });
+  out["ceil"] = typed(+[](const Value& value) { return std::ceil(real_of(value)); });
+  out["floor"] = typed(+[](const Value& value) { return std::floor(real_of(value)); });
   out["round"] = [](Arguments arguments) -> Result<Value> {
     if (arguments.size() < 2 || arguments.size() > 3) return Error(Code::kInvalid, "wrong number of args: want 2 or 3");
     const double scale = std::pow(10.0, static_cast<double>(std::clamp<int64_t>(number_of(arguments[1]), -300, 300)));
@@ -281,8 +284,8 @@ void add_lists(Functions& out) {
   out["list"] = out["tuple"] = [](Arguments arguments) -> Result<Value> {
     return Value(List(arguments.begin(), arguments.end()));
   };
-  out["first"] = typed(+[](Value list) { return items_of(list).empty() ? Value() : items_of(list).front(); });
-  out["last"] = typed(+[](Value list) { return items_of(list).empty() ? Value() : items_of(list).back(); });
+  out["first"] = typed(+[](const Value& list) { return items_of(list).empty() ? Value() : items_of(list).front(); });
+  out["last"] = typed(+[](const Value& list) { return items_of(list).empty() ? Value() : items_of(list).back(); });
   out["rest"] = typed(+[](List items) { return items.empty() ? items : List(items.begin() + 1, items.end()); });
   out["initial"] = typed(+[](List items) { return items.empty() ? items : List(items.begin(), items.end() - 1); });
   out["reverse"] = typed(+[](List items) {
@@ -297,10 +300,10 @@ void add_lists(Functions& out) {
     items.insert(items.begin(), std::move(item));
     return items;
   });
-  out["uniq"] = typed(+[](List items) { return unique(items); });
+  out["uniq"] = typed(+[](const List& items) { return unique(items); });
   out["compact"] =
       typed(+[](List items) { return filtered(std::move(items), [](const Value& item) { return !item.truth(); }); });
-  out["has"] = typed(+[](Value wanted, Value list) {
+  out["has"] = typed(+[](Value wanted, const Value& list) {
     return std::ranges::any_of(items_of(list), [&](const Value& item) { return alike(item, wanted); });
   });
   out["without"] = [](Arguments arguments) -> Result<Value> {
@@ -318,17 +321,18 @@ void add_lists(Functions& out) {
     std::ranges::sort(texts);
     return text_list(texts);
   });
-  out["toStrings"] = typed(+[](Texts texts) { return text_list(texts); });
-  out["splitList"] =
-      typed(+[](std::string separator, std::string text) { return text_list(split_text(text, separator)); });
-  out["split"] = typed(+[](std::string separator, std::string text) { return numbered(split_text(text, separator)); });
+  out["toStrings"] = typed(+[](const Texts& texts) { return text_list(texts); });
+  out["splitList"] = typed(
+      +[](const std::string& separator, const std::string& text) { return text_list(split_text(text, separator)); });
+  out["split"] = typed(
+      +[](const std::string& separator, const std::string& text) { return numbered(split_text(text, separator)); });
 }
 
 void add_maps(Functions& out) {
   out["dict"] = [](Arguments arguments) -> Result<Value> { return dictionary(arguments); };
   out["get"] =
-      typed(+[](Map map, std::string key) { return map.entries.contains(key) ? map.entries[key] : Value(""); });
-  out["hasKey"] = typed(+[](Map map, std::string key) { return map.entries.contains(key); });
+      typed(+[](Map map, const std::string& key) { return map.entries.contains(key) ? map.entries[key] : Value(""); });
+  out["hasKey"] = typed(+[](const Map& map, const std::string& key) { return map.entries.contains(key); });
   out["keys"] = [](Arguments arguments) -> Result<Value> {
     List all;
     for (const Value& map : arguments) {
@@ -353,7 +357,7 @@ void add_choices(Functions& out) {
     if (arguments.empty()) return Error(Code::kInvalid, "default needs a value");
     return arguments.size() > 1 && arguments.back().truth() ? arguments.back() : arguments.front();
   };
-  out["empty"] = typed(+[](Value value) { return !value.truth(); });
+  out["empty"] = typed(+[](const Value& value) { return !value.truth(); });
   out["coalesce"] = [](Arguments arguments) -> Result<Value> {
     const auto found = std::ranges::find_if(arguments, [](const Value& value) { return value.truth(); });
     return found == arguments.end() ? Value() : *found;
@@ -364,12 +368,12 @@ void add_choices(Functions& out) {
   out["any"] = [](Arguments arguments) -> Result<Value> {
     return Value(std::ranges::any_of(arguments, [](const Value& value) { return value.truth(); }));
   };
-  out["ternary"] = typed(+[](Value yes, Value no, bool which) { return which ? yes : no; });
-  out["typeOf"] = typed(+[](Value value) { return type_name(value); });
-  out["typeIs"] = typed(+[](std::string name, Value value) { return type_name(value) == name; });
-  out["kindOf"] = typed(+[](Value value) { return kind_name(value); });
-  out["kindIs"] = typed(+[](std::string name, Value value) { return kind_name(value) == name; });
-  out["deepEqual"] = typed(+[](Value a, Value b) { return alike(a, b); });
+  out["ternary"] = typed(+[](const Value& yes, const Value& no, bool which) { return which ? yes : no; });
+  out["typeOf"] = typed(+[](const Value& value) { return type_name(value); });
+  out["typeIs"] = typed(+[](const std::string& name, const Value& value) { return type_name(value) == name; });
+  out["kindOf"] = typed(+[](const Value& value) { return kind_name(value); });
+  out["kindIs"] = typed(+[](const std::string& name, const Value& value) { return kind_name(value) == name; });
+  out["deepEqual"] = typed(+[](const Value& a, const Value& b) { return alike(a, b); });
 }
 
 }  // namespace
@@ -416,7 +420,7 @@ void add_sprig_functions(Functions& out) {
     all["must" + name] = all.at(lower(name.substr(0, 1)) + name.substr(1));
   }
   all["fromJson"] =
-      typed(+[](std::string text) { return text.empty() ? Value() : parse_json(std::move(text)).value_or(Value()); });
+      typed(+[](const std::string& text) { return text.empty() ? Value() : parse_json(text).value_or(Value()); });
   for (const std::string name : {"Base", "Clean", "Dir", "Ext", "IsAbs"})
     all["os" + name] = all.at(lower(name.substr(0, 1)) + name.substr(1));
   for (auto& [name, function] : all) out["sprig_" + name] = std::move(function);

@@ -207,9 +207,10 @@ void add_expressions(Functions& out) {
     return List(found.begin(), found.end());
   });
   out["regexSplit"] = typed(+regex_split);
-  out["regexReplaceAllLiteral"] = typed(+[](std::string pattern, std::string text, std::string replacement) {
-    return regex_replace(std::move(pattern), replace_all(std::move(replacement), "$", "$$"), std::move(text));
-  });
+  out["regexReplaceAllLiteral"] =
+      typed(+[](const std::string& pattern, std::string text, const std::string& replacement) {
+        return regex_replace(pattern, replace_all(replacement, "$", "$$"), std::move(text));
+      });
   out["regexQuoteMeta"] = typed(+[](const std::string& text) {
     std::string quoted;
     for (const char c : text) quoted.append(std::string_view(R"(\.+*?()|[]{}^$)").contains(c) ? 1 : 0, '\\') += c;

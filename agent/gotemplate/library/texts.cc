@@ -44,7 +44,7 @@ Result<std::string> decode_base64(std::string text) {
   return unbase64(text);
 }
 
-Result<std::string> indent(int64_t spaces, std::string text) {
+Result<std::string> indent(int64_t spaces, const std::string& text) {
   if (spaces < 0 || spaces > 10'000) return {Code::kInvalid, "indent takes 0 to 10000 spaces"};
   std::string out;
   bool begins = true;
@@ -57,7 +57,7 @@ Result<std::string> indent(int64_t spaces, std::string text) {
   return out;
 }
 
-Map split_to_map(std::string between, std::string within, std::string text) {
+Map split_to_map(const std::string& between, const std::string& within, const std::string& text) {
   Map out;
   out.zero = Value("");
   for (const std::string& part : split_text(trim(text), between)) {
@@ -137,7 +137,7 @@ std::vector<std::string> split_text(std::string_view text, std::string_view sepa
   return out;
 }
 
-std::string replace_all(std::string text, std::string_view from, std::string_view to) {
+std::string replace_all(const std::string& text, std::string_view from, std::string_view to) {
   if (from.empty()) {  // before each character, and at the end
     std::string out(to);
     for (const std::string& rune : split_text(text, "")) out += rune + std::string(to);
@@ -158,7 +158,7 @@ std::string trim_set(std::string_view text, std::string_view set) {
   return std::string(text.substr(0, text.find_last_not_of(set) + 1));
 }
 
-Result<Value> regex_replace(std::string pattern, std::string replacement, std::string text) {
+Result<Value> regex_replace(const std::string& pattern, const std::string& replacement, std::string text) {
   STEPPE_TRY(const std::unique_ptr<RE2> expression, compile(pattern));
   std::vector<std::string_view> groups(static_cast<size_t>(expression->NumberOfCapturingGroups()) + 1);
   std::string out;
@@ -194,7 +194,7 @@ Result<std::vector<std::string_view>> regex_matches(const std::string& pattern, 
   return all;
 }
 
-Result<bool> regex_match(std::string pattern, std::string text) {
+Result<bool> regex_match(const std::string& pattern, const std::string& text) {
   STEPPE_TRY(const std::unique_ptr<RE2> expression, compile(pattern));
   return RE2::PartialMatch(text, *expression);
 }
@@ -208,34 +208,35 @@ std::string hash_hex(const char* kind, std::string_view text) {
 }
 
 void add_text_functions(Functions& out) {
-  out["toLower"] = typed(+[](std::string text) { return lower(text); });
+  out["toLower"] = typed(+[](const std::string& text) { return lower(text); });
   out["toUpper"] = typed(+upper);
   out["toTitle"] = typed(+title);
-  out["trimSpace"] = typed(+[](std::string text) { return std::string(trim(text)); });
-  out["trim"] = typed(+[](std::string set, std::string text) { return trim_set(text, set); });
-  out["trimPrefix"] = typed(+[](std::string prefix, std::string text) {
+  out["trimSpace"] = typed(+[](const std::string& text) { return std::string(trim(text)); });
+  out["trim"] = typed(+[](const std::string& set, const std::string& text) { return trim_set(text, set); });
+  out["trimPrefix"] = typed(+[](const std::string& prefix, const std::string& text) {
     return text.starts_with(prefix) ? text.substr(prefix.size()) : text;
   });
-  out["trimSuffix"] = typed(+[](std::string suffix, std::string text) {
+  out["trimSuffix"] = typed(+[](const std::string& suffix, const std::string& text) {
     return text.ends_with(suffix) ? text.substr(0, text.size() - suffix.size()) : text;
   });
-  out["replaceAll"] =
-      typed(+[](std::string from, std::string to, std::string text) { return replace_all(std::move(text), from, to); });
+  out["replaceAll"] = typed(+[](const std::string& from, const std::string& to, const std::string& text) {
+    return replace_all(text, from, to);
+  });
   out["regexReplaceAll"] = typed(+regex_replace);
   out["regexMatch"] = typed(+regex_match);
   out["indent"] = typed(+indent);
-  out["join"] = typed(+[](std::string separator, Texts texts) { return join(texts, separator); });
-  out["split"] = typed(+[](std::string separator, std::string text) {
+  out["join"] = typed(+[](const std::string& separator, const Texts& texts) { return join(texts, separator); });
+  out["split"] = typed(+[](const std::string& separator, const std::string& text) {
     const std::string_view inside = trim(text);
     return inside.empty() ? Value(List()) : text_list(split_text(inside, separator));
   });
   out["splitToMap"] = typed(+split_to_map);
-  out["base64Encode"] = typed(+[](std::string text) { return base64(as_bytes(text)); });
+  out["base64Encode"] = typed(+[](const std::string& text) { return base64(as_bytes(text)); });
   out["base64Decode"] = typed(+decode_base64);
-  out["base64URLEncode"] = typed(+[](std::string text) { return url_safe(base64(as_bytes(text)), true); });
+  out["base64URLEncode"] = typed(+[](const std::string& text) { return url_safe(base64(as_bytes(text)), true); });
   out["base64URLDecode"] = typed(+[](std::string text) { return decode_base64(url_safe(std::move(text), false)); });
-  out["sha256Hex"] = typed(+[](std::string text) { return hash_hex("SHA256", text); });
-  out["md5sum"] = typed(+[](std::string text) { return hash_hex("MD5", text); });
+  out["sha256Hex"] = typed(+[](const std::string& text) { return hash_hex("SHA256", text); });
+  out["md5sum"] = typed(+[](const std::string& text) { return hash_hex("MD5", text); });
   out["hmacSHA256Hex"] = typed(+hmac_hex);
 }
 

@@ -86,14 +86,14 @@ void add_sprig_versions(Functions& out);
 // Shared between families.
 int64_t number_of(const Value& value);  // what Sprig makes of any value where it wants a number: 0 of what is none
 double real_of(const Value& value);
-Result<Value> parse_json(std::string text);
+Result<Value> parse_json(const std::string& text);
 enum class Escape : uint8_t { kHtml, kNone };
 std::string to_json(const Value& value, std::string_view indent, Escape escape);
 std::vector<std::string> split_text(std::string_view text, std::string_view separator);  // strings.Split
-std::string replace_all(std::string text, std::string_view from, std::string_view to);
+std::string replace_all(const std::string& text, std::string_view from, std::string_view to);
 std::string trim_set(std::string_view text, std::string_view set);
-Result<Value> regex_replace(std::string pattern, std::string replacement, std::string text);
-Result<bool> regex_match(std::string pattern, std::string text);
+Result<Value> regex_replace(const std::string& pattern, const std::string& replacement, std::string text);
+Result<bool> regex_match(const std::string& pattern, const std::string& text);
 // The first `most` matches, as parts of `text`; all of them if it is negative.
 Result<std::vector<std::string_view>> regex_matches(const std::string& pattern, std::string_view text, int64_t most);
 std::string hash_hex(const char* kind, std::string_view text);
