@@ -1,6 +1,7 @@
 # Sourced by tools/run: a cluster of machines that start from one image, on a network of their own between QEMU processes
 # (frames over multicast on loopback), and what may happen to them. Each has its things in $state/node-N; its API is at
 # $port + N - 1.
+# shellcheck disable=SC2154 # variables are shared with the script that sources this
 lan=10.77.0  # the machines' network: machine N is .N
 
 # A cluster with ACLs has its management token here.
@@ -52,6 +53,13 @@ agent {
     rpc  = "$lan.$n"
     serf = "$lan.$n"
   }
+  plugin "docker" {
+    config {
+      registry "10.0.2.2:$(registry_port)" {
+        plain_http = true
+      }
+    }
+  }
 }
 HCL
 }
@@ -73,7 +81,8 @@ power_on() {
     -serial "file:$below/console.log" -fw_cfg "name=opt/steppe/config,file=$below/machine.hcl" -qmp "unix:$below/qmp,server=on,wait=off" \
     -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$below/firmware.vars" \
     -drive "if=virtio,format=raw,file=$below/machine.raw" -device virtio-rng-pci -device i6300esb \
-    -netdev "user,id=outside,hostfwd=tcp:127.0.0.1:$(node_port "$n")-:4646" -device "virtio-net-pci,netdev=outside,mac=52:54:00:77:01:0$n,romfile=" \
+    -netdev "user,id=outside,hostfwd=tcp:127.0.0.1:$(node_port "$n")-:4646,hostfwd=tcp:127.0.0.1:$(web_port "$n")-:8080" \
+    -device "virtio-net-pci,netdev=outside,mac=52:54:00:77:01:0$n,romfile=" \
     -netdev "socket,id=lan,mcast=230.0.0.77:$((port + 20)),localaddr=127.0.0.1" -device "virtio-net-pci,id=lan0,netdev=lan,mac=52:54:00:77:00:0$n,romfile=" \
     >"$dir/machine.log" 2>&1 </dev/null 9>&- &
   echo $! >"$dir/machine.pid"
@@ -99,7 +108,7 @@ PY
 
 # There is a leader, all machines that can be reached are ready for jobs, no other is, and the job has all its instances on them.
 whole() {
-  local up=0 n members= there; for n in $(nodes); do node_alive "$n" && [ ! -e "$(node_dir "$n")/cut" ] && up=$((up + 1)); done
+  local up=0 n members='' there; for n in $(nodes); do node_alive "$n" && [ ! -e "$(node_dir "$n")/cut" ] && up=$((up + 1)); done
   members=$(api /v1/nodes | sdk jq -r '[.[] | select(.Status == "ready")] | length' 2>/dev/null)
   [ -n "$(leader_node)" ] && [ "${members:-0}" = "$up" ] || return 1
   [ -e "$state/cluster.job" ] || return 0
@@ -129,7 +138,7 @@ ask_for_acls() {
 bootstrapped() {
   local n; [ -s "$state/token" ] || return 0
   api /v1/acl/token/self | grep -q '"management"' && return 0
-  n=$(speaker) && NOMAD_TOKEN= on_node "$n" acl bootstrap "${state#"$repo/"}/token" >/dev/null 2>"$state/bootstrap.log"
+  n=$(speaker) && NOMAD_TOKEN='' on_node "$n" acl bootstrap "${state#"$repo/"}/token" >/dev/null 2>"$state/bootstrap.log"
 }
 
 formed() { bootstrapped && whole || { echo "waiting for the machines to boot and form a cluster"; return 1; }; }

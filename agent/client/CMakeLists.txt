@@ -1,6 +1,7 @@
 # Wires the folders below it into a node: registration, heartbeats, the watch on its allocations, garbage collection.
 steppe_room(agent/client
-  ROOMS agent/client/alloc agent/client/context agent/client/link agent/client/store agent/endpoint agent/fetch
+  ROOMS agent/client/containers
+        agent/client/alloc agent/client/context agent/client/link agent/client/store agent/endpoint agent/fetch
         agent/model agent/schema init/base init/hcl init/io init/sys/kernel
   SYSTEM crypto
   TEST_ROOMS agent/client/api)

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/client/alloc/disconnect.h"
+#include "agent/client/containers/container_host.h"
 #include "agent/client/context/leftovers.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/node_class.h"
@@ -76,6 +77,7 @@ io::Task<Result<>> Client::open() {
   context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, artifacts_, *alloc_root_, config_.alloc_dir,
                           config_.region, config_.host_env, config_.max_kill_timeout, config_.host_volumes,
                           std::shared_ptr<const schema::Node>(std::move(draft_))});
+  context_->containers = config_.containers;
   context_->users = config_.users;
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
@@ -410,8 +412,9 @@ io::Task<void> Client::clear_leftovers_once(std::set<std::string> wanted) {
     known.insert(id);
     known.insert(alloc->alloc().previous_allocation());  // whose disk it may inherit
   }
-  auto work = [this, known = std::move(known)] { return clear_leftovers(drivers_, *alloc_root_, known); };
+  auto work = [this, &known] { return clear_leftovers(drivers_, *alloc_root_, known); };
   Leftovers found = co_await io::run_blocking(loop_, std::move(work));
+  if (config_.containers != nullptr && found.problems.empty()) co_await config_.containers->release_all_but(std::move(known));
   for (const std::string& id : found.tasks) logger_.warn("ended a task that an earlier agent left and nobody knows", {{"task", id}});
   for (const std::string& id : found.directories) logger_.info("removed the directory of an alloc that nobody knows", {{"alloc_id", id}});
   for (const std::string& what : found.problems) logger_.warn("leftovers are not cleared away", {{"error", what}});

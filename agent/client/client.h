@@ -31,6 +31,7 @@ struct ClientConfig {
   std::map<std::string, HostVolume> host_volumes;
   UserRules users;
   TemplateRules templates;
+  ContainerHost* containers = nullptr;  // outlives the client
   size_t gc_max_allocs = 50;
   bool hold_to_disk = false;  // see ClientContext
   Duration disk_interval = std::chrono::seconds(30);

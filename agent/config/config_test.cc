@@ -156,13 +156,13 @@ TEST(Config, ReadsHcl) {
   EXPECT_FALSE(std::get<bool>(std::get<drivers::ConfigMap>(gc.at("dangling_containers").value).at("enabled").value));
   EXPECT_EQ(loaded.warnings,
             (std::vector<std::string>{
-                "client.host_network.private.cidr", "consul.address", "plugin.docker.config"}));
+                "consul.address"}));
 }
 
 TEST(Config, ActedOn) {
   for (const char* path : {"addresses.http", "client.alloc_dir", "client.host_volume.data.path", "client.reserved.cpu", "plugin.exec.config", "server.enabled"})
     EXPECT_TRUE(acted_on(path)) << path;
-  for (const char* path : {"", "addresses", "addresses.ftp", "client.reserved", "client.alloc_dirs", "client.cgroup_parent", "plugin.docker.config", "zone"})
+  for (const char* path : {"", "addresses", "addresses.ftp", "client.reserved", "client.alloc_dirs", "client.cgroup_parent", "plugin.lxc.config", "zone"})
     EXPECT_FALSE(acted_on(path)) << path;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "drivers/api/container_options.h"
 #include "drivers/api/plugin_options.h"
 #include "init/base/byte_size.h"
 #include "init/base/log.h"
@@ -44,6 +45,7 @@ Result<> judge_text(std::string_view path, std::string_view value) {
 }
 
 Result<> judge_plugin(std::string_view plugin, const drivers::ConfigMap& config) {
+  if (drivers::is_container_plugin(plugin)) STEPPE_TRY_VOID(drivers::ContainerOptions::parse(config));
   if (plugin == "exec") STEPPE_TRY_VOID(drivers::ExecOptions::parse(config));
   if (plugin == "raw_exec") STEPPE_TRY_VOID(drivers::RawExecOptions::parse(config));
   return {};

@@ -178,6 +178,15 @@ void Section::opaque_body(const hcl::Body& body, drivers::ConfigMap& into) {
   std::set<std::string_view> started;
   for (const hcl::Block& block : body.blocks) {
     drivers::ConfigValue& slot = into[block.type];
+    // Each is about one host, so those of different files must not merge.
+    if (block.type == "registry") {
+      if (!std::holds_alternative<drivers::ConfigList>(slot.value)) slot.value = drivers::ConfigList();
+      drivers::ConfigMap one;
+      if (!block.labels.empty()) one["host"] = block.labels.front().text;
+      opaque_body(block.body, one);
+      std::get<drivers::ConfigList>(slot.value).emplace_back(std::move(one));
+      continue;
+    }
     if (counts[block.type] == 1) {
       if (!std::holds_alternative<drivers::ConfigMap>(slot.value)) slot.value = drivers::ConfigMap();
       opaque_body(block.body, std::get<drivers::ConfigMap>(slot.value));

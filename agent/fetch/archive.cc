@@ -66,7 +66,8 @@ bool header_sum_ok(std::string_view block) {
 
 struct Extension {
   std::string path, link;
-  std::optional<uint64_t> size;
+  std::optional<uint64_t> size, uid, gid;
+  std::map<std::string, std::string> attributes;
 };
 
 // "25 path=some/name\n" records.
@@ -83,6 +84,9 @@ Result<> read_pax(std::string_view text, Extension& out) {
     if (key == "path") out.path = value;
     if (key == "linkpath") out.link = value;
     if (key.starts_with("GNU.sparse")) return Error(Code::kUnsupported, "sparse files in archives are not supported");
+    if (key == "uid") out.uid = parse_uint(value).value_or(UINT64_MAX);
+    if (key == "gid") out.gid = parse_uint(value).value_or(UINT64_MAX);
+    if (key.starts_with("SCHILY.xattr.") && out.attributes.size() < 64) out.attributes.emplace(key.substr(13), value);
     if (key == "size") {
       auto size = parse_uint(value);
       if (!size.ok()) return corrupt("a pax size");
@@ -95,7 +99,8 @@ Result<> read_pax(std::string_view text, Extension& out) {
 
 class TarReader {
  public:
-  TarReader(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits) : from_(from), to_(to), limits_(limits) {}
+  TarReader(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits) : from_(from), to_(&to), limits_(limits) {}
+  TarReader(ByteSource& from, TarSink& to, const ArchiveLimits& limits) : from_(from), whole_(&to), limits_(limits) {}
 
   Result<> run() {
     std::array<char, kBlock> block;
@@ -122,6 +127,7 @@ class TarReader {
       }
       have += n;
     }
+    position_ += kBlock;
     return true;
   }
 
@@ -130,6 +136,7 @@ class TarReader {
   Result<> each_piece(uint64_t size, F take) {
     std::array<std::byte, 64 << 10> buffer;
     uint64_t left = size;
+    position_ += (size + kBlock - 1) / kBlock * kBlock;
     while (left > 0) {
       STEPPE_TRY(size_t n, from_.read(std::span(buffer).first(static_cast<size_t>(std::min<uint64_t>(left, buffer.size())))));
       if (n == 0) return corrupt("it ends in the middle of a file");
@@ -184,7 +191,30 @@ class TarReader {
     }
     if (link.empty()) link = text_field(header, 157, 100);
     STEPPE_TRY(uint64_t mode, number_field(header, 100, 8));
+    if (whole_ != nullptr) {
+      STEPPE_TRY(name, name_in_archive(name));
+      return pass_on(header, extension, {.type = type, .name = name, .link = link, .size = extension.size.value_or(size), .mode = static_cast<uint32_t>(mode & 07777)});
+    }
     return store(type, name, link, extension.size.value_or(size), static_cast<uint32_t>(mode & 0777));
+  }
+
+  Result<> pass_on(std::string_view header, Extension& extension, TarEntry entry) {
+    STEPPE_TRY(const uint64_t uid, extension.uid ? *extension.uid : number_field(header, 108, 8));
+    STEPPE_TRY(const uint64_t gid, extension.gid ? *extension.gid : number_field(header, 116, 8));
+    if (std::max(uid, gid) >= UINT32_MAX) return corrupt("an owner's id is too large");
+    entry.uid = static_cast<uint32_t>(uid);
+    entry.gid = static_cast<uint32_t>(gid);
+    entry.modified_s = static_cast<int64_t>(number_field(header, 136, 12).value_or(0));
+    entry.attributes = std::move(extension.attributes);
+    entry.offset = position_;
+    // Links, devices and directories have no content, whatever size their header gives.
+    if (entry.type >= '1' && entry.type <= '6') entry.size = 0;
+    if (entry.size > limits_.bytes.count - std::min(limits_.bytes.count, position_)) {
+      return Error(Code::kInvalid, std::format("the archive unpacks to more than {} bytes", limits_.bytes.count));
+    }
+    STEPPE_TRY_VOID(whole_->begin(entry));
+    STEPPE_TRY_VOID(each_piece(entry.size, [&](ByteView bytes) { return whole_->data(bytes); }));
+    return whole_->end(entry);
   }
 
   Result<> store(char type, const std::string& raw_name, const std::string& link, uint64_t size, uint32_t mode) {
@@ -198,9 +228,9 @@ class TarReader {
       case '5':
         if (size > kMaxExtension) return corrupt("a directory with content");
         STEPPE_TRY_VOID(each_piece(size, [](ByteView) { return Result<>(); }));
-        return name.empty() ? Result<>() : to_.directory(name, mode | 0700);
+        return name.empty() ? Result<>() : to_->directory(name, mode | 0700);
       case '2': {
-        STEPPE_TRY(const bool made, store_link(to_, name, link));
+        STEPPE_TRY(const bool made, store_link(*to_, name, link));
         links_.emplace(name, made ? link : "");
         return {};
       }
@@ -208,15 +238,15 @@ class TarReader {
         STEPPE_TRY(std::string existing, name_in_archive(link));
         if (existing.empty() || name.empty()) return corrupt("a hard link without a name");
         const auto known = links_.find(existing);
-        if (known == links_.end()) return to_.hard_link(name, existing);
+        if (known == links_.end()) return to_->hard_link(name, existing);
         // A second name of a link, or of what was left out.
         const std::string target = known->second;
-        STEPPE_TRY(const bool made, store_link(to_, name, target));
+        STEPPE_TRY(const bool made, store_link(*to_, name, target));
         links_.emplace(name, made ? target : "");
         return {};
       }
       default:
-        to_.leave_out(std::format("{} is no file, directory or link (type '{}')", shown(name), shown(std::string_view(&type, 1))));
+        to_->leave_out(std::format("{} is no file, directory or link (type '{}')", shown(name), shown(std::string_view(&type, 1))));
         links_.emplace(name, "");
         if (size > kMaxExtension) return corrupt("a device with content");
         return each_piece(size, [](ByteView) { return Result<>(); });
@@ -229,18 +259,19 @@ class TarReader {
       return Error(Code::kExhausted, std::format("the archive unpacks to more than {} bytes", limits_.bytes.count));
     }
     total_ += size;
-    STEPPE_TRY_VOID(to_.begin_file(name, mode));
-    STEPPE_TRY_VOID(each_piece(size, [&](ByteView bytes) { return to_.data(bytes); }));
-    return to_.end_file();
+    STEPPE_TRY_VOID(to_->begin_file(name, mode));
+    STEPPE_TRY_VOID(each_piece(size, [&](ByteView bytes) { return to_->data(bytes); }));
+    return to_->end_file();
   }
 
   ByteSource& from_;
-  ArchiveSink& to_;
+  ArchiveSink* to_ = nullptr;  // or
+  TarSink* whole_ = nullptr;
   const ArchiveLimits& limits_;
   ImpliedDirectories implied_{limits_.files};
   Extension next_;
   std::map<std::string, std::string, std::less<>> links_;  // symbolic ones, and with "" what was left out
-  uint64_t entries_ = 0, total_ = 0;
+  uint64_t entries_ = 0, total_ = 0, position_ = 0;
 };
 
 }  // namespace
@@ -294,6 +325,8 @@ bool link_stays_inside(std::string_view path, std::string_view target) {
 }
 
 Result<> unpack_tar(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits) { return TarReader(from, to, limits).run(); }
+
+Result<> read_tar(ByteSource& from, TarSink& to, const ArchiveLimits& limits) { return TarReader(from, to, limits).run(); }
 
 // ---- Into a directory ----
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -76,6 +77,25 @@ class ImpliedDirectories {
 // FIFOs. Refused with the entry's name: names with ".." (kDenied) and sparse files (kUnsupported); a cut or damaged archive
 // (kCorrupt); more than the limits allow (kExhausted). What was unpacked before the refusal is there: the caller removes it.
 Result<> unpack_tar(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits);
+
+// The same formats with nothing judged or left out but names: for container layers, which need all that an entry says.
+struct TarEntry {
+  char type = '0';   // as the header has it
+  std::string name;  // cleaned; "" is the archive's top
+  std::string link;
+  uint64_t size = 0, offset = 0;  // of its content
+  uint32_t mode = 0, uid = 0, gid = 0;
+  int64_t modified_s = 0;
+  std::map<std::string, std::string> attributes;  // extended ones
+};
+class TarSink {
+ public:
+  virtual ~TarSink() = default;
+  virtual Result<> begin(const TarEntry& entry) = 0;
+  virtual Result<> data(ByteView bytes) = 0;
+  virtual Result<> end(const TarEntry& entry) = 0;
+};
+Result<> read_tar(ByteSource& from, TarSink& to, const ArchiveLimits& limits);
 
 // zip from a file with random access: stored and deflated entries, directories, symbolic links, which are left out as in a
 // tar. No encryption, no zip64.

@@ -11,10 +11,15 @@ namespace {
 
 constexpr size_t kMaxHead = 64 << 10;
 
+io::Deadline until_idle(io::Deadline deadline, HttpGetRequest::Idle idle) {
+  if (idle.clock != nullptr) deadline.at = std::min(deadline.at, idle.clock->now() + idle.limit);
+  return deadline;
+}
+
 // The bytes of one answer, buffered.
 class Reader {
  public:
-  Reader(io::Stream& stream, io::Deadline deadline) : stream_(stream), deadline_(std::move(deadline)) {}
+  Reader(io::Stream& stream, io::Deadline deadline, HttpGetRequest::Idle idle) : stream_(stream), deadline_(std::move(deadline)), idle_(idle) {}
 
   // Up to and without CRLF (or a bare LF).
   io::Task<Result<std::string>> line() {
@@ -51,7 +56,7 @@ class Reader {
     size_t old = buffer_.size();
     buffer_.resize(old + (64 << 10));
     ByteSpan into{reinterpret_cast<std::byte*>(buffer_.data() + old), buffer_.size() - old};
-    Result<size_t> n = co_await stream_.read(into, deadline_);
+    Result<size_t> n = co_await stream_.read(into, until_idle(deadline_, idle_));
     buffer_.resize(old + (n.ok() ? *n : 0));
     if (!n.ok()) co_return n.error();
     co_return *n > 0;
@@ -59,6 +64,7 @@ class Reader {
 
   io::Stream& stream_;
   io::Deadline deadline_;
+  HttpGetRequest::Idle idle_;
   std::string buffer_;
   size_t at_ = 0;
 };
@@ -68,6 +74,7 @@ struct Head {
   std::string location, encoding;
   std::optional<uint64_t> length;
   bool chunked = false;
+  HttpHeaders headers;
 };
 
 io::Task<Result<Head>> read_head(Reader& reader) {
@@ -83,6 +90,7 @@ io::Task<Result<Head>> read_head(Reader& reader) {
     size_t colon = line.find(':');
     if (colon == line.npos) continue;
     std::string_view name = std::string_view(line).substr(0, colon), value = trim(std::string_view(line).substr(colon + 1));
+    out.headers.emplace(lower(name), value);
     if (equals_ignoring_case(name, "Location")) out.location = value;
     if (equals_ignoring_case(name, "Content-Encoding") && !equals_ignoring_case(value, "identity")) out.encoding = lower(value);
     if (equals_ignoring_case(name, "Transfer-Encoding")) out.chunked = lower(value).ends_with("chunked");
@@ -160,7 +168,9 @@ std::string request_text(const HttpGetRequest& request, bool own_origin, bool wh
   std::string host = url.host.find(':') != url.host.npos ? "[" + url.host + "]" : url.host;
   if (!usual) host += std::format(":{}", url.port);
   const std::string target = whole_url ? std::format("{}://{}{}", url.scheme, host, url.target) : url.target;
-  std::string out = std::format("{} {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: steppe\r\nAccept: */*\r\nConnection: close\r\n", request.method, target, host);
+  std::string out = std::format("{} {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: steppe\r\nConnection: close\r\n", request.method, target, host);
+  if (!request.public_headers.contains("Accept")) out += "Accept: */*\r\n";
+  for (const auto& [key, value] : request.public_headers) out += key + ": " + value + "\r\n";
   if (request.method != "GET") out += "Content-Length: 0\r\n";
   if (own_origin && !url.authorization.empty()) out += "Authorization: " + url.authorization + "\r\n";
   if (own_origin) {
@@ -175,12 +185,12 @@ io::Task<Result<HttpAnswer>> http_get(Connector& connector, HttpGetRequest reque
   const Url first = request.url;
   for (int hop = 0; hop <= request.max_redirects; ++hop) {
     std::string where = request.url.shown();
-    auto connected = co_await connector.connect(request.url, request.insecure, deadline);
+    auto connected = co_await connector.connect(request.url, request.insecure, until_idle(deadline, request.idle));
     if (!connected.ok()) co_return std::move(connected).error().wrap("GET " + where);
     std::string text = request_text(request, request.url.same_origin(first), connector.whole_url(request.url));
     Result<> sent = co_await (*connected)->write(as_bytes(text), deadline);
     if (!sent.ok()) co_return std::move(sent).error().wrap("GET " + where);
-    Reader reader(**connected, deadline);
+    Reader reader(**connected, deadline, request.idle);
     Result<Head> head = co_await read_head(reader);
     while (head.ok() && head->status < 200) head = co_await read_head(reader);
     if (!head.ok()) co_return std::move(head).error().wrap("GET " + where);
@@ -191,6 +201,7 @@ io::Task<Result<HttpAnswer>> http_get(Connector& connector, HttpGetRequest reque
       request.url = std::move(next);
       continue;
     }
+    if (request.on_head) request.on_head(request.url, head->status, head->headers);
     if (head->status < 200 || head->status >= 300) co_return status_error(head->status).wrap("GET " + where);
     Taker taker{take, request.max_body};
     Result<> body = co_await read_body(reader, *head, taker);

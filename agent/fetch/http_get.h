@@ -19,6 +19,8 @@ class Connector {
   virtual bool whole_url(const Url&) const { return false; }
 };
 
+using HttpHeaders = std::map<std::string, std::string, std::less<>>;  // names in lower case
+
 struct HttpGetRequest {
   Url url;
   std::map<std::string, std::string> headers;
@@ -26,6 +28,13 @@ struct HttpGetRequest {
   Bytes max_body = Bytes::gib(100);
   int max_redirects = 10;
   std::string method = "GET";  // or another without a body
+  std::map<std::string, std::string> public_headers;  // sent to other origins too
+  struct Idle {
+    const Clock* clock = nullptr;  // null: only the deadline counts
+    Duration limit{};              // for connecting, and between two pieces of the answer
+  } idle;
+  // Hears of the last answer's head, whatever its status, before its body.
+  std::function<void(const Url& from, int status, const HttpHeaders& headers)> on_head;
 };
 
 struct HttpAnswer {

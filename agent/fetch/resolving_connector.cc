@@ -92,7 +92,8 @@ io::Task<Result<std::unique_ptr<io::Stream>>> ResolvingConnector::connect(Url ur
   }
   if (url.scheme != "https") co_return stream;
   if (proxy) STEPPE_CO_TRY_VOID(co_await ask_proxy(*stream, url, *proxy, deadline));
-  co_return co_await tls::start_tls(std::move(stream), url.host, insecure ? tls::Verify::kNo : tls::Verify::kYes, deadline);
+  tls::ClientTls settings{.authority = authority_, .verify = insecure ? tls::Verify::kNo : tls::Verify::kYes, .with_host_authorities = true};
+  co_return co_await tls::start_tls(std::move(stream), url.host, std::move(settings), deadline);
 }
 
 }  // namespace steppe::client

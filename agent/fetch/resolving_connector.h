@@ -25,6 +25,8 @@ class ResolvingConnector final : public Connector {
   ResolvingConnector(const Clock& clock, io::Network& network, Proxies proxies = {}) : clock_(clock), network_(network), proxies_(std::move(proxies)) {}
   io::Task<Result<std::unique_ptr<io::Stream>>> connect(Url url, bool insecure, io::Deadline deadline) override;
   bool whole_url(const Url& url) const override;
+  // Certificates in PEM that are trusted beside the machine's.
+  void trust(std::string authority) { authority_ = std::move(authority); }
 
  private:
   io::Task<Result<std::unique_ptr<io::Stream>>> reach(Url url, io::Deadline deadline);
@@ -32,6 +34,7 @@ class ResolvingConnector final : public Connector {
   const Clock& clock_;
   io::Network& network_;
   const Proxies proxies_;
+  std::string authority_;
 };
 
 }  // namespace steppe::client

@@ -21,16 +21,10 @@ struct Waiting {
   std::string_view key;  // as the job file says it
 };
 constexpr Waiting kWaiting[] = {
-    {"Job", "multiregion", "multiregion"},
-    {"TaskGroup", "consul", "consul"},
-    {"Task", "consul", "consul"},
-    {"Task", "csi_plugin_config", "csi_plugin"},
-    {"Task", "schedule", "schedule"},
-    {"VolumeMount", "selinux_label", "selinux_label"},
+    {"Job", "multiregion", "multiregion"}, {"TaskGroup", "consul", "consul"},
+    {"Task", "consul", "consul"},          {"Task", "csi_plugin_config", "csi_plugin"},
+    {"Task", "schedule", "schedule"},      {"VolumeMount", "selinux_label", "selinux_label"},
     {"Resources", "numa", "numa"},
-    {"NetworkResource", "dns", "dns"},
-    {"NetworkResource", "hostname", "hostname"},
-    {"NetworkResource", "cni", "cni"},
 };
 
 // Texts of which only these values are acted on.
@@ -41,8 +35,7 @@ struct Limited {
 };
 constexpr Limited kLimited[] = {
     {"Job", "type", "type", "service batch system sysbatch"},
-    {"Task", "driver", "driver", "exec raw_exec mock mock_driver"},
-    {"NetworkResource", "mode", "mode", "host"},
+    {"Task", "driver", "driver", "docker podman exec raw_exec mock mock_driver"},
     {"Service", "provider", "provider", "consul"},  // placed only where that is: implied_constraints.h
     {"Secret", "provider", "provider", "nomad"},
     {"VolumeRequest", "type", "type", "host"},

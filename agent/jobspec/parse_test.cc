@@ -375,7 +375,7 @@ job "j" {
       source = "there"
     }
     task "t" {
-      driver = "docker"
+      driver = "lxc"
       vault {}
     }
     task "fine" {
@@ -386,7 +386,7 @@ job "j" {
                    {});
   ASSERT_TRUE(job.ok()) << job.error().message();
   EXPECT_EQ(not_yet_acted_on(*job),
-            (std::vector<std::string>{"group g > task t > driver = \"docker\"", "group g > network > mode = \"bridge\"",
+            (std::vector<std::string>{"group g > task t > driver = \"lxc\"",
                                       "group g > volume remote > type = \"csi\""}));
 }
 

@@ -19,6 +19,7 @@
 #include "drivers/api/refusing_driver.h"
 #include "drivers/exec/exec_driver.h"
 #include "drivers/mock/mock_driver.h"
+#include "drivers/oci/oci_driver.h"
 #include "drivers/raw_exec/raw_exec_driver.h"
 #include "init/base/assert.h"
 #include "init/io/scope.h"
@@ -46,31 +47,46 @@ void set_collection(const Settings& settings, client::ClientConfig& config) {
 
 }  // namespace
 
+Result<> ClientRole::open_drivers(const Settings& settings, const Places& places) {
+  executor::HostOptions host;
+  host.run_dir = places.run_dir;
+  host.program = settings.executor;
+  STEPPE_TRY(host_, executor::Host::open(std::move(host), io::system_clock()));
+  drivers_.push_back(raw_exec::make_driver(host_, settings.raw_exec_plugin));
+  drivers_.push_back(exec::make_driver(host_, {settings.exec_plugin, settings.chroot_env}));
+  drivers::ContainerOptions docker = settings.docker_plugin, podman = settings.podman_plugin;
+  if (docker.data_root.empty()) docker.data_root = settings.data_dir + "/containers";
+  podman.data_root = docker.data_root;
+  drivers_.push_back(oci::make_driver("docker", host_, docker));
+  drivers_.push_back(oci::make_driver("podman", host_, std::move(podman)));
+  if (settings.dev) drivers_.push_back(mock::make_driver(io::system_clock()));
+  for (const auto& driver : drivers_) {
+    drivers::Driver* used = driver.get();
+    if (!settings.options.allows_driver(driver->name())) {
+      refusing_.push_back(drivers::refuse_starts(*driver, "client.options does not allow it"));
+      used = refusing_.back().get();
+    }
+    table_.emplace(driver->name(), used);
+  }
+  STEPPE_TRY(containers_, client::ContainerHost::open(*loop_, logger_, {std::move(docker), settings.network, settings.data_dir + "/network", settings.program,
+                                                                        settings.environment, settings.gc_disk_usage_threshold, settings.gc_interval}));
+  return {};
+}
+
 Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings, const Places& places, client::EnvMap host_env, log::Logger logger, endpoint::Caller& servers) {
   auto role = std::unique_ptr<ClientRole>(new ClientRole());
   role->logger_ = std::move(logger);
   STEPPE_TRY(role->loop_, io::EpollLoop::create(kClientPoolThreads));
-  executor::HostOptions host;
-  host.run_dir = places.run_dir;
-  host.program = settings.executor;
-  STEPPE_TRY(role->host_, executor::Host::open(std::move(host), io::system_clock()));
-  role->drivers_.push_back(raw_exec::make_driver(role->host_, settings.raw_exec_plugin));
-  role->drivers_.push_back(exec::make_driver(role->host_, {settings.exec_plugin, settings.chroot_env}));
-  if (settings.dev) role->drivers_.push_back(mock::make_driver(io::system_clock()));
-  for (const auto& driver : role->drivers_) {
-    drivers::Driver* used = driver.get();
-    if (!settings.options.allows_driver(driver->name())) {
-      role->refusing_.push_back(drivers::refuse_starts(*driver, "client.options does not allow it"));
-      used = role->refusing_.back().get();
-    }
-    role->table_.emplace(driver->name(), used);
-  }
+  STEPPE_TRY_VOID(role->open_drivers(settings, places));
   if (!role->host_->limits_missing().empty()) role->logger_.warn("tasks run without resource limits", {{"reason", role->host_->limits_missing()}});
 
   const client::MachineView machine = client::MachineView::look(places.alloc_dir);
   if (!machine.unguarded.empty()) role->logger_.warn("artifacts are unpacked without a sandbox", {{"reason", machine.unguarded}});
   client::NodeConfig about = settings.node;
   if (role->host_->cgroup_parent() != nullptr) about.cgroup_parent = role->host_->cgroup_parent()->path();
+  about.network_modes = role->containers_->network_modes();
+  about.container_bridge_address = role->containers_->bridge_address();
+  about.own_bridges = {settings.network.bridge_name, settings.docker_plugin.bridge_name};
   STEPPE_TRY_VOID(client::check_node(about, machine));
   auto node = client::fingerprint_node(about, machine, role->table_, io::system_clock().wall());
   role->node_name_ = node->name();
@@ -88,6 +104,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.templates = settings.templates;
   config.hold_to_disk = settings.options.hold_to_disk;
   set_collection(settings, config);
+  config.containers = role->containers_.get();
   config.host_volumes = settings.node.host_volumes;
   config.refresh_network = [about, without_ipv4 = 0](schema::Node& known) mutable { return client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4); };
   client::ArtifactSettings artifact = settings.artifact;
@@ -173,6 +190,7 @@ io::Task<void> ClientRole::life(client::Client::Leave leave, std::function<void(
   io::Scope scope(*loop_);
   scope.spawn(watch_health(scope.token()));
   scope.spawn(sampler_->run(scope.token()));
+  scope.spawn(containers_->run(scope.token()));
   static constexpr auto kStopLimit = std::chrono::seconds(35);  // a kill_timeout may be 30 s; PID 1 gives the agent 40, and the servers are told after it
   const Result<> ended = co_await client_->run(stop_.get_token(), leave, kStopLimit);
   scope.request_stop();

@@ -71,6 +71,7 @@ class ClientRole {
   bool turned() { return turned_.exchange(false) || ended_.load(); }
 
  private:
+  Result<> open_drivers(const Settings& settings, const Places& places);
   ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
   io::Task<void> watch_health(std::stop_token stop);
@@ -82,6 +83,7 @@ class ClientRole {
   std::vector<std::unique_ptr<drivers::Driver>> refusing_;  // in the place of some of them
   client::DriverTable table_;
   std::unique_ptr<client::ArtifactFetcher> artifacts_;
+  std::unique_ptr<client::ContainerHost> containers_;
   std::unique_ptr<client::EndpointLink> link_;
   std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::Client> client_;

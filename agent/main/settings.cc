@@ -9,6 +9,7 @@
 #include "agent/cli/core/config_files.h"
 #include "agent/cli/core/flags.h"
 #include "agent/cli/core/ui.h"
+#include "agent/main/container_settings.h"
 #include "agent/config/load.h"
 #include "agent/config/places.h"
 #include "agent/config/shown.h"
@@ -309,6 +310,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.max_kill_timeout = config.client.max_kill_timeout;
   set_leaving(config, settings);
   STEPPE_TRY(settings.artifact, artifact_of(config.client.artifact, environment));
+  STEPPE_TRY_VOID(read_container_settings(config, environment, settings));
   if (const auto plugin = config.plugins.find("exec"); plugin != config.plugins.end()) {
     STEPPE_TRY(settings.exec_plugin, drivers::ExecOptions::parse(plugin->second.config));
   }

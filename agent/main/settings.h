@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/client/containers/container_host.h"
 #include "agent/acl/settings.h"
 #include "agent/cli/core/flags.h"
 #include "agent/fetch/artifact_fetcher.h"
@@ -15,6 +16,7 @@
 #include "agent/main/joining.h"
 #include "agent/main/log_file.h"
 #include "agent/main/log_sink.h"
+#include "drivers/api/container_options.h"
 #include "drivers/api/plugin_options.h"
 #include "init/base/log.h"
 #include "init/base/result.h"
@@ -64,6 +66,9 @@ struct Settings {
   std::optional<Duration> drain_deadline;  // of drain_on_shutdown, as the API has it; absent: no drain
   bool drain_ignore_system_jobs = false;
   client::ArtifactSettings artifact;
+  drivers::ContainerOptions docker_plugin, podman_plugin;
+  client::NetworkSettings network;
+  std::vector<std::string> environment;  // the agent's own, "KEY=value"
   drivers::ExecOptions exec_plugin;
   drivers::RawExecOptions raw_exec_plugin;  // enabled with -dev, and by an option of old files, too
   config::ClientOptions options;

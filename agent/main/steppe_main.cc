@@ -10,6 +10,7 @@
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/fetch/document_child.h"
 #include "agent/client/store/state_recovery.h"
+#include "agent/fetch/registry/pull_child.h"
 #include "agent/main/agent.h"
 #include "agent/main/cluster_role.h"
 #include "agent/main/completion.h"
@@ -120,6 +121,7 @@ int main(int argc, char** argv) {
   program.erase(0, program.rfind('/') + 1);
   std::vector<std::string> words(argv + (argc > 0 ? 1 : 0), argv + argc);
   if (!words.empty() && words[0] == steppe::client::kArtifactCommand) return steppe::client::run_artifact_command(words);
+  if (!words.empty() && words[0] == steppe::registry::kPullCommand) return steppe::registry::run_pull_command();
   if (!words.empty() && words[0] == steppe::client::kStateReadCommand) return steppe::client::run_state_read(words);
   if (!words.empty() && words[0] == steppe::client::kDocumentCommand) return steppe::client::run_document_command(words);
   if (!words.empty() && words[0] == steppe::maintenance::kMaintenanceCommand) return steppe::maintenance::run_maintenance_command(words);

@@ -7,6 +7,7 @@
 #include "agent/model/time_units.h"
 #include "agent/schema/job.pb.h"
 #include "drivers/api/config_keys.h"
+#include "drivers/api/container_config.h"
 #include "init/base/text.h"
 
 namespace steppe::model::parts {
@@ -216,9 +217,29 @@ void validate_parts(const schema::TaskGroup& group, const schema::Task& task, Fi
   }
 }
 
+drivers::ConfigValue written_value(const schema::Value& value, int depth) {
+  if (value.has_boolean()) return value.boolean();
+  if (value.has_integer()) return static_cast<int64_t>(value.integer());
+  if (value.has_number()) return value.number();
+  if (value.has_text()) return value.text();
+  if (depth == 0 || (!value.has_list() && !value.has_object())) return {};
+  drivers::ConfigList list;
+  drivers::ConfigMap map;
+  for (const schema::Value& item : value.list().items()) list.push_back(written_value(item, depth - 1));
+  for (const auto& [key, item] : value.object().fields()) map[key] = written_value(item, depth - 1);
+  return value.has_list() ? drivers::ConfigValue(std::move(list)) : drivers::ConfigValue(std::move(map));
+}
+
+void validate_container(const schema::Task& task, Findings* out) {
+  drivers::ConfigMap config;
+  for (const auto& [key, value] : task.config()) config[key] = written_value(value, 16);
+  if (const Result<> good = drivers::ContainerConfig::validate_written(config, task.driver()); !good.ok()) out->add("{}", good.error().message());
+}
+
 // Keys that the driver does not have. Nomad tells when the task starts; nobody waits that long for a typing error. Values are
 // the driver's to judge: they may hold what only the node can fill in.
 void validate_config(const schema::Task& task, Findings* out) {
+  if (drivers::is_container_driver(task.driver()) && !task.config().empty()) return validate_container(task, out);
   const auto known = drivers::config_keys(task.driver());
   if (known.empty()) return;
   std::set<std::string_view> unknown;

@@ -145,9 +145,8 @@ namespace {
 Result<> set_client(SSL_CTX* context, const ClientTls& settings) {
   SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
   SSL_CTX_set_verify(context, settings.verify == Verify::kYes ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
-  if (settings.authority.empty()) {
-    trust_host_authorities(context);
-  } else {
+  if (settings.authority.empty() || settings.with_host_authorities) trust_host_authorities(context);
+  if (!settings.authority.empty()) {
     STEPPE_TRY(const std::vector<Certificate> authorities, read_certificates(settings.authority, "certificate of the authority"));
     for (const Certificate& one : authorities) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), one.get());
   }

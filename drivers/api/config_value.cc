@@ -129,6 +129,8 @@ std::vector<std::string> ConfigReader::text_list(std::string_view key) {
 
 void ConfigReader::ignore(std::string_view key) { known_.emplace_back(key); }
 
+bool ConfigReader::knows(std::string_view key) const { return std::ranges::contains(known_, key); }
+
 Result<> ConfigReader::finish() {
   if (!first_error_.ok()) return first_error_;
   for (const auto& [key, value] : config_) {

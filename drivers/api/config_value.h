@@ -57,6 +57,8 @@ class ConfigReader {
   // Accepted but not acted on by this driver.
   void ignore(std::string_view key);
 
+  bool knows(std::string_view key) const;  // whether it was asked for
+
   // Adds an error of the caller's own about `key`; the first one wins.
   void reject(std::string_view key, std::string_view why);
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "drivers/api/config_value.h"
+#include "drivers/api/container.h"
 #include "drivers/api/task_handle.h"
 #include "init/base/bytes.h"
 #include "init/base/clock.h"
@@ -58,6 +59,7 @@ struct Resources {
   int64_t pids_max = 8192;                  // processes and threads; 0: no limit
   int64_t io_weight = 0;                    // 1..10000; 0: kernel's default
   std::optional<int64_t> cpu_quota_percent;  // hard ceiling, 100 = one CPU; absent: none
+  int64_t cpu_period_us = 100'000;           // of that ceiling
 };
 
 struct LogConfig {
@@ -108,7 +110,11 @@ struct TaskConfig {
   std::vector<DeviceNode> devices;
   std::vector<RlimitSetting> rlimits;
   std::optional<kernel::Fd> network_namespace;  // an nsfs descriptor; absent: the host's
+  std::optional<Container> container;           // for drivers that run images
 };
+
+// For Task::stop() of a container: the signal that its image asks for.
+inline constexpr int kImageStopSignal = -1;
 
 // The numbers of `alloc status -stats`. Absent: the kernel does not tell (no controller).
 struct TaskStats {

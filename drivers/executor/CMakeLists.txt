@@ -2,7 +2,7 @@ steppe_room(drivers/executor ROOMS init/base init/frame init/sys/kernel drivers/
 
 # The program above each task: no libc, no C++ runtime, no heap. Never instrumented: a sanitizer's runtime is a libc
 # program, and one executor's memory is counted in pages.
-add_executable(steppe-executor program/entry.cc program/supervisor.cc program/control.cc
+add_executable(steppe-executor program/entry.cc program/supervisor.cc program/control.cc program/container_init.cc
                ${CMAKE_SOURCE_DIR}/drivers/isolate/child.cc)
 target_include_directories(steppe-executor PRIVATE ${CMAKE_SOURCE_DIR})
 set_target_properties(steppe-executor PROPERTIES POSITION_INDEPENDENT_CODE OFF)

@@ -85,7 +85,7 @@ std::vector<std::pair<std::string, std::string>> cgroup_settings(const Host& hos
   auto add = [&](const char* file, std::string value) { out.emplace_back(file, std::move(value)); };
   if (host.has_controller("cpu")) {
     if (r.cpu_mhz > 0) add("cpu.weight", std::to_string(cpu_weight(r.cpu_mhz)));
-    if (r.cpu_quota_percent) add("cpu.max", std::format("{} 100000", std::max<int64_t>(*r.cpu_quota_percent * 1000, 1000)));
+    if (r.cpu_quota_percent) add("cpu.max", std::format("{} {}", std::max<int64_t>(*r.cpu_quota_percent * r.cpu_period_us / 100, 1000), r.cpu_period_us));
   }
   if (host.has_controller("cpuset") && !r.cores.empty()) add("cpuset.cpus", r.cores);
   if (host.has_controller("memory") && r.memory.count > 0) {

@@ -145,6 +145,7 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
       STEPPE_TRY(filter, isolate::build_system_filter(profile.bounding));
     }
     identity.filter = filter;
+    plan.step(Op::kOwnPipes, "hand the pipes to the user").a = profile.uid;
     isolate::add_identity(plan, identity);
   } else if (!profile.work_dir.empty()) {
     uint32_t path = plan.text(profile.work_dir);

@@ -237,6 +237,15 @@ long execute(const Mapped& plan) {
   return worst;
 }
 
+// F_GETPIPE_SZ fails for all but pipes: /dev/null is the host's.
+long own_pipes(long uid) {
+  for (int fd = 0; fd < 3; ++fd) {
+    long result = syscall(__NR_fcntl, fd, F_GETPIPE_SZ) < 0 ? 0 : syscall(__NR_fchown, fd, uid, -1);
+    if (result < 0) return result;
+  }
+  return 0;
+}
+
 long set_rlimit(const Step& s) {
   uint64_t limit[2] = {s.b, s.c};
   return syscall(__NR_prlimit64, 0, static_cast<long>(s.a), pointer(limit), 0);
@@ -294,6 +303,7 @@ long run_step(const Mapped& plan, const Step& s) {
     case Op::kWriteFile: return write_file(plan, s);
     case Op::kUmask: return syscall(__NR_umask, a) < 0 ? -EINVAL : 0;
     case Op::kControllingTty: return syscall(__NR_ioctl, 0, TIOCSCTTY, 0);
+    case Op::kOwnPipes: return own_pipes(a);
     case Op::kExec: return execute(plan);
     default: return run_identity(plan, s);
   }

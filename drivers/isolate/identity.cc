@@ -40,6 +40,14 @@ Result<kernel::CapabilitySet> task_capabilities(kernel::CapabilitySet allowed, c
   return set;
 }
 
+static void add_filter(PlanBuilder& plan, const Identity& identity) {
+  if (identity.filter.empty()) return;
+  uint32_t program = plan.array(std::as_bytes(identity.filter));
+  Step& s = plan.step(Op::kSeccomp, "load the system call filter");
+  s.a = identity.filter.size();
+  s.b = program;
+}
+
 void add_identity(PlanBuilder& plan, const Identity& identity) {
   plan.step(Op::kCloseDescriptors, "close what the task must not have");
   for (const drivers::RlimitSetting& limit : identity.rlimits) {
@@ -51,6 +59,8 @@ void add_identity(PlanBuilder& plan, const Identity& identity) {
   plan.step(Op::kSessionKeyring, "make a session keyring");
   if (!identity.inherits_bounding) plan.step(Op::kDropBounding, "drop capabilities").a = identity.bounding;
   plan.step(Op::kAmbientClear, "clear ambient capabilities");
+  // Without no_new_privs, loading a filter takes CAP_SYS_ADMIN. It forbids none of the steps that follow.
+  if (!identity.no_new_privileges) add_filter(plan, identity);
   bool root = identity.account.uid == 0;
   bool keep = !root && identity.ambient != 0;
   if (keep) plan.step(Op::kKeepCaps, "keep capabilities").a = 1;
@@ -71,12 +81,7 @@ void add_identity(PlanBuilder& plan, const Identity& identity) {
     plan.step(Op::kChdir, std::format("enter work_dir {}", identity.work_dir)).text = path;
   }
   if (identity.no_new_privileges) plan.step(Op::kNoNewPrivs, "give up new privileges");
-  if (!identity.filter.empty()) {
-    uint32_t program = plan.array(std::as_bytes(identity.filter));
-    Step& s = plan.step(Op::kSeccomp, "load the system call filter");
-    s.a = identity.filter.size();
-    s.b = program;
-  }
+  if (identity.no_new_privileges) add_filter(plan, identity);
 }
 
 std::vector<std::string> command_candidates(const std::string& command, const std::vector<std::string>& env) {

@@ -12,7 +12,7 @@
 namespace steppe::isolate {
 
 inline constexpr uint32_t kPlanMagic = 0x314c5053;  // "SPL1"
-inline constexpr uint32_t kPlanVersion = 6;
+inline constexpr uint32_t kPlanVersion = 7;
 inline constexpr uint32_t kMaxPlanSize = 4u << 20;  // argv and env are most of it; the kernel's own limit is 2 MiB
 inline constexpr uint32_t kMaxSteps = 512;
 inline constexpr uint32_t kMaxInherited = 128;
@@ -48,6 +48,7 @@ enum class Op : uint16_t {
   kControllingTty,    // standard input becomes the session's terminal
   kSeccomp,           // a: instruction count, b: offset of sock_filter[]
   kCloseDescriptors,  // all but 0, 1 and 2: no step after it can name one, nor can a path through /proc/self/fd
+  kOwnPipes,          // a: uid that gets those of 0, 1 and 2 that are pipes, so that it can open /dev/stdout
   kExec,              // argv, envp and candidates of the head; the last step
 };
 

@@ -38,7 +38,7 @@ constexpr Patterns kWatchdog = {"iTCO_wdt", "iTCO_vendor_support", "sp5100_tco",
 constexpr Patterns kContainer = {"bridge",       "br_netfilter", "veth",       "8021q",          "bonding",
                                  "vxlan",        "geneve",       "macvlan",    "ipvlan",         "tun",
                                  "wireguard",    "dummy",        "ifb",        "nf_tables",      "nfnetlink",
-                                 "nf_conntrack", "nf_nat",       "nf_reject_ipv4", "nf_reject_ipv6",
+                                 "nf_conntrack", "nf_conntrack_netlink", "nf_nat",       "nf_reject_ipv4", "nf_reject_ipv6",
                                  // Of nftables what firewalls, NAT and proxies of hosts are made of.
                                  "nft_chain_nat", "nft_compat",  "nft_connlimit", "nft_ct",        "nft_fib*",
                                  "nft_hash",     "nft_limit",    "nft_log",    "nft_masq",       "nft_meta_bridge",

@@ -92,7 +92,8 @@ refused "nor in a plan" 500 "$unknown" -X PUT -d "$(config raw_exec '{"comand":"
 refused "validation tells it" 200 'ValidationErrors.*has no key .*comand' -X PUT -d "$(config raw_exec '{"comand":"/bin/true"}')" "$api/v1/validate/job"
 refused "a key of another driver" 500 'driver "exec" has no key "denied_envvars"' -X PUT -d "$(config exec '{"command":"/bin/true","denied_envvars":[]}')" "$api/v1/jobs"
 refused "two keys that are none are two errors" 500 '2 errors occurred:.*driver "mock_driver" has no key "a".*driver "mock_driver" has no key "b"' -X PUT -d "$(config mock_driver '{"run_for":"1s","b":1,"a":null}')" "$api/v1/jobs"
-refused "of a driver that is not built here nothing is known" 200 '"ValidationErrors":(null|\[\])' -X PUT -d "$(config docker '{"image":"redis:7","nonsense":1}')" "$api/v1/validate/job"
+refused "of a driver that is not built here nothing is known" 200 '"ValidationErrors":(null|\[\])' -X PUT -d "$(config lxc '{"template":"x","nonsense":1}')" "$api/v1/validate/job"
+refused "a container's keys are known" 200 'ValidationErrors.*nonsense.* is not known' -X PUT -d "$(config docker '{"image":"redis:7","nonsense":1}')" "$api/v1/validate/job"
 
 # --- Job files over /v1/jobs/parse
 refused "an empty job file" 400 'Job spec is empty' -X PUT -d '{"JobHCL":""}' "$api/v1/jobs/parse"

@@ -9,6 +9,7 @@ chmod 755 /opt/node_exporter/node_exporter
 cat >"$work/agent.hcl" <<'HCL'
 datacenter = "dc1"
 client {
+  options = { "driver.denylist" = "docker" } # containers.sh runs those
   meta {
     builder = "bench-1"
     storage = "ssd,local,nvme"
@@ -71,15 +72,14 @@ until_text "nightly-backup: it wrote its file" '^backing up at ' steppe alloc fs
 
 # What needs a part that is not built: accepted and kept, and each thing named.
 waits web-game 'Constraint "missing drivers": 1 nodes excluded by filter'
-exactly web-game 'group game > task 2048 > driver = "docker"' 'group game > service > provider = "nomad"'
+exactly web-game 'group game > service > provider = "nomad"'
 waits database 'Constraint "missing drivers": 1 nodes excluded by filter'
-exactly database 'group shop > task database > driver = "docker"' 'group shop > task migrate > driver = "docker"' 'group shop > task shop > driver = "docker"' \
-  'group shop > task shop > service > provider = "nomad"' 'group shop > network > mode = "bridge"' \
+exactly database 'group shop > task shop > service > provider = "nomad"' \
   'group shop > task database > template > nomadService "shop"'
 waits rolling-service 'Constraint .*consul.version.*: 1 nodes excluded by filter'
-exactly rolling-service 'group frontend > network > mode = "bridge"' 'group frontend > network > dns'
+exactly rolling-service
 waits spread 'No nodes were eligible for evaluation'
-exactly spread 'group cache > task redis > driver = "docker"'
+exactly spread
 runs dispatch
 exactly dispatch
 expect_text "dispatch: kept as a template for requests" 'Parameterized *= true' steppe job status on-demand-build

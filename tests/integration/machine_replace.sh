@@ -17,6 +17,7 @@ refused() { ! "$@"; }
 
 says "three machines form a cluster" '^== whole after' tools/run
 says "a variable is written" 'kept' steppe var put kept word=precious
+says "a container answers on the port of the third" '^hello from a container on node-3$' curl -s -m 30 "http://127.0.0.1:$((STEPPE_HTTP_PORT + 14))/"
 says "an unknown machine is refused" 'there is no machine "node-7"' refused tools/run --replace node-7
 says "all three are replaced" '^== node-3 is replaced' tools/run --replace node-1 node-2 node-3
 says "the variable is still there" '^precious' steppe var get -item word kept

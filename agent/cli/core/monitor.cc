@@ -35,9 +35,9 @@ class Teller {
     status_ = eval.status();
   }
 
-  // Why a task does not come to run, once for each reason.
+  // Why a task does not run yet, once for each reason. "Driver" events report the progress of an image pull.
   void troubles(const schema::AllocListStub& stub) {
-    static constexpr std::string_view kTroubles[] = {"Driver Failure", "Setup Failure", "Failed Validation", "Failed Artifact Download", "Task hook failed"};
+    static constexpr std::string_view kTroubles[] = {"Driver", "Driver Failure", "Setup Failure", "Failed Validation", "Failed Artifact Download", "Task hook failed"};
     for (const auto& [task, state] : sorted(stub.task_states())) {
       for (const schema::TaskEvent& event : state.events()) {
         const bool failed = event.type() == "Terminated" && (event.exit_code() != 0 || event.signal() != 0);

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "agent/client/alloc/disk_migration.h"
+#include "agent/client/containers/container_host.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -329,6 +330,7 @@ io::Task<void> AllocRunner::move_secrets() {
       Result<> dropped = co_await io::run_blocking(context_.loop, std::move(drop));
       if (!dropped.ok()) logger_.warn("secrets stay mounted", {{"error", dropped.error()}});
       for (auto& task : tasks_) task->secrets_dropped();
+      if (context_.containers != nullptr) co_await context_.containers->release(id);
       continue;
     }
     auto build = [this, id, specs = task_specs(*alloc_)] { return AllocDir::build(context_.alloc_root, context_.alloc_root_path, id, specs); };
@@ -510,6 +512,7 @@ io::Task<Result<>> AllocRunner::destroy(std::stop_token stop) {
   co_await detach();
   for (auto& task : tasks_) co_await task->release();
   std::string id = alloc_->id();
+  if (context_.containers != nullptr) co_await context_.containers->release(id);
   // A disk may be too full to write even this: it is tried again while the agent lives, and what makes room comes next.
   Result<> forgotten = co_await context_.state.write(StateWrite::forget(id));
   if (!forgotten.ok()) logger_.warn("alloc is not forgotten yet", {{"error", forgotten.error()}});
@@ -562,6 +565,7 @@ std::unique_ptr<schema::Allocation> AllocRunner::status() const {
   if (const schema::TaskGroup* group = group_of(*alloc_); group != nullptr && !group->networks().empty() && group->networks(0).has_dns()) {
     *network.mutable_dns() = group->networks(0).dns();
   }
+  if (context_.containers != nullptr) context_.containers->describe(*alloc_, network);
   if (setup_error_) {
     out->set_client_status("failed");
     out->set_client_description("failed to set up the alloc: " + *setup_error_);

@@ -27,6 +27,7 @@ class TaskArtifact;
 
 namespace steppe::client {
 
+class ContainerHost;
 class ServerLink;
 class WorkloadLink;
 
@@ -110,6 +111,7 @@ struct ClientContext {
   UserRules users = {};
   TemplateRules templates = {};
   WorkloadLink* workloads = nullptr;
+  ContainerHost* containers = nullptr;  // null: every task is on the host's network, and none has an image
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
 };

@@ -177,6 +177,8 @@ void TaskEnv::add_ports(const EnvSources& s) {
           suffix = model::clean_env_name(suffix);
           if (task == s.task.name()) {
             add_port(port.label(), network.ip(), port.value(), port.to());
+            const char* family = network.ip().contains(':') ? "NOMAD_IPv6_" : "NOMAD_IPv4_";
+            variables_[family + model::clean_env_name(port.label())] = network.ip();
           } else {
             variables_["NOMAD_IP_" + suffix] = network.ip();
             variables_["NOMAD_PORT_" + suffix] = std::to_string(port.value());

@@ -100,7 +100,7 @@ const device::Interface* choose_interface(const NodeConfig& config, const Machin
   const device::Interface* fallback = nullptr;
   for (const device::Interface& one : machine.interfaces) {
     if (one.name == wanted && usable(one)) return &one;
-    if (!usable(one)) continue;
+    if (!usable(one) || std::ranges::contains(config.own_bridges, one.name)) continue;
     if (fallback == nullptr || (fallback->loopback && !one.loopback)) fallback = &one;
   }
   return fallback;
@@ -245,6 +245,7 @@ bool refresh_network(const NodeConfig& config, const MachineView& machine, schem
   if (had.node_networks_size() > 0 && stands_in(config, machine, had.node_networks(0).device())) return false;
   schema::Node seen;
   fingerprint_network(config, machine, seen);
+  fingerprint_host_networks(config, machine, seen);
   const schema::NodeResources& has = seen.node_resources();
   without_ipv4 = lost_ipv4(had, has) ? without_ipv4 + 1 : 0;
   if (without_ipv4 > 0 && without_ipv4 <= kLooksForIpv4) return false;
@@ -376,9 +377,11 @@ std::unique_ptr<schema::Node> fingerprint_node(const NodeConfig& config, const M
   fingerprint_memory(config, machine.root, *node);
   fingerprint_storage(config, machine, *node);
   fingerprint_network(config, machine, *node);
+  fingerprint_host_networks(config, machine, *node);
   fingerprint_gpus(machine, *node);
   fingerprint_drivers(drivers, now, *node);
   auto& attributes = *node->mutable_attributes();
+  if (attributes.contains("driver.docker") && !config.container_bridge_address.empty()) attributes["driver.docker.bridge_ip"] = config.container_bridge_address;
   attributes["nomad.version"] = config.version;
   if (!config.revision.empty()) attributes["nomad.revision"] = config.revision;
   if (!config.steppe_version.empty()) attributes["steppe.version"] = config.steppe_version;

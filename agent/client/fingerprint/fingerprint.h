@@ -31,6 +31,13 @@ struct NodeConfig {
     std::string ports, cores;
   } reserved;
   std::map<std::string, HostVolume> host_volumes;
+  struct HostNetwork {
+    std::string cidr, interface, reserved_ports;
+  };
+  std::map<std::string, HostNetwork> host_networks;
+  std::vector<std::string> network_modes;  // beside "host"
+  std::vector<std::string> own_bridges;    // never taken for the node's interface
+  std::string container_bridge_address;
   int64_t node_max_allocs = 0;
   std::string cgroup_parent;  // of the tasks' cgroups, below the cgroup v2 mount; empty: they have none
 };
@@ -60,6 +67,9 @@ Result<> check_node(const NodeConfig& config, const MachineView& machine);
 // and secret. A fingerprint that finds nothing leaves its attributes out; it never fails the others.
 std::unique_ptr<schema::Node> fingerprint_node(const NodeConfig& config, const MachineView& machine, const DriverTable& drivers,
                                                WallTime now);
+
+// Part of both: adds the addresses of host_network blocks and the network modes, after the default network.
+void fingerprint_host_networks(const NodeConfig& config, const MachineView& machine, schema::Node& node);
 
 // (blocks) Looks at the network again, for a node that was fingerprinted before: an address may come late, or change. True
 // when the node is another now. It keeps what it has while the best that is found only stands in for its own interface,

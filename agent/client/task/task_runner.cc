@@ -137,13 +137,17 @@ io::Task<TaskRunner::HookResult> TaskRunner::run_hooks() {
   HookResult failure = co_await read_secrets(prepare_stop_.get_token());
   if (!failure) failure = validate();
   if (failure) co_return failure;
+  failure = co_await attach_network();
+  if (failure) co_return failure;
   failure = co_await write_dispatch_payload();
   if (failure) co_return failure;
   failure = co_await hand_out_identities();
   if (failure) co_return failure;
   failure = co_await fetch_artifacts();
   if (failure) co_return failure;
-  co_return co_await render_templates();
+  failure = co_await render_templates();
+  if (failure) co_return failure;
+  co_return co_await prepare_container();
 }
 
 TaskRunner::HookResult TaskRunner::validate() const {
@@ -156,6 +160,7 @@ TaskRunner::HookResult TaskRunner::validate() const {
   if (!context_.users.allows(task_->driver(), user)) {
     return HookFailure{event::with_detail(event::kFailedValidation, "validation_error", std::format("running as user \"{}\" is disabled", user)), false};
   }
+  if (is_container()) return std::nullopt;  // checked in prepare_container()
   // The config is checked after ${...} is replaced: before, a number may still be text.
   Result<> good = driver_->validate(env.config(*task_));
   if (good.ok()) return std::nullopt;
@@ -253,7 +258,7 @@ TaskPaths TaskRunner::task_paths() const {
 
 TaskEnv TaskRunner::environment() const {
   return TaskEnv({owner_.alloc(), *task_, *context_.node, context_.region, task_paths(),
-                  context_.host_env, identity_env(), template_env_, secrets_});
+                  context_.host_env, hook_env(), template_env_, secrets_});
 }
 
 TaskRunner::Place TaskRunner::place(std::string_view destination) const {
@@ -329,6 +334,7 @@ Result<drivers::TaskConfig> TaskRunner::driver_config() const {
     STEPPE_TRY(kernel::Fd fd, directory.open_directory("."));
     out.mounts.push_back({std::move(fd), env.replace(mount.destination()), host->second.read_only || volume.read_only() || mount.read_only()});
   }
+  STEPPE_TRY_VOID(add_container(out));
   return out;
 }
 
@@ -352,6 +358,7 @@ io::Task<void> TaskRunner::start() {
     apply(machine_.start_failed(config.error().message(), may_improve(config.error()), now()));
     co_return;
   }
+  container_.reset();
   drivers::Driver* driver = driver_;
   auto work = [driver, config = *std::move(config)]() mutable { return driver->start(std::move(config)); };
   auto started = co_await io::run_blocking(context_.loop, std::move(work));
@@ -398,6 +405,7 @@ io::Task<void> TaskRunner::stop(int signal, Duration grace) {
   // Why it ends is in the store before it can end, unless the store has no room.
   (void)co_await context_.state.flush();
   if (detached_ || !task) co_return;
+  if (is_container() && task_->kill_signal().empty()) signal = drivers::kImageStopSignal;
   auto work = [task, signal, grace] { return task->stop(signal, grace); };
   Result<> done = co_await io::run_blocking(context_.loop, std::move(work));
   if (done.ok()) co_return;

@@ -117,6 +117,13 @@ class TaskRunner {
   Result<drivers::TaskConfig> driver_config() const;
   TaskPaths task_paths() const;
 
+  // task_container.cc
+  bool is_container() const;
+  io::Task<HookResult> attach_network();
+  io::Task<HookResult> prepare_container();
+  EnvMap hook_env() const;
+  Result<> add_container(drivers::TaskConfig& config) const;
+
   // task_identities.cc
   io::Task<HookResult> hand_out_identities();
   io::Task<Result<>> sign(std::vector<schema::WorkloadIdentity> identities, std::stop_token stop);
@@ -173,6 +180,12 @@ class TaskRunner {
   io::Event changed_;  // pulsed
   uint64_t timer_serial_ = 0;
   std::stop_source prepare_stop_;
+
+  // For the next start.
+  std::string network_id_;
+  std::optional<drivers::Container> container_;
+  std::map<std::string, uint16_t> port_map_;
+  bool own_resolv_conf_ = false;
 
   // Tokens and variables are in memory alone.
   struct Token {

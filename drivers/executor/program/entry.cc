@@ -1,6 +1,7 @@
 // The start of a program without libc, and the four functions that compilers call on their own.
 #include <stddef.h>
 
+#include "drivers/executor/program/container_init.h"
 #include "drivers/executor/program/supervisor.h"
 #include "drivers/executor/program/system.h"
 
@@ -26,6 +27,8 @@ extern "C" {
 // The kernel's initial stack: argc, argv[0..argc-1], 0, envp..., 0 (System V ABI, process initialization).
 [[noreturn]] void steppe_executor_entry(long* stack) {
   auto** argv = reinterpret_cast<char**>(stack + 1);
+  // A copy of this program is a container's init, as `PROGRAM -- COMMAND...`.
+  if (stack[0] > 2 && argv[1][0] == '-') steppe::executor::sys_exit(steppe::executor::run_container_init(argv + 2, argv + stack[0] + 1));
   steppe::executor::sys_exit(steppe::executor::supervise(static_cast<int>(stack[0]), argv));
 }
 

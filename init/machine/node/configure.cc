@@ -32,6 +32,12 @@ plugin "exec" {{
     task_roots          = "{0}/extensions"
   }}
 }}
+plugin "docker" {{
+  config {{
+    data_root      = "/data/containers"
+    host_path_root = "/data/host"
+  }}
+}}
 client {{
   enabled   = true
   alloc_dir = "/data/alloc"

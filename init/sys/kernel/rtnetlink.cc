@@ -3,6 +3,7 @@
 #include <linux/if_link.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
+#include <linux/veth.h>
 #include <net/if.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,58 +14,14 @@
 #include <format>
 #include <string_view>
 
+#include "init/sys/kernel/netlink.h"
+
 namespace steppe::kernel {
 namespace {
 
-constexpr size_t kMaxAnswers = 65'536;  // of one dump: links, addresses, routes
 constexpr uint32_t kBondLookMs = 100;
 
-using Message = std::vector<std::byte>;
-
-void put(Message& message, const void* data, size_t size) {
-  const auto* bytes = static_cast<const std::byte*>(data);
-  message.insert(message.end(), bytes, bytes + size);
-  message.resize(NLMSG_ALIGN(message.size()));
-}
-
-// Header and body. The length is set when it is sent.
-template <class Body>
-Message begin(uint16_t type, uint16_t flags, const Body& body) {
-  nlmsghdr head{};
-  head.nlmsg_type = type;
-  head.nlmsg_flags = NLM_F_REQUEST | flags;
-  Message out;
-  put(out, &head, sizeof head);
-  put(out, &body, sizeof body);
-  return out;
-}
-
-void attribute(Message& message, uint16_t type, const void* data, size_t size) {
-  const rtattr head{static_cast<uint16_t>(RTA_LENGTH(size)), type};
-  const auto* bytes = reinterpret_cast<const std::byte*>(&head);
-  message.insert(message.end(), bytes, bytes + sizeof head);
-  put(message, data, size);
-}
-template <class Number>
-void number(Message& message, uint16_t type, Number value) {
-  attribute(message, type, &value, sizeof value);
-}
-void text(Message& message, uint16_t type, const std::string& value) { attribute(message, type, value.c_str(), value.size() + 1); }
-void address(Message& message, uint16_t type, const IpAddress& value) { attribute(message, type, value.bytes.data(), value.size); }
-
-// An attribute of attributes: end() gives it its length.
-class Nest {
- public:
-  Nest(Message& message, uint16_t type) : message_(message), at_(message.size()) { attribute(message, type, nullptr, 0); }
-  void end() {
-    const auto length = static_cast<uint16_t>(message_.size() - at_);
-    std::memcpy(message_.data() + at_ + offsetof(rtattr, rta_len), &length, sizeof length);
-  }
-
- private:
-  Message& message_;
-  size_t at_;
-};
+using namespace netlink;
 
 std::string hardware_address(std::span<const std::byte> bytes) {
   std::string out;
@@ -74,75 +31,11 @@ std::string hardware_address(std::span<const std::byte> bytes) {
 
 uint8_t family_of(const IpAddress& ip) { return ip.size == 16 ? AF_INET6 : AF_INET; }
 
-// The attributes of one answer, by type; each is looked at only within its bounds.
-class Attributes {
- public:
-  Attributes(std::span<const std::byte> bytes) {
-    while (bytes.size() >= sizeof(rtattr)) {
-      rtattr head;
-      std::memcpy(&head, bytes.data(), sizeof head);
-      if (head.rta_len < sizeof head || head.rta_len > bytes.size()) return;
-      entries_.emplace_back(head.rta_type & NLA_TYPE_MASK, bytes.subspan(sizeof head, head.rta_len - sizeof head));
-      bytes = bytes.subspan(std::min<size_t>(RTA_ALIGN(head.rta_len), bytes.size()));
-    }
-  }
-  std::span<const std::byte> find(uint16_t type) const {
-    for (const auto& [have, bytes] : entries_) {
-      if (have == type) return bytes;
-    }
-    return {};
-  }
-  template <class Number = uint32_t>
-  Number value(uint16_t type, Number otherwise = 0) const {
-    const auto bytes = find(type);
-    if (bytes.size() < sizeof(Number)) return otherwise;
-    Number out;
-    std::memcpy(&out, bytes.data(), sizeof out);
-    return out;
-  }
-  std::string text(uint16_t type) const {
-    const auto bytes = find(type);
-    std::string_view view(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-    return std::string(view.substr(0, view.find('\0')));
-  }
-  IpAddress ip(uint16_t type) const {
-    const auto bytes = find(type);
-    IpAddress out;
-    if (bytes.size() != 4 && bytes.size() != 16) return out;
-    out.size = static_cast<uint8_t>(bytes.size());
-    std::memcpy(out.bytes.data(), bytes.data(), bytes.size());
-    return out;
-  }
-
- private:
-  std::vector<std::pair<uint16_t, std::span<const std::byte>>> entries_;
-};
-
-Error refusal(const nlmsghdr& head, std::span<const std::byte> body, std::string_view what) {
-  int32_t code = 0;
-  std::memcpy(&code, body.data(), sizeof code);
-  Error out = Error::from_errno(-code, what);
-  // struct nlmsgerr: the code, then the head of what was asked (all of it unless capped), then attributes.
-  if (!(head.nlmsg_flags & NLM_F_ACK_TLVS) || body.size() < sizeof(nlmsgerr)) return out;
-  nlmsgerr error;
-  std::memcpy(&error, body.data(), sizeof error);
-  size_t skip = sizeof(nlmsgerr);
-  if (!(head.nlmsg_flags & NLM_F_CAPPED) && error.msg.nlmsg_len > sizeof(nlmsghdr)) skip += NLMSG_ALIGN(error.msg.nlmsg_len) - sizeof(nlmsghdr);
-  if (skip >= body.size()) return out;
-  const std::string words = Attributes(body.subspan(skip)).text(NLMSGERR_ATTR_MSG);
-  return words.empty() ? std::move(out) : Error::from_errno(-code, std::format("{} ({})", what, words));
-}
-
 }  // namespace
 
 Result<RouteSocket> RouteSocket::open() {
-  Fd fd(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE));
-  if (!fd) return Error::from_errno(errno, "open a routing socket");
-  for (int option : {NETLINK_EXT_ACK, NETLINK_GET_STRICT_CHK}) {
-    const int on = 1;
-    (void)::setsockopt(fd.get(), SOL_NETLINK, option, &on, sizeof on);  // older kernels do without
-  }
-  return RouteSocket(std::move(fd));
+  STEPPE_TRY(Socket socket, Socket::open(NETLINK_ROUTE));
+  return RouteSocket(std::move(socket));
 }
 
 template <class Each>
@@ -151,52 +44,10 @@ Result<> RouteSocket::dump(uint16_t type, uint8_t family, std::string_view what,
   Message message = type == RTM_GETLINK   ? begin(type, NLM_F_DUMP, ifinfomsg{.ifi_family = family})
                     : type == RTM_GETADDR ? begin(type, NLM_F_DUMP, ifaddrmsg{.ifa_family = family})
                                           : begin(type, NLM_F_DUMP, rtmsg{.rtm_family = family});
-  auto* head = reinterpret_cast<nlmsghdr*>(message.data());
-  head->nlmsg_len = static_cast<uint32_t>(message.size());
-  head->nlmsg_seq = ++sequence_;
-  if (::send(fd_.get(), message.data(), message.size(), 0) < 0) return Error::from_errno(errno, what);
-  alignas(nlmsghdr) std::byte buffer[32768];
-  for (size_t answers = 0;;) {
-    const ssize_t n = ::recv(fd_.get(), buffer, sizeof buffer, 0);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return Error::from_errno(errno, what);
-    std::span<const std::byte> rest(buffer, static_cast<size_t>(n));
-    while (rest.size() >= sizeof(nlmsghdr)) {
-      nlmsghdr got;
-      std::memcpy(&got, rest.data(), sizeof got);
-      if (got.nlmsg_len < sizeof got || got.nlmsg_len > rest.size()) return Error(Code::kCorrupt, std::format("{}: an answer was cut", what));
-      const auto body = rest.subspan(sizeof got, got.nlmsg_len - sizeof got);
-      rest = rest.subspan(std::min<size_t>(NLMSG_ALIGN(got.nlmsg_len), rest.size()));
-      if (got.nlmsg_seq != sequence_) continue;  // of something that was given up
-      if (got.nlmsg_type == NLMSG_DONE) return {};
-      if (got.nlmsg_type == NLMSG_ERROR && body.size() >= sizeof(int32_t)) return refusal(got, body, what);
-      if (++answers > kMaxAnswers) return Error(Code::kExhausted, std::format("{}: more than {} answers", what, kMaxAnswers));
-      each(body);
-    }
-  }
+  return socket_.dump(std::move(message), what, each);
 }
 
-Result<> RouteSocket::ask(Message message, std::string_view what) {
-  auto* head = reinterpret_cast<nlmsghdr*>(message.data());
-  head->nlmsg_len = static_cast<uint32_t>(message.size());
-  head->nlmsg_flags |= NLM_F_ACK;
-  head->nlmsg_seq = ++sequence_;
-  if (::send(fd_.get(), message.data(), message.size(), 0) < 0) return Error::from_errno(errno, what);
-  alignas(nlmsghdr) std::byte buffer[8192];
-  for (;;) {
-    const ssize_t n = ::recv(fd_.get(), buffer, sizeof buffer, 0);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return Error::from_errno(errno, what);
-    if (static_cast<size_t>(n) < sizeof(nlmsghdr) + sizeof(int32_t)) continue;
-    nlmsghdr got;
-    std::memcpy(&got, buffer, sizeof got);
-    if (got.nlmsg_seq != sequence_ || got.nlmsg_type != NLMSG_ERROR) continue;
-    int32_t code = 0;
-    std::memcpy(&code, buffer + sizeof got, sizeof code);
-    if (code == 0) return {};
-    return refusal(got, std::span<const std::byte>(buffer, static_cast<size_t>(n)).subspan(sizeof got), what);
-  }
-}
+Result<> RouteSocket::ask(Message message, std::string_view what) { return socket_.ask(std::move(message), what); }
 
 Result<std::vector<NetworkLink>> RouteSocket::links() {
   std::vector<NetworkLink> out;
@@ -257,6 +108,45 @@ Result<> RouteSocket::add_bond(const std::string& name, BondMode mode) {
   data.end();
   info.end();
   return ask(std::move(message), std::format("make bond {}", name));
+}
+
+Result<> RouteSocket::add_bridge(const std::string& name, const HardwareAddress& own) {
+  Message message = begin(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, ifinfomsg{});
+  text(message, IFLA_IFNAME, name);
+  attribute(message, IFLA_ADDRESS, own.data(), own.size());
+  Nest info(message, IFLA_LINKINFO);
+  text(message, IFLA_INFO_KIND, "bridge");
+  info.end();
+  return ask(std::move(message), std::format("make bridge {}", name));
+}
+
+Result<> RouteSocket::add_veth(const Veth& veth) {
+  Message message = begin(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, ifinfomsg{.ifi_flags = IFF_UP, .ifi_change = IFF_UP});
+  text(message, IFLA_IFNAME, veth.name);
+  number(message, IFLA_MASTER, veth.master);
+  number(message, IFLA_MTU, veth.mtu);
+  Nest info(message, IFLA_LINKINFO);
+  text(message, IFLA_INFO_KIND, "veth");
+  Nest data(message, IFLA_INFO_DATA);
+  Nest peer(message, VETH_INFO_PEER);
+  const ifinfomsg body{};
+  put(message, &body, sizeof body);
+  text(message, IFLA_IFNAME, veth.peer_name);
+  number(message, IFLA_MTU, veth.mtu);
+  number(message, IFLA_NET_NS_FD, veth.peer_namespace);
+  attribute(message, IFLA_ADDRESS, veth.peer_address.data(), veth.peer_address.size());
+  peer.end();
+  data.end();
+  info.end();
+  return ask(std::move(message), std::format("make veth {}", veth.name));
+}
+
+Result<> RouteSocket::set_hairpin(int link) {
+  Message message = begin(RTM_SETLINK, 0, ifinfomsg{.ifi_family = AF_BRIDGE, .ifi_index = link});
+  Nest port(message, IFLA_PROTINFO | NLA_F_NESTED);
+  number(message, IFLA_BRPORT_MODE, uint8_t{1});
+  port.end();
+  return ask(std::move(message), std::format("turn hairpin mode on for link {}", link));
 }
 
 Result<> RouteSocket::set_master(int link, int master) {

@@ -9,6 +9,7 @@
 #include "init/base/result.h"
 #include "init/sys/kernel/fd.h"
 #include "init/sys/kernel/ip_prefix.h"
+#include "init/sys/kernel/netlink_socket.h"
 
 namespace steppe::kernel {
 
@@ -39,6 +40,18 @@ struct Route {
   bool operator==(const Route&) const = default;
 };
 
+using HardwareAddress = std::array<uint8_t, 6>;
+
+// A pair of links: one here, up and on a bridge; its peer down, in another network namespace.
+struct Veth {
+  std::string name;
+  int master = 0;
+  uint32_t mtu = 1500;
+  std::string peer_name;
+  int peer_namespace = -1;  // a descriptor
+  HardwareAddress peer_address{};
+};
+
 enum class BondMode : uint8_t { kRoundRobin = 0, kActiveBackup = 1, kXor = 2, kBroadcast = 3, kLacp = 4, kTlb = 5, kAlb = 6 };
 
 // The network configuration of the namespace in which it was opened, by rtnetlink(7). Changes need CAP_NET_ADMIN there.
@@ -53,6 +66,10 @@ class RouteSocket {
   Result<> set_mtu(int link, uint32_t mtu);
   Result<> add_vlan(const std::string& name, int parent, uint16_t id);  // id 1..4094 (IEEE 802.1Q)
   Result<> add_bond(const std::string& name, BondMode mode);            // carrier looked at every 100 ms
+  // Without an address of its own, a bridge's would change with its ports.
+  Result<> add_bridge(const std::string& name, const HardwareAddress& own);
+  Result<> add_veth(const Veth& veth);
+  Result<> set_hairpin(int link);  // its bridge may send a frame back where it came from
   // Of a bond or bridge; 0 takes it out. A bond takes only links that are down.
   Result<> set_master(int link, int master);
   Result<> remove_link(int link);
@@ -66,12 +83,11 @@ class RouteSocket {
   Result<> remove_route(const Route& route);
 
  private:
-  explicit RouteSocket(Fd fd) : fd_(std::move(fd)) {}
+  explicit RouteSocket(netlink::Socket socket) : socket_(std::move(socket)) {}
   Result<> ask(std::vector<std::byte> message, std::string_view what);
   template <class Each>
   Result<> dump(uint16_t type, uint8_t family, std::string_view what, Each each);
-  Fd fd_;
-  uint32_t sequence_ = 0;
+  netlink::Socket socket_;
 };
 
 // A non-blocking descriptor that is readable whenever a link, address or route changed. What can be read from it is for

@@ -111,14 +111,15 @@ Result<> filter_calls() {
   return {};
 }
 
-Result<> drop_capabilities() {
+Result<> drop_capabilities(uint64_t keep) {
   for (int number = 0; number < 64; ++number) {
     if (::prctl(PR_CAPBSET_DROP, number) != 0 && errno == EPERM) break;  // we have no right to: then no new ones can come either
   }
   (void)::prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
-  __user_cap_data_struct none[2] = {};
-  if (::syscall(SYS_capset, &header, none) != 0) return Error::from_errno(errno, "drop capabilities");
+  __user_cap_data_struct kept[2] = {};
+  for (int half = 0; half < 2; ++half) kept[half].permitted = kept[half].effective = static_cast<uint32_t>(keep >> (32 * half));
+  if (::syscall(SYS_capset, &header, kept) != 0) return Error::from_errno(errno, "drop capabilities");
   return {};
 }
 
@@ -133,7 +134,7 @@ Result<Confined> confine_self(const Confinement& wanted) {
   // A guard takes capabilities to make, and more descriptors than there may be behind it.
   STEPPE_TRY(out.files, guard_files(wanted));
   STEPPE_TRY_VOID(limit(RLIMIT_NOFILE, wanted.max_open_files, "limit open files"));
-  STEPPE_TRY_VOID(drop_capabilities());
+  STEPPE_TRY_VOID(drop_capabilities(out.files == FileGuard::kOwnRoot ? wanted.capabilities : 0));
   // The limit does not hold where cores go to a pipe. Only now: a guard may have to write this process's files in /proc.
   if (::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) != 0) return Error::from_errno(errno, "forbid cores");
   STEPPE_TRY_VOID(filter_calls());

@@ -25,9 +25,10 @@ struct Confinement {
   uint64_t max_open_files = 256;    // RLIMIT_NOFILE
   uint64_t max_cpu_seconds = 0;     // RLIMIT_CPU; 0: as it is
   FileGuard strongest = FileGuard::kLandlock;  // the weaker ones are for where it cannot be had
+  uint64_t capabilities = 0;  // kept, a bit each; only behind a root of its own, which governs chown and chmod too
 };
 
-// no_new_privs, every capability dropped, the strongest guard that can be had, and a seccomp filter under which exec, ptrace,
+// no_new_privs, every other capability dropped, the strongest guard that can be had, and a seccomp filter under which exec, ptrace,
 // mounting, namespaces, modules, bpf, io_uring and the like answer EPERM. No guard is no error: kernels without Landlock do
 // not let everybody mount, containers least of all.
 struct Confined {

@@ -1,0 +1,289 @@
+#include "agent/client/containers/container_host.h"
+
+#include <unistd.h>
+
+#include <format>
+
+#include "agent/client/containers/name_files.h"
+#include "agent/client/containers/network_specs.h"
+#include "agent/fetch/registry/image_puller.h"
+#include "agent/model/interpolate.h"
+#include "agent/network/cni.h"
+#include "agent/network/networks.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/job.pb.h"
+#include "init/base/or_default.h"
+#include "init/base/text.h"
+#include "init/io/scope.h"
+#include "init/sys/kernel/host_file.h"
+
+namespace steppe::client {
+namespace {
+
+using Network = drivers::ContainerConfig::Network;
+
+Result<kernel::IpPrefix> subnet_of(const std::string& text, uint8_t size, std::string_view key) {
+  const auto prefix = kernel::IpPrefix::parse(text);
+  if (text.empty()) return kernel::IpPrefix();
+  if (prefix.ok() && prefix->address.size == size && prefix->length <= size * 8 - 2) return prefix;
+  return {Code::kInvalid,
+          std::format("{}: \"{}\" is no IPv{} subnet with room for a task", key, text, size == 4 ? 4 : 6)};
+}
+
+Result<network::Networks::Settings> network_settings(const ContainerHost::Settings& from) {
+  network::Networks::Settings out{
+      .directory = from.network_dir,
+      .group_bridge = {.name = from.network.bridge_name, .hairpin = from.network.hairpin, .routable = true},
+      .container_bridge = {.name = from.options.bridge_name, .hairpin = true},
+      .cni_path = from.network.cni_path};
+  for (const std::string& name : {out.group_bridge.name, out.container_bridge.name}) {
+    if (name.empty() || name.size() > 15 || name.find_first_of("/: \t\n") != std::string::npos) {
+      return {Code::kInvalid,
+              std::format("\"{}\" cannot name a bridge: 1 to 15 characters, without '/', ':' and spaces", name)};
+    }
+  }
+  STEPPE_TRY(out.group_bridge.ipv4, subnet_of(from.network.subnet, 4, "bridge_network_subnet"));
+  STEPPE_TRY(out.group_bridge.ipv6, subnet_of(from.network.subnet_ipv6, 16, "bridge_network_subnet_ipv6"));
+  STEPPE_TRY(out.container_bridge.ipv4, subnet_of(from.options.bridge_subnet, 4, "bridge_subnet"));
+  STEPPE_TRY(out.container_bridge.ipv6, subnet_of(from.options.bridge_subnet_ipv6, 16, "bridge_subnet_ipv6"));
+  if (from.options.bridge_subnet.empty()) {
+    // Without one, the first container that needs it says so.
+    out.container_bridge.ipv4 = or_default(network::choose_subnet(out.container_bridge.name, out.group_bridge.ipv4));
+  }
+  return out;
+}
+
+// systemd-resolved's stub on 127.0.0.53 is out of a namespace's reach, and its second file has the real servers. Blocks.
+DnsSettings host_dns(bool own_namespace, bool ipv6) {
+  DnsSettings out;
+  for (const char* path : {"/run/systemd/resolve/resolv.conf", "/etc/resolv.conf"}) {
+    DnsSettings found = parse_resolv_conf(kernel::read_host_file(path).value_or(""));
+    if (own_namespace) keep_reachable_servers(found, ipv6);
+    if (!found.servers.empty() || out.servers.empty()) out = std::move(found);
+  }
+  return out;
+}
+
+DnsSettings group_dns(const ContainerHost::Request& request) {
+  const schema::NetworkResource* block = group_network_block(*request.alloc);
+  DnsSettings out;
+  if (block == nullptr) return out;
+  for (const std::string& text : block->dns().servers()) out.servers.push_back(request.env.replace(text));
+  for (const std::string& text : block->dns().searches()) out.searches.push_back(request.env.replace(text));
+  for (const std::string& text : block->dns().options()) out.options.push_back(request.env.replace(text));
+  return out;
+}
+
+std::string group_hostname(const ContainerHost::Request& request) {
+  const schema::NetworkResource* block = group_network_block(*request.alloc);
+  return block == nullptr ? "" : request.env.replace(block->hostname());
+}
+
+std::vector<std::string> addresses_of(const network::Attachment* attachment) {
+  std::vector<std::string> out;
+  if (attachment != nullptr && attachment->ipv4.size != 0) out.push_back(attachment->ipv4.text());
+  if (attachment != nullptr && attachment->ipv6.size != 0) out.push_back(attachment->ipv6.text());
+  return out;
+}
+
+}  // namespace
+
+ContainerHost::ContainerHost(io::Loop& loop, log::Logger logger, Settings settings)
+    : loop_(loop),
+      logger_(std::move(logger)),
+      settings_(std::move(settings)),
+      store_(std::make_unique<registry::ImageStore>(settings_.options.data_root)),
+      puller_(std::make_unique<registry::ImagePuller>(
+          loop, *store_,
+          registry::ImagePuller::Settings{settings_.options, settings_.program, settings_.environment})) {}
+
+ContainerHost::~ContainerHost() = default;
+
+Result<std::unique_ptr<ContainerHost>> ContainerHost::open(io::Loop& loop, log::Logger logger, Settings settings) {
+  STEPPE_TRY(network::Networks::Settings networks, network_settings(settings));
+  std::vector<std::string> problems;
+  networks.cni_configs = network::read_cni_configs(settings.network.cni_config_dir, problems);
+  for (const std::string& problem : problems) logger.warn("a CNI configuration is left out", {{"error", problem}});
+  auto host = std::unique_ptr<ContainerHost>(new ContainerHost(loop, logger, std::move(settings)));
+  if (::geteuid() == 0) {
+    host->modes_ = {"bridge"};
+    for (const auto& [name, config] : networks.cni_configs) host->modes_.push_back("cni/" + name);
+  }
+  const kernel::IpPrefix& subnet = networks.container_bridge.ipv4;
+  if (subnet.address.size != 0) host->gateway_ = network::address_in(subnet, 1).text();
+  host->networks_ = std::make_unique<network::Networks>(loop, std::move(logger), std::move(networks));
+  return host;
+}
+
+io::Task<Result<>> ContainerHost::attach_group(const schema::Allocation& alloc) {
+  std::optional<network::Spec> spec = group_network_spec(alloc, settings_.network.any_address);
+  if (!spec) co_return Result<>();
+  co_return co_await networks_->attach(*std::move(spec));
+}
+
+void ContainerHost::add_variables(const schema::Allocation& alloc, EnvMap& into) const {
+  const std::vector<std::string> addresses = addresses_of(networks_->find(alloc.id()));
+  if (addresses.empty()) return;
+  const std::string& ip = addresses.front();
+  for (const auto& port : alloc.allocated_resources().shared().ports()) {
+    const std::string label = model::clean_env_name(port.label());
+    into["NOMAD_ALLOC_INTERFACE_" + label] = network::kInterface;
+    into["NOMAD_ALLOC_IP_" + label] = ip;
+    into["NOMAD_ALLOC_ADDR_" + label] =
+        std::format("{}:{}", ip.contains(':') ? "[" + ip + "]" : ip, port.to() > 0 ? port.to() : port.value());
+  }
+}
+
+void ContainerHost::describe(const schema::Allocation& alloc, schema::AllocNetworkStatus& into) const {
+  const network::Attachment* attachment = networks_->find(alloc.id());
+  if (addresses_of(attachment).empty()) return;
+  into.set_interface_name(network::kInterface);
+  into.set_address(addresses_of(attachment).front());
+  if (attachment->ipv6.size != 0) into.set_address_ipv6(attachment->ipv6.text());
+}
+
+Result<kernel::Fd> ContainerHost::network_namespace(const std::string& id) const {
+  const network::Attachment* attachment = networks_->find(id);
+  if (attachment == nullptr) return {Code::kUnavailable, "the task's network namespace is gone"};
+  return attachment->space.duplicate();
+}
+
+// A task's own network_mode wins over its group's network.
+io::Task<Result<std::string>> ContainerHost::join_network(const Request& request,
+                                                          const drivers::ContainerConfig& config) {
+  const std::string& alloc_id = request.alloc->id();
+  const bool grouped = networks_->find(alloc_id) != nullptr;
+  // Jobs on any network use the bridge's address to reach the host.
+  if (const Result<> raised = co_await networks_->raise_container_bridge(); !raised.ok()) {
+    logger_.debug("the container bridge is not up", {{"error", raised.error()}});
+  }
+  if (config.network == Network::kHost) co_return std::string();
+  if (config.network == Network::kDefault && grouped) co_return alloc_id;
+  if (config.network == Network::kTask) {
+    std::string_view task = config.network_of;
+    if (task.ends_with("-" + alloc_id)) task.remove_suffix(alloc_id.size() + 1);
+    if (std::string id = container_network_id(alloc_id, task); networks_->find(id) != nullptr) co_return id;
+    if (grouped) co_return alloc_id;
+    co_return Error(
+        Code::kUnavailable,
+        std::format("network_mode: no task \"{}\" of this group has started with a network of its own", task));
+  }
+  STEPPE_CO_TRY(const network::Spec spec, container_network_spec(*request.alloc, request.task, config));
+  STEPPE_CO_TRY_VOID(co_await networks_->attach(spec));
+  co_return spec.id;
+}
+
+io::Task<Result<>> ContainerHost::add_names(const Request& request, const drivers::ContainerConfig& config,
+                                            Prepared& prepared) {
+  const bool own = !prepared.network_id.empty();
+  const std::vector<std::string> addresses = addresses_of(networks_->find(prepared.network_id));
+  drivers::Container& container = *prepared.container;
+  container.hostname = config.hostname;
+  if (container.hostname.empty() && prepared.network_id == request.alloc->id())
+    container.hostname = group_hostname(request);
+  if (container.hostname.empty() && own && !config.host_uts)
+    container.hostname = registry::digest_of(prepared.network_id).substr(7, 12);
+  DnsSettings wanted = group_dns(request);
+  if (!config.dns_servers.empty()) wanted.servers = config.dns_servers;
+  if (!config.dns_searches.empty()) wanted.searches = config.dns_searches;
+  if (!config.dns_options.empty()) wanted.options = config.dns_options;
+  const bool has_servers = co_await io::run_blocking(loop_, [&] {
+    if (container.hostname.empty())
+      container.hostname = trim(kernel::read_host_file("/proc/sys/kernel/hostname").value_or(""));
+    if (!own) container.hosts = kernel::read_host_file("/etc/hosts", Bytes::mib(16)).value_or("");
+    const DnsSettings host = host_dns(own, !addresses.empty() && addresses.back().contains(':'));
+    container.resolv_conf = resolv_conf_text(host, wanted);
+    return !host.servers.empty() || !wanted.servers.empty();
+  });
+  if (container.hosts.empty())
+    container.hosts = own_hosts_text(container.hostname, own ? addresses : std::vector<std::string>{"127.0.1.1"});
+  if (!container.hosts.ends_with('\n')) container.hosts += '\n';
+  container.hosts += extra_hosts_text(config.extra_hosts, gateway_);
+  if (!has_servers && !addresses.empty())
+    request.tell("The node has no DNS server that a container can reach: set dns_servers");
+  co_return Result<>();
+}
+
+io::Task<Result<ContainerHost::Prepared>> ContainerHost::prepare_container(const Request& request,
+                                                                           drivers::ContainerConfig config,
+                                                                           std::stop_token stop) {
+  registry::ImagePuller::Request wanted{config,      request.alloc->namespace_(), request.alloc->id(), request.task, {},
+                                        request.tell};
+  if (!config.load.empty()) {
+    STEPPE_CO_TRY(const kernel::Beneath task_dir,
+                  kernel::Beneath::at(request.task_dir, kernel::Beneath::Links::kFollow));
+    STEPPE_CO_TRY(wanted.archive, task_dir.open_file("local/" + config.load).wrap("load"));
+  }
+  Result<registry::Image> image = co_await puller_->pull(wanted, std::move(stop));
+  // The task's next attempt may then find room.
+  if (!image.ok() && image.error().code() == Code::kExhausted) co_await collect_images(0);
+  if (!image.ok()) co_return image.error();
+  Prepared out{.container = drivers::Container{.process = std::move(image->process),
+                                               .space = request.alloc->namespace_(),
+                                               .mhz_per_core = request.mhz_per_core}};
+  for (const registry::Layer& layer : image->layers) out.container->layers.push_back(store_->layer_path(layer.diff_id));
+  STEPPE_CO_TRY(out.network_id, co_await join_network(request, config));
+  STEPPE_CO_TRY_VOID(co_await add_names(request, config, out));
+  co_return out;
+}
+
+io::Task<Result<ContainerHost::Prepared>> ContainerHost::prepare_process(const Request& request,
+                                                                         drivers::Capabilities driver) {
+  const network::Attachment* attachment = networks_->find(request.alloc->id());
+  Prepared out;
+  if (attachment != nullptr && driver.network_namespace) out.network_id = request.alloc->id();
+  if (!group_hostname(request).empty()) request.tell("The network's hostname applies to containers only");
+  const DnsSettings wanted = group_dns(request);
+  if (!driver.mounts && !wanted.empty())
+    request.tell("The network's dns block does not apply: this driver uses the host's files");
+  const bool own = !addresses_of(attachment).empty(), ipv6 = own && attachment->ipv6.size != 0;
+  if (!driver.mounts || (wanted.empty() && !own)) co_return out;
+  STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, [&]() -> Result<> {
+    const DnsSettings host = host_dns(own, ipv6);
+    // The task has the host's file already, and that follows the host's changes.
+    if (wanted.empty() && host.servers == host_dns(false, ipv6).servers) return {};
+    out.own_resolv_conf = true;
+    STEPPE_TRY(const kernel::Beneath task_dir, kernel::Beneath::at(request.task_dir));
+    return task_dir.write(kResolvConfPath, as_bytes(resolv_conf_text(host, wanted)), 0644);
+  }));
+  co_return out;
+}
+
+io::Task<void> ContainerHost::release_images(std::function<bool(std::string_view)> over) {
+  const Result<> released = co_await io::run_blocking(loop_, [&] { return store_->release(over); });
+  if (!released.ok()) logger_.warn("an image is still noted as in use", {{"error", released.error()}});
+}
+
+io::Task<void> ContainerHost::release(std::string alloc_id) {
+  co_await networks_->release(alloc_id);
+  co_await release_images([&](std::string_view id) { return id == alloc_id; });
+}
+
+io::Task<void> ContainerHost::release_all_but(std::set<std::string, std::less<>> known) {
+  for (const std::string& owner : networks_->owners()) {
+    if (!known.contains(owner)) co_await networks_->release(owner);
+  }
+  co_await release_images([&](std::string_view id) { return !known.contains(id); });
+}
+
+io::Task<void> ContainerHost::collect_images(double threshold) {
+  if (!settings_.options.collect_images) co_return;
+  const WallTime before{loop_.wall().unix_ns - settings_.options.image_delay.count()};
+  const auto removed = co_await io::run_blocking(loop_, [&] { return store_->collect(threshold, before); });
+  if (!removed.ok()) logger_.warn("images were not collected", {{"error", removed.error()}});
+  for (const std::string& name : or_default(removed))
+    logger_.info("removed an unused image: the disk is short", {{"image", name}});
+}
+
+io::Task<void> ContainerHost::run(std::stop_token stop) {
+  io::Scope scope(loop_);
+  scope.spawn(networks_->maintain(stop));
+  for (;;) {
+    const Result<> slept = co_await io::sleep_for(loop_, settings_.gc_interval, stop);
+    if (!slept.ok()) break;
+    co_await collect_images(settings_.gc_threshold);
+  }
+  co_await scope.join();
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,109 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <stop_token>
+#include <string>
+
+#include "agent/client/context/task_env.h"
+#include "drivers/api/container_options.h"
+#include "drivers/api/driver.h"
+#include "init/base/log.h"
+#include "init/io/loop.h"
+#include "init/io/task.h"
+
+namespace steppe::network {
+class Networks;
+}
+namespace steppe::registry {
+class ImagePuller;
+class ImageStore;
+}  // namespace steppe::registry
+namespace steppe::schema {
+class AllocNetworkStatus;
+}
+
+namespace steppe::client {
+
+// The keys of the agent's client block that are about networks.
+struct NetworkSettings {
+  std::string bridge_name = "nomad", subnet = "172.26.64.0/20", subnet_ipv6;
+  bool hairpin = false;
+  bool any_address = true;  // a group's ports are mapped on every address of the node, not on the one they were given
+  std::string cni_path, cni_config_dir;
+};
+
+// A node's images and network namespaces, as its allocations use them. Loop thread only.
+class ContainerHost {
+ public:
+  struct Settings {
+    drivers::ContainerOptions options;  // with its data_root
+    NetworkSettings network;
+    std::string network_dir;
+    std::string program;  // the agent's own
+    std::vector<std::string> environment;  // the agent's
+    double gc_threshold = 80;
+    Duration gc_interval = std::chrono::minutes(1);
+  };
+  // One attempt of one task. `env` outlives the call.
+  struct Request {
+    std::shared_ptr<const schema::Allocation> alloc;
+    std::string task, task_dir;
+    const TaskEnv& env;
+    int64_t mhz_per_core = 0;
+    std::function<void(std::string)> tell;  // a task event
+  };
+  struct Prepared {
+    std::string network_id;  // empty: the host's network
+    std::optional<drivers::Container> container;
+    bool own_resolv_conf = false;  // for a task that is no container: kResolvConfPath is written
+  };
+  static constexpr const char* kResolvConfPath = "private/resolv.conf";  // in the task's directory
+
+  // Adopts the networks of tasks that run. Blocks. kInvalid for a subnet or bridge name that is none.
+  static Result<std::unique_ptr<ContainerHost>> open(io::Loop& loop, log::Logger logger, Settings settings);
+  ~ContainerHost();
+
+  // What the node says of itself: "bridge", "cni/NAME", and the container bridge's address ("" without one).
+  const std::vector<std::string>& network_modes() const { return modes_; }
+  const std::string& bridge_address() const { return gateway_; }
+
+  // Before anything that needs the task's environment. May be repeated.
+  io::Task<Result<>> attach_group(const schema::Allocation& alloc);
+  // NOMAD_ALLOC_IP_* and its kin.
+  void add_variables(const schema::Allocation& alloc, EnvMap& into) const;
+  void describe(const schema::Allocation& alloc, schema::AllocNetworkStatus& into) const;
+
+  io::Task<Result<Prepared>> prepare_container(const Request& request, drivers::ContainerConfig config,
+                                               std::stop_token stop);
+  io::Task<Result<Prepared>> prepare_process(const Request& request, drivers::Capabilities driver);
+  Result<kernel::Fd> network_namespace(const std::string& id) const;
+
+  // Once none of its tasks runs.
+  io::Task<void> release(std::string alloc_id);
+  io::Task<void> release_all_but(std::set<std::string, std::less<>> known);
+
+  // Keeps the firewall whole, and collects images when the disk is short.
+  io::Task<void> run(std::stop_token stop);
+
+ private:
+  ContainerHost(io::Loop& loop, log::Logger logger, Settings settings);
+  io::Task<Result<std::string>> join_network(const Request& request, const drivers::ContainerConfig& config);
+  io::Task<Result<>> add_names(const Request& request, const drivers::ContainerConfig& config, Prepared& prepared);
+  io::Task<void> release_images(std::function<bool(std::string_view)> over);
+  io::Task<void> collect_images(double threshold);
+
+  io::Loop& loop_;
+  log::Logger logger_;
+  const Settings settings_;
+  std::unique_ptr<registry::ImageStore> store_;
+  std::unique_ptr<registry::ImagePuller> puller_;
+  std::unique_ptr<network::Networks> networks_;
+  std::vector<std::string> modes_;
+  std::string gateway_;
+};
+
+}  // namespace steppe::client

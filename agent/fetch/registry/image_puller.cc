@@ -1,0 +1,355 @@
+#include "agent/fetch/registry/image_puller.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <format>
+
+#include "agent/fetch/registry/pull_child.h"
+#include "init/base/or_default.h"
+#include "init/base/text.h"
+#include "init/io/posix_child.h"
+#include "init/io/scope.h"
+#include "init/sys/kernel/file_access.h"
+#include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/process.h"
+
+namespace steppe::registry {
+namespace {
+
+using Step = PullOrder::Step;
+
+constexpr size_t kParallelLayers = 4;
+constexpr Duration kProgressPeriod = std::chrono::seconds(10);
+// With a copy on the node, a registry that does not answer at once is not waited for.
+constexpr Duration kPatienceWithCopy = std::chrono::seconds(10);
+
+bool is_loopback(std::string_view host) {
+  const std::string_view name = host.substr(0, host.find(':'));
+  return name == "localhost" || host.starts_with("[::1]") ||
+         (name.starts_with("127.") && name.find_first_not_of("0123456789.") == std::string_view::npos);
+}
+
+bool passes_to_child(std::string_view entry) {
+  const std::string name = lower(entry.substr(0, entry.find('=')));
+  return name == "http_proxy" || name == "https_proxy" || name == "no_proxy" || name == "ssl_cert_file" ||
+         name == "ssl_cert_dir";
+}
+
+uint64_t downloaded_by(const kernel::Fd& answer) {
+  uint64_t count = 0;
+  (void)kernel::read_at(answer, 0, std::as_writable_bytes(std::span(&count, 1)));
+  return count;
+}
+
+double mebibytes(uint64_t bytes) { return static_cast<double>(bytes) / (1 << 20); }
+
+}  // namespace
+
+// One task's pull.
+struct ImagePuller::Pull {
+  const Request& request;
+  Reference name;
+  io::Deadline deadline;
+  std::optional<Stored> copy;  // what the node has under that name
+  Endpoint endpoint;           // where the layers are; without a URL: in `archive`
+  int archive = -1;
+  size_t layers = 0, layers_done = 0;
+  uint64_t bytes = 0, bytes_done = 0;
+  std::set<const kernel::Fd*> running;  // the children's answers
+};
+
+// The right to get an image or a layer, while others who want the same wait.
+struct ImagePuller::Turn {
+  std::shared_ptr<void> held;
+};
+
+ImagePuller::ImagePuller(io::Loop& loop, ImageStore& store, Settings settings)
+    : loop_(loop),
+      store_(store),
+      settings_(std::move(settings)),
+      processes_(io::make_posix_processes(loop)),
+      downloads_(loop, kParallelLayers),
+      freed_(loop) {}
+
+ImagePuller::~ImagePuller() = default;
+
+io::Task<Result<ImagePuller::Turn>> ImagePuller::take_turn(std::string key, io::Deadline deadline) {
+  while (!busy_.insert(key).second) STEPPE_CO_TRY_VOID(co_await freed_.wait(deadline));
+  co_return Turn{std::shared_ptr<void>(this, [this, key](void*) {
+    busy_.erase(key);
+    freed_.pulse();
+  })};
+}
+
+io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
+                                                    io::Deadline deadline) {
+  order.image = pull.name.text();
+  order.patience.idle = std::min(order.patience.idle, settings_.options.pull_idle_limit);
+  if (order.step == Step::kUnpack) order.patience = {8, settings_.options.pull_idle_limit};
+  STEPPE_CO_TRY(const kernel::Fd sealed,
+                kernel::sealed_memfd("pull-order", as_bytes(order.encode()), kernel::Executable::kNo));
+  STEPPE_CO_TRY(const kernel::Fd answer, kernel::memory_file("pull-answer"));
+  io::SpawnOptions options{.program = settings_.program, .arguments = {kPullCommand}};
+  std::ranges::copy_if(settings_.environment, std::back_inserter(options.environment), passes_to_child);
+  options.descriptors = {{sealed.get(), kOrderFd}, {staging.root.get(), kDirectoryFd}, {answer.get(), kAnswerFd}};
+  if (pull.archive >= 0) options.descriptors.emplace_back(pull.archive, kArchiveFd);
+  STEPPE_CO_TRY(const auto child, processes_->spawn(options));
+  pull.running.insert(&answer);
+  const Result<io::ExitStatus> exit = co_await child->wait(std::move(deadline));
+  pull.running.erase(&answer);
+  if (!exit.ok()) {
+    // It may be in a long write: waiting for that in the child's destructor would stall the loop.
+    (void)child->signal(SIGKILL);
+    (void)co_await child->wait({});
+    co_return exit.error();
+  }
+  STEPPE_CO_TRY(const std::string text, kernel::read_all(answer, "the answer", Bytes::mib(24)));
+  if (exit->ok() && text.size() > sizeof(uint64_t)) co_return decode_pull_answer(text.substr(sizeof(uint64_t)));
+  co_return Error(Code::kIo, std::format("the process that pulls ended without an answer (exit code {}, signal {})",
+                                         exit->code, exit->signal));
+}
+
+io::Task<void> ImagePuller::discard(ImageStore::Staging staging) {
+  // What stays is removed by the next agent.
+  (void)co_await io::run_blocking(loop_, [&] { return store_.discard(staging); });
+}
+
+io::Task<Result<>> ImagePuller::unpack_one(Pull& pull, Layer layer, std::string scope, io::Deadline deadline) {
+  STEPPE_CO_TRY(const Turn turn, co_await take_turn(layer.diff_id, deadline));
+  const bool there = co_await io::run_blocking(loop_, [&] { return store_.has_layer(layer.diff_id, scope); });
+  if (there) co_return Result<>();
+  STEPPE_CO_TRY(const io::Permits::Held place, co_await downloads_.take(deadline));
+  STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
+  PullOrder order{.step = Step::kUnpack, .endpoint = pull.endpoint, .layer = layer};
+  const Result<PullAnswer> answer = co_await run_child(pull, std::move(order), staging, deadline);
+  Result<> done = answer.ok() ? Result<>() : answer.error();
+  if (answer.ok()) {
+    for (const std::string& note : answer->unpacked.notes) {
+      pull.request.tell(std::format("Layer {}: {}", layer.diff_id.substr(7, 12), note));
+    }
+    auto commit = [&] { return store_.commit(staging, layer.diff_id, scope, answer->unpacked.opaque); };
+    done = co_await io::run_blocking(loop_, commit);
+  }
+  co_await discard(std::move(staging));
+  co_return done;
+}
+
+// The first failure stops the other layers, and is the one to report.
+io::Task<void> ImagePuller::fetch_layer(Pull& pull, Layer layer, std::string scope, std::stop_source stop,
+                                        Result<>& outcome) {
+  io::Deadline deadline{pull.deadline.at, stop.get_token()};
+  Result<> done = co_await unpack_one(pull, layer, std::move(scope), std::move(deadline));
+  if (done.ok()) {
+    ++pull.layers_done;
+    pull.bytes_done += layer.size;
+  } else if (outcome.ok()) {
+    outcome = std::move(done).wrap("layer " + layer.diff_id.substr(7, 12));
+    stop.request_stop();
+  }
+}
+
+// Less and less often: a task keeps only its last few events.
+io::Task<void> ImagePuller::report_progress(Pull& pull, std::stop_token stop) {
+  for (Duration pause = kProgressPeriod;; pause = std::min<Duration>(pause * 3 / 2, std::chrono::minutes(2))) {
+    const Result<> slept = co_await io::sleep_for(loop_, pause, stop);
+    if (!slept.ok()) co_return;
+    uint64_t bytes = pull.bytes_done;
+    for (const kernel::Fd* answer : pull.running) bytes += downloaded_by(*answer);
+    pull.request.tell(std::format("Image pull progress: {} of {} layers, {:.1f} of {:.1f} MiB", pull.layers_done,
+                                  pull.layers, mebibytes(bytes), mebibytes(pull.bytes)));
+  }
+}
+
+io::Task<Result<Image>> ImagePuller::complete(Pull& pull, Stored stored) {
+  auto use = [&] { return store_.use(stored, pull.request.alloc_id, pull.request.task); };
+  STEPPE_CO_TRY(const std::vector<Layer> missing, co_await io::run_blocking(loop_, use));
+  pull.layers = missing.size();
+  pull.layers_done = pull.bytes = pull.bytes_done = 0;
+  Result<> outcome;
+  if (!missing.empty()) {
+    std::stop_source stop;
+    const std::stop_callback forward(pull.deadline.stop, [&stop] { stop.request_stop(); });
+    io::Scope layers(loop_), progress(loop_);
+    for (const Layer& layer : missing) {
+      pull.bytes += layer.size;
+      layers.spawn(fetch_layer(pull, layer, stored.scope, stop, outcome));
+    }
+    progress.spawn(report_progress(pull, progress.token()));
+    co_await layers.join();
+    progress.request_stop();
+    co_await progress.join();
+  }
+  STEPPE_CO_TRY_VOID(outcome);
+  auto keep = [&] {
+    // The namespace's own older image would hide this one.
+    if (stored.scope.empty() && pull.copy && !pull.copy->scope.empty()) store_.forget(stored.name, pull.copy->scope);
+    return store_.keep(stored);
+  };
+  if (!pull.copy || pull.copy->scope != stored.scope || pull.copy->image != stored.image) {
+    STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, keep));
+  }
+  co_return std::move(stored.image);
+}
+
+io::Task<Result<Image>> ImagePuller::from_archive(Pull& pull, PullOrder order, Stored stored) {
+  STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
+  Result<PullAnswer> answer = co_await run_child(pull, std::move(order), staging, pull.deadline);
+  Result<Image> image = answer.ok() ? Result<Image>() : answer.error();
+  if (answer.ok()) {
+    const auto copy = kernel::Beneath(std::move(staging.root), "the image").open_file(kSavedImageFile);
+    if (copy.ok()) pull.archive = copy->get();
+    stored.image = answer->image.id.empty() && pull.copy ? pull.copy->image : std::move(answer->image);
+    if (stored.from_docker && copy.ok()) pull.request.tell("Importing image from the Docker daemon");
+    image = co_await complete(pull, std::move(stored));
+    pull.archive = -1;
+  }
+  co_await discard(std::move(staging));
+  co_return image;
+}
+
+io::Task<Result<std::vector<Endpoint>>> ImagePuller::endpoints(Pull& pull) {
+  const drivers::ContainerConfig& config = pull.request.config;
+  const std::string& host = pull.name.host;
+  const auto found = std::ranges::find(settings_.options.registries, host, &drivers::RegistryOptions::host);
+  const drivers::RegistryOptions options =
+      found == settings_.options.registries.end() ? drivers::RegistryOptions() : *found;
+  std::vector<std::string> urls = options.mirrors;
+  if (!options.mirrors_only) {
+    if (!options.plain_http) urls.push_back("https://" + (host == "docker.io" ? "registry-1.docker.io" : host));
+    // Docker takes every registry on loopback for an insecure one.
+    if (options.plain_http || is_loopback(host)) urls.push_back("http://" + host);
+  }
+  std::vector<Endpoint> out;
+  for (size_t i = 0; i < urls.size(); ++i) {
+    const bool mirror = i < options.mirrors.size();
+    const std::string asked = mirror ? registry_host(urls[i]) : host;
+    Credentials credentials;
+    // A job's password is for its registry, not for the node's mirror of it.
+    if (!mirror) credentials = {config.username, config.password};
+    if (credentials.empty()) {
+      const auto of_node =
+          co_await node_credentials(loop_, *processes_, settings_.options, settings_.environment, asked, pull.deadline);
+      if (!of_node.ok() && !config.auth_soft_fail)
+        co_return Error(Code::kInvalid, "credentials: " + of_node.error().message());
+      credentials = or_default(of_node);
+    }
+    const std::string ca_file =
+        options.ca_file.empty() ? std::format("/etc/docker/certs.d/{}/ca.crt", asked) : options.ca_file;
+    const auto authority =
+        co_await io::run_blocking(loop_, [&] { return kernel::read_host_file(ca_file, Bytes::mib(1)); });
+    if (!authority.ok() && !options.ca_file.empty())
+      co_return Error(Code::kInvalid, "ca_file: " + authority.error().message());
+    out.push_back({.url = urls[i],
+                   .repository = pull.name.repository,
+                   .username = std::move(credentials.username),
+                   .password = std::move(credentials.password),
+                   .authority = authority.value_or(""),
+                   .skip_verify = options.skip_verify || (!mirror && config.skip_tls_verify) ||
+                                  (!mirror && is_loopback(host) && !authority.ok())});
+  }
+  co_return out;
+}
+
+io::Task<Result<Image>> ImagePuller::from_endpoint(Pull& pull, Endpoint endpoint) {
+  PullOrder order{.step = Step::kResolve, .endpoint = endpoint};
+  io::Deadline deadline = pull.deadline;
+  if (pull.copy) deadline.at = std::min(deadline.at, loop_.now() + kPatienceWithCopy);
+  // On loopback, https is only tried before http.
+  if (pull.copy || (endpoint.url.starts_with("https") && is_loopback(registry_host(endpoint.url))))
+    order.patience.tries = 1;
+  STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
+  Result<PullAnswer> answer = co_await run_child(pull, std::move(order), staging, std::move(deadline));
+  co_await discard(std::move(staging));
+  if (!answer.ok() && answer.error().code() == Code::kTimeout && pull.copy) {
+    co_return Error(Code::kUnavailable, endpoint.url + " does not answer");
+  }
+  if (!answer.ok()) co_return answer.error();
+  pull.endpoint = std::move(endpoint);
+  pull.endpoint.authorization = answer->authorization;
+  // Anybody may claim any digest, so a layer is everybody's only when it was really sent to nobody in particular.
+  Stored stored{.name = pull.name.text(),
+                .scope = answer->credentials_sent ? pull.request.space : "",
+                .image = std::move(answer->image)};
+  if (stored.scope.empty()) pull.endpoint.username = {}, pull.endpoint.password = {};
+  co_return co_await complete(pull, std::move(stored));
+}
+
+io::Task<Result<Image>> ImagePuller::from_registry(Pull& pull) {
+  pull.request.tell("Downloading image");
+  STEPPE_CO_TRY(std::vector<Endpoint> places, co_await endpoints(pull));
+  std::vector<std::string> failures;
+  Code code = Code::kUnavailable;
+  bool anonymous = true;
+  for (Endpoint& place : places) {
+    const bool with_credentials = !place.username.empty() || !place.password.empty();
+    Result<Image> image = co_await from_endpoint(pull, std::move(place));
+    if (image.ok()) co_return image;
+    const Code last = image.error().code();
+    if (last == Code::kCancelled || last == Code::kTimeout || last == Code::kExhausted) co_return image;
+    // A refusal outweighs all else, and any answer outweighs silence.
+    if (code != Code::kDenied && last != Code::kUnavailable) code = last;
+    if (last == Code::kDenied) anonymous = !with_credentials;
+    failures.push_back(image.error().message());
+  }
+  const std::string why = join(failures, "; ");
+  if (code == Code::kUnavailable && pull.copy) {
+    pull.request.tell("The registry cannot be reached, so the node's copy of the image is used: " + why);
+    co_return co_await complete(pull, *pull.copy);
+  }
+  // After a refusal the copy is not used again either, when the registry is next unreachable.
+  if (code == Code::kDenied && pull.copy && (anonymous || !pull.copy->scope.empty())) {
+    co_await io::run_blocking(loop_, [&] { return store_.forget(pull.copy->name, pull.copy->scope), true; });
+  }
+  const char* advice =
+      anonymous ? " (the image does not exist, or needs credentials)" : " (are the credentials right?)";
+  co_return Error(code, why + (code == Code::kDenied ? advice : ""));
+}
+
+io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
+  const Request& request = pull.request;
+  const std::string name = pull.name.text(), key = request.space + "\n" + name;
+  const bool ask_again = request.config.force_pull || pull.name.tag == "latest";
+  auto find = [&] { return store_.find(name, request.space); };
+  pull.copy = co_await io::run_blocking(loop_, find);
+  if (pull.copy && !ask_again && !request.archive && !pull.copy->from_docker)
+    co_return co_await complete(pull, *pull.copy);
+  const MonoTime asked = loop_.now();
+  STEPPE_CO_TRY(const Turn turn, co_await take_turn(key, pull.deadline));
+  pull.copy = co_await io::run_blocking(loop_, find);
+  if (request.archive) {
+    pull.archive = request.archive.get();
+    co_return co_await from_archive(pull, {.step = Step::kReadArchive}, {.name = name, .scope = request.space});
+  }
+  // Another task has just done it.
+  if (pull.copy && resolved_.contains(key) && resolved_[key] > asked) co_return co_await complete(pull, *pull.copy);
+  const std::string& socket = settings_.options.docker_socket;
+  if (!socket.empty() && ::access(socket.c_str(), F_OK) == 0 && !request.config.force_pull) {
+    PullOrder order{.step = Step::kAskDocker, .endpoint = {.url = socket}, .local_builds_only = ask_again};
+    if (pull.copy && pull.copy->from_docker) order.known_id = pull.copy->image.id;
+    Result<Image> image = co_await from_archive(pull, std::move(order), {.name = name, .from_docker = true});
+    if (image.ok() || image.error().code() != Code::kNotFound) co_return image;
+  }
+  if (pull.copy && !ask_again) co_return co_await complete(pull, *pull.copy);
+  STEPPE_CO_TRY(Image image, co_await from_registry(pull));
+  if (resolved_.size() > 1000) resolved_.clear();
+  resolved_[key] = loop_.now();
+  co_return image;
+}
+
+io::Task<Result<Image>> ImagePuller::pull(const Request& request, std::stop_token stop) {
+  const Duration limit =
+      request.config.pull_timeout.count() > 0 ? request.config.pull_timeout : settings_.options.pull_timeout;
+  Pull pull{.request = request, .deadline = io::Deadline::in(loop_, limit, std::move(stop))};
+  STEPPE_CO_TRY(pull.name, Reference::parse(request.config.image));
+  Result<Image> image = co_await obtain(pull);
+  if (!image.ok() && image.error().code() == Code::kTimeout) {
+    image = Error(Code::kTimeout,
+                  std::format("it took longer than image_pull_timeout, {}; the layers that are complete are kept",
+                              format_duration(limit)));
+  }
+  co_return std::move(image).wrap(std::format("Failed to pull `{}`", request.config.image));
+}
+
+}  // namespace steppe::registry

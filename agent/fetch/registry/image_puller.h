@@ -1,0 +1,67 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "agent/fetch/registry/credentials.h"
+#include "agent/fetch/registry/image_store.h"
+#include "agent/fetch/registry/pull_order.h"
+#include "agent/fetch/registry/reference.h"
+
+namespace steppe::registry {
+
+// Brings the images that tasks need into the store. Tasks that want the same image or layer at once share one
+// download. Loop thread only.
+class ImagePuller {
+ public:
+  struct Settings {
+    drivers::ContainerOptions options;
+    std::string program;                   // the agent's own
+    std::vector<std::string> environment;  // the agent's. The child gets its proxies and certificate paths alone
+  };
+  struct Request {
+    const drivers::ContainerConfig& config;
+    std::string space, alloc_id, task;
+    kernel::Fd archive;                     // of `load`
+    std::function<void(std::string)> tell;  // a task event
+  };
+
+  // `store` outlives it.
+  ImagePuller(io::Loop& loop, ImageStore& store, Settings settings);
+  ~ImagePuller();
+
+  // On success all layers are in the store, and stay until the allocation is released there.
+  io::Task<Result<Image>> pull(const Request& request, std::stop_token stop);
+
+ private:
+  struct Pull;
+  struct Turn;
+  io::Task<Result<Turn>> take_turn(std::string key, io::Deadline deadline);
+  io::Task<Result<Image>> obtain(Pull& pull);
+  io::Task<Result<Image>> from_archive(Pull& pull, PullOrder order, Stored stored);
+  io::Task<Result<Image>> from_registry(Pull& pull);
+  io::Task<Result<Image>> from_endpoint(Pull& pull, Endpoint endpoint);
+  io::Task<Result<std::vector<Endpoint>>> endpoints(Pull& pull);
+  io::Task<Result<Image>> complete(Pull& pull, Stored stored);
+  io::Task<void> fetch_layer(Pull& pull, Layer layer, std::string scope, std::stop_source stop, Result<>& outcome);
+  io::Task<Result<>> unpack_one(Pull& pull, Layer layer, std::string scope, io::Deadline deadline);
+  io::Task<void> report_progress(Pull& pull, std::stop_token stop);
+  io::Task<Result<PullAnswer>> run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
+                                         io::Deadline deadline);
+  io::Task<void> discard(ImageStore::Staging staging);
+
+  io::Loop& loop_;
+  ImageStore& store_;
+  const Settings settings_;
+  std::unique_ptr<io::Processes> processes_;
+  io::Permits downloads_;
+  std::set<std::string> busy_;  // images and layers that somebody is getting
+  io::Event freed_;
+  std::map<std::string, MonoTime> resolved_;  // by namespace and name: when a registry last said what it is
+};
+
+}  // namespace steppe::registry

@@ -1,0 +1,240 @@
+#include "agent/fetch/registry/image_store.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <format>
+#include <map>
+#include <set>
+
+#include "agent/fetch/registry/layer_unpack.h"
+#include "agent/fetch/registry/reference.h"
+#include "init/base/or_default.h"
+#include "init/sys/kernel/file_access.h"
+
+namespace steppe::registry {
+namespace {
+
+using kernel::Beneath;
+
+std::string record_path(const std::string& name, const std::string& scope) {
+  return "images/" + digest_of(scope + "\n" + name).substr(7);
+}
+std::string layer_directory(const std::string& diff_id) { return "layers/" + diff_id.substr(7); }
+std::string grant_name(const std::string& scope) { return scope.empty() ? "for" : "for-" + scope; }
+
+Result<Stored> read_stored(const Beneath& root, const std::string& path) {
+  STEPPE_TRY(const std::string text, root.read(path, Bytes::mib(16)));
+  return Stored::decode(text);
+}
+
+bool granted(const Beneath& root, const std::string& diff_id, const std::string& scope) {
+  const std::string directory = layer_directory(diff_id) + "/";
+  return root.stat(directory + grant_name("")).ok() ||
+         (!scope.empty() && root.stat(directory + grant_name(scope)).ok());
+}
+
+Result<> sync_directory(const Beneath& root, const std::string& path) {
+  STEPPE_TRY(const kernel::Fd fd, root.open(path, O_RDONLY | O_DIRECTORY));
+  return ::fsync(fd.get()) == 0 ? Result<>() : Error::from_errno(errno, "sync " + path);
+}
+
+void note_use(const Beneath& root, const Stored& stored) {
+  (void)::utimensat(root.fd(), record_path(stored.name, stored.scope).c_str(), nullptr, 0);
+}
+
+// The records of one directory, by file name. One that cannot be read now may still be in use: that is an error.
+Result<std::vector<std::pair<std::string, Stored>>> read_all_stored(const Beneath& root, const std::string& directory) {
+  std::vector<std::pair<std::string, Stored>> out;
+  STEPPE_TRY(const auto entries, root.list(directory));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    std::string path = directory + "/" + entry.name;
+    auto stored = read_stored(root, path);
+    if (stored.ok()) out.emplace_back(std::move(path), *std::move(stored));
+    else if (stored.error().code() != Code::kCorrupt && stored.error().code() != Code::kNotFound) return stored.error();
+  }
+  return out;
+}
+
+}  // namespace
+
+std::string Stored::encode() const {
+  std::string text;
+  json::Writer out(&text);
+  out.begin_object();
+  write_number(out, "version", 1);
+  write_text(out, "name", name);
+  write_text(out, "scope", scope);
+  write_number(out, "from_docker", from_docker ? 1 : 0);
+  image.write(out);
+  out.end_object();
+  return text;
+}
+
+Result<Stored> Stored::decode(std::string_view text) {
+  const Document in = or_default(Document::parse(text));
+  if (number_at(in, "version") > 1) return {Code::kUnsupported, "a newer release wrote this image's record"};
+  auto image = Image::read(in);
+  if (!image.ok()) return {Code::kCorrupt, "the image's record is damaged"};
+  return Stored{in.first("name"), in.first("scope"), number_at(in, "from_docker") != 0, *std::move(image)};
+}
+
+ImageStore::ImageStore(std::string path) : path_(std::move(path)) {
+  // What cannot be removed now is in nobody's way, and the next agent tries again.
+  if (const auto root = Beneath::at(path_); root.ok()) (void)root->remove_tree("tmp");
+}
+
+Result<Beneath> ImageStore::open_for_writing() const {
+  auto root = Beneath::at(path_);
+  if (root.ok() && root->stat("tmp").ok()) return root;
+  std::error_code ignored;  // opening it says what is wrong
+  std::filesystem::create_directories(path_, ignored);
+  STEPPE_TRY(Beneath made, Beneath::at(path_));
+  // Images hold set-id programs, which no user of the host may reach.
+  for (const char* name : {"layers", "images", "uses", "tmp"}) STEPPE_TRY_VOID(made.make_directories(name, 0700));
+  return made;
+}
+
+std::optional<Stored> ImageStore::find(const std::string& name, const std::string& space) const {
+  const auto root = Beneath::at(path_);
+  if (!root.ok()) return std::nullopt;
+  for (const std::string& scope : {space, std::string()}) {
+    auto stored = read_stored(*root, record_path(name, scope));
+    const auto present = [&](const Layer& layer) { return granted(*root, layer.diff_id, scope); };
+    if (stored.ok() && std::ranges::all_of(stored->image.layers, present)) return *std::move(stored);
+  }
+  return std::nullopt;
+}
+
+Result<> ImageStore::keep(const Stored& stored) {
+  STEPPE_TRY(const Beneath root, open_for_writing());
+  const std::string path = record_path(stored.name, stored.scope), text = stored.encode();
+  if (root.read(path, Bytes::mib(16)).value_or("") == text) return {};
+  return root.write(path, as_bytes(text), 0600, Beneath::Sync::kYes);
+}
+
+void ImageStore::forget(const std::string& name, const std::string& scope) {
+  if (const auto root = Beneath::at(path_); root.ok()) (void)root->remove_tree(record_path(name, scope));
+}
+
+Result<std::vector<Layer>> ImageStore::use(const Stored& stored, std::string_view alloc_id, std::string_view task) {
+  STEPPE_TRY(const Beneath root, open_for_writing());
+  const std::lock_guard lock(mutex_);
+  const std::string path = std::format("uses/{}.{}", alloc_id, digest_of(task).substr(7, 16));
+  STEPPE_TRY_VOID(root.write(path, as_bytes(stored.encode()), 0600));
+  note_use(root, stored);
+  std::vector<Layer> missing;
+  for (const Layer& layer : stored.image.layers) {
+    if (!granted(root, layer.diff_id, stored.scope)) missing.push_back(layer);
+  }
+  return missing;
+}
+
+Result<> ImageStore::release(const std::function<bool(std::string_view alloc_id)>& over) {
+  const auto root = Beneath::at(path_);
+  if (!root.ok() || !root->stat("uses").ok()) return {};
+  STEPPE_TRY(const auto entries, root->list("uses"));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    // A name with a dot in front is a record that is being written.
+    if (entry.name.starts_with('.') || !over(entry.name.substr(0, entry.name.find('.')))) continue;
+    if (const auto stored = read_stored(*root, "uses/" + entry.name); stored.ok()) note_use(*root, *stored);
+    STEPPE_TRY_VOID(root->remove_tree("uses/" + entry.name));
+  }
+  return {};
+}
+
+bool ImageStore::has_layer(const std::string& diff_id, const std::string& scope) const {
+  const auto root = Beneath::at(path_);
+  return root.ok() && granted(*root, diff_id, scope);
+}
+
+std::string ImageStore::layer_path(const std::string& diff_id) const {
+  return std::format("{}/{}/root", path_, layer_directory(diff_id));
+}
+
+Result<ImageStore::Staging> ImageStore::stage() {
+  STEPPE_TRY(const Beneath root, open_for_writing());
+  Staging out{.name = std::format("tmp/{}", ++serial_)};
+  STEPPE_TRY_VOID(root.remove_tree(out.name));
+  STEPPE_TRY_VOID(root.make_directories(out.name + "/root", 0755));
+  STEPPE_TRY(out.root, root.open(out.name + "/root", O_RDONLY | O_DIRECTORY));
+  return out;
+}
+
+Result<> ImageStore::commit(const Staging& staging, const std::string& diff_id, const std::string& scope,
+                            const std::vector<std::string>& opaque) {
+  STEPPE_TRY(const Beneath root, open_for_writing());
+  const std::string directory = layer_directory(diff_id);
+  // Another namespace may have brought the same layer: then this copy was only the proof.
+  if (!root.stat(directory).ok()) {
+    for (const std::string& path : opaque) STEPPE_TRY_VOID(mark_opaque(staging.root, path));
+    STEPPE_TRY_VOID(root.move(staging.name, root, directory));
+    STEPPE_TRY_VOID(sync_directory(root, "layers"));
+  }
+  STEPPE_TRY_VOID(root.open(directory + "/" + grant_name(scope), O_WRONLY | O_CREAT, 0600));
+  return sync_directory(root, directory);
+}
+
+Result<> ImageStore::discard(const Staging& staging) {
+  STEPPE_TRY(const Beneath root, Beneath::at(path_));
+  return root.remove_tree(staging.name);
+}
+
+Result<> ImageStore::remove_unreferenced_layers(const Beneath& root) {
+  std::vector<std::string> doomed;
+  {
+    const std::lock_guard lock(mutex_);
+    std::set<std::string> needed;
+    for (const char* directory : {"uses", "images"}) {
+      STEPPE_TRY(const auto records, read_all_stored(root, directory));
+      for (const auto& [path, stored] : records) {
+        for (const Layer& layer : stored.image.layers) needed.insert(layer.diff_id.substr(7));
+      }
+    }
+    STEPPE_TRY(const auto layers, root.list("layers"));
+    for (const kernel::DirectoryEntry& layer : layers) {
+      if (needed.contains(layer.name)) continue;
+      doomed.push_back(std::format("tmp/{}", ++serial_));
+      STEPPE_TRY_VOID(root.move("layers/" + layer.name, root, doomed.back()));
+    }
+  }
+  // A layer has lost its name on the disk before it loses its first file.
+  if (!doomed.empty()) STEPPE_TRY_VOID(sync_directory(root, "layers"));
+  for (const std::string& path : doomed) STEPPE_TRY_VOID(root.remove_tree(path));
+  return {};
+}
+
+Result<std::vector<std::string>> ImageStore::collect(double threshold, WallTime used_before) {
+  std::vector<std::string> removed;
+  if (const auto there = Beneath::at(path_); !there.ok() || !there->stat("layers").ok()) return removed;
+  STEPPE_TRY(const Beneath root, open_for_writing());
+  STEPPE_TRY(const kernel::Fd top, root.open_directory("."));
+  const auto short_of_room = [&] {
+    const kernel::FileSystemUsage disk = or_default(kernel::file_system_usage(top));
+    return std::max(disk.used_percent, disk.inodes_used_percent) > threshold;
+  };
+  if (!short_of_room()) return removed;
+  STEPPE_TRY_VOID(remove_unreferenced_layers(root));
+  STEPPE_TRY(const auto uses, read_all_stored(root, "uses"));
+  STEPPE_TRY(const auto images, read_all_stored(root, "images"));
+  std::set<std::string> in_use;
+  for (const auto& [path, stored] : uses) in_use.insert(stored.image.id);
+  std::multimap<int64_t, const std::pair<std::string, Stored>*> unused;
+  for (const auto& record : images) {
+    const int64_t used = or_default(root.stat(record.first)).modified_ns;
+    if (!in_use.contains(record.second.image.id) && used < used_before.unix_ns) unused.emplace(used, &record);
+  }
+  for (const auto& [used, record] : unused) {
+    if (!short_of_room()) break;
+    STEPPE_TRY_VOID(root.remove_tree(record->first));
+    STEPPE_TRY_VOID(remove_unreferenced_layers(root));
+    removed.push_back(record->second.name);
+  }
+  return removed;
+}
+
+}  // namespace steppe::registry

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/fetch/archive.h"
+#include "init/sys/kernel/fd.h"
+
+namespace steppe::registry {
+
+struct LayerLimits {
+  client::ArchiveLimits archive{Bytes::gib(128), 4'000'000};
+  Bytes keep_free = Bytes::mib(64);  // of the disk, for the tasks that run
+};
+
+struct Unpacked {
+  std::string diff_id;
+  std::vector<std::string> opaque;  // directories that hide what lower layers have there
+  std::vector<std::string> notes;   // what was left out, for a task event
+};
+
+// Unpacks a layer (tar; plain, gzip, zstd or xz by its first bytes) into the empty directory `root`, in overlayfs's form,
+// with owners, modes, times, hard links and file capabilities. Symbolic links may point anywhere: while unpacking they
+// are followed as if `root` were /. Device nodes are left out. Marking a directory opaque needs CAP_SYS_ADMIN, so that
+// is left to mark_opaque(). Blocks.
+Result<Unpacked> unpack_layer(client::ByteSource& from, const kernel::Fd& root, const LayerLimits& limits = {});
+Result<> mark_opaque(const kernel::Fd& root, const std::string& directory);
+
+// `from`, decompressed as its first bytes say. `from` outlives it.
+Result<std::unique_ptr<client::ByteSource>> decompress_by_content(client::ByteSource& from);
+
+}  // namespace steppe::registry

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/fetch/registry/layer_unpack.h"
+#include "agent/fetch/registry/registry_client.h"
+
+// What the agent and the process that pulls for it say to each other. Both are the same build, and nothing is stored.
+namespace steppe::registry {
+
+// The child's descriptors.
+inline constexpr int kOrderFd = 3;
+inline constexpr int kDirectoryFd = 4;  // the only place where it can write
+inline constexpr int kAnswerFd = 5;     // 8 bytes that count what it has downloaded, then the answer
+inline constexpr int kArchiveFd = 6;    // a saved image, for kReadArchive and for kUnpack from one
+inline constexpr const char* kSavedImageFile =
+    "image.tar";  // what kReadArchive and kAskDocker may leave in the directory
+
+struct PullOrder {
+  enum class Step : uint8_t { kResolve, kUnpack, kReadArchive, kAskDocker };
+  Step step = Step::kResolve;
+  std::string image;     // Reference::text()
+  Endpoint endpoint;     // for kAskDocker its url is the socket's path; for kUnpack from an archive it is empty
+  Layer layer;           // kUnpack
+  std::string known_id;  // kAskDocker: an image with this id need not be sent
+  bool local_builds_only = false;  // kAskDocker: what Docker got from a registry is kNotFound
+  RegistryClient::Patience patience;
+
+  std::string encode() const;
+  static Result<PullOrder> decode(std::string_view text);
+};
+
+struct PullAnswer {
+  Image image;  // without an id after kUnpack, and after kAskDocker when the id was known
+  Secret authorization;
+  bool credentials_sent = false;
+  Unpacked unpacked;
+};
+std::string encode_pull_answer(const Result<PullAnswer>& answer);
+Result<PullAnswer> decode_pull_answer(std::string_view text);
+
+}  // namespace steppe::registry

@@ -1,0 +1,114 @@
+#include "agent/fetch/registry/saved_image.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <format>
+#include <map>
+
+#include "agent/fetch/archive.h"
+#include "init/base/or_default.h"
+#include "init/base/text.h"
+#include "init/sys/kernel/file_access.h"
+
+namespace steppe::registry {
+namespace {
+
+// Where each file of the archive lies.
+class Contents final : public client::TarSink {
+ public:
+  explicit Contents(const kernel::Fd& archive) : archive_(archive) {}
+
+  Result<> begin(const client::TarEntry& entry) override {
+    if (entry.type == '0' || entry.type == '\0') files_[entry.name] = {.size = entry.size, .offset = entry.offset};
+    // A layer that occurs twice is stored once.
+    if (entry.type == '2')
+      links_[entry.name] = (std::filesystem::path(entry.name).parent_path() / entry.link).lexically_normal();
+    return {};
+  }
+  Result<> data(ByteView) override { return {}; }
+  Result<> end(const client::TarEntry&) override { return {}; }
+
+  Result<Layer> find(const std::string& name) const {
+    const auto link = links_.find(name);
+    const auto file = files_.find(link == links_.end() ? name : link->second);
+    if (file == files_.end())
+      return {Code::kInvalid, std::format("the archive has no {:.100}: is it a saved image?", name)};
+    return file->second;
+  }
+  Result<std::string> read(const std::string& name) const {
+    STEPPE_TRY(const Layer place, find(name));
+    if (place.size > kMaxDocument.count) return {Code::kInvalid, std::format("{:.100} is larger than 4 MiB", name)};
+    std::string text(place.size, '\0');
+    STEPPE_TRY_VOID(kernel::read_at(archive_, place.offset, std::as_writable_bytes(std::span(text))));
+    return text;
+  }
+
+ private:
+  const kernel::Fd& archive_;
+  std::map<std::string, Layer> files_;
+  std::map<std::string, std::string> links_;
+};
+
+Result<Image> read_docker_archive(const Contents& contents, const std::string& manifest, const Reference& wanted) {
+  STEPPE_TRY(const Document document, Document::parse("{\"images\":" + manifest + "}").wrap("manifest.json"));
+  const Document* chosen = document.children.size() == 1 ? &document.children.front() : nullptr;
+  for (const Document& entry : document.children) {
+    for (const std::string& tag : texts_at(entry, "RepoTags")) {
+      if (or_default(Reference::parse(tag)) == wanted) chosen = &entry;
+    }
+  }
+  if (chosen == nullptr) return {Code::kInvalid, "the archive holds several images, and none is " + wanted.text()};
+  std::vector<Layer> layers;
+  for (const std::string& name : texts_at(*chosen, "Layers")) {
+    STEPPE_TRY(layers.emplace_back(), contents.find(name));
+  }
+  STEPPE_TRY(const std::string configuration, contents.read(chosen->first("Config")));
+  return parse_configuration(configuration, std::move(layers), Platform::of_this_machine());
+}
+
+Result<Image> read_oci_archive(const Contents& contents) {
+  const auto blob = [](const std::string& digest) { return "blobs/sha256/" + digest.substr(7); };
+  std::string name = "index.json";
+  for (int depth = 0; depth < 4; ++depth) {
+    STEPPE_TRY(const std::string text, contents.read(name));
+    STEPPE_TRY(Manifest manifest, parse_manifest(text, Platform::of_this_machine()));
+    if (!manifest.next.empty()) {
+      name = blob(manifest.next);
+      continue;
+    }
+    for (Layer& layer : manifest.layers) {
+      STEPPE_TRY(layer, contents.find(blob(layer.digest)));
+    }
+    STEPPE_TRY(const std::string configuration, contents.read(blob(manifest.config)));
+    return parse_configuration(configuration, std::move(manifest.layers), Platform::of_this_machine());
+  }
+  return {Code::kInvalid, "the archive's indexes are nested too deep"};
+}
+
+}  // namespace
+
+Result<size_t> FileSource::read(ByteSpan into) {
+  const size_t most = std::min<uint64_t>(into.size(), left_);
+  for (;;) {
+    const ssize_t n = seekable_ ? ::pread(file_.get(), into.data(), most, static_cast<off_t>(offset_))
+                                : ::read(file_.get(), into.data(), most);
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return Error::from_errno(errno, "read");
+    offset_ += static_cast<uint64_t>(n);
+    left_ -= static_cast<uint64_t>(n);
+    return static_cast<size_t>(n);
+  }
+}
+
+Result<Image> read_saved_image(const kernel::Fd& archive, const Reference& wanted) {
+  FileSource source(archive, 0, UINT64_MAX);
+  Contents contents(archive);
+  STEPPE_TRY_VOID(client::read_tar(source, contents, {Bytes::gib(1024), 20'000}));
+  const Result<std::string> manifest = contents.read("manifest.json");
+  return manifest.ok() ? read_docker_archive(contents, *manifest, wanted) : read_oci_archive(contents);
+}
+
+}  // namespace steppe::registry

@@ -1,0 +1,159 @@
+#include "agent/network/firewall.h"
+
+#include <netinet/in.h>
+// The kernel's headers leave out the address types that the C library has defined by now.
+#include <linux/netfilter.h>
+
+#include <algorithm>
+#include <format>
+
+namespace steppe::network {
+namespace {
+
+using netfilter::Batch;
+using netfilter::Is;
+using netfilter::PortTable;
+using netfilter::Rule;
+using netfilter::Side;
+
+constexpr int32_t kBeforeTracking = -300, kDestinationNat = -100, kFilter = 0, kSourceNat = 100;
+constexpr kernel::IpPrefix kLoopback4{{4, {127}}, 8};
+constexpr kernel::IpPrefix kLoopback6{{16, {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}}, 128};
+
+PortTable port_table(uint8_t address_size, bool by_address) {
+  return {std::format("{}{}", by_address ? "address_ports" : "ports", address_size == 4 ? 4 : 6), address_size,
+          by_address};
+}
+
+void for_tcp_and_udp(Batch& batch, void (Batch::*change)(const std::string&, const netfilter::PortEntry&),
+                     const std::string& table, netfilter::PortEntry entry) {
+  for (const uint8_t protocol : {IPPROTO_TCP, IPPROTO_UDP}) {
+    entry.protocol = protocol;
+    (batch.*change)(table, entry);
+  }
+}
+
+void add_port_chains(Batch& batch) {
+  batch.add_chain("ports");
+  for (const bool by_address : {true, false}) {
+    for (const uint8_t size : {4, 16}) {
+      batch.add_port_table(port_table(size, by_address));
+      batch.add_rule("ports", Rule().translate_by(port_table(size, by_address)));
+    }
+  }
+  // A neighbour can send a frame for 127.0.0.1. Untranslated, the kernel drops it.
+  batch.add_base_chain("prerouting", "nat", NF_INET_PRE_ROUTING, kDestinationNat);
+  batch.add_rule("prerouting", Rule().address(Side::kDestination, kLoopback4).accept());
+  batch.add_rule("prerouting", Rule().to_this_host().jump("ports"));
+  // Nothing from ::1 can leave the host: a client that is refused there tries 127.0.0.1, and one that is ignored waits.
+  batch.add_base_chain("output", "nat", NF_INET_LOCAL_OUT, kDestinationNat);
+  batch.add_rule("output", Rule().address(Side::kDestination, kLoopback6).accept());
+  batch.add_rule("output", Rule().to_this_host().jump("ports"));
+}
+
+void add_bridge_rules(Batch& batch, const BridgeSettings& bridge, const std::vector<BridgeSettings>& all) {
+  const auto from = [&] { return Rule().interface(Side::kSource, Is::kEqual, bridge.name); };
+  const auto to = [&](Is is) { return Rule().interface(Side::kDestination, is, bridge.name); };
+  // route_localnet would let these in (CVE-2020-8558). Answers to the host get such an address only later.
+  for (const Side side : {Side::kSource, Side::kDestination})
+    batch.add_rule("guard", from().address(side, kLoopback4).drop());
+  batch.add_rule("postrouting", to(Is::kEqual).address(Side::kSource, kLoopback4).masquerade());
+  for (const kernel::IpPrefix& subnet : {bridge.ipv4, bridge.ipv6}) {
+    if (subnet.address.size == 0) continue;
+    batch.add_rule("postrouting", to(Is::kNotEqual).address(Side::kSource, subnet).masquerade());
+    // The answer to a neighbour that came by a mapped port must go back through the host.
+    batch.add_rule("postrouting", Rule().address(Side::kSource, subnet).translated(Is::kEqual).masquerade());
+  }
+  if (bridge.routable) return;
+  Rule unasked = to(Is::kEqual);
+  for (const BridgeSettings& own : all) unasked.interface(Side::kSource, Is::kNotEqual, own.name);
+  batch.add_rule("forward", unasked.unrelated().translated(Is::kNotEqual).drop());
+}
+
+}  // namespace
+
+void Firewall::change(const Attachment& attachment, bool add, Batch& batch) {
+  for (const PortMap& port : attachment.spec.ports) {
+    for (const kernel::IpAddress& to : {attachment.ipv4, attachment.ipv6}) {
+      if (to.size == 0 || (port.host.size != 0 && port.host.size != to.size)) continue;
+      const std::string table = port_table(to.size, port.host.size != 0).name;
+      const Key key{table, port.host.bytes, port.port};
+      if (const auto old = ports_.find(key); old != ports_.end() && (add || old->second.owner == attachment.spec.id)) {
+        for_tcp_and_udp(batch, &Batch::remove_entry, table, old->second.entry);
+        ports_.erase(old);
+      }
+      changed_.insert(port.port);
+      if (!add) continue;
+      const Mapped& mapped = ports_[key] = {attachment.spec.id, {port.host, 0, port.port, to, port.to}};
+      for_tcp_and_udp(batch, &Batch::add_entry, table, mapped.entry);
+    }
+  }
+}
+
+Result<> Firewall::commit_or_rewrite(Batch batch) {
+  return socket_.commit(std::move(batch)).ok() ? Result<>() : rewrite();
+}
+
+Result<> Firewall::map_ports(const Attachment& attachment) {
+  Batch batch(NFPROTO_INET, table_);
+  change(attachment, true, batch);
+  return commit_or_rewrite(std::move(batch));
+}
+
+Result<> Firewall::unmap_ports(const Attachment& attachment) {
+  Batch batch(NFPROTO_INET, table_);
+  change(attachment, false, batch);
+  return commit_or_rewrite(std::move(batch));
+}
+
+void Firewall::note_ports(const Attachment& attachment) {
+  Batch unsent(NFPROTO_INET, table_);
+  change(attachment, true, unsent);
+  changed_.clear();  // their flows go where they should
+}
+
+Result<> Firewall::rewrite() {
+  Batch batch(NFPROTO_INET, table_);
+  batch.replace_table();
+  add_port_chains(batch);
+  batch.add_base_chain("guard", "filter", NF_INET_PRE_ROUTING, kBeforeTracking);
+  batch.add_base_chain("forward", "filter", NF_INET_FORWARD, kFilter);
+  batch.add_base_chain("postrouting", "nat", NF_INET_POST_ROUTING, kSourceNat);
+  for (const BridgeSettings& bridge : bridges_) add_bridge_rules(batch, bridge, bridges_);
+  for (const auto& [key, mapped] : ports_) for_tcp_and_udp(batch, &Batch::add_entry, std::get<0>(key), mapped.entry);
+  return socket_.commit(std::move(batch));
+}
+
+// dockerd and ufw set iptables' FORWARD policy to DROP, which no rule of another table overrides. These rules use only
+// what iptables can read back, or it would refuse to touch the chain.
+Result<> Firewall::pass_foreign_forward_chain(uint8_t family) {
+  if (!socket_.has_chain(family, "filter", "FORWARD")) return {};
+  STEPPE_TRY(const std::vector<std::string> comments, socket_.rule_comments(family, "filter", "FORWARD"));
+  Batch batch(family, "filter");
+  for (const BridgeSettings& bridge : bridges_) {
+    if (family == NFPROTO_IPV6 && bridge.ipv6.address.size == 0) continue;
+    for (const Side side : {Side::kSource, Side::kDestination}) {
+      const std::string comment = std::format("steppe: {} {}", side == Side::kSource ? "from" : "to", bridge.name);
+      if (std::ranges::contains(comments, comment)) continue;
+      batch.add_commented_rule("FORWARD", Rule().interface(side, Is::kEqual, bridge.name).accept(), comment);
+    }
+  }
+  return socket_.commit(std::move(batch));
+}
+
+Result<bool> Firewall::repair() {
+  const bool gone = !socket_.has_chain(NFPROTO_INET, table_, "guard");
+  if (gone) STEPPE_TRY_VOID(rewrite());
+  STEPPE_TRY_VOID(pass_foreign_forward_chain(NFPROTO_IPV4));
+  STEPPE_TRY_VOID(pass_foreign_forward_chain(NFPROTO_IPV6));
+  return gone;
+}
+
+Result<> Firewall::forget_stale_flows() {
+  if (changed_.empty()) return {};
+  const std::vector<uint16_t> ports(changed_.begin(), changed_.end());
+  changed_.clear();
+  return socket_.forget_udp_flows(ports);
+}
+
+}  // namespace steppe::network

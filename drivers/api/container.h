@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace steppe::drivers {
+
+// What an image says about the process to run (OCI image specification, config.md).
+struct ImageProcess {
+  std::vector<std::string> entrypoint, command, env, volumes;
+  std::string user, work_dir, stop_signal;
+  friend bool operator==(const ImageProcess&, const ImageProcess&) = default;
+};
+
+// What the client prepares for a task that runs from an image.
+struct Container {
+  std::vector<std::string> layers;  // unpacked, as directories of the host, the lowest first
+  ImageProcess process;
+  std::string space;                // the job's namespace, which owns its named volumes
+  std::string hostname, hosts, resolv_conf;
+  int64_t mhz_per_core = 0;
+};
+
+}  // namespace steppe::drivers

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "drivers/api/container_config.h"
+#include "init/sys/kernel/beneath.h"
+#include "init/sys/kernel/mounts.h"
+
+// The detached mounts that containers are made of. All calls block.
+namespace steppe::oci {
+
+using MountOptions = std::vector<std::pair<std::string, std::string>>;  // an empty value is a flag
+
+// `attributes` are MOUNT_ATTR_*. The error has the kernel's own message, if it left one.
+Result<kernel::DetachedMount> make_file_system(const std::string& type, const MountOptions& options,
+                                               uint64_t attributes);
+
+// An overlay of `layers` (lowest first), with its writable layer in `scratch`. Nothing of it is ever synced.
+Result<kernel::DetachedMount> make_overlay(const std::vector<std::string>& layers, const kernel::Beneath& scratch);
+
+// A view of a file or directory with all mounts below it.
+Result<kernel::DetachedMount> make_bind(const kernel::Fd& source, uint64_t attributes,
+                                        drivers::ContainerMount::Propagation propagation = {});
+
+// Copies what `from` holds into the empty directory `to`, with owners, modes, times and symbolic links, and gives `to`
+// the owner and mode of `from`.
+Result<> copy_directory(const kernel::Fd& from, const kernel::Fd& to);
+
+}  // namespace steppe::oci

@@ -1,0 +1,257 @@
+#include "drivers/oci/oci_driver.h"
+
+#include <signal.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <format>
+#include <map>
+#include <mutex>
+
+#include "drivers/isolate/system_filter.h"
+#include "drivers/oci/container_plan.h"
+#include "init/base/text.h"
+
+namespace steppe::oci {
+namespace {
+
+using drivers::Task;
+using kernel::Beneath;
+
+constexpr const char* kStopSignalFile = "stop-signal";
+constexpr const char* kDockerVersion = "26.1.5";  // whose behaviour containers get, for constraints that ask
+
+// "SIGQUIT", "QUIT", "3", "SIGRTMIN+3". SIGTERM for none, as for what is no signal.
+int stop_signal_number(std::string_view name) {
+  if (const auto number = parse_uint(name); number.ok() && *number >= 1 && *number <= 64)
+    return static_cast<int>(*number);
+  if (lower(name).starts_with("sig")) name.remove_prefix(3);
+  if (lower(name).starts_with("rtmin+"))
+    return 34 + static_cast<int>(std::min<uint64_t>(parse_uint(name.substr(6)).value_or(0), 30));
+  for (int number = 1; number < 32; ++number) {
+    const char* known = ::sigabbrev_np(number);
+    if (known != nullptr && equals_ignoring_case(name, known)) return number;
+  }
+  return SIGTERM;
+}
+
+// An agent in a container or under a service manager may lack some, and cannot hand those on.
+kernel::CapabilitySet own_capabilities() {
+  static const kernel::CapabilitySet own = [] {
+    kernel::CapabilitySet set = 0;
+    for (int number = 0; number < 64; ++number) {
+      if (::prctl(PR_CAPBSET_READ, number) == 1) set |= kernel::capability_bit(number);
+    }
+    return set;
+  }();
+  return own;
+}
+
+Result<> remove_root(const std::string& data_root, std::string_view id) {
+  auto roots = Beneath::at(data_root + "/roots");
+  if (roots.ok()) return roots->remove_tree(id);
+  return roots.error().code() == Code::kNotFound ? Result<>() : roots.error();
+}
+
+// An executor's task with the image's stop signal and a writable layer to remove.
+class ContainerTask final : public Task {
+ public:
+  ContainerTask(std::unique_ptr<Task> inner, std::string data_root)
+      : inner_(std::move(inner)), data_root_(std::move(data_root)) {}
+
+  const drivers::TaskHandle& handle() const override { return inner_->handle(); }
+  const std::vector<std::string>& warnings() const override { return inner_->warnings(); }
+  int wait_fd() const override { return inner_->wait_fd(); }
+  Result<drivers::ExitResult> reap() override { return inner_->reap(); }
+  Result<> stop(int signal, Duration grace) override {
+    if (signal != drivers::kImageStopSignal) return inner_->stop(signal, grace);
+    const auto root = Beneath::at(std::format("{}/roots/{}", data_root_, handle().id));
+    return inner_->stop(stop_signal_number(root.ok() ? root->read(kStopSignalFile, Bytes{64}).value_or("") : ""),
+                        grace);
+  }
+  Result<> kill() override { return inner_->kill(); }
+  Result<> signal(int number) override { return inner_->signal(number); }
+  Result<drivers::TaskStats> stats() override { return inner_->stats(); }
+  Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest request) override {
+    return inner_->exec(std::move(request));
+  }
+  Result<> destroy() override {
+    STEPPE_TRY_VOID(inner_->destroy());
+    return remove_root(data_root_, handle().id);
+  }
+
+ private:
+  std::unique_ptr<Task> inner_;
+  std::string data_root_;
+};
+
+void apply_limits(const drivers::ContainerConfig& config, const drivers::ContainerOptions& options,
+                  drivers::TaskConfig& task) {
+  drivers::Resources& resources = task.resources;
+  resources.pids_max = std::max<int64_t>(0, config.pids_limit > 0 ? config.pids_limit : options.pids_limit);
+  resources.memory_max = std::max(resources.memory_max, config.memory_hard_limit);
+  if (!config.cpuset.empty()) resources.cores = config.cpuset;
+  if (config.cpu_hard_limit && task.container->mhz_per_core > 0) {
+    resources.cpu_quota_percent = std::max<int64_t>(1, resources.cpu_mhz * 100 / task.container->mhz_per_core);
+    resources.cpu_period_us = config.cpu_period_us;
+  }
+}
+
+class OciDriver final : public drivers::Driver {
+ public:
+  OciDriver(std::string name, std::shared_ptr<const executor::Host> host, drivers::ContainerOptions options)
+      : name_(std::move(name)), host_(std::move(host)), options_(std::move(options)) {
+    if (options_.allowed_capabilities == 0) options_.allowed_capabilities = isolate::default_capabilities();
+  }
+
+  std::string_view name() const override { return name_; }
+
+  drivers::Capabilities capabilities() const override {
+    return {.isolation = drivers::Isolation::kImage,
+            .mounts = true,
+            .devices = true,
+            .network_namespace = true,
+            .enforces_resources = host_->limits_missing().empty()};
+  }
+
+  drivers::Fingerprint fingerprint() override {
+    if (::geteuid() != 0) return {.description = "needs root"};
+    const std::string& missing = host_->limits_missing();
+    drivers::Fingerprint out{drivers::Health::kHealthy, missing.empty() ? "Healthy" : "Healthy, but " + missing};
+    const std::string prefix = "driver." + name_;
+    out.attributes = {{prefix, "1"}, {prefix + ".os_type", "linux"}, {prefix + ".runtimes", "runc"}};
+    if (name_ == "docker") out.attributes[prefix + ".version"] = kDockerVersion;
+    if (options_.allow_privileged) out.attributes[prefix + ".privileged.enabled"] = "true";
+    if (options_.allow_host_paths) out.attributes[prefix + ".volumes.enabled"] = "true";
+    return out;
+  }
+
+  Result<> validate(const drivers::ConfigMap& map) const override {
+    STEPPE_TRY(const drivers::ContainerConfig config, drivers::ContainerConfig::parse(map, name_));
+    STEPPE_TRY_VOID(options_.permits(config));
+    if (!config.runtime.empty())
+      return {Code::kUnsupported, std::format("runtime \"{}\" is not on this node", config.runtime)};
+    STEPPE_TRY_VOID(bounding_set(config));
+    return {};
+  }
+
+  // A node that runs no container keeps no executor waiting for one.
+  Result<> prepare() override {
+    std::unique_lock lock(mutex_);
+    executor::StandbySlot* standby = standby_ ? &*standby_ : nullptr;
+    lock.unlock();
+    return standby == nullptr ? Result<>() : standby->refill();
+  }
+
+  Result<std::unique_ptr<Task>> start(drivers::TaskConfig task) override {
+    if (!task.container) return {Code::kInvalid, "the task has no image"};
+    if (host_->run_dir().stat(task.id).ok()) return {Code::kExists, std::format("task {} was started before", task.id)};
+    STEPPE_TRY_VOID(open_once());
+    auto started = start_in_root(task);
+    if (!started.ok()) (void)remove_root(options_.data_root, task.id);
+    return wrap(std::move(started));
+  }
+
+  Result<std::unique_ptr<Task>> recover(const drivers::TaskHandle& handle) override {
+    return recover_attempt(handle.id);
+  }
+
+  Result<std::unique_ptr<Task>> recover_attempt(std::string_view id) override {
+    auto found = executor::recover_attempt(host_, name_, id);
+    // The agent or the machine went down before the container's executor was there, or after it had gone.
+    if (!found.ok() && found.error().code() == Code::kNotFound) STEPPE_TRY_VOID(remove_root(options_.data_root, id));
+    return wrap(std::move(found));
+  }
+
+  Result<std::vector<std::string>> attempts() override {
+    STEPPE_TRY(std::vector<std::string> out, executor::attempts(*host_));
+    if (const auto roots = Beneath::at(options_.data_root + "/roots"); roots.ok()) {
+      STEPPE_TRY(const auto entries, roots->list(""));
+      for (const kernel::DirectoryEntry& entry : entries) out.push_back(entry.name);
+    }
+    std::ranges::sort(out);
+    out.erase(std::ranges::unique(out).begin(), out.end());
+    return out;
+  }
+
+ private:
+  Result<std::unique_ptr<Task>> wrap(Result<std::unique_ptr<Task>> inner) const {
+    if (!inner.ok()) return inner;
+    return std::unique_ptr<Task>(std::make_unique<ContainerTask>(*std::move(inner), options_.data_root));
+  }
+
+  Result<kernel::CapabilitySet> bounding_set(const drivers::ContainerConfig& config) const {
+    if (config.privileged) return own_capabilities();
+    STEPPE_TRY(const auto wanted,
+               isolate::task_capabilities(options_.allowed_capabilities, config.cap_add, config.cap_drop));
+    return wanted & own_capabilities();
+  }
+
+  Result<> open_once() {
+    const std::lock_guard lock(mutex_);
+    if (base_) return {};
+    std::error_code ignored;  // opening it says what is wrong
+    std::filesystem::create_directories(options_.data_root, ignored);
+    STEPPE_TRY(data_root_, Beneath::at(options_.data_root));
+    // Containers leave set-id programs in both, which no user of the host may reach.
+    for (const char* name : {"roots", "volumes"}) STEPPE_TRY_VOID(data_root_->make_directories(name, 0700));
+    STEPPE_TRY(base_, isolate::TemplateRoot::build({}));
+    standby_.emplace(host_->program(), host_->dev_null(),
+                     usual_preparation(*base_, isolate::default_capabilities() & options_.allowed_capabilities));
+    return {};
+  }
+
+  Result<std::vector<sock_filter>> filter_for(kernel::CapabilitySet bounding) {
+    const std::lock_guard lock(mutex_);
+    if (const auto found = filters_.find(bounding); found != filters_.end()) return found->second;
+    STEPPE_TRY(std::vector<sock_filter> filter, isolate::build_system_filter(bounding));
+    if (filters_.size() >= 64) filters_.clear();
+    return filters_[bounding] = std::move(filter);
+  }
+
+  Result<std::unique_ptr<Task>> start_in_root(drivers::TaskConfig& task) {
+    STEPPE_TRY_VOID(validate(task.config));
+    STEPPE_TRY(const drivers::ContainerConfig config, drivers::ContainerConfig::parse(task.config, name_));
+    apply_limits(config, options_, task);
+    task.host_env.clear();
+    STEPPE_TRY_VOID(data_root_->remove_tree("roots/" + task.id));
+    STEPPE_TRY_VOID(data_root_->make_directories("roots/" + task.id, 0700));
+    STEPPE_TRY(const Beneath scratch, data_root_->sub("roots/" + task.id));
+    if (const std::string& signal = task.container->process.stop_signal; !signal.empty()) {
+      STEPPE_TRY_VOID(scratch.write(kStopSignalFile, as_bytes(signal), 0600));
+    }
+    Runtime runtime{*host_, *base_};
+    STEPPE_TRY(runtime.bounding, bounding_set(config));
+    std::vector<sock_filter> filter;
+    if (!config.privileged && !config.unconfined) {
+      STEPPE_TRY(filter, filter_for(runtime.bounding));
+    }
+    runtime.filter = filter;
+    // Docker lets the kernel end the process that takes too much, and the container goes on if that is not its first.
+    executor::Launch launch{.driver = name_, .config = &task, .standby = &*standby_, .oom_group = false};
+    STEPPE_TRY_VOID(
+        compose_container({options_, task, config, *data_root_, scratch, launch.warnings}, runtime, launch));
+    return executor::start(host_, std::move(launch));
+  }
+
+  const std::string name_;
+  const std::shared_ptr<const executor::Host> host_;
+  drivers::ContainerOptions options_;
+  std::mutex mutex_;  // for making the next three, once, and for the filters
+  std::optional<Beneath> data_root_;
+  std::optional<isolate::TemplateRoot> base_;
+  std::optional<executor::StandbySlot> standby_;
+  std::map<kernel::CapabilitySet, std::vector<sock_filter>> filters_;
+};
+
+}  // namespace
+
+std::unique_ptr<drivers::Driver> make_driver(std::string name, std::shared_ptr<const executor::Host> host,
+                                             drivers::ContainerOptions options) {
+  return std::make_unique<OciDriver>(std::move(name), std::move(host), std::move(options));
+}
+
+}  // namespace steppe::oci

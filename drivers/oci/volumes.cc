@@ -1,0 +1,192 @@
+#include "drivers/oci/volumes.h"
+
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/mount.h>
+#include <sys/vfs.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <format>
+#include <mutex>
+
+#include "drivers/oci/file_systems.h"
+#include "init/base/or_default.h"
+#include "init/base/text.h"
+#include "init/sys/kernel/host_file.h"
+
+namespace steppe::oci {
+namespace {
+
+using drivers::ContainerMount;
+using kernel::Beneath;
+
+std::string normal_path(const std::string& path) {
+  std::string out = std::filesystem::path("/" + path).lexically_normal().string();
+  while (out.size() > 1 && out.ends_with('/')) out.pop_back();
+  return "/" + out.substr(std::min(out.find_first_not_of('/'), out.size()));
+}
+
+bool lies_in(std::string_view path, std::string_view directory) {
+  return path.starts_with(directory) && (path.size() == directory.size() || path[directory.size()] == '/');
+}
+
+Result<kernel::Fd> open_source(const Beneath& tree, const std::string& path) {
+  auto found = tree.open(path, O_PATH);
+  if (found.ok() || found.error().code() != Code::kNotFound) return found;
+  STEPPE_TRY_VOID(tree.make_directories(path, 0755));
+  return tree.open(path, O_PATH);
+}
+
+// On a machine without a data partition, what a job means to keep would be gone at the next start.
+Result<> require_disk(const Beneath& tree) {
+  struct statfs fs;
+  if (::fstatfs(tree.fd(), &fs) != 0 || (fs.f_type != TMPFS_MAGIC && fs.f_type != RAMFS_MAGIC)) return {};
+  return {Code::kUnsupported, std::format("{} is in memory, so the data would not survive a reboot: give the machine "
+                                          "a data partition, or use a tmpfs mount",
+                                          tree.name())};
+}
+
+// A host path on a node that maps them beneath host_path_root. Invalid: nothing needs mounting.
+Result<kernel::Fd> open_mapped(const Start& start, const std::string& path) {
+  if (lies_in(path, "/proc") || lies_in(path, "/sys") || lies_in(path, "/dev")) {
+    if (start.options.allow_privileged) return kernel::open_host(path, O_PATH);
+    return {Code::kDenied, "the kernel's own directories need allow_privileged = true in the node's plugin \"docker\""};
+  }
+  if (path == "/" || lies_in(path, "/run") || lies_in(path, "/var/run")) {
+    return {Code::kUnsupported, "this machine has no host services, and keeps nothing there across a reboot"};
+  }
+  std::error_code ignored;  // opening it says what is wrong
+  std::filesystem::create_directories(start.options.host_path_root, ignored);
+  STEPPE_TRY(const Beneath root, Beneath::at(start.options.host_path_root, Beneath::Links::kFollow));
+  // The machine's time is UTC, as a container's is without these.
+  if ((path == "/etc/localtime" || path == "/etc/timezone") && !root.stat(path.substr(1)).ok()) return kernel::Fd();
+  STEPPE_TRY_VOID(require_disk(root));
+  return open_source(root, path.substr(1));
+}
+
+Result<kernel::Fd> open_host_path(const Start& start, const std::string& path, bool create) {
+  if (!start.options.allow_host_paths) {
+    return {Code::kDenied,
+            "paths outside the allocation are not allowed on this node (plugin \"docker\" { config { volumes { enabled "
+            "= true } } } allows them)"};
+  }
+  // Nobody can make the directory beforehand on a machine, so it is made for `mount` blocks too.
+  if (!start.options.host_path_root.empty()) return open_mapped(start, path);
+  std::error_code ignored;  // opening it says what is wrong
+  if (create && !std::filesystem::exists(path, ignored)) std::filesystem::create_directories(path, ignored);
+  return kernel::open_host(path, O_PATH);
+}
+
+Result<kernel::Fd> open_bind_source(const Start& start, const ContainerMount& mount) {
+  const std::string& task_dir = start.task.task_dir_path;
+  const std::string alloc = normal_path(task_dir + "/..");
+  const std::string path = normal_path(mount.source.starts_with('/') ? mount.source : task_dir + "/" + mount.source);
+  if (!lies_in(path, alloc)) return open_host_path(start, path, mount.create);
+  // Tasks can make links in there: none may lead out.
+  STEPPE_TRY(const Beneath tree, Beneath::at(alloc, Beneath::Links::kFollow));
+  return open_source(tree, path.substr(std::min(path.size(), alloc.size() + 1)));
+}
+
+// An empty volume gets what the image has at its target.
+Result<kernel::Fd> open_volume(const Start& start, const ContainerMount& mount, const MountTree& tree, size_t number) {
+  const bool named = !mount.source.empty();
+  if (named && !start.options.host_path_root.empty()) STEPPE_TRY_VOID(require_disk(start.data_root));
+  const Beneath& parent = named ? start.data_root : start.scratch;
+  const std::string path = named ? std::format("volumes/{}/{}", start.task.container->space, mount.source)
+                                 : std::format("volume-{}", number);
+  static std::mutex filling;  // two tasks may start with the same new volume
+  std::unique_lock lock(filling, std::defer_lock);
+  if (named) lock.lock();
+  STEPPE_TRY_VOID(parent.make_directories(path, 0755));
+  const auto image = tree.resolve(mount.target, MountTree::Missing::kFail);
+  const bool has_directory =
+      image.ok() && image->fd && or_default(kernel::stat_fd(image->fd, "")).type == kernel::FileType::kDirectory;
+  const auto entries = parent.list(path, 1);
+  if (mount.no_copy || !has_directory || !entries.ok() || !entries->empty()) return parent.open_directory(path);
+  STEPPE_TRY(kernel::Fd volume, parent.open_directory(path));
+  const Result<> copied = copy_directory(image->fd, volume);
+  if (copied.ok()) return volume;
+  (void)parent.remove_tree(path);  // half a copy would pass for the volume's data next time
+  return copied.error().wrap("fill the volume from the image");
+}
+
+// The volume driver `local` with options is mount(8): type, device and o.
+Result<kernel::DetachedMount> mount_by_options(const Start& start, const ContainerMount& mount, uint64_t attributes) {
+  const auto option = [&](const char* key) { return mount.options.contains(key) ? mount.options.at(key) : ""; };
+  const std::string list = option("o");
+  MountOptions options = {{"source", option("device")}};
+  bool bind = false;
+  for (const std::string_view word : split(list, ',')) {
+    const size_t equals = std::min(word.find('='), word.size());
+    if (word == "bind" || word == "rbind") bind = true;
+    else if (word == "ro") attributes |= MOUNT_ATTR_RDONLY;
+    else if (word == "noatime") attributes |= MOUNT_ATTR_NOATIME;
+    else if (word == "nosuid") attributes |= MOUNT_ATTR_NOSUID;
+    else if (word == "noexec") attributes |= MOUNT_ATTR_NOEXEC;
+    else if (!word.empty() && word != "nodev" && word != "defaults")
+      options.emplace_back(word.substr(0, equals), word.substr(std::min(equals + 1, word.size())));
+  }
+  if (!bind) return make_file_system(option("type"), options, attributes);
+  STEPPE_TRY(const kernel::Fd source, open_host_path(start, normal_path(option("device")), false));
+  if (!source) return kernel::DetachedMount();
+  return make_bind(source, attributes & ~uint64_t{MOUNT_ATTR_NOATIME});
+}
+
+// A mount of the job, or a descriptor from the client.
+struct Wanted {
+  ContainerMount mount;
+  const kernel::Fd* source = nullptr;
+};
+
+Result<kernel::DetachedMount> make_mount(const Start& start, const Wanted& wanted, const MountTree& tree,
+                                         size_t number) {
+  const ContainerMount& mount = wanted.mount;
+  // Containers may make device nodes, and no cgroup keeps them from opening one.
+  const uint64_t attributes =
+      (start.config.privileged ? 0 : MOUNT_ATTR_NODEV) | (mount.read_only ? MOUNT_ATTR_RDONLY : 0);
+  if (wanted.source != nullptr) return make_bind(*wanted.source, attributes);
+  if (mount.type == ContainerMount::Type::kTmpfs) {
+    MountOptions options = {{"source", "tmpfs"}, {"mode", std::format("{:o}", mount.mode)}};
+    if (mount.size.count != 0) options.emplace_back("size", std::to_string(mount.size.count));
+    return make_file_system("tmpfs", options, attributes | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC | MOUNT_ATTR_NODEV);
+  }
+  if (!mount.options.empty()) return mount_by_options(start, mount, attributes);
+  const bool bind = mount.type == ContainerMount::Type::kBind;
+  STEPPE_TRY(const kernel::Fd source, bind ? open_bind_source(start, mount) : open_volume(start, mount, tree, number));
+  if (!source) return kernel::DetachedMount();
+  return make_bind(source, attributes, mount.propagation);
+}
+
+}  // namespace
+
+Result<> mount_volumes(const Start& start, MountTree& tree) {
+  std::vector<Wanted> wanted = {{{.target = "/alloc"}, &start.task.alloc_dir},
+                                {{.target = "/local"}, &start.task.local_dir},
+                                {{.target = "/secrets"}, &start.task.secrets_dir}};
+  for (const ContainerMount& mount : start.config.mounts) wanted.push_back({mount});
+  for (const drivers::Mount& mount : start.task.mounts) {
+    wanted.push_back({{.target = mount.destination, .read_only = mount.read_only}, &mount.source});
+  }
+  for (Wanted& one : wanted) one.mount.target = normal_path(one.mount.target);
+  for (const std::string& path : start.task.container->process.volumes) {
+    const std::string target = normal_path(path);
+    if (target == "/" || std::ranges::any_of(wanted, [&](const Wanted& one) { return one.mount.target == target; }))
+      continue;
+    wanted.push_back({{.type = ContainerMount::Type::kVolume, .target = target}});
+  }
+  std::ranges::stable_sort(wanted, {}, [](const Wanted& one) { return std::ranges::count(one.mount.target, '/'); });
+  for (size_t i = 0; i < wanted.size(); ++i) {
+    const ContainerMount& mount = wanted[i].mount;
+    const std::string what =
+        std::format("mount {} at {}", mount.source.empty() ? "a volume" : mount.source, mount.target);
+    STEPPE_TRY(kernel::DetachedMount made, make_mount(start, wanted[i], tree, i).wrap(what));
+    if (made.valid()) STEPPE_TRY_VOID(tree.attach(std::move(made), mount.target));
+    else
+      start.warnings.push_back(
+          std::format("{} is not mounted: this machine has no such file, and its time is UTC", mount.source));
+  }
+  return {};
+}
+
+}  // namespace steppe::oci

@@ -1,0 +1,312 @@
+#include "init/sys/netfilter/nftables.h"
+
+#include <netinet/in.h>
+// The kernel's headers leave out the address types that the C library has defined by now.
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <linux/netfilter/nfnetlink_conntrack.h>
+
+#include <algorithm>
+#include <array>
+
+#include "init/sys/kernel/netlink.h"
+
+namespace steppe::netfilter {
+namespace {
+
+using namespace kernel::netlink;
+
+constexpr uint32_t kFirst = NFT_REG32_00;
+// nft(8)'s numbers for types, by which it prints a map. The kernel only keeps them.
+constexpr uint32_t kTypeIpv4 = 7, kTypeIpv6 = 8, kTypeProtocol = 12, kTypePort = 13, kTypeBits = 6;
+constexpr uint8_t kCommentField = 0;  // of a rule's user data
+
+void big_endian(Message& message, uint16_t type, uint32_t value) { number(message, type, htonl(value)); }
+
+template <class Fill>
+void nested(Message& message, uint16_t type, Fill fill) {
+  Nest nest(message, type | NLA_F_NESTED);
+  fill();
+  nest.end();
+}
+
+void data_value(Message& message, uint16_t type, const void* bytes, size_t size) {
+  nested(message, type, [&] { attribute(message, NFTA_DATA_VALUE, bytes, size); });
+}
+
+Message request(uint16_t subsystem, uint16_t type, uint16_t flags, uint8_t family) {
+  return kernel::netlink::begin(subsystem << 8 | type, flags, nfgenmsg{.nfgen_family = family});
+}
+
+// Each part of a concatenation fills whole registers of four bytes, as put() pads it.
+void put_port(Message& bytes, uint16_t port) {
+  const uint16_t wire = htons(port);
+  put(bytes, &wire, sizeof wire);
+}
+
+uint32_t address_offset(Side side, uint8_t size) { return (size == 4 ? 12 : 8) + (side == Side::kSource ? 0 : size); }
+
+}  // namespace
+
+template <class Fill>
+Rule& Rule::add(const char* name, Fill fill) {
+  nested(expressions_, NFTA_LIST_ELEM, [&] {
+    text(expressions_, NFTA_EXPR_NAME, name);
+    nested(expressions_, NFTA_EXPR_DATA, [&] { fill(expressions_); });
+  });
+  return *this;
+}
+
+void Rule::load_meta(uint32_t key, uint32_t into) {
+  add("meta", [&](Message& m) {
+    big_endian(m, NFTA_META_KEY, key);
+    big_endian(m, NFTA_META_DREG, into);
+  });
+}
+
+void Rule::load_header(uint32_t base, uint32_t offset, uint32_t size, uint32_t into) {
+  add("payload", [&](Message& m) {
+    big_endian(m, NFTA_PAYLOAD_DREG, into);
+    big_endian(m, NFTA_PAYLOAD_BASE, base);
+    big_endian(m, NFTA_PAYLOAD_OFFSET, offset);
+    big_endian(m, NFTA_PAYLOAD_LEN, size);
+  });
+}
+
+Rule& Rule::compare(Is is, const void* value, size_t size) {
+  return add("cmp", [&](Message& m) {
+    big_endian(m, NFTA_CMP_SREG, kFirst);
+    big_endian(m, NFTA_CMP_OP, is == Is::kEqual ? NFT_CMP_EQ : NFT_CMP_NEQ);
+    data_value(m, NFTA_CMP_DATA, value, size);
+  });
+}
+
+void Rule::mask(const void* bits, size_t size) {
+  const std::array<uint8_t, 16> zero{};
+  add("bitwise", [&](Message& m) {
+    big_endian(m, NFTA_BITWISE_SREG, kFirst);
+    big_endian(m, NFTA_BITWISE_DREG, kFirst);
+    big_endian(m, NFTA_BITWISE_LEN, static_cast<uint32_t>(size));
+    data_value(m, NFTA_BITWISE_MASK, bits, size);
+    data_value(m, NFTA_BITWISE_XOR, zero.data(), size);
+  });
+}
+
+void Rule::require_family(uint8_t address_size) {
+  const uint8_t family = address_size == 4 ? NFPROTO_IPV4 : NFPROTO_IPV6;
+  load_meta(NFT_META_NFPROTO, kFirst);
+  compare(Is::kEqual, &family, sizeof family);
+}
+
+Rule& Rule::interface(Side side, Is is, std::string_view name) {
+  const std::string terminated(name);
+  load_meta(side == Side::kSource ? NFT_META_IIFNAME : NFT_META_OIFNAME, kFirst);
+  return compare(is, terminated.c_str(), terminated.size() + 1);
+}
+
+Rule& Rule::address(Side side, const kernel::IpPrefix& prefix) {
+  const uint8_t size = prefix.address.size;
+  std::array<uint8_t, 16> bits{}, network{};
+  for (int i = 0; i < size; ++i) {
+    bits[i] = static_cast<uint8_t>(0xff00 >> std::clamp(prefix.length - 8 * i, 0, 8));
+    network[i] = prefix.address.bytes[i] & bits[i];
+  }
+  require_family(size);
+  load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(side, size), size, kFirst);
+  mask(bits.data(), size);
+  return compare(Is::kEqual, network.data(), size);
+}
+
+Rule& Rule::to_this_host() {
+  const uint32_t local = RTN_LOCAL;
+  add("fib", [](Message& m) {
+    big_endian(m, NFTA_FIB_DREG, kFirst);
+    big_endian(m, NFTA_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
+    big_endian(m, NFTA_FIB_FLAGS, NFTA_FIB_F_DADDR);
+  });
+  return compare(Is::kEqual, &local, sizeof local);
+}
+
+Rule& Rule::connection_has(uint32_t key, uint32_t bits, Is is) {
+  const uint32_t none = 0;
+  add("ct", [&](Message& m) {
+    big_endian(m, NFTA_CT_KEY, key);
+    big_endian(m, NFTA_CT_DREG, kFirst);
+  });
+  mask(&bits, sizeof bits);
+  return compare(is == Is::kEqual ? Is::kNotEqual : Is::kEqual, &none, sizeof none);
+}
+
+Rule& Rule::translated(Is is) { return connection_has(NFT_CT_STATUS, IPS_DST_NAT, is); }
+
+Rule& Rule::unrelated() {
+  return connection_has(NFT_CT_STATE, NF_CT_STATE_BIT(IP_CT_ESTABLISHED) | NF_CT_STATE_BIT(IP_CT_RELATED),
+                        Is::kNotEqual);
+}
+
+Rule& Rule::verdict(int32_t code, const std::string& chain) {
+  return add("immediate", [&](Message& m) {
+    big_endian(m, NFTA_IMMEDIATE_DREG, NFT_REG_VERDICT);
+    nested(m, NFTA_IMMEDIATE_DATA, [&] {
+      nested(m, NFTA_DATA_VERDICT, [&] {
+        big_endian(m, NFTA_VERDICT_CODE, static_cast<uint32_t>(code));
+        if (!chain.empty()) text(m, NFTA_VERDICT_CHAIN, chain);
+      });
+    });
+  });
+}
+
+Rule& Rule::accept() { return verdict(NF_ACCEPT, ""); }
+Rule& Rule::drop() { return verdict(NF_DROP, ""); }
+Rule& Rule::jump(const std::string& chain) { return verdict(NFT_JUMP, chain); }
+Rule& Rule::masquerade() {
+  return add("masq", [](Message&) {});
+}
+
+Rule& Rule::translate_by(const PortTable& table) {
+  const uint32_t words = table.address_size / 4, protocol = kFirst + (table.by_address ? words : 0);
+  require_family(table.address_size);
+  if (table.by_address) {
+    load_header(NFT_PAYLOAD_NETWORK_HEADER, address_offset(Side::kDestination, table.address_size), table.address_size,
+                kFirst);
+  }
+  load_meta(NFT_META_L4PROTO, protocol);
+  load_header(NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2, protocol + 1);
+  add("lookup", [&](Message& m) {
+    text(m, NFTA_LOOKUP_SET, table.name);
+    big_endian(m, NFTA_LOOKUP_SREG, kFirst);
+    big_endian(m, NFTA_LOOKUP_DREG, kFirst);
+  });
+  return add("nat", [&](Message& m) {
+    big_endian(m, NFTA_NAT_TYPE, NFT_NAT_DNAT);
+    big_endian(m, NFTA_NAT_FAMILY, table.address_size == 4 ? NFPROTO_IPV4 : NFPROTO_IPV6);
+    big_endian(m, NFTA_NAT_REG_ADDR_MIN, kFirst);
+    big_endian(m, NFTA_NAT_REG_PROTO_MIN, kFirst + words);
+  });
+}
+
+// Every message of a table names it in its first attribute.
+Message& Batch::begin(uint16_t type, uint16_t flags) {
+  messages_.push_back(request(NFNL_SUBSYS_NFTABLES, type, flags, family_));
+  text(messages_.back(), NFTA_TABLE_NAME, table_);
+  return messages_.back();
+}
+
+void Batch::replace_table() {
+  begin(NFT_MSG_NEWTABLE, NLM_F_CREATE);  // so that there is one to delete
+  begin(NFT_MSG_DELTABLE, 0);
+  begin(NFT_MSG_NEWTABLE, NLM_F_CREATE);
+}
+
+void Batch::add_chain(const std::string& name) { text(begin(NFT_MSG_NEWCHAIN, NLM_F_CREATE), NFTA_CHAIN_NAME, name); }
+
+void Batch::add_base_chain(const std::string& name, const std::string& type, uint32_t hook, int32_t priority) {
+  add_chain(name);
+  Message& m = messages_.back();
+  text(m, NFTA_CHAIN_TYPE, type);
+  nested(m, NFTA_CHAIN_HOOK, [&] {
+    big_endian(m, NFTA_HOOK_HOOKNUM, hook);
+    big_endian(m, NFTA_HOOK_PRIORITY, static_cast<uint32_t>(priority));
+  });
+}
+
+void Batch::add_rule(const std::string& chain, const Rule& rule) {
+  Message& m = begin(NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND);
+  text(m, NFTA_RULE_CHAIN, chain);
+  attribute(m, NFTA_RULE_EXPRESSIONS | NLA_F_NESTED, rule.expressions_.data(), rule.expressions_.size());
+}
+
+void Batch::add_commented_rule(const std::string& chain, const Rule& rule, const std::string& comment) {
+  add_rule(chain, rule);
+  const std::string field = std::string{kCommentField, static_cast<char>(comment.size() + 1)} + comment;
+  text(messages_.back(), NFTA_RULE_USERDATA, field);
+}
+
+void Batch::add_port_table(const PortTable& table) {
+  const uint32_t address = table.address_size == 4 ? kTypeIpv4 : kTypeIpv6;
+  Message& m = begin(NFT_MSG_NEWSET, NLM_F_CREATE);
+  text(m, NFTA_SET_NAME, table.name);
+  big_endian(m, NFTA_SET_ID, static_cast<uint32_t>(messages_.size()));
+  big_endian(m, NFTA_SET_FLAGS, NFT_SET_MAP);
+  big_endian(m, NFTA_SET_KEY_TYPE,
+             ((table.by_address ? address << kTypeBits : 0) | kTypeProtocol) << kTypeBits | kTypePort);
+  big_endian(m, NFTA_SET_KEY_LEN, (table.by_address ? table.address_size : 0) + 8);
+  big_endian(m, NFTA_SET_DATA_TYPE, address << kTypeBits | kTypePort);
+  big_endian(m, NFTA_SET_DATA_LEN, table.address_size + 4);
+}
+
+void Batch::entry(const std::string& table, const PortEntry& entry, bool add) {
+  Message key, value;
+  put(key, entry.address.bytes.data(), entry.address.size);
+  put(key, &entry.protocol, sizeof entry.protocol);
+  put_port(key, entry.port);
+  put(value, entry.to.bytes.data(), entry.to.size);
+  put_port(value, entry.to_port);
+  Message& m = add ? begin(NFT_MSG_NEWSETELEM, NLM_F_CREATE) : begin(NFT_MSG_DELSETELEM, 0);
+  text(m, NFTA_SET_ELEM_LIST_SET, table);
+  nested(m, NFTA_SET_ELEM_LIST_ELEMENTS, [&] {
+    nested(m, NFTA_LIST_ELEM, [&] {
+      data_value(m, NFTA_SET_ELEM_KEY, key.data(), key.size());
+      if (add) data_value(m, NFTA_SET_ELEM_DATA, value.data(), value.size());
+    });
+  });
+}
+
+void Batch::add_entry(const std::string& table, const PortEntry& one) { entry(table, one, true); }
+void Batch::remove_entry(const std::string& table, const PortEntry& one) { entry(table, one, false); }
+
+Result<Netfilter> Netfilter::open() {
+  STEPPE_TRY(Socket socket, Socket::open(NETLINK_NETFILTER));
+  return Netfilter(std::move(socket));
+}
+
+Result<> Netfilter::commit(Batch batch) {
+  if (batch.messages_.empty()) return {};
+  const nfgenmsg edge{.res_id = htons(NFNL_SUBSYS_NFTABLES)};
+  std::vector<Message>& all = batch.messages_;
+  all.insert(all.begin(), kernel::netlink::begin(NFNL_MSG_BATCH_BEGIN, 0, edge));
+  all.push_back(kernel::netlink::begin(NFNL_MSG_BATCH_END, 0, edge));
+  const size_t last_change = all.size() - 2;
+  return socket_.ask(std::move(all), last_change, "change nftables table " + batch.table_);
+}
+
+bool Netfilter::has_chain(uint8_t family, const std::string& table, const std::string& chain) {
+  Message m = request(NFNL_SUBSYS_NFTABLES, NFT_MSG_GETCHAIN, 0, family);
+  text(m, NFTA_CHAIN_TABLE, table);
+  text(m, NFTA_CHAIN_NAME, chain);
+  return socket_.ask(std::move(m), "look for a chain").ok();
+}
+
+Result<std::vector<std::string>> Netfilter::rule_comments(uint8_t family, const std::string& table,
+                                                          const std::string& chain) {
+  Message m = request(NFNL_SUBSYS_NFTABLES, NFT_MSG_GETRULE, NLM_F_DUMP, family);
+  text(m, NFTA_RULE_TABLE, table);
+  text(m, NFTA_RULE_CHAIN, chain);
+  std::vector<std::string> out;
+  STEPPE_TRY_VOID(socket_.dump(std::move(m), "list the rules of " + chain, [&](ByteView body) {
+    const std::string_view field = as_text(Attributes(body.subspan(sizeof(nfgenmsg))).find(NFTA_RULE_USERDATA));
+    if (field.size() > 2 && field[0] == kCommentField) out.emplace_back(field.substr(2, field.find('\0', 2) - 2));
+  }));
+  return out;
+}
+
+Result<> Netfilter::forget_udp_flows(const std::vector<uint16_t>& ports) {
+  std::vector<Message> removals;
+  const auto note = [&](ByteView body) {
+    const ByteView tuple = Attributes(body.subspan(sizeof(nfgenmsg))).find(CTA_TUPLE_ORIG);
+    const Attributes protocol(Attributes(tuple).find(CTA_TUPLE_PROTO));
+    const uint16_t port = ntohs(protocol.value<uint16_t>(CTA_PROTO_DST_PORT));
+    if (protocol.value<uint8_t>(CTA_PROTO_NUM) != IPPROTO_UDP || !std::ranges::contains(ports, port)) return;
+    removals.push_back(request(NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_DELETE, 0, static_cast<uint8_t>(body[0])));
+    attribute(removals.back(), CTA_TUPLE_ORIG | NLA_F_NESTED, tuple.data(), tuple.size());
+  };
+  STEPPE_TRY_VOID(socket_.dump(request(NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, NLM_F_DUMP, AF_UNSPEC),
+                               "list tracked connections", note, 16'000'000));
+  // One that has expired meanwhile is gone all the same.
+  for (Message& removal : removals) (void)socket_.ask(std::move(removal), "forget a connection");
+  return {};
+}
+
+}  // namespace steppe::netfilter

@@ -1,0 +1,102 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "init/sys/kernel/ip_prefix.h"
+#include "init/sys/kernel/netlink_socket.h"
+
+// The part of nf_tables (the kernel's include/uapi/linux/netfilter/nf_tables.h) that bridges with port maps need.
+namespace steppe::netfilter {
+
+enum class Side : uint8_t { kSource, kDestination };  // of an interface: incoming, outgoing
+enum class Is : uint8_t { kEqual, kNotEqual };
+
+// A map from [address .] protocol . port to address . port.
+struct PortTable {
+  std::string name;
+  uint8_t address_size = 4;
+  bool by_address = false;
+};
+struct PortEntry {
+  kernel::IpAddress address;  // size 0 in a table that is not by address
+  uint8_t protocol = 0;
+  uint16_t port = 0;
+  kernel::IpAddress to;
+  uint16_t to_port = 0;
+};
+
+// Matches in the order of the calls, then one action.
+class Rule {
+ public:
+  Rule& interface(Side side, Is is, std::string_view name);
+  Rule& address(Side side, const kernel::IpPrefix& prefix);
+  Rule& to_this_host();
+  Rule& translated(Is is);  // whether the connection's destination was
+  Rule& unrelated();        // neither established nor related
+
+  Rule& accept();
+  Rule& drop();
+  Rule& jump(const std::string& chain);
+  Rule& masquerade();
+  Rule& translate_by(const PortTable& table);
+
+ private:
+  friend class Batch;
+  template <class Fill>
+  Rule& add(const char* name, Fill fill);
+  void load_meta(uint32_t key, uint32_t into);
+  void load_header(uint32_t base, uint32_t offset, uint32_t size, uint32_t into);
+  void require_family(uint8_t address_size);
+  Rule& compare(Is is, const void* value, size_t size);
+  void mask(const void* bits, size_t size);
+  Rule& connection_has(uint32_t key, uint32_t bits, Is is);
+  Rule& verdict(int32_t code, const std::string& chain);
+
+  kernel::netlink::Message expressions_;
+};
+
+// Changes of one table that the kernel makes all at once, or not at all.
+class Batch {
+ public:
+  Batch(uint8_t family, std::string table) : family_(family), table_(std::move(table)) {}
+
+  void replace_table();  // with an empty one
+  void add_chain(const std::string& name);
+  void add_base_chain(const std::string& name, const std::string& type, uint32_t hook, int32_t priority);
+  void add_rule(const std::string& chain, const Rule& rule);
+  void add_commented_rule(const std::string& chain, const Rule& rule, const std::string& comment);
+  void add_port_table(const PortTable& table);
+  void add_entry(const std::string& table, const PortEntry& entry);
+  void remove_entry(const std::string& table, const PortEntry& entry);
+
+ private:
+  friend class Netfilter;
+  kernel::netlink::Message& begin(uint16_t type, uint16_t flags);
+  void entry(const std::string& table, const PortEntry& entry, bool add);
+
+  uint8_t family_;
+  std::string table_;
+  std::vector<kernel::netlink::Message> messages_;
+};
+
+// Of the network namespace in which it was opened. Keep it: closing one waits for the kernel to free what was deleted.
+// Needs CAP_NET_ADMIN. Calls block. One thread at a time.
+class Netfilter {
+ public:
+  static Result<Netfilter> open();
+
+  Result<> commit(Batch batch);
+  bool has_chain(uint8_t family, const std::string& table, const std::string& chain);
+  Result<std::vector<std::string>> rule_comments(uint8_t family, const std::string& table, const std::string& chain);
+  // Forgets the tracked UDP flows to these ports. A sender that never pauses would stay with its old translation.
+  Result<> forget_udp_flows(const std::vector<uint16_t>& ports);
+
+ private:
+  explicit Netfilter(kernel::netlink::Socket socket) : socket_(std::move(socket)) {}
+  kernel::netlink::Socket socket_;
+};
+
+}  // namespace steppe::netfilter

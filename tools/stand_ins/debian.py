@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+"""Downloads Debian packages without installing them. Runs in the build root, and keeps them in /cache/stand-ins.
+
+    debian.py DIR PACKAGE...    unpacks into DIR these packages and what they need that the build root lacks
+"""
+
+import fcntl
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+CACHE = Path("/cache/stand-ins")
+
+
+@contextmanager
+def locked(name: str) -> Iterator[None]:
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with open(CACHE / f"{name}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def download(packages: list[str], installed: str = "/dev/null") -> list[Path]:
+    """The files of these packages and their dependencies, but for those that the dpkg status file `installed` lists."""
+    state = CACHE / "apt"
+    known = state / "resolved.json"
+    key = " ".join([installed, *packages])
+    settings = [f"Dir::State={state}", f"Dir::State::status={installed}", f"Dir::Cache={state}",
+                "APT::Sandbox::User=root",
+                "Debug::NoLocking=1"]
+    apt = ["apt-get", "-qq", "-y", *(f"-o{setting}" for setting in settings)]
+    with locked("apt"):
+        resolved: dict[str, list[str]] = json.loads(known.read_text()) if known.exists() else {}
+        if key not in resolved:
+            for name in ("lists", "archives", "none"):
+                (state / name / "partial").mkdir(parents=True, exist_ok=True)
+            subprocess.run([*apt, "update"], check=True, stdout=sys.stderr)
+            # Only files that are missing from the archives folder are printed.
+            uris = subprocess.check_output([*apt, "-oDir::Cache::archives=none", "--print-uris", "install", *packages])
+            subprocess.run([*apt, "--download-only", "install", *packages], check=True, stdout=sys.stderr)
+            resolved[key] = sorted(line.split()[1] for line in uris.decode().splitlines() if line.startswith("'"))
+            known.with_suffix(".new").write_text(json.dumps(resolved))
+            known.with_suffix(".new").replace(known)
+    return [state / "archives" / name for name in resolved[key]]
+
+
+def unpack(directory: Path, packages: list[str]) -> None:
+    files = download(packages, "/var/lib/dpkg/status")
+    with locked("unpack"):
+        (directory / ".unpacked").mkdir(parents=True, exist_ok=True)
+        for file in files:
+            done = directory / ".unpacked" / file.name
+            if not done.exists():
+                subprocess.run(["dpkg-deb", "-x", file, directory], check=True)
+                done.touch()
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    unpack(Path(sys.argv[1]), sys.argv[2:])

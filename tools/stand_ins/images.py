@@ -1,0 +1,155 @@
+#!/usr/bin/env python3
+"""Builds stand-ins for public container images from Debian's packages, and prints the registry storage that has them.
+
+    images.py NAME...    busybox, nginx, redis, postgres, game
+
+They behave as the public ones do where a runtime can tell: who they start as, where they log, their volumes and their
+stop signals.
+"""
+
+import functools
+import io
+import subprocess
+import sys
+import tarfile
+from collections.abc import Callable
+from pathlib import Path
+
+from debian import CACHE, download, locked
+from storage import Layer, Storage, add, digest_of
+
+BASE = ["base-files", "coreutils", "dash", "grep", "libc-bin", "sed", "util-linux"]
+PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PASSWD = b"""root:x:0:0:root:/root:/bin/sh
+nginx:x:101:101::/nonexistent:/bin/false
+redis:x:998:998::/data:/bin/sh
+postgres:x:999:999::/var/lib/postgresql:/bin/sh
+app:x:1000:1000::/home/app:/bin/sh
+nobody:x:65534:65534:nobody:/nonexistent:/bin/false
+"""
+GROUP = b"root:x:0:\naudio:x:29:app\nvideo:x:44:\nnginx:x:101:\nredis:x:998:\npostgres:x:999:\napp:x:1000:\n"
+NGINX = b"""user nginx;
+pid /run/nginx.pid;
+error_log /var/log/nginx/error.log notice;
+events {}
+http {
+  access_log /var/log/nginx/access.log;
+  server { listen %d; root /usr/share/nginx/html; }
+}
+"""
+REDIS = b"""#!/bin/sh
+set -e
+if [ "$1" = redis-server ] && [ "$(id -u)" = 0 ]; then
+  chown redis .
+  exec setpriv --reuid=redis --regid=redis --clear-groups "$@"
+fi
+exec "$@"
+"""
+POSTGRES = b"""#!/bin/sh
+set -e
+if [ "$(id -u)" = 0 ]; then
+  chown postgres "$PGDATA"; chmod 700 "$PGDATA"
+  exec setpriv --reuid=postgres --regid=postgres --clear-groups "$0" "$@"
+fi
+[ -s "$PGDATA/PG_VERSION" ] || initdb --auth=trust --no-locale
+exec "$@"
+"""
+
+# A change of these scripts starts a new storage.
+RECIPE = digest_of(Path(__file__).read_bytes() + Path(__file__).with_name("storage.py").read_bytes())[7:19]
+ROOT = CACHE / f"registry-{RECIPE}"
+STORAGE = Storage(ROOT)
+
+
+def make_layer(fill: Callable[[tarfile.TarFile], None], debs: list[Path] | None = None) -> Layer:
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
+        for deb in debs or []:
+            with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(["dpkg-deb", "--fsys-tarfile", deb]))) as part:
+                for entry in part:
+                    if not entry.name.startswith(("./usr/share/doc/", "./usr/share/man/", "./usr/share/locale/")):
+                        tar.addfile(entry, part.extractfile(entry) if entry.isreg() else None)
+        fill(tar)
+    return STORAGE.layer(buffer.getvalue())
+
+
+def accounts(tar: tarfile.TarFile) -> None:
+    add(tar, "etc/")
+    add(tar, "etc/passwd", PASSWD)
+    add(tar, "etc/group", GROUP)
+    add(tar, "tmp/", mode=0o1777)
+
+
+@functools.cache
+def base() -> Layer:
+    return make_layer(accounts, download(BASE))
+
+
+def on_base(package: str, fill: Callable[[tarfile.TarFile], None]) -> list[Layer]:
+    return [base(), make_layer(fill, sorted(set(download([*BASE, package])) - set(download(BASE))))]
+
+
+def busybox() -> None:
+    def fill(tar: tarfile.TarFile) -> None:
+        accounts(tar)
+        add(tar, "bin/")
+        add(tar, "bin/busybox", Path("/bin/busybox").read_bytes(), mode=0o755)
+        for name in subprocess.check_output(["/bin/busybox", "--list"], text=True).split():
+            if name != "busybox":
+                add(tar, f"bin/{name}", linkname="bin/busybox", type=tarfile.LNKTYPE, mode=0o755)
+
+    layers = [make_layer(fill)]
+    for tag in ("1", "latest"):
+        STORAGE.image(f"library/busybox:{tag}", layers, {"Cmd": ["sh"], "Env": [PATH]})
+
+
+def web_server(name: str, port: int) -> None:
+    def fill(tar: tarfile.TarFile) -> None:
+        add(tar, "etc/nginx/nginx.conf", NGINX % port)
+        add(tar, "usr/share/nginx/html/index.html", b"Welcome to nginx!\n")
+        add(tar, "var/log/nginx/access.log", linkname="/dev/stdout")
+        add(tar, "var/log/nginx/error.log", linkname="/dev/stderr")
+
+    config = {"Cmd": ["nginx", "-g", "daemon off;"], "Env": [PATH], "StopSignal": "SIGQUIT"}
+    STORAGE.image(name, on_base("nginx", fill), config)
+
+
+def redis() -> None:
+    def fill(tar: tarfile.TarFile) -> None:
+        add(tar, "data/", uid=998, gid=998)
+        add(tar, "usr/local/bin/entry", REDIS, mode=0o755)
+
+    config = {"Entrypoint": ["entry"], "Cmd": ["redis-server", "--protected-mode", "no"], "Env": [PATH],
+              "WorkingDir": "/data", "Volumes": {"/data": {}}}
+    STORAGE.image("library/redis:7", on_base("redis-server", fill), config)
+
+
+def postgres() -> None:
+    data = "/var/lib/postgresql/data"
+
+    def fill(tar: tarfile.TarFile) -> None:
+        add(tar, data[1:] + "/", uid=999, gid=999, mode=0o1777)
+        add(tar, "run/postgresql/", uid=999, gid=999, mode=0o3777)
+        add(tar, "usr/local/bin/entry", POSTGRES, mode=0o755)
+
+    config = {"Entrypoint": ["entry"], "Cmd": ["postgres"], "Volumes": {data: {}}, "StopSignal": "SIGINT",
+              "Env": [PATH.replace("=", "=/usr/lib/postgresql/17/bin:"), f"PGDATA={data}"]}
+    STORAGE.image("library/postgres:17", on_base("postgresql-17", fill), config)
+
+
+IMAGES: dict[str, tuple[str, Callable[[], None]]] = {
+    "busybox": ("library/busybox:latest", busybox),
+    "nginx": ("library/nginx:latest", lambda: web_server("library/nginx:latest", 80)),
+    "game": ("alexwhen/docker-2048:latest", lambda: web_server("alexwhen/docker-2048:latest", 8080)),
+    "redis": ("library/redis:7", redis),
+    "postgres": ("library/postgres:17", postgres),
+}
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or not set(sys.argv[1:]) <= set(IMAGES):
+        sys.exit(__doc__)
+    with locked("images"):
+        for tagged, build in (IMAGES[wanted] for wanted in sys.argv[1:]):
+            if not STORAGE.tag_path(tagged).exists():
+                build()
+    print(ROOT)
