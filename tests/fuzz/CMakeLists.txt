@@ -3,7 +3,7 @@
 set(rooms_address agent/config)
 set(rooms_archive agent/fetch)
 set(rooms_certificate agent/tls tests/sim)
-set(rooms_client_state agent/client/store)
+set(rooms_client_state agent/client/store agent/client/api agent/fetch)
 set(rooms_config agent/config)
 set(rooms_control init/control)
 set(rooms_executor drivers/executor)

@@ -108,15 +108,14 @@ boot() {
   guest "$2" "${@:3}" -fw_cfg "name=opt/steppe/config,file=$work/machine.hcl" \
     -device i6300esb -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$port-:4646" -device virtio-net-pci,netdev=net,romfile=
   until_line "$1: the machine is ready" "$2" '^steppe: ready$' || return 1
-  local i
-  for i in $(seq 300); do steppe node status 2>/dev/null | grep -q ready && return 0; sleep 1; done
+  for _ in $(seq 300); do steppe node status 2>/dev/null | grep -q ready && return 0; sleep 1; done
   bad "$1: the agent takes no jobs"; return 1
 }
 # read_back: what the two tasks wrote, in $work/{host,host.err,task}
 read_back() {
-  local i alloc=- status=
+  local alloc=- status=
   steppe job run -detach "$work/read.hcl" >"$work/out" 2>&1 || { bad "the job"; cat "$work/out"; return 1; }
-  for i in $(seq 400); do
+  for _ in $(seq 400); do
     read -r alloc status < <(steppe operator api /v1/job/read/allocations 2>/dev/null | jq -r 'if length == 0 then "- -" else .[0] | "\(.ID) \(.ClientStatus)" end')
     case $status in complete | failed) break ;; esac
     sleep 1
