@@ -225,15 +225,18 @@ void add_texts(Functions& out) {
   out["plural"] =
       typed(+[](const std::string& one, const std::string& many, int64_t count) { return count == 1 ? one : many; });
   out["toString"] = typed(+[](const Value& value) { return show(value); });
-  out["sha1sum"] = typed(+[](const std::string& text) { return hash_hex("SHA1", text); });
-  out["sha512sum"] = typed(+[](const std::string& text) { return hash_hex("SHA512", text); });
-  out["adler32sum"] = typed(+[](std::string text) {
-    return std::to_string(::adler32(1, reinterpret_cast<const Bytef*>(text.data()), static_cast<uInt>(text.size())));
-  });
   out["regexReplaceAll"] = typed(+[](const std::string& pattern, std::string text, const std::string& replacement) {
     return regex_replace(pattern, replacement, std::move(text));
   });
   out["fail"] = typed(+[](const std::string& why) { return Result<std::string>(Code::kInvalid, why); });
+}
+
+void add_checksums(Functions& out) {
+  out["sha1sum"] = typed(+[](const std::string& text) { return hash_hex("SHA1", text); });
+  out["sha512sum"] = typed(+[](const std::string& text) { return hash_hex("SHA512", text); });
+  out["adler32sum"] = typed(+[](const std::string& text) {
+    return std::to_string(::adler32(1, reinterpret_cast<const Bytef*>(text.data()), static_cast<uInt>(text.size())));
+  });
 }
 
 void add_numbers(Functions& out) {
@@ -402,6 +405,7 @@ double real_of(const Value& value) {
 void add_sprig_functions(Functions& out) {
   Functions all;
   add_texts(all);
+  add_checksums(all);
   add_paths(all);
   add_numbers(all);
   add_lists(all);
