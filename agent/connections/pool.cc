@@ -89,7 +89,7 @@ void Pool::drop_nodes(Duration age, const std::function<bool(const std::string& 
 
 Result<io::Address> Pool::listen(const io::Address& at) {
   STEPPE_TRY(std::unique_ptr<io::Listener> listener, network_.listen(at));
-  const io::Address local = listener->local();
+  io::Address local = listener->local();
   scope_.spawn(accept(std::move(listener)));
   return local;
 }

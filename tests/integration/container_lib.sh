@@ -75,9 +75,9 @@ at_end() {
   awk -v d="$work/" 'index($2, d) == 1 {print $2}' /proc/self/mounts | tac | xargs -r umount -l
 }
 own_executors() {
-  local pid
+  local pid above=${data%/*}
   for pid in $(pgrep '^steppe-exec'); do
-    find "/proc/$pid/fd" -lname "*/${work##*/}/*" -printf "$pid\n" -quit
+    find "/proc/$pid/fd" -lname "*/${above##*/}/*" -printf "$pid\n" -quit
   done 2>/dev/null
 }
 

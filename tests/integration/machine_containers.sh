@@ -60,9 +60,9 @@ job "limits" {
         cpu_hard_limit = true
         args = ["sh", "-c", <<-SH
           cd /sys/fs/cgroup; echo limits $(cat memory.max pids.max cpu.max)
-          (for n in $(seq 12); do sleep 3 & done; wait) 2>&1
           timeout 2 sh -c 'while :; do :; done'; grep nr_throttled cpu.stat
-          exec dd if=/dev/zero of=/dev/null bs=100M count=1
+          (for n in $(seq 12); do sleep 3 & done; wait) 2>&1
+          exec dd if=/dev/zero of=/dev/null bs=100M count=20  # a signal can cut one read short
         SH
         ]
       }

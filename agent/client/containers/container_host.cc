@@ -23,7 +23,7 @@ namespace {
 using Network = drivers::ContainerConfig::Network;
 
 Result<kernel::IpPrefix> subnet_of(const std::string& text, uint8_t size, std::string_view key) {
-  const auto prefix = kernel::IpPrefix::parse(text);
+  auto prefix = kernel::IpPrefix::parse(text);
   if (text.empty()) return kernel::IpPrefix();
   if (prefix.ok() && prefix->address.size == size && prefix->length <= size * 8 - 2) return prefix;
   return {Code::kInvalid,
