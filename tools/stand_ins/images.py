@@ -130,6 +130,7 @@ def postgres() -> None:
     def fill(tar: tarfile.TarFile) -> None:
         add(tar, data[1:] + "/", uid=999, gid=999, mode=0o1777)
         add(tar, "run/postgresql/", uid=999, gid=999, mode=0o3777)
+        add(tar, "var/run", linkname="/run")
         add(tar, "usr/local/bin/entry", POSTGRES, mode=0o755)
 
     config = {"Entrypoint": ["entry"], "Cmd": ["postgres"], "Volumes": {data: {}}, "StopSignal": "SIGINT",
