@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "agent/acl/node_reader.h"
 #include "agent/endpoint/route.h"
 #include "agent/endpoint/router.h"
 #include "agent/schema/acl.pb.h"
@@ -103,6 +104,10 @@ Outcome<IdentityPtr> Resolver::known(const endpoint::Asking& asking) const {
   if (asking.row.any_of.has(endpoint::Capability::kNodeSelf) && !token.empty() && serves() &&
       records_->is_node(endpoint::text_field(asking.request, "node_id"), token.reveal())) {
     return node_;
+  }
+  if (asking.row.method == endpoint::Method::kVariablesWatch && serves()) {
+    const std::optional<NodeToken> node = read_node_token(token.reveal());
+    if (node && records_->is_node(node->id, node->secret)) return node_reader_identity();
   }
   return look_up(proof_of(asking), asking.context.fresh);
 }

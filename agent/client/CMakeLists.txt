@@ -2,7 +2,7 @@
 steppe_room(agent/client
   ROOMS agent/client/containers
         agent/client/alloc agent/client/context agent/client/link agent/client/store agent/endpoint agent/fetch
-        agent/model agent/schema init/base init/hcl init/io init/sys/kernel
+        agent/client/devices agent/client/task agent/model agent/schema drivers/api init/base init/hcl init/io init/sys/kernel
   SYSTEM crypto
   TEST_ROOMS agent/client/api)
 

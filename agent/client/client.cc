@@ -11,6 +11,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
+#include "drivers/api/device_host.h"
 #include "init/io/posix_child.h"
 #include "init/sys/kernel/file_access.h"
 
@@ -78,6 +79,7 @@ io::Task<Result<>> Client::open() {
                           config_.region, config_.host_env, config_.max_kill_timeout, config_.host_volumes,
                           std::shared_ptr<const schema::Node>(std::move(draft_))});
   context_->containers = config_.containers;
+  context_->devices = config_.devices;
   context_->users = config_.users;
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
@@ -124,9 +126,11 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   leave_ = how;
   last_heartbeat_ = loop_.now();  // who was never heard has as long as others
   STEPPE_CO_TRY_VOID(co_await open());
+  if (config_.devices != nullptr) scope_.spawn(config_.devices->run(scope_.token()));
   co_await look_at_home();
   co_await read_history();
   if (!doubted_) co_await restore();
+  co_await await_devices();
   scope_.spawn(serve_registration());
   scope_.spawn(end_cut_off());
   scope_.spawn(watch_network());
@@ -304,6 +308,7 @@ io::Task<void> Client::watch_network() {
     logger_.info("the node's network has changed", {{"http", changed->http_addr()}});
     auto node = std::make_shared<schema::Node>(*changed);
     fill_meta(*node);  // may have changed meanwhile
+    fill_devices(*node);
     context_->node = std::move(node);
     node_changed_.set();
   }

@@ -32,6 +32,7 @@ struct ClientConfig {
   UserRules users;
   TemplateRules templates;
   ContainerHost* containers = nullptr;  // outlives the client
+  drivers::DeviceHost* devices = nullptr;  // likewise; null: the node has none
   size_t gc_max_allocs = 50;
   bool hold_to_disk = false;  // see ClientContext
   Duration disk_interval = std::chrono::seconds(30);
@@ -103,6 +104,7 @@ class Client {
   const MetaChanges& meta_changes() const { return meta_changes_; }
   io::Task<Result<>> change_meta(MetaChanges changes);
   const std::string& alloc_dir() const { return config_.alloc_dir; }
+  const drivers::DeviceHost* devices() const { return config_.devices; }  // may be null
   io::Loop& loop() { return loop_; }
   const ClientContext& context() const { return *context_; }
 
@@ -114,6 +116,12 @@ class Client {
   io::Task<void> note_home();
   io::Task<Result<ServerLink::Registered>> register_as_whom_we_are();
   io::Task<void> stand_refused(Error why);
+
+  // client_devices.cc
+  io::Task<void> await_devices();
+  io::Task<void> watch_devices();
+  void fill_devices(schema::Node& node) const;
+  void act_on_devices();
 
   // client_history.cc
   io::Task<void> read_history();
@@ -166,6 +174,7 @@ class Client {
   NodeIdentity identity_;
   std::map<std::string, std::string> configured_meta_;
   MetaChanges meta_changes_;
+  std::string devices_listed_;  // differs when the servers have to be told of the devices
   bool saving_meta_ = false;
   std::map<std::string, std::unique_ptr<AllocRunner>, std::less<>> allocs_;
   std::map<std::string, uint64_t> seen_;  // alloc id -> the modify index we hold

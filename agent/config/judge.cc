@@ -4,6 +4,7 @@
 #include <format>
 
 #include "drivers/api/container_options.h"
+#include "drivers/api/device_options.h"
 #include "drivers/api/plugin_options.h"
 #include "init/base/byte_size.h"
 #include "init/base/log.h"
@@ -46,6 +47,8 @@ Result<> judge_text(std::string_view path, std::string_view value) {
 
 Result<> judge_plugin(std::string_view plugin, const drivers::ConfigMap& config) {
   if (drivers::is_container_plugin(plugin)) STEPPE_TRY_VOID(drivers::ContainerOptions::parse(config));
+  if (plugin == "devices") STEPPE_TRY_VOID(drivers::DeviceOptions::parse(config));
+  if (drivers::is_nvidia_plugin(plugin)) STEPPE_TRY_VOID(drivers::DeviceOptions().add_nvidia_plugin(config));
   if (plugin == "exec") STEPPE_TRY_VOID(drivers::ExecOptions::parse(config));
   if (plugin == "raw_exec") STEPPE_TRY_VOID(drivers::RawExecOptions::parse(config));
   return {};

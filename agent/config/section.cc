@@ -178,11 +178,12 @@ void Section::opaque_body(const hcl::Body& body, drivers::ConfigMap& into) {
   std::set<std::string_view> started;
   for (const hcl::Block& block : body.blocks) {
     drivers::ConfigValue& slot = into[block.type];
-    // Each is about one host, so those of different files must not merge.
-    if (block.type == "registry") {
+    // Each is about one host, profile or device, so those of different files must not merge.
+    const bool of_devices = path_ == "plugin.devices" && (block.type == "profile" || block.type == "device");
+    if (block.type == "registry" || of_devices) {
       if (!std::holds_alternative<drivers::ConfigList>(slot.value)) slot.value = drivers::ConfigList();
       drivers::ConfigMap one;
-      if (!block.labels.empty()) one["host"] = block.labels.front().text;
+      if (!block.labels.empty()) one[of_devices ? "label" : "host"] = block.labels.front().text;
       opaque_body(block.body, one);
       std::get<drivers::ConfigList>(slot.value).emplace_back(std::move(one));
       continue;

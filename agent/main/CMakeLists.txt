@@ -6,7 +6,7 @@ steppe_room(agent/main
         agent/client/api agent/client/context agent/client/fingerprint agent/client/link agent/client/store agent/fetch agent/maintenance
         agent/cli agent/cli/core agent/config agent/jobspec agent/telemetry drivers/api drivers/executor
         agent/ui agent/server/metrics agent/client/containers agent/fetch/registry drivers/oci
-        drivers/raw_exec drivers/exec drivers/mock
+        agent/client/devices drivers/devices drivers/raw_exec drivers/exec drivers/mock
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)

@@ -11,12 +11,14 @@
 #include "agent/main/task_api.h"
 #include "agent/client/api/disk_giver.h"
 #include "agent/fetch/artifact_fetcher.h"
+#include "agent/client/devices/cluster_profiles.h"
 #include "agent/client/history_endpoint.h"
 #include "agent/client/node_home.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/nodes/node_drains.h"
 #include "drivers/api/refusing_driver.h"
+#include "drivers/devices/local_devices.h"
 #include "drivers/exec/exec_driver.h"
 #include "drivers/mock/mock_driver.h"
 #include "drivers/oci/oci_driver.h"
@@ -73,6 +75,17 @@ Result<> ClientRole::open_drivers(const Settings& settings, const Places& places
   return {};
 }
 
+void ClientRole::open_devices(const Settings& settings, const Places& places, schema::Node& node, endpoint::Caller& servers) {
+  devices::HugePages pages = devices::reserve_huge_pages(settings.devices);
+  auto& reserved = *node.mutable_reserved_resources()->mutable_memory();
+  reserved.set_memory_mb(reserved.memory_mb() + pages.mib);
+  devices_ = devices::open_local_devices(*loop_, logger_, settings.devices, {node.name(), places.state_dir, std::move(pages)});
+  follow_profiles_ = [this, &servers](std::stop_token stop) {
+    const auto registered = [this] { return client_->ready() ? &client_->node() : nullptr; };
+    return client::follow_cluster_profiles({*loop_, logger_, servers, *devices_, region_, registered}, std::move(stop));
+  };
+}
+
 Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings, const Places& places, client::EnvMap host_env, log::Logger logger, endpoint::Caller& servers) {
   auto role = std::unique_ptr<ClientRole>(new ClientRole());
   role->logger_ = std::move(logger);
@@ -90,7 +103,9 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   STEPPE_TRY_VOID(client::check_node(about, machine));
   auto node = client::fingerprint_node(about, machine, role->table_, io::system_clock().wall());
   role->node_name_ = node->name();
+  role->open_devices(settings, places, *node, servers);
   client::ClientConfig config;
+  config.devices = role->devices_.get();
   config.state_dir = real_path(places.state_dir);
   config.run = Uuid::random(io::system_rng()).text();
   config.hardware = client::hardware_digest("");
@@ -191,6 +206,7 @@ io::Task<void> ClientRole::life(client::Client::Leave leave, std::function<void(
   scope.spawn(watch_health(scope.token()));
   scope.spawn(sampler_->run(scope.token()));
   scope.spawn(containers_->run(scope.token()));
+  scope.spawn(follow_profiles_(scope.token()));
   static constexpr auto kStopLimit = std::chrono::seconds(35);  // a kill_timeout may be 30 s; PID 1 gives the agent 40, and the servers are told after it
   const Result<> ended = co_await client_->run(stop_.get_token(), leave, kStopLimit);
   scope.request_stop();

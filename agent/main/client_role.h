@@ -72,6 +72,7 @@ class ClientRole {
 
  private:
   Result<> open_drivers(const Settings& settings, const Places& places);
+  void open_devices(const Settings& settings, const Places& places, schema::Node& node, endpoint::Caller& servers);
   ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
   io::Task<void> watch_health(std::stop_token stop);
@@ -84,6 +85,8 @@ class ClientRole {
   client::DriverTable table_;
   std::unique_ptr<client::ArtifactFetcher> artifacts_;
   std::unique_ptr<client::ContainerHost> containers_;
+  std::unique_ptr<drivers::DeviceHost> devices_;
+  std::function<io::Task<void>(std::stop_token)> follow_profiles_;
   std::unique_ptr<client::EndpointLink> link_;
   std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::Client> client_;

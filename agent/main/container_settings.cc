@@ -39,6 +39,18 @@ Result<> read_container_plugins(const config::AgentConfig& config, Settings& set
   return {};
 }
 
+Result<> read_device_plugins(const config::AgentConfig& config, Settings& settings) {
+  if (const auto plugin = config.plugins.find("devices"); plugin != config.plugins.end()) {
+    STEPPE_TRY(settings.devices, drivers::DeviceOptions::parse(plugin->second.config));
+  }
+  for (const auto& [name, plugin] : config.plugins) {
+    if (!drivers::is_nvidia_plugin(name)) continue;
+    STEPPE_TRY(const std::vector<std::string> unused, settings.devices.add_nvidia_plugin(plugin.config));
+    for (const std::string& key : unused) settings.ignored.push_back(std::format("plugin.{}.config.{}", name, key));
+  }
+  return {};
+}
+
 Result<> read_host_networks(const config::Client& client, client::NodeConfig& node) {
   for (const auto& [name, network] : client.host_networks) {
     const std::string what = std::format("client.host_network \"{}\"", name);
@@ -70,6 +82,7 @@ Result<> read_container_settings(const config::AgentConfig& config,
   if (settings.network.subnet.empty()) settings.network.subnet = client::NetworkSettings().subnet;
   for (const auto& [key, value] : environment) settings.environment.push_back(std::format("{}={}", key, value));
   STEPPE_TRY_VOID(read_host_networks(client, settings.node));
+  STEPPE_TRY_VOID(read_device_plugins(config, settings));
   return read_container_plugins(config, settings);
 }
 

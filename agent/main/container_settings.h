@@ -8,7 +8,7 @@
 
 namespace steppe::agent {
 
-// The container plugins, bridges, CNI and host networks of a configuration. After settings.node is set.
+// The container and device plugins, bridges, CNI and host networks of a configuration. After settings.node is set.
 Result<> read_container_settings(const config::AgentConfig& config,
                                  const std::map<std::string, std::string, std::less<>>& environment,
                                  Settings& settings);

@@ -17,6 +17,7 @@
 #include "agent/main/log_file.h"
 #include "agent/main/log_sink.h"
 #include "drivers/api/container_options.h"
+#include "drivers/api/device_options.h"
 #include "drivers/api/plugin_options.h"
 #include "init/base/log.h"
 #include "init/base/result.h"
@@ -69,6 +70,7 @@ struct Settings {
   drivers::ContainerOptions docker_plugin, podman_plugin;
   client::NetworkSettings network;
   std::vector<std::string> environment;  // the agent's own, "KEY=value"
+  drivers::DeviceOptions devices;
   drivers::ExecOptions exec_plugin;
   drivers::RawExecOptions raw_exec_plugin;  // enabled with -dev, and by an option of old files, too
   config::ClientOptions options;

@@ -9,6 +9,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
+#include "init/base/text.h"
 
 namespace steppe::scheduler {
 namespace {
@@ -63,12 +64,6 @@ constexpr std::array kUnits{
 const Unit* find_unit(std::string_view name) {
   const auto* it = std::ranges::find(kUnits, name, &Unit::name);
   return it == kUnits.end() ? nullptr : it;
-}
-
-std::string_view trim(std::string_view text) {
-  while (!text.empty() && text.front() == ' ') text.remove_prefix(1);
-  while (!text.empty() && text.back() == ' ') text.remove_suffix(1);
-  return text;
 }
 
 struct Number {
@@ -144,6 +139,17 @@ std::optional<schema::Attribute> resolve_device_target(std::string_view target, 
 bool target_holds(model::ConstraintChecker& checker, std::string_view operand, std::string_view left,
                   std::string_view right, const schema::NodeDeviceResource& group) {
   return check_attribute(checker, operand, resolve_device_target(left, group), resolve_device_target(right, group));
+}
+
+// A shared device is listed once for each share: "ID", "ID::2". A request for two wants two devices.
+std::string_view device_of(std::string_view share) { return share.substr(0, share.find("::")); }
+
+// A constraint that lists ids selects those instances, not only their group.
+bool id_is_asked(const schema::RequestedDevice& ask, std::string_view id) {
+  return std::ranges::all_of(ask.constraints(), [&](const schema::Constraint& constraint) {
+    if (constraint.l_target() != "${device.ids}" || !constraint.operand().starts_with("set_contains")) return true;
+    return std::ranges::any_of(split(constraint.r_target(), ','), [&](std::string_view one) { return trim(one) == device_of(id); });
+  });
 }
 
 uint64_t count_of(const schema::RequestedDevice& ask) { return ask.has_count() ? ask.count() : 1; }
@@ -285,7 +291,9 @@ DeviceLedger::Pick DeviceLedger::pick(model::ConstraintChecker& checker, const s
       std::vector<std::string> ids;
       for (const auto& instance : group.instances()) {
         if (ids.size() == count_of(ask)) break;
-        if (instance.healthy() && !taken.contains(instance.id())) ids.push_back(instance.id());
+        if (!instance.healthy() || taken.contains(instance.id()) || !id_is_asked(ask, instance.id())) continue;
+        const auto same = [&](const std::string& id) { return device_of(id) == device_of(instance.id()); };
+        if (std::ranges::none_of(ids, same)) ids.push_back(instance.id());
       }
       if (ids.size() < count_of(ask)) continue;
       double weight = 0;

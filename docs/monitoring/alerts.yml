@@ -57,6 +57,11 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "Task {{ $labels.task }} of job {{ $labels.exported_job }} uses over 95% of its reserved memory" }
+      - alert: SteppeGpuUnhealthy
+        expr: steppe_client_gpu_healthy == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "GPU {{ $labels.gpu }} of {{ $labels.host }} is unhealthy" }
       - alert: SteppeGpuHot
         expr: steppe_client_gpu_temperature_celsius > 90
         for: 2m

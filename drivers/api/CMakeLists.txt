@@ -1,1 +1,1 @@
-steppe_room(drivers/api ROOMS init/base init/frame init/sys/kernel TEST_ROOMS init/io drivers/exec drivers/raw_exec drivers/mock)
+steppe_room(drivers/api ROOMS init/base init/frame init/io init/sys/kernel TEST_ROOMS drivers/exec drivers/raw_exec drivers/mock)

@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <format>
 
+#include "drivers/api/device_host.h"
 #include "drivers/oci/file_systems.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -82,6 +83,27 @@ Result<> bind_device(const Start& start, MountTree& tree, const std::string& hos
   return tree.attach(std::move(mount), target);
 }
 
+// A device that the node has given the task, as a node of its own that every user of the container can open. The
+// host's is often for root alone. /dev is mounted nodev, so the node is made elsewhere and bound there.
+Result<> add_granted_device(const Start& start, MountTree& tree, const drivers::DeviceNode& device, size_t number) {
+  STEPPE_TRY(const kernel::Fd host, kernel::open_host(device.host_path, O_PATH));
+  struct stat st;
+  if (::fstat(host.get(), &st) != 0 || (!S_ISCHR(st.st_mode) && !S_ISBLK(st.st_mode)))
+    return {Code::kInvalid, device.host_path + " is not a device"};
+  STEPPE_TRY_VOID(start.scratch.make_directories("devices", 0700));
+  const std::string path = std::format("devices/{}", number);
+  const mode_t mode = (device.read ? 0444 : 0) | (device.write ? 0222 : 0);
+  if (::mknodat(start.scratch.fd(), path.c_str(), st.st_mode & S_IFMT, st.st_rdev) != 0 ||
+      ::fchmodat(start.scratch.fd(), path.c_str(), mode, 0) != 0) {
+    return Error::from_errno(errno, "make " + device.task_path);
+  }
+  STEPPE_TRY(const kernel::Fd node, start.scratch.open(path, O_PATH));
+  constexpr auto kOne = kernel::DetachedMount::Depth::kOne;
+  STEPPE_TRY(kernel::DetachedMount mount, kernel::DetachedMount::clone(node.get(), device.task_path, kOne));
+  STEPPE_TRY_VOID(mount.set_attributes(kNoPrograms | MOUNT_ATTR_RDONLY, MOUNT_ATTR_NODEV, kOne));
+  return tree.attach(std::move(mount), device.task_path);
+}
+
 Result<kernel::DetachedMount> make_shared_memory(const drivers::ContainerConfig& config) {
   if (config.host_ipc) {
     STEPPE_TRY(const kernel::Fd host, kernel::open_host("/dev/shm", O_PATH));
@@ -123,10 +145,11 @@ Result<> mount_devices(const Start& start, MountTree& tree) {
   STEPPE_TRY(kernel::DetachedMount shm, make_shared_memory(start.config));
   STEPPE_TRY_VOID(tree.attach(std::move(shm), "/dev/shm"));
   for (const auto& device : start.config.devices) {
+    if (drivers::is_cdi_name(device.host_path)) continue;  // the client has resolved it
     STEPPE_TRY_VOID(bind_device(start, tree, device.host_path, device.container_path).wrap("devices"));
   }
-  for (const drivers::DeviceNode& device : start.task.devices) {
-    STEPPE_TRY_VOID(bind_device(start, tree, device.host_path, device.task_path).wrap("device"));
+  for (size_t i = 0; i < start.task.devices.size(); ++i) {
+    STEPPE_TRY_VOID(add_granted_device(start, tree, start.task.devices[i], i).wrap("device"));
   }
   return {};
 }

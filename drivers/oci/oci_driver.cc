@@ -132,8 +132,6 @@ class OciDriver final : public drivers::Driver {
   Result<> validate(const drivers::ConfigMap& map) const override {
     STEPPE_TRY(const drivers::ContainerConfig config, drivers::ContainerConfig::parse(map, name_));
     STEPPE_TRY_VOID(options_.permits(config));
-    if (!config.runtime.empty())
-      return {Code::kUnsupported, std::format("runtime \"{}\" is not on this node", config.runtime)};
     STEPPE_TRY_VOID(bounding_set(config));
     return {};
   }

@@ -6,6 +6,7 @@ set(rooms_certificate agent/tls tests/sim)
 set(rooms_client_state agent/client/store agent/client/api agent/fetch)
 set(rooms_config agent/config)
 set(rooms_control init/control)
+set(rooms_devices drivers/devices)
 set(rooms_executor drivers/executor)
 set(sources_executor ${CMAKE_SOURCE_DIR}/drivers/executor/program/control.cc)  # the executor's own half, built here with a libc
 set(rooms_extension init/upgrade/verify)

@@ -7,7 +7,8 @@ export STEPPE_ADDR=http://$net.1:4646
 # The files that the amdgpu driver has in sysfs. stand_in_gpu ADDRESS MILLIDEGREES MICROWATTS RPM PERCENT
 stand_in_gpu() {
   local device=$work/bus/pci/devices/$1
-  mkdir -p "$device/hwmon/hwmon3"
+  mkdir -p "$device/hwmon/hwmon3" "$device/drm/renderD128"
+  ln -s ../../drivers/amdgpu "$device/driver"
   ln -s ../../../pci "$device/subsystem"
   : >"$device/uevent"
   echo 0x030000 >"$device/class"; echo 0x1002 >"$device/vendor"; echo 0x73bf >"$device/device"

@@ -26,7 +26,7 @@ FNR == 1 {
   path = FILENAME; lines = 0; depth = 0; pragma = 0; in_comment = 0; function_start = 0; pending = ""; raw_string = ""; first_include = ""
   test = path ~ /_test\.cc$|\/test_[a-z_]*\.h$|_test_[a-z_]*\.h$/ || path ~ /^tests\// || path ~ /^bench\//
   # The backends and the ground floor may talk to the kernel; nobody else.
-  kernel_room = path ~ /^init\/io\// || path ~ /^init\/sys\// || path ~ /^drivers\/(executor|isolate)\// || path ~ /^init\/(boot|pid1|supervise)\//
+  kernel_room = path ~ /^init\/io\// || path ~ /^init\/sys\// || path ~ /^drivers\/(executor|isolate|devices\/program)\// || path ~ /^init\/(boot|pid1|supervise)\//
   header = path ~ /\.h$/
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/cli/core/command.h"
 #include "agent/cli/core/show.h"
+#include "agent/cli/node/node_devices_view.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -105,6 +106,10 @@ class NodeView {
       show_allocated();
       co_await show_used();
       show_host();
+      if (const std::string devices = device_table(node_, stats_); !devices.empty()) {
+        section("Device Resource Utilization", devices);
+        if (verbose_) section("Device Group Attributes", device_attribute_tables(node_));
+      }
       if (stats_wanted_ && has_stats_) show_all_stats();
     }
     show_allocations();

@@ -6,6 +6,7 @@
 #include <span>
 
 #include "agent/client/api/host_reading.h"
+#include "agent/client/metrics/gpu_sensors.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -268,14 +269,14 @@ io::Task<Outcome<>> ClientApi::collect_all(const schema::ClientGarbageCollectReq
 io::Task<Outcome<>> ClientApi::node_stats(const schema::ClientStatsRequest& request, const Call&, schema::ClientStatsReply& reply) {
   if (!request.node_id().empty() && request.node_id() != client_.node().id()) co_return not_found("node");
   std::string alloc_dir = client_.alloc_dir();
-  auto work = [alloc_dir, gpus = gpus_of(client_.node())] { return read_host(alloc_dir, gpus); };
+  auto work = [alloc_dir] { return read_host(alloc_dir); };
   HostReading looked = co_await io::run_blocking(loop_, std::move(work));
   looked.sample.at = loop_.now();
   schema::HostStats& out = *reply.mutable_host_stats();
   out.set_timestamp(loop_.wall().unix_ns);
   host_stats(looked.sample, host_before_, static_cast<double>(client_.node().node_resources().cpu().cpu_shares()), out);
   host_before_ = std::move(looked.sample);
-  add_device_stats(looked.gpus, out);
+  if (const drivers::DeviceHost* devices = client_.devices()) add_device_stats(devices->devices(), out);
   if (looked.disk) {
     schema::HostDiskStats& disk = *out.mutable_alloc_dir_stats();
     disk.set_mountpoint(alloc_dir);

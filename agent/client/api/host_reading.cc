@@ -4,10 +4,8 @@
 
 namespace steppe::client {
 
-HostReading read_host(const std::string& alloc_dir, std::vector<GpuSensors> gpus) {
+HostReading read_host(const std::string& alloc_dir) {
   HostReading out;
-  out.gpus = std::move(gpus);
-  read_gpu_sensors(out.gpus);
   out.sample.meminfo = kernel::read_host_file("/proc/meminfo").value_or("");
   out.sample.stat = kernel::read_host_file("/proc/stat", Bytes::mib(1)).value_or("");
   out.sample.uptime = kernel::read_host_file("/proc/uptime").value_or("");

@@ -1,7 +1,6 @@
 #pragma once
 
 #include "agent/client/api/usage.h"
-#include "agent/client/metrics/gpu_sensors.h"
 #include "init/sys/kernel/file_access.h"
 
 namespace steppe::client {
@@ -10,10 +9,9 @@ namespace steppe::client {
 struct HostReading {
   HostSample sample;                            // the caller sets its time
   std::optional<kernel::FileSystemUsage> disk;  // of the allocations' directory
-  std::vector<GpuSensors> gpus;
 };
 
 // (blocks)
-HostReading read_host(const std::string& alloc_dir, std::vector<GpuSensors> gpus);
+HostReading read_host(const std::string& alloc_dir);
 
 }  // namespace steppe::client

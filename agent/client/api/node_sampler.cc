@@ -8,6 +8,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
+#include "drivers/api/device_host.h"
 
 namespace steppe::client {
 namespace {
@@ -22,7 +23,11 @@ constexpr size_t kMostAllocsOnDemand = 100;
 
 bool task_runs(const std::unique_ptr<TaskRunner>& task) { return task->snapshot().state() == "running"; }
 
-void report_gpu(const GpuSensors& gpu, const Labels& labels, Report& out) {
+void report_gpu(const drivers::Device& device, const Labels& labels, Report& out) {
+  const drivers::GpuReading& gpu = device.reading;
+  out.gauge("steppe.client.gpu.healthy", labels, device.fault.empty() ? 1 : 0);
+  if (gpu.fan_percent) out.gauge("steppe.client.gpu.fan_percent", labels, *gpu.fan_percent);
+  if (gpu.used_mib) out.gauge("steppe.client.gpu.memory_used_bytes", labels, *gpu.used_mib * (1 << 20));
   if (gpu.celsius) out.gauge("steppe.client.gpu.temperature_celsius", labels, *gpu.celsius);
   if (gpu.watts) out.gauge("steppe.client.gpu.power_watts", labels, *gpu.watts);
   if (gpu.fan_rpm) out.gauge("steppe.client.gpu.fan_rpm", labels, *gpu.fan_rpm);
@@ -117,7 +122,7 @@ Labels NodeSampler::task_labels(const schema::Allocation& alloc, const std::stri
 }
 
 io::Task<void> NodeSampler::sample_host(Report& out) {
-  auto read = [directory = client_.alloc_dir(), gpus = gpus_of(client_.node())] { return read_host(directory, gpus); };
+  auto read = [directory = client_.alloc_dir()] { return read_host(directory); };
   HostReading reading = co_await io::run_blocking(client_.loop(), std::move(read));
   reading.sample.at = client_.loop().now();
   schema::HostStats host;
@@ -143,8 +148,10 @@ io::Task<void> NodeSampler::sample_host(Report& out) {
     out.gauge("nomad.client.host.cpu.system", labels, cpu.system());
     out.gauge("nomad.client.host.cpu.idle", labels, cpu.idle());
   }
-  for (const GpuSensors& gpu : reading.gpus) {
-    report_gpu(gpu, node_labels({{"gpu", gpu.address}, {"vendor", gpu.vendor}, {"model", gpu.model}}), out);
+  for (const drivers::Device& gpu :
+       client_.devices() == nullptr ? std::vector<drivers::Device>() : client_.devices()->devices()) {
+    if (gpu.type != "gpu") continue;
+    report_gpu(gpu, node_labels({{"gpu", gpu.address}, {"vendor", gpu.vendor}, {"model", gpu.name}}), out);
   }
   if (!reading.disk) co_return;
   const Labels disk = node_labels({{"disk", client_.alloc_dir()}});

@@ -25,6 +25,10 @@ class Node;
 class TaskArtifact;
 }
 
+namespace steppe::drivers {
+class DeviceHost;
+}
+
 namespace steppe::client {
 
 class ContainerHost;
@@ -108,6 +112,7 @@ struct ClientContext {
   ServerLink* servers = nullptr;
   std::optional<std::map<std::string, std::string>> disk_tokens = {};
   Duration disk_patience = std::chrono::minutes(2);
+  drivers::DeviceHost* devices = nullptr;  // null: the node has none
   UserRules users = {};
   TemplateRules templates = {};
   WorkloadLink* workloads = nullptr;

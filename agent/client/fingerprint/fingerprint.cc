@@ -147,7 +147,6 @@ MachineView MachineView::look_at_network() {
 MachineView MachineView::look(const std::string& alloc_dir) {
   MachineView out = look_at_network();
   out.alloc_dir = alloc_dir;
-  out.pci = device::enumerate_pci().value_or(std::vector<device::PciDevice>{});
   out.landlock = device::landlock_version();
   if (out.landlock == 0) out.unguarded = try_own_root();
   auto root = kernel::Beneath::at(alloc_dir);
@@ -301,35 +300,6 @@ void fingerprint_host(const MachineView& machine, schema::Node& node) {
   set("platform.dmi.bios-version", read_trimmed(dmi + "bios_version"));
 }
 
-void fingerprint_gpus(const MachineView& machine, schema::Node& node) {
-  std::map<std::string, schema::NodeDeviceResource*> groups;
-  int64_t count = 0;
-  for (const device::PciDevice& found : machine.pci) {
-    if (!found.display() && !found.accelerator()) continue;
-    ++count;
-    std::string vendor = found.vendor_id == 0x10de ? "nvidia" : found.vendor_id == 0x1002 ? "amd" : found.vendor_id == 0x8086 ? "intel" : std::format("{:04x}", found.vendor_id);
-    std::string model = found.model.empty() ? std::format("{:04x}:{:04x}", found.vendor_id, found.device_id) : found.model;
-    schema::NodeDeviceResource*& group = groups[vendor + "/" + model];
-    if (group == nullptr) {
-      group = node.mutable_node_resources()->add_devices();
-      group->set_vendor(vendor);
-      group->set_type("gpu");
-      group->set_name(model);
-      auto& attributes = *group->mutable_attributes();
-      attributes["pci_vendor_id"].set_string_value(std::format("{:04x}", found.vendor_id));
-      attributes["pci_device_id"].set_string_value(std::format("{:04x}", found.device_id));
-      if (!found.driver.empty()) attributes["kernel_driver"].set_string_value(found.driver);
-    }
-    // Seen, but nothing hands its device nodes to tasks yet: it must not be placed on.
-    schema::NodeDevice& instance = *group->add_instances();
-    instance.set_id(found.address);
-    instance.set_healthy(false);
-    instance.set_health_description("no device driver for tasks yet");
-    instance.mutable_locality()->set_pci_bus_id(found.address);
-  }
-  if (count > 0) (*node.mutable_attributes())["gpu.count"] = std::to_string(count);
-}
-
 void fingerprint_drivers(const DriverTable& drivers, WallTime now, schema::Node& node) {
   for (const auto& [name, driver] : drivers) {
     drivers::Fingerprint seen = driver->fingerprint();
@@ -378,7 +348,6 @@ std::unique_ptr<schema::Node> fingerprint_node(const NodeConfig& config, const M
   fingerprint_storage(config, machine, *node);
   fingerprint_network(config, machine, *node);
   fingerprint_host_networks(config, machine, *node);
-  fingerprint_gpus(machine, *node);
   fingerprint_drivers(drivers, now, *node);
   auto& attributes = *node->mutable_attributes();
   if (attributes.contains("driver.docker") && !config.container_bridge_address.empty()) attributes["driver.docker.bridge_ip"] = config.container_bridge_address;

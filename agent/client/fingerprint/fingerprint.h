@@ -10,7 +10,6 @@
 #include "agent/client/context/client_context.h"
 #include "init/base/version.h"
 #include "init/sys/device/interfaces.h"
-#include "init/sys/device/pci.h"
 #include "init/sys/kernel/file_access.h"
 
 namespace steppe::client {
@@ -46,7 +45,6 @@ struct NodeConfig {
 struct MachineView {
   std::string root;  // "" is this machine
   std::vector<device::Interface> interfaces;
-  std::vector<device::PciDevice> pci;
   int landlock = 0;
   std::string unguarded;  // why artifacts are unpacked within reach of all files of the host; empty: they are not
   std::optional<kernel::FileSystemUsage> alloc_disk;
@@ -87,7 +85,6 @@ void fingerprint_memory(const NodeConfig& config, const std::string& root, schem
 void fingerprint_storage(const NodeConfig& config, const MachineView& machine, schema::Node& node);
 void fingerprint_network(const NodeConfig& config, const MachineView& machine, schema::Node& node);
 void fingerprint_host(const MachineView& machine, schema::Node& node);
-void fingerprint_gpus(const MachineView& machine, schema::Node& node);
 void fingerprint_drivers(const DriverTable& drivers, WallTime now, schema::Node& node);
 
 // "0-3,8" -> {0,1,2,3,8}; kInvalid names the part. At most 65536 numbers.

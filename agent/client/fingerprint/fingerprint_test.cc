@@ -234,20 +234,6 @@ TEST_F(FingerprintTest, AnIpv4AddressThatIsAwayForAMomentStaysTheNodes) {
   EXPECT_EQ(node_.http_addr(), "192.168.1.7:4646");
 }
 
-TEST_F(FingerprintTest, GpusByClass) {
-  MachineView machine;
-  machine.pci = {{"0000:00:02.0", 0x020000, 0x8086, 0x100e, "Intel", "NIC", "e1000"},
-                 {"0000:01:00.0", 0x030200, 0x10de, 0x2335, "NVIDIA Corporation", "GH100 [H200]", "nvidia"},
-                 {"0000:02:00.0", 0x030200, 0x10de, 0x2335, "NVIDIA Corporation", "GH100 [H200]", "nvidia"},
-                 {"0000:03:00.0", 0x120000, 0x1002, 0x74a1, "", "", ""}};
-  fingerprint_gpus(machine, node_);
-  ASSERT_EQ(node_.node_resources().devices_size(), 2);
-  EXPECT_EQ(node_.node_resources().devices(0).vendor(), "nvidia");
-  EXPECT_EQ(node_.node_resources().devices(0).instances_size(), 2);
-  EXPECT_EQ(node_.node_resources().devices(1).name(), "1002:74a1");
-  EXPECT_EQ(attribute("gpu.count"), "3");
-}
-
 // Else an agent that starts again has room for nothing more, though half of the disk is free.
 TEST_F(FingerprintTest, WhatAllocsHoldIsTheirs) {
   fs::create_directories(root_ + "/alloc/one");

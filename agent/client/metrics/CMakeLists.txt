@@ -1,2 +1,2 @@
-# GPU sensors, and the recent history of CPU and memory use. api/node_sampler.h publishes them.
-steppe_room(agent/client/metrics ROOMS agent/schema init/base init/json init/sys/kernel)
+# The readings of GPUs, and the recent history of CPU and memory use. api/node_sampler.h publishes them.
+steppe_room(agent/client/metrics ROOMS agent/schema drivers/api init/base init/json)

@@ -36,6 +36,7 @@ io::Task<TaskRunner::HookResult> TaskRunner::attach_network() {
 
 EnvMap TaskRunner::hook_env() const {
   EnvMap out = identity_env();
+  add_device_variables(out);
   if (context_.containers != nullptr) context_.containers->add_variables(owner_.alloc(), out);
   return out;
 }

@@ -139,6 +139,8 @@ io::Task<TaskRunner::HookResult> TaskRunner::run_hooks() {
   if (failure) co_return failure;
   failure = co_await attach_network();
   if (failure) co_return failure;
+  failure = co_await await_devices();
+  if (failure) co_return failure;
   failure = co_await write_dispatch_payload();
   if (failure) co_return failure;
   failure = co_await hand_out_identities();
@@ -335,6 +337,7 @@ Result<drivers::TaskConfig> TaskRunner::driver_config() const {
     out.mounts.push_back({std::move(fd), env.replace(mount.destination()), host->second.read_only || volume.read_only() || mount.read_only()});
   }
   STEPPE_TRY_VOID(add_container(out));
+  STEPPE_TRY_VOID(add_devices(out));
   return out;
 }
 

@@ -124,6 +124,11 @@ class TaskRunner {
   EnvMap hook_env() const;
   Result<> add_container(drivers::TaskConfig& config) const;
 
+  // task_devices.cc
+  io::Task<HookResult> await_devices();
+  void add_device_variables(EnvMap& variables) const;
+  Result<> add_devices(drivers::TaskConfig& config) const;
+
   // task_identities.cc
   io::Task<HookResult> hand_out_identities();
   io::Task<Result<>> sign(std::vector<schema::WorkloadIdentity> identities, std::stop_token stop);

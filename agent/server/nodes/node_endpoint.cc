@@ -11,6 +11,7 @@
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/core/led.h"
+#include "agent/server/nodes/device_events.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/core/query.h"
@@ -103,6 +104,7 @@ io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterReques
   node.set_status_updated_at(core_.loop.wall().unix_ns / 1'000'000'000);
   command.set_unix_ns(core_.loop.wall().unix_ns);
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_NODE_REGISTER, command));
+  co_await keep_device_events(core_, id, request.node());
   co_return co_await answer_update(id, node_change_matters(before, status), done.index, reply);
 }
 

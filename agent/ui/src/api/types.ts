@@ -145,6 +145,12 @@ interface Capacity {
   Memory: { MemoryMB: number };
   Disk: { DiskMB: number };
 }
+interface DeviceInstance {
+  ID: string;
+  HealthDescription: string;
+  Locality: { PciBusID: string } | null;
+}
+
 export interface Node {
   ID: string;
   Name: string;
@@ -164,7 +170,7 @@ export interface Node {
   Events?: List<{ Message: string; Subsystem: string; Timestamp: string }>;
   ReservedResources?: Capacity | null;
   NodeResources?:
-    | (Capacity & { Devices: List<{ Vendor: string; Type: string; Name: string; Instances: List<{ ID: string }> }> })
+    | (Capacity & { Devices: List<{ Vendor: string; Type: string; Name: string; Instances: List<DeviceInstance> }> })
     | null;
 }
 export interface History {

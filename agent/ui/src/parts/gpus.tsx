@@ -16,6 +16,7 @@ const SENSORS = {
   Temperature: { stat: "Temperature", unit: "°C", cool: 40, hot: 90 },
   Power: { stat: "Power usage", unit: "W", cool: 0, hot: 350 },
   Fan: { stat: "Fan speed", unit: "rpm", cool: 0, hot: 3500 },
+  "Fan duty": { stat: "Fan duty", unit: "%", cool: 0, hot: 100 },
   Load: { stat: "GPU utilization", unit: "%", cool: 0, hot: 100 },
 };
 type Sensor = keyof typeof SENSORS;
@@ -24,7 +25,16 @@ const NAMES = Object.keys(SENSORS) as Sensor[];
 export const gpusOf = (node: Node) =>
   (node.NodeResources?.Devices ?? [])
     .filter((group) => group.Type === "gpu")
-    .flatMap((group) => (group.Instances ?? []).map(({ ID }) => ({ id: ID, model: `${group.Vendor} ${group.Name}` })));
+    .flatMap((group) =>
+      (group.Instances ?? [])
+        .filter(({ ID }) => !ID.includes("::")) // the further shares of a card
+        .map(({ ID, Locality, HealthDescription }) => ({
+          id: ID,
+          address: Locality?.PciBusID ?? ID,
+          model: `${group.Vendor} ${group.Name}`,
+          health: HealthDescription || "healthy",
+        })),
+    );
 
 /** Asks four nodes at a time, over and over. A node that does not answer has no readings. */
 function useSensors(nodes: Node[]) {
@@ -63,8 +73,7 @@ function useSensors(nodes: Node[]) {
 
 const shown = (value: number | undefined, sensor: Sensor) =>
   value === undefined ? "–" : `${Math.round(value)} ${SENSORS[sensor].unit}`;
-const NO_SENSOR =
-  "A dash means that the kernel driver reports no such sensor. NVIDIA's proprietary driver reports none.";
+const NO_SENSOR = "A dash means that the card's driver reports no such sensor.";
 
 export function NodeGpus({ node }: { node: Node }) {
   const reading = useSensors([node]);
@@ -77,8 +86,9 @@ export function NodeGpus({ node }: { node: Node }) {
         rowKey={(gpu) => gpu.id}
         empty={null}
         columns={[
-          { name: "Address", cell: (gpu) => <span class="id">{gpu.id}</span> },
+          { name: "Address", cell: (gpu) => <span class="id">{gpu.address}</span> },
           { name: "Model", cell: (gpu) => gpu.model, wide: true },
+          { name: "Health", cell: (gpu) => gpu.health },
           ...NAMES.map((name) => ({ name, cell: (gpu: { id: string }) => shown(reading(node, gpu.id, name), name) })),
         ]}
       />
