@@ -60,15 +60,4 @@ Result<ServerIdentity> identity_by(const schema::ServerJoinReply& reply, const s
   return out;
 }
 
-bool Promise::give(const std::string& cluster_id, MonoTime now) {
-  if (now < until_ && cluster_id_ != cluster_id) return false;
-  cluster_id_ = cluster_id;
-  until_ = now + kLasts;
-  return true;
-}
-
-void Promise::take_back(const std::string& cluster_id) {
-  if (cluster_id_ == cluster_id) until_ = {};
-}
-
 }  // namespace steppe::server

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "agent/server/core/servers.h"
-#include "init/base/clock.h"
 
 namespace steppe::schema {
 class ServerJoinReply;
@@ -23,8 +22,7 @@ class ServerJoinReply;
 // shows every server to every other.
 //
 // Every server sees the same when all see each other, so one of them leads. When not all do, two may try at once: a server
-// promises itself to one founding at a time (Promise), and a founding needs the promise of all its founders before any of
-// them commits itself to it on disk.
+// promises itself to one founding at a time (promise.h), and a founding needs the promise of all its founders.
 namespace steppe::server {
 
 struct SeenServer {
@@ -33,7 +31,7 @@ struct SeenServer {
   int64_t expects = 0;  // bootstrap_expect
   std::vector<ServerInfo> known = {};  // with Raft ids, when it is in a cluster
   bool founds_with_any = false;  // it has no bootstrap_expect, and never was in a cluster
-  bool stays = false;  // it does not give its cluster up
+  bool stays = false;  // it does not give up its cluster, or the founding that it leads
 };
 
 struct FoundingStep {
@@ -48,19 +46,5 @@ FoundingStep next_step(const ServerInfo& own, int64_t expects, const std::vector
 // Who a server is by the answer to its wish to join. kInvalid for one that no leader gives.
 inline constexpr int kMostServers = 64;
 Result<ServerIdentity> identity_by(const schema::ServerJoinReply& reply, const std::string& own_id);
-
-// To whom this server has promised itself, for a moment.
-class Promise {
- public:
-  static constexpr Duration kLasts = std::chrono::seconds(10);
-  // False while another founding holds it.
-  bool give(const std::string& cluster_id, MonoTime now);
-  bool holds(const std::string& cluster_id, MonoTime now) const { return cluster_id_ == cluster_id && now < until_; }
-  void take_back(const std::string& cluster_id);
-
- private:
-  std::string cluster_id_;
-  MonoTime until_{};
-};
 
 }  // namespace steppe::server

@@ -193,6 +193,9 @@ io::Task<Result<>> Replica::find_identity() {
   identity_ = known ? *std::move(known) : ServerIdentity{.id = Uuid::random(parts_.rng).text()};
   own_.id = identity_.id;
   own_.raft_id = identity_.raft_id;
+  if (!identity_.enrolled()) {
+    STEPPE_CO_TRY(promise_, co_await read_promise(parts_.directory, identity_.id));
+  }
   // One that was removed knows whom to ask for a new place.
   for (const ServerInfo& server : identity_.servers) {
     auto address = connections::ServerAddress::parse(server.rpc_address, 4647);

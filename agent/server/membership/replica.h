@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "agent/server/core/servers.h"
 #include "agent/server/membership/autopilot.h"
 #include "agent/server/membership/founding.h"
+#include "agent/server/membership/promise.h"
 #include "agent/server/membership/raft_lanes.h"
 #include "agent/server/server.h"
 #include "agent/telemetry/registry.h"
@@ -167,6 +169,9 @@ class Replica {
   std::string why_not_joined(const schema::ServerLookReply& other);
   io::Task<std::vector<connections::ServerAddress>> places();
   io::Task<Result<>> take(const FoundingStep& step, const std::vector<SeenServer>& seen);
+  void note_reached(const std::string& address, const Result<>& reached);
+  io::Task<Result<>> keep_promise();
+  io::Task<std::vector<SeenServer>> look_with_promise();
   io::Task<Result<>> found(std::vector<ServerInfo> founders);
   io::Task<Result<>> ask_founders(const std::vector<ServerInfo>& founders, const std::string& cluster_id, bool commit);
   io::Task<Result<>> join(const SeenServer& through);
@@ -212,6 +217,9 @@ class Replica {
   ServerInfo own_;
   ServerIdentity identity_;
   Promise promise_;
+  uint64_t promises_given_ = 0;
+  bool founding_ = false;  // it leads a founding whose outcome is open
+  std::set<std::string> unanswered_;  // addresses to join that were logged as unreachable
   std::unique_ptr<Server> server_;
   std::unique_ptr<Machine> machine_;
   std::unique_ptr<RaftLanes> lanes_;
@@ -224,7 +232,7 @@ class Replica {
   io::Scope scope_;
   io::Event changed_;
   io::Event enrolled_;
-  io::Permits writing_;  // the file "identity"
+  io::Permits writing_;  // the files "identity" and "promise"
   bool yielding_ = false;  // it is giving up its place in this cluster
   bool rejoins_ = false;
   bool was_member_ = false;  // of a cluster that it looks for again: it helps to found no other

@@ -36,6 +36,17 @@ io::Task<Outcome<std::unique_ptr<typename endpoint::Messages<M>::Reply>>> ask(
   co_return reply;
 }
 
+std::string why_bound(const Promise& promise, const std::vector<SeenServer>& seen) {
+  const ServerInfo& leader = promise.leader();
+  if (std::ranges::any_of(seen, [&](const SeenServer& one) { return one.info.id == leader.id; }))
+    return std::format("{} founds the cluster", leader.name);
+  return std::format(
+      "{} ({}) began to found a cluster with this server, and must say whether it did. If it is gone for good and no "
+      "other server is in a cluster, stop this agent, delete the file \"server/promise\" in its data_dir and start it "
+      "again",
+      leader.name, leader.rpc_address);
+}
+
 }  // namespace
 
 // One name may stand for all servers: each of its addresses is one to ask.
@@ -44,7 +55,7 @@ io::Task<std::vector<connections::ServerAddress>> Replica::places() {
   for (const connections::ServerAddress& other : std::vector(joining_.others)) {
     auto found = co_await connections::look_up(parts_.loop, other, scope_.token(), parts_.logger);
     if (!found.ok()) {
-      parts_.logger.debug("no server is found there", {{"address", other.text()}, {"error", found.error()}});
+      note_reached(other.text(), found.error());
       continue;
     }
     for (const io::Address& one : *found) {
@@ -53,6 +64,22 @@ io::Task<std::vector<connections::ServerAddress>> Replica::places() {
     }
   }
   co_return out;
+}
+
+// Logged at the first failure, and again only after the address has answered.
+void Replica::note_reached(const std::string& address, const Result<>& reached) {
+  constexpr size_t kMostRemembered = 1000;
+  // kExists: it is this server itself.
+  if (reached.ok() || reached.error().code() == Code::kExists) {
+    unanswered_.erase(address);
+    return;
+  }
+  // A machine also dials these addresses as a client, which logs its own failures.
+  const bool news = !joining_.as_needed && !scope_.token().stop_requested() && unanswered_.size() < kMostRemembered &&
+                    unanswered_.insert(address).second;
+  const char* message = "a server to join is not reached, and is tried again";
+  if (news) parts_.logger.warn(message, {{"address", address}, {"error", reached.error()}});
+  else parts_.logger.debug(message, {{"address", address}, {"error", reached.error()}});
 }
 
 void Replica::note_contact(const std::string& rpc_address) {
@@ -86,10 +113,10 @@ io::Task<std::vector<SeenServer>> Replica::look_around(std::vector<connections::
       named_ = named_ || ourselves;
       if (reply.error().code() == Code::kDenied || reply.error().code() == Code::kNotFound)
         refused_ = reply.error().message();
-      if (!ourselves)
-        parts_.logger.debug("a server does not answer", {{"address", asked[at].text()}, {"error", reply.error()}});
+      if (reply.error().code() != Code::kNotFound) note_reached(asked[at].text(), Error(reply.error()));
       continue;
     }
+    note_reached(asked[at].text(), {});
     SeenServer one{
         .info = server_info((*reply)->self()), .cluster_id = (*reply)->cluster_id(), .expects = (*reply)->expects()};
     for (const schema::ServerRecord& record : (*reply)->known()) one.known.push_back(server_info(record));
@@ -107,6 +134,30 @@ io::Task<std::vector<SeenServer>> Replica::look_around(std::vector<connections::
   co_return seen;
 }
 
+// Whatever is promised when its turn comes.
+io::Task<Result<>> Replica::keep_promise() {
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take());
+  co_return co_await write_promise(parts_.directory, promise_);
+}
+
+// Also asks those with whom this server has promised to found, and drops the promise if their answers make it void.
+io::Task<std::vector<SeenServer>> Replica::look_with_promise() {
+  std::vector<connections::ServerAddress> asked = co_await places();
+  const uint64_t given = promises_given_;
+  for (const ServerInfo& founder : promise_.founders) {
+    auto address = connections::ServerAddress::parse(founder.rpc_address, 4647);
+    if (founder.id != own_.id && address.ok() && !std::ranges::contains(asked, *address))
+      asked.push_back(*std::move(address));
+  }
+  std::vector<SeenServer> seen = co_await look_around(std::move(asked));
+  // An answer from before the last promise says nothing about it.
+  if (promise_.held() && given == promises_given_ && promise_.is_void(own_.id, seen)) {
+    promise_ = {};
+    (void)co_await keep_promise();  // a file that stays is found void again after the next start
+  }
+  co_return seen;
+}
+
 io::Task<void> Replica::look_for_cluster() {
   std::string said;
   while (!scope_.token().stop_requested() && !identity_.enrolled()) {
@@ -115,11 +166,12 @@ io::Task<void> Replica::look_for_cluster() {
       continue;
     }
     if (identity_.enrolled()) break;
-    std::vector<connections::ServerAddress> configured = co_await places();
-    const std::vector<SeenServer> seen = co_await look_around(std::move(configured));
+    const std::vector<SeenServer> seen = co_await look_with_promise();
     if (identity_.enrolled() || scope_.token().stop_requested()) break;  // a founder asked us meanwhile
     const bool may_found = !joining_.as_needed || named_;
-    const FoundingStep step = next_step(own_, may_found ? joining_.expects : 0, seen);
+    FoundingStep step = next_step(own_, may_found ? joining_.expects : 0, seen);
+    if (promise_.held() && (step.kind == FoundingStep::Kind::kWait || step.kind == FoundingStep::Kind::kFound))
+      step = {.why = why_bound(promise_, seen)};
     // Those that ask us hear of all that we know.
     server_->core().servers = {own_};
     for (const SeenServer& one : seen) server_->core().servers.push_back(one.info);
@@ -161,7 +213,14 @@ io::Task<Result<>> Replica::take(const FoundingStep& step, const std::vector<See
 
 // On disk first: from then on this server belongs to that cluster and to no other.
 io::Task<Result<>> Replica::enrol(ServerIdentity identity) {
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take());
+  if (identity_.enrolled()) {
+    if (identity_.cluster_id == identity.cluster_id) co_return Result<>();
+    co_return Error(Code::kExists, std::format("this server is in cluster {}", identity_.cluster_id));
+  }
   STEPPE_CO_TRY_VOID(co_await write_identity(parts_.directory, identity));
+  if (promise_.held()) (void)co_await write_promise(parts_.directory, {});  // a member does not read the file
+  promise_ = {};
   identity_ = std::move(identity);
   own_.raft_id = identity_.raft_id;
   contacts_.clear();
@@ -195,19 +254,25 @@ io::Task<Result<>> Replica::ask_founders(const std::vector<ServerInfo>& founders
 
 io::Task<Result<>> Replica::found(std::vector<ServerInfo> founders) {
   const std::string cluster_id = Uuid::random(parts_.rng).text();
-  if (!promise_.give(cluster_id, parts_.loop.now()))
-    co_return Error(Code::kUnavailable, "another server founds a cluster with this one");
+  founding_ = true;
   Result<> agreed = co_await ask_founders(founders, cluster_id, false);
-  if (!agreed.ok() || !promise_.holds(cluster_id, parts_.loop.now())) {
-    promise_.take_back(cluster_id);
-    if (agreed.ok()) agreed = Error(Code::kTimeout, "the founders took too long to agree");
+  if (!agreed.ok() || identity_.enrolled()) {
+    founding_ = false;
     co_return agreed;
   }
-  STEPPE_CO_TRY_VOID(co_await enrol({.id = own_.id,
-                                     .cluster_id = cluster_id,
-                                     .raft_id = find_server(founders, own_.id)->raft_id,
-                                     .servers = founders,
-                                     .founder = true}));
+  const ServerIdentity identity{.id = own_.id,
+                                .cluster_id = cluster_id,
+                                .raft_id = find_server(founders, own_.id)->raft_id,
+                                .servers = founders,
+                                .founder = true};
+  // A write that failed may have reached the disk: from here on the founding cannot be given up.
+  while (true) {
+    const Result<> stored = co_await enrol(identity);
+    if (stored.ok()) break;
+    if (identity_.enrolled()) co_return stored;
+    parts_.logger.error("the new cluster is not stored yet", {{"error", stored.error()}});
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(parts_.loop, joining_.pause, scope_.token()));
+  }
   // Whoever does not hear it now sees it when it looks around.
   Result<> told = co_await ask_founders(founders, cluster_id, true);
   if (!told.ok()) parts_.logger.info("a founder was not told yet", {{"error", told.error()}});
@@ -341,9 +406,14 @@ io::Task<void> Replica::invite_others() {
     for (const connections::ServerAddress& address : invited) {
       if (elsewhere.contains(address)) continue;
       auto reply = co_await ask<Method::kServerLook>(parts_.loop, parts_.conn_pool, address, request, scope_.token());
-      if (reply.ok()) (void)why_not_joined(**reply);
-      else if (reply.error().code() == Code::kExists || reply.error().code() == Code::kNotFound)
+      if (reply.ok()) {
+        note_reached(address.text(), {});
+        (void)why_not_joined(**reply);
+      } else if (reply.error().code() == Code::kExists || reply.error().code() == Code::kNotFound) {
         elsewhere.insert(address);
+      } else if (!std::ranges::contains(servers(), address.text(), &ServerInfo::rpc_address)) {
+        note_reached(address.text(), Error(reply.error()));  // the pool logs members
+      }
     }
   }
 }
@@ -390,7 +460,7 @@ io::Task<Outcome<>> Replica::answer_look(const schema::ServerLookRequest& reques
   if (may_move && !asker.rpc_address().empty() && (!asker.as_needed() || asker.raft_id() != 0))
     note_contact(asker.rpc_address());
   reply.set_founds_with_any(!identity_.enrolled() && joining_.expects == 0 && !was_member_);
-  reply.set_stays(!may_move);
+  reply.set_stays(!may_move || (founding_ && !identity_.enrolled()));
   fill_record(own_, *reply.mutable_self());
   reply.set_cluster_id(identity_.cluster_id);
   if (!identity_.enrolled()) reply.set_expects(static_cast<uint32_t>(joining_.expects));
@@ -419,7 +489,7 @@ io::Task<Outcome<>> Replica::answer_found(const schema::ServerFoundRequest& requ
     refuse("it waits for the cluster that it was in");
   } else if (joining_.expects != 0 && std::ssize(founders) != joining_.expects) {
     refuse(std::format("its bootstrap_expect is {}, not {}", joining_.expects, founders.size()));
-  } else if (!promise_.give(request.cluster_id(), parts_.loop.now())) {
+  } else if (founding_ || !promise_.allows(founders.front())) {
     refuse("another server founds a cluster with it");
   } else if (request.commit()) {
     const raft::PeerId raft_id = place->raft_id;
@@ -431,7 +501,12 @@ io::Task<Outcome<>> Replica::answer_found(const schema::ServerFoundRequest& requ
     STEPPE_CO_TRY_VOID(co_await enrol(std::move(identity)));
     reply.set_agrees(true);
   } else {
-    reply.set_agrees(true);
+    promise_ = {.cluster_id = request.cluster_id(), .founders = std::move(founders)};
+    ++promises_given_;
+    STEPPE_CO_TRY_VOID(co_await keep_promise());
+    // It may have joined a cluster while it wrote.
+    reply.set_agrees(!identity_.enrolled() && promise_.cluster_id == request.cluster_id());
+    if (!reply.agrees()) refuse("it has gone on without this founding");
   }
   co_return Outcome<>();
 }
