@@ -4,12 +4,15 @@
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 
 #include <algorithm>
+#include <array>
 #include <format>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/fit.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/record.h"
 #include "agent/state/score_pack.h"
+#include "agent/state/wire_fields.h"
 
 namespace steppe::state {
 namespace {
@@ -37,14 +40,10 @@ uint16_t ports_in_range(const schema::AllocatedResources& resources, PortRange r
   return static_cast<uint16_t>(std::min<size_t>(count, 0xffff));
 }
 
-uint8_t flags_of(const schema::Allocation& fields) {
+uint8_t flags_of(const schema::AllocDeploymentStatus& status, const schema::DesiredTransition& transition) {
   uint8_t flags = 0;
-  if (fields.has_deployment_status()) {
-    const auto& status = fields.deployment_status();
-    if (status.has_healthy()) flags |= AllocRow::kHealthKnown | (status.healthy() ? AllocRow::kHealthy : 0);
-    if (status.canary()) flags |= AllocRow::kCanary;
-  }
-  const auto& transition = fields.desired_transition();
+  if (status.has_healthy()) flags |= AllocRow::kHealthKnown | (status.healthy() ? AllocRow::kHealthy : 0);
+  if (status.canary()) flags |= AllocRow::kCanary;
   if (transition.migrate()) flags |= AllocRow::kMigrate;
   if (transition.reschedule()) flags |= AllocRow::kReschedule;
   if (transition.force_reschedule()) flags |= AllocRow::kForceReschedule;
@@ -63,17 +62,97 @@ Result<> check_id(std::string_view field, std::string_view text, bool required) 
 // have it, the message, the packed scores.
 constexpr size_t kSizes = 8;
 
-std::string pack_placement(schema::Allocation fixed) {
-  std::string scores;
-  if (fixed.has_metrics()) scores = pack_scores(*fixed.mutable_metrics());
-  std::string group = std::move(*fixed.mutable_task_group());
-  fixed.clear_task_group();
-  std::string message = encode(fixed);
+// Where the job does not give them, the tail has the group's name and the alloc's.
+struct Naming {
+  uint16_t group = Placement::kNoGroup;
+  uint32_t index = Placement::kNoIndex;
+};
+
+Naming naming_of(const JobSpec& spec, std::string_view group, std::string_view name) {
+  Naming out;
+  const auto found = std::ranges::find(spec.groups, group);
+  if (found == spec.groups.end() || found - spec.groups.begin() >= Placement::kNoGroup) return out;
+  out.group = static_cast<uint16_t>(found - spec.groups.begin());
+  const std::optional<uint64_t> number = model::alloc_index(name);
+  if (number.has_value() && *number < Placement::kNoIndex && model::alloc_name(spec.id, group, *number) == name) {
+    out.index = static_cast<uint32_t>(*number);
+  }
+  return out;
+}
+
+Placement* new_placement(JobSpec& spec, Naming naming, std::string_view group, std::string_view message,
+                         std::string_view scores) {
+  if (naming.group != Placement::kNoGroup) group = {};
   std::string tail(kSizes, '\0');
+  tail.reserve(kSizes + group.size() + message.size() + scores.size());
   store_le(tail.data(), static_cast<uint32_t>(group.size()));
   store_le(tail.data() + 4, static_cast<uint32_t>(message.size()));
-  return tail + group + message + scores;
+  Placement* placement = Placement::make(tail.append(group).append(message).append(scores));
+  placement->spec = Reclaimer::retain(&spec);
+  placement->group = naming.group;
+  placement->name_index = naming.index;
+  return placement;
 }
+
+std::string_view message_of(std::string_view tail) {
+  return tail.substr(kSizes + load_le<uint32_t>(tail.data()), load_le<uint32_t>(tail.data() + 4));
+}
+
+// An encoded alloc, sorted into what its rows hold. encode() writes fields by number, so a part of the fields is the
+// encoding of a message with only these.
+struct AllocParts {
+  using Alloc = schema::Allocation;
+
+  std::array<WireField, Alloc::kModifyTimeFieldNumber + 1> single{};  // by number
+  std::string fixed, changing, scores;
+
+  bool take(const WireField& field) {
+    switch (field.number) {
+      case Alloc::kMetricsFieldNumber: return take_metrics(field);
+      case Alloc::kNodeNameFieldNumber:
+      case Alloc::kAllocatedResourcesFieldNumber:
+      case Alloc::kPreviousAllocationFieldNumber:
+      case Alloc::kPreemptedAllocationsFieldNumber: fixed += field.whole; return true;
+      case Alloc::kDesiredDescriptionFieldNumber:
+      case Alloc::kDesiredTransitionFieldNumber:
+      case Alloc::kClientDescriptionFieldNumber:
+      case Alloc::kTaskStatesFieldNumber:
+      case Alloc::kAllocStatesFieldNumber:
+      case Alloc::kNextAllocationFieldNumber:
+      case Alloc::kDeploymentStatusFieldNumber:
+      case Alloc::kRescheduleTrackerFieldNumber:
+      case Alloc::kNetworkStatusFieldNumber:
+      case Alloc::kFollowupEvalIdFieldNumber:
+      case Alloc::kPreemptedByAllocationFieldNumber: changing += field.whole; break;
+      default: break;
+    }
+    if (field.number >= std::ssize(single)) return false;
+    single[field.number] = field;
+    return true;
+  }
+
+  bool take_metrics(const WireField& metrics) {
+    std::string rest;
+    size_t nodes = 0;
+    scores.assign(1, '\0');
+    WireFields fields(metrics.content);
+    for (WireField field; fields.next(field);) {
+      if (field.number != schema::AllocMetric::kScoreMetaDataFieldNumber) rest += field.whole;
+      else if (++nodes > UINT8_MAX || !pack_encoded_scores(field.content, scores)) return false;
+    }
+    scores.front() = static_cast<char>(nodes);
+    if (nodes == 0) scores.clear();
+    fixed += metrics.whole.front();  // its tag
+    fixed += RecordOut().text(rest).take();
+    return fields.done();
+  }
+
+  template <class Message>
+  bool parse(int number, Message& into) const {
+    const std::string_view bytes = single[number].content;
+    return bytes.empty() || into.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+  }
+};
 
 schema::Allocation unpack_placement(std::string_view tail) {
   auto group_size = load_le<uint32_t>(tail.data());
@@ -113,7 +192,7 @@ AllocRow* seal(const AllocDraft& draft) {
   row->modify_time = draft.modify_time;
   row->desired = draft.desired;
   row->client = draft.client;
-  row->flags = flags_of(draft.fields);
+  row->flags = flags_of(draft.fields.deployment_status(), draft.fields.desired_transition());
   row->digest = row->compute_digest();
   return row;
 }
@@ -129,38 +208,80 @@ Result<> check_alloc(const schema::Allocation& alloc) {
   return {};
 }
 
-Placement* make_placement(const schema::Allocation& alloc, JobSpec& spec, uint64_t create_index, int64_t create_time,
+Placement* make_placement(schema::Allocation& alloc, JobSpec& spec, uint64_t create_index, int64_t create_time,
                           PortRange dynamic_ports) {
-  auto group = std::ranges::find(spec.groups, alloc.task_group());
-  bool known_group = group != spec.groups.end() && group - spec.groups.begin() < Placement::kNoGroup;
-  std::optional<uint64_t> number = model::alloc_index(alloc.name());
-  bool plain_name = known_group && number.has_value() && *number < Placement::kNoIndex &&
-                    model::alloc_name(spec.id, alloc.task_group(), *number) == alloc.name();
-
+  const Naming naming = naming_of(spec, alloc.task_group(), alloc.name());
+  const std::string scores = alloc.has_metrics() ? pack_scores(*alloc.mutable_metrics()) : std::string();
   schema::Allocation fixed;
-  if (!known_group) fixed.set_task_group(alloc.task_group());
-  if (!plain_name) fixed.set_name(alloc.name());
+  if (naming.index == Placement::kNoIndex) fixed.set_name(alloc.name());
   fixed.set_node_name(alloc.node_name());
-  if (alloc.has_allocated_resources()) *fixed.mutable_allocated_resources() = alloc.allocated_resources();
-  if (alloc.has_metrics()) *fixed.mutable_metrics() = alloc.metrics();
+  // Borrowed for the encoding: copies of their maps would cost more than all else here.
+  if (alloc.has_allocated_resources()) {
+    fixed.unsafe_arena_set_allocated_allocated_resources(alloc.mutable_allocated_resources());
+  }
+  if (alloc.has_metrics()) fixed.unsafe_arena_set_allocated_metrics(alloc.mutable_metrics());
   fixed.set_previous_allocation(alloc.previous_allocation());
   *fixed.mutable_preempted_allocations() = alloc.preempted_allocations();
+  Placement* placement = new_placement(spec, naming, alloc.task_group(), encode(fixed), scores);
+  fixed.unsafe_arena_release_allocated_resources();
+  fixed.unsafe_arena_release_metrics();
 
-  Placement* placement = Placement::make(pack_placement(std::move(fixed)));
   placement->id = AllocId(*Uuid::parse(alloc.id()));
   placement->node_id = NodeId(*Uuid::parse(alloc.node_id()));
   placement->eval_id = EvalId(*Uuid::parse(alloc.eval_id()));
   if (!alloc.deployment_id().empty()) placement->deployment_id = DeploymentId(*Uuid::parse(alloc.deployment_id()));
   placement->create_index = create_index;
   placement->create_time = create_time;
-  placement->spec = Reclaimer::retain(&spec);
   placement->usage = usage_of(alloc.allocated_resources());
   placement->ports = ports_in_range(alloc.allocated_resources(), dynamic_ports);
-  if (known_group) placement->group = static_cast<uint16_t>(group - spec.groups.begin());
-  else placement->group = Placement::kNoGroup;
-  placement->name_index = plain_name ? static_cast<uint32_t>(*number) : Placement::kNoIndex;
   placement->digest = placement->compute_digest();
   return placement;
+}
+
+std::optional<EncodedAlloc> cut_alloc(std::string_view encoded, JobSpec& spec) {
+  using Alloc = schema::Allocation;
+  AllocParts parts;
+  parts.fixed.reserve(encoded.size());
+  parts.changing.reserve(encoded.size());
+  parts.scores.reserve(encoded.size());
+  WireFields fields(encoded);
+  for (WireField field; fields.next(field);) {
+    if (!parts.take(field)) return std::nullopt;
+  }
+  const auto text_of = [&](int number) { return parts.single[number].content; };
+  const auto value_of = [&](int number) { return parts.single[number].value; };
+  const Result<Uuid> id = Uuid::parse(text_of(Alloc::kIdFieldNumber));
+  const Result<Uuid> node = Uuid::parse(text_of(Alloc::kNodeIdFieldNumber));
+  const Result<Uuid> eval = Uuid::parse(text_of(Alloc::kEvalIdFieldNumber));
+  const std::string_view deployment_text = text_of(Alloc::kDeploymentIdFieldNumber);
+  const Result<Uuid> deployment = deployment_text.empty() ? Result<Uuid>(Uuid()) : Uuid::parse(deployment_text);
+  const Result<DesiredStatus> desired = parse_desired_status(text_of(Alloc::kDesiredStatusFieldNumber));
+  const Result<ClientStatus> client = parse_client_status(text_of(Alloc::kClientStatusFieldNumber));
+  schema::AllocDeploymentStatus status;
+  schema::DesiredTransition transition;
+  if (!fields.done() || !id.ok() || !node.ok() || !eval.ok() || !deployment.ok() || !desired.ok() || !client.ok() ||
+      !parts.parse(Alloc::kDeploymentStatusFieldNumber, status) ||
+      !parts.parse(Alloc::kDesiredTransitionFieldNumber, transition)) {
+    return std::nullopt;
+  }
+  const std::string_view group = text_of(Alloc::kTaskGroupFieldNumber);
+  const Naming naming = naming_of(spec, group, text_of(Alloc::kNameFieldNumber));
+  if (naming.index == Placement::kNoIndex) parts.fixed.insert(0, parts.single[Alloc::kNameFieldNumber].whole);
+  Placement* placement = new_placement(spec, naming, group, parts.fixed, parts.scores);
+  placement->id = AllocId(*id);
+  placement->node_id = NodeId(*node);
+  placement->eval_id = EvalId(*eval);
+  placement->deployment_id = DeploymentId(*deployment);
+  placement->create_index = value_of(Alloc::kCreateIndexFieldNumber);
+  placement->create_time = static_cast<int64_t>(value_of(Alloc::kCreateTimeFieldNumber));
+  AllocRow* row = AllocRow::make(parts.changing);
+  row->modify_index = value_of(Alloc::kModifyIndexFieldNumber);
+  row->alloc_modify_index = value_of(Alloc::kAllocModifyIndexFieldNumber);
+  row->modify_time = static_cast<int64_t>(value_of(Alloc::kModifyTimeFieldNumber));
+  row->desired = *desired;
+  row->client = *client;
+  row->flags = flags_of(status, transition);
+  return EncodedAlloc{placement, row};
 }
 
 PortRange dynamic_ports(const schema::Node& node) {
@@ -196,8 +317,12 @@ std::string alloc_name(const Placement& placement) {
 }
 
 schema::AllocatedResources decode_resources(const Placement& placement) {
-  schema::Allocation fixed = unpack_placement(placement.tail());
-  return std::move(*fixed.mutable_allocated_resources());
+  const int field = schema::Allocation::kAllocatedResourcesFieldNumber;
+  return decode<schema::AllocatedResources>(wire_content(message_of(placement.tail()), field));
+}
+
+std::string_view previous_allocation(const Placement& placement) {
+  return wire_content(message_of(placement.tail()), schema::Allocation::kPreviousAllocationFieldNumber);
 }
 
 schema::Allocation decode_alloc(const AllocRow& row) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "agent/schema/alloc.pb.h"
@@ -29,13 +30,22 @@ AllocRow* seal(const AllocDraft& draft);
 Result<> check_alloc(const schema::Allocation& alloc);
 
 // The placement of an alloc that check_alloc() accepted; it holds a reference to `spec`. `dynamic_ports` is the node's
-// range, both ends included.
+// range, both ends included. The node scores are moved out of `alloc`.
 struct PortRange {
   int64_t low = 20000;
   int64_t high = 32000;
 };
-Placement* make_placement(const schema::Allocation& alloc, JobSpec& spec, uint64_t create_index, int64_t create_time,
+Placement* make_placement(schema::Allocation& alloc, JobSpec& spec, uint64_t create_index, int64_t create_time,
                           PortRange dynamic_ports);
+
+// The parts of both rows of an alloc, cut from its encoding without building the message.
+struct EncodedAlloc {
+  Placement* placement = nullptr;  // holds a reference to its spec; without usage, ports and digest
+  AllocRow* row = nullptr;         // without placement and digest
+};
+// `encoded` is encode(decode_alloc(row)). Nested messages are copied unchecked: the caller must compare digests with the
+// original's before anything reads the rows. nullopt: it has a form that only the message's parser can judge.
+std::optional<EncodedAlloc> cut_alloc(std::string_view encoded, JobSpec& spec);
 
 PortRange dynamic_ports(const schema::Node& node);
 
@@ -45,6 +55,7 @@ void take_changing_fields(const schema::Allocation& from, schema::Allocation& to
 // The whole alloc, without its job.
 schema::Allocation decode_alloc(const AllocRow& row);
 schema::AllocatedResources decode_resources(const Placement& placement);
+std::string_view previous_allocation(const Placement& placement);  // empty: none
 std::string_view task_group(const Placement& placement);
 std::string alloc_name(const Placement& placement);
 

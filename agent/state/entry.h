@@ -19,6 +19,7 @@ namespace steppe::state {
 // One entry of the log being applied. Each run() first checks all that may refuse the command, then changes rows; a
 // refusal has changed nothing. Jobs and deployments that the entry touches are edited as drafts and written once, in
 // finish(), where job statuses are derived. The rules are Nomad's; a rule that needs the time takes the command's.
+// Commands that can be large are changed in place: they lie on an arena, and moving out of one is a deep copy.
 class Entry {
  public:
   Entry(Writer& writer, uint64_t index, const Limits& limits, bool collect_keys);
@@ -26,13 +27,13 @@ class Entry {
   Entry& operator=(const Entry&) = delete;
   ~Entry();
 
-  Result<> run(const schema::LogJobRegister& command);
+  Result<> run(schema::LogJobRegister& command);
   Result<> run(const schema::LogJobDeregister& command);
   Result<> run(const schema::LogJobStability& command);
   Result<> run(const schema::LogReconcileSummaries& command);
-  Result<> run(const schema::LogEvalUpsert& command);
+  Result<> run(schema::LogEvalUpsert& command);
   Result<> run(const schema::LogEvalDelete& command);
-  Result<> run(const schema::LogPlanApply& command);
+  Result<> run(schema::LogPlanApply& command);
   Result<> run(const schema::LogAllocClientUpdate& command);
   Result<> run(const schema::LogAllocDesiredTransition& command);
   Result<> run(const schema::LogNodeRegister& command);
@@ -82,7 +83,7 @@ class Entry {
   JobDraft* edit_job(std::string_view ns, std::string_view job_id);
   Result<> check_job(const schema::Job& job) const;
   // Stores a job; the rules of versions. Requires check_job().
-  JobDraft& register_job(schema::Job job, const schema::JobSubmission* submission);
+  JobDraft& register_job(schema::Job&& job, const schema::JobSubmission* submission);
   void add_version(JobDraft& draft, JobSpec* spec, const schema::JobSubmission* submission);
   void prune_versions(JobRow& row) const;
   void delete_job(std::string_view ns, std::string_view job_id);
@@ -98,7 +99,8 @@ class Entry {
   // ---- evals (entry_evals.cc)
   Result<> check_eval(const schema::Evaluation& eval) const;
   Result<> check_evals(const google::protobuf::RepeatedPtrField<schema::Evaluation>& evals) const;
-  void upsert_eval(schema::Evaluation eval);
+  void upsert_eval(const schema::Evaluation& eval);
+  void upsert_eval(schema::Evaluation&& eval);
   void put_eval(const schema::Evaluation& eval);
   void cancel_blocked(const schema::Evaluation& done);
   void delete_eval(const std::string& id);
@@ -109,7 +111,7 @@ class Entry {
   Result<> check_plan_allocs(const schema::LogPlanApply& command) const;
   void stop_alloc(const schema::Allocation& stop);
   void preempt_alloc(const schema::Allocation& victim);
-  void place_alloc(const schema::Allocation& alloc, const schema::Job* plan_job);
+  void place_alloc(schema::Allocation& alloc, const schema::Job* plan_job);
   void link_previous(const schema::Allocation& alloc);
   void update_from_client(const schema::Allocation& update);
   void merge_transition(std::string_view id, const schema::DesiredTransition& transition);
@@ -152,9 +154,7 @@ class Entry {
 };
 
 // The specification row of a job. `job` is stripped of what does not belong to a version.
-JobSpec* make_spec(schema::Job job, uint64_t version, uint64_t create_index, uint64_t job_modify_index);
-// Equal but for status, stability, version, tag, indexes and submit time.
-bool same_spec(const JobSpec& spec, const schema::Job& job);
+JobSpec* make_spec(schema::Job&& job, uint64_t version, uint64_t create_index, uint64_t job_modify_index);
 // Counts what hangs on the job's namespace and id.
 void count_rows(const Root& root, JobRow& row);
 EvalRow* make_eval_row(const schema::Evaluation& eval);

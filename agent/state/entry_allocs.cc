@@ -48,11 +48,14 @@ Result<> Entry::check_plan_allocs(const schema::LogPlanApply& command) const {
       if (!alloc.client_status().empty()) STEPPE_TRY_VOID(parse_client_status(alloc.client_status()));
     }
   }
+  const schema::Job* checked = nullptr;  // the plan's job is that of most of its allocs
   for (const schema::Allocation& alloc : command.allocs_updated()) {
-    STEPPE_TRY_VOID(check_alloc(alloc).wrap(std::format("plan: alloc \"{}\"", alloc.id())));
+    const auto refuse = [&](Result<> why) { return std::move(why).wrap(std::format("plan: alloc \"{}\"", alloc.id())); };
+    if (Result<> valid = check_alloc(alloc); !valid.ok()) return refuse(std::move(valid));
     const schema::Job* job = alloc.has_job() ? &alloc.job() : command.has_job() ? &command.job() : nullptr;
     if (job != nullptr) {
-      STEPPE_TRY_VOID(check_job(*job).wrap(std::format("plan: alloc \"{}\"", alloc.id())));
+      if (std::exchange(checked, job) == job) continue;
+      if (Result<> valid = check_job(*job); !valid.ok()) return refuse(std::move(valid));
       continue;
     }
     std::string_view ns = alloc.namespace_().empty() ? std::string_view("default") : alloc.namespace_();
@@ -63,7 +66,7 @@ Result<> Entry::check_plan_allocs(const schema::LogPlanApply& command) const {
   return {};
 }
 
-Result<> Entry::run(const schema::LogPlanApply& command) {
+Result<> Entry::run(schema::LogPlanApply& command) {
   STEPPE_TRY_VOID(check_plan_allocs(command));
   STEPPE_TRY_VOID(check_evals(command.preemption_evals()));
   if (command.has_deployment()) STEPPE_TRY_VOID(check_deployment(command.deployment()));
@@ -73,7 +76,7 @@ Result<> Entry::run(const schema::LogPlanApply& command) {
   for (const auto& update : command.deployment_updates()) update_deployment_status(update);
   for (const schema::Allocation& stop : command.allocs_stopped()) stop_alloc(stop);
   for (const schema::Allocation& victim : command.allocs_preempted()) preempt_alloc(victim);
-  for (const schema::Allocation& alloc : command.allocs_updated()) {
+  for (schema::Allocation& alloc : *command.mutable_allocs_updated()) {
     place_alloc(alloc, command.has_job() ? &command.job() : nullptr);
   }
   for (const schema::Evaluation& eval : command.preemption_evals()) upsert_eval(eval);
@@ -121,7 +124,7 @@ void Entry::preempt_alloc(const schema::Allocation& victim) {
   store_alloc(draft, old);
 }
 
-void Entry::place_alloc(const schema::Allocation& alloc, const schema::Job* plan_job) {
+void Entry::place_alloc(schema::Allocation& alloc, const schema::Job* plan_job) {
   const AllocRow* old = find_alloc(alloc.id());
   std::string_view ns = alloc.namespace_().empty() ? std::string_view("default") : alloc.namespace_();
   JobSpec* spec;

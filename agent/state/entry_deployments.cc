@@ -129,7 +129,7 @@ Result<> Entry::run(const schema::LogDeploymentStatus& command) {
   if (command.has_eval()) STEPPE_TRY_VOID(check_eval(command.eval()));
   now_ = command.unix_ns();
   update_deployment_status(command.update());
-  if (command.has_job()) register_job(command.job(), nullptr);
+  if (command.has_job()) register_job(schema::Job(command.job()), nullptr);
   if (command.has_eval()) upsert_eval(command.eval());
   return {};
 }
@@ -236,7 +236,7 @@ Result<> Entry::run(const schema::LogDeploymentAllocHealth& command) {
   for (const std::string& id : command.healthy_allocation_ids()) set_health(id, true);
   for (const std::string& id : command.unhealthy_allocation_ids()) set_health(id, false);
   if (command.has_update()) update_deployment_status(command.update());
-  if (command.has_job()) register_job(command.job(), nullptr);
+  if (command.has_job()) register_job(schema::Job(command.job()), nullptr);
   if (command.has_eval()) upsert_eval(command.eval());
   return {};
 }

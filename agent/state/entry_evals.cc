@@ -43,14 +43,16 @@ Result<> Entry::check_evals(const google::protobuf::RepeatedPtrField<schema::Eva
   return {};
 }
 
-Result<> Entry::run(const schema::LogEvalUpsert& command) {
+Result<> Entry::run(schema::LogEvalUpsert& command) {
   STEPPE_TRY_VOID(check_evals(command.evals()));
   now_ = command.unix_ns();
-  for (const schema::Evaluation& eval : command.evals()) upsert_eval(eval);
+  for (schema::Evaluation& eval : *command.mutable_evals()) upsert_eval(std::move(eval));
   return {};
 }
 
-void Entry::upsert_eval(schema::Evaluation eval) {
+void Entry::upsert_eval(const schema::Evaluation& eval) { upsert_eval(schema::Evaluation(eval)); }
+
+void Entry::upsert_eval(schema::Evaluation&& eval) {
   if (eval.namespace_().empty()) eval.set_namespace_("default");
   if (JobDraft* job = edit_job(eval.namespace_(), eval.job_id()); job != nullptr) {
     bool changed = false;

@@ -5,6 +5,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/state/entry.h"
 #include "agent/state/job_key.h"
+#include "agent/state/wire_fields.h"
 
 namespace steppe::state {
 namespace {
@@ -22,17 +23,31 @@ void strip(schema::Job& job) {
   job.clear_job_modify_index();
 }
 
-std::string comparable(schema::Job job) {
-  strip(job);
-  job.clear_submit_time();
-  return encode(job);
+// Whether two stripped jobs are equal but for version, indexes and submit time. Equal messages have equal encodings.
+bool same_but_for_version(std::string_view one, std::string_view other) {
+  const auto next = [](WireFields& fields) {
+    for (WireField field; fields.next(field);) {
+      if (field.number != schema::Job::kVersionFieldNumber && field.number != schema::Job::kSubmitTimeFieldNumber &&
+          field.number != schema::Job::kCreateIndexFieldNumber &&
+          field.number != schema::Job::kJobModifyIndexFieldNumber) {
+        return field.whole;
+      }
+    }
+    return std::string_view();
+  };
+  WireFields ones(one), others(other);
+  while (true) {
+    const std::string_view field = next(ones);
+    if (field != next(others)) return false;
+    if (field.empty()) return true;
+  }
 }
 
 void step_child(int64_t& bucket, int by) { bucket = std::max<int64_t>(0, bucket + by); }
 
 }  // namespace
 
-JobSpec* make_spec(schema::Job job, uint64_t version, uint64_t create_index, uint64_t job_modify_index) {
+JobSpec* make_spec(schema::Job&& job, uint64_t version, uint64_t create_index, uint64_t job_modify_index) {
   strip(job);
   if (job.namespace_().empty()) job.set_namespace_("default");
   job.set_version(version);
@@ -57,10 +72,6 @@ JobSpec* make_spec(schema::Job job, uint64_t version, uint64_t create_index, uin
   spec->bytes = encode(job);
   spec->digest = spec->compute_digest();
   return spec;
-}
-
-bool same_spec(const JobSpec& spec, const schema::Job& job) {
-  return comparable(decode<schema::Job>(spec.bytes)) == comparable(job);
 }
 
 void count_rows(const Root& root, JobRow& row) {
@@ -141,7 +152,7 @@ Result<> Entry::check_job(const schema::Job& job) const {
   return {};
 }
 
-Result<> Entry::run(const schema::LogJobRegister& command) {
+Result<> Entry::run(schema::LogJobRegister& command) {
   if (!command.has_job()) return Error(Code::kInvalid, "job register: no job");
   STEPPE_TRY_VOID(check_job(command.job()));
   if (command.has_eval()) STEPPE_TRY_VOID(check_eval(command.eval()));
@@ -152,7 +163,7 @@ Result<> Entry::run(const schema::LogJobRegister& command) {
     STEPPE_TRY_VOID(model::check_modify_index(have, command.expected_index()));
   }
   now_ = command.unix_ns();
-  JobDraft& draft = register_job(command.job(), command.has_submission() ? &command.submission() : nullptr);
+  JobDraft& draft = register_job(std::move(*command.mutable_job()), command.has_submission() ? &command.submission() : nullptr);
   outcome_.job_modify_index = draft.row->spec().job_modify_index;
   if (command.has_eval()) {
     schema::Evaluation eval = command.eval();
@@ -162,20 +173,23 @@ Result<> Entry::run(const schema::LogJobRegister& command) {
   return {};
 }
 
-Entry::JobDraft& Entry::register_job(schema::Job job, const schema::JobSubmission* submission) {
+Entry::JobDraft& Entry::register_job(schema::Job&& job, const schema::JobSubmission* submission) {
   if (job.namespace_().empty()) job.set_namespace_("default");
   JobDraft* draft = edit_job(job.namespace_(), job.id());
-  if (draft != nullptr && same_spec(draft->row->spec(), job)) return *draft;
+  const uint64_t version = draft == nullptr || draft->created ? 0 : draft->row->spec().version + 1;
+  JobSpec* spec = make_spec(std::move(job), version, draft == nullptr ? index_ : draft->row->create_index, index_);
+  if (draft != nullptr && same_but_for_version(draft->row->spec().bytes, spec->bytes)) {
+    writer_.reclaimer().release(Reclaimer::retain(spec));
+    return *draft;
+  }
   if (draft == nullptr) {
-    draft = &jobs_[job_key(job.namespace_(), job.id())];
+    draft = &jobs_[job_key(spec->ns, spec->id)];
     *draft = JobDraft{.row = new JobRow(), .created = true};
     draft->row->create_index = index_;
     draft->row->summary_create_index = index_;
   }
   draft->registered = true;
-  uint64_t version = draft->created ? 0 : draft->row->spec().version + 1;
-  uint64_t create_index = draft->row->create_index;
-  add_version(*draft, make_spec(std::move(job), version, create_index, index_), submission);
+  add_version(*draft, spec, submission);
   if (draft->created) count_rows(root(), *draft->row);
   return *draft;
 }
@@ -195,14 +209,13 @@ void Entry::add_version(JobDraft& draft, JobSpec* spec, const schema::JobSubmiss
   row.versions.insert(row.versions.begin(), std::move(version));
   row.modify_index = index_;
   draft.parts |= Writer::kRow | Writer::kVersions;
-  bool new_group = draft.created;
+  std::set<std::string_view> added;
   for (const std::string& name : spec->groups) {
-    if (row.group(name) != nullptr) continue;
-    auto at = std::ranges::lower_bound(row.groups, name, {}, &GroupSummary::name);
-    row.groups.insert(at, GroupSummary{.name = name});
-    new_group = true;
+    if (row.group(name) == nullptr) added.insert(name);
   }
-  if (new_group) {
+  for (const std::string_view name : added) row.groups.push_back({.name = std::string(name)});
+  std::ranges::inplace_merge(row.groups, row.groups.end() - std::ssize(added), {}, &GroupSummary::name);
+  if (draft.created || !added.empty()) {
     row.summary_modify_index = index_;
     draft.parts |= Writer::kSummary;
   }
@@ -417,7 +430,7 @@ JobSpec* Entry::spec_of(const schema::Job& job) {
   auto known = specs_.find(key);
   if (known == specs_.end()) {
     JobSpec* spec = find_spec(key);
-    if (spec == nullptr) spec = make_spec(job, job.version(), job.create_index(), job.job_modify_index());
+    if (spec == nullptr) spec = make_spec(schema::Job(job), job.version(), job.create_index(), job.job_modify_index());
     known = specs_.emplace(key, Reclaimer::retain(spec)).first;
   }
   return known->second;

@@ -62,19 +62,59 @@ JobSpec* same_spec(const Snapshot& known, const JobSpec& spec) {
 // For what nothing refers to yet.
 void discard_unused(Reclaimer& reclaimer, Counted* object) { reclaimer.release(Reclaimer::retain(object)); }
 
-// The row of a draft, made of what `known` has as far as that is the same.
-AllocRow* seal_sharing(AllocDraft& draft, const Snapshot& known, Reclaimer& reclaimer) {
-  const Placement& placed = *draft.placement;
-  const AllocRow* old = known ? known.root().allocs.find(placed.id) : nullptr;
+// Takes `row`, to which nothing refers yet. Gives it back made of what `known` has, as far as that is the same.
+AllocRow* share_known(AllocRow* row, const Snapshot& known, Reclaimer& reclaimer) {
+  const Placement& placed = *row->placement;
+  const AllocRow* old = known.root().allocs.find(placed.id);
   if (old == nullptr || old->placement->spec != placed.spec || old->placement->digest != placed.digest ||
       old->placement->tail() != placed.tail()) {
-    return seal(draft);
+    return row;
   }
-  discard_unused(reclaimer, std::exchange(draft.placement, old->placement));
-  AllocRow* row = seal(draft);
+  reclaimer.release(std::exchange(row->placement, Reclaimer::retain(old->placement)));
   if (row->digest != old->digest || row->tail() != old->tail()) return row;
   discard_unused(reclaimer, row);
   return const_cast<AllocRow*>(old);  // only its count changes
+}
+
+struct AllocRecord {
+  JobSpec& spec;
+  Usage usage;
+  uint16_t ports;
+  std::string_view bytes;
+
+  Placement* complete(Placement* placement) const {
+    placement->usage = usage;
+    placement->ports = ports;
+    placement->digest = placement->compute_digest();
+    return placement;
+  }
+};
+
+// Null when the record has to be parsed.
+AllocRow* cut_row(const AllocRecord& record) {
+  const std::optional<EncodedAlloc> cut = cut_alloc(record.bytes, record.spec);
+  if (!cut) return nullptr;
+  cut->row->placement = Reclaimer::retain(record.complete(cut->placement));
+  cut->row->digest = cut->row->compute_digest();
+  return cut->row;
+}
+
+Result<AllocRow*> parse_row(const AllocRecord& record) {
+  STEPPE_TRY(auto alloc, parse<schema::Allocation>(record.bytes, "an alloc"));
+  if (Result<> checked = check_alloc(alloc); !checked.ok()) return damaged(checked.error().message());
+  Result<DesiredStatus> desired = parse_desired_status(alloc.desired_status());
+  Result<ClientStatus> client = parse_client_status(alloc.client_status());
+  if (!desired.ok() || !client.ok()) return damaged("an alloc has no valid status");
+  AllocDraft draft;
+  draft.placement =
+      record.complete(make_placement(alloc, record.spec, alloc.create_index(), alloc.create_time(), PortRange{}));
+  take_changing_fields(alloc, draft.fields);
+  draft.desired = *desired;
+  draft.client = *client;
+  draft.modify_index = alloc.modify_index();
+  draft.alloc_modify_index = alloc.alloc_modify_index();
+  draft.modify_time = alloc.modify_time();
+  return seal(draft);
 }
 
 }  // namespace
@@ -267,23 +307,13 @@ Result<> PersistReader::Progress::read_alloc(RecordIn in) {
   auto ports = static_cast<uint16_t>(in.number());
   std::string_view bytes = in.text();
   if (!in.done() || spec == specs.end()) return damaged("an alloc does not decode");
-  STEPPE_TRY(auto alloc, parse<schema::Allocation>(bytes, "an alloc"));
-  if (Result<> checked = check_alloc(alloc); !checked.ok()) return damaged(checked.error().message());
-  Result<DesiredStatus> desired = parse_desired_status(alloc.desired_status());
-  Result<ClientStatus> client = parse_client_status(alloc.client_status());
-  if (!desired.ok() || !client.ok()) return damaged("an alloc has no valid status");
-  AllocDraft draft;
-  draft.placement = make_placement(alloc, *spec->second, alloc.create_index(), alloc.create_time(), PortRange{});
-  draft.placement->usage = usage;
-  draft.placement->ports = ports;
-  draft.placement->digest = draft.placement->compute_digest();
-  take_changing_fields(alloc, draft.fields);
-  draft.desired = *desired;
-  draft.client = *client;
-  draft.modify_index = alloc.modify_index();
-  draft.alloc_modify_index = alloc.alloc_modify_index();
-  draft.modify_time = alloc.modify_time();
-  writer->put_alloc(seal_sharing(draft, known, writer->reclaimer()));
+  const AllocRecord record{.spec = *spec->second, .usage = usage, .ports = ports, .bytes = bytes};
+  // A server wrote this from rows that were valid, and finish() compares digests. A user's file is parsed whole.
+  AllocRow* row = known ? cut_row(record) : nullptr;
+  if (row == nullptr) {
+    STEPPE_TRY(row, parse_row(record));
+  }
+  writer->put_alloc(known ? share_known(row, known, writer->reclaimer()) : row);
   writer->reclaimer().step(SIZE_MAX);
   return {};
 }

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "agent/state/alloc_codec.h"
+#include "agent/state/row_facts.h"
 #include "agent/state/sample_test.h"
 #include "agent/state/writer.h"
 
@@ -55,6 +57,57 @@ TEST(PersistReader, SharesWhatDidNotChange) {
   behind.reclaim(SIZE_MAX);
   EXPECT_FALSE(row(0)->shared() || placement->shared()) << "the state before is gone";
   EXPECT_EQ(persisted_bytes(behind), later);
+}
+
+// The digests that finish() compares cover every byte of both rows.
+TEST(PersistReader, CutsAllocsOfEveryShapeToTheSameRows) {
+  SeededRng rng(2);
+  Store leader, follower;
+  schema::LogJobRegister job;
+  *job.mutable_job() = sample::job("web");
+  ASSERT_FALSE(sample::apply(leader, 10, schema::LOG_JOB_REGISTER, job)->refused);
+  schema::LogPlanApply plan;
+  *plan.mutable_job() = leader.snapshot().job("default", "web")->decode();
+  const std::string node = sample::uuid(rng), eval = sample::uuid(rng);
+  for (uint64_t i = 0; i < 500; ++i) {
+    schema::Allocation& alloc = *plan.add_allocs_updated();
+    alloc = sample::alloc(rng, "web", "group0", i, node, eval);
+    const auto sometimes = [&] { return rng.chance(1, 4); };
+    if (sometimes()) alloc.set_name("another name");
+    if (sometimes()) alloc.set_task_group("gone");
+    if (sometimes()) alloc.clear_allocated_resources();
+    if (sometimes()) alloc.set_deployment_id(sample::uuid(rng));
+    if (sometimes()) alloc.set_previous_allocation(sample::uuid(rng));
+    if (sometimes()) alloc.add_preempted_allocations(sample::uuid(rng));
+    if (sometimes()) alloc.mutable_deployment_status()->set_healthy(sometimes());
+    if (sometimes()) alloc.mutable_deployment_status()->set_canary(true);
+    if (sometimes()) alloc.mutable_desired_transition()->set_migrate(true);
+    if (sometimes()) alloc.mutable_reschedule_tracker()->add_events();
+    if (sometimes()) alloc.mutable_network_status()->set_address("10.0.0.1");
+    if (sometimes()) (*alloc.mutable_task_states())["web"].set_state("running");
+    if (sometimes()) alloc.clear_metrics();
+    if (sometimes()) alloc.mutable_metrics();
+    if (!sometimes()) continue;
+    schema::NodeScoreMeta& scores = *alloc.mutable_metrics()->add_score_meta_data();
+    scores.set_node_id(sometimes() ? "no UUID" : node);
+    (*scores.mutable_scores())["a new score"] = sometimes() ? 0 : -0.5;
+  }
+  ASSERT_FALSE(sample::apply(leader, 11, schema::LOG_PLAN_APPLY, plan)->refused);
+  const std::string bytes = persisted_bytes(leader);
+  ASSERT_TRUE(install_beside(follower, bytes).ok());
+  EXPECT_EQ(persisted_bytes(follower), bytes);
+  for (const schema::Allocation& alloc : plan.allocs_updated()) {
+    const AllocId id = *AllocId::parse(alloc.id());
+    const AllocRow& row = *follower.snapshot().root().allocs.find(id);
+    const std::optional<EncodedAlloc> cut = cut_alloc(encode(decode_alloc(row)), *row.placement->spec);
+    const auto& scores = alloc.metrics().score_meta_data();
+    EXPECT_EQ(cut.has_value(), scores.empty() || scores.rbegin()->node_id() != "no UUID");
+    const std::optional<AllocId> replaced = replaced_alloc(follower.snapshot(), id);
+    EXPECT_EQ(replaced ? replaced->text() : "", alloc.previous_allocation());
+    if (!cut) continue;
+    cut->row->placement = Reclaimer::retain(cut->placement);
+    follower.writer().reclaimer().release(Reclaimer::retain(cut->row));
+  }
 }
 
 }  // namespace

@@ -1,9 +1,12 @@
 #include "agent/state/score_pack.h"
 
+#include <algorithm>
 #include <array>
-#include <map>
+#include <bit>
+#include <vector>
 
 #include "agent/schema/alloc.pb.h"
+#include "agent/state/wire_fields.h"
 #include "init/base/bytes.h"
 #include "init/base/ids.h"
 
@@ -28,11 +31,16 @@ bool take(std::string_view& in, T& value) {
   return true;
 }
 
+// Whether Uuid::text() gives this text back.
+bool is_lower_case(std::string_view id) {
+  return std::ranges::none_of(id, [](char c) { return c >= 'A' && c <= 'Z'; });
+}
+
 bool can_pack(const schema::AllocMetric& metric) {
   if (metric.score_meta_data().empty() || metric.score_meta_data_size() > 255) return false;
   for (const schema::NodeScoreMeta& meta : metric.score_meta_data()) {
     Result<Uuid> id = Uuid::parse(meta.node_id());
-    if (!id.ok() || id->text() != meta.node_id() || meta.scores_size() > 255) return false;
+    if (!id.ok() || !is_lower_case(meta.node_id()) || meta.scores_size() > 255) return false;
     for (const auto& [name, score] : meta.scores()) {
       if (name.size() > 255) return false;
     }
@@ -77,16 +85,47 @@ std::string pack_scores(schema::AllocMetric& metric) {
   std::string out;
   if (!can_pack(metric)) return out;
   put(out, static_cast<uint8_t>(metric.score_meta_data_size()));
+  std::vector<std::pair<std::string_view, double>> sorted;
   for (const schema::NodeScoreMeta& meta : metric.score_meta_data()) {
     out.append(as_text(Uuid::parse(meta.node_id())->bytes));
     put(out, meta.norm_score());
     put(out, static_cast<uint8_t>(meta.scores_size()));
-    for (const auto& [name, score] : std::map<std::string, double>(meta.scores().begin(), meta.scores().end())) {
-      put_score(out, name, score);
-    }
+    sorted.clear();
+    for (const auto& [name, score] : meta.scores()) sorted.emplace_back(name, score);
+    std::ranges::sort(sorted, {}, [](const auto& entry) { return entry.first; });
+    for (const auto& [name, score] : sorted) put_score(out, name, score);
   }
   metric.clear_score_meta_data();
   return out;
+}
+
+bool pack_encoded_scores(std::string_view encoded, std::string& out) {
+  using Meta = schema::NodeScoreMeta;
+  constexpr size_t kNorm = sizeof(Uuid), kCount = kNorm + sizeof(double);
+  constexpr int kKey = 1;  // of a map's entry
+  const size_t head = out.size();
+  out.append(kCount + 1, '\0');
+  size_t count = 0;
+  bool named = false;
+  WireFields fields(encoded);
+  for (WireField field; fields.next(field);) {
+    if (field.number == Meta::kNodeIdFieldNumber) {
+      const Result<Uuid> id = Uuid::parse(field.content);
+      if (!id.ok() || !is_lower_case(field.content)) return false;
+      out.replace(head, kNorm, as_text(id->bytes));
+      named = true;
+    } else if (field.number == Meta::kNormScoreFieldNumber) {
+      store_le(out.data() + head + kNorm, field.value);
+    } else if (field.number == Meta::kScoresFieldNumber) {
+      WireField key, value;
+      WireFields entry(field.content);
+      if (!entry.next(key) || key.number != kKey || !entry.next(value) || key.content.size() > 255) return false;
+      put_score(out, key.content, std::bit_cast<double>(value.value));
+      ++count;
+    }
+  }
+  out[head + kCount] = static_cast<char>(count);
+  return fields.done() && named && count <= 255;
 }
 
 bool unpack_scores(std::string_view packed, schema::AllocMetric& metric) {

@@ -18,6 +18,8 @@ namespace steppe::state {
 
 // Moves the scores out of `metric`; returns their packed form, or empty where they cannot be packed.
 std::string pack_scores(schema::AllocMetric& metric);
+// Appends to `out` one node of that form, from a NodeScoreMeta as encode() made it. False where it cannot be packed.
+bool pack_encoded_scores(std::string_view encoded, std::string& out);
 // Requires what pack_scores() returned. False when the bytes are damaged.
 bool unpack_scores(std::string_view packed, schema::AllocMetric& metric);
 

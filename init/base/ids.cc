@@ -5,11 +5,18 @@ namespace steppe {
 namespace {
 
 // 0..15, or -1 for what is no hexadecimal digit.
-int nibble(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
+// By table: the digits of an id are random, and branches on them are mispredicted.
+constexpr auto kNibbles = [] {
+  std::array<int8_t, 256> table{};
+  table.fill(-1);
+  for (int8_t value = 0; value < 16; ++value) {
+    table[static_cast<uint8_t>("0123456789abcdef"[value])] = value;
+    table[static_cast<uint8_t>("0123456789ABCDEF"[value])] = value;
+  }
+  return table;
+}();
+
+int nibble(char c) { return kNibbles[static_cast<uint8_t>(c)]; }
 
 }  // namespace
 
