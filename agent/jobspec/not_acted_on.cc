@@ -101,6 +101,7 @@ class Finder {
     const FieldDescriptor* value = field.message_type()->map_value();
     if (value->cpp_type() != FieldDescriptor::CPPTYPE_MESSAGE || key->cpp_type() != FieldDescriptor::CPPTYPE_STRING)
       return;
+    if (value->message_type()->name() == "Value") return;  // a driver's configuration has no blocks of the job
     std::map<std::string, const Message*> entries;
     const auto* reflection = message.GetReflection();
     for (int i = 0; i < reflection->FieldSize(message, &field); ++i) {
@@ -113,7 +114,7 @@ class Finder {
   }
 
   static std::string join(const std::string& path, std::string_view what) {
-    return path.empty() ? std::string(what) : std::format("{} > {}", path, what);
+    return path.empty() ? std::string(what) : (path + " > ").append(what);
   }
 
   static std::string inner_path(const Message& inner, const FieldDescriptor& field, const std::string& path) {

@@ -38,10 +38,7 @@ EvalRun::EvalRun(const schema::Evaluation& of_eval, const schema::Job* of_job, c
   out.plan.set_eval_id(eval.id());
   out.plan.set_priority(eval.priority());
   out.plan.set_snapshot_index(snapshot.index());
-  if (job != nullptr) {
-    out.plan.set_all_at_once(job->all_at_once());
-    *out.plan.mutable_job() = *job;
-  }
+  if (job != nullptr) out.plan.set_all_at_once(job->all_at_once());
   out.eval = eval;
   out.eval.clear_failed_tg_allocs();
   out.eval.clear_queued_allocations();
@@ -143,9 +140,7 @@ std::optional<schema::AllocMetric> EvalRun::over_quota(const Chosen& chosen) {
 
 GroupTable& EvalRun::table(const schema::Job& of, const schema::TaskGroup& group) {
   const TableKey key{&of, group.name()};
-  for (auto& [have, table] : tables_) {
-    if (have == key) return *table;
-  }
+  if (const auto known = table_of_.find(key); known != table_of_.end()) return *known->second;
   STEPPE_ASSERT(members_loaded_);
   std::vector<JobMember> members;
   for (const JobAlloc& item : members_) {
@@ -165,7 +160,28 @@ GroupTable& EvalRun::table(const schema::Job& of, const schema::TaskGroup& group
   }
   const GroupAsk& ask = asks_.emplace_back(of, group);
   tables_.emplace_back(key, std::make_unique<GroupTable>(proposed, checker, ask, rules, members, seed));
+  table_of_.emplace(key, tables_.back().second.get());
   return *tables_.back().second;
+}
+
+const schema::TaskGroup* EvalRun::group_of(const schema::Job& of, std::string_view name) {
+  return groups_of_.try_emplace(&of, of).first->second.find(name);
+}
+
+void EvalRun::drop_table(const GroupTable& failed) {
+  if (tables_.back().second.get() != &failed) return;
+  dropped_.add(failed.feasible(), cluster);
+  table_of_.erase(tables_.back().first);
+  tables_.pop_back();
+  asks_.pop_back();
+}
+
+void EvalRun::Eligibility::add(const Feasible& feasible, const Cluster& cluster) {
+  escaped = escaped || feasible.escaped;
+  for (const auto& [name, eligible] : feasible.class_eligible(cluster.columns())) {
+    bool& known = classes[std::string(name)];
+    known = known || eligible;
+  }
 }
 
 void EvalRun::touch(uint32_t ordinal, std::string_view group, int64_t members) {
@@ -221,24 +237,17 @@ void EvalRun::fail_group(const std::string& group, const schema::AllocMetric& me
 void EvalRun::coalesce(const std::string& group) {
   auto& metric = (*out.eval.mutable_failed_tg_allocs())[group];
   metric.set_coalesced_failures(metric.coalesced_failures() + 1);
-  if (const schema::TaskGroup* asked = job == nullptr ? nullptr : model::find_group(*job, group)) add_exhausted(*asked, &metric);
+  if (const schema::TaskGroup* asked = job == nullptr ? nullptr : group_of(*job, group)) add_exhausted(*asked, &metric);
 }
 
 void EvalRun::fill_eligibility(schema::Evaluation& target) const {
   target.clear_class_eligibility();
   // System jobs wait for each node by its id: the classes in all of these would be the square of the cluster.
   if (eval.type() == "system" || eval.type() == "sysbatch") return;
-  bool escaped = false;
-  for (const auto& [key, table] : tables_) {
-    const Feasible& feasible = table->feasible();
-    escaped = escaped || feasible.escaped;
-    for (const auto& [name, eligible] : feasible.class_eligible(cluster.columns())) {
-      bool& known = (*target.mutable_class_eligibility())[name];
-      known = known || eligible;
-    }
-  }
-  target.set_escaped_computed_class(escaped);
-  if (escaped) target.clear_class_eligibility();
+  Eligibility all = dropped_;
+  for (const auto& [key, table] : tables_) all.add(table->feasible(), cluster);
+  target.set_escaped_computed_class(all.escaped);
+  if (!all.escaped) target.mutable_class_eligibility()->insert(all.classes.begin(), all.classes.end());
 }
 
 void EvalRun::finish() {

@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "agent/model/group_index.h"
 #include "agent/scheduler/group_table.h"
 #include "agent/scheduler/plan_builder.h"
 #include "agent/scheduler/reconcile.h"
@@ -64,6 +65,10 @@ class EvalRun {
   std::optional<int64_t> preempt_below() const;
 
   void fail_group(const std::string& group, const schema::AllocMetric& metric);
+  // Frees the table of a group that has failed, if it is the newest: a job may have thousands.
+  void drop_table(const GroupTable& failed);
+  // Null when that job has no such group.
+  const schema::TaskGroup* group_of(const schema::Job& of, std::string_view name);
   bool failed(const std::string& group) const { return out.eval.failed_tg_allocs().contains(group); }
   void coalesce(const std::string& group);
 
@@ -82,9 +87,17 @@ class EvalRun {
   struct TableKey {
     const schema::Job* job;
     std::string group;
-    bool operator==(const TableKey&) const = default;
+    auto operator<=>(const TableKey&) const = default;
   };
   std::vector<std::pair<TableKey, std::unique_ptr<GroupTable>>> tables_;
+  std::map<TableKey, GroupTable*> table_of_;  // looked up only, as is the next
+  std::map<const schema::Job*, model::GroupIndex> groups_of_;
+  struct Eligibility {
+    bool escaped = false;
+    std::map<std::string, bool> classes;
+    void add(const Feasible& feasible, const Cluster& cluster);
+  };
+  Eligibility dropped_;  // of the tables that are gone
   AllocSet members_;
   std::unordered_map<std::string, size_t> member_of_;
   bool members_loaded_ = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/group_index.h"
 #include "agent/scheduler/reconciler.h"
 #include "agent/schema/alloc.pb.h"
 
@@ -29,10 +30,11 @@ ReconcileResult Reconciler::run() {
   std::map<std::string, AllocSet> by_group;
   for (const auto& group : in_.job->task_groups()) by_group[group.name()];
   for (const JobAlloc& item : in_.allocs) by_group[item.alloc->task_group()].push_back(item);
+  const model::GroupIndex groups(*in_.job);
   bool complete = true;
   for (auto& [name, allocs] : by_group) {
     sort_allocs(allocs);
-    complete = compute_group(name, allocs) && complete;
+    complete = compute_group(name, groups.find(name), allocs) && complete;
   }
   finish_deployments(complete);
   return std::move(out_);
@@ -93,10 +95,10 @@ void Reconciler::stop_group(const std::string& name, const AllocSet& allocs) {
   }
 }
 
-bool Reconciler::compute_group(const std::string& name, const AllocSet& all) {
+bool Reconciler::compute_group(const std::string& name, const schema::TaskGroup* group, const AllocSet& all) {
   GroupState g;
   g.name = name;
-  g.group = model::find_group(*in_.job, name);
+  g.group = group;
   g.desired = &out_.desired[name];
   if (g.group == nullptr) {
     stop_group(name, all);

@@ -38,7 +38,8 @@ class Reconciler {
   void cancel_unneeded_deployments();
   void stop_whole_job();
   void stop_group(const std::string& name, const AllocSet& allocs);
-  bool compute_group(const std::string& name, const AllocSet& all);  // true: its deployment part is complete
+  // True: its deployment part is complete. `group` is null when the job no longer has it.
+  bool compute_group(const std::string& name, const schema::TaskGroup* group, const AllocSet& all);
   void sort_group(GroupState& g, const AllocSet& all);
   void compute_updates(GroupState& g);
   void compute_placements(GroupState& g, NameIndex& names);

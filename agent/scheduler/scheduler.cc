@@ -85,12 +85,16 @@ Outcome run_eval(const schema::Evaluation& eval, const schema::Job* job, const s
 Outcome Scheduler::schedule(const schema::Evaluation& eval, const state::Snapshot& snapshot, const Options& options) {
   std::optional<schema::Job> job;
   if (const auto view = snapshot.job(eval.namespace_(), eval.job_id())) job = view->decode();
-  return run_eval(eval, job ? &*job : nullptr, snapshot, memo_->traits, memo_->checker, options);
+  Outcome out = run_eval(eval, job ? &*job : nullptr, snapshot, memo_->traits, memo_->checker, options);
+  if (job) *out.plan.mutable_job() = *std::move(job);
+  return out;
 }
 
 Outcome Scheduler::schedule_job(const schema::Evaluation& eval, const schema::Job& job,
                                 const state::Snapshot& snapshot, const Options& options) {
-  return run_eval(eval, &job, snapshot, memo_->traits, memo_->checker, options);
+  Outcome out = run_eval(eval, &job, snapshot, memo_->traits, memo_->checker, options);
+  *out.plan.mutable_job() = job;
+  return out;
 }
 
 bool fully_committed(const schema::Plan& plan, const schema::PlanResult& result) {
