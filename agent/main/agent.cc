@@ -419,11 +419,12 @@ io::Task<void> Agent::shut_down() {
     if (!left.ok()) logger_.warn("this server has not left its cluster", {{"error", left.error()}});
   }
   co_await http_->stop();
+  // Before the wait: the long polls of other agents end only with their connections.
+  co_await cluster_->stop();
   // Whoever serves a stream hears after its reader that it is over.
   const MonoTime limit = loop_->now() + kLastCalls;
   while (dispatcher_.busy() && loop_->now() < limit) static_cast<void>(co_await io::sleep_for(*loop_, std::chrono::milliseconds(5), {}));
   if (client_) client_->stop();
-  co_await cluster_->stop();
 }
 
 io::Task<void> Agent::life(int& exit_code) {
