@@ -3,6 +3,7 @@
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 
+#include <algorithm>
 #include <format>
 
 #include "agent/schema/codec.h"
@@ -378,6 +379,15 @@ io::Task<bool> pass_body_on(ResponseWriter& writer, endpoint::Stream& stream, io
 Secret Api::token_in(const Request& request) { return token_of(request); }
 
 bool Api::body_in_pieces(std::string_view method, std::string_view path) {
+  // Asked of every request, and true of a few routes: their beginnings spare the others a search of the table.
+  static const std::vector<std::string_view> kBeginnings = [] {
+    std::vector<std::string_view> out;
+    for (const endpoint::HttpRoute& route : endpoint::http_routes()) {
+      if (route.body == endpoint::RequestBody::kStream) out.push_back(route.pattern.substr(0, route.pattern.find(':')));
+    }
+    return out;
+  }();
+  if (std::ranges::none_of(kBeginnings, [&](std::string_view beginning) { return path.starts_with(beginning); })) return false;
   const auto verb = endpoint::parse_verb(method);
   const endpoint::RouteMatch match = verb ? endpoint::match_route(*verb, path) : endpoint::RouteMatch{};
   return match.route != nullptr && match.route->body == endpoint::RequestBody::kStream;

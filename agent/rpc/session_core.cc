@@ -1,7 +1,11 @@
 #include "agent/rpc/session_core.h"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <format>
 
 #include "init/base/assert.h"
@@ -27,6 +31,25 @@ SessionLimits within_protocol(SessionLimits limits) {
   limits.channels = std::clamp<size_t>(limits.channels, 1, 1 << 30);
   return limits;
 }
+
+// nghttp2 gives each session a buffer for the largest frame, and uses its first bytes: data does not pass through it. The
+// heap hands out pages that were used before, so the rest is given back to the kernel: 12 KiB for each idle client.
+void* allocate_untouched(size_t size) {
+  auto* block = static_cast<char*>(std::malloc(size));
+  if (block == nullptr || size < kLargestFrame) return block;
+  const auto page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
+  const size_t head = page - reinterpret_cast<uintptr_t>(block) % page;
+  if (size >= head + page) madvise(block + head, (size - head) / page * page, MADV_DONTNEED);
+  return block;
+}
+
+constexpr nghttp2_mem kHeap{
+    .mem_user_data = nullptr,
+    .malloc = [](size_t size, void*) { return std::malloc(size); },
+    .free = [](void* block, void*) { std::free(block); },
+    .calloc = [](size_t count, size_t size, void*) { return std::calloc(count, size); },
+    .realloc = [](void* block, size_t size,
+                  void*) { return block == nullptr ? allocate_untouched(size) : std::realloc(block, size); }};
 
 // As large as what comes: a session that is silent most of the time holds little memory.
 class ReadBuffer {
@@ -221,8 +244,9 @@ nghttp2_session* Session::Core::Callbacks::make(Core& core, Side side) {
   constexpr uint64_t kAny = 1'000'000'000;
   nghttp2_option_set_stream_reset_rate_limit(options, kAny, kAny);
   nghttp2_session* http = nullptr;
-  const auto create = side == Side::kOpens ? nghttp2_session_client_new2 : nghttp2_session_server_new2;
-  STEPPE_ASSERT(create(&http, calls, &core, options) == 0);
+  const auto create = side == Side::kOpens ? nghttp2_session_client_new3 : nghttp2_session_server_new3;
+  nghttp2_mem heap = kHeap;  // it is copied
+  STEPPE_ASSERT(create(&http, calls, &core, options, &heap) == 0);
   nghttp2_session_callbacks_del(calls);
   nghttp2_option_del(options);
   return http;

@@ -210,7 +210,7 @@ io::Task<Result<>> SecureLink::flush(io::Deadline deadline) {
     const ByteView bytes = as_bytes(writing_);
     STEPPE_CO_TRY_VOID(co_await below_->write(bytes, deadline));
     writing_.clear();
-    constexpr size_t kKept = 4 << 10;
+    constexpr size_t kKept = 1 << 10;  // less than a handshake needs: an idle connection keeps both buffers
     if (writing_.capacity() > kKept) std::string().swap(writing_);
   }
   co_return Result<>();
