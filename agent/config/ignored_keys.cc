@@ -16,7 +16,7 @@ constexpr IgnoredKeys kIgnored[] = {
      "Steppe has its own log store and its own protocol between agents", false},
     {"server.license_path server.non_production", "there is no licence", false},
     {"server.*.node_limit_for_feasibility_checks",
-     "every feasible node is scored. The API stores the value and shows it", false},
+     "every feasible node is scored. The API stores the value and shows it"},
     {"server.plan_apply_pipeline server.deploy_query_rate_limit",
      "they tune parts of Nomad's servers that Steppe does not have", false},
     {"client.template.max_stale client.template.block_query_wait",

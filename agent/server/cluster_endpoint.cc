@@ -101,6 +101,9 @@ io::Task<Outcome<>> ClusterEndpoint::set_scheduler(const schema::SchedulerSetCon
   command.set_cas(request.cas());
   command.set_cas_index(request.config().modify_index());
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_SCHEDULER_CONFIG, command));
+  if (done.updated && request.config().node_limit_for_feasibility_checks() != 0) {
+    core_.log.warn("NodeLimitForFeasibilityChecks is stored and has no effect: every feasible node is scored");
+  }
   reply.set_updated(done.updated);
   reply.mutable_meta()->set_index(done.index);
   co_return Outcome<>();

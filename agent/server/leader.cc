@@ -12,6 +12,7 @@
 #include "agent/server/jobs/garbage.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/state/job_key.h"
+#include "agent/state/row_facts.h"
 
 namespace steppe::server {
 
@@ -26,6 +27,7 @@ namespace {
 constexpr Duration kCancelInterval = std::chrono::seconds(5);
 constexpr Duration kUnblockFailedInterval = std::chrono::minutes(1);
 constexpr Duration kRetry = std::chrono::seconds(1);
+constexpr Duration kStall = std::chrono::seconds(1);
 // Minutes for which capacity changes are remembered: no scheduling attempt takes as long.
 constexpr size_t kUnblockMemory = 15;
 constexpr size_t kCancelBatch = 1000;
@@ -34,6 +36,15 @@ io::Deadline at_or_stop(std::optional<MonoTime> at, std::stop_token stop) {
   io::Deadline deadline{.stop = std::move(stop)};
   if (at) deadline.at = *at;
   return deadline;
+}
+
+void give_nodes_time(Core& core) {
+  const Snapshot snapshot = core.store.snapshot();
+  const MonoTime now = core.loop.now();
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    if (node.status() != NodeStatus::kDown) core.heartbeats.give_time(node.id(), now, snapshot.node_count());
+    return true;
+  });
 }
 
 }  // namespace
@@ -82,18 +93,14 @@ void Leader::restore() {
   const Snapshot snapshot = core_.store.snapshot();
   remember_capacity(snapshot);
   snapshot.each_eval({}, state::Order::kForward, [&](const state::EvalView& eval) {
-    if (!eval.terminal()) track_eval(core_, eval.decode());
+    if (!eval.terminal()) track_eval(core_, state::brief_eval(snapshot, eval.id()));
     purged_.note(snapshot, eval.ns(), eval.job_id());
     return true;
   });
   deployments_.restore(snapshot);
   drainer_.restore(snapshot);
   periodic_.restore(snapshot);
-  const MonoTime now = core_.loop.now();
-  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-    if (node.status() != NodeStatus::kDown) core_.heartbeats.give_time(node.id(), now, snapshot.node_count());
-    return true;
-  });
+  give_nodes_time(core_);
 }
 
 // An earlier leader may have seen room come free, and gone before the evaluation that waited for it was worked on: the
@@ -144,7 +151,7 @@ void Leader::applied(const Snapshot& before, const Snapshot& after, const state:
   }
   if (!core_.leader) return;
   for (const EvalId& id : outcome.evals) {
-    if (const auto eval = after.eval(id)) track_eval(core_, eval->decode());
+    if (after.eval(id)) track_eval(core_, state::brief_eval(after, id));
   }
   for (const Change& change : outcome.changes) {
     switch (change.table) {
@@ -241,6 +248,12 @@ io::Task<void> Leader::run_broker_timer() {
 io::Task<void> Leader::run_heartbeats() {
   const std::stop_token stop = stop_->get_token();
   while (!stop.stop_requested()) {
+    // While this loop stood still it read no heartbeats: that is no silence of the nodes.
+    const MonoTime now = core_.loop.now();
+    if (const auto due = core_.heartbeats.next_deadline(); due && now - *due > kStall) {
+      core_.log.warn("this server stood still: all nodes get new time for their heartbeats", {{"for_ms", (now - *due) / std::chrono::milliseconds(1)}});
+      give_nodes_time(core_);
+    }
     for (const NodeId& node : core_.heartbeats.expire(core_.loop.now())) scope_.spawn(node_missed(node));
     static_cast<void>(co_await core_.beats_changed.wait(at_or_stop(core_.heartbeats.next_deadline(), stop)));
   }
@@ -379,7 +392,7 @@ io::Task<void> Leader::run_minute() {
       core_.broker_overflowed = false;
       const Snapshot snapshot = core_.store.snapshot();
       snapshot.each_eval({}, state::Order::kForward, [&](const state::EvalView& eval) {
-        if (eval.status() == state::EvalStatus::kPending) track_eval(core_, eval.decode());
+        if (eval.status() == state::EvalStatus::kPending) track_eval(core_, state::brief_eval(snapshot, eval.id()));
         return true;
       });
     }

@@ -194,6 +194,8 @@ io::Task<int> node_pool_apply(Context& context, const Flags& flags) {
   Result<> put = co_await context.put_into("/v1/node/pools", {}, request, nullptr);
   if (!put.ok()) co_return fail(context, "applying node pool", put.error());
   context.ui().line(std::format("Successfully applied node pool \"{}\"!", pool->name()));
+  if (pool->node_identity_ttl() != 0 && Duration(pool->node_identity_ttl()) != std::chrono::hours(24))
+    context.ui().warn("Warning: node_identity_ttl is stored and has no effect: a node's secret does not expire");
   co_return 0;
 }
 

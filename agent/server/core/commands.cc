@@ -4,8 +4,10 @@
 
 #include <format>
 
+#include "agent/schema/log.pb.h"
 #include "agent/schema/options.pb.h"
 #include "agent/schema/readable.h"
+#include "agent/server/core/off_loop.h"
 #include "init/base/assert.h"
 
 namespace steppe::server {
@@ -39,7 +41,13 @@ io::Task<endpoint::Outcome<state::Outcome>> Commands::propose(uint32_t log_type,
   if (proposer_ == nullptr) co_return endpoint::no_cluster_leader();
   STEPPE_CO_TRY_VOID(allowed(command));
   const uint64_t id = next_proposal_++;
-  std::string entry = encode_entry(log_type, id, command);
+  // Other commands keep their order with the checks that led to them; these two are judged when they are applied.
+  const bool may_wait = log_type == schema::LOG_JOB_REGISTER || log_type == schema::LOG_EVAL_UPSERT;
+  auto encode = [&] { return encode_entry(log_type, id, command); };
+  std::string entry;
+  if (may_wait && command.ByteSizeLong() > kMostOnLoop) entry = co_await io::run_blocking(loop_, encode);
+  else entry = encode();
+  if (proposer_ == nullptr) co_return endpoint::no_cluster_leader();
   if (entry.empty()) co_return Failure(Error(Code::kInvalid, "the change nests too deeply for the log"));
   if (entry.size() > kMaxCommand.count) {
     co_return endpoint::too_large(std::format("the change needs {} bytes of log, at most {} are allowed", entry.size(), kMaxCommand.count));

@@ -4,6 +4,7 @@
 
 #include "agent/schema/plan.pb.h"
 #include "agent/state/job_key.h"
+#include "agent/state/row_facts.h"
 
 namespace steppe::server {
 
@@ -106,7 +107,7 @@ void enqueue_unblocked(Core& core, const std::vector<EvalId>& ids) {
   for (const EvalId& id : ids) {
     const auto view = snapshot.eval(id);
     if (!view || view->terminal()) continue;
-    enqueue(core, view->decode(), view->type(), id);
+    enqueue(core, state::brief_eval(snapshot, id), view->type(), id);
   }
 }
 

@@ -3,6 +3,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/off_loop.h"
 
 namespace steppe::server {
 
@@ -34,6 +35,11 @@ void shorten(schema::Evaluation& eval) {
 
 }  // namespace
 
+size_t bytes_of_groups(const schema::Evaluation& eval) {
+  constexpr size_t kFailure = 128, kCounts = 32;
+  return eval.failed_tg_allocs().size() * kFailure + eval.queued_allocations().size() * kCounts;
+}
+
 io::Task<Outcome<state::Outcome>> store_evals(Core& core, std::vector<schema::Evaluation> evals, Proposer::Patience patience) {
   state::Outcome done;
   done.index = core.commands.applied_index();
@@ -42,13 +48,18 @@ io::Task<Outcome<state::Outcome>> store_evals(Core& core, std::vector<schema::Ev
     size_t bytes = 0;
     for (; next < evals.size(); ++next) {
       schema::Evaluation& eval = evals[next];
-      if (eval.ByteSizeLong() > kMaxBytes) shorten(eval);
-      bytes += eval.ByteSizeLong() + kFieldHeader;
+      auto measure = [&eval] {
+        if (const size_t size = eval.ByteSizeLong(); size <= kMaxBytes) return size;
+        shorten(eval);
+        return eval.ByteSizeLong();
+      };
+      bytes += co_await run_by_size(core, bytes_of_groups(eval), measure) + kFieldHeader;
       if (bytes > kMaxBytes && !command.evals().empty()) break;
       *command.add_evals() = std::move(eval);
     }
     command.set_unix_ns(core.loop.wall().unix_ns);
     STEPPE_CO_TRY(done, co_await core.commands.propose(schema::LOG_EVAL_UPSERT, command, patience));
+    co_await free_by_size(core, bytes, std::move(command));
   }
   co_return done;
 }

@@ -12,4 +12,7 @@ namespace steppe::server {
 io::Task<endpoint::Outcome<state::Outcome>> store_evals(Core& core, std::vector<schema::Evaluation> evals,
                                                         Proposer::Patience patience = Proposer::Patience::kWait);
 
+// About the encoded size of what the evaluation holds for each group of its job, without measuring it.
+size_t bytes_of_groups(const schema::Evaluation& eval);
+
 }  // namespace steppe::server

@@ -11,7 +11,9 @@
 #include "agent/scheduler/scheduler.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/core/namespace_rules.h"
+#include "agent/server/core/off_loop.h"
 #include "agent/server/tenancy/quota_rules.h"
+#include "agent/state/row_facts.h"
 
 namespace steppe::server {
 
@@ -36,18 +38,14 @@ io::Task<scheduler::Outcome> run_dry(io::Loop& loop, const DryRun& run) {
   co_return co_await io::run_blocking(loop, std::move(work));
 }
 
-}  // namespace
-
-io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, const Call& call, schema::JobPlanReply& reply) {
-  if (!request.has_job()) co_return rpc_error("Job required for plan");
-  DryRun run{.snapshot = core_.store.snapshot()};
+// Fills run.job as it would be registered, and `old` with the registered job. Any thread.
+Outcome<> prepare_plan(const Core& core, const schema::JobPlanRequest& request, const std::string& space, DryRun& run, schema::Job& old, schema::JobPlanReply& reply) {
   schema::Job& job = run.job;
   job = request.job();
-  job.set_namespace_(call.space());
-  schema::Job old;
+  job.set_namespace_(space);
   const auto existing = run.snapshot.job(job.namespace_(), job.id());
   if (request.preserve_counts()) preserve_counts(existing, &job);
-  STEPPE_CO_TRY(const Admission admission, admit_job(core_, run.snapshot, &job));
+  STEPPE_TRY(const Admission admission, admit_job(core, run.snapshot, &job));
   reply.set_warnings(admission.warnings);
   if (existing) {
     old = existing->decode();
@@ -61,6 +59,36 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
   job.set_job_modify_index(unchanged ? old.job_modify_index() : index + 1);
   job.set_modify_index(unchanged ? old.modify_index() : index + 1);
   job.set_version(unchanged ? old.version() : existing ? old.version() + 1 : 0);
+  return {};
+}
+
+// Any thread.
+Outcome<> validate_job(const Core& core, const state::Snapshot& snapshot, schema::Job job, const std::string& space, schema::JobValidateReply& reply) {
+  job.set_namespace_(space);
+  take_pool_of_namespace(snapshot, &job);
+  model::canonicalize(&job, {.priority = core.settings.default_priority});
+  model::Verdict verdict = model::validate(job, job_limits(core, snapshot, job.node_pool()));
+  for (std::string& error : check_places(snapshot, job)) verdict.errors.push_back(std::move(error));
+  for (const std::string& error : verdict.errors) reply.add_validation_errors(error);
+  warn_of_waiting(job, &verdict);
+  reply.set_error(verdict.error_text());
+  reply.set_warnings(verdict.warning_text());
+  reply.set_driver_config_validated(true);
+  return {};
+}
+
+}  // namespace
+
+io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, const Call& call, schema::JobPlanReply& reply) {
+  if (!request.has_job()) co_return rpc_error("Job required for plan");
+  DryRun run{.snapshot = core_.store.snapshot()};
+  schema::Job& job = run.job;
+  schema::Job old;
+  const auto existing = run.snapshot.job(call.space(), request.job().id());
+  const uint64_t index = run.snapshot.index();
+  const size_t bytes = request.job().ByteSizeLong() + state::job_bytes(run.snapshot, call.space(), request.job().id());
+  auto prepare = [&] { return prepare_plan(core_, request, call.space(), run, old, reply); };
+  STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, prepare));
   if (has_own_work(job)) {
     run.eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), "job-register");
     run.eval.set_annotate_plan(true);
@@ -68,41 +96,35 @@ io::Task<Outcome<>> JobEndpoint::plan(const schema::JobPlanRequest& request, con
     run.options = {.now = core_.loop.wall(), .config = scheduler_config(run.snapshot), .annotate = true};
     run.options.quota = quota_for(run.snapshot, job.namespace_(), core_.settings.region);
     scheduler::Outcome outcome = co_await run_dry(core_.loop, run);
-    *reply.mutable_annotations() = outcome.plan.annotations();
-    *reply.mutable_failed_tg_allocs() = outcome.eval.failed_tg_allocs();
+    *reply.mutable_annotations() = std::move(*outcome.plan.mutable_annotations());
+    reply.mutable_failed_tg_allocs()->swap(*outcome.eval.mutable_failed_tg_allocs());
     for (schema::Evaluation& eval : outcome.followups) *reply.add_created_evals() = std::move(eval);
     if (outcome.blocked) *reply.add_created_evals() = *std::move(outcome.blocked);
     for (schema::Evaluation& eval : *reply.mutable_created_evals()) {
       eval.clear_snapshot_index();
       if (!existing) eval.clear_job_modify_index();
     }
+    co_await free_by_size(core_, bytes, std::move(outcome));
   }
-  if (request.diff()) {
-    STEPPE_CO_TRY_VOID(model::diff_jobs(existing ? &old : nullptr, &job, model::DiffContext::kContextual, reply.mutable_diff()));
+  auto diff = [&]() -> Outcome<> {
+    STEPPE_TRY_VOID(model::diff_jobs(existing ? &old : nullptr, &job, model::DiffContext::kContextual, reply.mutable_diff()));
     model::annotate_diff(reply.has_annotations() ? &reply.annotations() : nullptr, reply.mutable_diff());
-  }
+    return {};
+  };
+  if (request.diff()) STEPPE_CO_TRY_VOID(co_await run_by_size(core_, bytes, diff));
   if (job.has_periodic() && job.periodic().enabled()) {
     STEPPE_CO_TRY(const auto next, model::next_launch(job.periodic(), core_.loop.wall()));
     if (next) reply.set_next_periodic_launch(next->unix_ns);
   }
   reply.mutable_meta()->set_index(index);
+  co_await free_by_size(core_, bytes, std::pair(std::move(job), std::move(old)));
   co_return Outcome<>();
 }
 
 io::Task<Outcome<>> JobEndpoint::validate(const schema::JobValidateRequest& request, const Call& call, schema::JobValidateReply& reply) {
   if (!request.has_job()) co_return rpc_error("Job required for validation");
-  schema::Job job = request.job();
-  job.set_namespace_(call.space());
-  const state::Snapshot snapshot = core_.store.snapshot();
-  take_pool_of_namespace(snapshot, &job);
-  model::canonicalize(&job, {.priority = core_.settings.default_priority});
-  model::Verdict verdict = model::validate(job, job_limits(core_, snapshot, job.node_pool()));
-  for (std::string& error : check_places(snapshot, job)) verdict.errors.push_back(std::move(error));
-  for (const std::string& error : verdict.errors) reply.add_validation_errors(error);
-  warn_of_waiting(job, &verdict);
-  reply.set_error(verdict.error_text());
-  reply.set_warnings(verdict.warning_text());
-  reply.set_driver_config_validated(true);
+  auto judge = [&, snapshot = core_.store.snapshot()] { return validate_job(core_, snapshot, request.job(), call.space(), reply); };
+  STEPPE_CO_TRY_VOID(co_await run_by_size(core_, request.job().ByteSizeLong(), std::move(judge)));
   reply.mutable_meta()->set_index(core_.commands.applied_index());
   co_return Outcome<>();
 }

@@ -4,6 +4,7 @@
 #include "agent/jobspec/not_acted_on.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/canonicalize.h"
+#include "agent/model/group_index.h"
 #include "agent/model/implied_constraints.h"
 #include "agent/model/update_kind.h"
 #include "agent/model/validate.h"
@@ -15,6 +16,8 @@
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/core/namespace_rules.h"
+#include "agent/server/core/off_loop.h"
+#include "agent/state/row_facts.h"
 
 namespace steppe::server {
 
@@ -27,6 +30,14 @@ constexpr int64_t kAnyCount = int64_t{1} << 40;
 
 bool known_pool(const state::Snapshot& snapshot, const std::string& pool) {
   return pool == "default" || pool == "all" || snapshot.node_pool(pool).has_value();
+}
+
+// Before validation, which costs the most. The margin is for what canonicalize_as_stored() takes out again; the log
+// applies the exact limit.
+Outcome<> check_job_size(const schema::Job& job) {
+  const size_t bytes = job.ByteSizeLong();
+  if (bytes <= kMaxCommand.count + kMaxCommand.count / 8) return {};
+  return endpoint::too_large(std::format("with its defaults filled in the job needs {} bytes of log, at most {} are allowed: split it into several jobs", bytes, kMaxCommand.count));
 }
 
 // The priority of a job's evaluation: the caller's, or the job's.
@@ -67,8 +78,9 @@ io::Task<Outcome<state::Outcome>> evaluate_unchanged(Core& core, const schema::J
 void preserve_resources(const std::optional<state::JobView>& existing, schema::Job* job) {
   if (!existing) return;
   const schema::Job old = existing->decode();
+  const model::GroupIndex groups(old);
   for (schema::TaskGroup& group : *job->mutable_task_groups()) {
-    const schema::TaskGroup* before = model::find_group(old, group.name());
+    const schema::TaskGroup* before = groups.find(group.name());
     if (before == nullptr) continue;
     for (schema::Task& task : *group.mutable_tasks()) {
       const auto same = std::ranges::find(before->tasks(), task.name(), &schema::Task::name);
@@ -126,6 +138,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   model::canonicalize(job, {.priority = core.settings.default_priority});
   if (job->region().empty() || job->region() == "global") job->set_region(core.settings.region);
   model::add_implied_constraints(job);
+  STEPPE_TRY_VOID(check_job_size(*job));
   const auto existing = snapshot.job(job->namespace_(), job->id());
   model::JobLimits limits = job_limits(core, snapshot, job->node_pool());
   limits.exposes_registered = existing && !model::misplaced_exposes(*job).empty() && !model::misplaced_exposes(existing->decode()).empty();
@@ -148,47 +161,72 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
 void preserve_counts(const std::optional<state::JobView>& existing, schema::Job* job) {
   if (!existing) return;
   const schema::Job old = existing->decode();
+  const model::GroupIndex groups(old);
   for (schema::TaskGroup& group : *job->mutable_task_groups()) {
-    if (const schema::TaskGroup* before = model::find_group(old, group.name())) group.set_count(before->count());
+    if (const schema::TaskGroup* before = groups.find(group.name())) group.set_count(before->count());
   }
 }
 
 io::Task<Outcome<>> JobEndpoint::register_job(const schema::JobRegisterRequest& request, const Call& call, schema::JobRegisterReply& reply) {
   if (!request.has_job()) co_return rpc_error("missing job for registration");
   STEPPE_CO_TRY_VOID(authorise_volumes(call, request.job()));
-  schema::Job job = request.job();
+  auto copy = [&request] { return request.job(); };
+  schema::Job job = co_await run_by_size(core_, request.job().ByteSizeLong(), copy);
   job.set_namespace_(call.space());
   co_return co_await register_prepared(std::move(job), request, call, reply);
 }
 
-io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema::JobRegisterRequest& request, const Call&, schema::JobRegisterReply& reply) {
-  schema::LogJobRegister command;
+namespace {
+
+struct Registration {
+  std::string warnings;
   bool changed = true;
   uint64_t unchanged_index = 0;
-  {
-    const state::Snapshot snapshot = core_.store.snapshot();
-    STEPPE_CO_TRY_VOID(check_registration_allowed(snapshot));
-    const auto existing = snapshot.job(job.namespace_(), job.id());
-    const auto chosen = EvalId::parse(request.eval_id());
-    if (const auto taken = chosen.ok() ? snapshot.eval(*chosen) : std::nullopt; taken && (taken->ns() != job.namespace_() || taken->job_id() != job.id())) {
-      co_return endpoint::bad_request("EvalID is that of another job's evaluation: leave it out");
-    }
-    if (request.preserve_counts()) preserve_counts(existing, &job);
-    if (request.preserve_resources()) preserve_resources(existing, &job);
-    STEPPE_CO_TRY(const Admission admission, admit_job(core_, snapshot, &job));
-    reply.set_warnings(admission.warnings);
-    if (request.enforce_index()) {
-      // Others may register before this is applied: checked once more there.
-      Result<> expected = model::check_modify_index(existing ? std::optional(existing->job_modify_index()) : std::nullopt, request.job_modify_index());
-      if (!expected.ok()) co_return rpc_error(expected.error().message());
-      command.set_expected_index(request.job_modify_index());
-    }
-    if (existing) {
-      const schema::Job old = existing->decode();
-      changed = old.stop() != job.stop() || model::spec_changed(old, job);
-      unchanged_index = existing->job_modify_index();
-    }
+};
+
+// Completes `job` and judges it against the registered one. Any thread.
+Outcome<Registration> prepare_registration(const Core& core, const state::Snapshot& snapshot, const schema::JobRegisterRequest& request, schema::Job& job) {
+  STEPPE_TRY_VOID(check_registration_allowed(snapshot));
+  const auto existing = snapshot.job(job.namespace_(), job.id());
+  const auto chosen = EvalId::parse(request.eval_id());
+  if (const auto taken = chosen.ok() ? snapshot.eval(*chosen) : std::nullopt; taken && (taken->ns() != job.namespace_() || taken->job_id() != job.id())) {
+    return endpoint::bad_request("EvalID is that of another job's evaluation: leave it out");
   }
+  if (request.preserve_counts()) preserve_counts(existing, &job);
+  if (request.preserve_resources()) preserve_resources(existing, &job);
+  STEPPE_TRY(Admission admission, admit_job(core, snapshot, &job));
+  Registration out{.warnings = std::move(admission.warnings)};
+  if (request.enforce_index()) {
+    // Others may register before this is applied: checked once more there.
+    Result<> expected = model::check_modify_index(existing ? std::optional(existing->job_modify_index()) : std::nullopt, request.job_modify_index());
+    if (!expected.ok()) return rpc_error(expected.error().message());
+  }
+  if (existing) {
+    const schema::Job old = existing->decode();
+    out.changed = old.stop() != job.stop() || model::spec_changed(old, job);
+    out.unchanged_index = existing->job_modify_index();
+  }
+  return out;
+}
+
+}  // namespace
+
+io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema::JobRegisterRequest& request, const Call&, schema::JobRegisterReply& reply) {
+  const size_t bytes = job.ByteSizeLong() + state::job_bytes(core_.store.snapshot(), job.namespace_(), job.id());
+  auto prepare = [this, &request, &job, snapshot = core_.store.snapshot()] {
+    Outcome<Registration> prepared = prepare_registration(core_, snapshot, request, job);
+    if (!prepared.ok()) job = schema::Job();  // freed on this thread
+    return prepared;
+  };
+  STEPPE_CO_TRY(const Registration registration, co_await run_by_size(core_, bytes, std::move(prepare)));
+  if (bytes > kMostOnLoop) {  // its namespace or its pool may have gone meanwhile
+    const std::vector<std::string> errors = check_places(core_.store.snapshot(), job);
+    if (!errors.empty()) co_return rpc_error(model::join_errors(errors));
+  }
+  const auto& [warnings, changed, unchanged_index] = registration;
+  reply.set_warnings(warnings);
+  schema::LogJobRegister command;
+  if (request.enforce_index()) command.set_expected_index(request.job_modify_index());
   const int64_t now = core_.loop.wall().unix_ns;
   if (has_own_work(job)) {
     STEPPE_CO_TRY(const int64_t priority, eval_priority(core_, request.eval_priority(), job.priority()));
@@ -212,6 +250,7 @@ io::Task<Outcome<>> JobEndpoint::register_prepared(schema::Job job, const schema
     command.set_unix_ns(now);
     STEPPE_CO_TRY(done, co_await core_.commands.request(schema::LOG_JOB_REGISTER, command));
     reply.set_job_modify_index(done.job_modify_index);
+    co_await free_by_size(core_, bytes, std::move(command));
   } else {
     reply.set_job_modify_index(unchanged_index);
     done.index = core_.commands.applied_index();

@@ -14,6 +14,7 @@
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/nodes/drain_rules.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/row_facts.h"
 
 namespace steppe::server {
 
@@ -159,8 +160,8 @@ std::string disk_token(const std::string& node_secret, std::string_view alloc_id
 
 std::string disk_token_for(const state::Snapshot& snapshot, const state::AllocView& alloc) {
   if (alloc.terminal() || alloc.client_status() != state::ClientStatus::kPending) return "";
-  const auto id = AllocId::parse(alloc.decode(state::WithJob::kNo).previous_allocation());
-  const auto previous = id.ok() ? snapshot.alloc(*id) : std::nullopt;
+  const auto id = state::replaced_alloc(snapshot, alloc.id());
+  const auto previous = id ? snapshot.alloc(*id) : std::nullopt;
   if (!previous || previous->node_id() == alloc.node_id()) return "";
   const auto source = snapshot.node(previous->node_id());
   if (!source || source->status() == state::NodeStatus::kDown) return "";
@@ -168,7 +169,8 @@ std::string disk_token_for(const state::Snapshot& snapshot, const state::AllocVi
   if (!previous->terminal()) return "";
   const schema::Job job = alloc.job().decode();
   const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
-  return group != nullptr && group->ephemeral_disk().migrate() ? disk_token(source->secret(), id->text()) : "";
+  return group != nullptr && group->ephemeral_disk().migrate() ? disk_token(source->secret(), previous->id().text())
+                                                               : "";
 }
 
 }  // namespace steppe::server

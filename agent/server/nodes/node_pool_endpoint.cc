@@ -186,6 +186,11 @@ io::Task<Outcome<>> NodePoolEndpoint::upsert(const schema::NodePoolUpsertRequest
     *pool.mutable_scheduler_configuration() = request.pool().scheduler_configuration();
   }
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_NODE_POOL_UPSERT, command));
+  // Tools write back the default that they were shown.
+  if (pool.node_identity_ttl() != 0 && pool.node_identity_ttl() != kIdentityTtl) {
+    core_.log.warn("NodeIdentityTTL is stored and has no effect: a node's secret does not expire",
+                   {{"node_pool", pool.name()}});
+  }
   reply.mutable_meta()->set_index(done.index);
   co_return Outcome<>();
 }

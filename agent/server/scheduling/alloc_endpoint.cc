@@ -7,10 +7,12 @@
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/list_answer.h"
+#include "agent/server/core/off_loop.h"
 #include "agent/server/scheduling/object_endpoint.h"
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
 #include "agent/server/core/stubs.h"
+#include "agent/state/row_facts.h"
 
 namespace steppe::server {
 
@@ -104,8 +106,13 @@ io::Task<Outcome<>> ObjectEndpoint::get_alloc(const schema::AllocSpecificRequest
 // For clients: whole allocs, once they are as new as the client was told.
 io::Task<Outcome<>> ObjectEndpoint::get_allocs(const schema::AllocsGetRequest& request, const Call& call, schema::AllocsGetReply& reply) {
   if (request.alloc_ids_size() > 16384) co_return endpoint::too_large("more than 16384 allocs in one request");
+  Snapshot seen;
+  std::vector<state::AllocView> found;
+  size_t bytes = 0;
   auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
-    reply.clear_allocs();
+    seen = snapshot;
+    found.clear();
+    bytes = 0;
     uint64_t index = 0;
     for (const std::string& text : request.alloc_ids()) {
       STEPPE_TRY(const Uuid id, parse_id("alloc", text));
@@ -116,12 +123,19 @@ io::Task<Outcome<>> ObjectEndpoint::get_allocs(const schema::AllocsGetRequest& r
       if (!node || !node->proves(request.secret_id())) {
         return endpoint::Failure(500, Code::kDenied, "node secret ID does not match");
       }
-      *reply.add_allocs() = alloc->decode(state::WithJob::kYes);
+      found.push_back(*alloc);
+      bytes += state::alloc_bytes(snapshot, alloc->id());
       index = std::max(index, alloc->modify_index());
     }
     return index == 0 ? snapshot.table_index(Table::kAllocs) : index;
   };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  STEPPE_CO_TRY_VOID(co_await answer(core_, request.query(), call, reply.mutable_meta(), look));
+  // Each comes with its whole job.
+  auto decode = [&] {
+    for (const state::AllocView& alloc : found) *reply.add_allocs() = alloc.decode(state::WithJob::kYes);
+    return Outcome<>();
+  };
+  co_return co_await run_by_size(core_, bytes, decode);
 }
 
 io::Task<Outcome<>> ObjectEndpoint::stop_alloc(const schema::AllocStopRequest& request, const Call& call, schema::AllocStopReply& reply) {

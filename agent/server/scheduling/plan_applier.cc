@@ -6,6 +6,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/scheduler/plan_check.h"
+#include "agent/server/core/off_loop.h"
 #include "agent/state/job_key.h"
 
 namespace steppe::server {
@@ -127,6 +128,13 @@ std::vector<schema::LogPlanApply> plan_commands(const schema::Plan& plan, const 
   return commands.take();
 }
 
+size_t bytes_of_plan(const schema::Plan& plan) {
+  constexpr size_t kAlloc = 1024, kGroup = 256;
+  size_t bytes = kGroup * static_cast<size_t>(plan.job().task_groups_size());
+  for (const auto& [node, allocs] : plan.node_allocation()) bytes += kAlloc * static_cast<size_t>(allocs.items_size());
+  return bytes;
+}
+
 bool PlanApplier::may_go(const Turn& turn, const std::set<std::string>& nodes) const {
   if (waiting_.empty() || *waiting_.begin() < turn) return false;
   return std::ranges::none_of(nodes, [&](const std::string& node) { return busy_nodes_.contains(node); });
@@ -171,11 +179,11 @@ io::Task<Reply> PlanApplier::apply(const schema::Plan& plan, Turn turn, io::Dead
   const MonoTime checking = core_.loop.now();
   core_.metrics.sample(Metric::kPlanWait, checking - began);
   auto result = std::make_unique<schema::PlanResult>();
-  std::vector<schema::LogPlanApply> commands;
+  std::map<std::string, schema::Evaluation> of_victims;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     *result = scheduler::evaluate_plan(snapshot, plan);
-    commands = plan_commands(plan, *result, preemption_evals(core_, snapshot, *result), core_.loop.wall().unix_ns, kMaxPlanCommand);
+    of_victims = preemption_evals(core_, snapshot, *result);
   }
   core_.metrics.sample(Metric::kPlanEvaluate, core_.loop.now() - checking);
   if (result->rejected_nodes_size() > 0) {
@@ -190,12 +198,18 @@ io::Task<Reply> PlanApplier::apply(const schema::Plan& plan, Turn turn, io::Dead
   for (const std::string& node : nodes) ++busy_nodes_[node];
   changed_.pulse();
   const MonoTime proposing = core_.loop.now();
+  const size_t bytes = bytes_of_plan(plan);
+  auto build = [&, now = core_.loop.wall().unix_ns] { return plan_commands(plan, *result, of_victims, now, kMaxPlanCommand); };
+  std::vector<schema::LogPlanApply> commands = co_await run_by_size(core_, bytes, build);
   Outcome<state::Outcome> done;
   for (const schema::LogPlanApply& command : commands) {
-    done = co_await core_.commands.propose(schema::LOG_PLAN_APPLY, command);
+    // The check holds for this term only.
+    if (core_.leader) done = co_await core_.commands.propose(schema::LOG_PLAN_APPLY, command);
+    else done = endpoint::no_cluster_leader();
     if (!done.ok()) break;
   }
   leave(nodes);
+  co_await free_by_size(core_, bytes, std::move(commands));
   if (!done.ok()) co_return std::move(done).error();
   core_.metrics.sample(Metric::kPlanApply, core_.loop.now() - proposing);
   result->set_alloc_index(done->index);

@@ -65,4 +65,7 @@ class PlanApplier {
 std::vector<schema::LogPlanApply> plan_commands(const schema::Plan& plan, const schema::PlanResult& result, const std::map<std::string, schema::Evaluation>& of_victims,
                                                 int64_t unix_ns, Bytes most);
 
+// About the encoded size of the plan's job and placements, without measuring them.
+size_t bytes_of_plan(const schema::Plan& plan);
+
 }  // namespace steppe::server

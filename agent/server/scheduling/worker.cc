@@ -1,11 +1,13 @@
 #include "agent/server/scheduling/worker.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "agent/schema/plan.pb.h"
 #include "agent/scheduler/scheduler.h"
 #include "agent/server/core/eval_writes.h"
+#include "agent/server/core/off_loop.h"
 #include "agent/server/scheduling/leaving_nodes.h"
 #include "agent/server/tenancy/quota_rules.h"
 
@@ -94,9 +96,11 @@ io::Task<Outcome<>> Worker::process(const schema::Evaluation& eval, const Uuid& 
     if (outcome.plan_empty) co_return co_await finish(outcome);
     outcome.plan.set_eval_id(eval.id());
     outcome.plan.set_eval_token(token.text());
-    STEPPE_CO_TRY(const std::unique_ptr<schema::PlanResult> result, co_await applier_.submit(outcome.plan, {.stop = stop}));
+    STEPPE_CO_TRY(std::unique_ptr<schema::PlanResult> result, co_await applier_.submit(outcome.plan, {.stop = stop}));
     switch (attempts.after(outcome.plan, *result)) {
-      case scheduler::Attempts::Next::kDone: co_return co_await finish(outcome);
+      case scheduler::Attempts::Next::kDone:
+        co_await free_by_size(core_, bytes_of_plan(outcome.plan), std::move(result));
+        co_return co_await finish(outcome);
       case scheduler::Attempts::Next::kRetry: {
         Result<> fresh = co_await core_.commands.wait_applied(result->refresh_index(), io::Deadline::in(core_.loop, kRefreshWait, stop));
         if (!fresh.ok()) co_return std::move(fresh).error();
@@ -114,12 +118,15 @@ io::Task<Outcome<>> Worker::process(const schema::Evaluation& eval, const Uuid& 
 }
 
 // The evaluation itself comes last: cut off before it, all of this is done again.
-io::Task<Outcome<>> Worker::finish(const scheduler::Outcome& outcome) {
+io::Task<Outcome<>> Worker::finish(scheduler::Outcome& outcome) {
+  const size_t bytes = bytes_of_plan(outcome.plan);
   std::vector<schema::Evaluation> evals;
-  if (outcome.blocked) evals.push_back(*outcome.blocked);
-  evals.insert(evals.end(), outcome.blocked_nodes.begin(), outcome.blocked_nodes.end());
-  evals.push_back(outcome.eval);
-  co_return co_await store(std::move(evals));
+  if (outcome.blocked) evals.push_back(*std::move(outcome.blocked));
+  std::ranges::move(outcome.blocked_nodes, std::back_inserter(evals));
+  evals.push_back(std::move(outcome.eval));
+  const Outcome<> stored = co_await store(std::move(evals));
+  co_await free_by_size(core_, bytes, std::move(outcome.plan));
+  co_return stored;
 }
 
 io::Task<Outcome<>> Worker::store(std::vector<schema::Evaluation> evals) {

@@ -29,7 +29,7 @@ class Worker {
  private:
   std::set<state::JobType> job_types() const;
   io::Task<endpoint::Outcome<>> process(const schema::Evaluation& eval, const Uuid& token, std::stop_token stop);
-  io::Task<endpoint::Outcome<>> finish(const scheduler::Outcome& outcome);
+  io::Task<endpoint::Outcome<>> finish(scheduler::Outcome& outcome);
   io::Task<endpoint::Outcome<>> store(std::vector<schema::Evaluation> evals);
   io::Task<scheduler::Outcome> schedule(const schema::Evaluation& eval, const scheduler::Options& options);
 
