@@ -97,6 +97,7 @@ io::Task<Outcome<>> NodePoolEndpoint::list(const schema::NodePoolRequest& reques
     snapshot.each_node_pool(page.reverse() ? "" : prefix, order, [&](const schema::NodePool& pool) {
       if (!pool.name().starts_with(prefix)) return page.reverse();
       if (!call.identity().allows_pool(endpoint::Capability::kNodePoolRead, pool.name())) return true;
+      // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): `pool` outlives take()
       if (page.take(pool.name(), [&]() -> const schema::NodePool& { return pool; }))
         show_pool(pool, reply.add_node_pools());
       return !page.done();
