@@ -6,6 +6,7 @@
 #include "agent/client/alloc/disconnect.h"
 #include "agent/client/containers/container_host.h"
 #include "agent/client/context/leftovers.h"
+#include "agent/client/services/service_host.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/node_class.h"
 #include "agent/schema/alloc.pb.h"
@@ -80,6 +81,7 @@ io::Task<Result<>> Client::open() {
                           std::shared_ptr<const schema::Node>(std::move(draft_))});
   context_->containers = config_.containers;
   context_->devices = config_.devices;
+  context_->services = config_.services;
   context_->users = config_.users;
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
@@ -101,7 +103,22 @@ void Client::fill_meta(schema::Node& node) const {
     if (value) (*node.mutable_meta())[key] = *value;
     else node.mutable_meta()->erase(key);
   }
+  if (config_.services != nullptr) {
+    for (const auto& [key, value] : config_.services->attributes()) (*node.mutable_attributes())[key] = value;
+  }
   node.set_computed_class(model::computed_class(node));
+}
+
+io::Task<void> Client::start_services() {
+  if (config_.services == nullptr) co_return;
+  config_.services->attributes_changed = [this] {
+    auto node = std::make_shared<schema::Node>(*context_->node);
+    fill_meta(*node);
+    context_->node = std::move(node);
+    node_changed_.set();
+  };
+  co_await config_.services->start([this]() -> const schema::Node& { return *context_->node; }, scope_);
+  config_.services->attributes_changed();
 }
 
 io::Task<Result<>> Client::change_meta(MetaChanges changes) {
@@ -129,6 +146,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   if (config_.devices != nullptr) scope_.spawn(config_.devices->run(scope_.token()));
   co_await look_at_home();
   co_await read_history();
+  co_await start_services();
   if (!doubted_) co_await restore();
   co_await await_devices();
   scope_.spawn(serve_registration());

@@ -33,6 +33,7 @@ struct ClientConfig {
   TemplateRules templates;
   ContainerHost* containers = nullptr;  // outlives the client
   drivers::DeviceHost* devices = nullptr;  // likewise; null: the node has none
+  ServiceHost* services = nullptr;  // outlives the client
   size_t gc_max_allocs = 50;
   bool hold_to_disk = false;  // see ClientContext
   Duration disk_interval = std::chrono::seconds(30);
@@ -132,6 +133,7 @@ class Client {
 
   io::Task<Result<>> open();
   io::Task<void> restore();
+  io::Task<void> start_services();
   void fill_meta(schema::Node& node) const;
   io::Task<void> serve_registration();
   io::Task<void> end_cut_off();

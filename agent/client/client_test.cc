@@ -722,7 +722,7 @@ TEST_F(World, TemplatesReadTheirTaskAndSayWhatTheyCannotHave) {
   EXPECT_EQ(out, "0=A 1=B else");
   std::string told;
   for (const auto& event : server_->reported(other.id())->task_states().at("asks").events()) told += event.display_message() + "\n";
-  EXPECT_NE(told.find("template local/out: line 2: key: templates get nothing from Consul yet"), told.npos) << told;
+  EXPECT_NE(told.find("template local/out: this client has no service catalogue"), told.npos) << told;
 }
 
 TEST_F(World, WhatTheJobSaysWronglyFailsWithoutRetries) {

@@ -188,6 +188,33 @@ struct Limits {
   int64_t http_max_conns_per_client = 100, rpc_max_conns_per_client = 100;
 };
 
+struct Consul {
+  std::string address;  // empty: not said
+  Secret token, auth;
+  bool ssl = false, verify_ssl = true;
+  std::string ca_file, cert_file, key_file;
+  std::optional<bool> auto_advertise, server_auto_join, client_auto_join;  // absent: whether there is an address
+  std::string server_service_name = "nomad", client_service_name = "nomad-client";
+  TextList tags;
+};
+
+struct Vault {
+  bool enabled = false;
+  std::string address = "https://vault.service.consul:8200", space, role, jwt_auth_backend_path = "jwt-nomad";
+  std::string ca_file, cert_file, key_file, tls_server_name;
+  bool tls_skip_verify = false;
+  TextList audience = {"vault.io"};  // these three are default_identity's
+  Duration ttl = hours(1);
+  TextMap extra_claims;
+};
+
+struct ServiceCatalog {  // ours
+  std::string mode = "auto";  // or "built-in", "consul"
+  std::string bind_address = "127.0.0.1";
+  int64_t dns_port = 8600, http_port = 8500;  // 0: off
+  bool task_dns = true;
+};
+
 struct Plugin {
   TextList args;
   drivers::ConfigMap config;
@@ -214,6 +241,9 @@ struct AgentConfig {
   Autopilot autopilot;
   Telemetry telemetry;
   Limits limits;
+  Consul consul;
+  Vault vault;
+  ServiceCatalog service_catalog;
   bool ui_enabled = true;
   UiLabel ui_label;
   std::map<std::string, Plugin, std::less<>> plugins;

@@ -154,9 +154,8 @@ TEST(Config, ReadsHcl) {
   EXPECT_TRUE(std::get<bool>(docker.at("allow_privileged").value));
   const auto& gc = std::get<drivers::ConfigMap>(docker.at("gc").value);
   EXPECT_FALSE(std::get<bool>(std::get<drivers::ConfigMap>(gc.at("dangling_containers").value).at("enabled").value));
-  EXPECT_EQ(loaded.warnings,
-            (std::vector<std::string>{
-                "consul.address"}));
+  EXPECT_EQ(c.consul.address, "1.2.3.4:8500");
+  EXPECT_TRUE(loaded.warnings.empty());
 }
 
 TEST(Config, ActedOn) {

@@ -108,47 +108,6 @@ void describe_rpc(Fields& f) {
                  "stream_close_timeout", "dial_timeout"});
 }
 void describe_eventlog(Fields& f) { ignore_all(f, {"enabled", "level"}); }
-void describe_consul(Fields& f) {
-  ignore_all(f, {"name",
-                 "address",
-                 "allow_unauthenticated",
-                 "grpc_address",
-                 "grpc_ca_file",
-                 "token",
-                 "auth",
-                 "ssl",
-                 "share_ssl",
-                 "verify_ssl",
-                 "ca_file",
-                 "cert_file",
-                 "key_file",
-                 "namespace",
-                 "timeout",
-                 "tags",
-                 "auto_advertise",
-                 "checks_use_advertise",
-                 "server_auto_join",
-                 "client_auto_join",
-                 "server_service_name",
-                 "server_http_check_name",
-                 "server_rpc_check_name",
-                 "server_serf_check_name",
-                 "server_failures_before_critical",
-                 "server_failures_before_warning",
-                 "client_service_name",
-                 "client_http_check_name",
-                 "client_failures_before_critical",
-                 "client_failures_before_warning",
-                 "service_auth_method",
-                 "task_auth_method",
-                 "service_identity",
-                 "task_identity"});
-}
-void describe_vault(Fields& f) {
-  ignore_all(
-      f, {"name", "enabled", "address", "namespace", "create_from_role", "jwt_auth_backend_path", "ca_file", "ca_path",
-          "cert_file", "key_file", "tls_server_name", "tls_skip_verify", "token", "default_identity", "allow_unauthenticated", "task_token_ttl"});
-}
 void describe_enterprise(Fields& f) {
   f.block("sentinel", [](Fields& in) { ignore_all(in, {"import", "additional_enabled_modules"}); });
   f.block("audit", [](Fields& in) { ignore_all(in, {"enabled", "sink", "filter"}); });
@@ -205,8 +164,7 @@ void describe(Fields& f, AgentConfig& config) {
   f.block("rpc", describe_rpc);
   f.block("eventlog", describe_eventlog);
   f.block("autopilot", [&](Fields& in) { describe_autopilot(in, config.autopilot); });
-  f.block("consul", describe_consul);
-  f.block("vault", describe_vault);
+  describe_services(f, config);
   describe_enterprise(f);
   f.ignored("keyring");
   f.named_blocks("plugin", names_of(config.plugins), [&](Fields& in, const std::string& label) {

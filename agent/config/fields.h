@@ -42,6 +42,7 @@ void describe(Fields& fields, AgentConfig& config);
 void describe_server(Fields& fields, Server& server);
 void describe_client(Fields& fields, Client& client);
 void describe_join(Fields& fields, ServerJoin& join);
+void describe_services(Fields& fields, AgentConfig& config);
 
 // Whether the agent does what the key at `path` ("client.alloc_dir", "plugin.exec.config") says. The rest of what is described is
 // kept and shown, and counts as ignored: whoever gives such a key is told.

@@ -9,6 +9,7 @@
 #include "init/base/byte_size.h"
 #include "init/base/log.h"
 #include "init/base/text.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::config {
 namespace {
@@ -32,6 +33,10 @@ Result<> judge_text(std::string_view path, std::string_view value) {
   if (path == "machine_api" && value != "open" && value != "closed") {
     return Error(Code::kInvalid, std::format("machine_api \"{}\" is unknown: expected open or closed", value));
   }
+  if (path == "service_catalog.mode" && value != "auto" && value != "built-in" && value != "consul") {
+    return Error(Code::kInvalid, std::format("{} \"{}\" is unknown: expected auto, built-in or consul", path, value));
+  }
+  if (path == "service_catalog.bind_address") STEPPE_TRY_VOID(kernel::IpAddress::parse(value).wrap(std::string(path)));
   if (path == "server.identity_algorithm" && value != "EdDSA" && value != "RS256") {
     return Error(Code::kInvalid, std::format("{} \"{}\" is unknown: expected EdDSA or RS256", path, value));
   }

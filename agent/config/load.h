@@ -56,4 +56,7 @@ Changes compare(const AgentConfig& before, const AgentConfig& after);
 // Every setting with its value as text, for showing; secrets that are set as "<redacted>".
 TextMap flatten(const AgentConfig& config);
 
+// Whether the configuration says that there is a real Consul.
+bool names_consul(const AgentConfig& config);
+
 }  // namespace steppe::config

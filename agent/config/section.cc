@@ -314,7 +314,7 @@ void Section::finish() {
   std::vector<std::string_view> names(known_.begin(), known_.end());
   auto report = [&](std::string_view name, hcl::Range place) {
     if (known_.contains(name)) return;
-    // Nomad passes over unknown keys in these blocks, and nothing here acts on any of theirs.
+    // Nomad passes over unknown keys in these blocks.
     if (path_ == "consul" || path_ == "vault") return note_ignored(name);
     std::string_view near = hcl::nearest_name(name, names);
     reading_.diagnostics.error(reading_.source, place, "Unknown configuration key",

@@ -29,8 +29,9 @@ constexpr Known kKnown[] = {
     {"digitalocean", Kind::kDigitalOcean, "tag_name, region, api_token"},
     {"hetzner", Kind::kHetzner, kHetznerKeys},
     {"hcloud", Kind::kHetzner, kHetznerKeys},
+    {"consul", Kind::kConsul, "address, service, tag, token, auth, ca_file, cert_file, key_file, verify_ssl"},
 };
-constexpr std::string_view kCredentials = "access_key_id, secret_access_key, session_token, api_token";
+constexpr std::string_view kCredentials = "access_key_id, secret_access_key, session_token, api_token, token, auth";
 constexpr std::string_view kBlanks = " \t\r\n";
 
 bool listed(std::string_view list, std::string_view word) {
@@ -131,6 +132,7 @@ Result<> check_keys(Provider& provider) {
                         has("tag_name") != has("vm_scale_set"),
                     "either tag_name= and tag_value=, or resource_group= and vm_scale_set=");
     case Kind::kDigitalOcean: return expect(has("tag_name"), "tag_name=");
+    case Kind::kConsul:
     case Kind::kHetzner:
     case Kind::kProgram: break;
   }
@@ -165,11 +167,9 @@ Result<Provider> parse_provider(std::string_view text) {
   STEPPE_TRY_VOID(expect(!name.empty(), "an address, or provider=NAME among the words"));
   const Known* known = std::ranges::find(kKnown, name, &Known::name);
   if (known == std::end(kKnown)) {
-    return Error(
-        Code::kUnsupported,
-        std::format(
-            "provider={} is not known: take aws, azure, digitalocean, gce, hetzner, mdns or srv, or name addresses",
-            printable(name)));
+    return Error(Code::kUnsupported, std::format("provider={} is not known: take aws, azure, consul, digitalocean, "
+                                                 "gce, hetzner, mdns or srv, or name addresses",
+                                                 printable(name)));
   }
   out.kind = known->kind;
   for (const auto& [key, value] : out.values) {

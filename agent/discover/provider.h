@@ -17,7 +17,7 @@ inline constexpr size_t kLongestProvider = 8192;
 // Whom to ask for servers, in go-discover's syntax: `provider=aws tag_key=role tag_value="a server"`. The manual has
 // the keys. `exec=PROGRAM ARGUMENTS` names a program that prints addresses; its value is the whole command.
 struct Provider {
-  enum class Kind : uint8_t { kMdns, kSrv, kAws, kGce, kAzure, kDigitalOcean, kHetzner, kProgram };
+  enum class Kind : uint8_t { kMdns, kSrv, kAws, kGce, kAzure, kDigitalOcean, kHetzner, kConsul, kProgram };
   Kind kind = Kind::kMdns;
   std::string shown;  // the text without its credentials
   std::string type = "_steppe._tcp.local";  // kMdns, kSrv: the name to ask for

@@ -92,7 +92,8 @@ TEST(TableTest, OpenRowsAreTheListedOnes) {
   // Their handlers judge by namespace and path.
   const std::set<std::string_view> judged = {"Namespace.ListNamespaces", "Namespace.GetNamespace", "Variables.Read", "Variables.List",
                                              "Variables.Watch", "Variables.Apply", "Variables.Delete", "Search.PrefixSearch",
-                                             "Search.FuzzySearch", "Event.Stream", "NodePool.List"};
+                                             "Search.FuzzySearch", "Event.Stream", "NodePool.List", "ServiceRegistration.List",
+                                             "ServiceRegistration.GetService", "Catalog.Read", "KV.Read", "KV.Write"};
   const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;
 }
@@ -371,16 +372,16 @@ constexpr RouteCase kRouteCases[] = {
     {Verb::kPost, "/v1/search", "Search.PrefixSearch"},
     {Verb::kPost, "/v1/search/fuzzy", "Search.FuzzySearch"},
     {Verb::kGet, "/v1/var/nomad/jobs/web", "Variables.Read", "nomad/jobs/web"},
-    {Verb::kGet, "/v1/allocation/a1/checks", "unserved"},
+    {Verb::kGet, "/v1/allocation/a1/checks", "Allocations.Checks"},
     {Verb::kGet, "/v1/agent/servers", "Status.Peers"},
     {Verb::kGet, "/v1/vars", "Variables.List"},
     {Verb::kDelete, "/v1/var/app", "Variables.Delete"},
-    {Verb::kGet, "/v1/job/a/b/services", "unserved"},
+    {Verb::kGet, "/v1/job/a/b/services", "Job.GetServiceRegistrations"},
     {Verb::kGet, "/v1/job/services", "Job.GetJob", "services"},
-    {Verb::kGet, "/v1/service/web", "unserved"},
-    {Verb::kDelete, "/v1/service/web/id", "unserved"},
+    {Verb::kGet, "/v1/service/web", "ServiceRegistration.GetService"},
+    {Verb::kDelete, "/v1/service/web/id", "ServiceRegistration.DeleteByID"},
     {Verb::kPut, "/v1/volumes", "unserved"},
-    {Verb::kGet, "/v1/client/allocation/a1/checks", "unserved"},
+    {Verb::kGet, "/v1/client/allocation/a1/checks", "Allocations.Checks"},
     {Verb::kPost, "/v1/acl/bootstrap", "ACL.Bootstrap"},
     {Verb::kPost, "/v1/acl/token/onetime", "ACL.UpsertOneTimeToken"},
     {Verb::kPost, "/v1/acl/token/onetime/exchange", "ACL.ExchangeOneTimeToken"},
@@ -434,7 +435,8 @@ TEST(RouteTest, RoutesNameRealFields) {
   }
   for (const Row& at : rows()) {
     const bool internal = at.any_of.has(Capability::kNodeSelf) || at.place == Place::kPeer || at.name.starts_with("Server.") ||
-                          at.method == Method::kAllocationsDiskPiece || at.method == Method::kVariablesWatch;
+                          at.method == Method::kAllocationsDiskPiece || at.method == Method::kVariablesWatch ||
+                          at.name.starts_with("Catalog.") || at.name.starts_with("KV.");  // routes of port 8500
     EXPECT_TRUE(internal || served.contains(at.name)) << at.name;
   }
 }

@@ -14,6 +14,7 @@
 #include "agent/schema/operating.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/services.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/assert.h"
 

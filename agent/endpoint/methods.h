@@ -4,6 +4,7 @@
 #include "agent/endpoint/methods_netboot.h"
 #include "agent/endpoint/methods_nodes.h"
 #include "agent/endpoint/methods_rollout.h"
+#include "agent/endpoint/methods_services.h"
 #include "agent/endpoint/methods_tenancy.h"
 
 // The authorisation table: one row a method, named as Nomad's RPCs. A method exists only by its row.
@@ -170,5 +171,6 @@
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \
-  STEPPE_NETBOOT_METHODS(X)
+  STEPPE_NETBOOT_METHODS(X) \
+  STEPPE_SERVICE_METHODS(X)
 // clang-format on

@@ -175,6 +175,7 @@ constexpr HttpRoute kRoutes[] = {
     {kWrites, "/v1/operator/scheduler/configuration", kOperatorSchedulerSetConfiguration, kJson},
 #include "agent/endpoint/routes_acl.inc"
 #include "agent/endpoint/routes_tenancy.inc"
+#include "agent/endpoint/routes_services.inc"
 #include "agent/endpoint/routes_nodes.inc"
 #include "agent/endpoint/routes_rollout.inc"
 #include "agent/endpoint/routes_netboot.inc"
@@ -192,7 +193,7 @@ constexpr std::string_view kUnbuilt[] = {
     "/v1/acl",             "/v1/agent/monitor/export",
     "/v1/agent/pprof",        "/v1/agent/reload",
     "/v1/operator/upgrade-check", "/v1/plugin",
-    "/v1/plugins",            "/v1/service",         "/v1/services",
+    "/v1/plugins",
     "/v1/volume",          "/v1/volumes",
 };
 
@@ -209,8 +210,7 @@ constexpr FixedAnswer kFixed[] = {
 // The same below single jobs and allocations. Without their own lines those of jobs would be taken for the ends of greedy
 // job ids.
 constexpr std::string_view kUnserved[] = {
-    "/v1/job/:job_id/services",               "/v1/allocation/:alloc_id/services",        "/v1/allocation/:alloc_id/checks",
-    "/v1/client/allocation/:alloc_id/checks", "/v1/client/allocation/:alloc_id/snapshot", "/v1/client/allocation/:alloc_id/pause",
+    "/v1/client/allocation/:alloc_id/snapshot", "/v1/client/allocation/:alloc_id/pause",
 };
 
 struct Found {

@@ -8,30 +8,16 @@
 namespace steppe::gotemplate {
 
 std::string_view provider_of(std::string_view function) {
-  static constexpr std::string_view kConsul[] = {"key",
-                                                 "keyExists",
-                                                 "keyOrDefault",
-                                                 "ls",
-                                                 "safeLs",
-                                                 "tree",
-                                                 "safeTree",
-                                                 "service",
-                                                 "services",
-                                                 "node",
-                                                 "nodes",
-                                                 "connect",
-                                                 "caRoots",
-                                                 "caLeaf",
-                                                 "datacenters",
-                                                 "partitions",
-                                                 "peerings",
-                                                 "exportedServices",
-                                                 "importedServices"};
-  static constexpr std::string_view kVault[] = {"secret", "secrets", "pkiCert"};
-  static constexpr std::string_view kNomad[] = {"nomadService", "nomadServices"};
-  if (std::ranges::contains(kConsul, function)) return "Consul";
-  if (std::ranges::contains(kVault, function)) return "Vault";
-  return std::ranges::contains(kNomad, function) ? "service discovery" : "";
+  static constexpr std::string_view kConsul[] = {"connect",  "caRoots",          "caLeaf",          "partitions",
+                                                 "peerings", "exportedServices", "importedServices"};
+  return std::ranges::contains(kConsul, function) ? "Consul's service mesh" : "";
+}
+
+bool is_lookup_function(std::string_view function) {
+  static constexpr std::string_view kLookups =
+      " datacenters key keyExists keyOrDefault ls node nodes nomadService nomadServices pkiCert safeLs safeTree secret "
+      "secrets service services tree ";
+  return kLookups.contains(" " + std::string(function) + " ");
 }
 
 bool is_task_function(std::string_view function) {
@@ -61,7 +47,7 @@ bool is_task_function(std::string_view function) {
   constexpr std::string_view kPrefix = "sprig_";
   const bool of_sprig = function.starts_with(kPrefix);
   const std::string word = " " + std::string(function.substr(of_sprig ? kPrefix.size() : 0)) + " ";
-  return (of_sprig ? kSprig : kOwn).contains(word) || builtins().contains(function);
+  return (of_sprig ? kSprig : kOwn).contains(word) || builtins().contains(function) || is_lookup_function(function);
 }
 
 }  // namespace steppe::gotemplate

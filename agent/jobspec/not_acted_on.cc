@@ -21,8 +21,9 @@ struct Waiting {
   std::string_view key;  // as the job file says it
 };
 constexpr Waiting kWaiting[] = {
-    {"Job", "multiregion", "multiregion"}, {"TaskGroup", "consul", "consul"},
-    {"Task", "consul", "consul"},          {"Task", "csi_plugin_config", "csi_plugin"},
+    {"Job", "multiregion", "multiregion"}, {"Consul", "partition", "partition"},
+    {"Service", "connect", "connect"},     {"Service", "identity", "identity"},
+    {"Consul", "namespace", "namespace"},  {"Task", "csi_plugin_config", "csi_plugin"},
     {"Task", "schedule", "schedule"},      {"VolumeMount", "selinux_label", "selinux_label"},
     {"Resources", "numa", "numa"},
 };
@@ -36,8 +37,8 @@ struct Limited {
 constexpr Limited kLimited[] = {
     {"Job", "type", "type", "service batch system sysbatch"},
     {"Task", "driver", "driver", "docker podman exec raw_exec mock mock_driver"},
-    {"Service", "provider", "provider", "consul"},  // placed only where that is: implied_constraints.h
-    {"Secret", "provider", "provider", "nomad"},
+    {"Service", "kind", "kind", ""},
+    {"Secret", "provider", "provider", "nomad vault"},
     {"VolumeRequest", "type", "type", "host"},
     {"VolumeMount", "propagation_mode", "propagation_mode", "private"},
 };

@@ -405,7 +405,7 @@ job "j" {
         destination = "local/a"
       }
       template {
-        data        = "x {{ env \"A\" }} {{ range services }}{{ .Name }}{{ end }}"
+        data        = "x {{ env \"A\" }} {{ services }} {{ range peerings }}{{ .Name }}{{ end }}"
         destination = "local/b"
       }
       template {
@@ -417,7 +417,7 @@ job "j" {
         destination = "local/e"
       }
       template {
-        data            = "{{ as it stands }} <<key `a/b`>>"
+        data            = "{{ as it stands }} <<caLeaf `a/b`>>"
         destination     = "local/c"
         left_delimiter  = "<<"
         right_delimiter = ">>"
@@ -429,8 +429,8 @@ job "j" {
                    {});
   ASSERT_TRUE(job.ok()) << job.error().message();
   EXPECT_EQ(not_yet_acted_on(*job),
-            (std::vector<std::string>{"group g > task t > template > services", "group g > task t > template > line 1: {{if}} has no {{end}}",
-                                      "group g > task t > template > key \"a/b\""}));
+            (std::vector<std::string>{"group g > task t > template > peerings", "group g > task t > template > line 1: {{if}} has no {{end}}",
+                                      "group g > task t > template > caLeaf \"a/b\""}));
 }
 
 // The client's own rules (client/artifact_plan.h). Nothing is shown that may be secret.

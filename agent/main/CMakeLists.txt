@@ -1,5 +1,6 @@
 steppe_room(agent/main
-  ROOMS init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
+  ROOMS agent/client/services agent/providers
+        init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
         agent/rpc agent/discover agent/connections agent/http agent/machine agent/raft agent/acl agent/gossip
         agent/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring
         agent/server/membership agent/server/nodes agent/rollout agent/netboot agent/client agent/client/alloc

@@ -26,6 +26,7 @@
 #include "agent/main/rights_endpoint.h"
 #include "agent/main/server_settings.h"
 #include "agent/main/service_notices.h"
+#include "agent/main/service_settings.h"
 #include "agent/main/signals.h"
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/access/acl_records.h"
@@ -439,6 +440,7 @@ io::Task<void> Agent::life(int& exit_code) {
     announce();
     metrics_endpoint_->start(scope);
     scope.spawn(cluster_->be_found(scope.token()));
+    scope.spawn(advertise_to_consul(*loop_, *network_, logger_, settings_, scope.token()));
     scope.spawn(cluster_->watch_nodes(scope.token()));
     scope.spawn(cluster_->lose_patience([this](const Error& error) { fail(error); }, scope.token()));
     scope.spawn(cluster_->introduce([this] { return client_ ? client_->standing() : ClientRole::Standing(); }, scope.token()));

@@ -39,6 +39,11 @@ std::string real_path(const std::string& path) {
   return failed ? path : real;
 }
 
+bool has_host_etc(const Settings& settings) {
+  const auto etc = settings.chroot_env.find("/etc");
+  return settings.chroot_env.empty() || (etc != settings.chroot_env.end() && etc->second == "/etc");
+}
+
 void set_collection(const Settings& settings, client::ClientConfig& config) {
   config.gc_max_allocs = static_cast<size_t>(settings.gc_max_allocs);
   config.gc_parallel_destroys = static_cast<size_t>(settings.gc_parallel_destroys);
@@ -71,7 +76,7 @@ Result<> ClientRole::open_drivers(const Settings& settings, const Places& places
     table_.emplace(driver->name(), used);
   }
   STEPPE_TRY(containers_, client::ContainerHost::open(*loop_, logger_, {std::move(docker), settings.network, settings.data_dir + "/network", settings.program,
-                                                                        settings.environment, settings.gc_disk_usage_threshold, settings.gc_interval}));
+                                                                        settings.environment, settings.gc_disk_usage_threshold, settings.gc_interval, has_host_etc(settings)}));
   return {};
 }
 
@@ -120,6 +125,10 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.hold_to_disk = settings.options.hold_to_disk;
   set_collection(settings, config);
   config.containers = role->containers_.get();
+  client::ServiceSettings services = settings.services;
+  services.state_dir = config.state_dir;
+  role->services_ = std::make_unique<client::ServiceHost>(*role->loop_, io::system_rng(), role->logger_, servers, *role->containers_, std::move(services));
+  config.services = role->services_.get();
   config.host_volumes = settings.node.host_volumes;
   config.refresh_network = [about, without_ipv4 = 0](schema::Node& known) mutable { return client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4); };
   client::ArtifactSettings artifact = settings.artifact;
@@ -154,6 +163,7 @@ ClientRole::~ClientRole() { STEPPE_ASSERT(!thread_.joinable()); }
 void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   client::serve_identity(dispatcher, *client_, region_);
   api_->serve(dispatcher);
+  services_->add_methods(dispatcher);
   meta_->serve(dispatcher);
   client::serve_history(dispatcher, *client_);
   disks_->serve(dispatcher);

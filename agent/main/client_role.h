@@ -11,6 +11,7 @@
 #include "agent/client/alloc/disk_migration.h"
 #include "agent/client/node_meta.h"
 #include "agent/client/link/endpoint_link.h"
+#include "agent/client/services/service_host.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/main/settings.h"
 #include "drivers/executor/host.h"
@@ -87,6 +88,7 @@ class ClientRole {
   std::unique_ptr<client::ContainerHost> containers_;
   std::unique_ptr<drivers::DeviceHost> devices_;
   std::function<io::Task<void>(std::stop_token)> follow_profiles_;
+  std::unique_ptr<client::ServiceHost> services_;
   std::unique_ptr<client::EndpointLink> link_;
   std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::Client> client_;

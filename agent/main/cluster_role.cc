@@ -112,6 +112,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
                        join.failover_heartbeat_ttl};
   server.suspects = join.suspects;
   apply_server_config(settings_.server_config, server);
+  server.vault_identity = settings_.vault_identity;
   server.introduction = join.introduction;
   server::ServerInfo own{.name = server.name,
                          .region = server.region,

@@ -13,6 +13,7 @@
 #include "agent/config/load.h"
 #include "agent/config/places.h"
 #include "agent/config/shown.h"
+#include "agent/main/service_settings.h"
 #include "agent/tls/certificate.h"
 #include "init/base/byte_size.h"
 #include "init/base/text.h"
@@ -311,6 +312,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   set_leaving(config, settings);
   STEPPE_TRY(settings.artifact, artifact_of(config.client.artifact, environment));
   STEPPE_TRY_VOID(read_container_settings(config, environment, settings));
+  STEPPE_TRY_VOID(read_service_settings(config, environment, settings));
   if (const auto plugin = config.plugins.find("exec"); plugin != config.plugins.end()) {
     STEPPE_TRY(settings.exec_plugin, drivers::ExecOptions::parse(plugin->second.config));
   }

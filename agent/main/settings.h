@@ -8,6 +8,7 @@
 #include "agent/client/containers/container_host.h"
 #include "agent/acl/settings.h"
 #include "agent/cli/core/flags.h"
+#include "agent/client/services/service_settings.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/client/fingerprint/fingerprint.h"
 #include "agent/config/agent_config.h"
@@ -16,6 +17,7 @@
 #include "agent/main/joining.h"
 #include "agent/main/log_file.h"
 #include "agent/main/log_sink.h"
+#include "agent/server/core/vault_identity.h"
 #include "drivers/api/container_options.h"
 #include "drivers/api/device_options.h"
 #include "drivers/api/plugin_options.h"
@@ -69,6 +71,9 @@ struct Settings {
   client::ArtifactSettings artifact;
   drivers::ContainerOptions docker_plugin, podman_plugin;
   client::NetworkSettings network;
+  client::ServiceSettings services;
+  config::Consul consul;
+  server::VaultIdentity vault_identity;
   std::vector<std::string> environment;  // the agent's own, "KEY=value"
   drivers::DeviceOptions devices;
   drivers::ExecOptions exec_plugin;

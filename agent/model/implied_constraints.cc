@@ -32,6 +32,7 @@ template <class Services>
 void add_consul(const Services& services, Constraints* constraints) {
   for (const schema::Service& service : services) {
     if (service.provider() == "consul") add(constraints, version_of("consul", service.cluster()), "semver", ">= 1.8.0");
+    if (service.has_connect()) add(constraints, "consul.connect", "=", "true");
   }
 }
 

@@ -218,6 +218,13 @@ void warn_of_shutdown(const schema::TaskGroup& group, Findings* out) {
   }
 }
 
+void warn_of_vault_policies(const schema::TaskGroup& group, Findings* out) {
+  for (const auto& task : group.tasks()) {
+    if (task.vault().policies().empty()) continue;
+    out->add("Task {}: the policies of its Vault block are ignored: it logs in by workload identity, and gets those of its role", go_quoted(task.name()));
+  }
+}
+
 void warn_of_memory(const schema::Job& job, Findings* out) {
   for (const auto& group : job.task_groups()) {
     for (const auto& task : group.tasks()) {
@@ -253,6 +260,7 @@ Findings warnings_of(const schema::Job& job, const JobLimits& limits) {
     out.add("auto_promote must be true for all groups to enable automatic promotion");
   }
   for (const auto& group : job.task_groups()) warn_of_shutdown(group, &out);
+  for (const auto& group : job.task_groups()) warn_of_vault_policies(group, &out);
   if (!job.periodic().spec().empty()) out.add("periodic.cron is deprecated: use crons, a list");
   if (!limits.memory_oversubscription) warn_of_memory(job, &out);
   return out;

@@ -269,6 +269,21 @@ io::Task<Result<>> Networks::raise_container_bridge() {
   co_return Result<>();
 }
 
+std::vector<BridgeSettings> Networks::bridges() const {
+  std::vector<BridgeSettings> out;
+  for (const Bridge* bridge : {&group_bridge_, &container_bridge_}) {
+    if (in_use_ && bridge->settings().ipv4.address.size != 0 && bridge->exists()) out.push_back(bridge->settings());
+  }
+  return out;
+}
+
+io::Task<Result<>> Networks::redirect(PortMap port) {
+  const Attachment host{.spec = {.id = "host", .ports = {port}}, .ipv4 = port.host};
+  STEPPE_CO_TRY_VOID(co_await alone([&] { return firewall_ ? firewall_->map_ports(host) : Result<>(); }));
+  work_.set();
+  co_return Result<>();
+}
+
 io::Task<void> Networks::maintain(std::stop_token stop) {
   for (auto& attachment : std::exchange(ended_, {})) co_await remove(std::move(attachment));
   std::string last_failure;

@@ -45,6 +45,11 @@ class Networks {
   io::Task<Result<>> raise_container_bridge();
   kernel::IpAddress container_gateway() const { return address_in(container_bridge_.settings().ipv4, 1); }
 
+  // The bridges that exist and are this agent's.
+  std::vector<BridgeSettings> bridges() const;
+  // Sends what comes for a port of one of the host's addresses to another port there, until the agent's next start.
+  io::Task<Result<>> redirect(PortMap port);
+
   // Forgets stale UDP flows, and repairs the table after a reload of the host's firewall.
   io::Task<void> maintain(std::stop_token stop);
 

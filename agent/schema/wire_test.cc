@@ -23,6 +23,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/services.pb.h"
 #include "agent/schema/stats.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/schema/value.pb.h"
@@ -41,6 +42,7 @@ std::vector<std::string> lines() {
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
                            NetbootRule::descriptor()->file(),
                            NodeHello::descriptor()->file(),
+                           ServiceSet::descriptor()->file(),
                            Variable::descriptor()->file(),
                            EvalDeleteRequest::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),

@@ -13,6 +13,7 @@
 #include "agent/server/nodes/node_pool_endpoint.h"
 #include "agent/server/scheduling/plan_applier.h"
 #include "agent/server/events/search_endpoint.h"
+#include "agent/server/services/services.h"
 #include "agent/server/tenancy/tenancy.h"
 #include "agent/server/nodes/update_batcher.h"
 #include "agent/server/scheduling/worker_endpoint.h"
@@ -35,6 +36,7 @@ struct Server::Parts {
         events(core),
         pools(core),
         tenancy(core),
+        services(core),
         search(core),
         workers(core),
         keys(core) {
@@ -42,6 +44,7 @@ struct Server::Parts {
     core.commands.set_applied([this](const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
       leader.applied(before, after, outcome);
       tenancy.applied(before, after, outcome);
+      services.applied(before, after, outcome);
       events.log().applied(before, after, outcome);
     });
   }
@@ -60,6 +63,7 @@ struct Server::Parts {
   EventEndpoint events;
   NodePoolEndpoint pools;
   Tenancy tenancy;
+  Services services;
   SearchEndpoint search;
   WorkerEndpoint workers;
   KeyringEndpoint keys;
@@ -79,6 +83,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->events.add_methods(dispatcher);
   parts_->pools.add_methods(dispatcher);
   parts_->tenancy.add_methods(dispatcher);
+  parts_->services.add_methods(dispatcher);
   parts_->search.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);
   parts_->keys.add_methods(dispatcher);
@@ -94,6 +99,7 @@ void Server::establish() {
   parts_->core.leader_address = parts_->core.settings.rpc_address;
   parts_->leader.start();
   parts_->tenancy.lead();
+  parts_->services.lead();
 }
 
 io::Task<void> Server::revoke() {
@@ -101,6 +107,7 @@ io::Task<void> Server::revoke() {
   parts_->core.leader_known = false;
   co_await parts_->leader.stop();
   co_await parts_->tenancy.stop();
+  co_await parts_->services.stop();
 }
 
 void Server::set_leader(std::string rpc_address) {
@@ -111,6 +118,7 @@ void Server::set_leader(std::string rpc_address) {
 io::Task<void> Server::stop() {
   co_await parts_->leader.stop();
   co_await parts_->tenancy.stop();
+  co_await parts_->services.stop();
   co_await parts_->updates.stop();
 }
 

@@ -168,6 +168,7 @@ io::Task<Result<std::unique_ptr<io::Stream>>> start_tls(std::unique_ptr<io::Stre
     co_return set.ok() ? Error(Code::kExhausted, "TLS: " + openssl_text()) : set.error();
   }
   auto out = std::make_unique<TlsStream>(std::move(stream), context, ssl);
+  if (settings.offers_http2) SSL_set_alpn_protos(ssl, reinterpret_cast<const unsigned char*>("\2h2"), 3);
   if (!settings.server_name.empty()) host = settings.server_name;
   if (is_ip_address(host)) {
     X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str());

@@ -21,6 +21,7 @@ struct ClientTls {
   std::string server_name;       // in place of the host that was asked for
   Verify verify = Verify::kYes;
   bool with_host_authorities = false;  // the machine's store is trusted beside `authority`
+  bool offers_http2 = false;           // by ALPN, and nothing else: gRPC servers demand it
 };
 io::Task<Result<std::unique_ptr<io::Stream>>> start_tls(std::unique_ptr<io::Stream> stream, std::string host, ClientTls settings, io::Deadline deadline);
 

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "init/base/assert.h"
+#include "tests/cluster/endpoints.h"
 #include "tests/cluster/faults.h"
 #include "tests/cluster/judge.h"
 #include "tests/cluster/operator.h"
@@ -26,6 +27,7 @@ SeedReport run_seed(const World::Options& options) {
   Users users(world);
   Faults faults(world);
   Judge judge(world);
+  Endpoints endpoints(world);
   size_t running = 0;
   const auto begin = [&](io::Task<void> task) {
     ++running;
@@ -34,6 +36,7 @@ SeedReport run_seed(const World::Options& options) {
   begin(faults.rage());
   begin(faults.supervise());
   begin(judge.watch());
+  if (options.services) begin(endpoints.watch());
   for (size_t i = 0; i < kUsers; ++i) begin(users.work());
   begin(users.doubt());
   const auto broken = [&] { return !world.violation.empty(); };
@@ -50,6 +53,7 @@ SeedReport run_seed(const World::Options& options) {
     world.loop.run_until(broken, 500ms);
     if (judge.newest_index() != index) changed = world.loop.now();
     unrest = judge.unrest();
+    if (unrest.empty() && options.services) unrest = endpoints.unrest();
   }
   if (!unrest.empty())
     world.violate(std::format("no rest {} s after all faults ended: {}", (world.loop.now() - calm) / 1s, unrest));
@@ -69,9 +73,10 @@ SeedReport run_seed(const World::Options& options) {
                     .uncertain = world.uncertain,
                     .faults = world.faults,
                     .tasks = world.ground.begun(),
-                    .seconds = static_cast<uint64_t>(world.loop.now().ns / 1'000'000'000)};
+                    .seconds = static_cast<uint64_t>(world.loop.now().ns / 1'000'000'000),
+                    .endpoints = endpoints.judged};
   faults.heal();
-  faults.over = judge.over = true;
+  faults.over = judge.over = endpoints.over = true;
   const bool ended = world.loop.run_until([&] { return running == 0; }, 10min);
   STEPPE_ASSERT(ended);
   return report;

@@ -16,6 +16,7 @@ struct SeedReport {
   uint64_t faults = 0;
   uint64_t tasks = 0;
   uint64_t seconds = 0;  // of simulated time
+  uint64_t endpoints = 0;
 };
 
 // A whole cluster from a seed: 3 or 5 servers and a spare, clients with tasks, users and operators, and all that befalls them

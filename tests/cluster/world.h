@@ -24,6 +24,7 @@ class World {
     uint64_t seed = 1;
     Mutant mutant = Mutant::kNone;
     bool trace = false;
+    bool services = false;  // endpoints.h
   };
   explicit World(const Options& options);
   ~World();

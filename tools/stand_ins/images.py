@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds stand-ins for public container images from Debian's packages, and prints the registry storage that has them.
 
-    images.py NAME...    busybox, nginx, redis, postgres, game
+    images.py NAME...    busybox, nginx, redis, postgres, haproxy, game; traefik, from the program that $TRAEFIK names
 
 They behave as the public ones do where a runtime can tell: who they start as, where they log, their volumes and their
 stop signals.
@@ -9,6 +9,7 @@ stop signals.
 
 import functools
 import io
+import os
 import subprocess
 import sys
 import tarfile
@@ -47,11 +48,22 @@ exec "$@"
 """
 POSTGRES = b"""#!/bin/sh
 set -e
+[ "$1" = postgres ] || exec "$@"
 if [ "$(id -u)" = 0 ]; then
   chown postgres "$PGDATA"; chmod 700 "$PGDATA"
   exec setpriv --reuid=postgres --regid=postgres --clear-groups "$0" "$@"
 fi
-[ -s "$PGDATA/PG_VERSION" ] || initdb --auth=trust --no-locale
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+  initdb --auth=trust --no-locale --no-sync
+  echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"
+  echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
+  [ -z "$POSTGRES_PASSWORD" ] || echo "alter user postgres password '$POSTGRES_PASSWORD'" | postgres --single
+  sync -f "$PGDATA"
+fi
+exec "$@"
+"""
+HAPROXY = b"""#!/bin/sh
+[ "$1" != haproxy ] || { shift; set -- haproxy -W -db "$@"; }
 exec "$@"
 """
 
@@ -62,14 +74,22 @@ STORAGE = Storage(ROOT)
 
 
 def make_layer(fill: Callable[[tarfile.TarFile], None], debs: list[Path] | None = None) -> Layer:
+    own = io.BytesIO()
+    with tarfile.open(fileobj=own, mode="w") as tar:
+        fill(tar)
+    parts = [own.getvalue(), *(subprocess.check_output(["dpkg-deb", "--fsys-tarfile", deb]) for deb in debs or [])]
+    # Docker refuses a layer that has a path twice.
+    entries: dict[str, tuple[tarfile.TarInfo, bytes | None]] = {}
+    for data in reversed(parts):
+        with tarfile.open(fileobj=io.BytesIO(data)) as part:
+            for entry in part:
+                content = part.extractfile(entry) if entry.isreg() else None
+                entries[os.path.normpath(entry.name)] = (entry, content.read() if content else None)
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
-        for deb in debs or []:
-            with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(["dpkg-deb", "--fsys-tarfile", deb]))) as part:
-                for entry in part:
-                    if not entry.name.startswith(("./usr/share/doc/", "./usr/share/man/", "./usr/share/locale/")):
-                        tar.addfile(entry, part.extractfile(entry) if entry.isreg() else None)
-        fill(tar)
+        for name, (entry, body) in entries.items():
+            if not name.startswith(("usr/share/doc/", "usr/share/man/", "usr/share/locale/")):
+                tar.addfile(entry, None if body is None else io.BytesIO(body))
     return STORAGE.layer(buffer.getvalue())
 
 
@@ -138,12 +158,27 @@ def postgres() -> None:
     STORAGE.image("library/postgres:17", on_base("postgresql-17", fill), config)
 
 
+def haproxy() -> None:
+    config = {"Entrypoint": ["entry"], "Cmd": ["haproxy", "-f", "/usr/local/etc/haproxy/haproxy.cfg"], "Env": [PATH],
+              "User": "nobody", "StopSignal": "SIGUSR1"}
+    layers = on_base("haproxy", lambda tar: add(tar, "usr/local/bin/entry", HAPROXY, mode=0o755))
+    STORAGE.image("library/haproxy:3.0", layers, config)
+
+
+def traefik() -> None:
+    program = Path(os.environ["TRAEFIK"]).read_bytes()
+    layers = [base(), make_layer(lambda tar: add(tar, "usr/local/bin/traefik", program, mode=0o755))]
+    STORAGE.image("library/traefik:v3", layers, {"Entrypoint": ["traefik"], "Env": [PATH]})
+
+
 IMAGES: dict[str, tuple[str, Callable[[], None]]] = {
     "busybox": ("library/busybox:latest", busybox),
     "nginx": ("library/nginx:latest", lambda: web_server("library/nginx:latest", 80)),
     "game": ("alexwhen/docker-2048:latest", lambda: web_server("alexwhen/docker-2048:latest", 8080)),
     "redis": ("library/redis:7", redis),
     "postgres": ("library/postgres:17", postgres),
+    "haproxy": ("library/haproxy:3.0", haproxy),
+    "traefik": ("library/traefik:v3", traefik),
 }
 
 if __name__ == "__main__":

@@ -150,6 +150,8 @@ class NodeView {
                           {"Status", node_.status()},
                           {"CSI Controllers", names_in(node_.csi_controller_plugins())},
                           {"CSI Drivers", names_in(node_.csi_node_plugins())}};
+    if (const auto catalog = node_.attributes().find("steppe.service_catalog"); catalog != node_.attributes().end())
+      rows.push_back({"Service Catalog", catalog->second});
     if (has_stats_) rows.push_back({"Uptime", format_duration(std::chrono::seconds(stats_.uptime()))});
     if (short_ || !verbose_) {
       rows.push_back({"Host Volumes", names_in(node_.host_volumes())});

@@ -6,6 +6,7 @@ namespace steppe::cli {
 namespace {
 
 std::vector<Command> namespace_rows() {
+  const Spec provider{"provider", kText, "nomad, consul or all (the default; with -json or -t it is nomad)"};
   return {
       {"namespace", "", "namespaces: whose jobs are whose"},
       {"namespace apply",
@@ -22,13 +23,13 @@ std::vector<Command> namespace_rows() {
       {"namespace list", "", "list namespaces", {kJson, kTemplate}, namespace_list},
       {"namespace status", "<namespace>", "show a namespace", {kJson, kTemplate}, namespace_status},
       {"service", "", "services: where tasks can be reached"},
-      {"service delete", "<service> <id>", "delete a registration that was left behind", {}, service_delete},
+      {"service delete", "<service> <id>", "withdraw an instance until its node next reports it", {}, service_delete},
       {"service info",
        "<service>",
        "list who offers a service",
-       {kVerbose, kJson, kTemplate, kFilter, kPerPage, kPageToken},
+       {kVerbose, kJson, kTemplate, kFilter, kPerPage, kPageToken, provider},
        service_info},
-      {"service list", "", "list services", {kJson, kTemplate}, service_list},
+      {"service list", "", "list services", {kJson, kTemplate, provider}, service_list},
   };
 }
 

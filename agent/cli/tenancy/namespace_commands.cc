@@ -168,8 +168,14 @@ std::string service_table(const std::vector<ServiceName>& names, bool with_space
   return table(rows);
 }
 
-io::Task<Result<ServiceName>> find_service(Context& context, std::string prefix) {
-  http::Query query;
+// People see the services of both providers. Programs, which ask for JSON, see what Nomad would show them.
+http::Query of_provider(const Flags& flags, http::Query query = {}) {
+  if (flags.given("provider")) query.add("provider", flags.text("provider"));
+  else if (!flags.on("json")) query.add("provider", "all");
+  return query;
+}
+
+io::Task<Result<ServiceName>> find_service(Context& context, std::string prefix, http::Query query) {
   query.add("prefix", prefix);
   STEPPE_CO_TRY(const gotemplate::Value answer,
                 co_await get_data(context, "/v1/services", std::move(query), "[*ServiceRegistrationListStub"));
@@ -185,7 +191,7 @@ io::Task<Result<ServiceName>> find_service(Context& context, std::string prefix)
 }
 
 std::string address_of(const gotemplate::Value& service) {
-  const std::string host = text_in(service, "Address");
+  std::string host = text_in(service, "Address");
   const int64_t port = number_in(service, "Port");
   if (port == 0) return host;
   return host.contains(':') ? std::format("[{}]:{}", host, port) : std::format("{}:{}", host, port);
@@ -212,7 +218,7 @@ std::string show_registration(const gotemplate::Value& one) {
 io::Task<int> service_list(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
   const Result<gotemplate::Value> answer =
-      co_await get_data(context, "/v1/services", {}, "[*ServiceRegistrationListStub");
+      co_await get_data(context, "/v1/services", of_provider(flags), "[*ServiceRegistrationListStub");
   if (!answer.ok()) co_return fail(context, "listing service registrations", answer.error());
   const std::vector<ServiceName> names = services_in(*answer);
   if (names.empty()) context.ui().line("No service registrations found");
@@ -223,11 +229,11 @@ io::Task<int> service_list(Context& context, const Flags& flags) {
 
 io::Task<int> service_info(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <service_name>");
-  const Result<ServiceName> name = co_await find_service(context, flags.words()[0]);
+  const Result<ServiceName> name = co_await find_service(context, flags.words()[0], of_provider(flags));
   if (!name.ok() && name.error().code() == Code::kInvalid && name.error().message().starts_with("Prefix"))
     co_return usage(context, name.error().message());
   if (!name.ok()) co_return fail(context, "listing service registrations", name.error());
-  http::Query query = in_space(name->space);
+  http::Query query = of_provider(flags, in_space(name->space));
   for (const auto& [flag, parameter] :
        {std::pair{"filter", "filter"}, {"per-page", "per_page"}, {"page-token", "next_token"}}) {
     if (flags.given(flag)) query.add(parameter, flags.text(flag));

@@ -34,6 +34,7 @@ template <class Strategy>
 HealthPolicy health_policy(const Strategy& update) {
   HealthPolicy out;
   out.manual = update.health_check() == "manual";
+  out.by_checks = update.health_check() == "checks";
   if (update.has_min_healthy_time()) out.min_healthy_time = Duration(update.min_healthy_time());
   if (update.has_healthy_deadline()) out.healthy_deadline = Duration(update.healthy_deadline());
   return out;
@@ -163,6 +164,7 @@ io::Task<void> AllocRunner::run(std::optional<StoredAlloc> stored) {
     if (!disk_note_.empty()) task->record(event::with_message(event::kTaskSetup, disk_note_));
   }
   ready_ = true;
+  start_services();
   recovering_ = false;
   if (stop_asked_) machine_->request_stop(*stop_asked_);
   if (cut_off_) machine_->cut_off();
@@ -304,6 +306,7 @@ void AllocRunner::step() {
     if (!std::exchange(moving_secrets_, true)) scope_.spawn(move_secrets());
     return;  // it has us called again
   }
+  step_services();  // before a gate opens: its task may need a port of the catalogue's
   for (AllocEffect& effect : machine_->step(views())) {
     TaskRunner& task = *tasks_[effect.task];
     if (effect.kind == AllocEffect::Kind::kOpenGate) {
@@ -312,6 +315,7 @@ void AllocRunner::step() {
       task.kill(std::move(effect.why), effect.mode, effect.meaning);
     }
   }
+  step_services();
   step_health();
   if (finished()) {
     finished_event_.set();
@@ -354,8 +358,13 @@ void AllocRunner::step_health() {
   if (stop_asked_ && alloc_->deployment_id().empty()) return;  // no drain asks any more
   std::vector<uint64_t> restarts;
   for (const auto& task : tasks_) restarts.push_back(task->snapshot().restarts);
-  std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now());
+  const std::optional<std::string> trouble = services_ ? services_->unhealthy() : std::nullopt;
+  const auto checks = trouble ? HealthMachine::Checks::kFail : HealthMachine::Checks::kPass;
+  std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now(), checks);
   if (verdict) {
+    for (auto& task : tasks_) {
+      if (!*verdict && trouble) task->record(event::with_message(event::kAllocUnhealthy, *trouble));
+    }
     healthy_ = verdict;
     healthy_at_ = context_.loop.wall();
     logger_.info(*verdict ? "alloc is healthy" : "alloc is unhealthy");
@@ -437,6 +446,8 @@ void AllocRunner::update(std::unique_ptr<schema::Allocation> alloc) {
   const schema::TaskGroup* group = group_of(*alloc_);
   if (group == nullptr || !ready_) return;  // what is being set up is updated once it stands
   update_tasks();
+  if (services_) services_->job_changed();
+  step_services();
   if (run_limit(*alloc_) != run_limit_before) limit_run_time();
   if (new_deployment && group->has_update() && !alloc_->deployment_id().empty()) {
     healthy_.reset();
@@ -457,6 +468,7 @@ void AllocRunner::request_stop(TaskMachine::KillMode mode) {
   stop_asked_ = mode;
   fetching_.request_stop();
   if (!ready_) return;
+  step_services();
   const schema::TaskGroup* group = group_of(*alloc_);
   const Duration delay(group != nullptr ? group->shutdown_delay() : 0);
   const std::vector<TaskView> now = views();

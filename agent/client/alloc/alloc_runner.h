@@ -11,6 +11,7 @@
 #include "agent/client/context/client_context.h"
 #include "agent/client/context/task_group.h"
 #include "agent/client/lifecycle/health_machine.h"
+#include "agent/client/services/alloc_services.h"
 #include "agent/client/task/task_runner.h"
 #include "init/io/scope.h"
 
@@ -21,7 +22,7 @@ class TaskGroup;
 namespace steppe::client {
 
 // One alloc on this node: its directory, its tasks in their order, its health, its limits. Loop thread.
-class AllocRunner final : public TaskOwner {
+class AllocRunner final : public TaskOwner, private ServiceOwner {
  public:
   // `changed` is called whenever status() may differ.
   AllocRunner(ClientContext& context, std::unique_ptr<schema::Allocation> alloc, std::function<void()> changed);
@@ -76,6 +77,16 @@ class AllocRunner final : public TaskOwner {
   Result<> restart_all(std::string reason);
 
  private:
+  // alloc_service_owner.cc
+  const TaskSnapshot& snapshot_of(const std::string& task) const override;
+  TaskEnv environment_of(const std::string& task) const override;
+  io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec_in(std::string task, drivers::ExecRequest request) override;
+  void restart_unhealthy(const std::string& task, std::string reason) override;
+  void tell(const std::string& task, std::string message) override;
+  void checks_changed() override { schedule_step(); }
+  void start_services();
+  void step_services();
+
   io::Task<void> run(std::optional<StoredAlloc> stored);
   io::Task<void> recover_tasks(StoredAlloc stored);
   io::Task<void> wait_for_previous();
@@ -105,6 +116,7 @@ class AllocRunner final : public TaskOwner {
   std::vector<std::unique_ptr<TaskRunner>> tasks_;
   std::optional<AllocMachine> machine_;
   std::optional<HealthMachine> health_;
+  std::optional<AllocServices> services_;  // absent: the client has no service host
   std::optional<bool> healthy_;
   WallTime healthy_at_;
   uint64_t health_serial_ = 0;

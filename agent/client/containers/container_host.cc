@@ -1,11 +1,14 @@
 #include "agent/client/containers/container_host.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <format>
 
 #include "agent/client/containers/name_files.h"
 #include "agent/client/containers/network_specs.h"
+#include "agent/client/context/task_group.h"
 #include "agent/fetch/registry/image_puller.h"
 #include "agent/model/interpolate.h"
 #include "agent/network/cni.h"
@@ -54,13 +57,15 @@ Result<network::Networks::Settings> network_settings(const ContainerHost::Settin
 }
 
 // systemd-resolved's stub on 127.0.0.53 is out of a namespace's reach, and its second file has the real servers. Blocks.
-DnsSettings host_dns(bool own_namespace, bool ipv6) {
+DnsSettings host_dns(bool own_namespace, bool ipv6, const std::string& first = "") {
   DnsSettings out;
   for (const char* path : {"/run/systemd/resolve/resolv.conf", "/etc/resolv.conf"}) {
     DnsSettings found = parse_resolv_conf(kernel::read_host_file(path).value_or(""));
     if (own_namespace) keep_reachable_servers(found, ipv6);
     if (!found.servers.empty() || out.servers.empty()) out = std::move(found);
   }
+  // The host's servers stay behind the agent's, for the time that the agent is away.
+  if (!first.empty()) out.servers.insert(out.servers.begin(), first);
   return out;
 }
 
@@ -77,6 +82,15 @@ DnsSettings group_dns(const ContainerHost::Request& request) {
 std::string group_hostname(const ContainerHost::Request& request) {
   const schema::NetworkResource* block = group_network_block(*request.alloc);
   return block == nullptr ? "" : request.env.replace(block->hostname());
+}
+
+bool mounts_own_resolv_conf(const ContainerHost::Request& request) {
+  const auto& tasks = group_of(*request.alloc)->tasks();
+  const auto task = std::ranges::find(tasks, request.task, &schema::Task::name);
+  return task != tasks.end() && std::ranges::any_of(task->volume_mounts(), [](const schema::VolumeMount& mount) {
+           return mount.destination() == "/etc" || mount.destination() == "/etc/" ||
+                  mount.destination() == "/etc/resolv.conf";
+         });
 }
 
 std::vector<std::string> addresses_of(const network::Attachment* attachment) {
@@ -142,6 +156,40 @@ void ContainerHost::describe(const schema::Allocation& alloc, schema::AllocNetwo
   if (attachment->ipv6.size != 0) into.set_address_ipv6(attachment->ipv6.text());
 }
 
+std::vector<ContainerHost::BridgeInfo> ContainerHost::bridges() const {
+  std::vector<BridgeInfo> out;
+  for (const network::BridgeSettings& bridge : networks_->bridges())
+    out.push_back({network::address_in(bridge.ipv4, 1).text(), bridge.ipv4});
+  return out;
+}
+
+io::Task<Result<>> ContainerHost::redirect(std::string address, uint16_t port, uint16_t to) {
+  STEPPE_CO_TRY(const kernel::IpAddress host, kernel::IpAddress::parse(address));
+  co_return co_await networks_->redirect({host, port, to});
+}
+
+std::pair<std::string, std::string> ContainerHost::addresses(const std::string& alloc_id,
+                                                             const std::string& task) const {
+  const network::Attachment* found = task.empty() ? nullptr : networks_->find(container_network_id(alloc_id, task));
+  if (found == nullptr) found = networks_->find(alloc_id);
+  if (found == nullptr) return {};
+  return {found->ipv4.size == 0 ? "" : found->ipv4.text(), found->ipv6.size == 0 ? "" : found->ipv6.text()};
+}
+
+bool ContainerHost::has_group_network(const schema::Allocation& alloc) const {
+  return networks_->find(alloc.id()) != nullptr || !group_network_spec(alloc, settings_.network.any_address);
+}
+
+io::Task<std::string> ContainerHost::own_name_server(std::string network_id) {
+  if (!name_server) co_return "";
+  const network::Attachment* attachment = networks_->find(network_id);
+  if (attachment == nullptr) co_return co_await name_server("");
+  for (const BridgeInfo& bridge : bridges()) {
+    if (bridge.subnet.contains(attachment->ipv4)) co_return co_await name_server(bridge.gateway);
+  }
+  co_return "";
+}
+
 Result<kernel::Fd> ContainerHost::network_namespace(const std::string& id) const {
   const network::Attachment* attachment = networks_->find(id);
   if (attachment == nullptr) return {Code::kUnavailable, "the task's network namespace is gone"};
@@ -187,11 +235,12 @@ io::Task<Result<>> ContainerHost::add_names(const Request& request, const driver
   if (!config.dns_servers.empty()) wanted.servers = config.dns_servers;
   if (!config.dns_searches.empty()) wanted.searches = config.dns_searches;
   if (!config.dns_options.empty()) wanted.options = config.dns_options;
+  const std::string first = co_await own_name_server(prepared.network_id);
   const bool has_servers = co_await io::run_blocking(loop_, [&] {
     if (container.hostname.empty())
       container.hostname = trim(kernel::read_host_file("/proc/sys/kernel/hostname").value_or(""));
     if (!own) container.hosts = kernel::read_host_file("/etc/hosts", Bytes::mib(16)).value_or("");
-    const DnsSettings host = host_dns(own, !addresses.empty() && addresses.back().contains(':'));
+    const DnsSettings host = host_dns(own, !addresses.empty() && addresses.back().contains(':'), first);
     container.resolv_conf = resolv_conf_text(host, wanted);
     return !host.servers.empty() || !wanted.servers.empty();
   });
@@ -237,9 +286,13 @@ io::Task<Result<ContainerHost::Prepared>> ContainerHost::prepare_process(const R
   if (!driver.mounts && !wanted.empty())
     request.tell("The network's dns block does not apply: this driver uses the host's files");
   const bool own = !addresses_of(attachment).empty(), ipv6 = own && attachment->ipv6.size != 0;
-  if (!driver.mounts || (wanted.empty() && !own)) co_return out;
+  std::string first = co_await own_name_server(out.network_id);
+  if (!settings_.exec_has_host_etc || mounts_own_resolv_conf(request)) first.clear();
+  if (!driver.mounts || (wanted.empty() && !own && first.empty())) co_return out;
   STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, [&]() -> Result<> {
-    const DnsSettings host = host_dns(own, ipv6);
+    // Nothing can be mounted where the host's /etc has no entry.
+    if (struct stat st; ::lstat("/etc/resolv.conf", &st) != 0) first.clear();
+    const DnsSettings host = host_dns(own, ipv6, first);
     // The task has the host's file already, and that follows the host's changes.
     if (wanted.empty() && host.servers == host_dns(false, ipv6).servers) return {};
     out.own_resolv_conf = true;

@@ -14,6 +14,7 @@
 #include "init/base/log.h"
 #include "init/io/loop.h"
 #include "init/io/task.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::network {
 class Networks;
@@ -47,6 +48,8 @@ class ContainerHost {
     std::vector<std::string> environment;  // the agent's
     double gc_threshold = 80;
     Duration gc_interval = std::chrono::minutes(1);
+    bool exec_has_host_etc =
+        true;  // false: chroot_env gives exec tasks a resolv.conf of the operator's choice, or none
   };
   // One attempt of one task. `env` outlives the call.
   struct Request {
@@ -77,6 +80,20 @@ class ContainerHost {
   void add_variables(const schema::Allocation& alloc, EnvMap& into) const;
   void describe(const schema::Allocation& alloc, schema::AllocNetworkStatus& into) const;
 
+  // ---- For services ----
+
+  struct BridgeInfo {
+    std::string gateway;
+    kernel::IpPrefix subnet;
+  };
+  std::vector<BridgeInfo> bridges() const;
+  io::Task<Result<>> redirect(std::string address, uint16_t port, uint16_t to);
+  // IPv4 and IPv6 of a task's network namespace, or with "" of its group's. Empty on the host's network.
+  std::pair<std::string, std::string> addresses(const std::string& alloc_id, const std::string& task) const;
+  bool has_group_network(const schema::Allocation& alloc) const;  // also when that is the host's
+  // Asked before each start, with the task's gateway or "" on the host's network: a name server to put before the host's.
+  std::function<io::Task<std::string>(std::string gateway)> name_server;
+
   io::Task<Result<Prepared>> prepare_container(const Request& request, drivers::ContainerConfig config,
                                                std::stop_token stop);
   io::Task<Result<Prepared>> prepare_process(const Request& request, drivers::Capabilities driver);
@@ -93,6 +110,7 @@ class ContainerHost {
   ContainerHost(io::Loop& loop, log::Logger logger, Settings settings);
   io::Task<Result<std::string>> join_network(const Request& request, const drivers::ContainerConfig& config);
   io::Task<Result<>> add_names(const Request& request, const drivers::ContainerConfig& config, Prepared& prepared);
+  io::Task<std::string> own_name_server(std::string network_id);
   io::Task<void> release_images(std::function<bool(std::string_view)> over);
   io::Task<void> collect_images(double threshold);
 

@@ -33,6 +33,7 @@ namespace steppe::client {
 
 class ContainerHost;
 class ServerLink;
+class ServiceHost;
 class WorkloadLink;
 
 // Whom tasks may not run as on this node (client options user.denylist and user.checked_drivers).
@@ -117,6 +118,7 @@ struct ClientContext {
   TemplateRules templates = {};
   WorkloadLink* workloads = nullptr;
   ContainerHost* containers = nullptr;  // null: every task is on the host's network, and none has an image
+  ServiceHost* services = nullptr;      // null: services are not offered, and templates read variables alone
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
 };

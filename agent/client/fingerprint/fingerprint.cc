@@ -354,8 +354,7 @@ std::unique_ptr<schema::Node> fingerprint_node(const NodeConfig& config, const M
   attributes["nomad.version"] = config.version;
   if (!config.revision.empty()) attributes["nomad.revision"] = config.revision;
   if (!config.steppe_version.empty()) attributes["steppe.version"] = config.steppe_version;
-  // The fact, not the wish of the configuration: jobs that need services constrain on it.
-  attributes["nomad.service_discovery"] = "false";
+  attributes["nomad.service_discovery"] = "true";
 
   node->set_name(config.name.empty() ? attributes["unique.hostname"] : config.name);
   node->set_datacenter(config.datacenter);

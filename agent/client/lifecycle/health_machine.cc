@@ -8,9 +8,9 @@ HealthMachine::HealthMachine(HealthPolicy policy, std::vector<TaskRole> roles, M
     : policy_(policy), roles_(std::move(roles)), deadline_(start + policy.healthy_deadline) {}
 
 std::optional<bool> HealthMachine::step(const std::vector<TaskView>& tasks, const std::vector<uint64_t>& restarts,
-                                        MonoTime now) {
+                                        MonoTime now, Checks checks) {
   if (decided_ || policy_.manual) return std::nullopt;
-  bool all_good = true;
+  bool all_good = checks == Checks::kPass || !policy_.by_checks;
   for (size_t i = 0; i < roles_.size(); ++i) {
     const TaskRole& role = roles_[i];
     if (role.hook == Hook::kPoststop) continue;

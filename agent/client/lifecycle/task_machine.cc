@@ -180,17 +180,17 @@ TaskEffects TaskMachine::exited(const TaskExit& exit, Moment now) {
   out.push_back({TaskEffect::Kind::kCancelTimer});
   note(event::terminated(exit.code, exit.signal, exit.oom_killed, exit.error), now);
   out.push_back({TaskEffect::Kind::kRelease});
+  const bool unhealthy = std::exchange(unhealthy_, false);
   if (now_.asked.kill) {
     note(killed_event(), now);
     die(out, now_.asked.kill_fails, now);
     return out;
   }
-  if (now_.asked.restart) {
-    now_.asked.restart = false;
+  if (std::exchange(now_.asked.restart, false) && !unhealthy) {
     wait_for_restart(out, Duration(0), "", now);
     return out;
   }
-  decide(out, tracker_.after_exit(exit.success(), now.wall, rng_), now);
+  decide(out, tracker_.after_exit(exit.success() && !unhealthy, now.wall, rng_), now);
   return out;
 }
 
@@ -306,6 +306,12 @@ TaskEffects TaskMachine::kill(TaskEvent why, KillMode mode, KillMeaning meaning,
     case TaskPhase::kDead: break;
   }
   return out;
+}
+
+TaskEffects TaskMachine::restart_unhealthy(std::string reason, Moment now) {
+  if (now_.phase != TaskPhase::kRunning) return {};
+  unhealthy_ = true;
+  return restart(std::move(reason), now);
 }
 
 TaskEffects TaskMachine::restart(std::string reason, Moment now) {

@@ -128,6 +128,8 @@ class TaskMachine {
   TaskEffects kill(TaskEvent why, KillMode mode, KillMeaning meaning, Moment now);
   // Asked for by a person, a template or a check. No effect on a task that is dead or on its way there.
   TaskEffects restart(std::string reason, Moment now);
+  // Of a running task whose check fails. It counts as a failure, unless the agent restarts before the task has exited.
+  TaskEffects restart_unhealthy(std::string reason, Moment now);
   // A dead task back to waiting, for "restart all tasks".
   TaskEffects revive(Moment now);
   TaskEffects record(TaskEvent event, Moment now);
@@ -151,6 +153,7 @@ class TaskMachine {
   Rng& rng_;
   RestartTracker tracker_;
   TaskSnapshot now_;
+  bool unhealthy_ = false;
 };
 
 }  // namespace steppe::client

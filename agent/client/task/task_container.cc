@@ -37,6 +37,7 @@ io::Task<TaskRunner::HookResult> TaskRunner::attach_network() {
 EnvMap TaskRunner::hook_env() const {
   EnvMap out = identity_env();
   add_device_variables(out);
+  add_provider_variables(out);
   if (context_.containers != nullptr) context_.containers->add_variables(owner_.alloc(), out);
   return out;
 }
@@ -47,8 +48,7 @@ io::Task<TaskRunner::HookResult> TaskRunner::prepare_container() {
     return HookFailure{event::with_detail(event::kDriverFailure, "driver_error", to_utf8(error.message())),
                        recoverable};
   };
-  if (context_.containers == nullptr || (!is_container() && group_network_block(owner_.alloc()) == nullptr))
-    co_return std::nullopt;
+  if (context_.containers == nullptr) co_return std::nullopt;
   const std::shared_ptr<const schema::Node> node = context_.node;  // the environment refers to it
   const TaskEnv env = environment();
   const int64_t cores = parse_int(env.replace("${attr.cpu.numcores}")).value_or(1);

@@ -87,7 +87,10 @@ void TaskRunner::carry_out(const TaskEffect& effect) {
     case Kind::kRelease: scope_.spawn(release_ended()); break;
     case Kind::kTimer: scope_.spawn(run_timer(++timer_serial_, effect.delay)); break;
     case Kind::kCancelTimer: ++timer_serial_; break;
-    case Kind::kFinished: close_task_api(); [[fallthrough]];
+    case Kind::kFinished:
+      close_task_api();
+      end_lookups();
+      [[fallthrough]];
     case Kind::kChanged:
       persist();
       changed_.pulse();
@@ -107,6 +110,7 @@ void TaskRunner::kill(TaskEvent why, TaskMachine::KillMode mode, TaskMachine::Ki
   apply(machine_.kill(std::move(why), mode, meaning, now()));
 }
 void TaskRunner::restart(std::string reason) { apply(machine_.restart(std::move(reason), now())); }
+void TaskRunner::restart_unhealthy(std::string reason) { apply(machine_.restart_unhealthy(std::move(reason), now())); }
 void TaskRunner::revive() { apply(machine_.revive(now())); }
 void TaskRunner::record(TaskEvent event) { apply(machine_.record(std::move(event), now())); }
 
@@ -134,7 +138,8 @@ io::Task<TaskRunner::HookResult> TaskRunner::run_hooks() {
   if (!prepared_once_ && machine_.snapshot().attempt == 0 && machine_.snapshot().restarts == 0) {
     record(event::with_message(event::kTaskSetup, "Building Task Directory"));
   }
-  HookResult failure = co_await read_secrets(prepare_stop_.get_token());
+  HookResult failure = co_await obtain_vault_token();
+  if (!failure) failure = co_await read_secrets(prepare_stop_.get_token());
   if (!failure) failure = validate();
   if (failure) co_return failure;
   failure = co_await attach_network();
@@ -144,6 +149,7 @@ io::Task<TaskRunner::HookResult> TaskRunner::run_hooks() {
   failure = co_await write_dispatch_payload();
   if (failure) co_return failure;
   failure = co_await hand_out_identities();
+  if (!failure) failure = co_await obtain_consul_token();
   if (failure) co_return failure;
   failure = co_await fetch_artifacts();
   if (failure) co_return failure;

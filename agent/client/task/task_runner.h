@@ -25,6 +25,8 @@ class WorkloadIdentity;
 
 namespace steppe::client {
 
+class Lookups;
+
 // What a task may ask of the alloc it belongs to.
 class TaskOwner {
  public:
@@ -56,6 +58,7 @@ class TaskRunner {
   void open_gate();
   void kill(TaskEvent why, TaskMachine::KillMode mode, TaskMachine::KillMeaning meaning);
   void restart(std::string reason);
+  void restart_unhealthy(std::string reason);  // it counts against the restart policy
   void revive();
   void record(TaskEvent event);
   // What lay in its secrets is gone: it is made again before the next attempt.
@@ -68,6 +71,7 @@ class TaskRunner {
   io::Task<Result<drivers::TaskStats>> stats();
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request);
   bool isolated() const;  // whether the driver contains what runs in it
+  TaskEnv environment() const;
 
   // Lets go of the driver's task without ending it: the agent leaves.
   void detach();
@@ -106,7 +110,6 @@ class TaskRunner {
 
   std::function<Result<std::string>(const std::string& path)> task_files(const kernel::Beneath& root) const;
 
-  TaskEnv environment() const;
   // Where a destination of the job file lies: a directory of the alloc and a path beneath it. ${NOMAD_ALLOC_DIR} and its
   // like are the task's names for them (/secrets in a root of its own); the directories are the host's.
   struct Place {
@@ -141,6 +144,25 @@ class TaskRunner {
   void close_task_api();
   io::Task<bool> pause_for_servers(int failures, Error why, std::stop_token stop);  // false: stopped
 
+  // task_lookups.cc
+  Lookups* lookups();  // null without a service host
+  io::Task<Result<>> fetch_variables(uint64_t min_index, std::stop_token stop);
+  io::Task<Result<KnownVariables>> ask_servers(std::vector<VariableKey> keys, uint64_t min_index, std::stop_token stop);
+  io::Task<Result<>> need_own_identity(std::stop_token stop);
+  io::Task<HookResult> obtain_consul_token();
+  void add_provider_variables(EnvMap& into) const;
+  void end_lookups();
+
+  // task_vault.cc
+  io::Task<HookResult> obtain_vault_token();
+  io::Task<Result<>> log_in_to_vault(std::stop_token stop);
+  io::Task<Result<>> write_vault_token();
+  void recall_vault_token();
+  io::Task<void> renew_vault_token(std::stop_token stop);
+  io::Task<void> keep_vault_token(std::stop_source ended);
+  io::Task<void> revoke_vault_token(Secret token);
+  io::Task<void> keep_leases(Secret text);
+
   // task_secrets.cc
   io::Task<HookResult> read_secrets(std::stop_token stop);
 
@@ -156,7 +178,6 @@ class TaskRunner {
   io::Task<Rendered> render_known(schema::Template entry);
   io::Task<Rendered> render(size_t position, schema::Template entry, std::stop_token stop);
   io::Task<void> render_anew(size_t position, schema::Template entry, Changes* changes, std::stop_token stop);
-  io::Task<Result<>> fetch_variables(uint64_t min_index, std::stop_token stop);
   io::Task<Result<>> await_variables(uint64_t min_index, std::stop_token stop);
   io::Task<Result<bool>> put_file(Place target, Secret content, uint32_t mode, FileOwner owner = {});  // whether it held something else
   std::function<Result<std::string>(const std::string& path)> template_files(const kernel::Beneath& root) const;
@@ -205,6 +226,12 @@ class TaskRunner {
   io::Permits writing_{context_.loop, 1};  // what an ended attempt still writes comes before the next one's files
   std::stop_source follow_stop_{std::nostopstate};
   std::optional<std::stop_source> api_stop_;  // set while the socket is open
+  std::shared_ptr<Lookups> lookups_;          // from the first use on
+  std::string told_trouble_;
+  Secret vault_token_;
+  Duration vault_term_{};
+  MonoTime vault_end_;
+  std::optional<std::stop_source> vault_stop_;  // set while the token is kept up
 };
 
 // Pure translations of the job's words, for the runner and its tests.

@@ -1,9 +1,10 @@
-// The part of TaskRunner that reads a task's `secret` blocks. Each names a variable, whose items the task's fields then have
+// The part of TaskRunner that reads a task's `secret` blocks. Each names a variable or a secret of Vault, whose items the task's fields then have
 // as ${secret.NAME.KEY}. They are read before each attempt, with the task's own identity, and kept in memory alone.
 #include <algorithm>
 #include <format>
 
 #include "agent/client/task/task_runner.h"
+#include "agent/client/templates/template_lookups.h"
 #include "agent/gotemplate/format.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -17,9 +18,10 @@ using SecretBlocks = std::map<std::string, VariableKey>;  // by the block's name
 Result<SecretBlocks> secret_blocks(const schema::Task& task, const std::string& space, const TaskEnv& env) {
   SecretBlocks blocks;
   for (const schema::Secret& secret : task.secrets()) {
-    if (secret.provider() != "nomad") {
-      return Error(Code::kUnsupported, std::format(R"(secret "{}": provider "{}" is not supported, only "nomad")",
-                                                   secret.name(), secret.provider()));
+    if (secret.provider() != "nomad" && secret.provider() != "vault") {
+      return Error(Code::kUnsupported,
+                   std::format(R"(secret "{}": provider "{}" is not supported, only "nomad" and "vault")",
+                               secret.name(), secret.provider()));
     }
     const auto named = secret.config().find("namespace");
     const bool elsewhere = named != secret.config().end() && !named->second.text().empty();
@@ -27,6 +29,8 @@ Result<SecretBlocks> secret_blocks(const schema::Task& task, const std::string& 
     path.erase(0, path.find_first_not_of('/'));
     path.erase(path.find_last_not_of('/') + 1);
     blocks[secret.name()] = {.space = elsewhere ? env.replace(named->second.text()) : space, .path = std::move(path)};
+    if (secret.provider() == "vault")
+      blocks[secret.name()] = {.path = blocks[secret.name()].path, .source = VariableKey::Source::kVault};
   }
   return blocks;
 }
@@ -41,11 +45,17 @@ Result<EnvMap> secret_items(const SecretBlocks& blocks, const KnownVariables& kn
       return Error(Code::kDenied, std::format(R"(secret "{}": Permission denied: the task may not read {}@{})", name,
                                               key.path, key.space));
     }
-    if (found == known.by_key.end() || found->second.value.map() == nullptr) {
-      missing.push_back(std::format("nomad.var.block({}@{})", key.path, key.space));
+    if (found != known.by_key.end() && !found->second.error.empty())
+      return Error(Code::kDenied, std::format(R"(secret "{}": {})", name, found->second.error));
+    const gotemplate::Value all =
+        found == known.by_key.end() ? gotemplate::Value() : secret_items_of(key, found->second);
+    if (all.map() == nullptr) {
+      missing.push_back(key.source == VariableKey::Source::kVault
+                            ? std::format("vault.read({})", key.path)
+                            : std::format("nomad.var.block({}@{})", key.path, key.space));
       continue;
     }
-    for (const auto& [item, value] : found->second.value.map()->entries)
+    for (const auto& [item, value] : all.map()->entries)
       items[std::format("secret.{}.{}", name, item)] = gotemplate::show(value);
   }
   if (!missing.empty()) return Error(Code::kNotFound, "Missing: " + join(missing, ", "));

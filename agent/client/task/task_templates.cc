@@ -11,7 +11,7 @@
 #include <format>
 #include <set>
 
-#include "agent/client/link/workload_link.h"
+#include "agent/client/services/service_host.h"
 #include "agent/client/task/task_runner.h"
 #include "agent/client/templates/template_render.h"
 #include "agent/schema/alloc.pb.h"
@@ -25,8 +25,6 @@ namespace {
 
 constexpr Bytes kLargestTemplate = Bytes::mib(4);
 constexpr int kMostRenderRounds = 32;  // variables whose names stand in variables
-constexpr Duration kVariablesLimit = std::chrono::seconds(10);
-constexpr Duration kVariablesWait = std::chrono::minutes(6);
 constexpr Duration kScriptLook = std::chrono::milliseconds(50);
 constexpr Duration kFileLook = std::chrono::seconds(2);
 
@@ -50,8 +48,8 @@ TemplateSyntax syntax_of_template(const schema::Template& entry) {
 
 // Whether its text may change while the task runs.
 bool may_change(const schema::Template& entry) {
-  return !entry.once() && (!entry.source_path().empty() || entry.embedded_tmpl().contains("nomadVar") ||
-                           reads_files(entry.embedded_tmpl(), syntax_of_template(entry)));
+  return !entry.once() &&
+         (!entry.source_path().empty() || reads_what_changes(entry.embedded_tmpl(), syntax_of_template(entry)));
 }
 
 Duration wait_of_template(const schema::Template& entry, const TemplateRules& rules) {
@@ -124,7 +122,7 @@ io::Task<TaskRunner::Rendered> TaskRunner::render_known(schema::Template entry) 
   const Place source = place(entry.source_path());
   const kernel::Beneath root = owner_.directory().root();
   Rendered out{.text = std::string()};
-  const VariableScope scope{*known, out.reads, owner_.alloc().namespace_(), context_.region};
+  const VariableScope scope{*known, out.reads, owner_.alloc().namespace_(), context_.region, node->name()};
   const auto files = template_files(root);
   const auto noted_file = [&](const std::string& path) {
     Result<std::string> content = files(path);
@@ -133,7 +131,7 @@ io::Task<TaskRunner::Rendered> TaskRunner::render_known(schema::Template entry) 
   };
   const TemplateSources sources{noted_file, context_.loop.wall(), &scope, context_.templates.denied_functions};
   const std::string host_source = context_.templates.host_files ? env.replace(entry.source_path()) : "";
-  const bool has_secrets = !tokens_.empty();
+  const bool has_secrets = !tokens_.empty() || !known->by_key.empty();
   std::string text = entry.embedded_tmpl();
   auto work = [&]() -> Result<std::string> {
     if (host_source.starts_with('/')) {
@@ -152,29 +150,6 @@ io::Task<TaskRunner::Rendered> TaskRunner::render_known(schema::Template entry) 
   if (!out.text.ok() && has_secrets)
     out.text = Error(out.text.error().code(), without_secrets(out.text.error().message(), text, *known));
   co_return out;
-}
-
-// One try, for all that the templates have read.
-io::Task<Result<>> TaskRunner::fetch_variables(uint64_t min_index, std::stop_token stop) {
-  if (tokens_["default"].text.empty()) {
-    std::vector<schema::WorkloadIdentity> own(1);
-    own[0].set_name("default");
-    STEPPE_CO_TRY_VOID(co_await sign(std::move(own), stop));
-  }
-  std::set<VariableKey> keys = secret_keys_;
-  for (const VariableReads& reads : reads_) {
-    for (const auto& [key, version] : reads.versions) keys.insert(key);
-  }
-  std::vector<VariableKey> asks(keys.begin(), keys.end());
-  const io::Deadline deadline =
-      io::Deadline::in(context_.loop, min_index == 0 ? kVariablesLimit : kVariablesWait, stop);
-  Result<KnownVariables> found =
-      co_await context_.workloads->watch_variables(tokens_["default"].text, std::move(asks), min_index, deadline);
-  if (stop.stop_requested()) co_return Error(Code::kCancelled, "the task needs them no more");
-  if (!found.ok() && found.error().code() == Code::kDenied) tokens_["default"].text = Secret();  // its key may be gone
-  if (!found.ok()) co_return std::move(found).error();
-  variables_ = std::make_shared<const KnownVariables>(*std::move(found));
-  co_return Result<>();
 }
 
 io::Task<Result<>> TaskRunner::await_variables(uint64_t min_index, std::stop_token stop) {
@@ -381,6 +356,8 @@ io::Task<void> TaskRunner::follow_templates(Found found, std::stop_token stop) {
   bool recalling = found == Found::kRunning && std::ranges::any_of(templates, may_change);
   if (recalling) co_await recall_template_env(templates, stop);
   if (recalling) co_await sign_recalled(stop);
+  if (recalling && context_.services != nullptr && context_.services->takes_identities())
+    (void)co_await need_own_identity(stop);
   // Without the values of its `secret` blocks a template would render differently, and restart the task.
   if (recalling && co_await read_secrets(stop)) co_return;
   const auto outdated = [this](const VariableReads& reads) { return reads.outdated_by(*variables_); };
@@ -407,6 +384,7 @@ void TaskRunner::follow(Found found) {
   if (detached_) return;
   follow_stop_ = std::stop_source();
   if (found == Found::kRunning) recall_identities();
+  if (found == Found::kRunning) recall_vault_token();
   if (!task_->templates().empty()) scope_.spawn(follow_templates(found, follow_stop_.get_token()));
   if (!task_->identities().empty()) scope_.spawn(renew_identities(follow_stop_.get_token()));
 }

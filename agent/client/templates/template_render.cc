@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/templates/template_lookups.h"
 #include "agent/gotemplate/library/library.h"
 #include "agent/gotemplate/providers.h"
 #include "agent/gotemplate/render.h"
@@ -75,6 +76,7 @@ Result<std::string> render_template(std::string_view text, const TaskEnv& env, c
   add_environment(functions, env);
   functions["sockaddr"] = machine_address;
   if (sources.variables != nullptr) add_variable_functions(functions, *sources.variables);
+  if (sources.variables != nullptr) add_lookup_functions(functions, *sources.variables);
   functions["file"] = [&sources](Arguments arguments) -> Result<Value> {
     STEPPE_TRY(const std::string path, name_in(arguments, 1));
     STEPPE_TRY(std::string content, sources.file(path));
@@ -85,10 +87,12 @@ Result<std::string> render_template(std::string_view text, const TaskEnv& env, c
   return gotemplate::render(text, Value(), functions, options);
 }
 
-bool reads_files(std::string_view text, const TemplateSyntax& syntax) {
-  if (!text.contains("file")) return false;
+bool reads_what_changes(std::string_view text, const TemplateSyntax& syntax) {
   const auto calls = gotemplate::find_calls(text, {.left = syntax.left, .right = syntax.right});
-  return calls.ok() && std::ranges::contains(*calls, "file", &gotemplate::Call::function);
+  const auto changes = [](const gotemplate::Call& call) {
+    return call.function == "file" || call.function.starts_with("nomadVar") || gotemplate::is_lookup_function(call.function);
+  };
+  return calls.ok() && std::ranges::any_of(*calls, changes);
 }
 
 namespace {

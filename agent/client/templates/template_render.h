@@ -27,11 +27,11 @@ struct TemplateSources {
 };
 
 // Renders a template in Go's language with the functions of consul-template. `env` knows the names of TaskEnv::lookup; a
-// missing one is "". A function that would ask Consul or Vault is kUnsupported, and named with its line.
+// missing one is "". A function that nothing here answers is kUnsupported, and named with its line.
 Result<std::string> render_template(std::string_view text, const TaskEnv& env, const TemplateSyntax& syntax, const TemplateSources& sources);
 
-// Whether the template names the function `file`.
-bool reads_files(std::string_view text, const TemplateSyntax& syntax);
+// Whether the template names a function that reads files, variables, services, keys or secrets.
+bool reads_what_changes(std::string_view text, const TemplateSyntax& syntax);
 
 // KEY=VALUE lines of a rendered template with env = true: blank lines and # comments are skipped, an "export " prefix is
 // dropped, values may stand in single or double quotes (JSON's escapes in double ones). The error names the line.

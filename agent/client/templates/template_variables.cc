@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/templates/template_lookups.h"
 #include "agent/gotemplate/format.h"
 #include "agent/gotemplate/library/library.h"
 #include "agent/schema/tenancy.pb.h"
@@ -169,8 +170,9 @@ void add_variable_functions(gotemplate::Functions& out, const VariableScope& sco
 
 std::string without_secrets(std::string message, std::string_view source, const KnownVariables& known) {
   for (const auto& [key, variable] : known.by_key) {
-    if (variable.value.map() == nullptr) continue;
-    for (const auto& [name, item] : variable.value.map()->entries) {
+    const gotemplate::Value items = secret_items_of(key, variable);
+    if (items.map() == nullptr) continue;
+    for (const auto& [name, item] : items.map()->entries) {
       const std::string value = gotemplate::show(item);
       if (value.size() < 3) continue;  // it would be found in every word
       for (size_t at = message.find(value); at != std::string::npos; at = message.find(value, at + kWithheld.size()))

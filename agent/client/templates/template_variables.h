@@ -20,6 +20,8 @@ namespace steppe::client {
 struct VariableKey {
   std::string space, path;
   bool list = false;  // `path` is a prefix
+  // Of the others, `path` is a request's target, and `space` the body of a write to Vault (template_lookups.h).
+  enum class Source : uint8_t { kVariables, kConsul, kNomad, kVault } source = Source::kVariables;
   friend auto operator<=>(const VariableKey&, const VariableKey&) = default;
 };
 
@@ -27,6 +29,7 @@ struct KnownVariable {
   gotemplate::Value value;  // the items, nil where there is no such variable; or the list
   bool denied = false;
   std::string version;  // differs when the above do; never empty
+  std::string error;    // why a source other than the variables refuses it
 
   static KnownVariable of(const VariableKey& key, const schema::VariablesFound& found);
 };
@@ -52,6 +55,7 @@ struct VariableScope {
   const KnownVariables& known;
   VariableReads& reads;
   std::string space, region;  // the task's
+  std::string node;           // its name
 };
 // `scope` outlives the functions.
 void add_variable_functions(gotemplate::Functions& out, const VariableScope& scope);

@@ -23,15 +23,15 @@ io::Task<void> exchange(http::Client& client, http::Request request, io::Deadlin
   out = co_await client.call(std::move(request), std::move(deadline));
 }
 
-Result<http::Target> target_of(std::string_view origin) {
+Result<http::Target> target_of(std::string_view origin, const tls::ClientTls& trust) {
   const bool secure = !origin.starts_with("http://");
   const std::string_view authority = origin.substr(origin.rfind('/') + 1);
   STEPPE_TRY(const io::HostAddress address, io::HostAddress::parse(authority, secure ? 443 : 80));
   http::Target target{.host = std::string(authority)};
   STEPPE_TRY(target.addresses, io::resolve(address.host, address.port));
   if (secure) {
-    target.secure = [host = address.host](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
-      return tls::start_tls(std::move(stream), host, tls::Verify::kYes, std::move(deadline));
+    target.secure = [host = address.host, trust](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
+      return tls::start_tls(std::move(stream), host, trust, std::move(deadline));
     };
   }
   return target;
@@ -44,7 +44,7 @@ class HostSurroundings final : public Surroundings {
 
   Result<http::Response> send(const WebRequest& request) override {
     if (stop_.stop_requested()) return Error(Code::kCancelled, "the agent is stopping");
-    STEPPE_TRY(http::Target target, target_of(request.origin));
+    STEPPE_TRY(http::Target target, target_of(request.origin, request.tls));
     STEPPE_TRY(const std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(1));
     const std::unique_ptr<io::Network> network = io::make_posix_network(*loop);
     http::Client client(*loop, *network, io::system_rng(), std::move(target), {.body = kLargestAnswer});
@@ -87,6 +87,7 @@ Result<> run_search(Search& search) {
     case Provider::Kind::kDigitalOcean: return search_digitalocean(search);
     case Provider::Kind::kGce: return search_gce(search);
     case Provider::Kind::kHetzner: return search_hetzner(search);
+    case Provider::Kind::kConsul:
     case Provider::Kind::kMdns:
     case Provider::Kind::kProgram:
     case Provider::Kind::kSrv: break;
@@ -102,6 +103,7 @@ std::unique_ptr<Surroundings> host_surroundings(const Clock& clock, std::stop_to
 
 Result<std::vector<io::Address>> find_in_cloud(const Provider& provider, uint16_t port, Surroundings& surroundings) {
   Search search(provider, surroundings);
+  if (provider.kind == Provider::Kind::kConsul) return search_consul(search);
   STEPPE_TRY_VOID(run_search(search));
   std::vector<io::Address> out;
   for (const std::string& ip : search.found()) out.push_back({.ip = ip, .port = port});

@@ -7,6 +7,7 @@
 
 #include "agent/discover/provider.h"
 #include "agent/http/message.h"
+#include "agent/tls/tls_stream.h"
 #include "init/base/clock.h"
 #include "init/io/stream.h"
 
@@ -22,6 +23,7 @@ struct WebRequest {
   std::string target;  // path and query as on the wire
   http::Headers headers;
   std::string body;
+  tls::ClientTls tls;
 };
 
 // All that a search sees of the world. Its calls block.

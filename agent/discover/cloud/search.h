@@ -61,5 +61,7 @@ Result<> search_azure(Search& search);
 Result<> search_digitalocean(Search& search);
 Result<> search_gce(Search& search);
 Result<> search_hetzner(Search& search);
+// Consul knows each server's port too.
+Result<std::vector<io::Address>> search_consul(Search& search);
 
 }  // namespace steppe::discover

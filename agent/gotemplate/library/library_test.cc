@@ -253,9 +253,8 @@ TEST(Library, BigResultsAreRefused) {
 }
 
 TEST(Providers, AreNamed) {
-  EXPECT_EQ(provider_of("key"), "Consul");
-  EXPECT_EQ(provider_of("secret"), "Vault");
-  EXPECT_EQ(provider_of("nomadService"), "service discovery");
+  EXPECT_EQ(provider_of("caRoots"), "Consul's service mesh");
+  EXPECT_EQ(provider_of("key"), "");
   EXPECT_EQ(provider_of("toJSON"), "");
 }
 

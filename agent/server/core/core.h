@@ -17,6 +17,7 @@
 #include "agent/server/core/heartbeat_table.h"
 #include "agent/server/core/servers.h"
 #include "agent/server/core/suspects.h"
+#include "agent/server/core/vault_identity.h"
 #include "agent/state/store.h"
 #include "agent/telemetry/registry.h"
 #include "init/base/log.h"
@@ -70,6 +71,7 @@ struct Settings {
   std::string rpc_address;          // "127.0.0.1:4647"
   std::string node_address;         // IP of the advertised serf address
   uint16_t serf_port = 4648;
+  VaultIdentity vault_identity;
   std::string oidc_issuer;          // the URL that workload identities name; empty: none, and no OpenID discovery
   bool rsa_identities = false;      // they are signed by RS256 instead of EdDSA
   bool rsa_for_new_cluster = false; // RS256 becomes the default of a cluster whose first root key this server makes

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "agent/catalog/catalog.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
@@ -12,7 +13,9 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/server/core/stubs.h"
+#include "agent/server/services/service_rows.h"
 #include "agent/server/tenancy/variable_rules.h"
+#include "init/base/or_default.h"
 
 namespace steppe::server {
 namespace {
@@ -56,6 +59,7 @@ constexpr ItemTopic kItemTopics[] = {
     {kAuthMethodItems, "ACLAuthMethod", "AuthMethod"},
     {kBindingItems, "ACLBindingRule", "ACLBindingRule"},
     {kVariableItems, "Variable", "Metadata"},
+    {kServiceItems, "Service", "Service"},
 };
 
 // Null for the kinds of items that make no events.
@@ -174,6 +178,26 @@ std::optional<StateEvent> item_event(const state::Snapshot& snapshot, const Chan
   return event;
 }
 
+// One row holds all services of an allocation. As in Nomad, only those of the nomad provider make events.
+void add_service_events(const EventLog::Entry& entry, const Change& change, std::vector<StateEvent>& events) {
+  const std::string_view id = std::string_view(change.key).substr(kServiceItems.size() + 1);
+  const schema::ServiceSet before = or_default(stored_services(entry.before, id));
+  const schema::ServiceSet after = or_default(stored_services(entry.after, id));
+  for (const schema::ServiceSet* set : {&before, &after}) {
+    for (const schema::ServiceInstance& service : set->services()) {
+      const bool stays = std::ranges::contains(after.services(), service.id(), &schema::ServiceInstance::id);
+      if (service.provider() != "nomad" || (set == &before && stays)) continue;
+      events.push_back({.topic = "Service",
+                        .key = service.id(),
+                        .space = set->namespace_(),
+                        .filter_keys = {set->job_id(), service.name()},
+                        .payload = own(catalog::Endpoint{set, &service}.registration()),
+                        .payload_name = "Service",
+                        .type = stays ? "ServiceRegistration" : "ServiceDeregistration"});
+    }
+  }
+}
+
 std::optional<StateEvent> event_of(const EventLog::Entry& entry, const Change& change) {
   const bool deleted = change.kind == Change::Kind::kDelete;
   const state::Snapshot& snapshot = deleted ? entry.before : entry.after;
@@ -234,7 +258,9 @@ std::shared_ptr<const EventLog::Entry> EventLog::next(uint64_t from_index, bool&
 std::vector<StateEvent> events_of(const EventLog::Entry& entry) {
   std::vector<StateEvent> events;
   for (const Change& change : entry.changes) {
-    if (std::optional<StateEvent> event = event_of(entry, change)) events.push_back(*std::move(event));
+    if (change.table == Table::kItems && state::kind_of_item(change.key) == kServiceItems)
+      add_service_events(entry, change, events);
+    else if (std::optional<StateEvent> event = event_of(entry, change)) events.push_back(*std::move(event));
   }
   return events;
 }

@@ -29,8 +29,10 @@ inline constexpr std::string_view kVariableItems = "variable";  // SealedItem
 inline constexpr std::string_view kTokenItems = "acl_token";  // SealedItem (acl_records.h)
 inline constexpr std::string_view kAuthMethodItems = "acl_method";  // likewise
 inline constexpr std::string_view kNetbootSecretItems = "netboot-secret";  // likewise (agent/netboot/rows.h)
+inline constexpr std::string_view kKvItems = "kv";  // likewise (services/kv_endpoint.h)
 // All kinds whose rows are SealedItem: a full rotation encrypts them anew, and a key that one of them needs is not removed.
-inline constexpr std::string_view kSealedKinds[] = {kVariableItems, kTokenItems, kAuthMethodItems, kNetbootSecretItems};
+inline constexpr std::string_view kSealedKinds[] = {kVariableItems, kTokenItems, kAuthMethodItems, kNetbootSecretItems,
+                                                    kKvItems};
 
 namespace root_key {
 inline constexpr std::string_view kActive = "active";

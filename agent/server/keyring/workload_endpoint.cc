@@ -33,7 +33,7 @@ io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& 
   if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
   if (alloc->client_terminal()) co_return endpoint::bad_request("the allocation has ended");
   const WorkloadSigning signing{core_.settings.region, core_.settings.oidc_issuer, core_.loop.wall(),
-                                signs_by_rsa(core_)};
+                                signs_by_rsa(core_), core_.settings.vault_identity};
   for (const std::string& name : request.names()) {
     STEPPE_CO_TRY(*reply.add_tokens(), sign_workload(*core_.keyring, snapshot, *alloc, request.task(), name, signing));
   }

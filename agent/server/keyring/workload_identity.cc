@@ -4,6 +4,7 @@
 #include <format>
 #include <set>
 
+#include "agent/model/consul_token.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/tenancy.pb.h"
@@ -39,10 +40,8 @@ std::string fill_claim(std::string_view text, const ClaimValues& values) {
   }
 }
 
-void add_claims_of_namespace(const state::Snapshot& snapshot, const state::AllocView& alloc, const schema::Job& job,
-                             const schema::WorkloadIdentity& identity, schema::WorkloadClaims& claims) {
-  const auto space = find_namespace(snapshot, alloc.ns());
-  if (!space) return;
+ClaimValues claim_values(const state::Snapshot& snapshot, const state::AllocView& alloc, const schema::Job& job,
+                         const schema::WorkloadClaims& claims) {
   ClaimValues values{{"job.region", job.region()},
                      {"job.namespace", claims.namespace_()},
                      {"job.id", claims.job_id()},
@@ -57,6 +56,13 @@ void add_claims_of_namespace(const state::Snapshot& snapshot, const state::Alloc
     values["node.class"] = node->node_class();
   }
   for (const auto& [key, value] : job.meta()) values["job.meta." + key] = value;
+  return values;
+}
+
+void add_claims_of_namespace(const state::Snapshot& snapshot, const ClaimValues& values,
+                             const schema::WorkloadIdentity& identity, schema::WorkloadClaims& claims) {
+  const auto space = find_namespace(snapshot, claims.namespace_());
+  if (!space) return;
   auto& extra = *claims.mutable_extra_claims();
   for (const auto& [key, text] : space->optional_extra_claims()) {
     if (std::ranges::contains(identity.extra_claims(), key)) extra[key] = fill_claim(text, values);
@@ -64,21 +70,30 @@ void add_claims_of_namespace(const state::Snapshot& snapshot, const state::Alloc
   for (const auto& [key, text] : space->required_extra_claims()) extra[key] = fill_claim(text, values);
 }
 
-const schema::WorkloadIdentity* identity_in_job(const schema::Job& job, std::string_view group_name,
-                                                std::string_view task_name, std::string_view name) {
+constexpr std::string_view kVaultIdentity = "vault_default";
+
+std::optional<schema::WorkloadIdentity> identity_in_job(const schema::Job& job, std::string_view group_name,
+                                                        std::string_view task_name, std::string_view name,
+                                                        const VaultIdentity& vault) {
   const schema::TaskGroup* group = model::find_group(job, group_name);
-  if (group == nullptr) return nullptr;
+  if (group == nullptr) return std::nullopt;
   const auto task = std::ranges::find(group->tasks(), task_name, &schema::Task::name);
-  if (task == group->tasks().end()) return nullptr;
-  if (name == "default") return &task->identity();
+  if (task == group->tasks().end()) return std::nullopt;
+  if (name == "default") return task->identity();
   const auto found = std::ranges::find(task->identities(), name, &schema::WorkloadIdentity::name);
-  return found == task->identities().end() ? nullptr : &*found;
+  if (found != task->identities().end()) return *found;
+  if (name != kVaultIdentity || !task->has_vault()) return std::nullopt;
+  schema::WorkloadIdentity implied;
+  implied.mutable_audience()->Add(vault.audience.begin(), vault.audience.end());
+  implied.set_ttl(vault.ttl.count());
+  return implied;
 }
 
 bool job_hands_out_tokens(const schema::Job& job) {
   const auto handed_out = [](const schema::WorkloadIdentity& identity) { return identity.env() || identity.file(); };
   for (const schema::TaskGroup& group : job.task_groups()) {
     for (const schema::Task& task : group.tasks()) {
+      if (model::consul_token_need(group, task) != model::TokenNeed::kNone) return true;
       if (handed_out(task.identity()) || std::ranges::any_of(task.identities(), handed_out)) return true;
     }
   }
@@ -90,8 +105,8 @@ bool job_hands_out_tokens(const schema::Job& job) {
 Result<std::string> sign_workload(Keyring& keyring, const state::Snapshot& snapshot, const state::AllocView& alloc,
                                   std::string_view task, std::string_view name, const WorkloadSigning& signing) {
   const schema::Job job = alloc.job().decode();
-  const schema::WorkloadIdentity* identity = identity_in_job(job, alloc.task_group(), task, name);
-  if (identity == nullptr) return Error(Code::kNotFound, std::format("task \"{}\" has no identity \"{}\"", task, name));
+  const auto identity = identity_in_job(job, alloc.task_group(), task, name, signing.vault);
+  if (!identity) return Error(Code::kNotFound, std::format("task \"{}\" has no identity \"{}\"", task, name));
   const std::optional<RootKey> key = keyring.active();
   if (key && key->record.public_key().empty())
     return Error(Code::kUnavailable, "the active root key has no public half yet: try again");
@@ -111,7 +126,11 @@ Result<std::string> sign_workload(Keyring& keyring, const state::Snapshot& snaps
   claims.set_nbf(claims.iat());
   if (lasts) claims.set_exp(claims.iat() + (identity->ttl() - 1) / kNsPerTokenSecond + 1);
   claims.set_jti(std::format("{}:{}:{}:{}", claims.allocation_id(), task, name, issued));
-  add_claims_of_namespace(snapshot, alloc, job, *identity, claims);
+  const ClaimValues values = claim_values(snapshot, alloc, job, claims);
+  for (const auto& [claim, text] : signing.vault.extra_claims) {
+    if (name == kVaultIdentity) (*claims.mutable_extra_claims())[claim] = fill_claim(text, values);
+  }
+  add_claims_of_namespace(snapshot, values, *identity, claims);
   return signing.rsa ? sign_rsa_token(keyring, claims) : sign_token(keyring, claims);
 }
 

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "agent/endpoint/identity.h"
+#include "agent/server/core/vault_identity.h"
 #include "agent/state/snapshot.h"
 #include "init/base/clock.h"
 
@@ -24,6 +25,7 @@ struct WorkloadSigning {
   std::string_view issuer;
   WallTime now;
   bool rsa = false;
+  VaultIdentity vault;
 };
 // The identity `name` of a task of the alloc; kNotFound when its job has no such task or identity. One without a ttl is
 // the same text each time, as long as the active key is.

@@ -76,7 +76,7 @@ const PAGES = {
   node: [`clients/${rig}`, "83 °C"],
   attributes: [`clients/${rig}/attributes`, "kernel.name"],
   rollouts: ["rollouts", "No machine is waiting"],
-  services: ["services", "no service discovery"],
+  services: ["services", "Services"],
   volumes: ["storage", "uploads"],
   variables: ["variables", "nomad/jobs/checkout"],
   variable: ["variables/var/nomad/jobs/checkout@default", "db_user"],

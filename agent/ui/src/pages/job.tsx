@@ -9,7 +9,7 @@ import { jobPath, restartJob, sourceOf, startJob, stopJob } from "../model/job_a
 import { isLive, jobHealth } from "../model/status";
 import { Action, type Field, type Values } from "../parts/action";
 import { Allocations } from "../parts/allocations";
-import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
+import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
 import { Changes } from "../parts/diff";
 import { Logs } from "../parts/logs";
 import { Table } from "../parts/table";
@@ -351,11 +351,6 @@ function Services({ job }: { job: Job }) {
   );
   return (
     <Card>
-      {services.length > 0 && (
-        <Notice tone="idle">
-          The job declares these services. This version of Steppe does not register them or run their checks.
-        </Notice>
-      )}
       <Table
         label="List of services"
         rows={services}

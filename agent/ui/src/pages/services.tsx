@@ -6,39 +6,32 @@ import { Table } from "../parts/table";
 export default function Services() {
   const live =
     useLive<{ Namespace: string; Services: { ServiceName: string; Tags: List<string> }[] }[]>(
-      "/v1/services?namespace=*",
+      "/v1/services?namespace=*&provider=all",
     );
   return (
     <Page title="Services">
       <Card>
-        {live.error?.status === 501 ? (
-          <Empty title="This cluster has no service discovery">
-            Services are not registered and checks are not run. To reach a task, open its allocation from{" "}
-            <a href="jobs">its job</a> and use the ports shown there.
-          </Empty>
-        ) : (
-          <Loaded live={live} what="services">
-            {(spaces) => (
-              <Table
-                label="List of services"
-                rows={spaces.flatMap(({ Namespace, Services }) =>
-                  Services.map((service) => ({ Namespace, ...service })),
-                )}
-                rowKey={(s) => `${s.Namespace} ${s.ServiceName}`}
-                empty={
-                  <Empty title="No services">
-                    Add a <code>service</code> block to a job.
-                  </Empty>
-                }
-                columns={[
-                  { name: "Name", cell: (s) => s.ServiceName },
-                  { name: "Namespace", cell: (s) => s.Namespace },
-                  { name: "Tags", cell: (s) => s.Tags?.join(", ") },
-                ]}
-              />
-            )}
-          </Loaded>
-        )}
+        <Loaded live={live} what="services">
+          {(spaces) => (
+            <Table
+              label="List of services"
+              rows={spaces.flatMap(({ Namespace, Services }) =>
+                Services.map((service) => ({ Namespace, ...service })),
+              )}
+              rowKey={(s) => `${s.Namespace} ${s.ServiceName}`}
+              empty={
+                <Empty title="No services">
+                  Add a <code>service</code> block to a job.
+                </Empty>
+              }
+              columns={[
+                { name: "Name", cell: (s) => s.ServiceName },
+                { name: "Namespace", cell: (s) => s.Namespace },
+                { name: "Tags", cell: (s) => s.Tags?.join(", ") },
+              ]}
+            />
+          )}
+        </Loaded>
       </Card>
     </Page>
   );

@@ -1,0 +1,74 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/schema/services.pb.h"
+
+namespace steppe::catalog {
+
+inline constexpr std::string_view kPassing = "passing", kWarning = "warning", kCritical = "critical";
+inline constexpr std::string_view kNodePrefix = "node/";
+
+// One instance of a service. Valid until the catalogue next changes.
+struct Endpoint {
+  const schema::ServiceSet* set = nullptr;
+  const schema::ServiceInstance* service = nullptr;
+
+  std::string_view status() const;  // the worst of its checks
+  const std::string& address() const { return service->address().empty() ? set->node_address() : service->address(); }
+  bool from_outside() const { return set->job_id().empty(); }
+  schema::ServiceRegistration registration() const;
+};
+
+// Sets of services, indexed by the services' names. A change costs what it touches. Pure.
+class Catalog {
+ public:
+  using Sets = std::map<std::string, schema::ServiceSet, std::less<>>;
+
+  // `index` is that of the change, and never falls.
+  void put(schema::ServiceSet set, uint64_t index);
+  void remove(std::string_view id, uint64_t index);
+
+  const Sets& sets() const { return sets_; }
+  const schema::ServiceSet* find(std::string_view id) const;
+  // Whatever the case of `name`. Services from outside are hidden while a job has one of that name.
+  std::vector<Endpoint> named(std::string_view name) const;
+  void each_endpoint(const std::function<void(const Endpoint&)>& visit) const;
+  std::vector<const schema::ServiceSet*> nodes() const;
+  const schema::ServiceSet* node_named(std::string_view name) const;
+
+  // Of the last change; of the last one that may have concerned that name.
+  uint64_t index() const { return index_; }
+  uint64_t index_of(std::string_view name) const;
+  void raise_index(uint64_t index) { index_ = emptied_index_ = std::max(index_, index); }
+
+  std::vector<schema::CatalogServer> servers;
+
+ private:
+  struct Name {
+    std::set<const schema::ServiceSet*, bool (*)(const schema::ServiceSet*, const schema::ServiceSet*)> sets{by_id};
+    uint64_t index = 0;
+  };
+  static bool by_id(const schema::ServiceSet* a, const schema::ServiceSet* b) { return a->id() < b->id(); }
+
+  Sets sets_;
+  std::map<std::string, Name, std::less<>> names_;                      // in lower case
+  std::multimap<std::string, const schema::ServiceSet*, std::less<>> nodes_;  // by name, in lower case
+  uint64_t index_ = 0, emptied_index_ = 0;
+};
+
+// Nomad's `choose`: the `count` instances that `key` ranks first. A key keeps its choice when others come and go.
+void choose(std::vector<Endpoint>& endpoints, size_t count, std::string_view key);
+// `provider` is "nomad" if it is empty, and may be "all".
+bool is_of_provider(const Endpoint& endpoint, std::string_view provider);
+// By namespace, each name once with the tags of all its instances.
+std::map<std::string, schema::NamespaceServices> list_services(const Catalog& catalog, std::string_view provider,
+                                                               const std::function<bool(std::string_view)>& in_space);
+
+}  // namespace steppe::catalog

@@ -1,0 +1,34 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "agent/catalog/catalog.h"
+#include "agent/http/message.h"
+#include "agent/schema/consul.pb.h"
+
+// The routes of Consul's API that only read the catalogue, as JSON. They show the services of the consul provider. Pure.
+namespace steppe::consul {
+
+// The version whose answers these are. Programs and jobs compare it.
+inline constexpr std::string_view kVersion = "1.21.0";
+
+struct View {
+  const catalog::Catalog& catalog;
+  const schema::ConsulNode& self;
+  std::function<bool(std::string_view space)> may_read;
+  const http::Query& query;  // filter, tag, passing, dc
+  std::string argument;  // the rest of the path
+};
+
+struct ReadRoute {
+  std::string_view path;  // one that ends in a slash has an argument
+  bool by_service;  // which is a service's name: other services' changes do not concern it
+  Result<std::string> (*show)(const View& view);
+};
+// Null when there is none.
+const ReadRoute* find_read_route(std::string_view path);
+
+schema::ConsulService service_of(const catalog::Endpoint& endpoint);
+
+}  // namespace steppe::consul

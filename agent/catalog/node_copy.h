@@ -1,0 +1,57 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "agent/catalog/catalog.h"
+#include "agent/endpoint/caller.h"
+#include "init/base/log.h"
+#include "init/io/wait.h"
+
+namespace steppe::schema {
+class Node;
+}
+
+namespace steppe::catalog {
+
+// A node's copy of the catalogue, in memory. It follows the servers from its first use on, and keeps its last state
+// while they cannot be reached. Loop thread only.
+class NodeCopy {
+ public:
+  struct Settings {
+    std::string region;
+    std::function<const schema::Node&()> node;  // with its id and secret
+    std::function<void()> on_whole;  // all of it was read anew: the servers may have lost what this node reported
+  };
+  NodeCopy(io::Loop& loop, endpoint::Caller& servers, log::Logger logger, Settings settings)
+      : loop_(loop), servers_(servers), logger_(std::move(logger)), settings_(std::move(settings)) {}
+
+  // Null until the servers have first answered. Valid until the caller next waits.
+  const Catalog* get();
+  // kUnavailable when the deadline passes first.
+  io::Task<Result<>> wait_ready(io::Deadline deadline);
+  // A blocking query: returns when `index_of` the catalogue has passed `seen`, or at the deadline. Requires get().
+  io::Task<void> wait_past(uint64_t seen, std::function<uint64_t(const Catalog&)> index_of, io::Deadline deadline);
+  bool in_touch() const { return in_touch_; }
+
+  io::Task<void> run(std::stop_token stop);
+
+ private:
+  using Reply = std::unique_ptr<schema::CatalogWatchReply>;
+  io::Task<Result<Reply>> ask(uint64_t since, std::string after, std::stop_token stop);
+  io::Task<Result<>> read_whole(Reply page, std::stop_token stop);
+  io::Task<Result<>> follow_once(std::stop_token stop);
+
+  io::Loop& loop_;
+  endpoint::Caller& servers_;
+  log::Logger logger_;
+  const Settings settings_;
+  std::optional<Catalog> catalog_;
+  std::string history_;
+  uint64_t index_ = 0;
+  bool in_touch_ = false;
+  io::Event wanted_{loop_}, changed_{loop_};
+};
+
+}  // namespace steppe::catalog

@@ -1,0 +1,109 @@
+#include "agent/client/services/probes.h"
+
+#include <unistd.h>
+
+#include <array>
+#include <format>
+
+#include "agent/providers/http_peer.h"
+#include "init/base/text.h"
+#include "init/io/resolve.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr Duration kOutputLook = std::chrono::milliseconds(20);
+
+tls::ClientTls tls_of(const schema::ServiceCheck& check) {
+  return {.server_name = check.tls_server_name(),
+          .verify = check.tls_skip_verify() ? tls::Verify::kNo : tls::Verify::kYes};
+}
+
+// The body of a 200 decides nothing, and may be endless.
+io::Task<Result<>> stop_reading(bool& answered) {
+  answered = true;
+  co_return Error(Code::kCancelled, "enough");
+}
+
+io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io::Deadline deadline) {
+  const schema::ServiceCheck& check = spec.check;
+  const std::string url = std::format("{}://{}", check.protocol().empty() ? "http" : lower(check.protocol()),
+                                      io::Address{.ip = spec.host, .port = spec.port}.text());
+  providers::HttpPeer peer(with.loop, with.network, with.rng,
+                           {url, tls_of(check), {{"User-Agent", "Steppe Health Check"}, {"Accept", "*/*"}}});
+  http::Request request{.method = check.method().empty() ? "GET" : check.method(), .body = check.body()};
+  request.path = check.path().starts_with('/') ? check.path() : "/" + check.path();
+  for (const auto& [name, values] : check.header()) {
+    for (const std::string& value : values.items()) request.headers.emplace_back(name, value);
+  }
+  const std::string asked =
+      std::format("HTTP {} {}{}", request.method, url, request.path.substr(0, request.path.find('?')));
+  bool answered = false;
+  http::BodySink sink = [&answered](std::string_view) { return stop_reading(answered); };
+  auto response = co_await peer.call(std::move(request), std::move(deadline), std::move(sink));
+  if (!response.ok() && !answered) co_return std::move(response).error().wrap(asked);
+  const int code = answered ? 200 : response->status;
+  const CheckStatus status = code < 400    ? CheckStatus::kPassing
+                             : code == 429 ? CheckStatus::kWarning
+                                           : CheckStatus::kCritical;
+  std::string output = std::format("{}: {} {}", asked, code, http::reason_phrase(code));
+  if (code >= 400 && !response->body.empty()) output += " Output: " + response->body.substr(0, kLongestCheckOutput);
+  co_return ProbeResult{status, std::move(output), code};
+}
+
+io::Task<Result<ProbeResult>> probe_connection(Prober with, const CheckSpec& spec, io::Deadline deadline) {
+  const std::string at = io::Address{.ip = spec.host, .port = spec.port}.text();
+  STEPPE_CO_TRY(auto addresses, co_await providers::find_host(with.loop, spec.host, spec.port));
+  STEPPE_CO_TRY(auto stream, co_await io::connect_any(with.loop, with.network, std::move(addresses), deadline));
+  if (spec.check.type() == "tcp")
+    co_return ProbeResult{CheckStatus::kPassing, std::format("TCP connect {}: Success", at)};
+  if (spec.check.grpc_use_tls()) {
+    tls::ClientTls settings = tls_of(spec.check);
+    settings.offers_http2 = true;
+    STEPPE_CO_TRY(stream, co_await tls::start_tls(std::move(stream), spec.host, std::move(settings), deadline));
+  }
+  STEPPE_CO_TRY(const int serving, co_await ask_grpc_health(*stream, spec, deadline));
+  co_return ProbeResult{serving == 1 ? CheckStatus::kPassing : CheckStatus::kCritical,
+                        std::format("gRPC check {}: {}", at, serving == 1 ? "success" : "not serving")};
+}
+
+void gather_output(const drivers::ExecSession& session, std::string& into) {
+  std::array<char, 1 << 14> buffer;
+  for (const int fd : {session.stdout_fd(), session.stderr_fd()}) {
+    ssize_t n = 1;
+    for (int reads = 0; reads < 8 && (n = ::read(fd, buffer.data(), buffer.size())) > 0; ++reads) {
+      into.append(buffer.data(), std::min(static_cast<size_t>(n), kLongestCheckOutput - into.size()));
+    }
+  }
+}
+
+}  // namespace
+
+io::Task<ProbeResult> probe_network(Prober with, const CheckSpec& spec, io::Deadline deadline) {
+  auto probe = spec.check.type() == "http" ? probe_http(with, spec, std::move(deadline))
+                                           : probe_connection(with, spec, std::move(deadline));
+  Result<ProbeResult> result = co_await std::move(probe);
+  ProbeResult out = result.ok() ? *std::move(result) : ProbeResult{.output = result.error().message()};
+  out.output = to_utf8(std::string_view(out.output).substr(0, kLongestCheckOutput));
+  co_return out;
+}
+
+io::Task<ProbeResult> probe_script(io::Loop& loop, drivers::ExecSession& session, io::Deadline deadline) {
+  session.close_stdin();
+  std::string output;
+  for (bool ended = false; !ended;) {
+    const io::Deadline look{std::min(deadline.at, loop.now() + kOutputLook), deadline.stop};
+    ended = (co_await io::wait_ready(loop, session.wait_fd(), io::Readiness::kReadable, look)).ok();
+    gather_output(session, output);
+    if (!ended && (loop.now() >= deadline.at || deadline.stop.stop_requested()))
+      co_return ProbeResult{.output = "the script has timed out"};
+  }
+  const Result<drivers::ExitResult> exit = session.reap();
+  if (!exit.ok()) co_return ProbeResult{.output = to_utf8(exit.error().message())};
+  co_return ProbeResult{exit->success()   ? CheckStatus::kPassing
+                        : exit->code == 1 ? CheckStatus::kWarning
+                                          : CheckStatus::kCritical,
+                        to_utf8(output)};
+}
+
+}  // namespace steppe::client

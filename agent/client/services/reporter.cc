@@ -1,0 +1,70 @@
+#include "agent/client/services/reporter.h"
+
+#include "agent/schema/node.pb.h"
+#include "agent/schema/rpc.pb.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr size_t kLargestReport = 1 << 20;
+constexpr Duration kReportLimit = std::chrono::seconds(15), kBetweenReports = std::chrono::milliseconds(20);
+
+}  // namespace
+
+void Reporter::set(schema::ServiceSet set) {
+  const std::string id = set.id();
+  unsent_.insert(id);
+  if (set.services().empty()) sets_.erase(id);
+  else sets_[id] = std::move(set);
+  changed_.set();
+}
+
+void Reporter::repeat_all() {
+  for (const auto& [id, set] : sets_) unsent_.insert(id);
+  changed_.set();
+}
+
+io::Task<Result<>> Reporter::flush(io::Deadline deadline) {
+  while (sending_ || !unsent_.empty()) {
+    const Result<> sent = co_await sent_.wait(deadline);
+    if (!sent.ok()) co_return Error(Code::kUnavailable, "the servers do not have it yet; this node keeps trying");
+  }
+  co_return Result<>();
+}
+
+io::Task<void> Reporter::run(std::function<const schema::Node&()> node, std::stop_token stop) {
+  for (int failures = 0; !stop.stop_requested();) {
+    changed_.reset();
+    if (unsent_.empty()) {
+      (void)co_await changed_.wait({.stop = stop});
+      continue;
+    }
+    schema::CatalogReportRequest request;
+    request.mutable_write()->set_region(region_);
+    request.set_node_id(node().id());
+    request.set_secret_id(node().secret_id());
+    for (size_t bytes = 0; !unsent_.empty() && bytes < kLargestReport;) {
+      const std::string id = unsent_.extract(unsent_.begin()).value();
+      schema::ServiceSet& set = *request.add_sets();
+      if (sets_.contains(id)) set = sets_.at(id);
+      set.set_id(id);
+      bytes += set.ByteSizeLong();
+    }
+    sending_ = true;
+    endpoint::CallContext context{.home = &loop_,
+                                  .token = Secret(request.secret_id()),
+                                  .peer = {.role = endpoint::CertificateRole::kClient},
+                                  .deadline = io::Deadline::in(loop_, kReportLimit, stop)};
+    const auto done = co_await servers_.call<endpoint::Method::kCatalogReport>(request, std::move(context));
+    sending_ = false;
+    failures = done.ok() ? 0 : failures + 1;
+    if (failures == 8) logger_.warn("services are not reported", {{"error", done.error().message()}});
+    for (const schema::ServiceSet& set : request.sets()) {
+      if (!done.ok()) unsent_.insert(set.id());
+    }
+    sent_.pulse();
+    (void)co_await io::sleep_for(loop_, kBetweenReports * (1 << std::min(failures, 7)), stop);
+  }
+}
+
+}  // namespace steppe::client

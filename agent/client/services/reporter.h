@@ -1,0 +1,42 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+
+#include "agent/endpoint/caller.h"
+#include "agent/schema/services.pb.h"
+#include "init/base/log.h"
+
+namespace steppe::schema {
+class Node;
+}
+
+namespace steppe::client {
+
+// Tells the servers of a node's services. What changes while one report is under way goes into the next. Loop thread only.
+class Reporter {
+ public:
+  Reporter(io::Loop& loop, endpoint::Caller& servers, log::Logger logger, std::string region)
+      : loop_(loop), servers_(servers), logger_(std::move(logger)), region_(std::move(region)) {}
+
+  void set(schema::ServiceSet set);
+  void repeat_all();
+  // Returns when the servers have all that was set.
+  io::Task<Result<>> flush(io::Deadline deadline);
+
+  io::Task<void> run(std::function<const schema::Node&()> node, std::stop_token stop);
+
+ private:
+  io::Loop& loop_;
+  endpoint::Caller& servers_;
+  log::Logger logger_;
+  const std::string region_;
+  std::map<std::string, schema::ServiceSet> sets_;
+  std::set<std::string> unsent_;
+  bool sending_ = false;
+  io::Event changed_{loop_}, sent_{loop_};
+};
+
+}  // namespace steppe::client

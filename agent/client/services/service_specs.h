@@ -1,0 +1,45 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "agent/client/context/task_env.h"
+#include "agent/schema/consul.pb.h"
+#include "agent/schema/job.pb.h"
+#include "agent/schema/services.pb.h"
+#include "init/base/result.h"
+
+// A job's `service` blocks with their variables replaced, and the addresses that their modes mean. Pure.
+namespace steppe::client {
+
+struct CheckSpec {
+  std::string id;
+  schema::ServiceCheck check;  // its task is the one that a script runs in
+  std::string host;
+  uint16_t port = 0;
+};
+
+struct ServiceSpec {
+  schema::ServiceInstance instance;  // without checks
+  std::vector<CheckSpec> checks;
+};
+
+struct ServicePlace {
+  const schema::Allocation& alloc;
+  const TaskEnv& env;
+  std::string task;              // empty: the group
+  std::string ipv4, ipv6;        // of its network namespace; empty on the host's network
+  std::string node_address;
+};
+
+// kInvalid names the service and the port or address that it lacks.
+Result<ServiceSpec> service_spec(const schema::Service& service, const ServicePlace& place);
+
+// For a real Consul agent, which runs the checks itself. It knows a script as a TTL check.
+schema::ConsulRegistration consul_registration(const ServiceSpec& spec);
+
+// The ports that a task may bind on the host's own network.
+std::vector<uint16_t> ports_bound_on_host(const schema::Allocation& alloc);
+
+}  // namespace steppe::client

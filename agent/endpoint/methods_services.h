@@ -1,0 +1,20 @@
+#pragma once
+
+// Rows of methods.h: services, checks and the key-value store. Services are read with read-job or by any workload, and
+// rights on keys go by path: those rows name no capability, and their handlers ask the Identity. Each route of Consul's
+// API is one of the last four rows.
+// clang-format off
+#define STEPPE_SERVICE_METHODS(X) \
+  X(ServiceList, "ServiceRegistration.List", kRead, kFresh, ServiceRequest, ServiceListReply, kRequest, kClient, kSmall) \
+  X(ServiceGet, "ServiceRegistration.GetService", kRead, kFresh, ServiceRequest, ServiceRegistrationsReply, kRequest, kClient, kSmall) \
+  X(ServiceDelete, "ServiceRegistration.DeleteByID", kWrite, kLeader, ServiceDeleteRequest, GenericReply, kRequest, kClient, kSmall, kSubmitJob) \
+  X(JobServices, "Job.GetServiceRegistrations", kRead, kFresh, ServiceRequest, ServiceRegistrationsReply, kRequest, kClient, kSmall, kReadJob) \
+  X(AllocServices, "Alloc.GetServiceRegistrations", kRead, kFresh, AllocSpecificRequest, ServiceRegistrationsReply, kObject, kClient, kSmall, kReadJob) \
+  X(AllocationsChecks, "Allocations.Checks", kRead, kNode, AllocSpecificRequest, AllocChecksReply, kObject, kClient, kSmall, kReadJob) \
+  X(CatalogReport, "Catalog.Report", kWrite, kLeader, CatalogReportRequest, GenericReply, kNone, kClient, kBulk, kNodeSelf) \
+  X(CatalogWatch, "Catalog.Watch", kRead, kFresh, CatalogWatchRequest, CatalogWatchReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(CatalogRead, "Catalog.Read", kRead, kHere, CatalogAccess, CatalogAccess, kNone, kClient, kBulk) \
+  X(CatalogRegister, "Catalog.Register", kRead, kHere, CatalogAccess, CatalogAccess, kRequest, kClient, kSmall, kSubmitJob) \
+  X(KvRead, "KV.Read", kRead, kFresh, KvReadRequest, KvReadReply, kNone, kClient, kSmall) \
+  X(KvWrite, "KV.Write", kWrite, kLeader, KvWriteRequest, KvWriteReply, kNone, kClient, kJob)
+// clang-format on

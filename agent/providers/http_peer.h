@@ -1,0 +1,45 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "agent/http/client.h"
+#include "agent/tls/tls_stream.h"
+#include "init/io/loop.h"
+
+namespace steppe::providers {
+
+struct PeerSettings {
+  std::string url;  // "https://HOST:PORT", "http://HOST:PORT" or "unix://PATH"
+  tls::ClientTls tls;
+  http::Headers headers;  // of every request
+  std::function<std::string(const std::string& host)>
+      resolve;  // asked before the host's resolver; "": it does not know
+};
+
+// The addresses of a host's name or of an IP address. Names are resolved on the pool.
+io::Task<Result<std::vector<io::Address>>> find_host(io::Loop& loop, std::string host, uint16_t port);
+
+// One HTTP server, asked on a new connection each time. Loop thread only.
+class HttpPeer {
+ public:
+  HttpPeer(io::Loop& loop, io::Network& network, Rng& rng, PeerSettings settings)
+      : loop_(loop), network_(network), rng_(rng), settings_(std::move(settings)) {}
+  const std::string& url() const { return settings_.url; }
+
+  // Any status is a success. `request.path` is sent as it is. With a sink, as http::Client::stream().
+  io::Task<Result<http::Response>> call(http::Request request, io::Deadline deadline, http::BodySink sink = {});
+
+ private:
+  io::Task<Result<http::Target>> target(http::Request& request);
+
+  io::Loop& loop_;
+  io::Network& network_;
+  Rng& rng_;
+  const PeerSettings settings_;
+};
+
+// Percent-encodes all but the slashes.
+std::string encode_path(std::string_view path);
+
+}  // namespace steppe::providers

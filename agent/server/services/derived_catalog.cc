@@ -1,0 +1,138 @@
+#include "agent/server/services/derived_catalog.h"
+
+#include <google/protobuf/util/message_differencer.h>
+
+#include <format>
+#include <ranges>
+
+#include "agent/schema/log.pb.h"
+#include "agent/schema/node.pb.h"
+#include "agent/server/services/service_rows.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr size_t kChangesKept = 20'000;
+
+std::string set_of_node(std::string_view node_id) { return std::format("{}{}", catalog::kNodePrefix, node_id); }
+
+}  // namespace
+
+bool DerivedCatalog::replace(const std::string& id, std::optional<schema::ServiceSet> set, uint64_t index) {
+  const schema::ServiceSet* old = catalog_.find(id);
+  if (old == nullptr ? !set : set && google::protobuf::util::MessageDifferencer::Equals(*old, *set)) return false;
+  touched_.emplace_back();
+  for (const schema::ServiceSet* one : {old, set ? static_cast<const schema::ServiceSet*>(&*set) : nullptr}) {
+    if (one == nullptr) continue;
+    for (const schema::ServiceInstance& service : one->services()) touched_.push_back(lower(service.name()));
+  }
+  if (set) catalog_.put(*std::move(set), index);
+  else catalog_.remove(id, index);
+  changes_.emplace_back(index, id);
+  if (changes_.size() > kChangesKept) {
+    known_since_ = changes_.front().first;
+    changes_.pop_front();
+  }
+  return true;
+}
+
+void DerivedCatalog::derive_services(const state::Snapshot& snapshot, const std::string& id) {
+  std::optional<schema::ServiceSet> set = stored_services(snapshot, id);
+  const schema::ServiceSet* node = set ? catalog_.find(set_of_node(set->node_id())) : nullptr;
+  if (node == nullptr || !has_owner(snapshot, id)) {
+    set.reset();
+  } else {
+    set->set_node_name(node->node_name());
+    set->set_node_address(node->node_address());
+  }
+  replace(id, std::move(set), snapshot.index());
+}
+
+void DerivedCatalog::derive_node(const state::Snapshot& snapshot, const NodeId& id) {
+  const std::string own = set_of_node(id.text());
+  std::optional<schema::ServiceSet> set;
+  if (const auto node = snapshot.node(id); node && node->status() == state::NodeStatus::kReady) {
+    const schema::Node whole = node->decode();
+    const auto address = whole.attributes().find("unique.network.ip-address");
+    set.emplace().set_id(own);
+    set->set_node_id(id.text());
+    set->set_node_name(whole.name());
+    set->set_datacenter(whole.datacenter());
+    if (address != whole.attributes().end()) set->set_node_address(address->second);
+    set->set_create_index(node->create_index());
+    set->set_modify_index(node->create_index());
+  }
+  if (!replace(own, std::move(set), snapshot.index())) return;
+  for (const state::AllocView& alloc : snapshot.allocs_by_node(id)) derive_services(snapshot, alloc.id().text());
+  snapshot.each_item(kServiceItems, own, state::Order::kForward, [&](const state::ItemView& item) {
+    if (item.id().starts_with(own)) derive_services(snapshot, std::string(item.id()));
+    return item.id().starts_with(own);
+  });
+}
+
+DerivedCatalog::Sources DerivedCatalog::sources_of(const state::Snapshot& snapshot) {
+  return {snapshot.table_index(state::Table::kNodes), snapshot.table_index(state::Table::kAllocs),
+          snapshot.item_index(kServiceItems),         snapshot.item_index(state::kServerItems),
+          snapshot.item_index(state::kClusterItems),  snapshot.restored_index()};
+}
+
+const catalog::Catalog& DerivedCatalog::at(const state::Snapshot& snapshot) {
+  state_index_ = snapshot.index();
+  if (sources_ == sources_of(snapshot)) return catalog_;
+  catalog_ = {};
+  catalog_.raise_index(snapshot.index());
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    derive_node(snapshot, node.id());
+    return true;
+  });
+  changes_.clear();
+  touched_.clear();
+  known_since_ = snapshot.index();
+  sources_ = sources_of(snapshot);
+  const auto cluster = snapshot.item(state::kClusterItems, "cluster");
+  history_ = std::format("{:x}.{}", crc32c(as_bytes(cluster ? cluster->value() : "")), snapshot.restored_index());
+  return catalog_;
+}
+
+std::vector<std::string> DerivedCatalog::applied(const state::Snapshot& before, const state::Snapshot& after,
+                                                 const state::Outcome& outcome) {
+  // Whatever replaces the state wakes all who wait.
+  if (!sources_ || sources_ != sources_of(before) || outcome.log_type == schema::LOG_RESTORE) {
+    sources_.reset();
+    return {};
+  }
+  sources_ = sources_of(after);
+  const bool any = after.item_index(kServiceItems) != 0;
+  for (const state::Change& change : outcome.changes) {
+    if (change.table == state::Table::kNodes) derive_node(after, NodeId(change.id));
+    if (change.table == state::Table::kAllocs && any) {
+      const std::string id = change.id.text();
+      if (catalog_.find(id) != nullptr ? !has_owner(after, id) : after.item(kServiceItems, id).has_value()) {
+        derive_services(after, id);
+      }
+    }
+    if (change.table != state::Table::kItems) continue;
+    const std::string_view kind = state::kind_of_item(change.key);
+    const std::string id = change.key.substr(kind.size() + 1);
+    if (kind == kServiceItems && !id.empty()) derive_services(after, id);
+    if (kind == state::kClusterItems) sources_.reset();
+    if (kind == state::kServerItems || kind == state::kClusterItems) {
+      catalog_.raise_index(after.index());
+      touched_.emplace_back();
+    }
+  }
+  return std::exchange(touched_, {});
+}
+
+std::optional<std::set<std::string>> DerivedCatalog::changed_since(uint64_t index) const {
+  if (index < known_since_ || index > state_index_) return std::nullopt;
+  std::set<std::string> out;
+  for (const auto& [at, id] : changes_ | std::views::reverse) {
+    if (at <= index) break;
+    out.insert(id);
+  }
+  return out;
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,185 @@
+// The methods of Services that read.
+#include <format>
+
+#include "agent/schema/rpc.pb.h"
+#include "agent/server/core/page.h"
+#include "agent/server/core/query.h"
+#include "agent/server/services/services.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Capability;
+using endpoint::Outcome;
+using state::Snapshot;
+using state::WatchKey;
+
+constexpr size_t kCatalogPage = 2 << 20;
+
+bool may_read_services(const endpoint::Call& call, std::string_view space) {
+  const endpoint::Identity& who = call.identity();
+  if (who.workload() != nullptr) return true;
+  return space == "*" ? who.allows_somewhere(Capability::kReadJob) : who.allows(Capability::kReadJob, space);
+}
+
+bool is_asked_for(const endpoint::Call& call, std::string_view space) {
+  return (call.space() == "*" || call.space() == space) && may_read_services(call, space);
+}
+
+Outcome<> check_provider(const std::string& provider) {
+  if (provider.empty() || provider == "nomad" || provider == "consul" || provider == "all") return {};
+  return endpoint::bad_request(R"(provider must be "nomad", "consul" or "all")");
+}
+
+void add_registrations(const schema::ServiceSet* set, std::string_view provider,
+                       schema::ServiceRegistrationsReply& reply) {
+  if (set == nullptr) return;
+  for (const schema::ServiceInstance& service : set->services()) {
+    const catalog::Endpoint endpoint{set, &service};
+    if (catalog::is_of_provider(endpoint, provider)) *reply.add_services() = endpoint.registration();
+  }
+}
+
+// False when they do not fit one reply.
+bool add_changes(const catalog::Catalog& catalog, const std::set<std::string>& ids, schema::CatalogWatchReply& reply) {
+  size_t bytes = 0;
+  for (const std::string& id : ids) {
+    const schema::ServiceSet* set = catalog.find(id);
+    bytes += set == nullptr ? id.size() : set->ByteSizeLong();
+    if (bytes > kCatalogPage) return false;
+    if (set == nullptr) reply.add_removed(id);
+    else *reply.add_sets() = *set;
+  }
+  return true;
+}
+
+void add_page(const catalog::Catalog& catalog, const std::string& after, schema::CatalogWatchReply& reply) {
+  reply.Clear();
+  reply.set_whole(true);
+  size_t bytes = 0;
+  auto next = catalog.sets().upper_bound(after);
+  for (; next != catalog.sets().end() && bytes < kCatalogPage; ++next)
+    bytes += (*reply.add_sets() = next->second).ByteSizeLong();
+  reply.set_more(next != catalog.sets().end());
+}
+
+}  // namespace
+
+io::Task<Outcome<>> Services::list(const schema::ServiceRequest& request, const Call& call,
+                                   schema::ServiceListReply& reply) {
+  if (!may_read_services(call, call.space())) co_return endpoint::permission_denied();
+  STEPPE_CO_TRY_VOID(check_provider(request.provider()));
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {catalog_watch("")};
+    reply.clear_namespaces();
+    const catalog::Catalog& catalog = catalog_.at(snapshot);
+    const auto in_space = [&](std::string_view space) { return is_asked_for(call, space); };
+    for (auto& [name, space] : catalog::list_services(catalog, request.provider(), in_space)) {
+      *reply.add_namespaces() = std::move(space);
+    }
+    return catalog.index();
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> Services::get(const schema::ServiceRequest& request, const Call& call, Registrations& reply) {
+  if (!may_read_services(call, call.space())) co_return endpoint::permission_denied();
+  STEPPE_CO_TRY_VOID(check_provider(request.provider()));
+  const std::vector<std::string_view> choice = split(request.choose(), '|');
+  if (!request.choose().empty() && (choice.size() != 2 || !parse_uint(choice[0]).ok())) {
+    co_return endpoint::bad_request("choose parameter must be in form of 'n|<key>'");
+  }
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {catalog_watch(lower(request.name()))};
+    reply.clear_services();
+    const catalog::Catalog& catalog = catalog_.at(snapshot);
+    std::vector<catalog::Endpoint> found = catalog.named(request.name());
+    std::erase_if(found, [&](const catalog::Endpoint& one) {
+      return one.service->name() != request.name() || !catalog::is_of_provider(one, request.provider()) ||
+             !is_asked_for(call, one.set->namespace_());
+    });
+    if (choice.size() == 2) catalog::choose(found, *parse_uint(choice[0]), choice[1]);
+    const auto key = [](const catalog::Endpoint& one) { return one.set->namespace_() + "." + one.service->id(); };
+    STEPPE_TRY(Page page, Page::open(request.query(), *schema::ServiceRegistration::descriptor()));
+    std::ranges::sort(found, {}, key);
+    if (page.reverse()) std::ranges::reverse(found);
+    for (const catalog::Endpoint& one : found) {
+      schema::ServiceRegistration shown = one.registration();
+      if (page.take(key(one), [&]() -> const schema::ServiceRegistration& { return shown; }))
+        *reply.add_services() = std::move(shown);
+    }
+    STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
+    return catalog.index_of(request.name());
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> Services::of_job(const schema::ServiceRequest& request, const Call& call, Registrations& reply) {
+  STEPPE_CO_TRY_VOID(check_provider(request.provider()));
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {catalog_watch("")};
+    reply.clear_services();
+    if (!snapshot.job(call.space(), request.job_id())) return endpoint::not_found("job");
+    const catalog::Catalog& catalog = catalog_.at(snapshot);
+    for (const state::AllocView& alloc :
+         snapshot.allocs_by_job(call.space(), request.job_id(), state::Incarnation::kAny)) {
+      add_registrations(catalog.find(alloc.id().text()), request.provider(), reply);
+    }
+    return catalog.index();
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> Services::of_alloc(const schema::AllocSpecificRequest& request, const Call& call,
+                                       Registrations& reply) {
+  const auto id = AllocId::parse(request.alloc_id());
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {catalog_watch("")};
+    reply.clear_services();
+    const auto alloc = id.ok() ? snapshot.alloc(*id) : std::nullopt;
+    if (!alloc) {
+      call.absent();
+      return endpoint::not_found("allocation");
+    }
+    STEPPE_TRY_VOID(call.authorise(alloc->ns()));
+    add_registrations(catalog_.at(snapshot).find(id->text()), "nomad", reply);
+    return catalog_.at(snapshot).index();
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> Services::watch(const schema::CatalogWatchRequest& request, const Call& call,
+                                    schema::CatalogWatchReply& reply) {
+  STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.node_id()));
+  const uint64_t since = request.query().min_query_index();
+  uint64_t page_index = 0;
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {catalog_watch("")};
+    const auto node = snapshot.node(NodeId(node_id));
+    if (!node || !node->proves(request.secret_id())) return endpoint::permission_denied();
+    reply.clear_sets();
+    reply.clear_removed();
+    const catalog::Catalog& catalog = catalog_.at(snapshot);
+    const auto changed =
+        since != 0 && request.history() == catalog_.history() ? catalog_.changed_since(since) : std::nullopt;
+    if (changed && add_changes(catalog, *changed, reply)) return std::max(catalog.index(), since);
+    add_page(catalog, request.after(), reply);
+    page_index = snapshot.index();
+    return UINT64_MAX;  // answer at once, whatever index the other history had
+  };
+  schema::QueryMeta meta;
+  STEPPE_CO_TRY_VOID(co_await answer(core_, request.query(), call, &meta, look));
+  if (reply.whole()) meta.set_index(page_index);
+  *reply.mutable_meta() = meta;
+  reply.set_history(catalog_.history());
+  for (const ServerInfo& server : core_.servers) {
+    schema::CatalogServer& shown = *reply.add_servers();
+    shown.set_name(server.name);
+    shown.set_rpc_address(server.rpc_address);
+    shown.set_leader(server.rpc_address == core_.leader_address || core_.servers.size() == 1);
+  }
+  co_return Outcome<>();
+}
+
+}  // namespace steppe::server

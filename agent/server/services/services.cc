@@ -1,0 +1,171 @@
+#include "agent/server/services/services.h"
+
+#include <google/protobuf/util/message_differencer.h>
+
+#include <format>
+
+#include "agent/schema/log.pb.h"
+#include "agent/schema/rpc.pb.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/services/service_rows.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Method;
+using endpoint::Outcome;
+
+constexpr size_t kLargestServiceSet = 512 << 10;
+constexpr int kMostErasedAtOnce = 1000;
+constexpr Duration kGarbagePause = std::chrono::milliseconds(50), kGarbageRetry = std::chrono::seconds(1);
+
+void add_services_write(schema::LogItems& command, schema::ServiceSet set) {
+  schema::ItemWrite& write = *command.add_writes();
+  write.set_kind(std::string(kServiceItems));
+  write.set_id(set.id());
+  write.set_erase(set.services().empty());
+  set.clear_create_index();
+  set.clear_modify_index();
+  if (!write.erase()) write.set_value(set.SerializeAsString());
+}
+
+// A node says which services there are. Whose they are, the state says.
+std::optional<schema::ServiceSet> as_stored(const state::Snapshot& snapshot, const state::NodeView& node,
+                                            const schema::ServiceSet& sent) {
+  schema::ServiceSet out;
+  out.set_id(sent.id());
+  out.set_node_id(node.id().text());
+  out.set_datacenter(std::string(node.datacenter()));
+  out.set_namespace_("default");
+  *out.mutable_services() = sent.services();
+  if (sent.id().starts_with(std::format("{}{}/", catalog::kNodePrefix, out.node_id()))) return out;
+  const auto id = AllocId::parse(sent.id());
+  const auto alloc = id.ok() && id->text() == sent.id() ? snapshot.alloc(*id) : std::nullopt;
+  if (!alloc || alloc->terminal() || alloc->node_id() != node.id()) return std::nullopt;
+  out.set_namespace_(std::string(alloc->ns()));
+  out.set_job_id(std::string(alloc->job_id()));
+  return out;
+}
+
+}  // namespace
+
+io::Task<Outcome<>> Services::report(const schema::CatalogReportRequest& request, const Call&,
+                                     schema::GenericReply& reply) {
+  STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.node_id()));
+  schema::LogItems command;
+  {
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const auto node = snapshot.node(NodeId(node_id));
+    if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
+    reply.mutable_meta()->set_index(snapshot.index());
+    for (const schema::ServiceSet& sent : request.sets()) {
+      if (sent.ByteSizeLong() > kLargestServiceSet)
+        co_return endpoint::too_large("an allocation's services are larger than 512 KiB");
+      std::optional<schema::ServiceSet> set = as_stored(snapshot, *node, sent);
+      if (!set) continue;
+      const auto old = stored_services(snapshot, set->id());
+      set->set_create_index(old ? old->create_index() : 0);
+      set->set_modify_index(old ? old->modify_index() : 0);
+      if (old ? google::protobuf::util::MessageDifferencer::Equals(*old, *set) : set->services().empty()) continue;
+      add_services_write(command, *std::move(set));
+    }
+  }
+  if (command.writes().empty()) co_return Outcome<>();
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  reply.mutable_meta()->set_index(done.index);
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Services::remove(const schema::ServiceDeleteRequest& request, const Call& call,
+                                     schema::GenericReply& reply) {
+  schema::LogItems command;
+  for (const catalog::Endpoint& endpoint : catalog_.at(core_.store.snapshot()).named(request.name())) {
+    if (endpoint.service->id() != request.id() || endpoint.set->namespace_() != call.space()) continue;
+    schema::ServiceSet rest = *endpoint.set;
+    rest.clear_node_name();
+    rest.clear_node_address();
+    auto& services = *rest.mutable_services();
+    services.erase(std::ranges::find(services, request.id(), &schema::ServiceInstance::id));
+    add_services_write(command, std::move(rest));
+    command.mutable_writes()->rbegin()->set_expected_index(endpoint.set->modify_index());
+  }
+  if (command.writes().empty()) co_return endpoint::not_found("service registration");
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  reply.mutable_meta()->set_index(done.index);
+  co_return Outcome<>();
+}
+
+void Services::find_garbage(const state::Snapshot& snapshot, std::string_view prefix) {
+  snapshot.each_item(kServiceItems, prefix, state::Order::kForward, [&](const state::ItemView& item) {
+    if (!item.id().starts_with(prefix)) return false;
+    if (!has_owner(snapshot, item.id())) garbage_.emplace(item.id());
+    return true;
+  });
+  if (!garbage_.empty()) garbage_found_.set();
+}
+
+void Services::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
+  std::vector<state::WatchKey> keys;
+  for (const std::string& name : catalog_.applied(before, after, outcome)) keys.push_back(catalog_watch(name));
+  if (!keys.empty()) core_.store.watches().fire(outcome.index, keys);
+  if (!core_.leader || after.item_index(kServiceItems) == 0) return;
+  if (outcome.log_type == schema::LOG_RESTORE) find_garbage(after, "");
+  for (const state::Change& change : outcome.changes) {
+    if (change.table == state::Table::kAllocs) find_garbage(after, change.id.text());
+    if (change.table == state::Table::kNodes) find_garbage(after, std::string(catalog::kNodePrefix) + change.id.text());
+    const bool own = change.table == state::Table::kItems && state::kind_of_item(change.key) == kServiceItems;
+    if (own && change.key.size() > kServiceItems.size() + 1)
+      find_garbage(after, change.key.substr(kServiceItems.size() + 1));
+  }
+}
+
+io::Task<void> Services::erase_garbage(std::stop_token stop) {
+  while ((co_await garbage_found_.wait({.stop = stop})).ok() && !stop.stop_requested()) {
+    (void)co_await io::sleep_for(core_.loop, kGarbagePause, stop);
+    garbage_found_.reset();
+    schema::LogItems command;
+    while (!garbage_.empty() && command.writes_size() < kMostErasedAtOnce) {
+      schema::ServiceSet empty;
+      empty.set_id(garbage_.extract(garbage_.begin()).value());
+      const state::Snapshot snapshot = core_.store.snapshot();
+      if (snapshot.item(kServiceItems, empty.id()) && !has_owner(snapshot, empty.id()))
+        add_services_write(command, empty);
+    }
+    if (!garbage_.empty()) garbage_found_.set();
+    if (command.writes().empty() || stop.stop_requested()) continue;
+    const auto done = co_await core_.commands.request(schema::LOG_ITEMS, command);
+    if (done.ok()) continue;
+    (void)co_await io::sleep_for(core_.loop, kGarbageRetry, stop);
+    find_garbage(core_.store.snapshot(), "");
+  }
+}
+
+void Services::lead() {
+  find_garbage(core_.store.snapshot(), "");
+  office_ = std::stop_source();
+  duties_.spawn(erase_garbage(office_.get_token()));
+}
+
+io::Task<void> Services::stop() {
+  office_.request_stop();
+  co_await duties_.join();
+}
+
+void Services::add_methods(endpoint::Dispatcher& dispatcher) {
+  const auto add = [&]<Method M>(auto member) {
+    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
+      return led(core_, *this, member, request, call, reply);
+    });
+  };
+  add.operator()<Method::kServiceList>(&Services::list);
+  add.operator()<Method::kServiceGet>(&Services::get);
+  add.operator()<Method::kServiceDelete>(&Services::remove);
+  add.operator()<Method::kJobServices>(&Services::of_job);
+  add.operator()<Method::kAllocServices>(&Services::of_alloc);
+  add.operator()<Method::kCatalogReport>(&Services::report);
+  add.operator()<Method::kCatalogWatch>(&Services::watch);
+  keys_.add_methods(dispatcher);
+}
+
+}  // namespace steppe::server

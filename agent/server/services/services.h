@@ -1,0 +1,52 @@
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "agent/endpoint/dispatcher.h"
+#include "agent/server/core/core.h"
+#include "agent/server/services/derived_catalog.h"
+#include "agent/server/services/kv_endpoint.h"
+
+namespace steppe::server {
+
+// The methods of the catalogue, and the leader's duty to erase the rows whose owners are gone.
+class Services {
+ public:
+  explicit Services(Core& core) : core_(core), keys_(core), duties_(core.loop), garbage_found_(core.loop) {}
+
+  void add_methods(endpoint::Dispatcher& dispatcher);
+  void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
+  void lead();
+  io::Task<void> stop();
+
+ private:
+  using Done = io::Task<endpoint::Outcome<>>;
+  using Call = endpoint::Call;
+  using Registrations = schema::ServiceRegistrationsReply;
+
+  // service_reads.cc
+  Done list(const schema::ServiceRequest& request, const Call& call, schema::ServiceListReply& reply);
+  Done get(const schema::ServiceRequest& request, const Call& call, Registrations& reply);
+  Done of_job(const schema::ServiceRequest& request, const Call& call, Registrations& reply);
+  Done of_alloc(const schema::AllocSpecificRequest& request, const Call& call, Registrations& reply);
+  Done watch(const schema::CatalogWatchRequest& request, const Call& call, schema::CatalogWatchReply& reply);
+
+  Done report(const schema::CatalogReportRequest& request, const Call& call, schema::GenericReply& reply);
+  Done remove(const schema::ServiceDeleteRequest& request, const Call& call, schema::GenericReply& reply);
+  void find_garbage(const state::Snapshot& snapshot, std::string_view prefix);
+  io::Task<void> erase_garbage(std::stop_token stop);
+
+  Core& core_;
+  DerivedCatalog catalog_;
+  KvEndpoint keys_;
+  io::Scope duties_;
+  std::stop_source office_;
+  std::set<std::string> garbage_;
+  io::Event garbage_found_;
+};
+
+// What blocking queries of the catalogue wait on: one name in lower case, or "" for all. No row has this kind.
+inline state::WatchKey catalog_watch(std::string_view name) { return state::WatchKey::item("catalog", name); }
+
+}  // namespace steppe::server
