@@ -65,6 +65,7 @@ io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
     STEPPE_CO_TRY(page, co_await ask(0, whole.sets().rbegin()->first, stop));
     if (page->history() != history) co_return Error(Code::kUnavailable, "the catalogue was replaced while it was read");
   }
+  if (settings_.vouch) STEPPE_CO_TRY_VOID(co_await settings_.vouch());
   catalog_ = std::move(whole);
   history_ = history;
   index_ = index;

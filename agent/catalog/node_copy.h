@@ -23,6 +23,8 @@ class NodeCopy {
     std::string region;
     std::function<const schema::Node&()> node;  // with its id and secret
     std::function<void()> on_whole;  // all of it was read anew: the servers may have lost what this node reported
+    // Asked before a copy is replaced. Blank servers of another cluster must not empty it under running tasks.
+    std::function<io::Task<Result<>>()> vouch;
   };
   NodeCopy(io::Loop& loop, endpoint::Caller& servers, log::Logger logger, Settings settings)
       : loop_(loop), servers_(servers), logger_(std::move(logger)), settings_(std::move(settings)) {}

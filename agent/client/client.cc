@@ -109,8 +109,16 @@ void Client::fill_meta(schema::Node& node) const {
   node.set_computed_class(model::computed_class(node));
 }
 
+io::Task<Result<>> Client::vouch_for_servers() {
+  STEPPE_CO_TRY_VOID(co_await registered_.wait(io::Deadline::in(loop_, kCallLimit, scope_.token())));
+  STEPPE_CO_TRY_VOID(co_await compare_history());
+  if (!waiting_.empty()) co_return Error(Code::kUnavailable, "the servers are of another cluster");
+  co_return Result<>();
+}
+
 io::Task<void> Client::start_services() {
   if (config_.services == nullptr) co_return;
+  config_.services->vouch_for_servers = [this] { return vouch_for_servers(); };
   config_.services->attributes_changed = [this] {
     auto node = std::make_shared<schema::Node>(*context_->node);
     fill_meta(*node);

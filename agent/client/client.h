@@ -134,6 +134,7 @@ class Client {
   io::Task<Result<>> open();
   io::Task<void> restore();
   io::Task<void> start_services();
+  io::Task<Result<>> vouch_for_servers();
   void fill_meta(schema::Node& node) const;
   io::Task<void> serve_registration();
   io::Task<void> end_cut_off();

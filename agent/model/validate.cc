@@ -218,6 +218,26 @@ void warn_of_shutdown(const schema::TaskGroup& group, Findings* out) {
   }
 }
 
+// No error: Nomad accepts these too, and a Connect proxy brings ports of its own.
+void warn_of_service_ports(const schema::TaskGroup& group, Findings* out) {
+  std::set<std::string> labels{""};
+  const auto add = [&labels](const schema::NetworkResource& network) {
+    for (const auto* ports : {&network.reserved_ports(), &network.dynamic_ports()}) {
+      for (const auto& port : *ports) labels.insert(port.label());
+    }
+  };
+  std::ranges::for_each(group.networks(), add);
+  for (const auto& task : group.tasks()) std::ranges::for_each(task.resources().networks(), add);
+  for (const auto& service : group.services()) {
+    std::set<std::string> named{service.port_label()};
+    for (const auto& check : service.checks()) named.insert(check.port_label());
+    for (const std::string& label : named) {
+      if (service.has_connect() || labels.contains(label) || label.contains("${") || parse_uint(label).ok()) continue;
+      out->add("Service {} will not be offered: group {} has no port {}", go_quoted(service.name()), go_quoted(group.name()), go_quoted(label));
+    }
+  }
+}
+
 void warn_of_vault_policies(const schema::TaskGroup& group, Findings* out) {
   for (const auto& task : group.tasks()) {
     if (task.vault().policies().empty()) continue;
@@ -261,6 +281,7 @@ Findings warnings_of(const schema::Job& job, const JobLimits& limits) {
   }
   for (const auto& group : job.task_groups()) warn_of_shutdown(group, &out);
   for (const auto& group : job.task_groups()) warn_of_vault_policies(group, &out);
+  for (const auto& group : job.task_groups()) warn_of_service_ports(group, &out);
   if (!job.periodic().spec().empty()) out.add("periodic.cron is deprecated: use crons, a list");
   if (!limits.memory_oversubscription) warn_of_memory(job, &out);
   return out;

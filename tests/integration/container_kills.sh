@@ -71,7 +71,7 @@ for mode in host bridge; do
   steppe job stop -detach steady-$mode >/dev/null
 done
 until_text "no namespace is left: each had a link" '^0$' sh -c 'ip -o link | grep -c vethst'
-until_text "no rule" '^0$' sh -c 'nft list table inet steppe | grep -c elements'
+until_text "no rule" '^0$' sh -c 'nft list table inet steppe | grep -E "(tcp|udp) \. [0-9]+ :" | grep -vc " 53 : "'
 for folder in network containers/{tmp,roots,uses}; do until_text "nothing in $folder" '^0$' sh -c "ls -A '$data/$folder' | wc -l"; done
 until_text "no mount" "^$mounts_before\$" grep -c "" /proc/self/mounts
 expect_text "each layer is whole" '^(0|300) ?(300)?$' sh -c "echo \$(for layer in '$data'/containers/layers/*; do ls \$layer/root/files 2>/dev/null | wc -l; done | sort -u)"

@@ -113,5 +113,5 @@ expect_text "the group's address was not given twice" '^group$' get http://172.2
 
 for name in plain group old intruder lab private; do steppe job stop -detach $name >/dev/null; done
 until_text "no link is left" '^0$' sh -c 'ip -o link | grep -c veth[0-9a-fs]'
-until_text "no port" '^0$' sh -c 'nft list table inet steppe | grep -c elements'
+until_text "no port" '^0$' sh -c 'nft list table inet steppe | grep -E "(tcp|udp) \. [0-9]+ :" | grep -vc " 53 : "'
 refused "and the CNI plugins have their address back" test -e "$work/leases/lab/10.98.0.2"

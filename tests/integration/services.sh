@@ -13,6 +13,9 @@ until_text "a service becomes healthy" '^1$' healthy_instances shop
 until_text "and its deployment" successful deployment_of shop
 shop_port=$(port_of shop) shop_alloc=$(alloc_of shop)
 
+sed 's/port = "http"/port = "htpp"/' "$work/shop.hcl" >"$work/typo.hcl"
+expect_text "a mistyped port gets a warning" 'group "g" has no port "htpp"' steppe job validate "$work/typo.hcl"
+
 # ---- DNS
 expect_text "an A record" "^$node_ip\$" dig +short shop.service.consul
 expect_text "SRV, over TCP" "^1 1 $shop_port 0a630001.addr.dc1.consul.\$" dig +tcp +short shop.service.consul SRV

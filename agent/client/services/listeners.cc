@@ -1,8 +1,11 @@
 #include "agent/client/services/listeners.h"
 
+#include <ifaddrs.h>
+#include <netdb.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 
 #include "agent/catalog/dns/server.h"
 #include "agent/client/containers/name_files.h"
@@ -26,6 +29,23 @@ io::Task<void> wait_for_copy(io::Loop& loop, catalog::NodeCopy& copy, std::stop_
 }
 
 bool is_wildcard(const std::string& ip) { return ip == "0.0.0.0" || ip == "::"; }
+
+// Without IPv6's link-local ones. Blocks.
+std::set<std::string> addresses_of_host(bool ipv6) {
+  std::set<std::string> out;
+  ifaddrs* all = nullptr;
+  if (::getifaddrs(&all) != 0) return out;
+  for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
+    const int family = one->ifa_addr == nullptr ? AF_UNSPEC : one->ifa_addr->sa_family;
+    if (family != AF_INET && (family != AF_INET6 || !ipv6)) continue;
+    std::array<char, NI_MAXHOST> text{};
+    const socklen_t size = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+    const bool named = ::getnameinfo(one->ifa_addr, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0;
+    if (named && !std::string_view(text.data()).contains('%')) out.emplace(text.data());
+  }
+  ::freeifaddrs(all);
+  return out;
+}
 
 }  // namespace
 
@@ -53,7 +73,9 @@ std::set<Listeners::Place> Listeners::wanted() const {
     if (settings.resolves_for_tasks) out.emplace(Kind::kTaskDns, bridge.gateway, 0);
   }
   if (settings.resolves_for_tasks && ::geteuid() == 0) out.emplace(Kind::kTaskDns, kHostNameServer, kDnsPort);
-  if (is_wildcard(settings.bind_address)) addresses = {settings.bind_address};
+  // A datagram from a wildcard socket may leave by another address than its query came to.
+  if (is_wildcard(settings.bind_address)) addresses.erase(settings.bind_address);
+  addresses.insert(host_addresses_.begin(), host_addresses_.end());
   for (const std::string& address : addresses) {
     if (settings.dns_port != 0) out.emplace(Kind::kDns, address, settings.dns_port);
     if (settings.http_port != 0) out.emplace(Kind::kHttp, address, settings.http_port);
@@ -77,7 +99,7 @@ io::Task<void> Listeners::answer_http(http::Request& request, http::ResponseWrit
 
 io::Task<void> Listeners::serve_http(std::unique_ptr<io::Listener> listener, std::stop_token stop) {
   const std::string own = listener->local().ip;
-  const bool strangers = own == parts_.settings.bind_address && !is_local(own);
+  const bool strangers = !is_local(own);
   // Each watch of each program on the node is a connection from the same address.
   http::ServerOptions options{
       .limits = {.body = Bytes::kib(513)}, .bodies = Bytes::mib(32), .connections_per_address = 2000};
@@ -111,8 +133,8 @@ Result<> Listeners::open(const Place& place, Open& into) {
           [this](std::stop_token stop) { return wait_for_copy(parts_.loop, parts_.copy, std::move(stop)); },
       .upstreams = [this] { return upstreams_; },
       .is_local = [this](const std::string& from) { return is_local(from); },
-      .answers_strangers = ip == parts_.settings.bind_address && !is_local(ip),
-      .own_address = ip == kHostNameServer || is_wildcard(ip) ? "127.0.0.1" : ip,
+      .answers_strangers = !is_local(ip),
+      .own_address = ip == kHostNameServer ? "127.0.0.1" : ip,
       .http_port = parts_.settings.http_port};
   STEPPE_TRY(auto server, dns::Server::open(parts_.loop, parts_.network, parts_.rng, at, std::move(sources)));
   into.port = server->port();
@@ -162,8 +184,10 @@ std::string Listeners::name_server(const std::string& gateway) const {
   return found != open_.end() && found->second.scope ? std::get<1>(found->first) : "";
 }
 
-io::Task<void> Listeners::read_upstreams() {
+io::Task<void> Listeners::look_at_host() {
   const auto text = co_await io::run_blocking(parts_.loop, [] { return kernel::read_host_file("/etc/resolv.conf"); });
+  if (const std::string& bound = parts_.settings.bind_address; is_wildcard(bound))
+    host_addresses_ = co_await io::run_blocking(parts_.loop, [&bound] { return addresses_of_host(bound == "::"); });
   upstreams_.clear();
   for (const std::string& server : parse_resolv_conf(text.value_or("")).servers) {
     const bool own =
@@ -174,7 +198,7 @@ io::Task<void> Listeners::read_upstreams() {
 
 io::Task<void> Listeners::run(std::stop_token stop) {
   while (!stop.stop_requested()) {
-    co_await read_upstreams();
+    co_await look_at_host();
     {
       const auto turn = co_await settling_.take();
       std::erase_if(open_, [](const auto& entry) { return !entry.second.scope; });

@@ -56,7 +56,7 @@ class Listeners {
   io::Task<void> serve_http(std::unique_ptr<io::Listener> listener, std::stop_token stop);
   io::Task<void> answer_http(http::Request& request, http::ResponseWriter& writer, bool strangers);
   io::Task<void> redirect();
-  io::Task<void> read_upstreams();
+  io::Task<void> look_at_host();
   bool is_local(const std::string& ip) const;
 
   Parts parts_;
@@ -66,6 +66,7 @@ class Listeners {
   std::map<Place, Open> open_;
   std::set<Place> warned_;
   std::vector<io::Address> upstreams_;
+  std::set<std::string> host_addresses_;  // when bind_address is a wildcard
   io::Permits settling_{parts_.loop, 1};
   io::Event changed_{parts_.loop};
   bool stopped_ = false;

@@ -74,7 +74,8 @@ struct ServiceHost::Parts {
               [this] {
                 reporter.repeat_all();
                 api.catalog_read_whole();
-              }}),
+              },
+              [&host] { return host.vouch_for_servers(); }}),
         api(host.loop_, caller, copy, api_settings(host)),
         listeners({host.loop_, *host.network_, host.rng_, host.settings_, copy, api, host.containers_}, host.logger_),
         consul(host.loop_, *host.network_, host.rng_, host.settings_.consul),
@@ -155,7 +156,7 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
         !(co_await providers::ask_consul_about_itself(parts_->consul, io::Deadline::in(loop_, kFirstLook, stop))).ok();
   }
   const char* name = built_in_ ? "built-in" : "consul";
-  if (before != name) remember(kCatalogFile, name);
+  if (before.empty() && settings_.catalog == ServiceSettings::Catalog::kFound) remember(kCatalogFile, name);
   attributes_ = {{"steppe.service_catalog", name}};
   if (!built_in_) co_return;
   attributes_.insert({{"consul.version", std::string(consul::kVersion)},
@@ -178,8 +179,10 @@ io::Task<bool> ServiceHost::look_at_providers(std::stop_token stop) {
       attributes_["consul.datacenter"] = facts->datacenter;
       attributes_["unique.consul.name"] = facts->node_name;
     } else if (attributes_.emplace("consul.connect", "false").second) {
-      logger_.warn("Consul does not answer: jobs with its services are not placed here until it does",
-                   {{"error", facts.error()}});
+      logger_.warn(
+          "Consul does not answer: jobs with its services are not placed here until it does, or service_catalog has "
+          "mode = \"built-in\"",
+          {{"error", facts.error()}});
     }
   }
   if (vault_) {
@@ -269,7 +272,10 @@ io::Task<Result<http::Response>> ServiceHost::ask_consul(std::string target, uin
         std::move(request), io::Deadline::in(loop_, kTemplateWait + std::chrono::minutes(1), std::move(stop)));
   }
   request.headers.emplace_back("X-Consul-Token", identity.reveal());
-  co_return co_await parts_->api.answer(request, consul::Api::Asker::kTemplate, std::move(stop));
+  http::Response response = co_await parts_->api.answer(request, consul::Api::Asker::kTemplate, std::move(stop));
+  // Blank servers of another cluster have no keys.
+  if (response.status == 404 && !parts_->copy.in_touch()) STEPPE_CO_TRY_VOID(co_await vouch_for_servers());
+  co_return response;
 }
 
 io::Task<Result<http::Response>> ServiceHost::ask_nomad(std::string target, uint64_t index, std::stop_token stop) {

@@ -40,6 +40,8 @@ class ServiceHost {
   // The node attributes of Consul and Vault, as last known. `attributes_changed` hears of later ones.
   const std::map<std::string, std::string>& attributes() const { return attributes_; }
   std::function<void()> attributes_changed;
+  // Fails unless the servers that answer are of the cluster that this node works for. Set before start().
+  std::function<io::Task<Result<>>()> vouch_for_servers;
 
   // ---- For allocations ----
 
