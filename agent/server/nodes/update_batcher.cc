@@ -42,6 +42,25 @@ schema::Allocation reported(const schema::Allocation& from, int64_t now) {
   return alloc;
 }
 
+// A report that a connection has held up may arrive after its successor, which took another. Clocks jump, so it is known
+// by its content: it takes the alloc back, and that cannot be revived, or has events after the report's last.
+bool is_overtaken(const state::AllocView& known, const schema::Allocation& report) {
+  const ClientStatus now = known.client_status();
+  const bool ended = now == ClientStatus::kComplete || now == ClientStatus::kFailed;
+  const bool pending = report.client_status() == "pending";
+  if (ended ? !pending && report.client_status() != "running" : !pending || now != ClientStatus::kRunning) return false;
+  if (ended && known.desired_status() != state::DesiredStatus::kRun) return true;
+  const schema::Allocation stored = known.decode(state::WithJob::kNo);
+  return std::ranges::any_of(report.task_states(), [&](const auto& task) {
+    const auto newer = stored.task_states().find(task.first);
+    if (task.second.events().empty() || newer == stored.task_states().end() || newer->second.events().empty()) return false;
+    const auto is_its_last = [&last = *task.second.events().rbegin()](const schema::TaskEvent& event) {
+      return event.time() == last.time() && event.type() == last.type();
+    };
+    return !is_its_last(*newer->second.events().rbegin()) && std::ranges::any_of(newer->second.events(), is_its_last);
+  });
+}
+
 // Whether the policy lets the failed alloc be replaced, now or later.
 bool reschedulable(const state::AllocView& view, const schema::Allocation& update, const schema::Job& job, WallTime now) {
   schema::Allocation alloc = view.decode(state::WithJob::kNo);
@@ -89,7 +108,7 @@ io::Task<Outcome<uint64_t>> UpdateBatcher::add(const schema::AllocUpdateRequest&
         core_.log.debug("update of an alloc that is not the node's", {{"alloc", alloc.id()}, {"node", request.node_id()}});
         continue;
       }
-      *batch->command.add_allocs() = reported(alloc, now);
+      if (!is_overtaken(*known, alloc)) *batch->command.add_allocs() = reported(alloc, now);
     }
   }
   core_.metrics.count(Metric::kClientUpdates, count);

@@ -1,38 +1,34 @@
-#include "agent/server/nodes/update_batcher.h"
+#include <gtest/gtest.h>
 
+#include "agent/schema/alloc.pb.h"
 #include "agent/server/test_cluster.h"
 
 namespace steppe::server {
 namespace {
 
-io::Task<void> report_to(UpdateBatcher& batcher, const schema::AllocUpdateRequest& request) {
-  const auto index = co_await batcher.add(request);
-  EXPECT_TRUE(index.ok());
-}
-
-TEST(UpdateBatcher, FewReportsAreAnEntryEachAndManyShareTheirs) {
-  TestCluster cluster;
-  schema::AllocUpdateRequest request;
-  request.set_node_id(cluster.add_node());
-  cluster.call<endpoint::Method::kJobRegister>(registration(test_job("web", 1, "batch")));
-  cluster.settle();
-  request.add_alloc()->set_id(cluster.allocs("web").at(0).id());
-  request.mutable_alloc(0)->set_client_status("running");
-  UpdateBatcher batcher(cluster.server->core());
-  // Twenty reports in each period.
-  const auto entries_for = [&](int reports) {
-    const size_t before = cluster.log.entries.size();
-    for (int i = 0; i < reports; ++i) {
-      io::start_root(cluster.loop, report_to(batcher, request), [] {});
-      cluster.run_for(Settings().update_batch / 20);
-    }
-    cluster.run_for(std::chrono::seconds(1));
-    return cluster.log.entries.size() - before;
+TEST(AllocReports, OneThatWasOvertakenIsDropped) {
+  TestCluster c;
+  const std::string node = c.add_node();
+  c.call<endpoint::Method::kJobRegister>(registration(test_job("once", 1, "batch")));
+  c.settle();
+  // The status after a report with the first `events` of the task's life.
+  const auto status_after = [&](const std::string& status, int events) {
+    schema::AllocUpdateRequest request;
+    request.set_node_id(node);
+    request.set_secret_id("secret-" + node);
+    schema::Allocation& alloc = *request.add_alloc();
+    alloc.set_id(c.allocs("once").at(0).id());
+    alloc.set_node_id(node);
+    alloc.set_client_status(status);
+    for (int i = 0; i < events; ++i) (*alloc.mutable_task_states())["task"].add_events()->set_time(100 - i);
+    c.call<endpoint::Method::kNodeUpdateAlloc>(request);
+    return c.allocs("once").at(0).client_status();
   };
-  EXPECT_EQ(entries_for(6), 6u);
-  EXPECT_LE(entries_for(400), 30u);
-  EXPECT_EQ(entries_for(6), 6u);
-  cluster.run(batcher.stop());
+  EXPECT_EQ(status_after("running", 2), "running");
+  EXPECT_EQ(status_after("pending", 1), "running");
+  EXPECT_EQ(status_after("complete", 3), "complete");
+  EXPECT_EQ(status_after("running", 2), "complete");
+  EXPECT_EQ(status_after("running", 4), "running") << "restarted by an operator";
 }
 
 }  // namespace
