@@ -33,6 +33,12 @@ boot {
   # package = "systemd-boot-efi"   # stub and loader from the archive; without, those of this host, or:
   stub   = "/usr/lib/systemd/boot/efi/linuxx64.efi.stub"
   loader = "/usr/lib/systemd/boot/efi/systemd-bootx64.efi"
+  bios   = true # false; disks and discs also start under a legacy BIOS, by Debian's GRUB
+  # Loaded before all else. Intel's is too large to take whole: its files are named FAMILY-MODEL-STEPPING.
+  microcode "intel-microcode" {
+    files   = ["/usr/lib/firmware/intel-ucode/06-3c-*"]
+    enabled = true # this
+  }
 }
 
 # The machine's own files. No shell, no interpreter, nothing set-id: the build ends when it finds one.
@@ -51,7 +57,8 @@ root {
   }
   # Some files of a Debian package, where they lie there.
   package "libc6" {
-    files = ["/usr/lib/*-linux-gnu/libc.so.6"]
+    files   = ["/usr/lib/*-linux-gnu/libc.so.6"]
+    enabled = true # this. A block that is off is locked all the same
   }
   # Files of a package, one after the other in one.
   bundle "/etc/ssl/certs/ca-certificates.crt" {
@@ -93,6 +100,8 @@ extension "tools" {
 extension "gpu" {
   sha256 = "0000000000000000000000000000000000000000000000000000000000000000"
   size   = 4096 # bytes of the file
+
+  enabled = true # this
 }
 
 # Debian's archive is the one of this host's apt.

@@ -12,6 +12,13 @@ variable "bin" {
   default = "../build/release/bin" # where the programs were built
 }
 
+variable "drivers" {
+  default = "full" # or "minimal": for virtual machines and mini PCs, without the drivers of servers and old PCs, firmware and microcode
+}
+variable "gpu" {
+  default = "none" # "amd", "intel" or "all": the drivers of GPUs, as extensions
+}
+
 image {
   name             = "steppe"
   version          = var.version
@@ -24,7 +31,13 @@ kernel {
   package = "linux-image-${var.arch}"
   classes = var.arch == "arm64" ? [
     "virtio", "storage", "net-common", "usb", "fs", "watchdog-arm", "container", "machine-arm", "crypto-arm", "boards",
-  ] : ["virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto"]
+  ] : {
+    minimal = ["virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto"]
+    full = [
+      "virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto", "storage-server", "storage-old", "net-more",
+    ]
+  }[var.drivers]
+  modules = var.arch == "amd64" && var.drivers == "full" ? ["bnx2x", "bnxt_en", "i40e", "ice", "mlx4_en", "mlx5_core"] : []
   initrd  = ["loop", "squashfs"]
   # panic: a machine that cannot go on starts again, so that a trial of a new image ends.
   arguments = ["console=tty0", var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200", "quiet", "panic=30"]
@@ -34,6 +47,15 @@ boot {
   init    = "${var.bin}/steppe-init"
   strip   = true
   package = var.arch == "amd64" ? "" : "systemd-boot-efi" # for amd64 the build root's
+  bios    = var.arch == "amd64"
+  microcode "amd64-microcode" {
+    enabled = var.arch == "amd64" && var.drivers == "full"
+    files   = ["/usr/lib/firmware/amd-ucode/*.bin"]
+  }
+}
+
+archive {
+  components = ["non-free-firmware"]
 }
 
 root {
@@ -90,8 +112,33 @@ root {
       "/usr/lib/*-linux-gnu/ld-linux-*",
       "/usr/lib/*-linux-gnu/libc.so.6",
       "/usr/lib/*-linux-gnu/libm.so.6",
+      # Empty since glibc 2.34, but NVIDIA's library asks for them.
+      "/usr/lib/*-linux-gnu/libdl.so.2",
+      "/usr/lib/*-linux-gnu/libpthread.so.0",
+      "/usr/lib/*-linux-gnu/librt.so.1",
       var.arch == "arm64" ? "/usr/lib/ld-linux-aarch64.so.1" : "/usr/lib64/ld-linux-x86-64.so.2",
     ]
+  }
+  # Firmware of network cards.
+  package "firmware-realtek" {
+    enabled = var.drivers == "full"
+    files   = ["/usr/lib/firmware/rtl_nic/*"]
+  }
+  package "firmware-misc-nonfree" {
+    enabled = var.drivers == "full"
+    files   = ["/usr/lib/firmware/tigon/*"]
+  }
+  package "firmware-bnx2" {
+    enabled = var.arch == "amd64" && var.drivers == "full"
+    files   = ["/usr/lib/firmware/bnx2/*"]
+  }
+  package "firmware-bnx2x" {
+    enabled = var.arch == "amd64" && var.drivers == "full"
+    files   = ["/usr/lib/firmware/bnx2x/*-7.13.21.0.fw"]
+  }
+  package "firmware-intel-misc" {
+    enabled = var.arch == "amd64" && var.drivers == "full"
+    files   = ["/usr/lib/firmware/intel/ice/ddp/*"]
   }
   link "/lib64" {
     target = var.arch == "arm64" ? "usr/lib" : "usr/lib64"
@@ -185,7 +232,29 @@ task_root {
   }
 }
 
+extension "amdgpu" {
+  enabled = { none = false, amd = true, intel = false, all = true }[var.gpu]
+  modules = ["amdgpu"]
+  package "firmware-amd-graphics" {
+    files = ["/usr/lib/firmware/amdgpu/*"]
+  }
+  package "libdrm-common" {
+    files = ["/usr/share/libdrm/amdgpu.ids"] # the cards' names
+  }
+}
+
+extension "intel-gpu" {
+  enabled = var.gpu == "intel" || var.gpu == "all"
+  modules = ["i915", "xe"]
+  package "firmware-intel-graphics" {
+    files = ["/usr/lib/firmware/i915/*", "/usr/lib/firmware/xe/*"]
+  }
+  package "pci.ids" {
+    files = ["/usr/share/misc/pci.ids"]
+  }
+}
+
 limits {
-  image     = var.arch == "arm64" ? "64MiB" : "48MiB" # Debian does not compress the kernel of arm64
+  image     = var.arch == "arm64" ? "64MiB" : var.drivers == "minimal" ? "38MiB" : "48MiB" # Debian does not compress the kernel of arm64
   task_root = "8MiB"
 }

@@ -1,6 +1,7 @@
 #include "image/build/disk_image.h"
 
 #include <format>
+#include <functional>
 #include <map>
 #include <optional>
 
@@ -10,6 +11,7 @@
 #include "image/sign/key_variables.h"
 #include "init/io/path_file.h"
 #include "init/machine/layout.h"
+#include "init/upgrade/grub_slots.h"
 #include "init/upgrade/slot_name.h"
 
 namespace steppe::build {
@@ -32,6 +34,24 @@ Result<std::map<std::string, std::string>> loader_files(const spec::Spec& spec, 
   STEPPE_TRY(const auto variables, sign::key_variables(signer->key, signer->certificate, spec.image.date_s));
   for (const auto& [name, bytes] : variables) out[std::format("{}/{}.auth", kKeys, name)] = bytes;
   return out;
+}
+
+// GRUB's files on the ESP, and its code in the first sector and before the first partition.
+Result<> add_bios_loader(const spec::Spec& spec, std::string_view loader, const std::string& raw, const std::string& fat, const std::string& scratch,
+                         const std::function<Result<std::string>(std::string, std::vector<std::string>)>& run) {
+  namespace grub = upgrade::grub;
+  STEPPE_TRY(const kernel::Beneath work, open_directory(scratch));
+  const std::string part = scratch + "/bios.part", directory = std::format("::/{}", grub::kDirectory);
+  const std::string order = grub::order_of({upgrade::slot_file_name({.version = spec.image.version, .counter = {}})});
+  STEPPE_TRY_VOID(run("mmd", {"-i", fat, directory}));
+  using File = std::pair<const char*, std::string>;
+  for (const auto& [name, bytes] : {File{grub::kOrderFile, order}, File{grub::kTriesFile, grub::write_environment({}).value_or("")}, File{grub::kBootCodeFile, loader}}) {
+    STEPPE_TRY_VOID(work.write("bios.part", as_bytes(bytes), 0644));
+    STEPPE_TRY_VOID(run("mcopy", {"-i", fat, part, std::format("{}/{}", directory, name)}));
+  }
+  STEPPE_TRY_VOID(run("dd", {"if=" + part, "of=" + raw, "conv=notrunc", std::format("bs={}", grub::kMbrCodeBytes), "count=1"}));
+  STEPPE_TRY_VOID(run("dd", {"if=" + part, "of=" + raw, "conv=notrunc", "bs=512", "skip=1", std::format("seek={}", grub::kCoreSector)}));
+  return {};
 }
 
 }  // namespace
@@ -79,7 +99,9 @@ Result<> make_disk_image(const spec::Spec& spec, const DiskContent& content, Byt
   STEPPE_TRY_VOID(
       run("mcopy", {"-i", fat, content.image_path,
                     "::/EFI/Linux/" + upgrade::slot_file_name({.version = spec.image.version, .counter = {}})}));
-  if (!content.extensions.empty()) STEPPE_TRY_VOID(run("mmd", {"-i", fat, "::/EFI/steppe", "::/EFI/steppe/extensions"}));
+  if (!content.extensions.empty() || !content.bios_loader.empty()) STEPPE_TRY_VOID(run("mmd", {"-i", fat, "::/EFI/steppe"}));
+  if (!content.bios_loader.empty()) STEPPE_TRY_VOID(add_bios_loader(spec, content.bios_loader, raw, fat, scratch, run));
+  if (!content.extensions.empty()) STEPPE_TRY_VOID(run("mmd", {"-i", fat, "::/EFI/steppe/extensions"}));
   for (const auto& [digest, file] : content.extensions)
     STEPPE_TRY_VOID(run("mcopy", {"-i", fat, file, std::format("::/EFI/steppe/extensions/{}.ext", digest)}));
   if (!content.config.empty()) {

@@ -20,6 +20,7 @@ struct DiskContent {
   std::string_view loader;                         // the boot loader's, unsigned
   std::map<std::string, std::string> extensions;   // SHA-256, hexadecimal -> the file on the build host
   std::string_view config = {};                    // the ESP's steppe.hcl; with one, only its owner reads the disk image
+  std::string_view bios_loader = {};               // BiosLoader::disk; empty: the disk starts under UEFI alone
 };
 Result<> make_disk_image(const spec::Spec& spec, const DiskContent& content, Bytes size, const std::string& path, const std::string& scratch,
                          Workbench& bench, const Report& report);

@@ -4,6 +4,7 @@
 #include <format>
 #include <functional>
 
+#include "image/build/bios_boot.h"
 #include "image/build/extension.h"
 #include "image/build/iso_image.h"
 #include "image/build/package_list.h"
@@ -163,6 +164,8 @@ struct Parts {
   Kernel kernel;
   std::vector<MadeExtension> extensions;
   BootPrograms boot;
+  std::string microcode;
+  BiosLoader bios;
 };
 
 // What a build takes from, and where it notes what it took.
@@ -218,6 +221,9 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
   shelf.parts.add_file("./linux", parts.kernel.program, spec::Role::kKernel);
   STEPPE_TRY(parts.boot, take_boot_programs(spec, packages));
   if (!spec.boot.package.empty()) shelf.parts.add_file("./stub", fs::make_content(parts.boot.stub), spec::Role::kBoot);
+  STEPPE_TRY(parts.bios, make_bios_loader(spec, packages, shop));
+  STEPPE_TRY(parts.microcode, make_microcode(spec, packages));
+  if (!parts.microcode.empty()) add_share(outcome.shares, "microcode", parts.microcode.size());
   outcome.kernel = parts.kernel.release;
   outcome.module_count = parts.kernel.modules.size();
   outcome.absent = parts.kernel.absent;
@@ -233,7 +239,8 @@ Result<std::string> make_image(const spec::Spec& spec, const Parts& parts, Outco
       {".uname", parts.kernel.release},   {".sbat", uki::merge_sbat(as_bytes(stub), sbat)},
       {".steppe", parts.initrd.manifest}, {".initrd", parts.initrd.bytes},
       {".linux", *parts.kernel.program}};
-  STEPPE_TRY(std::string image, uki::assemble(as_bytes(stub), std::move(sections)));
+  if (!parts.microcode.empty()) sections.push_back({".ucode", parts.microcode});
+  STEPPE_TRY(std::string image, assemble_for_bios(spec, stub, std::move(sections)));
   STEPPE_TRY(image, signed_image(spec, std::move(image), outcome));
   if (image.size() > spec.limits.image.count)
     return Error(Code::kExhausted,
@@ -330,7 +337,7 @@ Result<> write_media(const spec::Spec& spec, const std::string& image, const Par
   const Options& options = results.options;
   if (options.disk_size) {
     report.step("disk image");
-    const DiskContent content{outcome.image, image, parts.boot.loader, outcome.extension_files, options.disk_config};
+    const DiskContent content{outcome.image, image, parts.boot.loader, outcome.extension_files, options.disk_config, parts.bios.disk};
     STEPPE_TRY_VOID(make_disk_image(spec, content, *options.disk_size, results.path(".raw"), shop.scratch, shop.bench, report));
     outcome.files.push_back(results.path(".raw"));
   }
@@ -342,7 +349,7 @@ Result<> write_media(const spec::Spec& spec, const std::string& image, const Par
   }
   if (options.iso) {
     report.step("ISO image");
-    STEPPE_TRY_VOID(make_iso_image(spec, outcome.image, image, results.path(".iso"), shop.scratch, shop.bench));
+    STEPPE_TRY_VOID(make_iso_image(spec, outcome.image, image, parts.bios, results.path(".iso"), shop.scratch, shop.bench));
     outcome.files.push_back(results.path(".iso"));
   }
   return {};

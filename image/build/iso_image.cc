@@ -23,14 +23,15 @@ std::string iso_time(int64_t unix_s) {
 std::string readme(const spec::Spec& spec) {
   return std::format(
       "{} {} for {}\n\n"
-      "This medium starts under UEFI firmware, from a drive or copied whole to a stick. {} is a FAT\n"
+      "This medium starts under {}, from a drive or copied whole to a stick. {} is a FAT\n"
       "file system; all of the operating system is the one signed file in it.\n",
-      spec.image.name, spec.image.version, spec::architecture_name(spec.image.architecture), kEspName);
+      spec.image.name, spec.image.version, spec::architecture_name(spec.image.architecture),
+      spec.boot.bios ? "UEFI firmware or a BIOS" : "UEFI firmware", kEspName);
 }
 
 }  // namespace
 
-Result<> make_iso_image(const spec::Spec& spec, const std::string& image_path, std::string_view image,
+Result<> make_iso_image(const spec::Spec& spec, const std::string& image_path, std::string_view image, const BiosLoader& bios,
                         const std::string& path, const std::string& scratch, Workbench& bench) {
   STEPPE_TRY(const kernel::Beneath work, open_directory(scratch));
   STEPPE_TRY(const disk::FileSystem esp, disk::make_file_system(Bytes{image.size()}, sign::sha256(as_bytes(image))));
@@ -52,27 +53,15 @@ Result<> make_iso_image(const spec::Spec& spec, const std::string& image_path, s
   STEPPE_TRY_VOID(run("mmd", {"-i", fat, "::/EFI", "::/EFI/BOOT"}));
   STEPPE_TRY_VOID(run("mcopy", {"-i", fat, image_path, loader}));
   const std::string time = iso_time(spec.image.date_s);
-  STEPPE_TRY_VOID(run("xorriso", {"-as",
-                                  "mkisofs",
-                                  "-quiet",
-                                  "-o",
-                                  made,
-                                  "-V",
-                                  "STEPPE",
-                                  "-A",
-                                  std::format("{} {}", spec.image.name, spec.image.version),
-                                  "-r",
-                                  "--modification-date=" + time,
-                                  "--set_all_file_dates",
-                                  time,
-                                  "--gpt_disk_guid",
-                                  esp.id,
-                                  "--efi-boot",
-                                  std::string(kEspName),
-                                  "-efi-boot-part",
-                                  "--efi-boot-image",
-                                  "--protective-msdos-label",
-                                  tree}));
+  std::vector<std::string> words = {"-as", "mkisofs", "-quiet", "-o", made, "-V", "STEPPE", "-A", std::format("{} {}", spec.image.name, spec.image.version),
+                                    "-r", "--modification-date=" + time, "--set_all_file_dates", time, "--gpt_disk_guid", esp.id};
+  if (spec.boot.bios) {
+    STEPPE_TRY_VOID(work.write("iso/bios.img", as_bytes(bios.disc), 0644));
+    STEPPE_TRY_VOID(work.write("disc.mbr", as_bytes(bios.disc_mbr), 0644));
+    words.insert(words.end(), {"-b", "bios.img", "-no-emul-boot", "-boot-load-size", "4", "-boot-info-table", "--grub2-boot-info", "--grub2-mbr", scratch + "/disc.mbr"});
+  }
+  words.insert(words.end(), {"--efi-boot", std::string(kEspName), "-efi-boot-part", "--efi-boot-image", "--protective-msdos-label", tree});
+  STEPPE_TRY_VOID(run("xorriso", std::move(words)));
   STEPPE_TRY_VOID(run("mv", {"-f", made, path}));
   return {};
 }

@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "image/build/bios_boot.h"
 #include "image/build/workbench.h"
 #include "image/spec/spec.h"
 
@@ -16,7 +17,7 @@ namespace steppe::build {
 // that an El Torito catalog can state, so the catalog says "to the end of the
 // volume", where only a few bytes for people come after it. Every id and time
 // follows from spec and image.
-Result<> make_iso_image(const spec::Spec& spec, const std::string& image_path, std::string_view image,
+Result<> make_iso_image(const spec::Spec& spec, const std::string& image_path, std::string_view image, const BiosLoader& bios,
                         const std::string& path, const std::string& scratch, Workbench& bench);
 
 }  // namespace steppe::build

@@ -176,6 +176,7 @@ Result<Material> take_material(const spec::Spec& spec, Pinned wanted, const std:
   STEPPE_TRY(out.lock, read_lock_file(spec));
   STEPPE_TRY_VOID(spec::check_lock(spec, out.lock, path));
   spec::leave_out(spec.task_root, out.lock);
+  spec::leave_out_disabled(spec, out.lock);
   STEPPE_TRY(const std::vector<spec::LockedPackage> gone, store.fetch(out.lock));
   if (gone.empty()) return out;
   std::string names;

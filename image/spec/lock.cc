@@ -88,7 +88,9 @@ Result<Lock> parse_lock(std::string_view text, const std::string& file) {
   return lock;
 }
 
-std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec) {
+namespace {
+
+std::vector<std::pair<Role, std::string>> used_packages(const Spec& spec) {
   std::vector<std::pair<Role, std::string>> out;
   if (!spec.kernel.package.empty()) out.emplace_back(Role::kKernel, spec.kernel.package);
   if (!spec.boot.package.empty()) out.emplace_back(Role::kBoot, spec.boot.package);
@@ -97,6 +99,27 @@ std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec) {
   for (const Extension& extension : spec.extensions)
     for (const PackageFiles& one : extension.packages) out.emplace_back(Role::kExtension, one.package);
   for (const std::string& name : spec.task_root.packages) out.emplace_back(Role::kTask, name);
+  for (const PackageFiles& one : spec.boot.microcode) out.emplace_back(Role::kBoot, one.package);
+  for (const std::string_view name : kBiosPackages) {
+    if (spec.boot.bios) out.emplace_back(Role::kBoot, name);
+  }
+  return out;
+}
+
+}  // namespace
+
+void leave_out_disabled(const Spec& spec, Lock& lock) {
+  const auto used = used_packages(spec);
+  std::erase_if(lock.packages, [&](const LockedPackage& one) {
+    return one.role != Role::kKernel && one.role != Role::kTask && !std::ranges::contains(used, std::pair(one.role, one.name));
+  });
+}
+
+std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec) {
+  std::vector<std::pair<Role, std::string>> out = used_packages(spec);
+  for (const PackageFiles& one : spec.disabled.root) out.emplace_back(Role::kRoot, one.package);
+  for (const PackageFiles& one : spec.disabled.extensions) out.emplace_back(Role::kExtension, one.package);
+  for (const PackageFiles& one : spec.disabled.microcode) out.emplace_back(Role::kBoot, one.package);
   std::ranges::sort(out);
   out.erase(std::ranges::unique(out).begin(), out.end());
   return out;

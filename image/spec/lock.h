@@ -38,6 +38,8 @@ std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec);
 Result<> check_lock(const Spec& spec, const Lock& lock, const std::string& file);
 // Takes out what the tasks do without (task_root.without); a lock that was made before the spec said so has it.
 void leave_out(const TaskRoot& task_root, Lock& lock);
+// Takes out what only blocks with `enabled = false` name: a build neither fetches nor opens it.
+void leave_out_disabled(const Spec& spec, Lock& lock);
 
 // "image/steppe.hcl" -> "image/steppe.lock", for other architectures than amd64 "image/steppe.arm64.lock": one spec may be
 // for several.

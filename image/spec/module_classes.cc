@@ -20,6 +20,10 @@ constexpr Patterns kStorage = {"nvme",      "nvme_core",  "vmd",        "ahci", 
                                "dm_mod",    "dm_verity",  "dm_crypt"};
 constexpr Patterns kStorageServer = {"megaraid_sas", "mpt3sas", "hpsa",    "smartpqi",
                                      "aacraid",      "arcmsr",  "qla2xxx", "lpfc"};
+constexpr Patterns kStorageOld = {"mptspi",   "mptsas",   "sym53c8xx", "isci",        "mvsas",        "sata_nv",     "sata_via",
+                                  "sata_sil", "sata_sil24", "pata_amd", "pata_atiixp", "pata_jmicron", "pata_marvell"};
+constexpr Patterns kNetMore = {"alx",        "atl1c",  "atl1e",   "sky2", "forcedeth", "atlantic",   "bnx2", "be2net", "asix",
+                               "rndis_host", "aqc111", "ixgbevf", "iavf", "igbvf",     "pci_hyperv", "mana"};
 constexpr Patterns kNetCommon = {"e1000",        "e1000e",    "igb",       "igc",          "ixgbe",      "r8169",
                                  "realtek",      "8139cp",    "8139too",   "tg3",          "virtio_net", "vmxnet3",
                                  "ena",          "gve",       "hv_netvsc", "xen_netfront", "usbnet",     "r8152",
@@ -29,12 +33,12 @@ constexpr Patterns kNetServer = {"bnxt_en", "i40e", "ice",   "mlx4_en", "mlx5_co
 constexpr Patterns kUsb = {"xhci_hcd",       "xhci_pci",    "ehci_hcd", "ehci_pci",  "uhci_hcd", "ohci_hcd",
                            "ohci_pci",       "usb_storage", "uas",      "usbhid",    "hid",      "hid_generic",
                            "atkbd",          "i8042",       "usbserial", "cdc_acm",  "ftdi_sio", "cp210x",
-                           "pl2303",         "ch341"};
+                           "pl2303",         "ch341",       "xhci_pci_renesas"};
 constexpr Patterns kFs = {"ext4",          "crc32c_generic", "crc32c_intel", "vfat",  "fat",      "nls_cp437",
                           "nls_iso8859_1", "nls_ascii",      "nls_utf8",     "isofs", "squashfs", "overlay",
                           "fuse",          "loop",           "efivarfs",     "dm_verity", "configfs"};
-// Those that a device asks for, and softdog, which PID 1 asks for. Others (it87_wdt, ipmi_watchdog, ...) nobody would load.
-constexpr Patterns kWatchdog = {"iTCO_wdt", "iTCO_vendor_support", "sp5100_tco", "wdat_wdt", "i6300esb", "hpwdt", "softdog"};
+// Those that a device asks for, and softdog, which PID 1 asks for; lpc_ich makes iTCO_wdt's device on older boards. Others (it87_wdt, ipmi_watchdog, ...) nobody would load.
+constexpr Patterns kWatchdog = {"iTCO_wdt", "iTCO_vendor_support", "sp5100_tco", "wdat_wdt", "i6300esb", "hpwdt", "softdog", "lpc_ich"};
 constexpr Patterns kContainer = {"bridge",       "br_netfilter", "veth",       "8021q",          "bonding",
                                  "vxlan",        "geneve",       "macvlan",    "ipvlan",         "tun",
                                  "wireguard",    "dummy",        "ifb",        "nf_tables",      "nfnetlink",
@@ -52,7 +56,8 @@ constexpr Patterns kContainer = {"bridge",       "br_netfilter", "veth",       "
 constexpr Patterns kMachine = {"efi_pstore", "dmi_sysfs",         "tpm_tis",      "tpm_crb", "rng_core", "coretemp",
                                "k10temp",    "cpufreq_*",         "intel_rapl_*", "button",   "acpi_cpufreq",
                                "hwmon",      "rtc_cmos",          "evdev",        "vmgenid",  "i2c_i801",
-                               "i2c_piix4",  "jitterentropy_rng", "drbg",         "hv_utils"};
+                               "i2c_piix4",  "jitterentropy_rng", "drbg",         "hv_utils",
+                               "hyperv_keyboard"};
 constexpr Patterns kXfs = {"xfs"};
 constexpr Patterns kDisplay = {"virtio_gpu",     "simpledrm",        "bochs", "drm",
                                "drm_kms_helper", "drm_shmem_helper", "ast",   "mgag200"};
@@ -68,12 +73,15 @@ constexpr Patterns kCryptoArm = {"aes_ce_cipher", "aes_ce_blk",  "aes_ce_ccm",  
 constexpr Patterns kBoards = {"sdhci_iproc",     "bcm2835",          "genet",           "mdio_bcm_unimac", "bcm7xxx",      "broadcom",
                               "smsc95xx",        "lan78xx",          "dwc2",            "xhci_plat_hcd",   "phy_generic",  "reset_raspberrypi",
                               "bcm2711_thermal", "bcm2835_thermal",  "bcm2835_rng",     "iproc_rng200",    "i2c_bcm2835",  "raspberrypi_cpufreq",
-                              "nvmem_rmem"};
+                              "nvmem_rmem",      "fixed",            "gpio_regulator",  "microchip",       "smsc",         "spi_bcm2835",
+                              "pwm_bcm2835"};
 
 constexpr ModuleClass kClasses[] = {
     {"virtio", "devices of virtual machines", kVirtio},
     {"storage", "NVMe, SATA, SD cards, disks of virtual machines, device mapper", kStorage},
     {"storage-server", "SAS and RAID controllers, Fibre Channel", kStorageServer},
+    {"storage-old", "SCSI, SATA and IDE controllers of old PCs and of hypervisors", kStorageOld},
+    {"net-more", "network cards of old desktops and servers, more USB adapters, SR-IOV guests", kNetMore},
     {"net-common", "network cards of desktops, small servers, clouds, and by USB", kNetCommon},
     {"net-server", "network cards of 25 Gbit/s and more", kNetServer},
     {"usb", "controllers, sticks, keyboards, serial adapters", kUsb},

@@ -105,6 +105,31 @@ void read_package(Body& body, const std::string& name, std::vector<PackageFiles>
   packages.push_back(std::move(files));
 }
 
+bool read_enabled(Body& body) {
+  bool enabled = true;
+  body.flag("enabled", enabled);
+  return enabled;
+}
+
+void read_boot(Body& body, const Place& place, Spec& spec) {
+  place.path(body, "init", spec.boot.init);
+  if (spec.boot.init.empty()) body.missing("init", "the program that becomes process 1");
+  body.flag("strip", spec.boot.strip);
+  const bool x86 = spec.image.architecture == Architecture::kAmd64;
+  body.flag("bios", spec.boot.bios);
+  if (spec.boot.bios && !x86) body.bad("bios", "only amd64 machines have a BIOS");
+  body.labelled("microcode", [&](Body& inner, const std::string& name) {
+    std::vector<PackageFiles> of_other_processors;
+    const bool enabled = read_enabled(inner);
+    if (enabled && !x86) inner.bad("files", "microcode is for amd64 images");
+    read_package(inner, name, enabled ? spec.boot.microcode : x86 ? spec.disabled.microcode : of_other_processors);
+  });
+  body.text("package", spec.boot.package);
+  if (!spec.boot.package.empty()) return;
+  place.path(body, "stub", spec.boot.stub);
+  place.path(body, "loader", spec.boot.loader);
+}
+
 void read_root(Body& body, const Place& place, Spec& spec) {
   body.labelled("file", [&](Body& inner, const std::string& path) { read_file(inner, place, path, spec.files); });
   body.labelled("link", [&](Body& inner, const std::string& path) { read_link(inner, path, spec.links); });
@@ -113,7 +138,7 @@ void read_root(Body& body, const Place& place, Spec& spec) {
     inner.mode("mode", directory.mode);
     spec.directories.push_back(std::move(directory));
   });
-  body.labelled("package", [&](Body& inner, const std::string& name) { read_package(inner, name, spec.packages); });
+  body.labelled("package", [&](Body& inner, const std::string& name) { read_package(inner, name, read_enabled(inner) ? spec.packages : spec.disabled.root); });
   body.labelled("bundle", [&](Body& inner, const std::string& path) {
     Bundle bundle{.path = path, .package = {}, .files = {}};
     if (!inner.text("package", bundle.package)) inner.missing("package", "where the files come from");
@@ -144,7 +169,8 @@ void read_extension(Body& body, const Place& place, const std::string& name, Spe
   const int ways = (holds ? 1 : 0) + (extension.file.empty() ? 0 : 1) + (elsewhere ? 1 : 0);
   if (ways != 1) body.missing("path", "one of: what it holds (modules, package, file), the path of one made elsewhere, or sha256 and size of one");
   if (!is_name(name)) body.bad("version", std::format("the name \"{}\" is not at most 32 of a-z, 0-9 and '-'", name));
-  spec.extensions.push_back(std::move(extension));
+  if (read_enabled(body)) spec.extensions.push_back(std::move(extension));
+  else spec.disabled.extensions.insert(spec.disabled.extensions.end(), extension.packages.begin(), extension.packages.end());
 }
 
 // Where Debian's systemd-boot-efi has its programs, on the build host and in the package.
@@ -185,13 +211,7 @@ void read_all(Body& body, const Place& place, Spec& spec) {
   });
   body.block("boot", [&](Body& inner) {
     boot = true;
-    place.path(inner, "init", spec.boot.init);
-    if (spec.boot.init.empty()) inner.missing("init", "the program that becomes process 1");
-    inner.flag("strip", spec.boot.strip);
-    inner.text("package", spec.boot.package);
-    if (!spec.boot.package.empty()) return;
-    place.path(inner, "stub", spec.boot.stub);
-    place.path(inner, "loader", spec.boot.loader);
+    read_boot(inner, place, spec);
   });
   body.block("root", [&](Body& inner) { read_root(inner, place, spec); });
   body.block("task_root", [&](Body& inner) {

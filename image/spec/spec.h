@@ -40,11 +40,21 @@ struct Kernel {
   TextList initrd;   // modules that mount the root: /modules of the initrd, in this order after what each needs
 };
 
+struct PackageFiles {  // some files of a package, at their places
+  std::string package;
+  TextList files;
+};
+
+// GRUB for a legacy BIOS, its tool, and the library of that.
+inline constexpr std::string_view kBiosPackages[] = {"grub-pc-bin", "grub-common", "libdevmapper1.02.1"};
+
 struct Boot {
   std::string init;  // program that becomes /init
   bool strip = false;
   std::string package;       // Debian's, which the two below are taken from; none: from the build host
   std::string stub, loader;  // systemd's, for the image's architecture unless said
+  bool bios = false;         // disks and discs also start under a legacy BIOS
+  std::vector<PackageFiles> microcode;
 };
 
 struct File {
@@ -60,10 +70,6 @@ struct Link {
 struct Directory {
   std::string path;
   uint32_t mode = 0755;
-};
-struct PackageFiles {  // some files of a package, at their places
-  std::string package;
-  TextList files;
 };
 struct Bundle {  // files of a package, one after the other in the order of their names
   std::string path, package;
@@ -135,6 +141,10 @@ struct Spec {
   std::vector<Bundle> bundles;
   TaskRoot task_root;
   std::vector<Extension> extensions;
+  // Packages of blocks with `enabled = false`. They are locked all the same, so that one lock serves all variants of a spec.
+  struct Disabled {
+    std::vector<PackageFiles> root, extensions, microcode;
+  } disabled;
   std::vector<Waiver> waivers;
   Signing signing;
   Limits limits;

@@ -30,6 +30,15 @@ bool next_argument(std::string_view& rest, std::string& out) {
 
 }  // namespace
 
+std::string argument_named(std::string_view command_line, std::string_view name) {
+  const std::string prefix = std::string(kOurs).append(name).append("=");
+  std::string value;
+  for (std::string argument; next_argument(command_line, argument);) {
+    if (argument.starts_with(prefix)) value = argument.substr(prefix.size());
+  }
+  return value;
+}
+
 Result<std::vector<Setting>> parse_command_line(std::string_view text) {
   while (!text.empty() && (text.back() == '\0' || text.back() == '\n')) text.remove_suffix(1);
   if (text.size() > kMaxCommandLine) return {Code::kInvalid, "the kernel's command line is longer than " + std::to_string(kMaxCommandLine) + " bytes"};

@@ -25,4 +25,7 @@ struct Setting {
 // names the argument that is wrong. Pure; bounded.
 Result<std::vector<Setting>> parse_command_line(std::string_view text);
 
+// The value of steppe.NAME, whatever else is wrong with the command line; "" without one. For what GRUB passes on.
+std::string argument_named(std::string_view command_line, std::string_view name);
+
 }  // namespace steppe::machine

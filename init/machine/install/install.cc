@@ -12,6 +12,7 @@
 #include "init/machine/storage/disk_facts.h"
 #include "init/machine/storage/storage.h"
 #include "init/upgrade/slot_name.h"
+#include "init/upgrade/grub_slots.h"
 
 namespace steppe::install {
 namespace {
@@ -100,7 +101,10 @@ class Installation {
       case Step::kTableWhole: return finish_table();
       case Step::kApplied: return request_.applied ? keep_applied(*request_.applied) : Result<>();
       case Step::kNameImage: return rename(below(machine::kImageDirectory), upgrade::part_name(request_.version), upgrade::slot_file_name({.version = request_.version, .counter = {}}));
-      case Step::kNameLoader: return rename(loader_directory(), kLoaderPart, request_.loader_name);
+      case Step::kNameLoader: {
+        STEPPE_TRY_VOID(rename(loader_directory(), kLoaderPart, request_.loader_name));
+        return write_bios_loader();
+      }
       case Step::kUnmount: mounted_ = false; return files_.unmount(kMountedAt);
     }
     return {};
@@ -185,7 +189,37 @@ class Installation {
     return {};
   }
 
+  // A BIOS starts no disk of larger sectors.
+  bool for_bios() const { return request_.bios_loader.size() > upgrade::grub::kSector && target_.facts.block_bytes == upgrade::grub::kSector; }
+
+  Result<> write_bios_files() {
+    namespace grub = upgrade::grub;
+    const std::string directory = below(grub::kDirectory);
+    STEPPE_TRY_VOID(files_.make_directory(directory));
+    STEPPE_TRY_VOID(copy_text(directory, grub::kOrderFile, grub::order_of({upgrade::slot_file_name({.version = request_.version, .counter = {}})})));
+    STEPPE_TRY_VOID(copy_text(directory, grub::kTriesFile, grub::write_environment({}).value_or("")));
+    return copy_text(directory, grub::kBootCodeFile, request_.bios_loader);
+  }
+
+  // The first sector comes last: with it the disk starts.
+  Result<> write_bios_loader() {
+    namespace grub = upgrade::grub;
+    if (!for_bios()) return {};
+    const std::string_view core = std::string_view(request_.bios_loader).substr(grub::kSector);
+    if (core.size() % grub::kSector != 0 || grub::kCoreSector + core.size() / grub::kSector > partitions_.front().first)
+      return {Code::kCorrupt, std::format("the medium's {} is damaged", grub::kBootCodeFile)};
+    STEPPE_TRY(std::unique_ptr<BlockWriter> writer, hardware_.open(disk(), Hardware::Access::kWrite));
+    STEPPE_TRY_VOID(writer->write(grub::kCoreSector, as_bytes(core)));
+    STEPPE_TRY_VOID(writer->flush());
+    std::string sector(grub::kSector, '\0');
+    STEPPE_TRY_VOID(writer->read(0, std::as_writable_bytes(std::span(sector))));
+    sector.replace(0, grub::kMbrCodeBytes, request_.bios_loader, 0, grub::kMbrCodeBytes);
+    STEPPE_TRY_VOID(writer->write(0, as_bytes(sector)));
+    return writer->flush();
+  }
+
   Result<> write_settings() {
+    if (for_bios()) STEPPE_TRY_VOID(write_bios_files());
     STEPPE_TRY_VOID(copy_text(below("loader"), "loader.conf", request_.loader_settings));
     if (!request_.configuration) return {};
     return copy_text(kMountedAt, std::string(machine::kConfigFile), *request_.configuration);

@@ -47,6 +47,7 @@ struct Request {
   std::string loader_settings;              // loader/loader.conf
   std::optional<std::string> configuration; // steppe.hcl
   std::optional<std::string> applied;       // over this machine's API (init/machine/applied_document.h)
+  std::string bios_loader = {};             // grub::kBootCodeFile; empty: the disk starts under UEFI alone
 };
 
 // All disks of the machine; the one that is meant, with who uses it. kNotFound names the disks that there are.

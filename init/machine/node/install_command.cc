@@ -22,6 +22,7 @@
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/esp/machine_slots.h"
 #include "init/upgrade/extension/files.h"
+#include "init/upgrade/grub_slots.h"
 
 namespace steppe::node {
 namespace {
@@ -181,6 +182,7 @@ Result<std::string> run_install(const Asked& asked) {
     request.extensions.push_back(file);
   }
   if (Result<std::string> settings = kernel::read_host_file(places.efi + "/loader/loader.conf", Bytes::kib(16)); settings.ok()) request.loader_settings = *std::move(settings);
+  request.bios_loader = kernel::read_host_file(std::format("{}/{}/{}", places.efi, upgrade::grub::kDirectory, upgrade::grub::kBootCodeFile), Bytes::mib(1)).value_or("");
   STEPPE_TRY(request.configuration, configuration(asked, places));
   if (!asked.no_config && asked.config.empty()) {
     STEPPE_TRY(std::optional<machine::AppliedDocument> applied, machine::read_applied("/"));
@@ -192,8 +194,9 @@ Result<std::string> run_install(const Asked& asked) {
   STEPPE_TRY_VOID(install::install(*hardware, files, judge, request, say));
   // The kernel was told of partitions one by one, as they were needed, and without their names: whoever lists the disks now sees all of them.
   if (const Result<kernel::BlockDevice> disk = kernel::BlockDevice::open(asked.disk, kernel::BlockDevice::Access::kRead); disk.ok()) disk->read_table_again();
-  return std::format("{} is installed on {}{}: it can be started from there", upgrade::slot_file_name({.version = image.manifest.version, .counter = {}}), asked.disk,
-                     request.configuration || request.applied ? " with its configuration" : "");
+  return std::format("{} is installed on {}{}: it can be started from there{}", upgrade::slot_file_name({.version = image.manifest.version, .counter = {}}), asked.disk,
+                     request.configuration || request.applied ? " with its configuration" : "",
+                     request.bios_loader.empty() && ::access("/sys/firmware/efi", F_OK) != 0 ? ", but under UEFI only: this medium has no boot loader for a BIOS" : "");
 }
 
 }  // namespace

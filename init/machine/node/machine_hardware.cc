@@ -8,6 +8,7 @@
 #include "init/io/posix_child.h"
 #include "init/io/scope.h"
 #include "init/io/wait.h"
+#include "init/machine/kernel_arguments.h"
 #include "init/machine/network/program_output.h"
 #include "init/machine/node/parent_lines.h"
 #include "init/sys/kernel/block_device.h"
@@ -93,7 +94,8 @@ Result<std::vector<std::string>> MachineHardware::discs() { return device::enume
 
 std::string MachineHardware::booted_partition() {
   Result<std::string> variable = kernel::read_host_file(root_ + kPartitionVariable, Bytes(kMaxVariable));
-  return variable.ok() ? loader_text(*variable) : "";
+  if (variable.ok()) return loader_text(*variable);
+  return machine::argument_named(kernel::read_host_file(root_ + "proc/cmdline").value_or(""), "boot_partition");
 }
 
 bool MachineHardware::disks_may_come() { return device::has_disk_controller(root_); }

@@ -19,6 +19,7 @@
 #include "init/machine/storage/kept.h"
 #include "init/machine/storage/metadata_volume.h"
 #include "init/machine/storage/storage.h"
+#include "init/sys/device/unbound_controllers.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/file_system.h"
 #include "init/sys/kernel/host_file.h"
@@ -84,6 +85,10 @@ Result<> run(const std::string& run_directory, const std::string& root) {
   STEPPE_TRY_VOID(directory.write("storage.begun", {}, 0600));
   STEPPE_TRY_VOID(directory.make_directories("config", 0700));
   mount_firmware_variables(root, speech);
+  for (const std::string& controller : device::unbound_controllers(root)) {
+    logger.warn("no driver", {{"for", controller}});
+    console.status("devices: the image has no driver for the " + controller);
+  }
   STEPPE_TRY(std::unique_ptr<MachineHardware> hardware, MachineHardware::create(root));
   // Who is chosen stands in what is there before the network; mistakes in it are said by `steppe-node machine`, which reads it all.
   auto wanted = [&] {

@@ -16,6 +16,7 @@
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/mounts.h"
+#include "init/upgrade/grub_slots.h"
 
 namespace steppe::esp {
 
@@ -176,7 +177,17 @@ Result<upgrade::Facts> MachineSlots::survey() {
   return facts;
 }
 
+Result<> MachineSlots::take_over_count() {
+  Result<fat::MountedDirectory> bios = fat::MountedDirectory::open(places_.efi + "/" + std::string(upgrade::grub::kDirectory), {});
+  if (!bios.ok()) return bios.error().code() == Code::kNotFound ? Result<>() : Result<>(bios.error());
+  STEPPE_TRY_VOID(upgrade::grub::take_over_count(*bios, *images_));
+  return upgrade::grub::keep_order(*bios, *images_, {});
+}
+
 Result<> MachineSlots::carry_out(const upgrade::Plan& plan, upgrade::ImageSource* source) {
+  // Closed before the plan, which may have to unmount the ESP.
+  if (auto bios = fat::MountedDirectory::open(places_.efi + "/" + std::string(upgrade::grub::kDirectory), {}); bios.ok())
+    STEPPE_TRY_VOID(upgrade::grub::keep_order(*bios, *images_, plan).wrap("the order of the images for a BIOS"));
   upgrade::Store store{*images_, *images_, *judge_};
   return upgrade::carry_out(plan, store, source);
 }

@@ -33,6 +33,7 @@ struct Places {
   std::vector<std::string> extensions = extension::kDirectories;  // where those of the next one must be
   std::string extension_keys = "/usr/share/steppe/extension-keys";  // by which they may be signed beside `keys`
   std::string firmware = "/usr/share/steppe/firmware";      // what the running image brings for firmware and boot loader (firmware_update.h)
+  std::string command_line = "/proc/cmdline";               // in place of efivars under a BIOS
 };
 
 // Whether names alone say that recover() has something to do: two for one version, a leftover, an empty image, one whose trial
@@ -62,6 +63,8 @@ class MachineSlots {
   // Reads every image through. First, before judge_new(): it tells whether db is what decides here.
   Result<upgrade::Facts> survey();
   Result<> carry_out(const upgrade::Plan& plan, upgrade::ImageSource* source);
+  // Moves the starts that GRUB has counted into the image's name (init/upgrade/grub_slots.h). First at a start.
+  Result<> take_over_count();
   // Whether an image was ever found good, refused or turned back on this disk. Reads no image.
   bool has_record() { return upgrade::read_record(*images_).generation > 0; }
   // The file, judged as an image that this machine may start, and that its firmware does. kDenied without keys.

@@ -12,6 +12,8 @@
 #include "init/boot/parent_notice.h"
 #include "init/control/ask.h"
 #include "init/json/writer.h"
+#include "init/machine/kernel_arguments.h"
+#include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/esp/firmware_update.h"
 #include "init/upgrade/esp/kept_extensions.h"
@@ -310,7 +312,8 @@ std::string failed_beside(const std::vector<upgrade::DirectoryEntry>& entries, c
 // the loader fell back to is counted from +0-0 on; it is no trial, and a restart would lead to it again.
 std::optional<upgrade::SlotName> counted_trial(const Places& places) {
   const Result<RunningImage> running = read_running(places.manifest);
-  const std::optional<std::string> path = read_boot_facts(places.efivars, places.manifest).count_path;
+  std::optional<std::string> path = read_boot_facts(places.efivars, places.manifest).count_path;
+  if (!path) path = machine::argument_named(kernel::read_host_file(places.command_line).value_or(""), "boot_counted");
   const std::optional<upgrade::SlotName> counted = path ? upgrade::parse_loader_value(*path) : std::nullopt;
   if (!running.ok() || !counted || !counted->counter || counted->version != running->manifest.version) return std::nullopt;
   if (counted->counter->left + counted->counter->done != upgrade::kTries) return std::nullopt;
@@ -335,6 +338,7 @@ Result<std::optional<FirmwareSteps>> start_up(const Places& places) {
     return std::optional(FirmwareSteps::kNextKeys);
   }
   if (!slots.ok()) return std::move(slots).error();
+  if (Result<> counted = slots->take_over_count(); !counted.ok()) say("ERROR", "the starts under a BIOS: " + counted.error().message());
   STEPPE_TRY(std::vector<upgrade::DirectoryEntry> entries, slots->names());
   if (needs_recovery(entries)) {
     auto repair = [&]() -> Result<> {
