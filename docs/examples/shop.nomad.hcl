@@ -66,9 +66,10 @@ job "shop" {
     shutdown_delay = "5s"
 
     update {
-      min_healthy_time = "2s"
-      healthy_deadline = "2m"
-      auto_revert      = true
+      min_healthy_time  = "2s"
+      healthy_deadline  = "2m"
+      progress_deadline = "3m"
+      auto_revert       = true
     }
 
     # Writes the page from the database. It restarts when the database moves.

@@ -9,7 +9,7 @@ start_shop haproxy
 begin_requests
 steppe job run -detach -var version=2 $examples/shop.nomad.hcl >/dev/null
 until_text "three instances are updated" '^version 1 successful' deployment_of shop
-sed 's|path     = "/"|path     = "/missing"|; s|healthy_deadline = "2m"|healthy_deadline = "15s"|' $examples/shop.nomad.hcl >"$work/broken.hcl"
+sed 's|path     = "/"|path     = "/missing"|; s|"2m"|"15s"|; s|"3m"|"20s"|' $examples/shop.nomad.hcl >"$work/broken.hcl"
 steppe job run -detach -var version=3 "$work/broken.hcl" >/dev/null
 until_text "a version whose check fails is reverted" '^version 3 successful' deployment_of shop
 end_requests
