@@ -25,7 +25,7 @@ says() {
 on_third() { curl -s -m 30 "http://127.0.0.1:$((STEPPE_HTTP_PORT + 14))/cgi-bin/$1"; }
 process_log() { steppe alloc logs "$(steppe job allocs caller | awk '$3 == "process" {print $1; exit}')"; }
 
-says "the job on port 8080 makes room" 'Evaluation ID' steppe job stop -detach web
+says "the job on port 8080 makes room" '[0-9a-f]{8}-' steppe job stop -detach web
 says "a job is accepted" 'Evaluation ID' steppe job run -detach -var "image=10.0.2.2:$((STEPPE_HTTP_PORT + 11))/library/busybox:1" tests/vm/caller.nomad.hcl
 says "a container on node-3 reaches a service on node-1 by name" '^hello from node-1$' on_third call
 says "an exec task resolves it" 'PING callee.service.consul \(' process_log
