@@ -53,6 +53,10 @@ agent {
     rpc  = "$lan.$n"
     serf = "$lan.$n"
   }
+  client {
+    # The default route's interface has the same address on every machine.
+    network_interface = "{{ GetAllInterfaces | include \"network\" \"$lan.0/24\" | limit 1 | attr \"name\" }}"
+  }
   plugin "docker" {
     config {
       registry "10.0.2.2:$(registry_port)" {

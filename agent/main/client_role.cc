@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <format>
 
@@ -39,9 +40,12 @@ std::string real_path(const std::string& path) {
   return failed ? path : real;
 }
 
+// Whether exec tasks would read the host's resolv.conf. A Steppe machine gives it to them in a directory.
 bool has_host_etc(const Settings& settings) {
-  const auto etc = settings.chroot_env.find("/etc");
-  return settings.chroot_env.empty() || (etc != settings.chroot_env.end() && etc->second == "/etc");
+  if (settings.chroot_env.empty()) return settings.exec_plugin.task_root.empty();
+  return std::ranges::any_of(settings.chroot_env, [](const auto& entry) {
+    return (entry.first == "/etc" && entry.second == "/etc") || entry.second == "/run/resolv.conf.d";
+  });
 }
 
 void set_collection(const Settings& settings, client::ClientConfig& config) {

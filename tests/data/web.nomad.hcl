@@ -9,6 +9,8 @@ job "web" {
 
   group "web" {
     network {
+      mode = "bridge" # a group's ports answer on every address of the node
+
       port "http" {
         static = 8080
         to     = 80

@@ -46,6 +46,7 @@ job "caller" {
       value     = "node-3"
     }
     network {
+      mode = "bridge"
       port "http" {
         static = 8080
         to     = 80

@@ -87,10 +87,10 @@ std::string group_hostname(const ContainerHost::Request& request) {
 bool mounts_own_resolv_conf(const ContainerHost::Request& request) {
   const auto& tasks = group_of(*request.alloc)->tasks();
   const auto task = std::ranges::find(tasks, request.task, &schema::Task::name);
-  return task != tasks.end() && std::ranges::any_of(task->volume_mounts(), [](const schema::VolumeMount& mount) {
-           return mount.destination() == "/etc" || mount.destination() == "/etc/" ||
-                  mount.destination() == "/etc/resolv.conf";
-         });
+  if (task == tasks.end() || task->config().contains("task_root")) return true;
+  return std::ranges::any_of(task->volume_mounts(), [](const schema::VolumeMount& mount) {
+    return mount.destination() == "/etc" || mount.destination() == "/etc/" || mount.destination() == "/etc/resolv.conf";
+  });
 }
 
 std::vector<std::string> addresses_of(const network::Attachment* attachment) {

@@ -4,10 +4,9 @@ import { Card, Empty, Loaded, Page } from "../parts/basics";
 import { Table } from "../parts/table";
 
 export default function Services() {
-  const live =
-    useLive<{ Namespace: string; Services: { ServiceName: string; Tags: List<string> }[] }[]>(
-      "/v1/services?namespace=*&provider=all",
-    );
+  const live = useLive<{ Namespace: string; Services: { ServiceName: string; Tags: List<string> }[] }[]>(
+    "/v1/services?namespace=*&provider=all",
+  );
   return (
     <Page title="Services">
       <Card>
@@ -15,9 +14,7 @@ export default function Services() {
           {(spaces) => (
             <Table
               label="List of services"
-              rows={spaces.flatMap(({ Namespace, Services }) =>
-                Services.map((service) => ({ Namespace, ...service })),
-              )}
+              rows={spaces.flatMap(({ Namespace, Services }) => Services.map((service) => ({ Namespace, ...service })))}
               rowKey={(s) => `${s.Namespace} ${s.ServiceName}`}
               empty={
                 <Empty title="No services">
