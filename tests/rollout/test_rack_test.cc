@@ -96,6 +96,8 @@ RackMachine::RackMachine(Rack& rack, size_t number)
 io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> program) {
   const auto who = [this] {
     const bool serves = server != nullptr && server->up();
+    // An agent names itself once it works. Here a server's name is not its node's, so only its id ties the two.
+    if (serves && !server->replica().enrolled()) return machine_api::LeaseFollower::Who{};
     return machine_api::LeaseFollower::Who{node.node_id(), Secret(node.node_secret()),
                                            serves ? server->replica().identity().id : "", node.ip()};
   };
