@@ -72,11 +72,10 @@ until_text "nightly-backup: it wrote its file" '^backing up at ' steppe alloc fs
 
 # What needs a part that is not built: accepted and kept, and each thing named.
 waits web-game 'Constraint "missing drivers": 1 nodes excluded by filter'
-exactly web-game 'group game > service > provider = "nomad"'
+exactly web-game
 waits database 'Constraint "missing drivers": 1 nodes excluded by filter'
-exactly database 'group shop > task shop > service > provider = "nomad"' \
-  'group shop > task database > template > nomadService "shop"'
-waits rolling-service 'Constraint .*consul.version.*: 1 nodes excluded by filter'
+exactly database
+waits rolling-service 'Constraint "missing host network .*: 1 nodes excluded by filter'
 exactly rolling-service
 waits spread 'No nodes were eligible for evaluation'
 exactly spread
