@@ -47,7 +47,8 @@ def anonymous_kib(pid: str) -> int:
 
 def run_job(name: str, count: int, group: dict[str, Any], task: dict[str, Any] | None = None, **job: Any) -> None:
     sleeper = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "sleep", "args": ["3600"]},
-               "Resources": {"CPU": 10, "MemoryMB": 10}, "LogConfig": {"MaxFiles": 1, "MaxFileSizeMB": 1}, **(task or {})}
+               "Resources": {"CPU": 10, "MemoryMB": 10}, "LogConfig": {"MaxFiles": 1, "MaxFileSizeMB": 1},
+               **(task or {})}
     group = {"Name": "g", "EphemeralDisk": {"SizeMB": 10}, "Tasks": [sleeper], **group}
     if job.get("Type") != "system":
         group["Count"] = count
@@ -96,7 +97,8 @@ def query(name: str) -> bytes:
 def dns(pid: str, http_port: str, dns_port: str) -> str:
     """Answers of three addresses a processor second."""
     for n in range(3):
-        ask(f"http://127.0.0.1:{http_port}/v1/agent/service/register", {"ID": f"w{n}", "Name": "w", "Address": f"10.1.0.{n}"})
+        ask(f"http://127.0.0.1:{http_port}/v1/agent/service/register",
+            {"ID": f"w{n}", "Name": "w", "Address": f"10.1.0.{n}"})
     time.sleep(2)
     packet, rounds, window = query("w.service.consul"), 1000, 32
     with socket.socket(type=socket.SOCK_DGRAM) as link:
@@ -124,7 +126,8 @@ def change(pid: str) -> str:
     ask(f"{agent}/agent/service/register", {"Name": "flip", "Check": {"TTL": "1h"}})
     small = cost()
     for job in range(10):
-        run_job(f"many{job}", 10, {"Services": [{"Name": f"s{job}-{n}"} for n in range(100)]}, Update={"MaxParallel": 0})
+        run_job(f"many{job}", 10, {"Services": [{"Name": f"s{job}-{n}"} for n in range(100)]},
+                Update={"MaxParallel": 0})
     until(lambda: len(ask(f"{agent}/catalog/services")) > 1000)
     time.sleep(3)
     large = cost()

@@ -18,6 +18,7 @@ PATH=$PATH:/src/build/test/peers
 # start_consul HTTP-PORT DNS-PORT
 start_consul() {
   consul agent -dev -node node -http-port "$1" -dns-port "$2" -log-level warn -hcl 'disable_update_check = true' >>"$work/consul.log" 2>&1 &
+  # shellcheck disable=SC2034 # for the sourcing script
   consul_pid=$!; started+=($!)
   until_text "Consul is up" ':8300' get "http://127.0.0.1:$1/v1/status/leader" || { tail "$work/consul.log"; exit 1; }
 }
