@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "drivers/exec/exec_driver.h"
+#include "drivers/executor/test_cgroup.h"
 
 namespace steppe::exec {
 
@@ -57,7 +58,7 @@ class Exec : public ::testing::Test {
     driver_.reset();
   }
   void open(Options options) {
-    auto host = executor::Host::open({base_ + "/run", executor_program(), "steppe-test.slice", false}, clock_);
+    auto host = executor::Host::open({base_ + "/run", executor_program(), cgroup_.name(), false}, clock_);
     ASSERT_TRUE(host.ok()) << host.error().message();
     host_ = *host;
     driver_ = make_driver(host_, std::move(options));
@@ -114,6 +115,7 @@ class Exec : public ::testing::Test {
   }
 
   TestClock clock_;
+  executor::TestCgroup cgroup_;
   std::string base_;
   std::shared_ptr<const executor::Host> host_;
   std::unique_ptr<drivers::Driver> driver_;

@@ -1,3 +1,4 @@
+#include "drivers/executor/test_cgroup.h"
 #include "drivers/raw_exec/raw_exec_driver.h"
 
 #include <fcntl.h>
@@ -50,7 +51,7 @@ class RawExec : public ::testing::TestWithParam<bool> {
   // Also what a new agent does on start.
   void open() {
     std::string program = (fs::read_symlink("/proc/self/exe").parent_path() / "steppe-executor").string();
-    auto host = executor::Host::open({base_ + "/run", program, GetParam() ? "steppe-test.slice" : "", false}, clock_);
+    auto host = executor::Host::open({base_ + "/run", program, GetParam() ? cgroup_.name() : "", false}, clock_);
     ASSERT_TRUE(host.ok()) << host.error().message();
     if (GetParam() && (*host)->cgroup_parent() == nullptr) GTEST_SKIP() << (*host)->limits_missing();
     Options options;
@@ -85,6 +86,7 @@ class RawExec : public ::testing::TestWithParam<bool> {
   }
 
   TestClock clock_;
+  executor::TestCgroup cgroup_;
   std::string base_;
   std::unique_ptr<drivers::Driver> driver_;
 };
