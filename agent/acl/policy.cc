@@ -115,23 +115,25 @@ struct Word {
 };
 
 constexpr Rights kScalingReads = rights_of(kReadJob, kReadJobScaling, kListScalingPolicies, kReadScalingPolicy);
-constexpr Rights kJobReads = kScalingReads | rights_of(kListJobs, kParseJob);
-constexpr Rights kJobWrites =
-    rights_of(kScaleJob, kSubmitJob, kDispatchJob, kReadLogs, kReadFs, kAllocExec, kAllocLifecycle);
+constexpr Rights kJobReads =
+    kScalingReads | rights_of(kListJobs, kParseJob, kCsiListVolume, kCsiReadVolume, kHostVolumeRead);
+constexpr Rights kJobWrites = rights_of(kScaleJob, kSubmitJob, kDispatchJob, kReadLogs, kReadFs, kAllocExec,
+                                        kAllocLifecycle, kCsiMountVolume, kCsiWriteVolume, kHostVolumeCreate);
 constexpr Rights kOperatorReads = rights_of(kOperatorRead, kKeyringRead);
 constexpr Rights kOperatorWrites = rights_of(kOperatorWrite, kSnapshotSave, kKeyringRotate, kKeyringDelete);
 constexpr Rights kMountAnyhow = rights_of(VolumeAccess::kReadOnly, VolumeAccess::kReadWrite);
 
 // Beside the namespaced ones of endpoint::Capability.
 constexpr Word kNamespaceWords[] = {
-    {"sentinel-override", kOtherRight},    {"submit-recommendation", kOtherRight},
-    {"csi-register-plugin", kOtherRight},  {"csi-write-volume", kOtherRight},
-    {"csi-read-volume", kOtherRight},      {"csi-list-volume", kOtherRight},
-    {"csi-mount-volume", kOtherRight},     {"host-volume-create", kOtherRight},
-    {"host-volume-register", kOtherRight}, {"host-volume-read", kOtherRight},
-    {"host-volume-write", kOtherRight},    {"host-volume-delete", kOtherRight},
-    {"unblock-deployment", kOtherRight},   {"cancel-deployment", kOtherRight},
-    {"pause-allocation", kOtherRight},     {"delete-service-registration", kOtherRight}};
+    {"sentinel-override", kOtherRight},
+    {"submit-recommendation", kOtherRight},
+    {"host-volume-create", rights_of(kHostVolumeCreate, kHostVolumeRead)},
+    {"host-volume-register", rights_of(kHostVolumeRegister, kHostVolumeCreate, kHostVolumeRead)},
+    {"host-volume-write", rights_of(kHostVolumeRegister, kHostVolumeCreate, kHostVolumeDelete, kHostVolumeRead)},
+    {"unblock-deployment", kOtherRight},
+    {"cancel-deployment", kOtherRight},
+    {"pause-allocation", kOtherRight},
+    {"delete-service-registration", kOtherRight}};
 constexpr Word kPathWords[] = {{"list", rights_of(VariableAccess::kList)},
                                {"read", rights_of(VariableAccess::kRead, VariableAccess::kList)},
                                {"write", rights_of(VariableAccess::kWrite)},
@@ -164,7 +166,7 @@ constexpr BlockForm kBlockForms[] = {
     {"agent", Area::kCluster, rights_of(kAgentRead), rights_of(kAgentRead, kAgentWrite)},
     {"operator", Area::kCluster, kOperatorReads, kOperatorReads | kOperatorWrites, kOperatorWords},
     {"quota", Area::kCluster, rights_of(kQuotaRead), rights_of(kQuotaRead, kQuotaWrite)},
-    {"plugin", Area::kCluster, kOtherRight, kOtherRight},
+    {"plugin", Area::kCluster, rights_of(kPluginList, kPluginRead), rights_of(kPluginList, kPluginRead)},
     {"sentinel", Area::kCluster, kOtherRight, kOtherRight, kSentinelWords}};
 constexpr BlockForm kPathForm{"path", Area::kVariable, 0, 0, kPathWords};
 
@@ -223,7 +225,7 @@ Result<Rights> rights_of_policy(const BlockForm& form, const Item& block, const 
   if (word == "read") return form.read;
   if (word == "write") return form.write;
   if (word == "scale" && form.area == Area::kNamespace) return kScalingReads | rights_of(kScaleJob);
-  if (word == "list" && form.key == "plugin") return kOtherRight;
+  if (word == "list" && form.key == "plugin") return rights_of(kPluginList);
   if (word.empty() && !form.words.empty()) return Rights{0};
   return invalid_policy(form, block, word);
 }

@@ -102,8 +102,7 @@ namespace {
 // Of Nomad's, so that nobody looks for a typing error.
 constexpr std::string_view kNotBuilt[] = {
     "check", "deployment unblock", "operator client-state",
-    "operator debug", "operator utilization", "setup",
-    "volume claim", "volume create", "volume deregister", "volume detach", "volume register", "volume snapshot"};
+    "operator debug", "operator utilization", "setup"};
 
 // The words that one may write behind these words: names of subcommands or, behind none, of commands.
 std::vector<std::string_view> words_behind(std::string_view group) {

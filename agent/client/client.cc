@@ -6,6 +6,7 @@
 #include "agent/client/alloc/disconnect.h"
 #include "agent/client/containers/container_host.h"
 #include "agent/client/context/leftovers.h"
+#include "agent/client/context/node_volumes.h"
 #include "agent/client/services/service_host.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/node_class.h"
@@ -82,6 +83,8 @@ io::Task<Result<>> Client::open() {
   context_->containers = config_.containers;
   context_->devices = config_.devices;
   context_->services = config_.services;
+  context_->volumes = config_.volumes;
+  context_->has_mounted_paths = config_.has_mounted_paths;
   context_->users = config_.users;
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
@@ -106,6 +109,7 @@ void Client::fill_meta(schema::Node& node) const {
   if (config_.services != nullptr) {
     for (const auto& [key, value] : config_.services->attributes()) (*node.mutable_attributes())[key] = value;
   }
+  if (config_.volumes != nullptr) config_.volumes->describe(node);
   node.set_computed_class(model::computed_class(node));
 }
 
@@ -129,6 +133,13 @@ io::Task<void> Client::start_services() {
   config_.services->attributes_changed();
 }
 
+void Client::refresh_node() {
+  auto node = std::make_shared<schema::Node>(*context_->node);
+  fill_meta(*node);
+  context_->node = std::move(node);
+  node_changed_.set();
+}
+
 io::Task<Result<>> Client::change_meta(MetaChanges changes) {
   while (saving_meta_) STEPPE_CO_TRY_VOID(co_await meta_saved_.wait({.stop = scope_.token()}));
   for (const auto& [key, value] : meta_changes_) changes.try_emplace(key, value);
@@ -140,10 +151,7 @@ io::Task<Result<>> Client::change_meta(MetaChanges changes) {
   meta_saved_.pulse();
   if (!kept.ok()) co_return kept;
   meta_changes_ = std::move(changes);
-  auto node = std::make_shared<schema::Node>(*context_->node);
-  fill_meta(*node);
-  context_->node = std::move(node);
-  node_changed_.set();
+  refresh_node();
   co_return Result<>();
 }
 
@@ -155,6 +163,9 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   co_await look_at_home();
   co_await read_history();
   co_await start_services();
+  if (config_.volumes != nullptr) {
+    co_await config_.volumes->start({*context_, allocs_, [this] { refresh_node(); }, std::bind_front(&io::Scope::spawn, &scope_), scope_.token()});
+  }
   if (!doubted_) co_await restore();
   co_await await_devices();
   scope_.spawn(serve_registration());
@@ -446,6 +457,7 @@ io::Task<void> Client::clear_leftovers_once(std::set<std::string> wanted) {
   auto work = [this, &known] { return clear_leftovers(drivers_, *alloc_root_, known); };
   Leftovers found = co_await io::run_blocking(loop_, std::move(work));
   if (config_.containers != nullptr && found.problems.empty()) co_await config_.containers->release_all_but(std::move(known));
+  if (config_.volumes != nullptr) config_.volumes->allocs_known();
   for (const std::string& id : found.tasks) logger_.warn("ended a task that an earlier agent left and nobody knows", {{"task", id}});
   for (const std::string& id : found.directories) logger_.info("removed the directory of an alloc that nobody knows", {{"alloc_id", id}});
   for (const std::string& what : found.problems) logger_.warn("leftovers are not cleared away", {{"error", what}});

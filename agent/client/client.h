@@ -34,6 +34,8 @@ struct ClientConfig {
   ContainerHost* containers = nullptr;  // outlives the client
   drivers::DeviceHost* devices = nullptr;  // likewise; null: the node has none
   ServiceHost* services = nullptr;  // outlives the client
+  NodeVolumes* volumes = nullptr;  // likewise
+  bool has_mounted_paths = false;  // see ClientContext
   size_t gc_max_allocs = 50;
   bool hold_to_disk = false;  // see ClientContext
   Duration disk_interval = std::chrono::seconds(30);
@@ -136,6 +138,7 @@ class Client {
   io::Task<void> start_services();
   io::Task<Result<>> vouch_for_servers();
   void fill_meta(schema::Node& node) const;
+  void refresh_node();  // after a change of its metadata or its volumes
   io::Task<void> serve_registration();
   io::Task<void> end_cut_off();
   io::Task<void> watch_network();

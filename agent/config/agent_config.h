@@ -92,6 +92,14 @@ struct Reserved {
   std::string reserved_ports, cores;
 };
 
+// Ours: a further disk or a share that the client mounts.
+struct NodeMount {
+  std::string device, serial, label, nfs, smb, username, path;
+  Secret password;
+  TextList options;
+  bool format = false, read_only = false;
+};
+
 struct HostVolume {
   std::string path;
   bool read_only = false;
@@ -116,7 +124,7 @@ struct ArtifactLimits {
 
 struct Client {
   bool enabled = false;
-  std::string state_dir, alloc_dir, alloc_mounts_dir, host_volumes_dir;
+  std::string state_dir, alloc_dir, alloc_mounts_dir, host_volumes_dir, host_volume_plugin_dir;
   TextList servers;
   ServerJoin join;
   std::string node_class, node_pool = "default";
@@ -137,6 +145,7 @@ struct Client {
   std::string cgroup_parent = "nomad.slice";
   Reserved reserved;
   std::map<std::string, HostVolume, std::less<>> host_volumes;
+  std::map<std::string, NodeMount, std::less<>> mounts;
   std::map<std::string, HostNetwork, std::less<>> host_networks;
   TemplateSettings templates;
   ArtifactLimits artifact;

@@ -80,7 +80,22 @@ void describe_directories(Fields& f, Client& client) {
   f.text("alloc_dir", client.alloc_dir);
   f.text("alloc_mounts_dir", client.alloc_mounts_dir);
   f.text("host_volumes_dir", client.host_volumes_dir);
-  ignore_all(f, {"host_volume_plugin_dir", "common_plugin_dir"});
+  f.text("host_volume_plugin_dir", client.host_volume_plugin_dir);
+  ignore_all(f, {"common_plugin_dir"});
+  f.named_blocks("mount", names_of(client.mounts), [&](Fields& in, const std::string& label) {
+    NodeMount& mount = client.mounts[label];
+    in.text("label", mount.label);
+    in.text("serial", mount.serial);
+    in.text("device", mount.device);
+    in.flag("format", mount.format);
+    in.text("nfs", mount.nfs);
+    in.text("smb", mount.smb);
+    in.text("username", mount.username);
+    in.secret("password", mount.password);
+    in.texts("options", mount.options);
+    in.text("path", mount.path);
+    in.flag("read_only", mount.read_only);
+  });
   f.named_blocks("host_volume", names_of(client.host_volumes), [&](Fields& in, const std::string& label) {
     HostVolume& volume = client.host_volumes[label];
     in.text("path", volume.path);

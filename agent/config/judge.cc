@@ -55,6 +55,8 @@ Result<> judge_plugin(std::string_view plugin, const drivers::ConfigMap& config)
   if (plugin == "devices") STEPPE_TRY_VOID(drivers::DeviceOptions::parse(config));
   if (drivers::is_nvidia_plugin(plugin)) STEPPE_TRY_VOID(drivers::DeviceOptions().add_nvidia_plugin(config));
   if (plugin == "exec") STEPPE_TRY_VOID(drivers::ExecOptions::parse(config));
+  if (plugin == "java") STEPPE_TRY_VOID(drivers::java_options(config, {}));
+  if (plugin == "qemu") STEPPE_TRY_VOID(drivers::QemuOptions::parse(config));
   if (plugin == "raw_exec") STEPPE_TRY_VOID(drivers::RawExecOptions::parse(config));
   return {};
 }

@@ -6,6 +6,7 @@
 #include "agent/config/address_template.h"
 #include "agent/config/json_body.h"
 #include "agent/config/judge.h"
+#include "agent/config/node_mount.h"
 #include "agent/config/places.h"
 #include "agent/config/section.h"
 #include "agent/config/join_credentials.h"
@@ -196,6 +197,9 @@ Result<> check(const AgentConfig& config, bool dev) {
   if (config.server.job_default_priority > config.server.job_max_priority) {
     fault(std::format("server.job_default_priority {} is above server.job_max_priority {}",
                       config.server.job_default_priority, config.server.job_max_priority));
+  }
+  for (const auto& [name, mount] : config.client.mounts) {
+    if (const std::string why = fault_of_mount(config.client, name, mount); !why.empty()) fault(std::format("client.mount \"{}\": {}", name, why));
   }
   for (auto& [name, volume] : config.client.host_volumes) {
     if (volume.path.empty()) fault(std::format("client.host_volume \"{}\" has no path", name));

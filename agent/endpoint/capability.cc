@@ -31,6 +31,15 @@ std::string_view capability_name(Capability capability) {
     case Capability::kSetAllocHealthDeployment: return "set-alloc-health-deployment";
     case Capability::kScaleJob: return "scale-job";
     case Capability::kTagJobVersion: return "tag-job-version";
+    case Capability::kCsiRegisterPlugin: return "csi-register-plugin";
+    case Capability::kCsiWriteVolume: return "csi-write-volume";
+    case Capability::kCsiReadVolume: return "csi-read-volume";
+    case Capability::kCsiListVolume: return "csi-list-volume";
+    case Capability::kCsiMountVolume: return "csi-mount-volume";
+    case Capability::kHostVolumeCreate: return "host-volume-create";
+    case Capability::kHostVolumeRegister: return "host-volume-register";
+    case Capability::kHostVolumeRead: return "host-volume-read";
+    case Capability::kHostVolumeDelete: return "host-volume-delete";
     case Capability::kReadJobScaling: return "read-job-scaling";
     case Capability::kListScalingPolicies: return "list-scaling-policies";
     case Capability::kReadScalingPolicy: return "read-scaling-policy";
@@ -50,6 +59,8 @@ std::string_view capability_name(Capability capability) {
     case Capability::kAnyToken: return "any-token";
     case Capability::kQuotaRead: return "quota:read";
     case Capability::kQuotaWrite: return "quota:write";
+    case Capability::kPluginList: return "plugin:list";
+    case Capability::kPluginRead: return "plugin:read";
     case Capability::kNodeSelf: return "node-self";
     case Capability::kManagement: return "management";
     case Capability::kCount: break;

@@ -380,7 +380,7 @@ constexpr RouteCase kRouteCases[] = {
     {Verb::kGet, "/v1/job/services", "Job.GetJob", "services"},
     {Verb::kGet, "/v1/service/web", "ServiceRegistration.GetService"},
     {Verb::kDelete, "/v1/service/web/id", "ServiceRegistration.DeleteByID"},
-    {Verb::kPut, "/v1/volumes", "unserved"},
+    {Verb::kPut, "/v1/volumes", "CSIVolume.Register"},
     {Verb::kGet, "/v1/client/allocation/a1/checks", "Allocations.Checks"},
     {Verb::kPost, "/v1/acl/bootstrap", "ACL.Bootstrap"},
     {Verb::kPost, "/v1/acl/token/onetime", "ACL.UpsertOneTimeToken"},
@@ -436,6 +436,7 @@ TEST(RouteTest, RoutesNameRealFields) {
   for (const Row& at : rows()) {
     const bool internal = at.any_of.has(Capability::kNodeSelf) || at.place == Place::kPeer || at.name.starts_with("Server.") ||
                           at.method == Method::kAllocationsDiskPiece || at.method == Method::kVariablesWatch ||
+                          at.name.starts_with("Client") ||
                           at.name.starts_with("Catalog.") || at.name.starts_with("KV.");  // routes of port 8500
     EXPECT_TRUE(internal || served.contains(at.name)) << at.name;
   }

@@ -6,6 +6,7 @@
 #include "agent/endpoint/methods_rollout.h"
 #include "agent/endpoint/methods_services.h"
 #include "agent/endpoint/methods_tenancy.h"
+#include "agent/endpoint/methods_volumes.h"
 
 // The authorisation table: one row a method, named as Nomad's RPCs. A method exists only by its row.
 //   X(Enumerator, "Name", Kind, Place, Request, Reply, NamespaceSource, CertificateRole, Limits, capabilities: any one suffices...)
@@ -170,6 +171,7 @@
   STEPPE_ACL_METHODS(X) \
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \
+  STEPPE_VOLUME_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \
   STEPPE_NETBOOT_METHODS(X) \
   STEPPE_SERVICE_METHODS(X)

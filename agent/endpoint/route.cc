@@ -177,6 +177,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_tenancy.inc"
 #include "agent/endpoint/routes_services.inc"
 #include "agent/endpoint/routes_nodes.inc"
+#include "agent/endpoint/routes_volumes.inc"
 #include "agent/endpoint/routes_rollout.inc"
 #include "agent/endpoint/routes_netboot.inc"
 };
@@ -192,18 +193,12 @@ constexpr std::string_view kEnterprise[] = {
 constexpr std::string_view kUnbuilt[] = {
     "/v1/acl",             "/v1/agent/monitor/export",
     "/v1/agent/pprof",        "/v1/agent/reload",
-    "/v1/operator/upgrade-check", "/v1/plugin",
-    "/v1/plugins",
-    "/v1/volume",          "/v1/volumes",
+    "/v1/operator/upgrade-check",
 };
 
 // What the community edition of Nomad says to these, whatever the cluster is like.
 constexpr FixedAnswer kFixed[] = {
     {kGet, "/v1/operator/license", 204},
-    // As of a cluster without CSI plugins and dynamic host volumes, which is every one here.
-    {kGet, "/v1/plugins", 200, "[]"},
-    {kGet, "/v1/volumes", 200, "[]"},
-    {kGet, "/v1/volumes/claims", 200, "[]"},
     {kWrites, "/v1/client/allocation/:alloc_id/pause", 500, "Enterprise only"},
 };
 

@@ -5,3 +5,4 @@ steppe_room(agent/fetch
 if(TARGET agent_fetch_test)
   add_dependencies(agent_fetch_test steppe-client-child)
 endif()
+steppe_fuzz(fuzz_artifact_source SOURCES artifact_sources_fuzz.cc ROOMS agent/fetch)

@@ -13,8 +13,10 @@
 #include <map>
 #include <utility>
 
+#include "agent/fetch/git_checkout.h"
 #include "agent/fetch/http_get.h"
 #include "agent/fetch/resolving_connector.h"
+#include "agent/fetch/s3_signature.h"
 #include "agent/tls/host_authorities.h"
 #include "init/base/text.h"
 #include "init/frame/frame.h"
@@ -273,6 +275,11 @@ io::Task<void> download(io::Loop& loop, const ArtifactPlan& plan, const Artifact
   auto network = io::make_posix_network(loop);
   ResolvingConnector connector(loop, *network, proxies_of_environment());
   HttpGetRequest request{plan.url, plan.headers, plan.insecure, order.max_download, 10};
+  if (std::optional<S3Source> key = plan.s3) {
+    const auto variable = [](const char* name) { return std::string(::getenv(name) != nullptr ? ::getenv(name) : ""); };
+    if (key->key_id.empty()) key = {key->region, variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")};
+    if (!key->key_id.empty()) sign_s3_request(plan.url, *key, loop.wall(), request.headers);
+  }
   auto take = [&into](ByteView bytes) { return kernel::write_all(into, "artifact", bytes); };
   result = co_await http_get(connector, std::move(request), take, io::Deadline::in(loop, std::chrono::seconds(order.time_limit_s)));
 }
@@ -284,6 +291,10 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
   STEPPE_TRY(ArtifactOrder order, ArtifactOrder::decode(as_bytes(text)));
   STEPPE_TRY(ArtifactPlan plan, ArtifactPlan::make(order.request));
   kernel::Beneath task_dir(kernel::Fd(directory_fd), "task directory");
+  if (plan.git) {
+    STEPPE_TRY_VOID(check_out_git(plan, *plan.git, order, task_dir).wrap(plan.url.host + plan.url.target));
+    return ArtifactFetcher::Notes();
+  }
   kernel::Fd source;
   if (plan.url.scheme == "file") {
     STEPPE_TRY(source, open_public_file(plan.url.target));

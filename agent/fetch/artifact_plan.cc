@@ -57,22 +57,6 @@ Result<> read_checksum(std::string_view text, ArtifactPlan& out) {
   return invalid(std::format("checksum \"{}\": expected md5, sha1, sha256 or sha512, as in sha256:<digits>", text));
 }
 
-// "a%40b" -> "a@b" (RFC 3986, 2.1); what is no escape stays.
-std::string percent_decoded(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '%' && i + 2 < text.size()) {
-      if (auto byte = unhex(text.substr(i + 1, 2)); byte.ok()) {
-        out += *byte;
-        i += 2;
-        continue;
-      }
-    }
-    out += text[i];
-  }
-  return out;
-}
-
 // "scheme:" as RFC 3986, 3.1 has it, followed by "//": a path may hold the same further on, in its query.
 bool begins_with_scheme(std::string_view text) {
   const size_t colon = text.find("://");
@@ -129,7 +113,7 @@ Result<Url> Url::parse(std::string_view text) {
   if (text.size() > 8192) return invalid("source is longer than 8192 bytes");
   if (!printable(text)) return invalid("source holds a space or a control character");
   if (size_t forced = text.find("::"); forced != text.npos && forced < 12 && text.find("://") > forced) {
-    return Error(Code::kUnsupported, std::format("artifact: source \"{}::...\": only http, https and file are supported", text.substr(0, forced)));
+    return Error(Code::kUnsupported, std::format("artifact: source \"{}::...\": only http, https, git, s3 and file are supported", text.substr(0, forced)));
   }
   size_t end = text.find("://");
   Url out;
@@ -139,7 +123,7 @@ Result<Url> Url::parse(std::string_view text) {
       out.target = text;
       return out;
     }
-    return Error(Code::kUnsupported, "artifact: source has no scheme; only http, https and file are supported");
+    return Error(Code::kUnsupported, "artifact: source has no scheme; only http, https, git, s3 and file are supported");
   }
   out.scheme = lower(text.substr(0, end));
   std::string_view rest = text.substr(end + 3);
@@ -149,7 +133,7 @@ Result<Url> Url::parse(std::string_view text) {
     return out;
   }
   if (out.scheme != "http" && out.scheme != "https") {
-    return Error(Code::kUnsupported, std::format("artifact: source with scheme \"{}\": only http, https and file are supported", out.scheme.substr(0, 20)));
+    return Error(Code::kUnsupported, std::format("artifact: source with scheme \"{}\": only http, https, git, s3 and file are supported", out.scheme.substr(0, 20)));
   }
   rest = rest.substr(0, rest.find('#'));
   size_t slash = rest.find_first_of("/?");
@@ -199,8 +183,12 @@ bool Url::names_gzip() const {
 
 Result<ArtifactPlan> ArtifactPlan::make(const ArtifactFetcher::Request& request) {
   std::map<std::string, std::string> options = request.options;
-  std::string source = take_query_options(request.source, options);
+  STEPPE_TRY(const ArtifactSource written, ArtifactSource::parse(request.source, options));
+  std::string source = take_query_options(written.url, options);
   ArtifactPlan out;
+  out.git = written.git;
+  out.s3 = written.s3;
+  if (out.git && request.mode == "file") return invalid("a git repository is a directory: leave mode out");
   STEPPE_TRY(out.url, Url::parse(source));
   size_t scheme = source.find("://");
   if (source.find("//", scheme == source.npos ? 0 : scheme + 3) < source.find('?')) {

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "agent/fetch/archive.h"
+#include "agent/fetch/artifact_sources.h"
 #include "agent/fetch/fetcher.h"
 #include "init/base/result.h"
 
@@ -41,6 +42,8 @@ struct ArtifactPlan {
   bool one_file = false;  // the archive holds one file, and that is the artifact
   std::map<std::string, std::string> headers;
   bool insecure = false;
+  std::optional<GitSource> git;
+  std::optional<S3Source> s3;
 
   static Result<ArtifactPlan> make(const ArtifactFetcher::Request& request);
 };

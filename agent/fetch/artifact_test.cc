@@ -201,9 +201,9 @@ TEST(ArtifactPlan, Refusals) {
     const char* says;
   };
   const Case cases[] = {
-      {"git::https://x/y", "local", {}, Code::kUnsupported, "git"},
-      {"s3://bucket/key", "local", {}, Code::kUnsupported, "s3"},
-      {"github.com/x/y", "local", {}, Code::kUnsupported, "scheme"},
+      {"git@x:y", "local", {}, Code::kUnsupported, "SSH"},
+      {"hg::https://x/y", "local", {}, Code::kUnsupported, "hg"},
+      {"example.com/x/y", "local", {}, Code::kUnsupported, "scheme"},
       {"http:///nohost", "local", {}, Code::kInvalid, "host"},
       {"http://x:99999/y", "local", {}, Code::kInvalid, "port"},
       {"http://x/y z", "local", {}, Code::kInvalid, "space"},

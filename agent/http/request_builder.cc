@@ -245,6 +245,9 @@ Outcome<std::unique_ptr<endpoint::Message>> build_request(const endpoint::RouteM
     if (route.method != endpoint::Method::kVariablesApply || !request.query.has(operation)) continue;
     STEPPE_TRY_VOID(set_field(*message, "lock_operations", operation, operation));
   }
+  const std::string* secrets = find_header(request.headers, "X-Nomad-CSI-Secrets");
+  if (secrets != nullptr && find_place(*message, "secrets_header").field != nullptr)
+    STEPPE_TRY_VOID(set_field(*message, "secrets_header", "X-Nomad-CSI-Secrets", *secrets));
   STEPPE_TRY_VOID(set_common(*message, request.query));
   return message;
 }

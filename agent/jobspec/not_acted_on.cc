@@ -21,10 +21,13 @@ struct Waiting {
   std::string_view key;  // as the job file says it
 };
 constexpr Waiting kWaiting[] = {
-    {"Job", "multiregion", "multiregion"}, {"Consul", "partition", "partition"},
-    {"Service", "connect", "connect"},     {"Service", "identity", "identity"},
-    {"Consul", "namespace", "namespace"},  {"Task", "csi_plugin_config", "csi_plugin"},
-    {"Task", "schedule", "schedule"},      {"VolumeMount", "selinux_label", "selinux_label"},
+    {"Job", "multiregion", "multiregion"},
+    {"Consul", "partition", "partition"},
+    {"Service", "connect", "connect"},
+    {"Service", "identity", "identity"},
+    {"Consul", "namespace", "namespace"},
+    {"Task", "schedule", "schedule"},
+    {"VolumeMount", "selinux_label", "selinux_label"},
     {"Resources", "numa", "numa"},
 };
 
@@ -36,11 +39,9 @@ struct Limited {
 };
 constexpr Limited kLimited[] = {
     {"Job", "type", "type", "service batch system sysbatch"},
-    {"Task", "driver", "driver", "docker podman exec raw_exec mock mock_driver"},
+    {"Task", "driver", "driver", "docker podman exec raw_exec java qemu mock mock_driver"},
     {"Service", "kind", "kind", ""},
     {"Secret", "provider", "provider", "nomad vault"},
-    {"VolumeRequest", "type", "type", "host"},
-    {"VolumeMount", "propagation_mode", "propagation_mode", "private"},
 };
 
 bool is_set(const Message& message, const FieldDescriptor& field) {
@@ -60,6 +61,11 @@ std::string foreign_source(std::string_view source) {
   if (source.empty() || source.contains("${")) return {};
   const size_t colon = source.find("://");
   const std::string scheme = colon == source.npos ? "" : lower(source.substr(0, colon));
+  for (const char* start : {"git::http", "git::git://", "git://", "s3::", "s3://", "github.com/", "git::github.com/",
+                            "gitlab.com/", "bitbucket.org/"}) {
+    if (source.starts_with(start) && !source.contains("sshkey=")) return {};
+  }
+  if (source.substr(0, source.find('/')).ends_with(".amazonaws.com")) return {};
   if (scheme != "http" && scheme != "https" && scheme != "file" && !source.starts_with('/')) {
     const size_t head = source.find_first_not_of(":/@", source.find_first_of(":/@?"));
     return std::format("{}...", source.substr(0, head));

@@ -386,8 +386,7 @@ job "j" {
                    {});
   ASSERT_TRUE(job.ok()) << job.error().message();
   EXPECT_EQ(not_yet_acted_on(*job),
-            (std::vector<std::string>{"group g > task t > driver = \"lxc\"",
-                                      "group g > volume remote > type = \"csi\""}));
+            (std::vector<std::string>{"group g > task t > driver = \"lxc\""}));
 }
 
 TEST(Waiting, NamesWhatTemplatesAndArtifactsAskFor) {
@@ -443,9 +442,8 @@ TEST(Waiting, NamesSourcesThatNobodyFetches) {
   };
   for (const char* known : {"http://a/b", "HTTPS://a/b?x=c//d", "file:///a", "/a/b", "${meta.store}/a", "git::${meta.store}"}) EXPECT_EQ(named(known), "") << known;
   EXPECT_EQ(named("git::https://me:word@a/b.git?sshkey=c"), "source = \"git::...\"");
-  EXPECT_EQ(named("s3://bucket/key"), "source = \"s3://...\"");
+  for (const char* known : {"s3::https://a/b/c", "b.s3.amazonaws.com/c", "github.com/a/b", "git::https://a/b//c"}) EXPECT_EQ(named(known), "") << known;
   EXPECT_EQ(named("git@github.com:a/b"), "source = \"git@...\"");
-  EXPECT_EQ(named("github.com/a/b"), "source = \"github.com/...\"");
   EXPECT_EQ(named("https://me:word@a/b.zip//c?d=e"), "source = \"...//c\"");
 }
 
@@ -457,8 +455,7 @@ TEST(Waiting, NamesMountsThatAreMadeOtherwise) {
   EXPECT_EQ(not_yet_acted_on(job), std::vector<std::string>());
   mount.set_propagation_mode("bidirectional");
   mount.set_selinux_label("z");
-  EXPECT_EQ(not_yet_acted_on(job), (std::vector<std::string>{"group  > task  > volume_mount > propagation_mode = \"bidirectional\"",
-                                                             "group  > task  > volume_mount > selinux_label"}));
+  EXPECT_EQ(not_yet_acted_on(job), (std::vector<std::string>{"group  > task  > volume_mount > selinux_label"}));
 }
 
 TEST(Waiting, NamesNoWayToEnd) {

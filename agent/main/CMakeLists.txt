@@ -8,6 +8,7 @@ steppe_room(agent/main
         agent/cli agent/cli/core agent/config agent/jobspec agent/telemetry drivers/api drivers/executor
         agent/ui agent/server/metrics agent/client/containers agent/fetch/registry drivers/oci
         agent/client/devices drivers/devices drivers/raw_exec drivers/exec drivers/mock
+        drivers/java drivers/launcher drivers/qemu agent/client/volumes
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)

@@ -28,6 +28,7 @@
 #include "agent/main/service_notices.h"
 #include "agent/main/service_settings.h"
 #include "agent/main/signals.h"
+#include "agent/main/volume_settings.h"
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/server/membership/routes.h"
@@ -196,6 +197,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   if (settings_.client) STEPPE_TRY_VOID(find_introduction(settings_.join, settings_.state_dir));
   const auto failed = [this](const Error& error) { fail(error); };
   STEPPE_TRY(cluster_, ClusterRole::create(settings_, {*loop_, *network_, logger_, metrics_, dispatcher_, router_, routes_}, failed));
+  if (cluster_->server() != nullptr) cluster_->server()->reach_nodes_by(router_);
   if (cluster_->server() != nullptr) acl_records_.emplace(cluster_->server()->core(), [this] { return routes_.serves(); });
   tokens_.attach(router_, acl_records_ ? &*acl_records_ : nullptr);
   if (settings_.machine_open) dispatcher_.open_machine_verbs();
@@ -461,6 +463,7 @@ io::Task<void> Agent::life(int& exit_code) {
 
 void Agent::clean_up() {
   if (!settings_.dev || !settings_.data_dir.starts_with("/tmp/steppe-dev-")) return;
+  if (!unmount_below(settings_.data_dir)) return;
   std::error_code ignored;
   std::filesystem::remove_all(settings_.data_dir, ignored);
 }

@@ -15,14 +15,18 @@
 #include "agent/client/devices/cluster_profiles.h"
 #include "agent/client/history_endpoint.h"
 #include "agent/client/node_home.h"
+#include "agent/client/volumes/volume_host.h"
+#include "agent/main/volume_settings.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/nodes/node_drains.h"
 #include "drivers/api/refusing_driver.h"
 #include "drivers/devices/local_devices.h"
 #include "drivers/exec/exec_driver.h"
+#include "drivers/java/java_driver.h"
 #include "drivers/mock/mock_driver.h"
 #include "drivers/oci/oci_driver.h"
+#include "drivers/qemu/qemu_driver.h"
 #include "drivers/raw_exec/raw_exec_driver.h"
 #include "init/base/assert.h"
 #include "init/io/scope.h"
@@ -70,6 +74,15 @@ Result<> ClientRole::open_drivers(const Settings& settings, const Places& places
   podman.data_root = docker.data_root;
   drivers_.push_back(oci::make_driver("docker", host_, docker));
   drivers_.push_back(oci::make_driver("podman", host_, std::move(podman)));
+  std::string path = "/usr/local/bin:/usr/bin:/bin";
+  for (const std::string& entry : settings.environment) {
+    if (entry.starts_with("PATH=")) path = entry.substr(5);
+  }
+  const auto make_exec = [](const std::string& name, const launcher::Isolation& isolation) {
+    return exec::make_driver(isolation.host, {isolation.options, isolation.chroot_env, {}, name});
+  };
+  drivers_.push_back(java::make_driver({host_, settings.java_plugin, settings.chroot_env, make_exec}, path));
+  drivers_.push_back(qemu::make_driver({host_, settings.exec_plugin, settings.chroot_env, make_exec}, settings.qemu_plugin, path));
   if (settings.dev) drivers_.push_back(mock::make_driver(io::system_clock()));
   for (const auto& driver : drivers_) {
     drivers::Driver* used = driver.get();
@@ -134,6 +147,9 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->services_ = std::make_unique<client::ServiceHost>(*role->loop_, io::system_rng(), role->logger_, servers, *role->containers_, std::move(services));
   config.services = role->services_.get();
   config.host_volumes = settings.node.host_volumes;
+  role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, volume_settings_of(settings, places.state_dir), settings.region);
+  config.volumes = role->volumes_.get();
+  config.has_mounted_paths = !settings.volumes.mounts.empty();
   config.refresh_network = [about, without_ipv4 = 0](schema::Node& known) mutable { return client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4); };
   client::ArtifactSettings artifact = settings.artifact;
   artifact.alloc_dir = places.alloc_dir;
@@ -171,6 +187,7 @@ void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   meta_->serve(dispatcher);
   client::serve_history(dispatcher, *client_);
   disks_->serve(dispatcher);
+  volumes_->serve(dispatcher);
   sampler_->serve(dispatcher);
 }
 

@@ -20,6 +20,7 @@
 
 namespace steppe::client {
 class NodeSampler;
+class VolumeHost;
 }
 namespace steppe::telemetry {
 class Report;
@@ -91,6 +92,7 @@ class ClientRole {
   std::unique_ptr<client::ServiceHost> services_;
   std::unique_ptr<client::EndpointLink> link_;
   std::unique_ptr<TaskApi> task_api_;
+  std::unique_ptr<client::VolumeHost> volumes_;
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::ClientApi> api_;
   std::unique_ptr<client::NodeMeta> meta_;

@@ -14,6 +14,7 @@
 #include "agent/config/places.h"
 #include "agent/config/shown.h"
 #include "agent/main/service_settings.h"
+#include "agent/main/volume_settings.h"
 #include "agent/tls/certificate.h"
 #include "init/base/byte_size.h"
 #include "init/base/text.h"
@@ -319,6 +320,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   if (const auto plugin = config.plugins.find("raw_exec"); plugin != config.plugins.end()) {
     STEPPE_TRY(settings.raw_exec_plugin, drivers::RawExecOptions::parse(plugin->second.config));
   }
+  STEPPE_TRY_VOID(read_volume_settings(config, settings));
   if (settings.dev || settings.options.raw_exec) settings.raw_exec_plugin.enabled = true;
   return settings;
 }

@@ -14,6 +14,7 @@
 #include "agent/config/agent_config.h"
 #include "agent/config/client_options.h"
 #include "agent/client/context/template_rules.h"
+#include "agent/client/volumes/volume_settings.h"
 #include "agent/main/joining.h"
 #include "agent/main/log_file.h"
 #include "agent/main/log_sink.h"
@@ -77,6 +78,9 @@ struct Settings {
   std::vector<std::string> environment;  // the agent's own, "KEY=value"
   drivers::DeviceOptions devices;
   drivers::ExecOptions exec_plugin;
+  drivers::ExecOptions java_plugin;
+  drivers::QemuOptions qemu_plugin;
+  client::VolumeSettings volumes;
   drivers::RawExecOptions raw_exec_plugin;  // enabled with -dev, and by an option of old files, too
   config::ClientOptions options;
   config::Telemetry telemetry;

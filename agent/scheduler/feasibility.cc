@@ -87,8 +87,7 @@ Refusal check_node(model::ConstraintChecker& checker, const GroupAsk& ask, const
   std::map<std::string_view, const schema::VolumeRequest*> volumes;  // in a fixed order, for the reason's sake
   for (const auto& [name, volume] : ask.group->volumes()) volumes[name] = &volume;
   for (const auto& [name, volume] : volumes) {
-    if (volume->type() == "csi") return {"missing CSI Volume " + volume->source(), false};
-    // Per-alloc volumes depend on the alloc's index: looked at when a node is picked.
+    // CSI and per-alloc volumes are looked at when a node is picked (volume_check.h).
     if (volume->type() != "host" || volume->per_alloc()) continue;
     if (std::string reason = host_volume_refusal(node, name, *volume, {}); !reason.empty()) return {std::move(reason), false};
   }

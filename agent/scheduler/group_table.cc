@@ -305,6 +305,7 @@ void GroupTable::refresh_refusal(uint32_t position) {
 }
 
 void GroupTable::touch(uint32_t ordinal, int64_t job_members, int64_t group_members) {
+  volumes_.forget();
   if (job_members != 0) job_members_[ordinal] += job_members;
   if (group_members != 0) group_members_[ordinal] += group_members;
   for (Property& property : properties_) {
@@ -382,10 +383,7 @@ bool GroupTable::assign_tasks(NodeLedger& ledger, Chosen& out, std::string& refu
 std::string GroupTable::assign(uint32_t ordinal, const Request& request, Rng& rng, NodeLedger* ledger, Chosen& out) {
   out.ordinal = ordinal;
   out.resources = plain_resources_;
-  for (const auto& [name, volume] : ask_.group->volumes()) {
-    if (volume.type() != "host" || !volume.per_alloc()) continue;
-    if (std::string refusal = host_volume_refusal(proposed_.cluster().node(ordinal), name, volume, request.alloc_name); !refusal.empty()) return refusal;
-  }
+  if (std::string refusal = volumes_.refusal(ordinal, request.alloc_name); !refusal.empty()) return refusal;
   if (ask_.needs_ledger()) {
     NodeLedger& books = ledger != nullptr ? *ledger : proposed_.ledger(ordinal);
     if (ask_.has_ports()) {
@@ -457,7 +455,7 @@ std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {
     }
     ledger_refusals_[position] = refusal;
     table_.set_refused(position, true);
-    if (refusal.starts_with(kMissingVolumes)) refused_here.push_back(position);
+    if (is_volume_refusal(refusal)) refused_here.push_back(position);
   };
   if (request.preferred && knows(*request.preferred)) {
     const uint32_t position = positions_.at(*request.preferred);
@@ -517,9 +515,12 @@ schema::AllocMetric GroupTable::failure() const {
   for (uint32_t position = 0; position < table_.size(); ++position) {
     if (table_.score(position) != CandidateTable::kNoFit) continue;
     const std::string& node_class = cluster.alike(table_.node(position)).node_class();
-    if (const std::string distinct = distinct_refusal(position); !distinct.empty()) {
+    std::string filtered = distinct_refusal(position);
+    if (const auto it = ledger_refusals_.find(position); it != ledger_refusals_.end() && is_volume_refusal(it->second))
+      filtered = it->second;
+    if (!filtered.empty()) {
       out.set_nodes_filtered(out.nodes_filtered() + 1);
-      ++(*out.mutable_constraint_filtered())[distinct];
+      ++(*out.mutable_constraint_filtered())[filtered];
       if (!node_class.empty()) ++(*out.mutable_class_filtered())[node_class];
       continue;
     }

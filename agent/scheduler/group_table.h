@@ -15,6 +15,7 @@
 #include "agent/scheduler/feasibility.h"
 #include "agent/scheduler/proposed.h"
 #include "agent/scheduler/spread_score.h"
+#include "agent/scheduler/volume_check.h"
 
 namespace steppe::scheduler {
 
@@ -121,6 +122,7 @@ class GroupTable {
   model::ConstraintChecker& checker_;
   const GroupAsk& ask_;
   PlacementRules rules_;
+  VolumeCheck volumes_{proposed_, ask_};
   Feasible feasible_;
   CandidateTable table_;
   std::vector<uint32_t> positions_;                   // by ordinal

@@ -11,6 +11,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/fit.h"
+#include "agent/scheduler/volume_check.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 
@@ -94,7 +95,10 @@ class PlanCheck {
       const auto it = here.find(a.id());
       return it != here.end() && same_resources(it->second.decode_resources(), a.allocated_resources());
     });
-    return takes_nothing ? std::string() : misfit(node_text, node->decode(), placed, existing);
+    if (takes_nothing) return {};
+    const schema::Node whole = node->decode();
+    if (std::string clash = host_volume_clash(snapshot_, plan_, whole); !clash.empty()) return clash;
+    return misfit(node_text, whole, placed, existing);
   }
 
  private:

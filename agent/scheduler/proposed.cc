@@ -89,6 +89,7 @@ void Proposed::place(uint32_t ordinal, const schema::Allocation& alloc, const Cl
   delta.memory += takes.memory;
   delta.disk += takes.disk;
   delta.placed.push_back(&alloc);
+  all_placed_.push_back(&alloc);
   if (delta.ledger == nullptr) return;
   delta.ledger->ports.hold(alloc.allocated_resources());
   delta.ledger->devices.hold(alloc.allocated_resources());

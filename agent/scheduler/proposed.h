@@ -59,6 +59,7 @@ class Proposed {
   // Allocs of the snapshot on the node that still hold something and are not stopped by the plan.
   std::vector<state::AllocView> live(uint32_t ordinal) const;
   const std::vector<const schema::Allocation*>& placed(uint32_t ordinal) const;
+  const std::vector<const schema::Allocation*>& all_placed() const { return all_placed_; }
 
   // Built on first use and after a stop.
   NodeLedger& ledger(uint32_t ordinal);
@@ -77,6 +78,7 @@ class Proposed {
   Cluster& cluster_;
   std::unordered_map<uint32_t, Delta> deltas_;
   std::set<AllocId> stopped_;
+  std::vector<const schema::Allocation*> all_placed_;
 };
 
 }  // namespace steppe::scheduler

@@ -27,6 +27,7 @@
 #include "agent/schema/stats.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/schema/value.pb.h"
+#include "agent/schema/volumes.pb.h"
 #include "gtest/gtest.h"
 
 namespace steppe::schema {
@@ -43,6 +44,7 @@ std::vector<std::string> lines() {
                            NetbootRule::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            ServiceSet::descriptor()->file(),
+                           HostVolume::descriptor()->file(),
                            Variable::descriptor()->file(),
                            EvalDeleteRequest::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),

@@ -162,6 +162,7 @@ void Leader::applied(const Snapshot& before, const Snapshot& after, const state:
         deployments_.note(DeploymentId(change.id));
         if (const auto deployment = after.deployment(DeploymentId(change.id))) purged_.note(after, deployment->ns(), deployment->job_id());
         break;
+      case Table::kItems: drainer_.note_alloc(); break;  // CSI plugins wait for their node's claims
       case Table::kSchedulerConfig: core_.evals_ready.pulse(); break;
       default: break;
     }

@@ -17,6 +17,7 @@
 #include "agent/server/tenancy/tenancy.h"
 #include "agent/server/nodes/update_batcher.h"
 #include "agent/server/scheduling/worker_endpoint.h"
+#include "agent/server/volumes/volumes.h"
 
 namespace steppe::server {
 
@@ -38,6 +39,7 @@ struct Server::Parts {
         tenancy(core),
         services(core),
         search(core),
+        volumes(core),
         workers(core),
         keys(core) {
     core.keyring = &keyring;
@@ -45,6 +47,7 @@ struct Server::Parts {
       leader.applied(before, after, outcome);
       tenancy.applied(before, after, outcome);
       services.applied(before, after, outcome);
+      volumes.applied(before, after, outcome);
       events.log().applied(before, after, outcome);
     });
   }
@@ -65,6 +68,7 @@ struct Server::Parts {
   Tenancy tenancy;
   Services services;
   SearchEndpoint search;
+  Volumes volumes;
   WorkerEndpoint workers;
   KeyringEndpoint keys;
 };
@@ -85,10 +89,12 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->tenancy.add_methods(dispatcher);
   parts_->services.add_methods(dispatcher);
   parts_->search.add_methods(dispatcher);
+  parts_->volumes.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);
   parts_->keys.add_methods(dispatcher);
 }
 
+void Server::reach_nodes_by(endpoint::Caller& nodes) { parts_->volumes.reach_nodes_by(nodes); }
 void Server::set_proposer(Proposer* proposer) { parts_->core.commands.set_proposer(proposer); }
 Result<> Server::apply(uint64_t index, ByteView entry) { return parts_->core.commands.apply(index, entry); }
 state::Store& Server::store() { return parts_->core.store; }
@@ -98,6 +104,7 @@ uint64_t Server::applied_index() const { return parts_->core.commands.applied_in
 void Server::establish() {
   parts_->core.leader_address = parts_->core.settings.rpc_address;
   parts_->leader.start();
+  parts_->volumes.lead();
   parts_->tenancy.lead();
   parts_->services.lead();
 }
@@ -105,6 +112,7 @@ void Server::establish() {
 io::Task<void> Server::revoke() {
   parts_->core.leader_address.clear();
   parts_->core.leader_known = false;
+  co_await parts_->volumes.stop();
   co_await parts_->leader.stop();
   co_await parts_->tenancy.stop();
   co_await parts_->services.stop();
@@ -116,6 +124,7 @@ void Server::set_leader(std::string rpc_address) {
 }
 
 io::Task<void> Server::stop() {
+  co_await parts_->volumes.stop();
   co_await parts_->leader.stop();
   co_await parts_->tenancy.stop();
   co_await parts_->services.stop();

@@ -20,6 +20,8 @@ class Server {
 
   // Registers every method that servers answer.
   void add_methods(endpoint::Dispatcher& dispatcher);
+  // By what the leader calls nodes; without one it reaches none. It outlives the server.
+  void reach_nodes_by(endpoint::Caller& nodes);
   void set_proposer(Proposer* proposer);
 
   // A committed entry, in log order. An error: this server must stop.

@@ -73,6 +73,9 @@ struct Mount {
   kernel::Fd source;        // O_PATH of a directory or file
   std::string destination;  // absolute inside the task
   bool read_only = false;
+  // Of mounts that are made below it later.
+  enum class Propagation : uint8_t { kPrivate, kHostToTask, kBoth } propagation = Propagation::kPrivate;
+  bool adopt = false;       // while it is empty and root's, it becomes the task's user's
 };
 
 // A device node of the host that the task may open.

@@ -43,4 +43,23 @@ Result<RawExecOptions> RawExecOptions::parse(const ConfigMap& config) {
   return out;
 }
 
+Result<ExecOptions> java_options(const ConfigMap& config, ExecOptions of_exec) {
+  ConfigReader read(config, "java plugin");
+  of_exec.default_pid_mode = read.choice("default_pid_mode", {"private", "host"}, of_exec.default_pid_mode);
+  of_exec.default_ipc_mode = read.choice("default_ipc_mode", {"private", "host"}, of_exec.default_ipc_mode);
+  if (auto caps = read.text_list("allow_caps"); !caps.empty()) of_exec.allow_caps = std::move(caps);
+  for (const std::string& name : of_exec.allow_caps) {
+    if (const auto known = kernel::capability_from_name(name); !known.ok()) read.reject("allow_caps", known.error().message());
+  }
+  STEPPE_TRY_VOID(read.finish());
+  return of_exec;
+}
+
+Result<QemuOptions> QemuOptions::parse(const ConfigMap& config) {
+  ConfigReader read(config, "qemu plugin");
+  const QemuOptions out{read.text_list("image_paths"), read.text_list("args_allowlist"), read.text_list("emulators_allowlist")};
+  STEPPE_TRY_VOID(read.finish());
+  return out;
+}
+
 }  // namespace steppe::drivers

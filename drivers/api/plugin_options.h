@@ -29,4 +29,14 @@ struct RawExecOptions {
   static Result<RawExecOptions> parse(const ConfigMap& config);
 };
 
+// Of plugin "java": its three keys, over what plugin "exec" says.
+Result<ExecOptions> java_options(const ConfigMap& config, ExecOptions of_exec);
+
+struct QemuOptions {
+  std::vector<std::string> image_paths;  // directories of the host that may hold images
+  std::vector<std::string> args_allowlist, emulators_allowlist;  // empty: all
+
+  static Result<QemuOptions> parse(const ConfigMap& config);
+};
+
 }  // namespace steppe::drivers

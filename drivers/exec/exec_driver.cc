@@ -15,6 +15,7 @@
 #include "drivers/isolate/command_file.h"
 #include "drivers/isolate/system_filter.h"
 #include "drivers/isolate/task_root.h"
+#include "drivers/isolate/volume_mounts.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -114,7 +115,7 @@ class ExecDriver : public drivers::Driver {
     if (usual_) open_standby();
   }
 
-  std::string_view name() const override { return "exec"; }
+  std::string_view name() const override { return options_.name; }
 
   drivers::Capabilities capabilities() const override {
     drivers::Capabilities out;
@@ -157,11 +158,13 @@ class ExecDriver : public drivers::Driver {
     }
     const SharedRoot& root = named ? *named : *usual_;
     executor::Launch launch;
-    launch.driver = "exec";
+    launch.driver = options_.name;
     launch.config = &config;
     launch.limits = options_.mutations.no_cgroup_limits ? executor::Limits::kNone : executor::Limits::kAll;
     launch.oom_group = !options_.mutations.no_oom_group;
     STEPPE_TRY(isolate::Identity identity, identify(config, parsed, root));
+    STEPPE_TRY_VOID(isolate::check_propagation(config.mounts, isolate::Privileged::kNo));
+    STEPPE_TRY_VOID(isolate::adopt_volumes(config.mounts, identity.account));
     STEPPE_TRY(std::vector<sock_filter> filter, filter_for(identity.bounding));
     if (!options_.mutations.no_seccomp) identity.filter = filter;
     const std::vector<std::string> env = environment(config, parsed, identity.account);

@@ -14,6 +14,7 @@ namespace steppe::exec {
 struct Options : drivers::ExecOptions {
   std::map<std::string, std::string> chroot_env;  // empty: Nomad's default list, or nothing where task_root is set
   isolate::Mutations mutations;                   // tests only
+  std::string name = "exec";                      // of the driver, in tasks' handles (drivers/launcher)
 };
 
 // Runs commands in a root, namespaces, cgroup, capabilities and system call filter of their own (see isolate/). Needs

@@ -388,6 +388,13 @@ class Assembly {
     return {};
   }
 
+  static Result<DetachedMount> follow_host(const drivers::Mount& mount, uint64_t attributes) {
+    STEPPE_TRY(DetachedMount view, DetachedMount::clone(mount.source.get(), mount.destination, DetachedMount::Depth::kRecursive));
+    mount_attr wanted{.attr_set = attributes, .propagation = MS_SLAVE};
+    if (::mount_setattr(view.fd(), "", AT_EMPTY_PATH | AT_RECURSIVE, &wanted, sizeof wanted) == 0) return view;
+    return failed("let the host's mounts reach", mount.destination);
+  }
+
   Result<> own_directory(const Fd& given, const std::string& name, mode_t mode) {
     if (given.valid()) return bind(given.get(), name, name, kData, false);
     STEPPE_TRY_VOID(tree_.make_directories(name, mode));
@@ -407,6 +414,12 @@ class Assembly {
       }
       STEPPE_TRY(kernel::FileInfo info, kernel::stat_fd(mount.source, mount.destination));
       uint64_t attributes = kData | (mount.read_only ? MOUNT_ATTR_RDONLY : 0);
+      if (mount.propagation == drivers::Mount::Propagation::kHostToTask) {
+        STEPPE_TRY_VOID(touch(tree_, to, info.type != kernel::FileType::kDirectory));
+        STEPPE_TRY(DetachedMount view, follow_host(mount, attributes));
+        attach(hold(view.release()), to);
+        continue;
+      }
       STEPPE_TRY_VOID(bind(mount.source.get(), mount.destination, to, attributes, info.type != kernel::FileType::kDirectory));
     }
     return {};

@@ -10,6 +10,7 @@
 #include <format>
 #include <map>
 
+#include "drivers/isolate/volume_mounts.h"
 #include "drivers/oci/device_files.h"
 #include "drivers/oci/file_systems.h"
 #include "drivers/oci/image_user.h"
@@ -220,8 +221,12 @@ Result<> compose_container(const Start& start, const Runtime& runtime, executor:
   STEPPE_TRY_VOID(mount_kernel(start, runtime, tree, plan));
   STEPPE_TRY_VOID(mount_devices(start, tree));
   STEPPE_TRY_VOID(mount_own_files(start, runtime, tree));
+  // Before anything is mounted below a shared mount, whence it would reach the host.
+  const auto privileged = start.config.privileged ? isolate::Privileged::kYes : isolate::Privileged::kNo;
+  STEPPE_TRY_VOID(isolate::check_propagation(start.task.mounts, privileged));
   STEPPE_TRY_VOID(mount_volumes(start, tree));
   STEPPE_TRY(const isolate::Identity identity, identify(start, runtime, tree));
+  STEPPE_TRY_VOID(isolate::adopt_volumes(start.task.mounts, identity.account));
   if (start.config.read_only_root) {
     isolate::Step& seal = plan.step(Op::kRemountReadOnly, "make the root read-only");
     seal.fd = tree.root();

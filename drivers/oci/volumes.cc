@@ -145,7 +145,7 @@ Result<kernel::DetachedMount> make_mount(const Start& start, const Wanted& wante
   // Containers may make device nodes, and no cgroup keeps them from opening one.
   const uint64_t attributes =
       (start.config.privileged ? 0 : MOUNT_ATTR_NODEV) | (mount.read_only ? MOUNT_ATTR_RDONLY : 0);
-  if (wanted.source != nullptr) return make_bind(*wanted.source, attributes);
+  if (wanted.source != nullptr) return make_bind(*wanted.source, attributes, mount.propagation);
   if (mount.type == ContainerMount::Type::kTmpfs) {
     MountOptions options = {{"source", "tmpfs"}, {"mode", std::format("{:o}", mount.mode)}};
     if (mount.size.count != 0) options.emplace_back("size", std::to_string(mount.size.count));
@@ -167,6 +167,10 @@ Result<> mount_volumes(const Start& start, MountTree& tree) {
   for (const ContainerMount& mount : start.config.mounts) wanted.push_back({mount});
   for (const drivers::Mount& mount : start.task.mounts) {
     wanted.push_back({{.target = mount.destination, .read_only = mount.read_only}, &mount.source});
+    using Propagation = drivers::Mount::Propagation;
+    ContainerMount::Propagation& propagation = wanted.back().mount.propagation;
+    if (mount.propagation == Propagation::kHostToTask) propagation = ContainerMount::Propagation::kSlave;
+    if (mount.propagation == Propagation::kBoth) propagation = ContainerMount::Propagation::kShared;
   }
   for (Wanted& one : wanted) one.mount.target = normal_path(one.mount.target);
   for (const std::string& path : start.task.container->process.volumes) {

@@ -35,7 +35,7 @@ std::vector<Command> machine_rows() {
       {"machine install",
        "<disk>",
        "copy the running image, or the one of -image, onto a disk of the machine",
-       {kImage, kLoader, kWipe},
+       {kImage, kLoader, kWipe, {"yes", kSwitch, "do not ask about volumes"}},
        machine_install},
       {"machine kexec", "", "start an image without firmware: refused, and why", {kReason}, machine_kexec},
       {"machine logs",

@@ -7,6 +7,7 @@
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/core/local_file.h"
 #include "agent/cli/core/show.h"
+#include "agent/cli/machine/volumes_at_stake.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/machine.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -272,6 +273,12 @@ io::Task<int> machine_forgive(Context& context, const Flags& flags) { return cha
 
 // A machine that was started over the network has neither the image's file nor a boot loader: both are sent.
 io::Task<int> machine_install(Context& context, const Flags& flags) {
+  const Result<VolumesAtStake> volumes = co_await volumes_at_stake(context, flags);
+  if (volumes.ok() && !volumes->own.empty() && flags.words().size() == 1) {
+    context.ui().error("The installed machine starts without these volumes. With -wipe, those on that disk are erased:\n" + volumes->own);
+    const Result<bool> sure = flags.on("yes") ? Result<bool>(true) : co_await confirm(context, "Install all the same?");
+    if (!sure.ok() || !*sure) co_return usage(context, "Nothing was installed. -yes installs without asking.");
+  }
   const std::string image_path = flags.text("image");
   if (image_path.empty() || flags.words().size() != 1) co_return co_await change(context, flags, kInstallVerb);
   const std::string beside = image_path.substr(0, image_path.size() - (image_path.ends_with(".efi") ? 4 : 0)) + ".loader";
@@ -290,6 +297,12 @@ io::Task<int> machine_install(Context& context, const Flags& flags) {
   co_return co_await put(context, "install", "installing the machine", std::move(request));
 }
 io::Task<int> machine_wipe(Context& context, const Flags& flags) {
+  if (flags.words().empty() && !flags.on("cancel")) {
+    const Result<VolumesAtStake> volumes = co_await volumes_at_stake(context, flags);
+    if (!volumes.ok() && !flags.on("yes")) context.ui().error("The machine's volumes cannot be listed: " + volumes.error().message());
+    if (volumes.ok() && !volumes->own.empty()) context.ui().error("A wipe erases these volumes:\n" + volumes->own);
+    if (volumes.ok() && !volumes->elsewhere.empty()) context.ui().error("It leaves these as they are:\n" + volumes->elsewhere);
+  }
   if (flags.words().empty() && !flags.on("yes") && !flags.on("cancel")) {
     const Result<bool> sure = co_await confirm(context, std::format("The next start removes all jobs and data of this machine{}. Are you sure?", flags.on("keep-config") ? "" : ", and the configuration that was applied to it"));
     if (!sure.ok()) co_return usage(context, std::format("Nothing was wiped: {}. Write -yes.", sure.error().message()));

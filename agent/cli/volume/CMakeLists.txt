@@ -1,3 +1,4 @@
 # The commands volume and plugin.
 steppe_room(agent/cli/volume
-  ROOMS agent/cli/core init/base)
+  ROOMS agent/cli/core agent/schema init/base init/hcl init/io)
+steppe_fuzz(fuzz_volume_spec SOURCES volume_spec_fuzz.cc ROOMS agent/cli/volume)

@@ -136,6 +136,18 @@ std::vector<Row> basics_of(const gotemplate::Value& volume, const VolumeKind& ki
   return rows;
 }
 
+// Of claims whose allocations are over, or on a silent node. Nomad's type of a volume has no claims.
+io::Task<std::string> waiting_claims(Context& context, std::string path, bool verbose) {
+  const Result<gotemplate::Value> volume = co_await get_data(context, path, {}, "");
+  std::string out;
+  if (!volume.ok()) co_return out;
+  for (const gotemplate::Value& claim : list_in(*volume, "Claims")) {
+    if (!text_in(claim, "Waiting").empty())
+      out += std::format("\n{}: {}", short_id(text_in(claim, "AllocID"), verbose), text_in(claim, "Waiting"));
+  }
+  co_return out.empty() ? out : "\n\n" + context.ui().bold("Claims Not Released Yet") + out;
+}
+
 io::Task<int> show_volume(Context& context, const Flags& flags, const VolumeKind& kind, std::string id) {
   const std::string path = std::format("/v1/volume/{}/{}", kind.name, http::percent_encode(id));
   const Result<gotemplate::Value> volume =
@@ -150,6 +162,7 @@ io::Task<int> show_volume(Context& context, const Flags& flags, const VolumeKind
     out += "\n\n" + context.ui().bold("Capabilities") + "\n" + table(rows) + "\n\n" + context.ui().bold("Allocations") +
            "\n" + allocs_of(*volume, context.now_ns(), flags.on("verbose"));
   }
+  if (kind.name == "csi") out += co_await waiting_claims(context, path, flags.on("verbose"));
   context.ui().line(out);
   co_return 0;
 }
@@ -214,8 +227,8 @@ name      = "database"
 type      = "host"
 plugin_id = "mkdir"
 
-capacity_min = "10GiB"
-capacity_max = "20GiB"
+# Reserved on the node's disk, and the volume holds no more. Without a capacity it is a plain directory.
+capacity_min = "1GiB"
 
 capability {
   access_mode     = "single-node-writer"
@@ -237,7 +250,13 @@ io::Task<int> volume_delete(Context& context, const Flags& flags) {
   if (flags.words().empty()) co_return misused(context, "This command takes at least one argument: <vol id>");
   const std::string type = flags.text("type", "csi");
   if (type != "csi" && type != "host") co_return usage(context, std::format("No such volume type \"{}\"", type));
-  for (const std::string& id : flags.words()) {
+  send_csi_secrets(context, flags);
+  for (std::string id : flags.words()) {
+    if (type == "host") {
+      const Result<std::string> whole = co_await host_volume_id(context, id);
+      if (!whole.ok()) co_return fail(context, "deleting volume", whole.error());
+      id = *whole;
+    }
     const std::string path =
         std::format("/v1/volume/{}/{}{}", type, http::percent_encode(id), type == "csi" ? "/delete" : "");
     http::Query query;

@@ -32,6 +32,7 @@ class DeviceHost;
 namespace steppe::client {
 
 class ContainerHost;
+class NodeVolumes;
 class ServerLink;
 class ServiceHost;
 class WorkloadLink;
@@ -119,6 +120,8 @@ struct ClientContext {
   WorkloadLink* workloads = nullptr;
   ContainerHost* containers = nullptr;  // null: every task is on the host's network, and none has an image
   ServiceHost* services = nullptr;      // null: services are not offered, and templates read variables alone
+  NodeVolumes* volumes = nullptr;  // null: the node has no volumes but `host_volumes`
+  bool has_mounted_paths = false;  // a `mount` block lies behind a host path that containers may bind
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
 };

@@ -88,6 +88,7 @@ void TaskRunner::carry_out(const TaskEffect& effect) {
     case Kind::kTimer: scope_.spawn(run_timer(++timer_serial_, effect.delay)); break;
     case Kind::kCancelTimer: ++timer_serial_; break;
     case Kind::kFinished:
+      volumes_ = {};
       close_task_api();
       end_lookups();
       [[fallthrough]];
@@ -154,6 +155,8 @@ io::Task<TaskRunner::HookResult> TaskRunner::run_hooks() {
   failure = co_await fetch_artifacts();
   if (failure) co_return failure;
   failure = co_await render_templates();
+  if (failure) co_return failure;
+  failure = co_await mount_volumes();
   if (failure) co_return failure;
   co_return co_await prepare_container();
 }
@@ -323,25 +326,7 @@ Result<drivers::TaskConfig> TaskRunner::driver_config() const {
   STEPPE_TRY(out.tmp_dir, root.open_directory(name_ + "/tmp"));
   out.task_dir_path = dir.task_path(name_);
   out.alloc_dir_path = dir.shared_path();
-  const schema::TaskGroup* group = nullptr;
-  for (const schema::TaskGroup& candidate : alloc.job().task_groups()) {
-    if (candidate.name() == alloc.task_group()) group = &candidate;
-  }
-  for (const schema::VolumeMount& mount : task_->volume_mounts()) {
-    if (group == nullptr || !group->volumes().contains(mount.volume())) {
-      return Error(Code::kInvalid, std::format("volume_mount \"{}\": the group has no such volume", mount.volume()));
-    }
-    const schema::VolumeRequest& volume = group->volumes().at(mount.volume());
-    if (volume.type() != "host") return Error(Code::kUnsupported, std::format("volume \"{}\": type \"{}\" is not supported yet", mount.volume(), volume.type()));
-    std::string source = volume.source();
-    if (const auto index = model::alloc_index(alloc.name()); volume.per_alloc() && index) source += std::format("[{}]", *index);
-    auto host = context_.host_volumes.find(source);
-    if (host == context_.host_volumes.end()) return Error(Code::kNotFound, std::format("host volume \"{}\" is not on this node", source));
-    if (!driver_->capabilities().mounts) return Error(Code::kUnsupported, std::format("driver \"{}\" cannot mount volumes", task_->driver()));
-    STEPPE_TRY(kernel::Beneath directory, kernel::Beneath::at(host->second.path));
-    STEPPE_TRY(kernel::Fd fd, directory.open_directory("."));
-    out.mounts.push_back({std::move(fd), env.replace(mount.destination()), host->second.read_only || volume.read_only() || mount.read_only()});
-  }
+  STEPPE_TRY_VOID(add_volumes(env, out));
   STEPPE_TRY_VOID(add_container(out));
   STEPPE_TRY_VOID(add_devices(out));
   return out;
@@ -363,6 +348,7 @@ io::Task<void> TaskRunner::start() {
     co_return;
   }
   Result<drivers::TaskConfig> config = driver_config();
+  volumes_ = {};
   if (!config.ok()) {
     apply(machine_.start_failed(config.error().message(), may_improve(config.error()), now()));
     co_return;

@@ -7,6 +7,7 @@
 
 #include "agent/client/context/alloc_dir.h"
 #include "agent/client/context/client_context.h"
+#include "agent/client/context/node_volumes.h"
 #include "agent/client/context/task_env.h"
 #include "agent/client/lifecycle/task_machine.h"
 #include "agent/client/task/file_owner.h"
@@ -163,6 +164,12 @@ class TaskRunner {
   io::Task<void> revoke_vault_token(Secret token);
   io::Task<void> keep_leases(Secret text);
 
+  // task_volumes.cc
+  NodeVolumes::Request volume_request();
+  io::Task<HookResult> mount_volumes();
+  Result<> add_volumes(const TaskEnv& env, drivers::TaskConfig& config) const;
+  io::Task<void> supervise_plugin(std::stop_token stop);
+
   // task_secrets.cc
   io::Task<HookResult> read_secrets(std::stop_token stop);
 
@@ -212,6 +219,8 @@ class TaskRunner {
   std::optional<drivers::Container> container_;
   std::map<std::string, uint16_t> port_map_;
   bool own_resolv_conf_ = false;
+  NodeVolumes::Prepared volumes_;  // held no longer: its descriptors keep volumes from being unmounted
+  std::string csi_endpoint_;
 
   // Tokens and variables are in memory alone.
   struct Token {

@@ -47,8 +47,15 @@ Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) 
   using enum endpoint::VolumeAccess;
   const endpoint::Identity& who = call.identity();
   for (const schema::TaskGroup& group : job.task_groups()) {
+    const bool runs_plugin = std::ranges::any_of(group.tasks(), &schema::Task::has_csi_plugin_config);
+    if (runs_plugin && !who.allows(endpoint::Capability::kCsiRegisterPlugin, call.space()))
+      return endpoint::permission_denied();
     for (const auto& [name, volume] : group.volumes()) {
-      if (volume.type() == "csi") continue;
+      if (volume.type() == "csi") {
+        const bool mounts = who.allows(endpoint::Capability::kCsiMountVolume, call.space());
+        if (!mounts || !who.allows(endpoint::Capability::kPluginRead, {})) return endpoint::permission_denied();
+        continue;
+      }
       const auto access = volume.read_only() ? kReadOnly : kReadWrite;
       if (!who.allows_host_volume(access, volume.source())) return endpoint::permission_denied();
     }

@@ -24,7 +24,7 @@ class AclEndpoint {
   std::unique_ptr<AclMethods> methods_;
 };
 
-// 403 unless the caller may mount each host volume of the job in the way that the job asks for it.
+// 403 unless the caller may mount each volume of the job in the way that the job asks for it, and run its CSI plugins.
 endpoint::Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job);
 
 // ACLs are on, this region makes the first token, and nobody has asked for it.

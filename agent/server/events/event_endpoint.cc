@@ -25,7 +25,7 @@ Readable readable_of_topic(std::string_view topic) {
   if (topic == "*") return Readable::kAnything;
   if (topic == "Node") return Readable::kNodes;
   if (topic == "NodePool") return Readable::kNodePools;
-  return topic == "Variable" ? Readable::kNamespaced : Readable::kJobs;
+  return topic == "Variable" || topic.ends_with("Volume") ? Readable::kNamespaced : Readable::kJobs;
 }
 
 // Which events a reader asked for: topics, each with the keys that it wants of it; "*" is any.
@@ -102,6 +102,9 @@ bool may_see_event(const endpoint::Call& call, const StateEvent& event) {
   if (!event.space.empty() && call.space() != "*" && call.space() != event.space) return false;
   if (event.topic == "Variable")
     return call.identity().allows_variable(endpoint::VariableAccess::kList, event.space, event.key);
+  if (event.topic == "HostVolume") return call.identity().allows(endpoint::Capability::kHostVolumeRead, event.space);
+  if (event.topic == "CSIVolume" && call.identity().allows(endpoint::Capability::kCsiReadVolume, event.space))
+    return true;
   if (!event.space.empty()) return may_read_jobs(call, event.space);
   if (event.topic.starts_with("ACL")) return call.identity().allows(endpoint::Capability::kManagement, "");
   if (event.topic == "NodePool") return call.identity().allows_pool(endpoint::Capability::kNodePoolRead, event.key);

@@ -15,6 +15,7 @@
 #include "agent/server/core/stubs.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/server/tenancy/variable_rules.h"
+#include "agent/volumes/rows.h"
 #include "init/base/or_default.h"
 
 namespace steppe::server {
@@ -60,6 +61,8 @@ constexpr ItemTopic kItemTopics[] = {
     {kBindingItems, "ACLBindingRule", "ACLBindingRule"},
     {kVariableItems, "Variable", "Metadata"},
     {kServiceItems, "Service", "Service"},
+    {volumes::kHostVolumeItems, "HostVolume", "Volume"},
+    {volumes::kCsiVolumeItems, "CSIVolume", "Volume"},
 };
 
 // Null for the kinds of items that make no events.
@@ -158,12 +161,27 @@ void show_acl_item(std::string_view kind, const state::ItemView& item, StateEven
   }
 }
 
+template <class Volume>
+StateEvent volume_event(const state::ItemView& item, StateEvent event, std::string_view verb) {
+  auto volume = volumes::row_of<Volume>(item);
+  event.type = std::string(event.topic).append(verb);
+  event.key = volume.id();
+  event.space = volume.namespace_();
+  event.filter_keys = {volume.id(), volume.name(), volume.plugin_id()};
+  event.payload = own(std::move(volume));
+  return event;
+}
+
 std::optional<StateEvent> item_event(const state::Snapshot& snapshot, const Change& change) {
   const ItemTopic& about = *topic_of_item(change.key);
   const auto item = snapshot.item(about.kind, std::string_view(change.key).substr(about.kind.size() + 1));
   if (!item) return std::nullopt;
   const bool deleted = change.kind == Change::Kind::kDelete;
   StateEvent event{.topic = about.topic, .key = std::string(item->id()), .payload_name = about.payload_name};
+  if (about.kind == volumes::kHostVolumeItems)
+    return volume_event<schema::HostVolume>(*item, std::move(event), deleted ? "Deleted" : "Registered");
+  if (about.kind == volumes::kCsiVolumeItems)
+    return volume_event<schema::CSIVolume>(*item, std::move(event), deleted ? "Deregistered" : "Registered");
   if (about.kind != kVariableItems) {
     event.type = std::string(about.topic) + (deleted ? "Deleted" : "Upserted");
     show_acl_item(about.kind, *item, event);

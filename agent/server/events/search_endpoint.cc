@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 #include <map>
+#include <set>
 #include <tuple>
 
 #include "agent/schema/api.pb.h"
@@ -14,6 +15,7 @@
 #include "agent/server/events/read_rights.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/state/job_key.h"
+#include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -25,7 +27,7 @@ using state::Table;
 
 namespace {
 
-// What there is to search, by the names that programs ask with. Those without a table here hold nothing yet.
+// What there is to search, by the names that programs ask with. Those without a table are found by prefix alone.
 struct Context {
   std::string_view name;
   std::optional<Table> table;
@@ -51,7 +53,8 @@ Readable readable_of(std::string_view context) {
   if (context == "all") return Readable::kAnything;
   if (context == "nodes") return Readable::kNodes;
   if (context == "node_pools") return Readable::kNodePools;
-  return context == "vars" || context == "namespaces" ? Readable::kNamespaced : Readable::kJobs;
+  return context == "vars" || context == "namespaces" || context.ends_with("volumes") ? Readable::kNamespaced
+                                                                                      : Readable::kJobs;
 }
 
 // Who reads jobs may name any context, and finds in it what it may see.
@@ -160,6 +163,30 @@ void find_names(const Snapshot& snapshot, const endpoint::Call& call, Table tabl
     for (const std::string& name : namespace_names(snapshot)) {
       if (call.identity().sees_namespace(name) && !found.add(name)) break;
     }
+  }
+}
+
+// The contexts whose rows are items of agent/volumes.
+void find_storage(const Snapshot& snapshot, const endpoint::Call& call, std::string_view context, Collector& found) {
+  using enum endpoint::Capability;
+  const auto shown = [&](const std::string& space, endpoint::Capability capability) {
+    return (call.space() == "*" || call.space() == space) && call.identity().allows(capability, space);
+  };
+  std::set<std::string> ids;
+  if (context == "host_volumes") {
+    for (const auto& one : volumes::rows_of<schema::HostVolume>(snapshot, volumes::kHostVolumeItems)) {
+      if (shown(one.namespace_(), kHostVolumeRead)) ids.insert(one.id());
+    }
+  } else if (context == "volumes") {
+    for (const auto& one : volumes::rows_of<schema::CSIVolume>(snapshot, volumes::kCsiVolumeItems)) {
+      if (shown(one.namespace_(), kCsiListVolume) || shown(one.namespace_(), kCsiReadVolume)) ids.insert(one.id());
+    }
+  } else if (context == "plugins" && call.identity().allows(kPluginList, {})) {
+    for (const auto& one : volumes::rows_of<schema::CSIPluginInstance>(snapshot, volumes::kCsiPluginItems))
+      ids.insert(one.plugin_id());
+  }
+  for (const std::string& id : ids) {
+    if (!found.add(id)) break;
   }
 }
 
@@ -309,6 +336,8 @@ io::Task<Outcome<>> SearchEndpoint::by_prefix(const schema::SearchRequest& reque
       index = std::max(index, snapshot.table_index(*context.table));
       if (context.by_uuid) find_uuids(snapshot, call, *context.table, *ids, found);
       else find_names(snapshot, call, *context.table, prefix, found);
+    } else {
+      find_storage(snapshot, call, context.name, found);
     }
     schema::StringList& matches = (*reply.mutable_matches())[std::string(context.name)];
     for (std::string& id : found.ids) matches.add_items(std::move(id));

@@ -30,9 +30,10 @@ inline constexpr std::string_view kTokenItems = "acl_token";  // SealedItem (acl
 inline constexpr std::string_view kAuthMethodItems = "acl_method";  // likewise
 inline constexpr std::string_view kNetbootSecretItems = "netboot-secret";  // likewise (agent/netboot/rows.h)
 inline constexpr std::string_view kKvItems = "kv";  // likewise (services/kv_endpoint.h)
+inline constexpr std::string_view kCsiSecretItems = "csi_secret";  // likewise: CSISecrets, by the key of its volume
 // All kinds whose rows are SealedItem: a full rotation encrypts them anew, and a key that one of them needs is not removed.
-inline constexpr std::string_view kSealedKinds[] = {kVariableItems, kTokenItems, kAuthMethodItems, kNetbootSecretItems,
-                                                    kKvItems};
+inline constexpr std::string_view kSealedKinds[] = {kVariableItems,      kTokenItems, kAuthMethodItems,
+                                                    kNetbootSecretItems, kKvItems,    kCsiSecretItems};
 
 namespace root_key {
 inline constexpr std::string_view kActive = "active";

@@ -146,6 +146,7 @@ void Replica::fail(const Error& error) {
 const std::vector<ServerInfo>& Replica::servers() const { return server_->core().servers; }
 state::Snapshot Replica::snapshot() { return server_->store().snapshot(); }
 Core& Replica::core() { return server_->core(); }
+void Replica::reach_nodes_by(endpoint::Caller& nodes) { server_->reach_nodes_by(nodes); }
 
 void Replica::add_methods(endpoint::Dispatcher& dispatcher) {
   using endpoint::Method;

@@ -101,6 +101,7 @@ class Replica {
   const ServerInfo& own() const { return own_; }
   state::Snapshot snapshot();
   Core& core();  // for those who answer for this server
+  void reach_nodes_by(endpoint::Caller& nodes);  // Server::reach_nodes_by()
   Federation& federation() { return *federation_; }
   raft::NodeMetrics metrics() const;
   raft::ConfState members() const;

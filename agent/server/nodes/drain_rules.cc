@@ -10,6 +10,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/job_key.h"
+#include "agent/volumes/rows.h"
 
 namespace steppe::server {
 
@@ -135,12 +136,16 @@ class Planner {
     const bool forced = strategy.deadline() < 0 || (due && *due <= now_);
     if (!forced && due && (!step_.deadline || *due < *step_.deadline)) step_.deadline = due;
     bool others_left = false, disks_left = false;
-    std::vector<AllocView> system;
+    std::vector<AllocView> system, plugins;
     for (const AllocView& alloc : snapshot_.allocs_by_node(view.id())) {
       if (left_the_node(snapshot_, alloc)) {
         disks_left = disks_left || (!forced && disk_heir(snapshot_, alloc));
+      } else if (alloc.job().type() == JobType::kSystem && strategy.ignore_system_jobs()) {
+        continue;
+      } else if (volumes::runs_plugin(snapshot_, alloc)) {
+        plugins.push_back(alloc);
       } else if (alloc.job().type() == JobType::kSystem) {
-        if (!strategy.ignore_system_jobs()) system.push_back(alloc);
+        system.push_back(alloc);
       } else {
         others_left = true;
         if (forced) mark(alloc);
@@ -151,7 +156,15 @@ class Planner {
     if (forced || !others_left) {
       for (const AllocView& alloc : system) mark(alloc);
     }
-    if (!others_left && !disks_left && system.empty()) step_.done.push_back(view.id());
+    // CSI plugins unmount what the others had. After the deadline they do not stay for a claim whose release has failed.
+    const auto holds = [&](const schema::CSIClaim& claim) {
+      return volumes::alloc_ended(snapshot_, claim.alloc_id()) && (!forced || claim.waiting().empty());
+    };
+    if (!plugins.empty() && !others_left && system.empty() &&
+        std::ranges::none_of(volumes::claims_on_node(snapshot_, view.id().text()), holds)) {
+      for (const AllocView& alloc : plugins) mark(alloc);
+    }
+    if (!others_left && !disks_left && system.empty() && plugins.empty()) step_.done.push_back(view.id());
   }
 
   void drain_group(const AllocView& one) {
@@ -242,6 +255,8 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
       continue;
     } else if (alloc.migrate() || alloc.terminal()) {
       out.push_back({alloc, "it is stopping"});
+    } else if (volumes::runs_plugin(snapshot, alloc)) {
+      out.push_back({alloc, "CSI plugins go last, once the node's volumes are unmounted"});
     } else if (type == JobType::kSystem) {
       out.push_back({alloc, "system jobs go last"});
     } else if (type != JobType::kService) {

@@ -13,6 +13,7 @@
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/state/job_key.h"
+#include "agent/volumes/rows.h"
 #include "init/base/text.h"
 #include "init/upgrade/sha256.h"
 
@@ -60,7 +61,8 @@ std::vector<std::string> what_keeps_namespace(const Snapshot& snapshot, const st
   std::vector<std::string> errors;
   for (const auto& [has, what] : {std::pair{jobs, "non-terminal jobs"},
                                   {allocs, "non-terminal allocations"},
-                                  {variables, "variables associated with it"}}) {
+                                  {variables, "variables associated with it"},
+                                  {volumes::has_volumes(snapshot, name), "volumes associated with it"}}) {
     if (has) errors.push_back(std::format("namespace \"{}\" has {} in regions: [{}]", name, what, region));
   }
   return errors;

@@ -41,6 +41,7 @@ plugin "docker" {{
 client {{
   enabled   = true
   alloc_dir = "/data/alloc"
+  host_volumes_dir = "/data/volumes"
   artifact {{
     set_environment_variables = "HTTP_PROXY,HTTPS_PROXY,NO_PROXY"
   }}

@@ -6,7 +6,7 @@ const WORDS: Record<Tone, string> = {
   good: "running,ready,healthy,successful,done,alive,good,leader",
   busy: "pending,starting,deploying,initializing,leased,draining,staged,rebooting,trial,soaking,in progress",
   warn: "degraded,unplaced,blocked,paused,ineligible,needs promotion,unknown,disconnected,restarting,aborting",
-  bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad",
+  bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable",
   idle: "",
 };
 const TONES = new Map(Object.entries(WORDS).flatMap(([tone, words]) => words.split(",").map((w) => [w, tone as Tone])));

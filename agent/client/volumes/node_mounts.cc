@@ -1,0 +1,234 @@
+#include "agent/client/volumes/node_mounts.h"
+
+#include <fcntl.h>
+#include <sys/mount.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <format>
+
+#include "agent/client/volumes/host_tools.h"
+#include "init/base/text.h"
+#include "init/io/posix_net.h"
+#include "init/io/resolve.h"
+#include "init/machine/storage/content.h"
+#include "init/sys/device/disks.h"
+#include "init/sys/kernel/block_device.h"
+#include "init/sys/kernel/file_system.h"
+#include "init/sys/kernel/host_file.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr Duration kMountPeriod = std::chrono::seconds(5), kShareConnectLimit = std::chrono::seconds(5);
+constexpr uint16_t kNfsPort = 2049, kSmbPort = 445;
+
+class DeviceReader final : public machine::BlockReader {
+ public:
+  explicit DeviceReader(kernel::BlockDevice device) : device_(std::move(device)) {}
+  uint32_t block_bytes() const override { return device_.block_bytes(); }
+  uint64_t blocks() const override { return device_.bytes() / block_bytes(); }
+  Result<> read(uint64_t first, ByteSpan into) override { return device_.read(first * block_bytes(), into); }
+
+ private:
+  kernel::BlockDevice device_;
+};
+
+Result<std::string> ask_device(const std::string& path, Result<std::string> (*question)(machine::BlockReader&)) {
+  STEPPE_TRY(kernel::BlockDevice device, kernel::BlockDevice::open(path, kernel::BlockDevice::Access::kRead));
+  DeviceReader reader(std::move(device));
+  return question(reader);
+}
+
+Result<std::string> find_device(const MountSettings& wanted) {
+  STEPPE_TRY(const std::vector<device::Disk> disks, device::enumerate_disks());
+  std::vector<std::string> found;
+  for (const device::Disk& disk : disks) {
+    // A machine has no udev to make these links.
+    if (std::ranges::contains(disk.links, wanted.device)) return disk.path;
+    if (!wanted.serial.empty() && disk.serial == wanted.serial) found.push_back(disk.path);
+    if (!wanted.serial.empty() || !wanted.device.empty()) continue;
+    std::vector<std::string> paths{disk.path};
+    for (const device::DiskPartition& partition : disk.partitions) paths.push_back(partition.path);
+    std::ranges::copy_if(paths, std::back_inserter(found), [&](const std::string& path) {
+      return ask_device(path, storage::label_of).value_or("") == wanted.label;
+    });
+  }
+  if (!wanted.device.empty()) return wanted.device;
+  if (found.size() == 1) return found.front();
+  const std::string what = wanted.serial.empty() ? "label " + wanted.label : "serial " + wanted.serial;
+  if (found.empty()) return {Code::kNotFound, "no disk has the " + what};
+  return {Code::kExists, std::format("several disks have the {}: {}", what, join(found, ", "))};
+}
+
+// mount(8)'s words for flags become flags; the others are the file system's.
+kernel::MountRequest mount_request(const MountSettings& wanted, std::string target) {
+  kernel::MountRequest request{.target = std::move(target), .flags = MS_NOSUID | MS_NODEV};
+  if (wanted.read_only) request.flags |= MS_RDONLY;
+  for (const std::string& option : wanted.options) {
+    if (option == "noatime") request.flags |= MS_NOATIME;
+    else if (option == "noexec") request.flags |= MS_NOEXEC;
+    else request.data += (request.data.empty() ? "" : ",") + option;
+  }
+  return request;
+}
+
+std::optional<std::string_view> option_value(const MountSettings& wanted, std::string_view prefix) {
+  for (const std::string_view option : wanted.options) {
+    if (option.starts_with(prefix)) return option.substr(prefix.size());
+  }
+  return std::nullopt;
+}
+
+std::string source_of_mount(const MountSettings& wanted) {
+  for (const std::string* text : {&wanted.nfs, &wanted.smb, &wanted.device, &wanted.serial}) {
+    if (!text->empty()) return *text;
+  }
+  return wanted.label;
+}
+
+Result<kernel::Fd> open_if_mounted(const std::string& path) {
+  STEPPE_TRY(kernel::Fd opened, kernel::open_host(path, O_PATH));
+  if (is_mount_point(opened)) return opened;
+  return {Code::kUnavailable, "nothing is mounted at " + path};
+}
+
+}  // namespace
+
+NodeMounts::NodeMounts(NodeLink& node) : node_(node) {
+  for (const auto& [name, wanted] : node.settings.mounts) faults_[name] = "it is not mounted yet";
+}
+
+std::string NodeMounts::mount_point(const std::string& name) const {
+  const std::string& path = node_.settings.mounts.at(name).path;
+  return path.empty() ? node_.settings.volumes_dir + "/mounts/" + name : node_.settings.host_path_root + path;
+}
+
+io::Task<Result<>> NodeMounts::mount_disk(const MountSettings& wanted, std::string target, std::stop_token stop) {
+  kernel::MountRequest request = mount_request(wanted, std::move(target));
+  const auto look = [&]() -> Result<> {
+    STEPPE_TRY(request.source, find_device(wanted));
+    STEPPE_TRY(request.type, ask_device(request.source, storage::content_of));
+    return {};
+  };
+  STEPPE_CO_TRY_VOID(co_await io::run_blocking(node_.loop, look));
+  if (request.type.empty()) {
+    if (!wanted.format)
+      co_return Error(Code::kNotFound, request.source + " is blank: format = true makes a file system on it");
+    node_.logger.info("formatting a blank disk", {{"device", request.source}});
+    std::vector<std::string> options;
+    if (!wanted.label.empty()) options = {"-L", wanted.label};
+    STEPPE_CO_TRY_VOID(co_await make_ext4(node_.loop, request.source, std::move(options), stop));
+    request.type = "ext4";
+  }
+  if (!std::ranges::contains(split("ext4 xfs btrfs vfat", ' '), request.type)) {
+    co_return Error(Code::kUnsupported,
+                    std::format("{} holds {}, which is neither mounted nor formatted. Of a disk with "
+                                "partitions, name one by label or device",
+                                request.source, request.type));
+  }
+  co_return co_await io::run_blocking(node_.loop, [&] { return kernel::mount_device(request); });
+}
+
+io::Task<Result<>> NodeMounts::mount_share(const MountSettings& wanted, std::string target, std::stop_token stop) {
+  const bool nfs = !wanted.nfs.empty();
+  kernel::MountRequest request = mount_request(wanted, std::move(target));
+  request.source = source_of_mount(wanted);
+  request.type = nfs ? "nfs4" : "cifs";
+  std::string host =
+      nfs ? wanted.nfs.substr(0, wanted.nfs.find(":/")) : wanted.smb.substr(2, wanted.smb.find('/', 2) - 2);
+  std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
+  const auto port =
+      static_cast<uint16_t>(parse_uint(option_value(wanted, "port=").value_or("")).value_or(nfs ? kNfsPort : kSmbPort));
+  // The kernel resolves no names, and waits minutes for a server that is away.
+  STEPPE_CO_TRY(const auto addresses, co_await io::run_blocking(node_.loop, [&] { return io::resolve(host, port); }));
+  const std::unique_ptr<io::Network> network = io::make_posix_network(node_.loop);
+  STEPPE_CO_TRY(auto probe, co_await io::connect_any(node_.loop, *network, addresses,
+                                                     io::Deadline::in(node_.loop, kShareConnectLimit, stop)));
+  request.data += std::format("{}addr={}", request.data.empty() ? "" : ",", probe->peer().ip);
+  probe.reset();
+  if (!nfs) {
+    request.data += wanted.username.empty() ? ",guest" : ",username=" + wanted.username + ",password=";
+    for (const char c : wanted.password.reveal()) request.data.append(c == ',' ? 2 : 1, c);  // as fs/smb reads a comma
+  }
+  std::vector<std::string> versions{""};
+  if (nfs && !option_value(wanted, "vers=") && !option_value(wanted, "nfsvers="))
+    versions = {",vers=4.2", ",vers=4.1", ",vers=4.0"};
+  co_return co_await io::run_blocking(node_.loop, [&] {
+    Result<> mounted;
+    for (const std::string& version : versions) {
+      kernel::MountRequest one = request;
+      one.data += version;
+      mounted = kernel::mount_device(one);
+      if (mounted.ok() || mounted.error().sys_errno() != EPROTONOSUPPORT) break;
+    }
+    return mounted;
+  });
+}
+
+io::Task<Result<>> NodeMounts::mount(std::string name, std::stop_token stop) {
+  const MountSettings& wanted = node_.settings.mounts.at(name);
+  const std::string target = mount_point(name);
+  const auto mounted_already = [&]() -> Result<bool> {
+    if (open_if_mounted(target).ok()) return true;
+    if (wanted.path.empty()) STEPPE_TRY_VOID(private_directory(node_.settings.volumes_dir));
+    std::error_code ignored;  // opening it says what is wrong
+    std::filesystem::create_directories(target, ignored);
+    STEPPE_TRY(const kernel::Beneath below, kernel::Beneath::at(target));
+    if (const auto entries = below.list("", 1); entries.ok() && entries->empty()) return false;
+    return {Code::kExists, target + " is not empty, and mounting would hide its files"};
+  };
+  STEPPE_CO_TRY(const bool mounted, co_await io::run_blocking(node_.loop, mounted_already));
+  if (mounted) co_return Result<>();
+  if (wanted.nfs.empty() && wanted.smb.empty()) co_return co_await mount_disk(wanted, target, stop);
+  co_return co_await mount_share(wanted, target, stop);
+}
+
+io::Task<void> NodeMounts::run(io::Event& settled, std::stop_token stop) {
+  do {
+    for (auto& [name, fault] : faults_) {
+      const Result<> mounted = co_await mount(name, stop);
+      const std::string now = mounted.ok() ? "" : mounted.error().message();
+      if (stop.stop_requested() || now == fault) continue;
+      if (mounted.ok()) node_.logger.info("mounted", {{"mount", name}, {"at", mount_point(name)}});
+      else node_.logger.error("not mounted; tasks that need it wait", {{"mount", name}, {"why", now}});
+      if (std::exchange(fault, now).empty() != now.empty()) node_.client->refresh_node();
+    }
+    settled.set();
+  } while (!faults_.empty() && (co_await io::sleep_for(node_.loop, kMountPeriod, stop)).ok());
+}
+
+void NodeMounts::describe(schema::Node& node) const {
+  for (const auto& [name, fault] : faults_) {
+    const MountSettings& wanted = node_.settings.mounts.at(name);
+    // Part of the node's class: a job that waits for the volume is tried again when it comes.
+    const std::string attribute = "storage.mount." + name;
+    node.mutable_host_volumes()->erase(name);
+    node.mutable_attributes()->erase(attribute);
+    if (!fault.empty()) continue;
+    (*node.mutable_attributes())[attribute] = wanted.nfs.empty() ? wanted.smb.empty() ? "disk" : "smb" : "nfs";
+    schema::ClientHostVolumeConfig& offered = (*node.mutable_host_volumes())[name];
+    offered.set_name(name);
+    offered.set_path(mount_point(name));
+    offered.set_read_only(wanted.read_only);
+  }
+}
+
+io::Task<Result<drivers::Mount>> NodeMounts::acquire(std::string name) {
+  if (const std::string& fault = faults_.at(name); !fault.empty()) co_return Error(Code::kUnavailable, fault);
+  auto opened = co_await io::run_blocking(node_.loop, [path = mount_point(name)] { return open_if_mounted(path); });
+  if (!opened.ok()) co_return Error(Code::kUnavailable, opened.error().message());
+  co_return drivers::Mount{.source = *std::move(opened), .read_only = node_.settings.mounts.at(name).read_only};
+}
+
+std::vector<std::string> NodeMounts::behind(const std::string& path) const {
+  std::string bound = std::filesystem::path(path + "/").lexically_normal().string();
+  std::vector<std::string> names;
+  for (const auto& [name, wanted] : node_.settings.mounts) {
+    const std::string own = wanted.path + "/";
+    if (!wanted.path.empty() && (bound.starts_with(own) || own.starts_with(bound))) names.push_back(name);
+  }
+  return names;
+}
+
+}  // namespace steppe::client

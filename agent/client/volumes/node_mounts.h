@@ -1,0 +1,34 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "agent/client/volumes/node_link.h"
+
+namespace steppe::client {
+
+// The disks and shares of the client's `mount` blocks. Each is offered as a host volume while it is mounted, and only then.
+class NodeMounts {
+ public:
+  explicit NodeMounts(NodeLink& node);
+
+  // Mounts what is missing, again and again until `stop`. `settled` is set after the first round.
+  io::Task<void> run(io::Event& settled, std::stop_token stop);
+  void describe(schema::Node& node) const;
+
+  // kUnavailable with the reason while it is not mounted. Requires a block of this name.
+  io::Task<Result<drivers::Mount>> acquire(std::string name);
+  // The blocks that a container's bind of this host path would show a part of.
+  std::vector<std::string> behind(const std::string& path) const;
+
+ private:
+  std::string mount_point(const std::string& name) const;
+  io::Task<Result<>> mount(std::string name, std::stop_token stop);
+  io::Task<Result<>> mount_disk(const MountSettings& wanted, std::string target, std::stop_token stop);
+  io::Task<Result<>> mount_share(const MountSettings& wanted, std::string target, std::stop_token stop);
+
+  NodeLink& node_;
+  std::map<std::string, std::string> faults_;  // by name; "": it is mounted
+};
+
+}  // namespace steppe::client

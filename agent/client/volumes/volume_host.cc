@@ -1,0 +1,182 @@
+#include "agent/client/volumes/volume_host.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/client/context/task_group.h"
+#include "agent/client/volumes/csi_mounts.h"
+#include "agent/client/volumes/host_volumes.h"
+#include "agent/client/volumes/node_mounts.h"
+#include "agent/volumes/access.h"
+#include "agent/volumes/rows.h"
+
+namespace steppe::client {
+namespace {
+
+using endpoint::Outcome;
+using MaybeMount = std::optional<drivers::Mount>;
+
+constexpr Duration kRestorePatience = std::chrono::seconds(5);
+constexpr Duration kFirstVolumePause = std::chrono::milliseconds(50), kLongestVolumePause = std::chrono::seconds(2);
+
+class WholeVolumeHost final : public VolumeHost {
+ public:
+  explicit WholeVolumeHost(NodeLink node) : node_(std::move(node)) {}
+
+  void serve(endpoint::Dispatcher& dispatcher) override {
+    using enum endpoint::Method;
+    const auto add = [&]<endpoint::Method M>(auto member) {
+      dispatcher.add<M>(node_.loop, [this, member](const auto& request, const endpoint::Call& call, auto& reply) {
+        return (this->*member)(request, call, reply);
+      });
+    };
+    add.operator()<kClientHostVolumeCreate>(&WholeVolumeHost::answer_host);
+    add.operator()<kClientHostVolumeDelete>(&WholeVolumeHost::answer_host);
+    add.operator()<kClientCSIController>(&WholeVolumeHost::answer_csi);
+    add.operator()<kClientCSIUnpublish>(&WholeVolumeHost::answer_csi);
+    add.operator()<kClientCSIExpand>(&WholeVolumeHost::answer_csi);
+  }
+
+  io::Task<void> start(Owner owner) override {
+    const std::stop_token stop = stop_ = owner.stop;
+    const auto spawn = owner.spawn;
+    node_.client = std::make_unique<Owner>(std::move(owner));
+    spawn(mounts_.run(mounted_, stop));
+    spawn(host_volumes_.run(restored_, stop));
+    spawn(csi_mounts_.run(stop));
+    spawn(plugins_.report(stop));
+    const io::Deadline patience = io::Deadline::in(node_.loop, kRestorePatience, stop);
+    (void)co_await mounted_.wait(patience);
+    (void)co_await restored_.wait(patience);
+  }
+
+  void allocs_known() override { node_.allocs_known = true; }
+
+  void describe(schema::Node& node) const override {
+    mounts_.describe(node);
+    host_volumes_.describe(node);
+    plugins_.describe(node);
+  }
+
+  io::Task<Result<Prepared>> prepare(Request request, std::stop_token stop) override {
+    const schema::TaskGroup* group = group_of(*request.alloc);
+    if (group == nullptr || request.task >= group->tasks_size())
+      co_return Error(Code::kInvalid, "the job has no such task");
+    const schema::Task& task = group->tasks(request.task);
+    // In one order for all allocations: two that want the same volumes must not get one each.
+    std::set<std::pair<std::string, std::string>> wanted;
+    for (const schema::VolumeMount& mount : task.volume_mounts()) {
+      if (const auto block = group->volumes().find(mount.volume()); block != group->volumes().end())
+        wanted.emplace(volumes::source_of(block->second, request.alloc->name()), mount.volume());
+    }
+    for (const std::string& path : request.bound_paths) {
+      for (const std::string& name : mounts_.behind(path)) wanted.emplace(name, "");
+    }
+    Prepared prepared;
+    for (const auto& [source, label] : wanted) {
+      STEPPE_CO_TRY(MaybeMount mount, co_await wait_for(request, source, label, stop));
+      if (mount && !label.empty()) prepared.volumes.emplace(label, *std::move(mount));
+    }
+    if (task.has_csi_plugin_config()) STEPPE_CO_TRY_VOID(co_await plugins_.prepare(request, prepared));
+    co_return prepared;
+  }
+
+  io::Task<Result<>> supervise_plugin(Request request, std::stop_token stop) override {
+    return plugins_.supervise(std::move(request), std::move(stop));
+  }
+
+ private:
+  // Without a label, `source` is a `mount` block.
+  io::Task<Result<MaybeMount>> acquire(const schema::Allocation& alloc, std::string source, std::string label,
+                                       std::stop_token stop) {
+    const schema::VolumeRequest block = label.empty() ? schema::VolumeRequest() : group_of(alloc)->volumes().at(label);
+    const bool csi = block.type() == "csi";
+    if (!csi && !node_.settings.mounts.contains(source)) co_return co_await host_volumes_.acquire(alloc, block);
+    io::Task<Result<drivers::Mount>> mounting = csi ? csi_mounts_.mount(alloc, label, stop) : mounts_.acquire(source);
+    STEPPE_CO_TRY(drivers::Mount mount, co_await std::move(mounting));
+    co_return MaybeMount(std::move(mount));
+  }
+
+  io::Task<Result<MaybeMount>> wait_for(const Request& request, std::string source, std::string label,
+                                        std::stop_token stop) {
+    std::string told;
+    for (Duration pause = kFirstVolumePause;; pause = std::min(pause * 2, kLongestVolumePause)) {
+      Result<MaybeMount> mount = co_await acquire(*request.alloc, source, label, stop);
+      if (mount.ok() || mount.error().code() != Code::kUnavailable || stop.stop_requested())
+        co_return std::move(mount).wrap("volume " + source);
+      // What passes in a moment is not worth one of the task's few events.
+      if (pause > 4 * kFirstVolumePause && std::exchange(told, mount.error().message()) != mount.error().message())
+        request.tell(std::format("Waiting for volume {}: {}", source, told));
+      STEPPE_CO_TRY_VOID(co_await io::sleep_for(node_.loop, pause, stop));
+    }
+  }
+
+  // The leader's calls end with the client, too.
+  struct Errand {
+    Errand(const endpoint::Call& call, const std::stop_token& of_client)
+        : deadline{call.deadline().at, source.get_token()},
+          by_caller(call.deadline().stop, Stopper{source}),
+          by_client(of_client, Stopper{source}) {}
+    struct Stopper {
+      std::stop_source source;
+      void operator()() { source.request_stop(); }
+    };
+    std::stop_source source;
+    io::Deadline deadline;
+    std::stop_callback<Stopper> by_caller, by_client;
+  };
+  Result<> check_running() const {
+    if (stop_.stop_possible() && !stop_.stop_requested()) return {};
+    return {Code::kNotHere, "the node is starting or stopping"};
+  }
+
+  io::Task<Outcome<>> answer_host(const schema::HostVolumeRequest& request, const endpoint::Call& call,
+                                  schema::HostVolumeReply& reply) {
+    STEPPE_CO_TRY_VOID(check_running());
+    const Errand errand(call, stop_);
+    if (call.row().method == endpoint::Method::kClientHostVolumeDelete) {
+      STEPPE_CO_TRY_VOID(co_await host_volumes_.remove(request.volume(), errand.deadline));
+    } else {
+      *reply.mutable_volume() = request.volume();
+      STEPPE_CO_TRY_VOID(co_await host_volumes_.create(*reply.mutable_volume(), errand.deadline));
+    }
+    co_return Outcome<>();
+  }
+
+  io::Task<Outcome<>> answer_csi(const schema::CSINodeRequest& request, const endpoint::Call& call,
+                                 schema::CSINodeReply& reply) {
+    STEPPE_CO_TRY_VOID(check_running());
+    const Errand errand(call, stop_);
+    if (call.row().method == endpoint::Method::kClientCSIUnpublish) {
+      STEPPE_CO_TRY_VOID(co_await csi_mounts_.unmount(request.write().namespace_(), request.volume_id(),
+                                                      request.claimant(), errand.deadline));
+    } else if (call.row().method == endpoint::Method::kClientCSIExpand) {
+      STEPPE_CO_TRY_VOID(
+          co_await csi_mounts_.expand(request.volume_id(), request.claimant(), request.payload(), errand.deadline));
+    } else {
+      const auto plugin = plugins_.find(request.plugin_id(), volumes::kController);
+      if (!plugin.ok()) co_return Error(Code::kNotHere, plugin.error().message());
+      STEPPE_CO_TRY(*reply.mutable_payload(), co_await plugins_.call(*plugin, "Controller/" + request.method(),
+                                                                     request.payload(), errand.deadline));
+    }
+    co_return Outcome<>();
+  }
+
+  NodeLink node_;
+  NodeMounts mounts_{node_};
+  HostVolumes host_volumes_{node_};
+  CsiPlugins plugins_{node_};
+  CsiMounts csi_mounts_{node_, plugins_};
+  io::Event mounted_{node_.loop}, restored_{node_.loop};
+  std::stop_token stop_;
+};
+
+}  // namespace
+
+std::unique_ptr<VolumeHost> VolumeHost::make(io::Loop& loop, const log::Logger& logger, endpoint::Caller& servers,
+                                             VolumeSettings settings, std::string region) {
+  return std::make_unique<WholeVolumeHost>(
+      NodeLink{loop, logger.with({{"part", "volumes"}}), servers, std::move(settings), std::move(region)});
+}
+
+}  // namespace steppe::client

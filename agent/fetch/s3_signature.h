@@ -1,0 +1,14 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "agent/fetch/artifact_plan.h"
+#include "init/base/clock.h"
+
+namespace steppe::client {
+
+// Adds the headers that authorise a GET of `url` by AWS Signature Version 4. Those that are there are signed too.
+void sign_s3_request(const Url& url, const S3Source& key, WallTime now, std::map<std::string, std::string>& headers);
+
+}  // namespace steppe::client

@@ -1,0 +1,1 @@
+steppe_room(drivers/java ROOMS init/base drivers/api drivers/launcher)

@@ -1,0 +1,1 @@
+steppe_room(drivers/qemu ROOMS init/base init/sys/kernel drivers/api drivers/launcher)
