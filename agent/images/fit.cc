@@ -60,6 +60,14 @@ Result<schema::Image> describe_file(const std::string& path) {
   return image;
 }
 
+Result<std::vector<upgrade::Extension>> extensions_of_file(const std::string& path, const char* arch) {
+  STEPPE_TRY(const kernel::Fd file, kernel::open_host(path, O_RDONLY));
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(file, path));
+  FileBytes bytes(file, info.size.count);
+  STEPPE_TRY(verify::Fit fit, verify::describe_image(bytes, {.arch = arch}));
+  return std::move(fit.manifest.extensions);
+}
+
 Result<std::string> trusted_signer(const schema::Image& image, std::vector<std::string> certificates) {
   Result<std::string> signer(Code::kDenied, "the image has no signature");
   verify::Digest signed_digest{};
@@ -93,8 +101,11 @@ std::string refusal_of(const schema::Image& image, const schema::MachineReport& 
     return std::format("it runs {}, which is newer: going back needs -downgrade", machine.version());
   }
   for (const schema::ImageExtension& extension : image.extensions()) {
-    if (!std::ranges::contains(machine.extensions(), extension.digest())) {
-      return std::format("it lacks the extension {0} (`steppe machine extension add {0}.ext`)", extension.name());
+    if (extension.size() == 0 && !std::ranges::contains(machine.extensions(), extension.digest())) {
+      return std::format(
+          "it lacks the extension {0}: publish the image with {0}.ext in its .extensions folder, or use "
+          "`steppe machine extension add {0}.ext`",
+          extension.name());
     }
   }
   return {};

@@ -14,6 +14,8 @@ namespace steppe::images {
 // The record of the image in this file, without digest, signer and time. Refuses what is cut, changed since it was
 // signed, unsigned, or no image of ours. Blocks.
 Result<schema::Image> describe_file(const std::string& path);
+// (blocks) The extensions that its manifest names. Its signature is not checked.
+Result<std::vector<upgrade::Extension>> extensions_of_file(const std::string& path, const char* arch);
 
 // The name of the image's signer, if that is one of these certificates (DER) or was issued below one; else kDenied.
 Result<std::string> trusted_signer(const schema::Image& image, std::vector<std::string> certificates);

@@ -4,6 +4,7 @@
 #include <format>
 #include <set>
 
+#include "agent/images/fit.h"
 #include "agent/machine/failed_start.h"
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
@@ -112,6 +113,8 @@ io::Task<void> Appliance::forget_received() {
   auto work = [this] {
     for (const auto& file : received_.list().value_or(std::vector<images::Store::File>()))
       received_.remove(file.digest);
+    for (const auto& file : extension_.list().value_or(std::vector<images::Store::File>()))
+      extension_.remove(file.digest);
     return true;
   };
   (void)co_await io::run_blocking(api_.loop_, work);
@@ -124,6 +127,50 @@ io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::
   if (lease.downgrade()) words.emplace_back("-downgrade");
   schema::MachineSlotsChangeReply reply;
   co_return co_await api_.change(std::move(words), std::move(stop), reply);
+}
+
+io::Task<endpoint::Outcome<std::vector<Replaceable::Extension>>> Appliance::extensions_of(std::string image) {
+  auto work = [&]() -> endpoint::Outcome<std::vector<Extension>> {
+    std::vector<upgrade::Extension> named;
+    if (image.empty()) {
+      const Result<esp::RunningImage> running = esp::read_running(api_.options_.root + esp::Places().manifest);
+      if (running.ok()) named = running->manifest.extensions;
+    } else {
+      STEPPE_TRY(const std::string path, received_.find(image));
+      // What is wrong with the image is said when it is staged.
+      named = images::extensions_of_file(path, esp::kArch).value_or(std::vector<upgrade::Extension>());
+    }
+    std::vector<Extension> out;
+    out.reserve(named.size());
+    for (const upgrade::Extension& one : named) out.push_back({one.name, hex(one.digest), one.size});
+    return out;
+  };
+  co_return co_await io::run_blocking(api_.loop_, work);
+}
+
+io::Task<endpoint::Outcome<uint64_t>> Appliance::receive_extension(Extension which, uint64_t offset, std::string data) {
+  auto work = [&] { return extension_.write(which.digest, offset, which.size, as_bytes(data)); };
+  co_return co_await io::run_blocking(api_.loop_, work);
+}
+
+io::Task<endpoint::Outcome<>> Appliance::keep_extension(Extension received, std::stop_token stop) {
+  auto find = [&] { return extension_.find(received.digest); };
+  STEPPE_CO_TRY(const std::string path, co_await io::run_blocking(api_.loop_, find));
+  std::vector<std::string> words{"stage", path};
+  schema::MachineSlotsChangeReply reply;
+  STEPPE_CO_TRY_VOID(co_await api_.change(std::move(words), std::move(stop), reply));
+  auto remove = [&] {
+    extension_.remove(received.digest);
+    return true;
+  };
+  (void)co_await io::run_blocking(api_.loop_, remove);
+  co_return endpoint::Outcome<>();
+}
+
+io::Task<endpoint::Outcome<>> Appliance::mount_extensions(std::stop_token stop) {
+  std::vector<std::string> words{"extensions"};
+  STEPPE_CO_TRY_VOID(co_await api_.node_.run(std::move(words), std::move(stop)));
+  co_return endpoint::Outcome<>();
 }
 
 io::Task<endpoint::Outcome<>> Appliance::revert(std::stop_token stop) {

@@ -194,7 +194,10 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
   const bool stages = lease.order() == "stage" && !runs_it && !starts_it;
   if (stages || (lease.order() == "fetch" && !own.fetched())) {
     // Also before staging: a machine that keeps its data in memory has lost the file with its power.
-    STEPPE_CO_TRY(const bool whole, co_await fetch_some());
+    STEPPE_CO_TRY(bool whole, co_await fetch_some());
+    if (whole) {
+      STEPPE_CO_TRY(whole, co_await fetch_extensions(lease.digest()));
+    }
     own_.mutable_report()->set_fetched(whole);
     if (!whole || !stages) co_return Duration::zero();
     looked_ = false;
@@ -210,7 +213,10 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
     STEPPE_CO_TRY_VOID(co_await parts_.machine.reboot("for rollout " + lease.rollout_id().substr(0, 8)));
     co_return kLongestBackOff;
   }
-  co_return own.trial() ? kWaitDuringTrial : kWaitForLease;
+  const Duration wait = own.trial() ? kWaitDuringTrial : kWaitForLease;
+  if (told_.has_lease() || own.has_slots()) co_return wait;
+  const Duration again = co_await complete_running_image();
+  co_return std::min(wait, again);
 }
 
 io::Task<Outcome<Duration>> LeaseFollower::round(Duration wait) {

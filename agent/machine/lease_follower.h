@@ -35,6 +35,18 @@ class Replaceable {
   virtual Done stage(const schema::Lease& lease, std::stop_token stop) = 0;
   virtual Done revert(std::stop_token stop) = 0;
   virtual Done reboot(std::string why) = 0;
+
+  struct Extension {
+    std::string name, digest;
+    uint64_t size = 0;
+  };
+  // Those that a received image names; for "", those of the running image.
+  virtual io::Task<endpoint::Outcome<std::vector<Extension>>> extensions_of(std::string image) = 0;
+  virtual io::Task<endpoint::Outcome<uint64_t>> receive_extension(Extension which, uint64_t offset,
+                                                                  std::string data) = 0;
+  virtual Done keep_extension(Extension received, std::stop_token stop) = 0;
+  // Those of the running image that have come since its start.
+  virtual Done mount_extensions(std::stop_token stop) = 0;
 };
 
 // Tells the servers what this machine runs, and does what its lease says. It remembers nothing: what is left to do follows
@@ -77,6 +89,10 @@ class LeaseFollower {
   io::Task<endpoint::Outcome<uint64_t>> keep(uint64_t offset, std::string piece);
   io::Task<endpoint::Outcome<bool>> fetch_some();
   io::Task<endpoint::Outcome<Duration>> round(Duration wait);
+  // extension_fetch.cc
+  io::Task<endpoint::Outcome<bool>> fetch_extension(Replaceable::Extension wanted, MonoTime until);
+  io::Task<endpoint::Outcome<bool>> fetch_extensions(std::string image);
+  io::Task<Duration> complete_running_image();
 
   Parts parts_;
   std::stop_token stop_;
@@ -88,6 +104,7 @@ class LeaseFollower {
   schema::LeaseReply told_;
   images::Neighbours neighbours_;
   bool may_have_file_ = true;
+  std::string extension_error_;  // as it was logged last
   // Of the lease that stands.
   std::deque<std::string> sources_;  // that have not failed yet
   MonoTime leased_at_, grown_at_;

@@ -39,6 +39,23 @@ Outcome<std::string> signer_for_anybody(const state::Snapshot& snapshot, const s
   return endpoint::bad_request("no machine of this cluster trusts it: " + signer.error().message());
 }
 
+// The image's own file, and those of the extensions that were published with it.
+std::vector<images::Store::File> files_of(const schema::Image& image) {
+  std::vector<images::Store::File> files = {{.digest = image.digest(), .size = image.size()}};
+  for (const schema::ImageExtension& extension : image.extensions()) {
+    if (extension.size() > 0) files.push_back({.digest = extension.digest(), .size = extension.size()});
+  }
+  return files;
+}
+
+// A node gets the files of its lease's image, and those that network boot offers to everybody.
+bool may_fetch(const state::Snapshot& snapshot, const schema::Lease& lease, const std::string& digest) {
+  return lease.digest() == digest || std::ranges::any_of(stored_images(snapshot), [&](const schema::Image& image) {
+           return std::ranges::contains(image.extensions(), digest, &schema::ImageExtension::digest) &&
+                  (image.digest() == lease.digest() || snapshot.item(kOfferedItems, image.digest()));
+         });
+}
+
 }  // namespace
 
 io::Task<Outcome<>> ImageEndpoint::upload(const schema::ImageUploadRequest& request, const Call&,
@@ -74,28 +91,53 @@ io::Task<Outcome<schema::Image>> ImageEndpoint::judge(std::string digest) {
   co_return co_await io::run_blocking(core_.loop, std::move(work));
 }
 
-io::Task<int64_t> ImageEndpoint::count_copies(std::string digest, io::Deadline deadline) {
-  schema::ImageReadRequest request;
-  request.set_digest(std::move(digest));
-  schema::ImageReadReply nothing;
-  const Outcome<> here = co_await read_here(request, nothing);
-  int64_t copies = here.ok() ? 1 : 0;
+// The servers that have all of the image's files.
+io::Task<int64_t> ImageEndpoint::count_copies(schema::Image image, io::Deadline deadline) {
   const std::vector<std::shared_ptr<endpoint::Caller>> others = reach_.other_servers();
-  for (const auto& other : others) {
-    const endpoint::CallContext context{.home = &core_.loop,
-                                        .deadline = io::Deadline::in(core_.loop, kAskForCopy, deadline.stop)};
-    const auto there = co_await other->call<Method::kImageCopy>(request, context);
-    if (there.ok()) ++copies;
+  std::vector<bool> complete(others.size() + 1, true);
+  for (const images::Store::File& file : files_of(image)) {
+    schema::ImageReadRequest request;
+    request.set_digest(file.digest);
+    schema::ImageReadReply nothing;
+    const Outcome<> here = co_await read_here(request, nothing);
+    if (!here.ok()) complete.back() = false;
+    for (size_t i = 0; i < others.size(); ++i) {
+      if (!complete[i]) continue;
+      const endpoint::CallContext context{.home = &core_.loop,
+                                          .deadline = io::Deadline::in(core_.loop, kAskForCopy, deadline.stop)};
+      const auto there = co_await others[i]->call<Method::kImageCopy>(request, context);
+      complete[i] = there.ok();
+    }
   }
-  co_return copies;
+  co_return std::ranges::count(complete, true);
+}
+
+// The signed image names its extensions by their digests, so an upload with such a digest needs no other check. True: one
+// more of them is here now.
+io::Task<bool> ImageEndpoint::note_extensions(schema::Image& image) {
+  if (image.extensions().empty()) co_return false;
+  auto list_files = [this] { return store_.list().value_or(std::vector<images::Store::File>()); };
+  const std::vector<images::Store::File> files = co_await io::run_blocking(core_.loop, list_files);
+  bool more = false;
+  for (schema::ImageExtension& extension : *image.mutable_extensions()) {
+    const auto file = std::ranges::find(files, extension.digest(), &images::Store::File::digest);
+    if (extension.size() > 0 || file == files.end() || !file->whole) continue;
+    extension.set_size(file->size);
+    more = true;
+  }
+  co_return more;
 }
 
 // May be repeated: it then says how many copies there are by now.
 io::Task<Outcome<>> ImageEndpoint::publish(const schema::ImageChangeRequest& request, const Call& call,
                                            schema::ImagePublishReply& reply) {
   schema::Image& image = *reply.mutable_image();
-  if (!read_row(core_.store.snapshot(), kImageItems, request.image(), image)) {
+  const bool known = read_row(core_.store.snapshot(), kImageItems, request.image(), image);
+  if (!known) {
     STEPPE_CO_TRY(image, co_await judge(request.image()));
+  }
+  const bool more = co_await note_extensions(image);
+  if (!known || more) {
     image.set_publish_time(core_.loop.wall().unix_ns);
     schema::LogItems command;
     put_row(command, kImageItems, image.digest(), image.SerializeAsString());
@@ -104,7 +146,7 @@ io::Task<Outcome<>> ImageEndpoint::publish(const schema::ImageChangeRequest& req
     core_.log.info("image published",
                    {{"version", image.version()}, {"digest", image.digest()}, {"by", call.identity().name()}});
   }
-  reply.set_copies(co_await count_copies(image.digest(), call.deadline()));
+  reply.set_copies(co_await count_copies(image, call.deadline()));
   reply.set_servers(static_cast<int64_t>(core_.servers.size()));
   co_return Outcome<>();
 }
@@ -161,7 +203,7 @@ io::Task<Outcome<>> ImageEndpoint::read_elsewhere(schema::ImageReadRequest reque
   co_return endpoint::Failure(404, Code::kNotFound, "no server that is reached has the image's file: publish it again");
 }
 
-// A node gets the image of its lease, and no other: images may hold what is not for everybody who can be a node.
+// A node gets no other image than that of its lease: images may hold what is not for everybody who can be a node.
 io::Task<Outcome<>> ImageEndpoint::fetch(const schema::ImageReadRequest& request, const Call& call,
                                          schema::ImageReadReply& reply) {
   {
@@ -169,7 +211,8 @@ io::Task<Outcome<>> ImageEndpoint::fetch(const schema::ImageReadRequest& request
     STEPPE_CO_TRY(const state::NodeView node,
                   server::node_of_request(snapshot, request.node_id(), request.secret_id()));
     schema::Lease lease;
-    if (!read_row(snapshot, kLeaseItems, node.id().text(), lease) || lease.digest() != request.digest()) {
+    (void)read_row(snapshot, kLeaseItems, node.id().text(), lease);
+    if (request.digest().empty() || !may_fetch(snapshot, lease, request.digest())) {
       co_return endpoint::Failure(409, Code::kUnavailable, "this node has no lease for that image");
     }
   }
@@ -178,15 +221,15 @@ io::Task<Outcome<>> ImageEndpoint::fetch(const schema::ImageReadRequest& request
   co_return co_await read_elsewhere(request, call.deadline(), reply);
 }
 
-io::Task<Outcome<>> ImageEndpoint::copy(schema::Image image, std::stop_token stop) {
+io::Task<Outcome<>> ImageEndpoint::copy(images::Store::File file, std::stop_token stop) {
   schema::ImageReadRequest request;
-  request.set_digest(image.digest());
+  request.set_digest(file.digest);
   request.set_most(kLargestPiece);
   schema::ImageReadReply piece;
   while (!stop.stop_requested()) {
-    auto work = [&] { return store_.write(image.digest(), request.offset(), image.size(), as_bytes(piece.data())); };
+    auto work = [&] { return store_.write(file.digest, request.offset(), file.size, as_bytes(piece.data())); };
     STEPPE_CO_TRY(const uint64_t have, co_await io::run_blocking(core_.loop, work));
-    if (have == image.size()) break;
+    if (have == file.size) break;
     request.set_offset(have);
     STEPPE_CO_TRY_VOID(co_await read_elsewhere(request, {.stop = stop}, piece));
     if (piece.data().empty()) co_return Error(Code::kCorrupt, "another server's copy is too short");
@@ -198,32 +241,33 @@ io::Task<bool> ImageEndpoint::look_at_files(std::stop_token stop) {
   auto list_files = [this] { return store_.list(); };
   const Result<std::vector<images::Store::File>> files = co_await io::run_blocking(core_.loop, list_files);
   if (!files.ok()) co_return false;
-  const std::vector<schema::Image> published = stored_images(core_.store.snapshot());
+  std::vector<images::Store::File> published;
+  for (const schema::Image& image : stored_images(core_.store.snapshot()))
+    std::ranges::move(files_of(image), std::back_inserter(published));
   std::map<std::string, MonoTime> strays;
   std::vector<std::string> going;
   for (const images::Store::File& file : *files) {
-    if (std::ranges::contains(published, file.digest, &schema::Image::digest)) continue;
+    if (std::ranges::contains(published, file.digest, &images::Store::File::digest)) continue;
     const MonoTime grew = strays_.try_emplace(file.digest, core_.loop.now()).first->second;
     if (published_.contains(file.digest) || core_.loop.now() - grew >= kStrayKept) going.push_back(file.digest);
     else strays.emplace(file.digest, grew);
   }
   strays_ = std::move(strays);
   published_.clear();
-  for (const schema::Image& image : published) published_.insert(image.digest());
+  for (const images::Store::File& wanted : published) published_.insert(wanted.digest);
   auto remove_files = [&] {
     for (const std::string& digest : going) store_.remove(digest);
     return true;
   };
   if (!going.empty()) (void)co_await io::run_blocking(core_.loop, remove_files);
   bool whole = true;
-  for (const schema::Image& image : published) {
-    const auto is_it = [&](const images::Store::File& file) { return file.whole && file.digest == image.digest(); };
+  for (const images::Store::File& wanted : published) {
+    const auto is_it = [&](const images::Store::File& file) { return file.whole && file.digest == wanted.digest; };
     if (std::ranges::any_of(*files, is_it)) continue;
-    const Outcome<> copied = co_await copy(image, stop);
+    const Outcome<> copied = co_await copy(wanted, stop);
     if (copied.ok()) continue;
     whole = false;
-    core_.log.debug("this server has no copy of an image yet",
-                    {{"version", image.version()}, {"error", copied.error()}});
+    core_.log.debug("this server has no copy of an image yet", {{"digest", wanted.digest}, {"error", copied.error()}});
   }
   co_return whole;
 }

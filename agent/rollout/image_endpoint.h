@@ -34,8 +34,9 @@ class ImageEndpoint {
   Done read_here(const schema::ImageReadRequest& request, schema::ImageReadReply& reply);
   Done read_elsewhere(schema::ImageReadRequest request, io::Deadline deadline, schema::ImageReadReply& reply);
   io::Task<endpoint::Outcome<schema::Image>> judge(std::string digest);
-  io::Task<int64_t> count_copies(std::string digest, io::Deadline deadline);
-  Done copy(schema::Image image, std::stop_token stop);
+  io::Task<int64_t> count_copies(schema::Image image, io::Deadline deadline);
+  io::Task<bool> note_extensions(schema::Image& image);
+  Done copy(images::Store::File file, std::stop_token stop);
   io::Task<bool> look_at_files(std::stop_token stop);  // false: something is to be looked at again
 
   server::Core& core_;

@@ -108,6 +108,32 @@ void drain_beside_a_failure(bool of_the_leader) {
 TEST(Rollout, ADrainDoesNotCountOnASilentNode) { drain_beside_a_failure(false); }
 TEST(Rollout, ADrainDoesNotCountOnTheLeaderThatWasLost) { drain_beside_a_failure(true); }
 
+TEST(Rollout, ExtensionsTravelWithTheirImage) {
+  Rack rack(1);
+  const std::string extension(700'001, 'e'), image = make_image({.extension = extension});
+  ASSERT_EQ(rack.publish(image)->image().extensions(0).size(), 0);
+  ASSERT_TRUE(rack.upload(extension).ok());
+  const auto published = rack.publish(image);
+  ASSERT_EQ(published->image().extensions(0).size(), extension.size());
+  EXPECT_EQ(published->copies(), 3);
+
+  schema::ImageReadRequest read;
+  read.set_node_id(rack.machines[0]->node.node_id());
+  read.set_secret_id(rack.machines[0]->node.node_secret());
+  read.set_digest(digest_of(extension));
+  EXPECT_FALSE(rack.call<Method::kImageFetch>(read).ok()) << "a node without a lease";
+
+  rack.machines[1]->extensions = {digest_of(extension)};
+  rack.machines[1]->follower->look_again();
+  ASSERT_TRUE(rack.start().ok());
+  (void)rack.run_to_rest();
+  for (const auto& machine : rack.machines) {
+    EXPECT_EQ(machine->runs.version, "2.0");
+    EXPECT_EQ(machine->extensions, std::vector{digest_of(extension)});
+  }
+  EXPECT_EQ(rack.machines[1]->received, image.size());
+}
+
 TEST(Rollout, ReplacesAllMachinesUnderAServiceAsItsPlanSaid) {
   Rack rack(1);
   rack.run_job(job_of("web", "service", 6), 6);

@@ -24,6 +24,7 @@ struct ImageOptions {
   uint64_t security_version = 1;
   bool arm64 = false;
   size_t padding = 600'001;
+  std::string extension;  // the bytes of one that it names
 };
 std::string make_image(const ImageOptions& options);
 std::string digest_of(const std::string& bytes);
@@ -46,6 +47,10 @@ class RackMachine final : public machine_api::Replaceable {
   Done stage(const schema::Lease& lease, std::stop_token stop) override;
   Done revert(std::stop_token stop) override;
   Done reboot(std::string why) override;
+  io::Task<endpoint::Outcome<std::vector<Extension>>> extensions_of(std::string image) override;
+  io::Task<endpoint::Outcome<uint64_t>> receive_extension(Extension which, uint64_t offset, std::string data) override;
+  Done keep_extension(Extension received, std::stop_token stop) override;
+  Done mount_extensions(std::stop_token) override { co_return endpoint::Outcome<>(); }
 
   struct Slot {
     std::string version = "1.0", digest = "first";
@@ -53,7 +58,7 @@ class RackMachine final : public machine_api::Replaceable {
   cluster::SimNode node;
   cluster::SimServer* server = nullptr;
   Slot runs, next, before;
-  std::vector<std::string> refused;
+  std::vector<std::string> refused, extensions;
   std::string product = "usual";
   enum class Trial : uint8_t { kPasses, kFails, kHangs } trial = Trial::kPasses;
   int boots = 0;
@@ -66,7 +71,7 @@ class RackMachine final : public machine_api::Replaceable {
   io::Task<void> follow(std::shared_ptr<cluster::SimNode::Program> program);
 
   Rack& rack_;
-  images::Store uploads_;
+  images::Store uploads_, extension_;
   MonoTime good_at_;
 };
 
@@ -82,6 +87,7 @@ class Rack {
     return leader->call<M>(request);
   }
   state::Snapshot snapshot() { return servers.wait_for_leader(std::chrono::minutes(30))->replica().snapshot(); }
+  endpoint::Outcome<> upload(const std::string& bytes);
   endpoint::Outcome<schema::ImagePublishReply> publish(const std::string& bytes);
   endpoint::Outcome<schema::RolloutReply> start(schema::RolloutSpec spec = {});  // of 2.0 unless it says
   schema::RolloutReply status();

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <format>
 
+#include "agent/images/fit.h"
 #include "agent/rollout/rows.h"
 #include "agent/rollout/rules.h"
 #include "image/sign/authenticode.h"
@@ -67,10 +68,14 @@ class OverTheUplink final : public endpoint::Caller {
 }  // namespace
 
 std::string make_image(const ImageOptions& options) {
-  const upgrade::Manifest manifest{.version = options.version,
-                                   .arch = options.arm64 ? "arm64" : "x86-64",
-                                   .security_version = options.security_version,
-                                   .kernel = "6.12"};
+  upgrade::Manifest manifest{.version = options.version,
+                             .arch = options.arm64 ? "arm64" : "x86-64",
+                             .security_version = options.security_version,
+                             .kernel = "6.12"};
+  if (!options.extension.empty()) {
+    manifest.extensions.push_back(
+        {.name = "gpu", .digest = upgrade::sha256(as_bytes(options.extension)), .size = options.extension.size()});
+  }
   const std::string stub = *io::read_path("/usr/lib/systemd/boot/efi/linuxx64.efi.stub", Bytes::mib(8));
   std::string file =
       *uki::assemble(as_bytes(stub), {{".linux", stub},
@@ -89,7 +94,8 @@ RackMachine::RackMachine(Rack& rack, size_t number)
     : node(rack.servers.loop, rack.servers.rng, rack.servers.network, rack.ground, std::format("10.0.1.{}", number),
            cluster::Mutant::kNone),
       rack_(rack),
-      uploads_(rack.folder / std::format("machine-{}/upload", number)) {
+      uploads_(rack.folder / std::format("machine-{}/upload", number)),
+      extension_(rack.folder / std::format("machine-{}/extension", number)) {
   node.tasks_fail = false;
 }
 
@@ -143,6 +149,7 @@ io::Task<Outcome<>> RackMachine::look(schema::MachineReportRequest& into, std::s
   report.set_boot_id(std::to_string(boots));
   report.add_images(runs.digest);
   report.mutable_refused()->Assign(refused.begin(), refused.end());
+  report.mutable_extensions()->Assign(extensions.begin(), extensions.end());
   report.mutable_hardware()->set_product(product);
   into.add_certificates(signer(0).certificate.der());
   report.add_keys(digest_of(into.certificates(0)));
@@ -173,6 +180,26 @@ io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_tok
   STEPPE_CO_TRY_VOID(uploads_.find(lease.digest()));
   if (std::ranges::contains(refused, lease.digest())) co_return Error(Code::kDenied, "this image failed here before");
   next = {lease.version(), lease.digest()};
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<std::vector<RackMachine::Extension>>> RackMachine::extensions_of(std::string image) {
+  std::vector<Extension> out;
+  STEPPE_CO_TRY(const std::string path, uploads_.find(image));
+  STEPPE_CO_TRY(const auto named, images::extensions_of_file(path, "x86-64"));
+  out.reserve(named.size());
+  for (const upgrade::Extension& one : named) out.push_back({one.name, hex(one.digest), one.size});
+  co_return out;
+}
+
+io::Task<Outcome<uint64_t>> RackMachine::receive_extension(Extension which, uint64_t offset, std::string data) {
+  received += data.size();
+  co_return extension_.write(which.digest, offset, which.size, as_bytes(data));
+}
+
+io::Task<Outcome<>> RackMachine::keep_extension(Extension received, std::stop_token) {
+  STEPPE_CO_TRY_VOID(extension_.find(received.digest));
+  extensions.push_back(received.digest);
   co_return Outcome<>();
 }
 
@@ -226,7 +253,7 @@ cluster::SimServer::Options Rack::options_of(const cluster::SimServer& server) c
   return {.join = servers.addresses(), .images = folder / server.ip() / "images"};
 }
 
-Outcome<schema::ImagePublishReply> Rack::publish(const std::string& bytes) {
+Outcome<> Rack::upload(const std::string& bytes) {
   schema::ImageUploadRequest piece;
   piece.set_digest(digest_of(bytes));
   piece.set_size(bytes.size());
@@ -235,8 +262,13 @@ Outcome<schema::ImagePublishReply> Rack::publish(const std::string& bytes) {
     STEPPE_TRY(const schema::ImageUploadReply have, call<Method::kImageUpload>(piece));
     piece.set_offset(have.offset());
   }
+  return {};
+}
+
+Outcome<schema::ImagePublishReply> Rack::publish(const std::string& bytes) {
+  STEPPE_TRY_VOID(upload(bytes));
   schema::ImageChangeRequest request;
-  request.set_image(piece.digest());
+  request.set_image(digest_of(bytes));
   STEPPE_TRY_VOID(call<Method::kImagePublish>(request));
   servers.loop.run_for(3s);
   return call<Method::kImagePublish>(request);

@@ -59,6 +59,7 @@ class BringUp {
   Result<> mount(const extension::Found& found, const extension::Record& record, const std::string& target) {
     STEPPE_TRY_VOID(run_.make_directories("extensions/" + record.name, 0755));
     if (mounts_.mounted(target)) return {};
+    mounted_anew_ = true;
     return mounts_.mount(found.file, record, target).wrap(found.path);
   }
 
@@ -80,10 +81,13 @@ class BringUp {
 
   // The kernel takes one directory: all of them as one, in the order of their names. An empty one is last, as overlayfs wants two.
   Result<> use_firmware(const std::vector<const Mounted*>& those) {
-    const std::string target = places_.run + "/firmware";
+    // Extensions that come after the start get a further directory, as an overlay takes no more layers.
+    const std::string later = std::format("firmware.{}", those.size());
+    const bool grown = mounts_.mounted(places_.run + "/" + later) || (mounted_anew_ && mounts_.mounted(places_.run + "/firmware"));
+    const std::string name = grown ? later : "firmware", target = places_.run + "/" + name;
     std::vector<std::string> directories;
     for (const Mounted* one : those) directories.push_back(one->target + "/usr/lib/firmware");
-    STEPPE_TRY_VOID(run_.make_directories("firmware", 0755));
+    STEPPE_TRY_VOID(run_.make_directories(name, 0755));
     STEPPE_TRY_VOID(run_.make_directories("firmware.none", 0755));
     directories.push_back(places_.run + "/firmware.none");
     if (!mounts_.mounted(target)) STEPPE_TRY_VOID(mounts_.unite(directories, target));
@@ -102,6 +106,7 @@ class BringUp {
   Mounts& mounts_;
   const kernel::Beneath& run_;
   std::vector<Mounted> mounted_;
+  bool mounted_anew_ = false;
 };
 
 }  // namespace
