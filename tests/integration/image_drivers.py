@@ -1,7 +1,12 @@
-"""image_drivers.py INITRD: checks that an image has the drivers and firmware of common machines."""
+"""Checks that an image has the drivers and firmware of common machines.
+
+    image_drivers.py pc INITRD
+    image_drivers.py pi INITRD KERNEL DEVICE-TREE...     the device trees are files of the image
+"""
 
 import fnmatch
 import re
+import struct
 import subprocess
 import sys
 import tempfile
@@ -65,10 +70,64 @@ def check_pc(lib: Path) -> list[str]:
     return faults
 
 
+Node = dict[str, bytes]
+# Properties that name suppliers, and the property of a supplier that says how many cells follow its handle.
+SUPPLIERS = {"clocks": "#clock-cells", "resets": "#reset-cells", "phys": "#phy-cells", "dmas": "#dma-cells",
+             "power-domains": "#power-domain-cells", "mboxes": "#mbox-cells", "gpios": "#gpio-cells",
+             "gpio": "#gpio-cells", "supply": "", "firmware": "", "pwrseq": "", "handle": "", "parent": ""}  # fmt: skip
+
+
+def read_tree(blob: bytes) -> dict[str, Node]:
+    """The nodes of a flattened device tree, by path."""
+    at, strings = struct.unpack_from(">II", blob, 8)
+    nodes: dict[str, Node] = {}
+    path: list[str] = []
+    while (token := struct.unpack_from(">I", blob, at)[0]) != 9:
+        at += 4
+        if token == 1:
+            path.append(blob[at : blob.index(b"\0", at)].decode())
+            nodes["/".join(path)] = {}
+            at += len(path[-1]) + 1
+        elif token == 2:
+            path.pop()
+        elif token == 3:
+            size, name = struct.unpack_from(">II", blob, at)
+            key = blob[strings + name : blob.index(b"\0", strings + name)].decode()
+            nodes["/".join(path)][key] = blob[at + 8 : at + 8 + size]
+            at += 8 + size
+        at += -at % 4
+    return nodes
+
+
+def check_pi(lib: Path, kernel: bytes, tree: Path) -> list[str]:
+    nodes = read_tree(tree.read_bytes())
+    by_handle = {node["phandle"]: path for path, node in nodes.items() if "phandle" in node}
+    aliases = [alias for alias, _ in aliases_of(lib)]
+    needed = [path for path, node in nodes.items() if node.get("status", b"okay\0") == b"okay\0"
+              and re.search(r"/(mmc|usb|ethernet|pcie|mdio)@[^/]*$", path)]  # fmt: skip
+    faults = [] if len(needed) >= 2 else [f"{tree.name} has no controllers"]
+    for path in needed:  # it grows meanwhile
+        found = [path.rpartition("/")[0]] if path else []
+        for key, value in nodes[path].items():
+            cells = SUPPLIERS.get(key, SUPPLIERS.get(key.rpartition("-")[2]))
+            while cells is not None and value[:4] in by_handle:
+                found.append(by_handle[value[:4]])
+                value = value[4 + 4 * int.from_bytes(nodes[found[-1]].get(cells, b"")) :]
+        needed += [one for one in dict.fromkeys(found) if one not in needed]
+        names = nodes[path].get("compatible", b"").decode().split("\0")[:-1]
+        # The kernel of arm64 is not compressed, so the names that its own drivers take can be found in it.
+        known = any(f"of:N*T*C{name}" in aliases or b"\0" + name.encode() + b"\0" in kernel for name in names)
+        if path and names and not known and not re.match(r"usb\w+,", names[0]):
+            faults.append(f"{tree.name}: no driver for {path} ({names[0]})")
+    return faults
+
+
 def main() -> None:
     with tempfile.TemporaryDirectory() as scratch:
-        lib = unpack_root(Path(sys.argv[1]), Path(scratch))
-        faults = check_pc(lib)
+        lib = unpack_root(Path(sys.argv[2]), Path(scratch))
+        faults = check_pc(lib) if sys.argv[1] == "pc" else []
+        for tree in sys.argv[4:]:
+            faults += check_pi(lib, Path(sys.argv[3]).read_bytes(), next(lib.rglob(tree)))
     sys.exit("\n".join(faults) or None)
 
 

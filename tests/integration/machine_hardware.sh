@@ -3,7 +3,7 @@
 . "$(dirname "$0")/image_guest.sh"
 . "$(dirname "$0")/product_lib.sh"
 default_product
-python3 "$(dirname "$0")/image_drivers.py" "$default.initrd" && ok "common PCs have their drivers and firmware" || bad "common PCs have their drivers and firmware"
+python3 "$(dirname "$0")/image_drivers.py" pc "$default.initrd" && ok "common PCs have their drivers and firmware" || bad "common PCs have their drivers and firmware"
 
 printf 'int main(void) { return 1; }\n' | clang-19 -x c -static -o "$work/useless" -
 cat >"$work/panics.hcl" <<HCL
