@@ -18,6 +18,12 @@ variable "drivers" {
 variable "gpu" {
   default = "none" # "amd", "intel" or "all": the drivers of GPUs, as extensions
 }
+variable "shares" {
+  default = "false" # "true": the kernel modules of NFS, SMB and iSCSI, as an extension
+}
+variable "wifi" {
+  default = "none" # the maker of the card: "intel", "realtek", "atheros", "mediatek" or "broadcom"
+}
 
 image {
   name             = "steppe"
@@ -251,6 +257,76 @@ extension "intel-gpu" {
   }
   package "pci.ids" {
     files = ["/usr/share/misc/pci.ids"]
+  }
+}
+
+extension "shares" {
+  enabled = { "false" = false, "true" = true }[var.shares]
+  modules = ["nfs", "nfsv3", "nfsv4", "cifs", "iscsi_tcp", "cmac", "ccm", "ctr", "gcm", "ghash_generic"]
+}
+
+extension "wifi" {
+  enabled = var.wifi != "none"
+  modules = {
+    none     = []
+    intel    = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "iwlwifi", "iwlmvm", "iwldvm"]
+    realtek  = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "rtw88_*", "rtw89_*", "rtl8xxxu", "rtl8188ee", "rtl8192*", "rtl8723*"]
+    atheros  = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci", "qrtr", "qrtr_mhi", "michael_mic"]
+    mediatek = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "rt2800usb"]
+    broadcom = ["brcmfmac*"]
+  }[var.wifi]
+  package "wpasupplicant" {
+    files = ["/usr/sbin/wpa_supplicant"]
+  }
+  package "libnl-3-200" {
+    files = ["/usr/lib/*-linux-gnu/libnl-3.so.*"]
+  }
+  package "libnl-genl-3-200" {
+    files = ["/usr/lib/*-linux-gnu/libnl-genl-3.so.*"]
+  }
+  package "libnl-route-3-200" {
+    files = ["/usr/lib/*-linux-gnu/libnl-route-3.so.*"]
+  }
+  package "libdbus-1-3" {
+    files = ["/usr/lib/*-linux-gnu/libdbus-1.so.*"]
+  }
+  package "libpcsclite1" {
+    files = ["/usr/lib/*-linux-gnu/libpcsclite.so.*"]
+  }
+  package "libsystemd0" {
+    files = ["/usr/lib/*-linux-gnu/libsystemd.so.*"]
+  }
+  package "libcap2" {
+    files = ["/usr/lib/*-linux-gnu/libcap.so.*"]
+  }
+  package "wireless-regdb" {
+    files = ["/usr/lib/firmware/regulatory.db*-debian"]
+  }
+  link "/usr/lib/firmware/regulatory.db" {
+    target = "regulatory.db-debian"
+  }
+  link "/usr/lib/firmware/regulatory.db.p7s" {
+    target = "regulatory.db.p7s-debian"
+  }
+  package "firmware-iwlwifi" {
+    enabled = var.wifi == "intel"
+    files   = ["/usr/lib/firmware/*iwlwifi*"]
+  }
+  package "firmware-realtek" {
+    enabled = var.wifi == "realtek"
+    files   = ["/usr/lib/firmware/rtlwifi/*", "/usr/lib/firmware/rtw88/*", "/usr/lib/firmware/rtw89/*"]
+  }
+  package "firmware-atheros" {
+    enabled = var.wifi == "atheros"
+    files   = ["/usr/lib/firmware/ath9k_htc/*", "/usr/lib/firmware/ath10k/*", "/usr/lib/firmware/ath11k/*"]
+  }
+  package "firmware-mediatek" {
+    enabled = var.wifi == "mediatek"
+    files   = ["/usr/lib/firmware/*"]
+  }
+  package "firmware-brcm80211" {
+    enabled = var.wifi == "broadcom"
+    files   = ["/usr/lib/firmware/*"]
   }
 }
 

@@ -162,7 +162,7 @@ void read_extension(Body& body, const Place& place, const std::string& name, Spe
   extension.digest = lower(extension.digest);
   body.text("version", extension.version);
   body.texts("modules", extension.modules);
-  body.labelled("package", [&](Body& inner, const std::string& label) { read_package(inner, label, extension.packages); });
+  body.labelled("package", [&](Body& inner, const std::string& label) { read_package(inner, label, read_enabled(inner) ? extension.packages : spec.disabled.extensions); });
   body.labelled("file", [&](Body& inner, const std::string& label) { read_file(inner, place, label, extension.files); });
   body.labelled("link", [&](Body& inner, const std::string& label) { read_link(inner, label, extension.links); });
   const bool holds = !extension.modules.empty() || !extension.packages.empty() || !extension.files.empty();

@@ -6,6 +6,7 @@
 #include "init/base/text.h"
 #include "init/hcl/parser.h"
 #include "init/machine/body_reader.h"
+#include "init/machine/wifi_config.h"
 
 namespace steppe::machine {
 
@@ -140,6 +141,7 @@ void read_bond(BodyReader& reader, network::Bond& bond) {
 
 void read_network(BodyReader& reader, network::Settings& settings) {
   reader.flag("dhcp_on_others", settings.others_by_dhcp);
+  read_wifi(reader, settings.wifi);
   std::vector<std::string> dns;
   reader.texts("dns", dns, check_address);
   for (const std::string& text : dns) settings.dns.push_back(*IpAddress::parse(text));

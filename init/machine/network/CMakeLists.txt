@@ -1,1 +1,2 @@
-steppe_room(init/machine/network ROOMS init/base init/io init/sys/kernel)
+steppe_room(init/machine/network ROOMS init/json
+        init/base init/io init/sys/kernel SYSTEM crypto)

@@ -53,6 +53,22 @@ struct LinkSettings {
   bool operator==(const LinkSettings&) const = default;
 };
 
+// A wireless network that the machine may join. Its device gets addresses like any other.
+struct WifiNetwork {
+  enum class Security : uint8_t { kWpa2OrWpa3, kWpa2, kWpa3, kOpen };
+  std::string name;        // the SSID: 1 to 32 bytes
+  std::string passphrase;  // 8 to 63 printable characters, or the 64 hexadecimal digits of a key of WPA2. Never shown
+  Security security = Security::kWpa2OrWpa3;
+  bool hidden = false;
+  bool operator==(const WifiNetwork&) const = default;
+};
+
+struct WifiSettings {
+  std::vector<WifiNetwork> networks;  // the first is preferred
+  std::string country;                // "DE"; "": only what is allowed everywhere
+  bool operator==(const WifiSettings&) const = default;
+};
+
 // The whole network of a machine. A device that no link settings match is asked for by DHCP when `others_by_dhcp`, which is
 // how a machine without a configuration finds its network: on all devices at once, and the first lease serves.
 struct Settings {
@@ -60,6 +76,7 @@ struct Settings {
   std::vector<kernel::IpAddress> dns;      // before those of leases
   std::vector<std::string> search;         // domains
   bool others_by_dhcp = true;
+  WifiSettings wifi;
   // A device is a link that nothing made (kernel::NetworkLink::kind is empty), or one of this kind: in a network namespace all
   // that there is may be "veth".
   std::string device_kind;

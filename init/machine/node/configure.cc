@@ -262,7 +262,8 @@ class Sorter {
     }
     out.problems = std::move(faults);
     const bool unread = !out.problems.empty();
-    for (const hcl::Diagnostic& found : diagnostics_.list()) {
+    for (hcl::Diagnostic found : diagnostics_.list()) {
+      found.excerpt.clear();  // problems are logged and shown, and the faulty line may hold a passphrase or a key
       for (std::string_view line : split(trim(found.text()), '\n')) out.problems.emplace_back(line);
     }
     const std::set<Section>& given = out.config.given;

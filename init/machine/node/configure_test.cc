@@ -254,6 +254,15 @@ TEST(Configure, SourcesAreReadWhereTheKernelHasThem) {
   fs::remove_all(root);
 }
 
+TEST(Configure, AFaultDoesNotShowAPassphrase) {
+  for (const char* line : {"passphrase = \"sesame\"", "password = \"open sesame\"", "passphrase = \"open sesame"}) {
+    RawSources sources;
+    sources.fw_cfg = std::string("version = 1\nnetwork {\n  wifi \"lab\" {\n") + line + "\n  }\n}\n";
+    const std::string all = join(configure(sources).problems, "\n");
+    EXPECT_TRUE(all.contains("opt/steppe/config:4") && !all.contains("sesame")) << all;
+  }
+}
+
 TEST(Configure, UserDataForCloudInitIsNoFault) {
   RawSources sources;
   sources.documents.push_back({machine::Origin::kCloudMetadata, machine::Trust::kRemote, "user-data", "#cloud-config\nhostname: a\n"});

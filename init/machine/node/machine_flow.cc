@@ -12,6 +12,7 @@
 #include "init/control/ask.h"
 #include "init/machine/applied_document.h"
 #include "init/machine/network/program_output.h"
+#include "init/machine/network/wifi.h"
 #include "init/machine/node/admission.h"
 #include "init/machine/node/console.h"
 #include "init/machine/node/image_rules.h"
@@ -108,7 +109,18 @@ io::Task<Result<>> MachineFlow::keep_network(std::stop_token stop) {
       keep_time_servers();
     };
     network::NetworkService service(loop_, processes_, directory, paths_.run + "/network", std::move(options), logger_);
-    STEPPE_CO_TRY_VOID(co_await service.run(wanted_network_, network_restart_.get_token()));
+    io::Scope wifi(loop_);
+    if (!wanted_network_.wifi.networks.empty()) {
+      const auto show = [this](const std::string& line) {
+        logger_.info(line);
+        parent_.show(line);
+      };
+      wifi.spawn(network::keep_wifi({loop_, processes_, directory, paths_.run + "/network", paths_.run + "/extensions/wifi", show}, wanted_network_.wifi, wifi.token()));
+    }
+    const Result<> served = co_await service.run(wanted_network_, network_restart_.get_token());
+    wifi.request_stop();
+    co_await wifi.join();
+    if (!served.ok()) co_return served;
   }
   co_return Result<>();
 }
