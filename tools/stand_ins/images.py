@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Builds stand-ins for public container images from Debian's packages, and prints the registry storage that has them.
 
-    images.py NAME...    busybox, nginx, redis, postgres, haproxy, game; traefik, from the program that $TRAEFIK names
+    images.py NAME...    busybox, nginx, redis, postgres, haproxy, game, wireguard;
+                         traefik, from the program that $TRAEFIK names
 
 They behave as the public ones do where a runtime can tell: who they start as, where they log, their volumes and their
 stop signals.
@@ -165,6 +166,12 @@ def haproxy() -> None:
     STORAGE.image("library/haproxy:3.0", layers, config)
 
 
+def wireguard() -> None:
+    packages = sorted(set(download([*BASE, "wireguard-tools", "iproute2", "iptables", "busybox"])) - set(download(BASE)))
+    layer = make_layer(lambda tar: add(tar, "usr/sbin/iptables", linkname="iptables-nft"), packages)
+    STORAGE.image("linuxserver/wireguard:latest", [base(), layer], {"Env": [PATH]})
+
+
 def traefik() -> None:
     program = Path(os.environ["TRAEFIK"]).read_bytes()
     layers = [base(), make_layer(lambda tar: add(tar, "usr/local/bin/traefik", program, mode=0o755))]
@@ -178,6 +185,7 @@ IMAGES: dict[str, tuple[str, Callable[[], None]]] = {
     "redis": ("library/redis:7", redis),
     "postgres": ("library/postgres:17", postgres),
     "haproxy": ("library/haproxy:3.0", haproxy),
+    "wireguard": ("linuxserver/wireguard:latest", wireguard),
     "traefik": ("library/traefik:v3", traefik),
 }
 

@@ -52,7 +52,7 @@ Error claim_failure(const Error& error) {
 
 }  // namespace
 
-io::Task<kernel::Fd> CsiMounts::open_mounted(std::string plugin, std::string path) {
+io::Task<kernel::Fd> CsiMounts::open_mounted(const std::string& plugin, std::string path) {
   return io::run_blocking(node_.loop,
                           [directory = node_.settings.csi_dir + "/mounts/" + plugin, path = std::move(path)] {
                             const auto tree = kernel::Beneath::at(directory);

@@ -41,7 +41,7 @@ class CsiMounts {
   io::Task<Result<>> undo_path(const CsiPlugins::Plugin& plugin, std::string method,
                                const schema::CSIMountRecord& record, std::string path, io::Deadline deadline);
   // Invalid when nothing is mounted at the path, which is below the plugin's directory.
-  io::Task<kernel::Fd> open_mounted(std::string plugin, std::string path);
+  io::Task<kernel::Fd> open_mounted(const std::string& plugin, std::string path);
 
   NodeLink& node_;
   CsiPlugins& plugins_;

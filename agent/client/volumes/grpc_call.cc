@@ -126,7 +126,8 @@ io::Task<Result<std::string>> grpc_call(io::Stream& stream, std::string path, st
     if (call.closed) break;
     STEPPE_CO_TRY(const size_t count, co_await stream.read(std::as_writable_bytes(std::span(buffer)), deadline));
     if (count == 0) co_return Error(Code::kIo, "the connection was closed before the answer");
-    if ((total += count) > kMostReplyBytes) co_return Error(Code::kExhausted, "the answer is larger than 2 MiB");
+    total += count;
+    if (total > kMostReplyBytes) co_return Error(Code::kExhausted, "the answer is larger than 2 MiB");
     if (nghttp2_session_mem_recv(session.get(), buffer.data(), count) < 0 ||
         nghttp2_session_want_read(session.get()) == 0) {
       if (!call.closed) co_return Error(Code::kIo, "the answer is not gRPC");

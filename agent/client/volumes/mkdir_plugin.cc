@@ -113,7 +113,11 @@ Result<Loop> loop_for(const kernel::Beneath& tree, const std::string& name) {
     STEPPE_TRY(loop.fd, kernel::open_host(loop.path, O_RDWR));
     loop_config config{.fd = static_cast<uint32_t>(image.get()), .block_size = kVolumeBlock};
     config.info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO;
-    if (::ioctl(loop.fd.get(), LOOP_CONFIGURE, &config) == 0) return loop;
+    if (::ioctl(loop.fd.get(), LOOP_CONFIGURE, &config) == 0) {
+      // A kernel without CONFIG_BLK_DEV_WRITE_MOUNTED, as a machine's is, mounts no device that is open for writing.
+      STEPPE_TRY(loop.fd, kernel::open_host(loop.path, O_RDONLY));
+      return loop;
+    }
     if (errno != EBUSY) return Error::from_errno(errno, "put the volume on " + loop.path);
   }
   return {Code::kUnavailable, "other processes took every loop device"};

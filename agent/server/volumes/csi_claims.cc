@@ -265,7 +265,7 @@ io::Task<void> CsiClaims::try_release(Place place, std::stop_token stop, io::Eve
   finished.set();
 }
 
-MonoTime CsiClaims::release_due(io::Scope& scope, std::stop_token stop, io::Event& finished) {
+MonoTime CsiClaims::release_due(io::Scope& scope, const std::stop_token& stop, io::Event& finished) {
   const state::Snapshot snapshot = core_.store.snapshot();
   std::set<Place> due;
   for (const auto& volume : volumes::rows_of<CSIVolume>(snapshot, volumes::kCsiVolumeItems)) {

@@ -46,7 +46,7 @@ class CsiClaims {
   io::Task<endpoint::Outcome<>> release(Place place, Word word, io::Deadline deadline);
 
   // For the leader: starts release() for what is due, and says when to look again.
-  MonoTime release_due(io::Scope& scope, std::stop_token stop, io::Event& finished);
+  MonoTime release_due(io::Scope& scope, const std::stop_token& stop, io::Event& finished);
   // What failed may work now: a node or a plugin has changed.
   void retry_now() { retries_.clear(); }
 
