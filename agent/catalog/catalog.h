@@ -49,6 +49,7 @@ class Catalog {
   void raise_index(uint64_t index) { index_ = emptied_index_ = std::max(index_, index); }
 
   std::vector<schema::CatalogServer> servers;
+  schema::IntentionSet intentions;  // in a node's copy
 
  private:
   struct Name {

@@ -42,6 +42,7 @@ io::Task<Result<NodeCopy::Reply>> NodeCopy::ask(uint64_t since, std::string afte
   request.set_node_id(settings_.node().id());
   request.set_secret_id(settings_.node().secret_id());
   request.set_after(std::move(after));
+  if (catalog_) request.set_intentions_index(catalog_->intentions.index());
   endpoint::CallContext context{
       .home = &loop_,
       .token = Secret(request.secret_id()),
@@ -59,6 +60,7 @@ io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
   Catalog whole;
   whole.raise_index(index);
   whole.servers.assign(page->servers().begin(), page->servers().end());
+  whole.intentions = page->intentions();
   for (;;) {
     for (schema::ServiceSet& set : *page->mutable_sets()) whole.put(std::move(set), index);
     if (!page->more() || whole.sets().empty()) break;
@@ -80,6 +82,10 @@ io::Task<Result<>> NodeCopy::follow_once(std::stop_token stop) {
   for (schema::ServiceSet& set : *reply->mutable_sets()) catalog_->put(std::move(set), index_);
   for (const std::string& id : reply->removed()) catalog_->remove(id, index_);
   catalog_->servers.assign(reply->servers().begin(), reply->servers().end());
+  if (reply->has_intentions()) {
+    catalog_->intentions = reply->intentions();
+    catalog_->raise_index(index_);
+  }
   co_return Result<>();
 }
 

@@ -6,6 +6,7 @@
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/cluster/commands.h"
 #include "agent/cli/files/commands.h"
+#include "agent/cli/intention/commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/node/commands.h"
@@ -29,6 +30,7 @@ std::vector<Command> make_commands() {
   add_alloc_commands(all);
   add_cluster_commands(all);
   add_files_commands(all);
+  add_intention_commands(all);
   add_job_commands(all);
   add_machine_commands(all);
   add_node_commands(all);

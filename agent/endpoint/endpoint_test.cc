@@ -93,7 +93,7 @@ TEST(TableTest, OpenRowsAreTheListedOnes) {
   const std::set<std::string_view> judged = {"Namespace.ListNamespaces", "Namespace.GetNamespace", "Variables.Read", "Variables.List",
                                              "Variables.Watch", "Variables.Apply", "Variables.Delete", "Search.PrefixSearch",
                                              "Search.FuzzySearch", "Event.Stream", "NodePool.List", "ServiceRegistration.List",
-                                             "ServiceRegistration.GetService", "Catalog.Read", "KV.Read", "KV.Write"};
+                                             "ServiceRegistration.GetService", "Catalog.Read", "Connect.Sign", "KV.Read", "KV.Write"};
   const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;
 }
@@ -437,7 +437,7 @@ TEST(RouteTest, RoutesNameRealFields) {
     const bool internal = at.any_of.has(Capability::kNodeSelf) || at.place == Place::kPeer || at.name.starts_with("Server.") ||
                           at.method == Method::kAllocationsDiskPiece || at.method == Method::kVariablesWatch ||
                           at.name.starts_with("Client") ||
-                          at.name.starts_with("Catalog.") || at.name.starts_with("KV.");  // routes of port 8500
+                          at.name.starts_with("Catalog.") || at.name.starts_with("KV.") || at.name.starts_with("Connect.");  // routes of port 8500
     EXPECT_TRUE(internal || served.contains(at.name)) << at.name;
   }
 }

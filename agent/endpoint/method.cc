@@ -6,6 +6,7 @@
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/connect.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/machine.pb.h"

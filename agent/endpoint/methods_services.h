@@ -1,8 +1,8 @@
 #pragma once
 
-// Rows of methods.h: services, checks and the key-value store. Services are read with read-job or by any workload, and
+// Rows of methods.h: services, checks, Connect and the key-value store. Services are read with read-job or by any workload, and
 // rights on keys go by path: those rows name no capability, and their handlers ask the Identity. Each route of Consul's
-// API is one of the last four rows.
+// API is one of the last five rows.
 // clang-format off
 #define STEPPE_SERVICE_METHODS(X) \
   X(ServiceList, "ServiceRegistration.List", kRead, kFresh, ServiceRequest, ServiceListReply, kRequest, kClient, kSmall) \
@@ -13,6 +13,11 @@
   X(AllocationsChecks, "Allocations.Checks", kRead, kNode, AllocSpecificRequest, AllocChecksReply, kObject, kClient, kSmall, kReadJob) \
   X(CatalogReport, "Catalog.Report", kWrite, kLeader, CatalogReportRequest, GenericReply, kNone, kClient, kBulk, kNodeSelf) \
   X(CatalogWatch, "Catalog.Watch", kRead, kFresh, CatalogWatchRequest, CatalogWatchReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(IntentionList, "Intention.List", kRead, kFresh, IntentionListRequest, IntentionListReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(IntentionApply, "Intention.Apply", kWrite, kLeader, IntentionWriteRequest, GenericReply, kNone, kClient, kSmall, kOperatorWrite) \
+  X(IntentionDelete, "Intention.Delete", kWrite, kLeader, IntentionWriteRequest, GenericReply, kNone, kClient, kSmall, kOperatorWrite) \
+  X(ConnectSignSidecar, "Connect.SignSidecar", kWrite, kLeader, ConnectSignRequest, ConnectSignReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(ConnectSign, "Connect.Sign", kWrite, kLeader, ConnectSignRequest, ConnectSignReply, kNone, kClient, kSmall) \
   X(CatalogRead, "Catalog.Read", kRead, kHere, CatalogAccess, CatalogAccess, kNone, kClient, kBulk) \
   X(CatalogRegister, "Catalog.Register", kRead, kHere, CatalogAccess, CatalogAccess, kRequest, kClient, kSmall, kSubmitJob) \
   X(KvRead, "KV.Read", kRead, kFresh, KvReadRequest, KvReadReply, kNone, kClient, kSmall) \

@@ -1,4 +1,4 @@
-// Rows of route.cc: services and checks.
+// Rows of route.cc: services, checks and intentions.
     {kGet, "/v1/services", kServiceList, kNone, kField, "namespaces", "", "provider"},
     {kGet, "/v1/service/:name", kServiceGet, kNone, kField, "services", "", "choose provider"},
     {kDelete, "/v1/service/:name/:id", kServiceDelete, kNone, kEmpty},
@@ -6,3 +6,6 @@
     {kGet, "/v1/allocation/:alloc_id/services", kAllocServices, kNone, kField, "services"},
     {kGet, "/v1/allocation/:alloc_id/checks", kAllocationsChecks, kNone, kField, "results"},
     {kGet, "/v1/client/allocation/:alloc_id/checks", kAllocationsChecks, kNone, kField, "results"},
+    {kGet, "/v1/connect/intentions", kIntentionList},
+    {kWrites, "/v1/connect/intentions", kIntentionApply, kJson, kEmpty},
+    {kDelete, "/v1/connect/intentions", kIntentionDelete, kNone, kEmpty, "", "", "source destination"},

@@ -21,14 +21,8 @@ struct Waiting {
   std::string_view key;  // as the job file says it
 };
 constexpr Waiting kWaiting[] = {
-    {"Job", "multiregion", "multiregion"},
-    {"Consul", "partition", "partition"},
-    {"Service", "connect", "connect"},
-    {"Service", "identity", "identity"},
-    {"Consul", "namespace", "namespace"},
-    {"Task", "schedule", "schedule"},
-    {"VolumeMount", "selinux_label", "selinux_label"},
-    {"Resources", "numa", "numa"},
+    {"Job", "multiregion", "multiregion"}, {"Consul", "partition", "partition"}, {"Service", "identity", "identity"},
+    {"Consul", "namespace", "namespace"},  {"Task", "schedule", "schedule"},     {"Resources", "numa", "numa"},
 };
 
 // Texts of which only these values are acted on.
@@ -39,7 +33,7 @@ struct Limited {
 };
 constexpr Limited kLimited[] = {
     {"Job", "type", "type", "service batch system sysbatch"},
-    {"Task", "driver", "driver", "docker podman exec raw_exec java qemu mock mock_driver"},
+    {"Task", "driver", "driver", "docker podman exec raw_exec java qemu connect mock mock_driver"},
     {"Service", "kind", "kind", ""},
     {"Secret", "provider", "provider", "nomad vault"},
 };

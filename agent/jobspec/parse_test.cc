@@ -447,7 +447,7 @@ TEST(Waiting, NamesSourcesThatNobodyFetches) {
   EXPECT_EQ(named("https://me:word@a/b.zip//c?d=e"), "source = \"...//c\"");
 }
 
-TEST(Waiting, NamesMountsThatAreMadeOtherwise) {
+TEST(Waiting, AllKeysOfMountsAreActedOn) {
   schema::Job job;
   schema::VolumeMount& mount = *job.add_task_groups()->add_tasks()->add_volume_mounts();
   mount.set_propagation_mode("private");
@@ -455,7 +455,7 @@ TEST(Waiting, NamesMountsThatAreMadeOtherwise) {
   EXPECT_EQ(not_yet_acted_on(job), std::vector<std::string>());
   mount.set_propagation_mode("bidirectional");
   mount.set_selinux_label("z");
-  EXPECT_EQ(not_yet_acted_on(job), (std::vector<std::string>{"group  > task  > volume_mount > selinux_label"}));
+  EXPECT_EQ(not_yet_acted_on(job), std::vector<std::string>());
 }
 
 TEST(Waiting, NamesNoWayToEnd) {

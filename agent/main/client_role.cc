@@ -17,6 +17,7 @@
 #include "agent/client/node_home.h"
 #include "agent/client/volumes/volume_host.h"
 #include "agent/main/volume_settings.h"
+#include "agent/proxy/sidecar_command.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/nodes/node_drains.h"
@@ -28,6 +29,7 @@
 #include "drivers/oci/oci_driver.h"
 #include "drivers/qemu/qemu_driver.h"
 #include "drivers/raw_exec/raw_exec_driver.h"
+#include "drivers/sidecar/sidecar_driver.h"
 #include "init/base/assert.h"
 #include "init/io/scope.h"
 
@@ -83,6 +85,7 @@ Result<> ClientRole::open_drivers(const Settings& settings, const Places& places
   };
   drivers_.push_back(java::make_driver({host_, settings.java_plugin, settings.chroot_env, make_exec}, path));
   drivers_.push_back(qemu::make_driver({host_, settings.exec_plugin, settings.chroot_env, make_exec}, settings.qemu_plugin, path));
+  drivers_.push_back(sidecar::make_driver(raw_exec::make_driver(host_, {.enabled = true}, "connect"), settings.program, std::string(proxy::kSidecarCommand)));
   if (settings.dev) drivers_.push_back(mock::make_driver(io::system_clock()));
   for (const auto& driver : drivers_) {
     drivers::Driver* used = driver.get();

@@ -20,6 +20,7 @@
 #include "agent/main/settings.h"
 #include "agent/maintenance/maintenance_command.h"
 #include "agent/netboot/ask_command.h"
+#include "agent/proxy/sidecar_command.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
 #include "init/io/scope.h"
@@ -122,6 +123,7 @@ int main(int argc, char** argv) {
   std::vector<std::string> words(argv + (argc > 0 ? 1 : 0), argv + argc);
   if (!words.empty() && words[0] == steppe::client::kArtifactCommand) return steppe::client::run_artifact_command(words);
   if (!words.empty() && words[0] == steppe::registry::kPullCommand) return steppe::registry::run_pull_command();
+  if (!words.empty() && words[0] == steppe::proxy::kSidecarCommand) return steppe::proxy::run_sidecar_command();
   if (!words.empty() && words[0] == steppe::client::kStateReadCommand) return steppe::client::run_state_read(words);
   if (!words.empty() && words[0] == steppe::client::kDocumentCommand) return steppe::client::run_document_command(words);
   if (!words.empty() && words[0] == steppe::maintenance::kMaintenanceCommand) return steppe::maintenance::run_maintenance_command(words);

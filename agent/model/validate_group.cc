@@ -347,9 +347,8 @@ void validate_group(const schema::Job& job, const schema::TaskGroup& group, Find
   out->require(!group.name().empty(), "Missing task group name");
   out->require(group.name().find('\0') == std::string::npos, "Task group name contains null character");
   out->require(group.count() >= 0, "Task group count can't be negative");
-  // Nomad runs a gateway in a task that it adds itself.
-  const bool gateway = std::ranges::any_of(group.services(), [](const auto& service) { return service.connect().has_gateway(); });
-  out->require(!group.tasks().empty(), gateway ? "Connect gateways are not supported yet" : "Missing tasks for task group");
+  // A sidecar is a task, which the servers add. A gateway is refused by name.
+  out->require(!group.tasks().empty() || std::ranges::any_of(group.services(), &schema::Service::has_connect), "Missing tasks for task group");
   out->require(!group.has_shutdown_delay() || group.shutdown_delay() >= 0, "ShutdownDelay must be a positive value");
   validate_constraints(group.constraints(), Level::kGroup, out);
   validate_affinities(group.affinities(), job.type() == "system", out);
@@ -374,6 +373,7 @@ void validate_group(const schema::Job& job, const schema::TaskGroup& group, Find
   Findings services;
   validate_services(group, nullptr, &services);
   out->nest("Task group service validation failed", services);
+  validate_connect(group, out);
   validate_scaling(group, out);
   validate_task_list(job, group, out);
 }

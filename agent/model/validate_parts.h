@@ -56,6 +56,7 @@ void validate_spreads(const google::protobuf::RepeatedPtrField<schema::Spread>& 
 
 void validate_group(const schema::Job& job, const schema::TaskGroup& group, Findings* out);
 void validate_task(const schema::Job& job, const schema::TaskGroup& group, const schema::Task& task, Findings* out);
+void validate_connect(const schema::TaskGroup& group, Findings* out);
 // `task` is null for the group's services.
 void validate_services(const schema::TaskGroup& group, const schema::Task* task, Findings* out);
 

@@ -96,7 +96,7 @@ const std::vector<Bad> kTable = {
     {"total count was greater than configured job_max_count", [](schema::Job& j) { group(j).set_count(INT64_MAX); }},
     {"Task group count can't be negative", [](schema::Job& j) { group(j).set_count(-1); }},
     {"Missing tasks for task group", [](schema::Job& j) { group(j).clear_tasks(); }},
-    {"Connect gateways are not supported yet",
+    {"Connect gateways are not supported",
      [](schema::Job& j) {
        group(j).clear_tasks();
        group(j).mutable_services(0)->mutable_connect()->mutable_gateway();

@@ -11,6 +11,7 @@
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/connect.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/keyring.pb.h"
@@ -44,6 +45,7 @@ std::vector<std::string> lines() {
                            NetbootRule::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            ServiceSet::descriptor()->file(),
+                           ConnectAuthority::descriptor()->file(),
                            HostVolume::descriptor()->file(),
                            Variable::descriptor()->file(),
                            EvalDeleteRequest::descriptor()->file(),

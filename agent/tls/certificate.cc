@@ -67,7 +67,11 @@ bool add_extensions(X509* certificate, X509* issuer, const Order& order) {
   const auto add = [&](int kind, const std::string& value) { return add_extension(certificate, issuer, kind, value); };
   std::string names;
   for (const std::string& name : order.names) {
-    names += std::format("{}{}:{}", names.empty() ? "" : ",", is_ip_address(name) ? "IP" : "DNS", name);
+    names += std::format("{}{}:{}", names.empty() ? "" : ",",
+                         name.contains("://")  ? "URI"
+                         : is_ip_address(name) ? "IP"
+                                               : "DNS",
+                         name);
   }
   if (!names.empty() && !add(NID_subject_alt_name, names)) return false;
   switch (order.kind) {

@@ -37,7 +37,7 @@ Result<std::string> pin_of(const X509* certificate);
 struct Order {
   enum class Kind : uint8_t { kPlain, kEnd, kAuthority };
   std::string subject;             // the common name
-  std::vector<std::string> names;  // DNS names and IP addresses; checked by the two below
+  std::vector<std::string> names;  // DNS names and IP addresses, checked by the two below; URIs without commas
   Kind kind = Kind::kPlain;        // kPlain has no extensions but its names
   // Good for ever when `until` is 0: whoever checks it compares the key, and the clock of a machine that has just been made
   // may be anything.

@@ -6,11 +6,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cstring>
 #include <format>
 #include <optional>
 
 #include "agent/tls/certificate.h"
+#include "agent/tls/record_layer.h"
 #include "init/base/assert.h"
 #include "init/base/bytes.h"
 #include "init/base/secret.h"
@@ -44,99 +44,43 @@ struct Verdict {
   bool only_dates() const { return fault == X509_V_OK && dates != X509_V_OK; }
 };
 
-// OpenSSL works on two pieces of memory; we carry their bytes to and from the stream.
-//
-// Reading and writing may overlap: read() alone touches what came in, write() alone writes below. What reading makes OpenSSL
-// say (the answer to a change of keys) waits for the next write, which RFC 8446 4.6.3 allows.
 class SecureLink final : public Link {
  public:
   SecureLink(std::unique_ptr<io::Stream> below, const Clock& clock, bool has_authority, bool takes_strangers)
-      : below_(std::move(below)), clock_(clock), has_authority_(has_authority), takes_strangers_(takes_strangers) {}
+      : records_(std::move(below)), clock_(clock), has_authority_(has_authority), takes_strangers_(takes_strangers) {}
 
-  Result<> start(SSL_CTX* context);
+  Result<> start(SSL_CTX* context) { return records_.start(context, this); }
   io::Task<Result<>> shake_hands(bool dialled, io::Deadline deadline);
 
-  io::Task<Result<size_t>> read(ByteSpan into, io::Deadline deadline) override;
-  io::Task<Result<>> write(ByteView bytes, io::Deadline deadline) override;
-  Result<> shutdown_write() override { return below_->shutdown_write(); }
-  io::Address peer() const override { return below_->peer(); }
+  io::Task<Result<size_t>> read(ByteSpan into, io::Deadline deadline) override {
+    return records_.read(into, std::move(deadline));
+  }
+  io::Task<Result<>> write(ByteView bytes, io::Deadline deadline) override {
+    return records_.write(bytes, std::move(deadline));
+  }
+  Result<> shutdown_write() override { return records_.below().shutdown_write(); }
+  io::Address peer() const override { return records_.below().peer(); }
   const PeerCertificate& peer_certificate() const override { return certificate_; }
   Result<std::string> export_key(std::string_view label, size_t bytes) const override;
 
   static int verify(X509_STORE_CTX* store, void*);
 
  private:
-  static BIO_METHOD* method();
-  static SecureLink& of(BIO* bio) { return *static_cast<SecureLink*>(BIO_get_data(bio)); }
-  static int take(BIO* bio, char* into, int size);
-  static int give(BIO* bio, const char* from, int size);
-  static long control(BIO* bio, int command, long number, void* pointer);
   static int note_fault(int fine, X509_STORE_CTX* store);
 
-  io::Task<Result<bool>> fill(size_t size, io::Deadline deadline);  // false at the end
-  io::Task<Result<>> flush(io::Deadline deadline);
   io::Task<Result<>> greet(bool dialled, io::Deadline deadline);
   Error refusal();  // why the handshake failed
   Result<> look_at_peer();
 
-  std::unique_ptr<io::Stream> below_;
-  std::unique_ptr<SSL, Freed<SSL_free>> ssl_;
+  RecordLayer records_;
   const Clock& clock_;
   const bool has_authority_;
   const bool takes_strangers_;
   Verdict verdict_;
   PeerCertificate certificate_;
-
-  std::unique_ptr<std::byte[]> in_;  // as it came
-  size_t in_size_ = 0;
-  ByteView unread_;  // of in_
-  std::string out_;  // to be written
-  std::string writing_;
 };
 
 // ---- OpenSSL's side ----
-
-BIO_METHOD* SecureLink::method() {
-  static const std::unique_ptr<BIO_METHOD, Freed<BIO_meth_free>> made = [] {
-    std::unique_ptr<BIO_METHOD, Freed<BIO_meth_free>> out(
-        BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "link"));
-    STEPPE_ASSERT(out && BIO_meth_set_read(out.get(), take) == 1 && BIO_meth_set_write(out.get(), give) == 1 &&
-                  BIO_meth_set_ctrl(out.get(), control) == 1);
-    return out;
-  }();
-  return made.get();
-}
-
-int SecureLink::take(BIO* bio, char* into, int size) {
-  ByteView& unread = of(bio).unread_;
-  BIO_clear_retry_flags(bio);
-  if (unread.empty()) {
-    BIO_set_retry_read(bio);
-    return -1;
-  }
-  const size_t count = std::min(unread.size(), static_cast<size_t>(size));
-  std::memcpy(into, unread.data(), count);
-  unread = unread.subspan(count);
-  return static_cast<int>(count);
-}
-
-int SecureLink::give(BIO* bio, const char* from, int size) {
-  of(bio).out_.append(from, static_cast<size_t>(size));
-  return size;
-}
-
-long SecureLink::control(BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1 : 0; }
-
-Result<> SecureLink::start(SSL_CTX* context) {
-  ssl_.reset(SSL_new(context));
-  BIO* bio = BIO_new(method());
-  if (!ssl_ || bio == nullptr) return openssl_error(Code::kExhausted, "make a TLS connection");
-  BIO_set_data(bio, this);
-  BIO_set_init(bio, 1);
-  SSL_set_bio(ssl_.get(), bio, bio);
-  SSL_set_app_data(ssl_.get(), this);
-  return {};
-}
 
 int SecureLink::note_fault(int fine, X509_STORE_CTX* store) {
   if (fine == 1) return 1;
@@ -190,64 +134,6 @@ int SecureLink::verify(X509_STORE_CTX* store, void*) {
   return self.takes_strangers_ ? 1 : 0;
 }
 
-// ---- Carrying bytes ----
-
-io::Task<Result<bool>> SecureLink::fill(size_t size, io::Deadline deadline) {
-  STEPPE_ASSERT(unread_.empty());
-  if (in_size_ != size) {
-    in_ = std::make_unique_for_overwrite<std::byte[]>(size);
-    in_size_ = size;
-  }
-  const ByteSpan into(in_.get(), in_size_);
-  STEPPE_CO_TRY(const size_t count, co_await below_->read(into, std::move(deadline)));
-  unread_ = ByteView(in_.get(), count);
-  co_return count > 0;
-}
-
-io::Task<Result<>> SecureLink::flush(io::Deadline deadline) {
-  while (!out_.empty()) {
-    writing_.swap(out_);
-    const ByteView bytes = as_bytes(writing_);
-    STEPPE_CO_TRY_VOID(co_await below_->write(bytes, deadline));
-    writing_.clear();
-    constexpr size_t kKept = 1 << 10;  // less than a handshake needs: an idle connection keeps both buffers
-    if (writing_.capacity() > kKept) std::string().swap(writing_);
-  }
-  co_return Result<>();
-}
-
-io::Task<Result<size_t>> SecureLink::read(ByteSpan into, io::Deadline deadline) {
-  constexpr size_t kRecord = 256;  // about what TLS adds to a few records
-  while (true) {
-    size_t count = 0;
-    ERR_clear_error();
-    const int code = SSL_read_ex(ssl_.get(), into.data(), into.size(), &count);
-    if (code == 1) co_return count;
-    const int why = SSL_get_error(ssl_.get(), code);
-    if (why == SSL_ERROR_ZERO_RETURN) co_return size_t{0};
-    if (why != SSL_ERROR_WANT_READ) co_return openssl_error(Code::kIo, "TLS");
-    // As large as the reader expects: one that is mostly idle holds little.
-    STEPPE_CO_TRY(const bool more, co_await fill(into.size() + kRecord, deadline));
-    if (!more) co_return Error(Code::kIo, "TLS: the peer cut the connection");
-  }
-}
-
-io::Task<Result<>> SecureLink::write(ByteView bytes, io::Deadline deadline) {
-  constexpr size_t kAtOnce = 256 << 10;
-  while (!bytes.empty()) {
-    const ByteView now = bytes.first(std::min(bytes.size(), kAtOnce));
-    constexpr size_t kRecord = 16 << 10;  // of plain text at most
-    constexpr size_t kOverhead = 22;  // of each: header, kind, tag
-    out_.reserve(out_.size() + now.size() + (now.size() / kRecord + 2) * kOverhead);
-    size_t count = 0;
-    ERR_clear_error();
-    if (SSL_write_ex(ssl_.get(), now.data(), now.size(), &count) != 1) co_return openssl_error(Code::kIo, "TLS");
-    bytes = bytes.subspan(count);
-    STEPPE_CO_TRY_VOID(co_await flush(deadline));
-  }
-  co_return Result<>();
-}
-
 // ---- The handshake ----
 
 Error SecureLink::refusal() {
@@ -275,21 +161,21 @@ Error SecureLink::refusal() {
 io::Task<Result<>> SecureLink::shake_hands(bool dialled, io::Deadline deadline) {
   constexpr size_t kFlight = 4 << 10;
   if (dialled) {
-    SSL_set_connect_state(ssl_.get());
+    SSL_set_connect_state(records_.ssl());
   } else {
-    SSL_set_accept_state(ssl_.get());
+    SSL_set_accept_state(records_.ssl());
   }
   while (true) {
     ERR_clear_error();
-    const int code = SSL_do_handshake(ssl_.get());
+    const int code = SSL_do_handshake(records_.ssl());
     if (code == 1) break;
-    if (SSL_get_error(ssl_.get(), code) != SSL_ERROR_WANT_READ) {
+    if (SSL_get_error(records_.ssl(), code) != SSL_ERROR_WANT_READ) {
       Error why = refusal();
-      static_cast<void>(co_await flush(deadline));  // the peer is told, if it listens
+      static_cast<void>(co_await records_.flush(deadline));  // the peer is told, if it listens
       co_return why;
     }
-    STEPPE_CO_TRY_VOID(co_await flush(deadline));
-    STEPPE_CO_TRY(const bool more, co_await fill(kFlight, deadline));
+    STEPPE_CO_TRY_VOID(co_await records_.flush(deadline));
+    STEPPE_CO_TRY(const bool more, co_await records_.fill(kFlight, deadline));
     if (!more) co_return Error(Code::kIo, "the peer cut the connection");
   }
   STEPPE_CO_TRY_VOID(look_at_peer());
@@ -299,15 +185,15 @@ io::Task<Result<>> SecureLink::shake_hands(bool dialled, io::Deadline deadline) 
 io::Task<Result<>> SecureLink::greet(bool dialled, io::Deadline deadline) {
   std::array<std::byte, 1> word{kWelcome};
   if (!dialled) co_return co_await write(word, std::move(deadline));
-  STEPPE_CO_TRY_VOID(co_await flush(deadline));
+  STEPPE_CO_TRY_VOID(co_await records_.flush(deadline));
   while (true) {
     size_t count = 0;
     ERR_clear_error();
-    const int code = SSL_read_ex(ssl_.get(), word.data(), word.size(), &count);
+    const int code = SSL_read_ex(records_.ssl(), word.data(), word.size(), &count);
     if (code == 1) break;
-    if (SSL_get_error(ssl_.get(), code) != SSL_ERROR_WANT_READ) co_return refusal();
+    if (SSL_get_error(records_.ssl(), code) != SSL_ERROR_WANT_READ) co_return refusal();
     constexpr size_t kFew = 1 << 10;
-    STEPPE_CO_TRY(const bool more, co_await fill(kFew, deadline));
+    STEPPE_CO_TRY(const bool more, co_await records_.fill(kFew, deadline));
     if (!more) co_return Error(Code::kIo, "the peer cut the connection");
   }
   if (word[0] != kWelcome) co_return Error(Code::kInvalid, "not one of our agents: an unknown greeting");
@@ -317,11 +203,11 @@ io::Task<Result<>> SecureLink::greet(bool dialled, io::Deadline deadline) {
 Result<> SecureLink::look_at_peer() {
   const unsigned char* protocol = nullptr;
   unsigned size = 0;
-  SSL_get0_alpn_selected(ssl_.get(), &protocol, &size);
+  SSL_get0_alpn_selected(records_.ssl(), &protocol, &size);
   if (std::string_view(reinterpret_cast<const char*>(protocol), size) != kProtocol.substr(1)) {
     return Error(Code::kInvalid, "not one of our agents: it speaks TLS, but not " + std::string(kProtocol.substr(1)));
   }
-  const X509* certificate = SSL_get0_peer_certificate(ssl_.get());
+  const X509* certificate = SSL_get0_peer_certificate(records_.ssl());
   if (certificate == nullptr) return Error(Code::kDenied, "the peer shows no certificate");
   certificate_.names = names_of(certificate);
   STEPPE_TRY(certificate_.key_pin, pin_of(certificate));
@@ -333,7 +219,7 @@ Result<> SecureLink::look_at_peer() {
 Result<std::string> SecureLink::export_key(std::string_view label, size_t bytes) const {
   std::string out(bytes, '\0');
   auto* into = reinterpret_cast<unsigned char*>(out.data());
-  if (SSL_export_keying_material(ssl_.get(), into, bytes, label.data(), label.size(), nullptr, 0, 0) != 1) {
+  if (SSL_export_keying_material(records_.ssl(), into, bytes, label.data(), label.size(), nullptr, 0, 0) != 1) {
     return openssl_error(Code::kInvalid, std::format("export a key for \"{}\"", label));
   }
   return out;

@@ -46,9 +46,10 @@ bool env_denied(std::string_view entry, const std::vector<std::string>& patterns
 
 class RawExecDriver : public drivers::Driver {
  public:
-  RawExecDriver(std::shared_ptr<const executor::Host> host, Options options) : host_(std::move(host)), options_(std::move(options)) {}
+  RawExecDriver(std::shared_ptr<const executor::Host> host, Options options, std::string name)
+      : host_(std::move(host)), options_(std::move(options)), name_(std::move(name)) {}
 
-  std::string_view name() const override { return "raw_exec"; }
+  std::string_view name() const override { return name_; }
 
   drivers::Capabilities capabilities() const override {
     drivers::Capabilities out;
@@ -78,7 +79,7 @@ class RawExecDriver : public drivers::Driver {
     if (!options_.enabled) return {Code::kDenied, "driver raw_exec is disabled on this node"};
     STEPPE_TRY(Config parsed, parse_config(config.config));
     executor::Launch launch;
-    launch.driver = "raw_exec";
+    launch.driver = name_;
     launch.config = &config;
     launch.limits = executor::Limits::kMemoryAndCpu;
     launch.plan.head.kill_mode = host_->cgroup_parent() != nullptr ? isolate::KillMode::kCgroup : isolate::KillMode::kDescendants;
@@ -177,12 +178,13 @@ class RawExecDriver : public drivers::Driver {
 
   std::shared_ptr<const executor::Host> host_;
   Options options_;
+  const std::string name_;
 };
 
 }  // namespace
 
-std::unique_ptr<drivers::Driver> make_driver(std::shared_ptr<const executor::Host> host, Options options) {
-  return std::make_unique<RawExecDriver>(std::move(host), std::move(options));
+std::unique_ptr<drivers::Driver> make_driver(std::shared_ptr<const executor::Host> host, Options options, std::string name) {
+  return std::make_unique<RawExecDriver>(std::move(host), std::move(options), std::move(name));
 }
 
 }  // namespace steppe::raw_exec

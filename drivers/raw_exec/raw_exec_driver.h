@@ -11,7 +11,7 @@ namespace steppe::raw_exec {
 using Options = drivers::RawExecOptions;
 
 // Runs commands as they are: no isolation, the agent's user unless the task names one. Below the same executor as every
-// task, so that output, exit codes and stopping work alike.
-std::unique_ptr<drivers::Driver> make_driver(std::shared_ptr<const executor::Host> host, Options options);
+// task, so that output, exit codes and stopping work alike. `name` is the driver's in its tasks' handles.
+std::unique_ptr<drivers::Driver> make_driver(std::shared_ptr<const executor::Host> host, Options options, std::string name = "raw_exec");
 
 }  // namespace steppe::raw_exec

@@ -13,7 +13,6 @@ namespace {
 using endpoint::Method;
 using endpoint::Outcome;
 
-constexpr Duration kUsualWait = std::chrono::minutes(5), kCallLimit = std::chrono::seconds(10);
 constexpr std::string_view kKeys = "/v1/kv/";
 
 Secret token_of(const http::Request& request) {
@@ -27,13 +26,6 @@ Outcome<uint64_t> number_in(const http::Query& query, std::string_view name) {
   const Result<uint64_t> number = query.value(name).empty() ? Result<uint64_t>(0U) : parse_uint(query.value(name));
   if (!number.ok()) return endpoint::bad_request(std::format("Invalid {}: it is not a number", name));
   return *number;
-}
-
-http::Response with_index(http::Response response, uint64_t index, bool known_leader) {
-  response.headers.emplace_back("X-Consul-Index", std::to_string(std::max<uint64_t>(index, 1)));
-  response.headers.emplace_back("X-Consul-KnownLeader", known_leader ? "true" : "false");
-  response.headers.emplace_back("X-Consul-LastContact", "0");
-  return response;
 }
 
 // With ?separator, what lies below one is given once, as its folder.
@@ -73,14 +65,12 @@ io::Task<Outcome<>> grant_registration(const schema::CatalogAccess&, const endpo
 
 }  // namespace
 
-struct Api::Exchange {
-  const http::Request& request;
-  Asker asker;
-  std::stop_token stop;
-  std::string path;  // decoded
-  uint64_t index = 0;
-  Duration wait = kUsualWait;
-};
+http::Response Api::with_index(http::Response response, uint64_t index, bool known_leader) {
+  response.headers.emplace_back("X-Consul-Index", std::to_string(std::max<uint64_t>(index, 1)));
+  response.headers.emplace_back("X-Consul-KnownLeader", known_leader ? "true" : "false");
+  response.headers.emplace_back("X-Consul-LastContact", "0");
+  return response;
+}
 
 Api::Api(io::Loop& loop, endpoint::Caller& caller, catalog::NodeCopy& copy, Settings settings)
     : loop_(loop), caller_(caller), copy_(copy), settings_(std::move(settings)), outside_(settings_.publish) {}
@@ -218,7 +208,9 @@ Api::Answer Api::route(Exchange& exchange) {
   const bool reads = request.method == "GET", of_keys = exchange.path.starts_with(kKeys);
   const bool changes = request.method == "PUT" && (exchange.path.starts_with("/v1/agent/service/") ||
                                                    exchange.path.starts_with("/v1/agent/check/"));
-  if ((of_keys || changes) && settings_.certificates && !settings_.acls && exchange.asker == Asker::kAnybody) {
+  const bool of_connect = exchange.path.starts_with("/v1/agent/connect/") || exchange.path == "/v1/connect/ca/roots";
+  if ((of_keys || changes || of_connect) && settings_.certificates && !settings_.acls &&
+      exchange.asker == Asker::kAnybody) {
     co_return endpoint::Failure(403, Code::kDenied,
                                 "Permission denied: the agent's API demands a certificate, and this port cannot check "
                                 "one. Turn ACLs on, and send a token");
@@ -226,6 +218,7 @@ Api::Answer Api::route(Exchange& exchange) {
   if (of_keys && reads) co_return co_await read_keys(exchange, exchange.path.substr(kKeys.size()));
   if (of_keys && (request.method == "PUT" || request.method == "DELETE"))
     co_return co_await write_key(exchange, exchange.path.substr(kKeys.size()));
+  if (of_connect) co_return co_await route_connect(exchange);
   if (changes) co_return co_await change_services(exchange);
   const ReadRoute* found = reads ? find_read_route(exchange.path) : nullptr;
   if (found == nullptr) co_return not_served(request.method + " " + exchange.path);

@@ -35,7 +35,22 @@ class Api {
   void catalog_read_whole() { clocks_changed_.set(); }
 
  private:
-  struct Exchange;
+  static constexpr Duration kUsualWait = std::chrono::minutes(5), kCallLimit = std::chrono::seconds(10);
+  struct Exchange {
+    const http::Request& request;
+    Asker asker;
+    std::stop_token stop;
+    std::string path;  // decoded
+    uint64_t index = 0;
+    Duration wait = kUsualWait;
+  };
+  // A certificate that was given out, as its answer.
+  struct Leaf {
+    std::string authority, json;
+    uint64_t index = 0;
+    MonoTime renewal;
+  };
+  static http::Response with_index(http::Response response, uint64_t index, bool known_leader);
   using Answer = io::Task<endpoint::Outcome<http::Response>>;
   Answer route(Exchange& exchange);
   Answer read_catalog(Exchange& exchange, const ReadRoute& route);
@@ -44,6 +59,14 @@ class Api {
   Answer write_key(Exchange& exchange, std::string key);
   Answer change_services(Exchange& exchange);
   Result<> apply_change(const Exchange& exchange);
+  // connect_routes.cc
+  Answer route_connect(Exchange& exchange);
+  Answer show_roots(Exchange& exchange);
+  Answer show_leaf(Exchange& exchange, std::string service);
+  Answer authorize(Exchange& exchange);
+  io::Task<endpoint::Outcome<std::unique_ptr<schema::ConnectSignReply>>> sign(const Exchange& exchange,
+                                                                              std::string service,
+                                                                              std::string public_key);
   endpoint::CallContext context(const Exchange& exchange, Duration limit) const;
 
   io::Loop& loop_;
@@ -51,6 +74,7 @@ class Api {
   catalog::NodeCopy& copy_;
   const Settings settings_;
   OutsideServices outside_;
+  std::map<std::string, Leaf> leaves_;  // by service
   io::Event clocks_changed_{loop_};
 };
 

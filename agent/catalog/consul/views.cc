@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/catalog/connect.h"
 #include "agent/filter/filter.h"
 #include "agent/schema/codec.h"
 #include "init/base/text.h"
@@ -66,6 +67,9 @@ schema::ConsulCatalogEntry catalog_entry(const Endpoint& endpoint) {
   *out.mutable_service_meta() = service.meta();
   out.set_service_port(service.port());
   out.set_service_enable_tag_override(service.enable_tag_override());
+  out.set_service_kind(service.kind());
+  if (service.has_proxy()) *out.mutable_service_proxy() = service.proxy();
+  if (service.has_connect()) *out.mutable_service_connect() = service.connect();
   return out;
 }
 
@@ -86,8 +90,11 @@ bool is_shown(const View& view, const Endpoint& endpoint) {
          !view.query.has("node-meta");
 }
 
-std::vector<Endpoint> of_service(const View& view) {
-  std::vector<Endpoint> out = view.catalog.named(view.argument);
+enum class Reach : uint8_t { kPlain, kConnect };
+
+std::vector<Endpoint> of_service(const View& view, Reach reach = Reach::kPlain) {
+  std::vector<Endpoint> out = reach == Reach::kPlain ? view.catalog.named(view.argument)
+                                                     : catalog::connect_endpoints(view.catalog, view.argument);
   std::erase_if(out, [&](const Endpoint& endpoint) { return !is_shown(view, endpoint); });
   return out;
 }
@@ -194,11 +201,12 @@ Result<std::string> datacenters(const View& view) {
   return texts_json(names);
 }
 
+template <Reach kReach>
 Result<std::string> health_service(const View& view) {
   const bool passing =
       view.query.has("passing") && view.query.value("passing") != "false" && view.query.value("passing") != "0";
   std::vector<schema::ConsulHealthEntry> entries;
-  for (const Endpoint& endpoint : of_service(view)) {
+  for (const Endpoint& endpoint : of_service(view, kReach)) {
     if (passing && endpoint.status() != catalog::kPassing) continue;
     schema::ConsulHealthEntry& entry = entries.emplace_back();
     *entry.mutable_node() = node_of(*endpoint.set);
@@ -264,7 +272,10 @@ constexpr ReadRoute kReadRoutes[] = {
     {"/v1/catalog/node/", false, catalog_node<true>},
     {"/v1/catalog/node-services/", false, catalog_node<false>},
     {"/v1/catalog/datacenters", false, datacenters},
-    {"/v1/health/service/", true, health_service},
+    {"/v1/health/service/", true, health_service<Reach::kPlain>},
+    {"/v1/health/connect/", false, health_service<Reach::kConnect>},
+    {"/v1/catalog/connect/", false,
+     [](const View& v) { return show(v, each_as(of_service(v, Reach::kConnect), catalog_entry)); }},
     {"/v1/health/checks/", true, [](const View& v) { return show(v, checks_of(of_service(v))); }},
     {"/v1/health/node/", false, [](const View& v) { return show(v, checks_on(v, v.argument)); }},
     {"/v1/health/state/", false, health_state},
@@ -296,6 +307,12 @@ schema::ConsulService service_of(const Endpoint& endpoint) {
   out.mutable_weights()->set_passing(service.passing_weight());
   out.mutable_weights()->set_warning(service.warning_weight());
   out.set_enable_tag_override(service.enable_tag_override());
+  if (service.connect_service() == service.name()) {
+    out.mutable_connect()->set_native(true);
+  } else if (!service.connect_service().empty()) {
+    out.set_kind("connect-proxy");
+    out.mutable_proxy()->set_destination_service_name(service.connect_service());
+  }
   out.set_create_index(endpoint.set->create_index());
   out.set_modify_index(endpoint.set->modify_index());
   return out;

@@ -124,7 +124,7 @@ std::vector<Command> job_init_rows() {
        "[filename]",
        "write an example job file",
        {{"short", kSwitch, "without comments"},
-        {"connect", kSwitch, "with a service conn_pool"},
+        {"connect", kSwitch, "with two services that talk through Connect"},
         {"template", kText, "from the variable nomad/job-templates/NAME"},
         {"list-templates", kSwitch, "list those variables"}},
        job_init,

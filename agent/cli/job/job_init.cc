@@ -84,9 +84,9 @@ job "example" {
 }
 )hcl";
 
-// A service of the connection pool, and a task that reaches another one through its sidecar.
+// A service of the mesh, and a task that reaches another one through its sidecar.
 constexpr std::string_view kExampleConnect =
-    R"hcl(# Two services of a Consul service conn_pool. It needs Consul on the nodes.
+    R"hcl(# Two services that talk through Connect sidecars, with mutual TLS.
 job "countdash" {
   group "api" {
     network {

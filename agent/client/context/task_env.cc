@@ -79,6 +79,7 @@ TaskEnv::TaskEnv(const EnvSources& sources) : secrets_(sources.secrets), node_(s
   add_resources(sources);
   add_meta(sources);
   add_ports(sources);
+  add_upstreams(sources);
   for (const auto& [key, value] : sources.host) {
     if (variables_.try_emplace(key, value).second) of_host_.insert(key);
   }
@@ -185,6 +186,23 @@ void TaskEnv::add_ports(const EnvSources& s) {
             variables_["NOMAD_ADDR_" + suffix] = join_host_port(network.ip(), port.value());
           }
         }
+      }
+    }
+  }
+}
+
+void TaskEnv::add_upstreams(const EnvSources& s) {
+  const schema::TaskGroup* group = find_group(s.alloc);
+  if (group == nullptr) return;
+  for (const schema::Service& service : group->services()) {
+    for (const schema::ConsulUpstream& upstream : service.connect().sidecar_service().proxy().upstreams()) {
+      const std::string ip = upstream.local_bind_address().empty() ? "127.0.0.1" : replace(upstream.local_bind_address());
+      const std::string written = replace(upstream.destination_name());
+      // Jobs refer to it both ways.
+      for (const std::string& name : {written, model::clean_env_name(written)}) {
+        variables_["NOMAD_UPSTREAM_IP_" + name] = ip;
+        variables_["NOMAD_UPSTREAM_PORT_" + name] = std::to_string(upstream.local_bind_port());
+        variables_["NOMAD_UPSTREAM_ADDR_" + name] = join_host_port(ip, upstream.local_bind_port());
       }
     }
   }

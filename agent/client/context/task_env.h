@@ -62,6 +62,7 @@ class TaskEnv {
   void add_resources(const EnvSources& sources);
   void add_meta(const EnvSources& sources);
   void add_ports(const EnvSources& sources);
+  void add_upstreams(const EnvSources& sources);
   void add_port(std::string_view label, std::string_view ip, int64_t port, int64_t to);
 
   EnvMap variables_;

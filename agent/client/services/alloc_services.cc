@@ -7,6 +7,7 @@
 #include "agent/client/context/task_group.h"
 #include "agent/client/services/probes.h"
 #include "agent/client/services/service_host.h"
+#include "agent/client/services/sidecar_routes.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::client {
@@ -69,6 +70,15 @@ bool AllocServices::offer(const std::string& task, const Services& services, boo
     const auto same_id = [&](const ServiceSpec& other) { return other.instance.id() == spec->instance.id(); };
     if (std::ranges::any_of(made.services, same_id))
       *spec->instance.mutable_id() += std::format("-{}", made.services.size());
+    made.services.push_back(*std::move(spec));
+    if (!service.connect().has_sidecar_service()) continue;
+    spec = service_spec(sidecar_service(service), place);
+    if (!spec.ok()) {
+      owner_.tell(task, made.problem = spec.error().message() + ": run the job again to give it a sidecar");
+      continue;
+    }
+    spec->instance.set_connect_service(made.services.back().instance.name());
+    spec->is_sidecar = true;
     made.services.push_back(*std::move(spec));
   }
   return true;
@@ -171,7 +181,16 @@ void AllocServices::publish() {
   published_ = !offers_.empty();
   std::vector<ServiceSpec> services;
   for (const auto& [task, made] : offers_) services.insert(services.end(), made.services.begin(), made.services.end());
+  const schema::ServiceInstance* before = nullptr;
   for (ServiceSpec& service : services) {
+    if (service.is_sidecar && before != nullptr) {
+      schema::CheckState& alias = *service.instance.add_checks();
+      alias.set_id(service.instance.id() + ":alias");
+      alias.set_name("Connect Sidecar Aliasing " + before->id());
+      alias.set_type("alias");
+      alias.set_status(std::string(catalog::Endpoint{.service = before}.status()));
+    }
+    before = &service.instance;
     for (const CheckSpec& spec : service.checks) {
       const Check& check = *checks_.at(spec.id);
       schema::CheckState& state = *service.instance.add_checks();

@@ -7,11 +7,13 @@
 #include "agent/client/services/listeners.h"
 #include "agent/client/services/probes.h"
 #include "agent/client/services/reporter.h"
+#include "agent/client/services/sidecar_routes.h"
 #include "agent/providers/consul_agent.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/tls/service_mesh.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/posix_net.h"
@@ -26,6 +28,7 @@ constexpr const char* kCatalogFile = "catalog";
 constexpr const char* kOutsideFile = "outside-services";
 constexpr Duration kFirstLook = std::chrono::seconds(2), kLookAgain = std::chrono::seconds(5);
 constexpr Duration kLookAtKnown = std::chrono::minutes(1), kTemplateWait = std::chrono::minutes(5);
+constexpr Duration kSignLimit = std::chrono::seconds(10);
 
 Result<http::Request> request_for(std::string_view target) {
   const size_t mark = std::min(target.find('?'), target.size());
@@ -115,6 +118,7 @@ ServiceHost::ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint:
     : loop_(loop),
       rng_(rng),
       logger_(std::move(logger)),
+      caller_(caller),
       containers_(containers),
       settings_(std::move(settings)),
       network_(io::make_posix_network(loop)),
@@ -162,7 +166,7 @@ io::Task<void> ServiceHost::choose_catalog(std::stop_token stop) {
   attributes_.insert({{"consul.version", std::string(consul::kVersion)},
                       {"consul.datacenter", node_().datacenter()},
                       {"consul.server", "false"},
-                      {"consul.connect", "false"},
+                      {"consul.connect", "true"},
                       {"unique.consul.name", node_().name()}});
 }
 
@@ -288,6 +292,38 @@ io::Task<Result<http::Response>> ServiceHost::ask_nomad(std::string target, uint
   http::Response response = http::Response::json(nomad_services_json(*parts_->copy.get(), request.query));
   response.headers.emplace_back("X-Consul-Index", std::to_string(index_of(*parts_->copy.get())));
   co_return response;
+}
+
+io::Task<Result<>> ServiceHost::sign_sidecar(std::string alloc_id, std::string service, schema::SidecarIdentity& into,
+                                             std::stop_token stop) {
+  STEPPE_CO_TRY(const tls::KeyPair key, tls::make_key_pair());
+  schema::ConnectSignRequest request;
+  request.mutable_write()->set_region(settings_.region);
+  request.set_service(std::move(service));
+  request.set_public_key(key.public_key);
+  request.set_datacenter(node_().datacenter());
+  request.set_node_id(node_().id());
+  request.set_secret_id(node_().secret_id());
+  request.set_alloc_id(std::move(alloc_id));
+  endpoint::CallContext context{.home = &loop_,
+                                .token = Secret(request.secret_id()),
+                                .peer = {.role = endpoint::CertificateRole::kClient},
+                                .deadline = io::Deadline::in(loop_, kSignLimit, std::move(stop))};
+  const auto reply = co_await caller_.call<endpoint::Method::kConnectSignSidecar>(request, std::move(context));
+  if (!reply.ok()) co_return Error(reply.error());
+  into.set_certificate((*reply)->certificate());
+  into.set_key(key.private_key.reveal());
+  into.set_authority((*reply)->authority().certificate());
+  co_return Result<>();
+}
+
+io::Task<Result<uint64_t>> ServiceHost::route_sidecar(schema::SidecarRoutes& routes, uint64_t seen,
+                                                      io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(co_await parts_->copy.wait_ready(deadline));
+  const auto index_of = [&routes](const catalog::Catalog& now) { return routes_index(now, routes); };
+  co_await parts_->copy.wait_past(seen, index_of, deadline);
+  add_catalog(*parts_->copy.get(), node_().datacenter(), routes);
+  co_return index_of(*parts_->copy.get());
 }
 
 }  // namespace steppe::client

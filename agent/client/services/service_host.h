@@ -17,7 +17,9 @@ class Dispatcher;
 }  // namespace steppe::endpoint
 namespace steppe::schema {
 class Node;
-}
+class SidecarIdentity;
+class SidecarRoutes;
+}  // namespace steppe::schema
 
 namespace steppe::client {
 
@@ -67,6 +69,15 @@ class ServiceHost {
   io::Task<Result<http::Response>> ask_nomad(std::string target, uint64_t index, std::stop_token stop);
   providers::Vault* vault() const { return vault_.get(); }  // null: none is configured
 
+  // ---- For Connect ----
+
+  // A new key, and the servers' certificate for it.
+  io::Task<Result<>> sign_sidecar(std::string alloc_id, std::string service, schema::SidecarIdentity& into,
+                                  std::stop_token stop);
+  // Adds what the catalogue says to `routes`, once its index has passed `seen` or at the deadline. Returns that index.
+  io::Task<Result<uint64_t>> route_sidecar(schema::SidecarRoutes& routes, uint64_t seen, io::Deadline deadline);
+  uint16_t consul_port() const { return built_in_ ? settings_.http_port : 0; }  // 0: this node serves none
+
  private:
   struct Parts;
   io::Task<void> choose_catalog(std::stop_token stop);
@@ -77,6 +88,7 @@ class ServiceHost {
   io::Loop& loop_;
   Rng& rng_;
   log::Logger logger_;
+  endpoint::Caller& caller_;
   ContainerHost& containers_;
   const ServiceSettings settings_;
   std::unique_ptr<io::Network> network_;

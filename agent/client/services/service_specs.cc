@@ -168,6 +168,7 @@ Result<ServiceSpec> service_spec(const schema::Service& service, const ServicePl
   instance.set_passing_weight(service.has_weights() ? service.weights().passing() : 1);
   instance.set_warning_weight(service.has_weights() ? service.weights().warning() : 1);
   instance.set_enable_tag_override(service.enable_tag_override());
+  if (service.connect().native()) instance.set_connect_service(instance.name());
   for (const schema::ServiceCheck& check : service.checks()) {
     STEPPE_TRY(out.checks.emplace_back(), check_spec(service, check, place, instance.id()).wrap(what));
   }

@@ -23,6 +23,7 @@ struct CheckSpec {
 struct ServiceSpec {
   schema::ServiceInstance instance;  // without checks
   std::vector<CheckSpec> checks;
+  bool is_sidecar = false;  // of the service before it, whose health it shares
 };
 
 struct ServicePlace {

@@ -38,6 +38,7 @@ EnvMap TaskRunner::hook_env() const {
   EnvMap out = identity_env();
   add_device_variables(out);
   add_provider_variables(out);
+  add_connect_variables(out);
   if (!csi_endpoint_.empty()) out["CSI_ENDPOINT"] = csi_endpoint_;
   if (context_.containers != nullptr) context_.containers->add_variables(owner_.alloc(), out);
   return out;

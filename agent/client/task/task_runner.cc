@@ -157,6 +157,7 @@ io::Task<TaskRunner::HookResult> TaskRunner::run_hooks() {
   failure = co_await render_templates();
   if (failure) co_return failure;
   failure = co_await mount_volumes();
+  if (!failure && is_sidecar()) failure = co_await prepare_sidecar();
   if (failure) co_return failure;
   co_return co_await prepare_container();
 }

@@ -19,6 +19,7 @@
 namespace steppe::schema {
 class Allocation;
 class ChangeScript;
+class SidecarRoutes;
 class Task;
 class Template;
 class WorkloadIdentity;
@@ -170,6 +171,17 @@ class TaskRunner {
   Result<> add_volumes(const TaskEnv& env, drivers::TaskConfig& config) const;
   io::Task<void> supervise_plugin(std::stop_token stop);
 
+  // task_sidecar.cc
+  bool is_sidecar() const;
+  io::Task<HookResult> prepare_sidecar();
+  Result<schema::SidecarRoutes> own_sidecar_ports() const;
+  io::Task<Result<>> write_sidecar_identity(std::stop_token stop);
+  io::Task<Result<uint64_t>> write_sidecar_routes(uint64_t seen, io::Deadline deadline);
+  io::Task<void> renew_sidecar_identity(Duration first_pause, std::stop_token stop);
+  io::Task<void> follow_sidecar_routes(std::stop_token stop);
+  io::Task<void> pass_on_sidecar_problems(std::stop_token stop);
+  void add_connect_variables(EnvMap& into) const;
+
   // task_secrets.cc
   io::Task<HookResult> read_secrets(std::stop_token stop);
 
@@ -180,6 +192,7 @@ class TaskRunner {
   io::Task<HookResult> render_templates();
   // Keeps templates and identities up to date until the attempt ends.
   void follow(Found found);
+  void follow_sidecar(Found found, const std::stop_token& stop);
   io::Task<void> follow_templates(Found found, std::stop_token stop);
   io::Task<void> recall_template_env(std::vector<schema::Template> templates, std::stop_token stop);
   io::Task<Rendered> render_known(schema::Template entry);

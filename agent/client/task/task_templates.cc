@@ -387,6 +387,7 @@ void TaskRunner::follow(Found found) {
   if (found == Found::kRunning) recall_vault_token();
   if (task_->has_csi_plugin_config() && context_.volumes != nullptr)
     scope_.spawn(supervise_plugin(follow_stop_.get_token()));
+  if (is_sidecar()) follow_sidecar(found, follow_stop_.get_token());
   if (!task_->templates().empty()) scope_.spawn(follow_templates(found, follow_stop_.get_token()));
   if (!task_->identities().empty()) scope_.spawn(renew_identities(follow_stop_.get_token()));
 }

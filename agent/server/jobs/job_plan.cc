@@ -1,6 +1,7 @@
 #include <format>
 
 #include "agent/model/canonicalize.h"
+#include "agent/model/connect.h"
 #include "agent/model/cron.h"
 #include "agent/model/diff.h"
 #include "agent/model/update_kind.h"
@@ -67,6 +68,7 @@ Outcome<> validate_job(const Core& core, const state::Snapshot& snapshot, schema
   job.set_namespace_(space);
   take_pool_of_namespace(snapshot, &job);
   model::canonicalize(&job, {.priority = core.settings.default_priority});
+  model::add_sidecars(&job);
   model::Verdict verdict = model::validate(job, job_limits(core, snapshot, job.node_pool()));
   for (std::string& error : check_places(snapshot, job)) verdict.errors.push_back(std::move(error));
   for (const std::string& error : verdict.errors) reply.add_validation_errors(error);

@@ -4,6 +4,7 @@
 #include "agent/jobspec/not_acted_on.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/canonicalize.h"
+#include "agent/model/connect.h"
 #include "agent/model/group_index.h"
 #include "agent/model/implied_constraints.h"
 #include "agent/model/update_kind.h"
@@ -137,6 +138,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   take_pool_of_namespace(snapshot, job);
   model::canonicalize(job, {.priority = core.settings.default_priority});
   if (job->region().empty() || job->region() == "global") job->set_region(core.settings.region);
+  model::add_sidecars(job);
   model::add_implied_constraints(job);
   STEPPE_TRY_VOID(check_job_size(*job));
   const auto existing = snapshot.job(job->namespace_(), job->id());

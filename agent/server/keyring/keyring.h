@@ -31,9 +31,11 @@ inline constexpr std::string_view kAuthMethodItems = "acl_method";  // likewise
 inline constexpr std::string_view kNetbootSecretItems = "netboot-secret";  // likewise (agent/netboot/rows.h)
 inline constexpr std::string_view kKvItems = "kv";  // likewise (services/kv_endpoint.h)
 inline constexpr std::string_view kCsiSecretItems = "csi_secret";  // likewise: CSISecrets, by the key of its volume
+inline constexpr std::string_view kConnectAuthorityItems = "connect_ca";  // likewise (services/connect_endpoint.h)
 // All kinds whose rows are SealedItem: a full rotation encrypts them anew, and a key that one of them needs is not removed.
-inline constexpr std::string_view kSealedKinds[] = {kVariableItems,      kTokenItems, kAuthMethodItems,
-                                                    kNetbootSecretItems, kKvItems,    kCsiSecretItems};
+inline constexpr std::string_view kSealedKinds[] = {kVariableItems,        kTokenItems, kAuthMethodItems,
+                                                    kNetbootSecretItems,   kKvItems,    kCsiSecretItems,
+                                                    kConnectAuthorityItems};
 
 namespace root_key {
 inline constexpr std::string_view kActive = "active";

@@ -74,7 +74,8 @@ void DerivedCatalog::derive_node(const state::Snapshot& snapshot, const NodeId& 
 DerivedCatalog::Sources DerivedCatalog::sources_of(const state::Snapshot& snapshot) {
   return {snapshot.table_index(state::Table::kNodes), snapshot.table_index(state::Table::kAllocs),
           snapshot.item_index(kServiceItems),         snapshot.item_index(state::kServerItems),
-          snapshot.item_index(state::kClusterItems),  snapshot.restored_index()};
+          snapshot.item_index(state::kClusterItems),  snapshot.restored_index(),
+          snapshot.item_index(kIntentionItems)};
 }
 
 const catalog::Catalog& DerivedCatalog::at(const state::Snapshot& snapshot) {
@@ -117,7 +118,7 @@ std::vector<std::string> DerivedCatalog::applied(const state::Snapshot& before, 
     const std::string id = change.key.substr(kind.size() + 1);
     if (kind == kServiceItems && !id.empty()) derive_services(after, id);
     if (kind == state::kClusterItems) sources_.reset();
-    if (kind == state::kServerItems || kind == state::kClusterItems) {
+    if (kind == state::kServerItems || kind == state::kClusterItems || kind == kIntentionItems) {
       catalog_.raise_index(after.index());
       touched_.emplace_back();
     }

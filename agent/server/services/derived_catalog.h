@@ -34,7 +34,7 @@ class DerivedCatalog {
 
   catalog::Catalog catalog_;
   // The indexes of all that it is derived from. A refused entry changes none; a snapshot that is installed may.
-  using Sources = std::array<uint64_t, 6>;
+  using Sources = std::array<uint64_t, 7>;
   static Sources sources_of(const state::Snapshot& snapshot);
   std::optional<Sources> sources_;
   uint64_t state_index_ = 0;

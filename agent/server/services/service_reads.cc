@@ -163,7 +163,11 @@ io::Task<Outcome<>> Services::watch(const schema::CatalogWatchRequest& request, 
     const catalog::Catalog& catalog = catalog_.at(snapshot);
     const auto changed =
         since != 0 && request.history() == catalog_.history() ? catalog_.changed_since(since) : std::nullopt;
+    reply.clear_intentions();
+    if (request.intentions_index() != intentions_index(snapshot))
+      *reply.mutable_intentions() = connect_.intentions(snapshot);
     if (changed && add_changes(catalog, *changed, reply)) return std::max(catalog.index(), since);
+    if (!reply.has_intentions()) *reply.mutable_intentions() = connect_.intentions(snapshot);
     add_page(catalog, request.after(), reply);
     page_index = snapshot.index();
     return UINT64_MAX;  // answer at once, whatever index the other history had

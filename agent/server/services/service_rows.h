@@ -9,6 +9,7 @@
 namespace steppe::server {
 
 inline constexpr std::string_view kServiceItems = "services";  // ServiceSet
+inline constexpr std::string_view kIntentionItems = "intention";  // Intention
 
 // What a node has last reported under that id, with the row's indexes.
 std::optional<schema::ServiceSet> stored_services(const state::Snapshot& snapshot, std::string_view id);

@@ -166,6 +166,7 @@ void Services::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kCatalogReport>(&Services::report);
   add.operator()<Method::kCatalogWatch>(&Services::watch);
   keys_.add_methods(dispatcher);
+  connect_.add_methods(dispatcher);
 }
 
 }  // namespace steppe::server

@@ -5,6 +5,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
+#include "agent/server/services/connect_endpoint.h"
 #include "agent/server/services/derived_catalog.h"
 #include "agent/server/services/kv_endpoint.h"
 
@@ -13,7 +14,8 @@ namespace steppe::server {
 // The methods of the catalogue, and the leader's duty to erase the rows whose owners are gone.
 class Services {
  public:
-  explicit Services(Core& core) : core_(core), keys_(core), duties_(core.loop), garbage_found_(core.loop) {}
+  explicit Services(Core& core)
+      : core_(core), keys_(core), connect_(core), duties_(core.loop), garbage_found_(core.loop) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
@@ -40,6 +42,7 @@ class Services {
   Core& core_;
   DerivedCatalog catalog_;
   KvEndpoint keys_;
+  ConnectEndpoint connect_;
   io::Scope duties_;
   std::stop_source office_;
   std::set<std::string> garbage_;

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "agent/catalog/catalog.h"
+
+// Connect's view of the catalogue. Pure.
+namespace steppe::catalog {
+
+// The sidecars and native instances that take connections for a service, healthy or not.
+std::vector<Endpoint> connect_endpoints(const Catalog& catalog, std::string_view service);
+// Of the last change that may have concerned them.
+uint64_t connect_index(const Catalog& catalog, std::string_view service);
+
+// The intention that decides; null when the default does. One that names the destination wins over one that does not, and
+// among equals one that names the source.
+const schema::Intention* deciding_intention(const schema::IntentionSet& set, std::string_view source,
+                                            std::string_view destination);
+bool allows_connection(const schema::IntentionSet& set, std::string_view source, std::string_view destination);
+// The same for all sources at once. "*" stands for those that are not listed.
+std::map<std::string, bool> sources_of(const schema::IntentionSet& set, std::string_view destination);
+
+}  // namespace steppe::catalog

@@ -1,0 +1,2 @@
+# The command intention.
+steppe_room(agent/cli/intention ROOMS agent/catalog agent/cli/core agent/schema init/base init/io)

@@ -1,0 +1,249 @@
+#include "agent/proxy/sidecar.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/proxy/exposed_request.h"
+#include "agent/proxy/relay.h"
+#include "init/json/writer.h"
+
+namespace steppe::proxy {
+namespace {
+
+using namespace std::chrono_literals;
+using Side = tls::MeshCredentials::Side;
+
+constexpr Duration kDialLimit = 5s, kHandshakeLimit = 10s, kHttpLimit = 1min;
+// A caller waits this long for an upstream that has no healthy instance: groups that need each other start together.
+constexpr Duration kInstanceWait = 5s;
+constexpr Duration kAvoidFor = 10s, kTellAgain = 1min, kAcceptPause = 100ms;
+constexpr size_t kMostTries = 3, kMostProblems = 64;
+
+std::string label_value(std::string_view text) {
+  std::string out;
+  json::append_quoted(&out, text);
+  return out;
+}
+
+std::string http_answer(std::string_view status, std::string_view body) {
+  return std::format("HTTP/1.1 {}\r\nContent-Type: text/plain\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{}",
+                     status, body.size(), body);
+}
+
+io::Task<Result<ExposedRequest>> receive_request(io::Stream& stream, io::Deadline deadline) {
+  std::string received, piece(2048, '\0');
+  for (;;) {
+    STEPPE_CO_TRY(const size_t count, co_await stream.read(std::as_writable_bytes(std::span(piece)), deadline));
+    if (count == 0) co_return Error(Code::kCancelled, "the peer closed the connection");
+    received.append(piece, 0, count);
+    STEPPE_CO_TRY(std::optional<ExposedRequest> request, read_exposed_request(received));
+    if (request) co_return *std::move(request);
+  }
+}
+
+}  // namespace
+
+Result<> Sidecar::open_ports(const schema::SidecarRoutes& routes) {
+  const auto add = [this](Port::Kind kind, const std::string& address) -> Result<> {
+    STEPPE_TRY(const io::Address at, io::Address::parse(address));
+    if (!at.unix_path.empty()) return {Code::kInvalid, std::format("{} is no IP address", address)};
+    STEPPE_TRY(auto listener, network_.listen(at).wrap("open the sidecar's port"));
+    ports_.push_back({kind, std::move(listener), address, upstreams_.size()});
+    return {};
+  };
+  STEPPE_TRY_VOID(add(Port::Kind::kPublic, routes.listen()));
+  for (const schema::SidecarUpstream& upstream : routes.upstreams()) {
+    STEPPE_TRY_VOID(add(Port::Kind::kUpstream, upstream.listen()));
+    upstreams_.push_back({upstream.service()});
+  }
+  for (const schema::SidecarExposedPath& exposed : routes.exposed()) {
+    const auto same = [&](const Port& port) {
+      return port.kind == Port::Kind::kExposed && port.address == exposed.listen();
+    };
+    if (std::ranges::none_of(ports_, same)) STEPPE_TRY_VOID(add(Port::Kind::kExposed, exposed.listen()));
+  }
+  return routes.metrics().empty() ? Result<>() : add(Port::Kind::kMetrics, routes.metrics());
+}
+
+Result<> Sidecar::set_identity(const schema::SidecarIdentity& identity) {
+  STEPPE_TRY(credentials_,
+             tls::MeshCredentials::from_pem(identity.certificate(), identity.key(), identity.authority()));
+  return {};
+}
+
+void Sidecar::set_routes(const schema::SidecarRoutes& routes) {
+  routes_ = routes;
+  routes_.clear_upstreams();
+  for (int i = 0; i < routes.upstreams_size() && std::cmp_less(i, upstreams_.size()); ++i)
+    upstreams_[static_cast<size_t>(i)].balancer.replace(routes.upstreams(i));
+  for (const Caller& caller : callers_) {
+    if (!admit(caller.service).ok()) caller.connection->request_stop();
+  }
+  routes_changed_.pulse();
+}
+
+Result<> Sidecar::admit(const std::string& source) const {
+  const auto found = routes_.sources().find(source);
+  if (found == routes_.sources().end() ? routes_.other_sources() : found->second) return {};
+  return {Code::kDenied, std::format("intentions do not allow \"{}\" to connect to \"{}\"", source, routes_.service())};
+}
+
+void Sidecar::report(const std::string& problem) {
+  std::erase_if(told_, [now = loop_.now()](const auto& entry) { return now - entry.second > kTellAgain; });
+  if (told_.size() < kMostProblems && told_.emplace(problem, loop_.now()).second) tell_(problem);
+}
+
+io::Task<Result<Sidecar::Stream>> Sidecar::dial_local(std::string address, std::stop_token stop) {
+  if (address.empty()) co_return Error(Code::kInvalid, std::format("service \"{}\" has no port", routes_.service()));
+  STEPPE_CO_TRY(const io::Address at, io::Address::parse(address));
+  if (!at.unix_path.empty()) co_return Error(Code::kInvalid, std::format("{} is no IP address", address));
+  Result<Stream> stream = co_await network_.connect(at, io::Deadline::in(loop_, kDialLimit, std::move(stop)));
+  if (!stream.ok()) local_.failed += 1;
+  co_return std::move(stream).wrap(std::format("service \"{}\" does not take connections", routes_.service()));
+}
+
+io::Task<Result<>> Sidecar::serve_public(Stream stream, io::Scope& connection) {
+  const std::string from = stream->peer().ip;
+  Result<Link> link =
+      co_await credentials_.shake_hands(std::move(stream), Side::kCalled, std::bind_front(&Sidecar::admit, this),
+                                        io::Deadline::in(loop_, kHandshakeLimit, connection.token()));
+  if (!link.ok()) co_return std::move(link).error().wrap("Refused a connection from " + from);
+  const auto caller = callers_.insert(callers_.end(), {(*link)->peer_service(), &connection});
+  const Result<Stream> local = co_await dial_local(routes_.local(), connection.token());
+  if (local.ok()) {
+    local_.total += 1;
+    local_.active += 1;
+    (void)co_await relay(loop_, **local, **link, {local_.received, local_.sent}, connection);
+    local_.active -= 1;
+  }
+  callers_.erase(caller);
+  co_return local.ok() ? Result<>() : local.error();
+}
+
+io::Task<Result<Sidecar::Link>> Sidecar::dial(const Upstream& upstream, std::string address, std::stop_token stop) {
+  const io::Deadline deadline = io::Deadline::in(loop_, kDialLimit, std::move(stop));
+  STEPPE_CO_TRY(const io::Address at, io::Address::parse(address));
+  if (!at.unix_path.empty()) co_return Error(Code::kInvalid, "that is no IP address");
+  STEPPE_CO_TRY(Stream stream, co_await network_.connect(at, deadline));
+  const auto is_wanted = [&upstream](const std::string& service) -> Result<> {
+    if (service == upstream.service) return {};
+    return {Code::kDenied, std::format("its certificate is that of \"{}\"", service)};
+  };
+  co_return co_await credentials_.shake_hands(std::move(stream), Side::kCaller, is_wanted, deadline);
+}
+
+io::Task<Result<>> Sidecar::serve_upstream(Upstream& upstream, Stream stream, io::Scope& connection) {
+  const io::Deadline patience = io::Deadline::in(loop_, kInstanceWait, connection.token());
+  while (upstream.balancer.size() == 0) {
+    const Result<> changed = co_await routes_changed_.wait(patience);
+    if (!changed.ok())
+      co_return Error(Code::kUnavailable,
+                      std::format("Upstream \"{}\" has no healthy instance with a connect block", upstream.service));
+  }
+  for (std::vector<Balancer::Choice> tried; tried.size() < kMostTries;) {
+    const Balancer::Choice instance = upstream.balancer.choose(tried, loop_.now());
+    if (!instance || connection.token().stop_requested()) break;
+    tried.push_back(instance);
+    const std::string what = std::format("Upstream \"{}\" at {}", upstream.service, instance->address);
+    instance->connections += 1;
+    const Result<Link> link = co_await dial(upstream, instance->address, connection.token());
+    if (!link.ok()) {
+      instance->connections -= 1;
+      instance->avoided_until = loop_.now() + kAvoidFor;
+      upstream.counts.failed += 1;
+      report(std::format("{}: {}", what, link.error().message()));
+      continue;
+    }
+    upstream.counts.total += 1;
+    upstream.counts.active += 1;
+    const Result<> ended =
+        co_await relay(loop_, *stream, **link, {upstream.counts.sent, upstream.counts.received}, connection);
+    upstream.counts.active -= 1;
+    instance->connections -= 1;
+    if (ended.ok() || !ended.error().message().contains("alert")) break;
+    co_return Error(Code::kDenied,
+                    std::format("{} refuses \"{}\": see `steppe intention check {} {}` ({})", what, routes_.service(),
+                                routes_.service(), upstream.service, ended.error().message()));
+  }
+  co_return Result<>();
+}
+
+// By the names that Envoy has for the same counts, so that a job's scrape settings and dashboards stay.
+std::string Sidecar::metrics() const {
+  std::string out;
+  for (const auto& [name, count] : {std::pair{"total", &Counts::total},
+                                    {"active", &Counts::active},
+                                    {"connect_fail", &Counts::failed},
+                                    {"tx_bytes_total", &Counts::sent},
+                                    {"rx_bytes_total", &Counts::received}}) {
+    out +=
+        std::format("# TYPE envoy_cluster_upstream_cx_{} {}\n", name, count == &Counts::active ? "gauge" : "counter");
+    std::map<std::string, uint64_t> by_cluster = {{"local_app", local_.*count}};
+    for (const Upstream& upstream : upstreams_) by_cluster[upstream.service] += upstream.counts.*count;
+    for (const auto& [cluster, value] : by_cluster) {
+      out += std::format("envoy_cluster_upstream_cx_{}{{local_cluster={},envoy_cluster_name={}}} {}\n", name,
+                         label_value(routes_.service()), label_value(cluster), value);
+    }
+  }
+  return out;
+}
+
+io::Task<Result<>> Sidecar::serve_http(const Port& port, Stream stream, std::stop_token stop) {
+  const io::Deadline deadline = io::Deadline::in(loop_, kHttpLimit, stop);
+  const Result<ExposedRequest> request =
+      co_await receive_request(*stream, io::Deadline::in(loop_, kHandshakeLimit, stop));
+  std::string answer = http_answer("404 Not Found", "This path is not exposed\n");
+  const auto matches = [&](const schema::SidecarExposedPath& one) {
+    return one.listen() == port.address && one.path() == request->path;
+  };
+  if (!request.ok()) {
+    answer = http_answer("400 Bad Request", request.error().message() + "\n");
+  } else if (port.kind == Port::Kind::kMetrics) {
+    if (request->path == "/metrics") answer = http_answer("200 OK", metrics());
+  } else if (const auto found = std::ranges::find_if(routes_.exposed(), matches); found != routes_.exposed().end()) {
+    const Result<Stream> local = co_await dial_local(found->local(), stop);
+    answer = local.ok() ? "" : http_answer("503 Service Unavailable", local.error().message() + "\n");
+    if (local.ok() && (co_await (*local)->write(as_bytes(request->text), deadline)).ok())
+      (void)co_await copy_stream(loop_, **local, *stream, local_.received, deadline);
+  }
+  (void)co_await stream->write(as_bytes(answer), deadline);
+  co_return Result<>();
+}
+
+io::Task<void> Sidecar::serve(const Port& port, Stream stream, std::stop_token stop) {
+  io::Scope connection(loop_);
+  const std::stop_callback pass_on(stop, [&connection] { connection.request_stop(); });
+  Result<> served;
+  connections_ += 1;
+  if (connections_ > kMostConnections)
+    served = Error(Code::kExhausted, std::format("Refused a connection: {} are open", kMostConnections));
+  else if (port.kind == Port::Kind::kPublic) served = co_await serve_public(std::move(stream), connection);
+  else if (port.kind == Port::Kind::kUpstream)
+    served = co_await serve_upstream(upstreams_[port.upstream], std::move(stream), connection);
+  else served = co_await serve_http(port, std::move(stream), stop);
+  connections_ -= 1;
+  if (!served.ok() && served.error().code() != Code::kCancelled && !stop.stop_requested())
+    report(served.error().message());
+}
+
+io::Task<void> Sidecar::accept_all(const Port& port, io::Scope& scope) {
+  while (!scope.token().stop_requested()) {
+    Result<Stream> stream = co_await port.listener->accept({.stop = scope.token()});
+    if (stream.ok()) {
+      scope.spawn(serve(port, *std::move(stream), scope.token()));
+      co_await io::yield(loop_);
+    } else if (!scope.token().stop_requested()) {
+      report(std::format("Port {}: {}", port.address, stream.error().message()));
+      (void)co_await io::sleep_for(loop_, kAcceptPause, scope.token());
+    }
+  }
+}
+
+io::Task<void> Sidecar::run(std::stop_token stop) {
+  io::Scope scope(loop_);
+  const std::stop_callback pass_on(stop, [&scope] { scope.request_stop(); });
+  for (const Port& port : ports_) scope.spawn(accept_all(port, scope));
+  co_await scope.join();
+}
+
+}  // namespace steppe::proxy

@@ -1,0 +1,2 @@
+# The driver of Connect's sidecar tasks.
+steppe_room(drivers/sidecar ROOMS init/base drivers/api)
