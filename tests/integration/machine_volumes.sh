@@ -177,6 +177,7 @@ job "laptop" {
 HCL
 eventually "a peer of the VPN stores a file on the file server and reads it" '^by VPN\.' printed laptop
 eventually "which needs the password" '401' printed laptop
+for name in laptop wireguard files; do steppe job stop -purge -detach $name >/dev/null; done
 
 on_machine sharer 'volume "share" {
     type   = "host"
@@ -191,11 +192,11 @@ mkdir -m 777 "$share"
 cat >"$work/ganesha.conf" <<CONF
 NFS_CORE_PARAM { Bind_addr = 127.0.0.1; NFS_Port = $((api_port + 2)); Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false;
   allow_set_io_flusher_fail = true; Plugins_Dir = $nfs/usr/lib/x86_64-linux-gnu/ganesha; }
-NFSV4 { Graceless = true; RecoveryRoot = $work; Only_Numeric_Owners = true; }
+NFSV4 { Graceless = true; RecoveryRoot = $work; Only_Numeric_Owners = true; UseGetpwnam = true; }
 EXPORT { Export_Id = 1; Path = $(realpath "$share"); Pseudo = /share; Access_Type = RW; Squash = None; SecType = sys; FSAL { Name = VFS; } }
 CONF
 [ -e /etc/mtab ] || ln -s /proc/self/mounts /etc/mtab
-LD_LIBRARY_PATH=$nfs/usr/lib/x86_64-linux-gnu:$nfs/usr/lib/ganesha "$nfs/usr/bin/ganesha.nfsd" -F -f "$work/ganesha.conf" -L "$work/ganesha.log" -p "$work/ganesha.pid" &
+LD_LIBRARY_PATH=$nfs/usr/lib/x86_64-linux-gnu:$nfs/usr/lib/x86_64-linux-gnu/libnfsidmap:$nfs/usr/lib/ganesha "$nfs/usr/bin/ganesha.nfsd" -F -f "$work/ganesha.conf" -L "$work/ganesha.log" -p "$work/ganesha.pid" &
 nfs_pid=$!
 eventually "and runs once the NFS server is there" '^by NFS' printed sharer
 once "which has its file" '^by NFS' cat "$share/note"
