@@ -240,6 +240,11 @@ Result<std::string> make_image(const spec::Spec& spec, const Parts& parts, Outco
       {".steppe", parts.initrd.manifest}, {".initrd", parts.initrd.bytes},
       {".linux", *parts.kernel.program}};
   if (!parts.microcode.empty()) sections.push_back({".ucode", parts.microcode});
+  STEPPE_TRY(uki::Part padding, uki::padding_for(*parts.kernel.program));
+  if (spec.image.architecture == spec::Architecture::kAmd64 && !padding.content.empty()) {
+    add_share(outcome.shares, "padding", padding.content.size());
+    sections.push_back(std::move(padding));
+  }
   STEPPE_TRY(std::string image, assemble_for_bios(spec, stub, std::move(sections)));
   STEPPE_TRY(image, signed_image(spec, std::move(image), outcome));
   if (image.size() > spec.limits.image.count)

@@ -113,6 +113,11 @@ Result<std::string> assemble(ByteView stub, std::vector<Part> parts) {
   return file;
 }
 
+Result<Part> padding_for(std::string_view kernel) {
+  STEPPE_TRY(const Kernel loaded, read_kernel(kernel));
+  return Part{".pad", std::string(loaded.memory_size - kernel.size(), '\0')};
+}
+
 std::string merge_sbat(ByteView stub, std::string_view lines) {
   std::string out;
   if (auto pe = read_pe(stub); pe.ok()) {

@@ -23,6 +23,14 @@ struct Part {
 // parts, same bytes.
 Result<std::string> assemble(ByteView stub, std::vector<Part> parts);
 
+// The section `.pad`: as many zeros as the kernel takes more in memory than in its file. With them the image's file is
+// no smaller than the loaded kernel and the initrd together.
+//
+// Firmware reads the file into a buffer, loads the image below it, and frees the buffer. The stub then loads the kernel
+// into that gap, and the kernel looks for room for its own copy of the initrd. On a small machine only the rest of the
+// gap is sure to be free, as the kernel has unpacked itself at a random address in the other free range.
+Result<Part> padding_for(std::string_view kernel);
+
 // The lines of the stub's `.sbat` with those of ours behind them.
 std::string merge_sbat(ByteView stub, std::string_view lines);
 

@@ -49,6 +49,21 @@ TEST(Assemble, EveryPartComesBack) {
   EXPECT_EQ(load_le<uint32_t>(file->data() + pe->checksum_offset), pe_checksum(as_bytes(*file), pe->checksum_offset));
 }
 
+TEST(Assemble, APaddedFileHasRoomForTheLoadedKernelAndTheInitrd) {
+  std::string big = kernel();
+  const auto pe = read_pe(as_bytes(big));
+  ASSERT_TRUE(pe.ok());
+  const uint32_t loaded = pe->image_size + (1u << 20);
+  store_le(big.data() + pe->checksum_offset - 8, loaded);  // SizeOfImage
+  const std::string initrd(3000, 'i');
+  const auto padding = padding_for(big);
+  ASSERT_TRUE(padding.ok()) << padding.error().message();
+  const auto file = assemble(as_bytes(stub()), {{".linux", big}, {".initrd", initrd}, *padding});
+  ASSERT_TRUE(file.ok()) << file.error().message();
+  EXPECT_GE(file->size(), loaded + initrd.size() + stub().size());
+  EXPECT_FALSE(padding_for("no program").ok());
+}
+
 TEST(Assemble, ReplacesWhatTheStubHas) {
   const std::string sbat = merge_sbat(as_bytes(stub()), "steppe,1,Steppe,steppe,1,https://example.invalid/\n");
   ASSERT_TRUE(sbat.starts_with("sbat,1"));

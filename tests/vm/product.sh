@@ -1,6 +1,6 @@
 # Sourced by tests/vm/run: the product's own image, from its disk under UEFI firmware to a job's line.
 #
-# The image is the minimal one of image/steppe.hcl over its own kernel, made once and kept in the build directory until a program or the spec changes.
+# The image is that of image/steppe.hcl over its own kernel, made once and kept in the build directory until a program or the spec changes.
 # The programs for arm64 are those of `tools/sdk/arm64 build`, which is called first; the builder and the command line are this machine's.
 # shellcheck disable=SC2034,SC2154 # variables are shared with the script that sources this
 
@@ -22,7 +22,7 @@ product_disk() {
   key=$( (cat "$repo/image/steppe.hcl" "$lock" && sha256sum "$programs"/steppe{,-init,-node,-executor} "$build/bin/steppe-image") | sha256sum | cut -d' ' -f1)
   if [ "$(cat "$directory/key" 2>/dev/null)" != "$key" ]; then
     rm -rf "$directory/key" "$directory/new"
-    "$build/bin/steppe-image" build "$repo/image/steppe.hcl" -var "arch=$architecture" -var drivers=minimal -var "bin=$programs" -o "$directory/new" -disk 1GiB >"$directory/log" 2>&1 ||
+    "$build/bin/steppe-image" build "$repo/image/steppe.hcl" -var "arch=$architecture" -var "bin=$programs" -o "$directory/new" -disk 1GiB >"$directory/log" 2>&1 ||
       { cat "$directory/log" >&2; die "the product's image for $architecture cannot be built"; }
     mv "$directory"/new/*.raw "$disk"
     printf '%s' "$key" >"$directory/key"
@@ -113,7 +113,7 @@ script_job() {
 # What a mutant has to show instead of getting ready.
 product_fault() {
   case $1 in
-    memory-less) printf 'X64 Exception|Out of [Rr]esources|Load [Ee]rror|Kernel panic|Out of memory' ;;
+    memory-less) printf 'Error loading .EFI.Linux|X64 Exception|Out of [Rr]esources|Load [Ee]rror|Kernel panic|Out of memory' ;;
     stick-unnamed) printf '^steppe: storage: /state is on /dev/vda' ;;
     arm64-foreign) printf 'Reboot Into Firmware Interface' ;;  # the boot loader finds nothing that it could start
   esac
