@@ -91,6 +91,11 @@ extension "e100" {
   link "/usr/lib/firmware/e100.bin" {
     target = "e100/d101m_ucode.bin"
   }
+  # NVIDIA's kernel modules, compiled for kernel.package and signed with the image's key (docs/nvidia.md).
+  nvidia_driver {
+    package = "nvidia-kernel-dkms"
+    # directory = "NVIDIA-Linux-x86_64-580.95.05/kernel-open" # instead of a package
+  }
 }
 # made before,
 extension "tools" {
@@ -113,7 +118,8 @@ archive {
 # Rows of the hardening table (`steppe-image inspect` prints it) that this image does without.
 hardening {
   waive "argument ia32_emulation" {
-    reason = "32-bit game servers"
+    reason  = "32-bit game servers"
+    enabled = true # this
   }
 }
 

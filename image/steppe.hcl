@@ -24,6 +24,9 @@ variable "shares" {
 variable "wifi" {
   default = "none" # the maker of the card: "intel", "realtek", "atheros", "mediatek" or "broadcom"
 }
+variable "nvidia" {
+  default = "none" # NVIDIA's driver, as an extension: "signed" for firmware that has the image's key, "waived" for any other
+}
 
 image {
   name             = "steppe"
@@ -61,7 +64,7 @@ boot {
 }
 
 archive {
-  components = ["non-free-firmware"]
+  components = ["non-free-firmware", "non-free"]
 }
 
 root {
@@ -327,6 +330,51 @@ extension "wifi" {
   package "firmware-brcm80211" {
     enabled = var.wifi == "broadcom"
     files   = ["/usr/lib/firmware/*"]
+  }
+}
+
+extension "nvidia" {
+  enabled = { none = false, signed = true, waived = true }[var.nvidia]
+  nvidia_driver {
+    package = "nvidia-kernel-dkms"
+  }
+  package "firmware-nvidia-gsp" {
+    files = ["/usr/lib/firmware/nvidia/*"]
+  }
+  package "nvidia-smi" {
+    files = ["/usr/lib/nvidia/current/nvidia-smi"]
+  }
+  package "libnvidia-ml1" {
+    files = ["/usr/lib/*/nvidia/current/*"]
+  }
+  package "libcuda1" {
+    files = ["/usr/lib/*/nvidia/current/*"]
+  }
+  package "libnvidia-ptxjitcompiler1" {
+    files = ["/usr/lib/*/nvidia/current/*"]
+  }
+  package "libnvidia-nvvm4" {
+    files = ["/usr/lib/*/nvidia/current/*"]
+  }
+  package "nvidia-opencl-icd" {
+    files = ["/usr/lib/*/nvidia/current/*"]
+  }
+  package "libnvcuvid1" {
+    files = ["/usr/lib/*/nvidia/current/*"]
+  }
+  package "libnvidia-encode1" {
+    files = ["/usr/lib/*/nvidia/current/*"]
+  }
+}
+
+hardening {
+  waive "argument module.sig_enforce" {
+    enabled = var.nvidia == "waived"
+    reason  = "NVIDIA's modules have to load where the firmware lacks the image's key"
+  }
+  waive "argument lockdown" {
+    enabled = var.nvidia == "waived"
+    reason  = "it refuses modules whose key the kernel does not know, as module.sig_enforce does"
   }
 }
 

@@ -168,6 +168,13 @@ std::optional<size_t> PartsList::find(spec::Role role, const std::string& name) 
 
 std::optional<size_t> PartsList::package_of(const std::string& path, const fs::Node& node) const {
   if (const auto owner = owners_.find(node.content.get()); node.content && owner != owners_.end()) return owner->second;
+  if (path.ends_with(".ko") && path.contains("/extra/nvidia")) {
+    for (const spec::Extension& one : spec_.extensions) {
+      if (one.nvidia_driver && !one.nvidia_driver->package.empty())
+        return find(spec::Role::kExtension, one.nvidia_driver->package);
+    }
+    return std::nullopt;
+  }
   if (path.ends_with(".ko")) return find(spec::Role::kKernel, "");
   for (const spec::Bundle& bundle : spec_.bundles) {
     if (bundle.path == "/" + path) return find(spec::Role::kRoot, bundle.package);

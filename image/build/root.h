@@ -23,6 +23,8 @@ class Packages {
   Result<std::vector<const fs::Tree*>> all(spec::Role role);
   // One of the lock's; the tree stays until the end.
   Result<const fs::Tree*> open(const spec::LockedPackage& package);
+  const spec::Lock& lock() const { return lock_; }
+  const std::string& store_directory() const { return store_.directory(); }
 
  private:
   Store& store_;

@@ -119,17 +119,44 @@ Result<std::vector<spec::LockedPackage>> Store::ask(spec::Role role, const std::
   return out;
 }
 
-// A package such as linux-image-amd64 holds nothing itself and depends on the newest kernel.
-Result<std::string> Store::newest_kernel(const std::string& package) {
+Result<std::vector<std::string>> Store::dependencies(const std::string& package) {
   STEPPE_TRY(const std::string answer, apt("apt-cache", {"show", "--no-all-versions", package}));
+  std::vector<std::string> names;
   for (const std::string_view line : split(answer, '\n')) {
     if (!line.starts_with("Depends: ")) continue;
-    for (const std::string_view one : split(line.substr(9), ',')) {
-      const std::string_view name = trim(one).substr(0, trim(one).find(' '));
-      if (name.starts_with("linux-image-")) return std::string(name);
-    }
+    for (const std::string_view one : split(line.substr(9), ','))
+      names.emplace_back(trim(one).substr(0, trim(one).find(' ')));
   }
-  return package;
+  return names;
+}
+
+// A package such as linux-image-amd64 holds nothing itself and depends on the newest kernel.
+Result<std::string> Store::newest_kernel(const std::string& package) {
+  STEPPE_TRY(const auto names, dependencies(package));
+  const auto kernel = std::ranges::find_if(names, [](const auto& name) { return name.starts_with("linux-image-"); });
+  return kernel == names.end() ? package : *kernel;
+}
+
+// linux-headers-RELEASE depends on the headers that all flavours share, and on the kernel's build tools.
+Result<std::vector<std::string>> Store::kernel_headers(const std::string& package) {
+  constexpr std::string_view kImage = "linux-image-";
+  STEPPE_TRY(const std::string kernel, newest_kernel(package));
+  if (!kernel.starts_with(kImage))
+    return Error(Code::kNotFound, std::format("{} is not named linux-image-RELEASE: its headers are unknown", kernel));
+  const std::string headers = "linux-headers-" + kernel.substr(kImage.size());
+  STEPPE_TRY(std::vector<std::string> names, dependencies(headers).wrap(headers));
+  std::erase_if(names, [](const std::string& name) {
+    return !name.starts_with("linux-headers-") && !name.starts_with("linux-kbuild-");
+  });
+  names.push_back(headers);
+  return names;
+}
+
+Result<std::vector<std::string>> Store::packages_for(spec::Role role, const std::string& name) {
+  if (role == spec::Role::kHeaders) return kernel_headers(name);
+  if (role != spec::Role::kKernel) return std::vector{name};
+  STEPPE_TRY(std::string kernel, newest_kernel(name));
+  return std::vector{std::move(kernel)};
 }
 
 Result<std::string> Store::download(const spec::LockedPackage& package, Turn turn) {
@@ -170,15 +197,14 @@ Result<spec::Lock> Store::resolve(const spec::Spec& spec) {
       task_root = true;
       continue;
     }
-    std::string wanted = name;
-    if (role == spec::Role::kKernel) {
-      STEPPE_TRY(wanted, newest_kernel(name));
+    STEPPE_TRY(const auto names, packages_for(role, name));
+    for (const std::string& wanted : names) {
+      STEPPE_TRY(const auto found, ask(role, "apt-get", {"download", "--print-uris", wanted}));
+      if (found.size() != 1)
+        return Error(Code::kNotFound, std::format("the archive has no package {} for {}", wanted,
+                                                  spec::architecture_name(architecture_)));
+      lock.packages.push_back(found[0]);
     }
-    STEPPE_TRY(const auto found, ask(role, "apt-get", {"download", "--print-uris", wanted}));
-    if (found.size() != 1)
-      return Error(Code::kNotFound,
-                   std::format("the archive has no package {} for {}", wanted, spec::architecture_name(architecture_)));
-    lock.packages.push_back(found[0]);
   }
   if (task_root) {
     for (const std::string& name : spec.task_root.without) tasks.push_back(name + "-");

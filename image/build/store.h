@@ -37,6 +37,7 @@ class Store {
   // From now on what a package unpacks to is kept beside it (SHA256.CHECKSUM.tar) and taken from there the next time: a third of a
   // quick build was unpacking the kernel's. A checksum finds damage, not malice, so not for an image that anybody signs.
   void keep_unpacked() { keeps_unpacked_ = true; }
+  const std::string& directory() const { return directory_; }
 
   static constexpr Bytes kMaxPackage = Bytes::gib(1);
 
@@ -51,7 +52,11 @@ class Store {
   // Name, version and architecture of packages, by what apt would download for `words`.
   Result<std::vector<spec::LockedPackage>> ask(spec::Role role, const std::string& program,
                                                std::vector<std::string> words);
+  Result<std::vector<std::string>> dependencies(const std::string& package);
   Result<std::string> newest_kernel(const std::string& package);
+  Result<std::vector<std::string>> kernel_headers(const std::string& package);
+  // The packages that one line "asked ROLE NAME" stands for; not for kTask.
+  Result<std::vector<std::string>> packages_for(spec::Role role, const std::string& name);
   struct Turn {
     size_t index = 0, count = 1;  // of the packages that are fetched
   };

@@ -33,6 +33,7 @@ const std::map<std::string_view, std::string_view> kPackages = {{"sqfstar", "squ
                                                                 {"apt-cache", "apt"},
                                                                 {"truncate", "coreutils"},
                                                                 {"strip", "binutils"},
+                                                                {"make", "make"},
                                                                 {"llvm-strip-19", "llvm-19"}};
 
 Result<std::string> find_program(const std::string& name) {

@@ -58,6 +58,15 @@ Result<ModuleSet> ModuleSet::open(const fs::Tree& tree, const std::string& direc
   return set;
 }
 
+Result<> ModuleSet::add(const std::string& path, fs::Content content) {
+  STEPPE_TRY(ModuleInfo info, read_modinfo(as_bytes(*content)).wrap(path));
+  const std::string name = info.name;
+  if (!paths_.try_emplace(name, directory_ + path).second)
+    return Error(Code::kExists, std::format("{}: the kernel has a module \"{}\" already", path, name));
+  loaded_.emplace(name, Loaded{std::move(info), std::move(content)});
+  return {};
+}
+
 std::vector<std::string> ModuleSet::match(std::string_view pattern) const {
   std::vector<std::string> out;
   const bool by_path = pattern.contains('/');

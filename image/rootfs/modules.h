@@ -29,6 +29,10 @@ class ModuleSet {
   // is not there or holds no module.
   static Result<ModuleSet> open(const fs::Tree& tree, const std::string& directory);
 
+  // Adds a module that was built outside the kernel's tree, at `path` below the module directory: "extra/nvidia.ko".
+  // kExists: the kernel has one of that name.
+  Result<> add(const std::string& path, fs::Content content);
+
   // Names of the modules that the pattern (module_classes.h) matches, sorted.
   std::vector<std::string> match(std::string_view pattern) const;
   bool has(std::string_view name) const { return paths_.contains(plain_name(name)); }

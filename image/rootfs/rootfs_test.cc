@@ -98,6 +98,18 @@ TEST(Modules, BringWhatTheyNeedInLoadOrder) {
   EXPECT_FALSE(ModuleSet::open(tree, "lib/modules/6.13").ok());
 }
 
+TEST(Modules, OneFromOutsideTheTreeBringsWhatItNeeds) {
+  const fs::Tree tree = kernel_tree();
+  auto set = ModuleSet::open(tree, "lib/modules/6.12");
+  ASSERT_TRUE(set->add("extra/out-side.ko", fs::make_content(module(info("out_side", "mid")))).ok());
+  const auto chosen = set->select({"out_side"});
+  ASSERT_TRUE(chosen.ok()) << chosen.error().message();
+  EXPECT_EQ(chosen->at("out_side").path, "extra/out-side.ko");
+  EXPECT_EQ(chosen->at("out_side").needs, (std::vector<std::string>{"low_er", "mid"}));
+  EXPECT_EQ(set->add("extra/mid.ko", fs::make_content(module(info("mid", "")))).error().code(), Code::kExists);
+  EXPECT_FALSE(set->add("extra/text.ko", fs::make_content("text")).ok());
+}
+
 TEST(Modules, TheIndexIsWhatProcess1Reads) {
   const fs::Tree tree = kernel_tree();
   auto set = ModuleSet::open(tree, "lib/modules/6.12");

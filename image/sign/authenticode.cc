@@ -238,6 +238,17 @@ Result<std::string> sign_detached(std::string_view data, const PrivateKey& key, 
   return signed_data(oid(kData), {}, signature, certificate);
 }
 
+Result<std::string> sign_module(std::string module, const PrivateKey& key, const Certificate& certificate) {
+  STEPPE_TRY(const std::string data, sign_detached(module, key, certificate));
+  const std::string pkcs7 = der(kSequence, oid(kSignedData) + der(context(0), data));
+  module += pkcs7;
+  // struct module_signature: all zero but id_type, which is PKEY_ID_PKCS7, and the length, which is big-endian.
+  module += "\0\0\2\0\0\0\0\0"sv;
+  for (const int shift : {24, 16, 8, 0}) module += static_cast<char>(pkcs7.size() >> shift);
+  module += "~Module signature appended~\n";
+  return module;
+}
+
 Result<std::string> sign_program(ByteView file, const PrivateKey& key, const Certificate& certificate) {
   if (!certificate.belongs_to(key))
     return Error(Code::kInvalid, std::format("the certificate of {} is not one for this key", certificate.subject()));

@@ -27,6 +27,10 @@ Result<std::string> sign_digest(std::string_view digest, const PrivateKey& key, 
 // (UEFI 2.10, section 8.2.2).
 Result<std::string> sign_detached(std::string_view data, const PrivateKey& key, const Certificate& certificate);
 
+// A kernel module with its signature behind it (the kernel's include/linux/module_signature.h). Same module and key,
+// same bytes.
+Result<std::string> sign_module(std::string module, const PrivateKey& key, const Certificate& certificate);
+
 // The file without its signatures: what was signed, byte for byte, when `sign_program` made it.
 Result<std::string> strip_signatures(ByteView file);
 

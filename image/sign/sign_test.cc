@@ -118,6 +118,19 @@ TEST(Sign, ACertificateIssuedByATrustedOneIsGood) {
   EXPECT_TRUE(verify_program(as_bytes(file), trusted(0)).ok());
 }
 
+// tests/integration/image_nvidia.sh has a kernel take one.
+TEST(Sign, AModuleEndsAsTheKernelExpects) {
+  const auto& [key, certificate] = identity(0);
+  const std::string module = "module", file = *sign_module(module, key, certificate);
+  ASSERT_TRUE(file.starts_with(module) && file.ends_with("~Module signature appended~\n"));
+  const std::string pkcs7 = file.substr(module.size(), file.size() - module.size() - 40);
+  const std::string trailer = file.substr(file.size() - 40, 12);
+  EXPECT_EQ(hex(as_bytes(trailer.substr(0, 10))), "00000200000000000000");
+  EXPECT_EQ(static_cast<uint8_t>(trailer[10]) * 256u + static_cast<uint8_t>(trailer[11]), pkcs7.size());
+  EXPECT_TRUE(certificate.verifies(module, pkcs7.substr(pkcs7.size() - 256)));
+  EXPECT_FALSE(sign_module(module, key, identity(1).certificate).ok());
+}
+
 // What of it a firmware looks at first; tests/integration/image_secure_boot.sh has one take them.
 TEST(KeyVariables, AreSignedAndAlwaysTheSame) {
   using namespace std::string_literals;

@@ -17,10 +17,10 @@ bool plain(std::string_view text) {
 }
 
 Result<Role> parse_role(std::string_view text) {
-  for (const Role role : {Role::kKernel, Role::kRoot, Role::kTask, Role::kExtension, Role::kBoot}) {
+  for (const Role role : {Role::kKernel, Role::kRoot, Role::kTask, Role::kExtension, Role::kBoot, Role::kHeaders}) {
     if (role_name(role) == text) return role;
   }
-  return Error(Code::kInvalid, std::format("expected kernel, root, task, extension or boot, found \"{}\"", text));
+  return Error(Code::kInvalid, std::format("expected kernel, root, task, extension, boot or headers, found \"{}\"", text));
 }
 
 Result<> parse_line(std::string_view line, Lock& lock) {
@@ -52,6 +52,7 @@ std::string_view role_name(Role role) {
     case Role::kTask: return "task";
     case Role::kExtension: return "extension";
     case Role::kBoot: return "boot";
+    case Role::kHeaders: return "headers";
   }
   return "";
 }
@@ -90,14 +91,21 @@ Result<Lock> parse_lock(std::string_view text, const std::string& file) {
 
 namespace {
 
+void add_driver_packages(const Spec& spec, const NvidiaDriver& driver, std::vector<std::pair<Role, std::string>>& out) {
+  out.emplace_back(Role::kHeaders, spec.kernel.package);
+  if (!driver.package.empty()) out.emplace_back(Role::kExtension, driver.package);
+}
+
 std::vector<std::pair<Role, std::string>> used_packages(const Spec& spec) {
   std::vector<std::pair<Role, std::string>> out;
   if (!spec.kernel.package.empty()) out.emplace_back(Role::kKernel, spec.kernel.package);
   if (!spec.boot.package.empty()) out.emplace_back(Role::kBoot, spec.boot.package);
   for (const PackageFiles& one : spec.packages) out.emplace_back(Role::kRoot, one.package);
   for (const Bundle& one : spec.bundles) out.emplace_back(Role::kRoot, one.package);
-  for (const Extension& extension : spec.extensions)
+  for (const Extension& extension : spec.extensions) {
     for (const PackageFiles& one : extension.packages) out.emplace_back(Role::kExtension, one.package);
+    if (extension.nvidia_driver) add_driver_packages(spec, *extension.nvidia_driver, out);
+  }
   for (const std::string& name : spec.task_root.packages) out.emplace_back(Role::kTask, name);
   for (const PackageFiles& one : spec.boot.microcode) out.emplace_back(Role::kBoot, one.package);
   for (const std::string_view name : kBiosPackages) {
@@ -111,6 +119,7 @@ std::vector<std::pair<Role, std::string>> used_packages(const Spec& spec) {
 void leave_out_disabled(const Spec& spec, Lock& lock) {
   const auto used = used_packages(spec);
   std::erase_if(lock.packages, [&](const LockedPackage& one) {
+    if (one.role == Role::kHeaders) return !std::ranges::contains(used, std::pair(one.role, spec.kernel.package));
     return one.role != Role::kKernel && one.role != Role::kTask && !std::ranges::contains(used, std::pair(one.role, one.name));
   });
 }
@@ -120,6 +129,7 @@ std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec) {
   for (const PackageFiles& one : spec.disabled.root) out.emplace_back(Role::kRoot, one.package);
   for (const PackageFiles& one : spec.disabled.extensions) out.emplace_back(Role::kExtension, one.package);
   for (const PackageFiles& one : spec.disabled.microcode) out.emplace_back(Role::kBoot, one.package);
+  for (const NvidiaDriver& one : spec.disabled.nvidia_drivers) add_driver_packages(spec, one, out);
   std::ranges::sort(out);
   out.erase(std::ranges::unique(out).begin(), out.end());
   return out;

@@ -9,8 +9,9 @@
 
 namespace steppe::spec {
 
-// What a package is fetched for.
-enum class Role : uint8_t { kKernel, kRoot, kTask, kExtension, kBoot };
+// What a package is fetched for. kHeaders is asked for by the kernel's name, and gives all that compiling a module for
+// the locked kernel takes.
+enum class Role : uint8_t { kKernel, kRoot, kTask, kExtension, kBoot, kHeaders };
 std::string_view role_name(Role role);
 
 struct LockedPackage {

@@ -148,6 +148,27 @@ void read_root(Body& body, const Place& place, Spec& spec) {
   });
 }
 
+void read_nvidia_driver(Body& body, const Place& place, const Spec& spec, NvidiaDriver& driver) {
+  body.text("package", driver.package);
+  place.path(body, "directory", driver.directory);
+  if (driver.package.empty() == driver.directory.empty())
+    body.missing("package", "either the package with the modules' sources or their directory");
+  if (!spec.kernel.directory.empty())
+    body.bad("package", "the modules are compiled with the headers of kernel.package; kernel.directory has none");
+}
+
+void add_extension(Body& body, Extension extension, Spec& spec) {
+  const bool enabled = read_enabled(body);
+  if (extension.nvidia_driver && spec.image.architecture != Architecture::kAmd64) {
+    if (enabled) body.bad("enabled", "NVIDIA's modules are compiled for amd64 images only");
+    return;
+  }
+  if (enabled) return spec.extensions.push_back(std::move(extension));
+  Spec::Disabled& disabled = spec.disabled;
+  disabled.extensions.insert(disabled.extensions.end(), extension.packages.begin(), extension.packages.end());
+  if (extension.nvidia_driver) disabled.nvidia_drivers.push_back(*extension.nvidia_driver);
+}
+
 void read_extension(Body& body, const Place& place, const std::string& name, Spec& spec) {
   Extension extension;
   extension.name = name;
@@ -165,12 +186,14 @@ void read_extension(Body& body, const Place& place, const std::string& name, Spe
   body.labelled("package", [&](Body& inner, const std::string& label) { read_package(inner, label, read_enabled(inner) ? extension.packages : spec.disabled.extensions); });
   body.labelled("file", [&](Body& inner, const std::string& label) { read_file(inner, place, label, extension.files); });
   body.labelled("link", [&](Body& inner, const std::string& label) { read_link(inner, label, extension.links); });
-  const bool holds = !extension.modules.empty() || !extension.packages.empty() || !extension.files.empty();
+  body.block("nvidia_driver",
+             [&](Body& inner) { read_nvidia_driver(inner, place, spec, extension.nvidia_driver.emplace()); });
+  const bool holds =
+      !extension.modules.empty() || !extension.packages.empty() || !extension.files.empty() || extension.nvidia_driver;
   const int ways = (holds ? 1 : 0) + (extension.file.empty() ? 0 : 1) + (elsewhere ? 1 : 0);
   if (ways != 1) body.missing("path", "one of: what it holds (modules, package, file), the path of one made elsewhere, or sha256 and size of one");
   if (!is_name(name)) body.bad("version", std::format("the name \"{}\" is not at most 32 of a-z, 0-9 and '-'", name));
-  if (read_enabled(body)) spec.extensions.push_back(std::move(extension));
-  else spec.disabled.extensions.insert(spec.disabled.extensions.end(), extension.packages.begin(), extension.packages.end());
+  add_extension(body, std::move(extension), spec);
 }
 
 // Where Debian's systemd-boot-efi has its programs, on the build host and in the package.
@@ -235,7 +258,7 @@ void read_all(Body& body, const Place& place, Spec& spec) {
       Waiver waiver{.row = name, .reason = {}};
       if (!row.text("reason", waiver.reason) || trim(waiver.reason).empty())
         row.missing("reason", "why this image does without the row");
-      spec.waivers.push_back(std::move(waiver));
+      if (read_enabled(row)) spec.waivers.push_back(std::move(waiver));
     });
   });
   body.block("sign", [&](Body& inner) { read_signing(inner, place, spec.signing); });

@@ -83,6 +83,12 @@ struct TaskRoot {
   std::map<std::string, std::string> links;  // path -> target
 };
 
+// The sources of NVIDIA's kernel modules, which are compiled for the image's kernel.
+struct NvidiaDriver {
+  std::string package;    // Debian's
+  std::string directory;  // instead: `kernel` or `kernel-open` of NVIDIA's installer
+};
+
 // A signed read-only file system that the image names and does not hold (init/upgrade/extension/record.h): made elsewhere (`file`, or
 // `digest` and `size` of one that is not at hand), or made with the image of what follows.
 struct Extension {
@@ -95,6 +101,7 @@ struct Extension {
   std::vector<PackageFiles> packages;
   std::vector<File> files;
   std::vector<Link> links;
+  std::optional<NvidiaDriver> nvidia_driver;
   bool made_here() const { return file.empty() && digest.empty(); }
 };
 
@@ -144,6 +151,7 @@ struct Spec {
   // Packages of blocks with `enabled = false`. They are locked all the same, so that one lock serves all variants of a spec.
   struct Disabled {
     std::vector<PackageFiles> root, extensions, microcode;
+    std::vector<NvidiaDriver> nvidia_drivers;
   } disabled;
   std::vector<Waiver> waivers;
   Signing signing;

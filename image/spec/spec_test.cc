@@ -114,6 +114,7 @@ TEST(Spec, SaysWhatIsWrongAndWhere) {
       {"  size   = 4096", "", "size must be set"},
       {"{ path = \"far.ext\" }", "{}", "path must be set: one of"},
       {"{ path = \"far.ext\" }", "{\n path = \"far.ext\"\n modules = [\"x\"]\n}", "path must be set: one of"},
+      {"{ path = \"far.ext\" }", "{\n nvidia_driver {}\n}", "sources or their directory"},
       {"extension \"far\"", "extension \"FAR\"", "at most 32 of a-z"},
       {"[\"non-free-firmware\"]", "[\"../x\"]", "no component"},
       {"\"http://mirror/", "\"http://mirror/ trixie", "an address such as"},
@@ -211,6 +212,25 @@ TEST(Product, SpecAndLocksBelongTogether) {
     EXPECT_TRUE(check_lock(spec, *lock, lock_path(spec)).ok()) << arch;
     for (const LockedPackage& one : lock->packages) EXPECT_TRUE(one.architecture == arch || one.architecture == "all") << one.name;
   }
+}
+
+TEST(Product, OnlyAnImageWithNvidiasDriverTakesHeadersOrWaivesRows) {
+  const std::string text = *io::read_path("image/steppe.hcl", Bytes::mib(1));
+  const Lock whole = *parse_lock(*io::read_path("image/steppe.lock", Bytes::mib(1)), "steppe.lock");
+  const std::string kernel = std::ranges::find(whole.packages, Role::kKernel, &LockedPackage::role)->version;
+  for (const std::string nvidia : {"none", "signed", "waived"}) {
+    const Spec spec = *parse_spec(text, "image/steppe.hcl", {{"nvidia", nvidia}});
+    Lock lock = whole;
+    EXPECT_TRUE(check_lock(spec, lock, "steppe.lock").ok()) << nvidia;
+    leave_out_disabled(spec, lock);
+    const auto is_headers = [&](const LockedPackage& one) { return one.role == Role::kHeaders && one.version == kernel; };
+    EXPECT_EQ(std::ranges::count_if(lock.packages, is_headers), nvidia == "none" ? 0 : 3) << nvidia;
+    EXPECT_EQ(std::ranges::contains(lock.packages, "nvidia-kernel-dkms", &LockedPackage::name), nvidia != "none");
+    EXPECT_EQ(spec.waivers.size(), nvidia == "waived" ? 2u : 0u) << nvidia;
+  }
+  const auto arm = parse_spec(text, "image/steppe.hcl", {{"nvidia", "signed"}, {"arch", "arm64"}});
+  ASSERT_FALSE(arm.ok());
+  EXPECT_TRUE(arm.error().message().contains("for amd64 images only")) << arm.error().message();
 }
 
 // orderly_reboot() of the kernel knows no other name, and resets the machine where there is none.

@@ -118,6 +118,8 @@ std::vector<Change> changes_between(const spec::Lock& before, const spec::Lock& 
   std::map<std::pair<std::string, spec::Role>, Change> all;
   for (const spec::LockedPackage& one : before.packages) all[{key(one), one.role}].before = one;
   for (const spec::LockedPackage& one : after.packages) all[{key(one), one.role}].after = one;
+  // The headers change with the kernel, whose entry says why.
+  std::erase_if(all, [](const auto& entry) { return entry.first.second == spec::Role::kHeaders; });
   std::vector<Change> out;
   const auto digest = [](const std::optional<spec::LockedPackage>& one) { return one ? one->digest : ""; };
   for (auto& [name, change] : all) {

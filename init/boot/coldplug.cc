@@ -104,8 +104,11 @@ namespace {
 Coldplug::Load loader(const ModuleRoot& root, KernelLog& log) {
   return [&root, &log](std::string_view path) {
     Result<> loaded = load_module_file(root.directory.get(), path);
+    if (loaded.ok()) return;
+    // The image was built for this driver, so its owner is told of any failure.
+    if (path.starts_with(kCompiledModules)) return log.status(loaded.error().message());
     // A driver whose alias fits may still find that it is not for this machine.
-    if (!loaded.ok() && loaded.error().sys_errno() != ENODEV) log.line(KernelLog::Level::kWarning, loaded.error().message());
+    if (loaded.error().sys_errno() != ENODEV) log.line(KernelLog::Level::kWarning, loaded.error().message());
   };
 }
 

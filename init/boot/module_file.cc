@@ -15,6 +15,22 @@ namespace {
 constexpr size_t kOrderLimit = 4096;
 constexpr int kMaxModules = 64;
 
+kernel::Fd open_below(int directory, const std::string& path) {
+  open_how how = {};
+  how.flags = O_RDONLY | O_CLOEXEC;
+  how.resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS;
+  return kernel::Fd(static_cast<int>(::syscall(SYS_openat2, directory, path.c_str(), &how, sizeof how)));
+}
+
+std::string why_rejected(int directory, const std::string& module) {
+  const kernel::Fd file = open_below(directory, module + std::string(kSignerSuffix));
+  char key[256];
+  const ssize_t size = file.valid() ? ::read(file.get(), key, sizeof key) : 0;
+  if (size <= 0) return "the kernel does not accept its signature; modules come from the kernel's own package";
+  return "the firmware's db lacks its key, " + std::string(key, static_cast<size_t>(size)) +
+         ": enroll it, or build with -var nvidia=waived";
+}
+
 }  // namespace
 
 bool plain_file_name(std::string_view name) {
@@ -27,16 +43,13 @@ bool plain_file_name(std::string_view name) {
 
 Result<> load_module_file(int directory, std::string_view path) {
   std::string name(path);
-  open_how how = {};
-  how.flags = O_RDONLY | O_CLOEXEC;
-  how.resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS;
-  kernel::Fd file(static_cast<int>(::syscall(SYS_openat2, directory, name.c_str(), &how, sizeof how)));
+  const kernel::Fd file = open_below(directory, name);
   if (!file.valid()) return Error::from_errno(errno, "open module " + name);
   // Otherwise this one brings a bond0 of its own, in its default mode, which keeps the one that is asked for from being made.
   const char* parameters = path.ends_with("/bonding.ko") ? "max_bonds=0" : "";
   if (::syscall(SYS_finit_module, file.get(), parameters, 0) == 0 || errno == EEXIST) return {};
   if (errno == EKEYREJECTED || errno == ENOKEY || errno == EBADMSG) {
-    return {Code::kDenied, "load module " + name + ": the kernel does not accept its signature; modules come from the kernel's own package"};
+    return {Code::kDenied, "load module " + name + ": " + why_rejected(directory, name)};
   }
   return Error::from_errno(errno, "load module " + name);
 }

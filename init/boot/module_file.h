@@ -7,6 +7,10 @@
 
 namespace steppe::boot {
 
+// Modules that the image builder compiled lie below this directory. Beside a signed one, a file with this suffix names
+// the key, for the message when the kernel does not know it.
+inline constexpr std::string_view kCompiledModules = "extra/", kSignerSuffix = ".signer";
+
 // Loads one uncompressed kernel module, named below the open directory (finit_module(2)); the path may have neither a
 // leading slash nor a ".." part, and no symlink leads out. A module that is loaded already is fine. kDenied: its signature
 // is not one this kernel accepts; kNotFound: no such file. The kernel runs the module's start code within the call.
