@@ -40,7 +40,7 @@ Source source_of(const spec::LockedPackage& package, std::string_view field);
 
 // Fills `fixes` and `open` from the JSON of Debian's security tracker (security-tracker.debian.org/tracker/data/json): what
 // was fixed in `release` after the old version, up to the new one. kInvalid: it is no such data, or none about that release.
-Result<> read_tracker(std::string_view json, std::string_view release, std::vector<Change>& changes);
+Result<> read_tracker(std::string_view text, std::string_view release, std::vector<Change>& changes);
 
 // Fills `notes` from the entries of a changelog (deb-changelog(5)) that are newer than the old version, and adds the
 // vulnerabilities that they name to `fixes`.

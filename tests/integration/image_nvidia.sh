@@ -66,7 +66,9 @@ extension "rig" {
   link "/run/steppe/extensions" { target = "/run/steppe/extensions" }
 }
 HCL
-cat >"$work/machine.hcl" <<'HCL'
+# configure [PLUGIN]
+configure() {
+  cat >"$work/machine.hcl" <<HCL
 version = 1
 identity { hostname = "rig" }
 agent {
@@ -78,11 +80,10 @@ agent {
   plugin "raw_exec" {
     config { enabled = true }
   }
-  plugin "devices" {
-    config { host_root = "/run/steppe/extensions/rig" }
-  }
+  ${1:-}
 }
 HCL
+}
 # Asks for the drivers of a GeForce RTX 3080 by its modalias, with the program that the kernel runs for a module.
 cat >"$work/ask.hcl" <<'HCL'
 job "ask" {
@@ -116,13 +117,7 @@ finds_no_card() {
 }
 node_events() { steppe operator api "/v1/node/$(steppe operator api /v1/nodes | jq -r '.[0].ID')" | jq -r '.Events[].Message'; }
 
-owner=$(cat /proc/sys/kernel/random/uuid)
-virt-fw-vars -i /usr/share/OVMF/OVMF_VARS_4M.fd -o "$work/with-key" --add-db "$owner" "$key.crt" >"$work/out" 2>&1 ||
-  { bad "firmware with the key"; cat "$work/out"; exit 1; }
-asks_for_the_driver "key in db" signed "${uefi[@]:0:2}" -drive "if=pflash,format=raw,file=$work/with-key"
-finds_no_card "key in db"
-eventually "the agent loads the extension's NVML, which misses the driver" "0000:01:00.0.*NVIDIA's kernel module is not loaded" node_events
-
+configure
 asks_for_the_driver "no key in db" signed "${uefi[@]}"
 fingerprint=$(openssl x509 -in "$key.crt" -outform der | sha256sum | cut -d' ' -f1)
 seen "no key in db: the console names the key" 1 \
@@ -132,3 +127,18 @@ expect "no key in db: the module's code has not run" awk '/NVRM/ {ran = 1} /lack
 
 asks_for_the_driver "waived, BIOS" waived
 finds_no_card "waived, BIOS"
+
+# The emulated machine is slow, and NVML may wait for a module to load.
+configure 'plugin "devices" {
+    config {
+      host_root    = "/run/steppe/extensions/rig"
+      hang_timeout = "10m"
+      interval     = "30s"
+    }
+  }'
+owner=$(cat /proc/sys/kernel/random/uuid)
+virt-fw-vars -i /usr/share/OVMF/OVMF_VARS_4M.fd -o "$work/with-key" --add-db "$owner" "$key.crt" >"$work/out" 2>&1 ||
+  { bad "firmware with the key"; cat "$work/out"; exit 1; }
+asks_for_the_driver "key in db" signed "${uefi[@]:0:2}" -drive "if=pflash,format=raw,file=$work/with-key"
+finds_no_card "key in db"
+eventually "the agent loads the extension's NVML, which misses the driver" "0000:01:00.0.*NVIDIA's kernel module is not loaded" node_events
