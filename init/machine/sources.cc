@@ -101,7 +101,7 @@ std::optional<Result<>> take(const Setting& setting, MachineConfig& config) {
 }
 
 // Settings that others act on.
-constexpr std::string_view kElsewhere[] = {"boot_counted", "boot_partition", "config", "config_server", "config_sha256", "diskless", "metadata", "netboot", "netboot_key", "standalone"};
+constexpr std::string_view kElsewhere[] = {"boot_counted", "boot_partition", "boot_side", "config", "config_server", "config_sha256", "diskless", "metadata", "netboot", "netboot_key", "standalone"};
 
 void take_section(Section section, const MachineConfig& from, MachineConfig& into) {
   switch (section) {

@@ -1,14 +1,17 @@
 #include "init/supervise/machine_end.h"
 
 #include <fcntl.h>
+#include <linux/reboot.h>
 #include <pthread.h>
 #include <sys/reboot.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <cerrno>
 
+#include "init/control/reboot_argument.h"
 #include "init/sys/kernel/fd.h"
 
 namespace steppe::supervise {
@@ -48,11 +51,19 @@ void* end_at_deadline(void*) {
   return nullptr;
 }
 
+void restart() {
+  char argument[64] = {};
+  const kernel::Fd file(::open(control::kRebootArgument, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  if (file && ::read(file.get(), argument, sizeof argument - 1) > 0)
+    (void)::syscall(SYS_reboot, LINUX_REBOOT_MAGIC1, LINUX_REBOOT_MAGIC2, LINUX_REBOOT_CMD_RESTART2, argument);
+  (void)::reboot(RB_AUTOBOOT);
+}
+
 }  // namespace
 
 void end_machine(Ending ending) {
   switch (ending) {
-    case Ending::kReboot: (void)::reboot(RB_AUTOBOOT); return;
+    case Ending::kReboot: restart(); return;
     case Ending::kPowerOff: (void)::reboot(RB_POWER_OFF); return;
     case Ending::kHalt: (void)::reboot(RB_HALT_SYSTEM); return;
   }

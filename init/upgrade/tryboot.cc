@@ -9,7 +9,6 @@ namespace steppe::upgrade::tryboot {
 
 namespace {
 
-constexpr std::string_view kConfigText = "# written by steppe\n[all]\narm_64bit=1\nkernel=kernel.img\ninitramfs initrd.img followkernel\n";
 constexpr uint64_t kRoom = 8 << 10;  // beyond the image and its unpacked parts: config.txt, names, the ends of clusters
 
 size_t default_side(const Facts& facts) { return facts.sides[1].partition == facts.autoboot.always ? 1 : 0; }
@@ -30,8 +29,50 @@ std::optional<size_t> running_side(const Facts& facts) {
   return found;
 }
 
-// As upgrade::security_floor.
-uint64_t floor_of(const Facts& facts) {
+Result<> check_candidate(const Facts& facts, const Candidate& candidate, Downgrade downgrade) {
+  STEPPE_TRY_VOID(check_version(candidate.manifest.version));
+  if (facts.record.refuses(candidate.digest))
+    return {Code::kDenied, "the image " + hex(candidate.digest) + " was tried here and failed, or was turned back"};
+  if (candidate.manifest.security_version < security_floor(facts))
+    return {Code::kDenied, "version " + candidate.manifest.version + " has security version " + std::to_string(candidate.manifest.security_version) +
+                               ", this machine has blessed " + std::to_string(security_floor(facts)) + " and takes nothing below"};
+  const Side& good = facts.sides[default_side(facts)];
+  if (downgrade == Downgrade::kRefuse && good.manifest && compare_versions(candidate.manifest.version, good.manifest->version) < 0)
+    return {Code::kInvalid, "version " + candidate.manifest.version + " is older than " + good.manifest->version +
+                                ": a step back must be asked for as one"};
+  return {};
+}
+
+Act record_act(Record record) { return {.kind = ActKind::kRecord, .record = std::move(record)}; }
+
+size_t idle_side(const Facts& facts) { return 1 - default_side(facts); }
+
+// The try is counted before it is asked for: one that never comes up must have been counted.
+Plan counted_try(const Facts& facts, Record record, std::string summary) {
+  Plan plan{.reboot = Reboot::kTryboot, .summary = std::move(summary)};
+  if (record != facts.record) plan.acts.push_back(record_act(std::move(record)));
+  plan.acts.push_back({.kind = ActKind::kArm, .side = idle_side(facts)});
+  return plan;
+}
+
+void disarm(const Facts& facts, Plan& plan) {
+  if (facts.sides[idle_side(facts)].armed) plan.acts.push_back({.kind = ActKind::kDisarm, .side = idle_side(facts)});
+}
+
+// A trial that was started for the last time and is not what runs now has failed.
+Record settled(const Facts& facts) {
+  Record record = facts.record;
+  if (!record.trial) return record;
+  bool blessed = facts.sides[default_side(facts)].digest == record.trial->digest;  // and the power went before that was noted
+  if (!blessed && (record.trial->left > 0 || facts.sides[idle_side(facts)].armed || trial_runs(facts))) return record;
+  if (!blessed) record.refuse(record.trial->digest);
+  record.trial.reset();
+  return record;
+}
+
+}  // namespace
+
+uint64_t security_floor(const Facts& facts) {
   const Side& usual = facts.sides[default_side(facts)];
   const bool runs = running_side(facts) == default_side(facts) && usual.manifest;
   return std::max(facts.record.security_floor, runs ? usual.manifest->security_version : 0);
@@ -42,34 +83,13 @@ bool trial_runs(const Facts& facts) {
   return running && *running != default_side(facts);
 }
 
-Result<> check_candidate(const Facts& facts, const Candidate& candidate, Downgrade downgrade) {
-  STEPPE_TRY_VOID(check_version(candidate.manifest.version));
-  if (facts.record.refuses(candidate.digest))
-    return {Code::kDenied, "the image " + hex(candidate.digest) + " was tried here and failed, or was turned back"};
-  if (candidate.manifest.security_version < floor_of(facts))
-    return {Code::kDenied, "version " + candidate.manifest.version + " has security version " + std::to_string(candidate.manifest.security_version) +
-                               ", this machine has blessed " + std::to_string(floor_of(facts)) + " and takes nothing below"};
-  const Side& good = facts.sides[default_side(facts)];
-  if (downgrade == Downgrade::kRefuse && good.manifest && compare_versions(candidate.manifest.version, good.manifest->version) < 0)
-    return {Code::kInvalid, "version " + candidate.manifest.version + " is older than " + good.manifest->version +
-                                ": a step back must be asked for as one"};
-  return {};
+Result<std::string> format_arguments(std::string_view arguments) {
+  const auto is_special = [](char c) { return c < ' ' || c > '~' || std::string_view("\"'\\$;&|#").contains(c); };
+  if (const auto found = std::ranges::find_if(arguments, is_special); found != arguments.end())
+    return {Code::kInvalid, "the kernel's arguments have a character that U-Boot cannot pass on, at \"" +
+                                std::string(found, arguments.end()).substr(0, 40) + "\""};
+  return "steppe_arguments=" + std::string(arguments) + "\n";
 }
-
-Act record_act(Record record) { return {.kind = ActKind::kRecord, .record = std::move(record)}; }
-
-// A trial that was started for the last time and is not what runs now has failed.
-Record settled(const Facts& facts) {
-  Record record = facts.record;
-  if (!record.trial) return record;
-  bool blessed = facts.sides[default_side(facts)].digest == record.trial->digest;  // and the power went before that was noted
-  if (!blessed && (record.trial->left > 0 || trial_runs(facts))) return record;
-  if (!blessed) record.refuse(record.trial->digest);
-  record.trial.reset();
-  return record;
-}
-
-}  // namespace
 
 std::string format_autoboot(const Autoboot& autoboot) {
   std::string text = "[all]\ntryboot_a_b=1\nboot_partition=" + std::to_string(autoboot.always) +
@@ -110,7 +130,16 @@ Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade dow
   size_t idle = 1 - default_side(facts);
   const Side& side = facts.sides[idle];
   Record record = settled(facts);
-  if (side.complete && side.digest == candidate.digest && record.trial && record.trial->digest == candidate.digest && record.trial->left > 0)
+  if (const Side& usual = facts.sides[1 - idle]; usual.manifest && usual.manifest->version == candidate.manifest.version) {
+    if (usual.digest != candidate.digest) return {Code::kExists, "version " + candidate.manifest.version + " is here with other bytes"};
+    // It is what the next start runs, whatever was staged since.
+    Plan plan{.summary = "version " + candidate.manifest.version + " is here already"};
+    disarm(facts, plan);
+    record.trial.reset();
+    if (record != facts.record) plan.acts.push_back(record_act(std::move(record)));
+    return plan;
+  }
+  if (side.complete && side.digest == candidate.digest && record.trial && record.trial->digest == candidate.digest)
     return Plan{.reboot = Reboot::kTryboot, .summary = "version " + candidate.manifest.version + " is staged"};
   uint64_t need = 2 * candidate.size + facts.sides[1 - idle].board_bytes + kRoom;
   if (side.free_bytes + side.used_bytes < need)
@@ -118,6 +147,7 @@ Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade dow
                                   std::to_string(side.free_bytes + side.used_bytes) + " are there"};
   Plan plan{.reboot = Reboot::kTryboot, .summary = "version " + candidate.manifest.version + " staged"};
   // While the side is rewritten nothing may start it, and no old count may speak for it.
+  disarm(facts, plan);
   record.trial.reset();
   if (record != facts.record) plan.acts.push_back(record_act(record));
   plan.acts.push_back({.kind = ActKind::kClear, .side = idle});
@@ -140,11 +170,34 @@ Result<Plan> try_staged(const Facts& facts) {
   if (trial_runs(facts)) return {Code::kUnavailable, "a trial is running: bless it or turn it back first"};
   const Side& side = facts.sides[1 - default_side(facts)];
   Record record = settled(facts);
-  if (!side.complete || !side.manifest || !record.trial || record.trial->digest != side.digest || record.trial->left == 0)
+  if (!side.complete || !side.manifest || !record.trial || record.trial->digest != side.digest)
     return {Code::kNotFound, "nothing is staged that may be tried"};
-  record.trial->left--;  // before the start: a trial that never comes up must have been counted
-  Plan plan{.reboot = Reboot::kTryboot, .summary = "version " + side.manifest->version + " is tried at the next start"};
-  plan.acts.push_back(record_act(std::move(record)));
+  if (!side.armed) record.trial->left--;
+  return counted_try(facts, std::move(record), "version " + side.manifest->version + " is tried at the next start");
+}
+
+Result<Plan> try_version(const Facts& facts, std::string_view version, Downgrade downgrade) {
+  if (trial_runs(facts)) return {Code::kUnavailable, "a trial is running: bless it or turn it back first"};
+  const Side& side = facts.sides[idle_side(facts)];
+  if (!side.complete || !side.manifest || side.manifest->version != version)
+    return {Code::kNotFound, "partition " + std::to_string(side.partition) + ", the idle one, has no version " + std::string(version)};
+  Facts forgiven = facts;
+  std::erase(forgiven.record.refused, side.digest);
+  STEPPE_TRY_VOID(check_candidate(forgiven, {.manifest = *side.manifest, .digest = side.digest}, downgrade));
+  forgiven.record.trial = CountedTrial{side.digest, kTries - 1};
+  return counted_try(facts, std::move(forgiven.record), "version " + side.manifest->version + " is tried at the next start");
+}
+
+Result<Plan> return_try(const Facts& facts) {
+  if (!trial_runs(facts) || facts.record.refuses(facts.sides[idle_side(facts)].digest)) return Plan{.summary = "no trial goes on"};
+  return counted_try(facts, facts.record, "this restart costs no try");
+}
+
+Result<Plan> forgive(const Facts& facts, std::string_view digest) {
+  STEPPE_TRY(upgrade::Plan forgiven, upgrade::forgive({.record = settled(facts)}, digest));
+  Plan plan{.summary = std::move(forgiven.summary)};
+  for (Step& step : forgiven.steps)
+    if (step.kind == StepKind::kRecord) plan.acts.push_back(record_act(std::move(step.record)));
   return plan;
 }
 
@@ -158,6 +211,7 @@ Result<Plan> bless(const Facts& facts) {
   Plan plan{.summary = "version " + side.manifest->version + " is good"};
   Record record = settled(facts);
   if (*running != default_side(facts)) {
+    disarm(facts, plan);
     plan.acts.push_back({.kind = ActKind::kAutoboot, .autoboot = {.always = side.partition, .once = facts.sides[1 - *running].partition}});
     record.trial.reset();
   }
@@ -175,15 +229,14 @@ Result<Plan> revert(const Facts& facts) {
   if (*running != default_side(facts)) {
     record.trial.reset();
     Plan plan{.reboot = Reboot::kFirmware, .summary = "the trial ended as bad"};
+    disarm(facts, plan);
     plan.acts.push_back(record_act(std::move(record)));
     return plan;
   }
-  bool fit = other.complete && other.manifest && !record.refuses(other.digest) && other.manifest->security_version >= floor_of(facts);
+  bool fit = other.complete && other.manifest && !record.refuses(other.digest) && other.manifest->security_version >= security_floor(facts);
   if (!fit) return {Code::kNotFound, "there is no other good image to go back to"};
   record.trial = CountedTrial{other.digest, kTries - 1};
-  Plan plan{.reboot = Reboot::kTryboot, .summary = "back to version " + other.manifest->version};
-  plan.acts.push_back(record_act(std::move(record)));
-  return plan;
+  return counted_try(facts, std::move(record), "back to version " + other.manifest->version);
 }
 
 std::vector<Slot> list(const Facts& facts) {
@@ -194,8 +247,8 @@ std::vector<Slot> list(const Facts& facts) {
     Slot slot{.file = "partition " + std::to_string(side.partition), .state = SlotState::kDamaged, .running = running == i, .size = side.used_bytes};
     if (side.manifest) slot.version = side.manifest->version;
     bool usual = i == default_side(facts), counted = facts.record.trial && facts.record.trial->digest == side.digest;
-    slot.next = usual;
-    if (counted) slot.tries_left = facts.record.trial->left;
+    slot.next = usual != facts.sides[idle_side(facts)].armed;
+    if (counted) slot.tries_left = facts.record.trial->left + (side.armed ? 1 : 0);
     if (side.complete && side.manifest)
       slot.state = usual ? SlotState::kGood : slot.running ? SlotState::kTrial : facts.record.refuses(side.digest) ? SlotState::kBad
                    : counted && slot.tries_left > 0 ? SlotState::kPending : SlotState::kSetAside;
@@ -224,7 +277,7 @@ bool is_board_file(std::string_view name) {
     return name.size() >= begin.size() + end.size() && equals_ignoring_case(name.substr(0, begin.size()), begin) &&
            equals_ignoring_case(name.substr(name.size() - end.size()), end);
   };
-  return like("start", ".elf") || like("fixup", ".dat") || like("", ".dtb");
+  return like("start", ".elf") || like("fixup", ".dat") || like("", ".dtb") || equals_ignoring_case(name, kLoader);
 }
 
 Result<std::vector<DirectoryEntry>> board_files(SlotDirectory& directory) {
@@ -287,6 +340,13 @@ Result<> set_autoboot(SlotDirectory& boot, const Autoboot& autoboot) {
   return boot.sync_file(entry->name);
 }
 
+Result<> set_once(SlotDirectory& side, ActKind kind) {
+  STEPPE_TRY(const std::optional<DirectoryEntry> entry, entry_of(side, kOnce));
+  if (kind == ActKind::kArm && !entry) STEPPE_TRY_VOID(side.create(std::string(kOnce)));
+  if (kind == ActKind::kDisarm && entry) STEPPE_TRY_VOID(side.remove(entry->name));
+  return side.sync_directory();
+}
+
 Result<> carry_act(const Act& act, Store& store, ImageSource* source) {
   SlotDirectory& side = *store.sides[act.side];
   switch (act.kind) {
@@ -300,6 +360,8 @@ Result<> carry_act(const Act& act, Store& store, ImageSource* source) {
     case ActKind::kActivate: return write_named(side, kConfig, kConfigText).wrap("write config.txt");
     case ActKind::kAutoboot: return set_autoboot(store.boot, act.autoboot);
     case ActKind::kRecord: return write_record(store.record, act.record).wrap("write the slot record");
+    case ActKind::kArm:
+    case ActKind::kDisarm: return set_once(side, act.kind).wrap("the request for a trial");
   }
   return {};
 }
@@ -315,6 +377,7 @@ Result<Side> look_at(Store& store, size_t index, uint32_t partition) {
     return found == entries.end() ? 0 : found->size;
   };
   for (const std::string& name : our_names()) side.used_bytes += size_of(name);
+  side.armed = std::ranges::any_of(entries, [](const DirectoryEntry& entry) { return equals_ignoring_case(entry.name, kOnce); });
   // In whole clusters: there are dozens of small ones.
   const uint64_t cluster = std::max<uint64_t>(space.cluster_bytes, 1);
   for (const DirectoryEntry& entry : entries)
@@ -323,7 +386,7 @@ Result<Side> look_at(Store& store, size_t index, uint32_t partition) {
   side.complete = side.board_bytes > 0;  // no model starts without a device tree
   for (std::string_view name : kUnpacked) side.complete = side.complete && size_of(name) > 0;
   uint64_t size = size_of(kImage);
-  side.complete = side.complete && size > 0 && size <= kMaxImage && size_of(kConfig) == kConfigText.size();
+  side.complete = side.complete && size > 0 && size <= kMaxImage && size_of(kConfig) > 0;
   if (size == 0 || size > kMaxImage) return side;
   Result<Digest> digest = digest_of(directory, std::string(kImage), size);
   Result<Judged> judged = digest.ok() ? store.judge.judge(directory, std::string(kImage), size) : Result<Judged>(digest.error());

@@ -11,12 +11,14 @@
 #include <set>
 
 #include "init/base/text.h"
+#include "init/machine/kernel_arguments.h"
 #include "init/machine/layout.h"
 #include "init/sys/fat/volume.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/mounts.h"
 #include "init/upgrade/grub_slots.h"
+#include "init/upgrade/tryboot.h"
 
 namespace steppe::esp {
 
@@ -95,6 +97,20 @@ Result<> change_unmounted(const std::string& efi, const Change& change) {
 
 }  // namespace
 
+std::optional<uint32_t> booted_side(const Places& places) {
+  const std::string side = machine::argument_named(kernel::read_host_file(places.command_line).value_or(""), "boot_side");
+  for (const uint32_t partition : upgrade::tryboot::kSides)
+    if (side == std::to_string(partition)) return partition;
+  return std::nullopt;
+}
+
+Result<> repair_partition(const std::string& device) {
+  return change_on(device, [](fat::Volume& volume) -> Result<> {
+    STEPPE_TRY([[maybe_unused]] const fat::Volume::Repaired repaired, volume.repair());
+    return {};
+  });
+}
+
 bool needs_recovery(const std::vector<upgrade::DirectoryEntry>& entries) {
   std::set<std::string> versions;
   return std::ranges::any_of(entries, [&](const upgrade::DirectoryEntry& entry) {
@@ -151,7 +167,8 @@ Result<MachineSlots> MachineSlots::open(const Places& places, std::vector<std::s
     return std::move(lock).error().wrap(other ? "another change of the slots is under way" : "the lock of the slots");
   }
   MachineSlots slots(places, *std::move(lock));
-  const std::string images = places.efi + "/" + std::string(machine::kImageDirectory);
+  // A card has its images elsewhere (card_slots.h).
+  const std::string images = booted_side(places) ? places.efi : places.efi + "/" + std::string(machine::kImageDirectory);
   struct stat status;
   if (::stat(images.c_str(), &status) != 0)
     return {Code::kNotFound, "this machine has no slots: there is no " + images + " (it was started over the network, or from a medium without an EFI system partition)"};

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "init/control/reboot_argument.h"
 #include "init/sys/fat/mounted_directory.h"
 #include "init/sys/fat/volume.h"
 #include "init/upgrade/esp/boot_facts.h"
@@ -34,7 +35,14 @@ struct Places {
   std::string extension_keys = "/usr/share/steppe/extension-keys";  // by which they may be signed beside `keys`
   std::string firmware = "/usr/share/steppe/firmware";      // what the running image brings for firmware and boot loader (firmware_update.h)
   std::string command_line = "/proc/cmdline";               // in place of efivars under a BIOS
+  std::string sides = "/run/steppe/card";                   // a Raspberry Pi's are mounted below it (card_slots.h)
+  std::string reboot_argument = control::kRebootArgument;
 };
+
+// The partition of a Raspberry Pi's card that the kernel was loaded from; nullopt on every other machine.
+std::optional<uint32_t> booted_side(const Places& places);
+// fat::Volume::repair() of a partition that is not mounted.
+Result<> repair_partition(const std::string& device);
 
 // Whether names alone say that recover() has something to do: two for one version, a leftover, an empty image, one whose trial
 // failed. Pure, and cheap: images are not read.
@@ -72,6 +80,7 @@ class MachineSlots {
   // kDenied for what the machine's configuration refuses by its digest, or for its security version; an error, too, where it cannot be known what its
   // firmware starts.
   Result<> check_told(const upgrade::Digest& digest, const upgrade::Manifest& manifest) const;
+  verify::Requirements requirements() const { return {.keys = keys_, .arch = kArch}; }
 
  private:
   MachineSlots(Places places, kernel::Fd lock) : places_(std::move(places)), lock_(std::move(lock)) {}

@@ -15,12 +15,15 @@
 #include "init/machine/kernel_arguments.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/file_access.h"
+#include "init/upgrade/esp/card_slots.h"
 #include "init/upgrade/esp/firmware_update.h"
 #include "init/upgrade/esp/kept_extensions.h"
 
 namespace steppe::esp {
 
 namespace {
+
+namespace tryboot = upgrade::tryboot;
 
 constexpr Duration kAskLimit = std::chrono::seconds(10);
 
@@ -85,21 +88,53 @@ void print_extension(json::Writer& writer, const KeptExtension& one) {
   writer.end_object();
 }
 
-std::string list_text(const upgrade::Facts& facts, const std::vector<KeptExtension>& extensions) {
+// The slots of an ESP or of a card.
+struct Listing {
+  upgrade::Facts facts;  // has a file for each slot
+  std::vector<upgrade::Slot> slots;
+  bool trial = false;
+  uint64_t security_floor = 0;
+};
+
+Listing listing_of(const tryboot::Facts& card) {
+  Listing out{.facts = {.record = card.record}, .trial = tryboot::trial_runs(card), .security_floor = tryboot::security_floor(card)};
+  const std::vector<upgrade::Slot> slots = tryboot::list(card);
+  for (size_t i = 0; i < slots.size(); ++i) {
+    const tryboot::Side& side = card.sides[i];
+    if (side.partition == card.autoboot.once) out.facts.free_bytes = side.free_bytes;
+    if (side.used_bytes == 0) continue;
+    out.slots.push_back(slots[i]);
+    out.facts.files.push_back({.name = slots[i].file, .digest = side.digest, .section = side.section, .manifest = side.manifest});
+  }
+  return out;
+}
+
+Result<Listing> list_slots(MachineSlots& slots, const Places& places) {
+  if (booted_side(places)) {
+    STEPPE_TRY(const auto card, CardSlots::open(places, slots, CardSlots::Access::kRead));
+    STEPPE_TRY(const tryboot::Facts facts, card->survey());
+    return listing_of(facts);
+  }
+  STEPPE_TRY(const upgrade::Facts facts, slots.survey());
+  const Result<upgrade::Running> running = upgrade::find_running(facts);
+  return Listing{facts, upgrade::list(facts), running.ok() && running->trial, upgrade::security_floor(facts)};
+}
+
+std::string list_text(const Listing& listing, const std::vector<KeptExtension>& extensions) {
   std::string text;
   json::Writer writer(&text);
-  const Result<upgrade::Running> running = upgrade::find_running(facts);
+  const upgrade::Facts& facts = listing.facts;
   writer.begin_object();
   writer.key("Slots");
   writer.begin_array();
-  for (const upgrade::Slot& slot : upgrade::list(facts)) {
+  for (const upgrade::Slot& slot : listing.slots) {
     if (is_record(slot.file)) continue;
     const auto file = std::ranges::find(facts.files, slot.file, &upgrade::SlotFile::name);
     print_slot(writer, slot, *file);
   }
   writer.end_array();
-  writer.key("Trial"), writer.boolean(running.ok() && running->trial);
-  writer.key("SecurityFloor"), writer.unsigned_integer(upgrade::security_floor(facts));
+  writer.key("Trial"), writer.boolean(listing.trial);
+  writer.key("SecurityFloor"), writer.unsigned_integer(listing.security_floor);
   writer.key("Refused");
   writer.begin_array();
   for (const upgrade::Digest& digest : facts.record.refused) writer.text(hex(digest));
@@ -207,6 +242,50 @@ Result<upgrade::Plan> make_plan(const Asked& asked, const upgrade::Facts& facts,
   return upgrade::recover(facts);
 }
 
+Result<tryboot::Plan> make_plan(const Asked& asked, const tryboot::Facts& facts, const MachineSlots& slots, const Places& places) {
+  if (asked.verb == "stage") {
+    STEPPE_TRY(const upgrade::Candidate candidate, slots.judge_new(asked.word, tryboot::security_floor(facts)).wrap("the new image"));
+    STEPPE_TRY_VOID(have_extensions(candidate.manifest, places));
+    return tryboot::stage(facts, candidate, asked.downgrade);
+  }
+  if (asked.verb == "try") {
+    for (const tryboot::Side& side : facts.sides) {
+      if (!side.manifest || side.manifest->version != asked.word) continue;
+      STEPPE_TRY_VOID(slots.check_told(side.digest, *side.manifest));
+      STEPPE_TRY_VOID(have_extensions(*side.manifest, places));
+    }
+    return tryboot::try_version(facts, asked.word, asked.downgrade);
+  }
+  if (asked.verb == "bless") {
+    STEPPE_TRY_VOID(check_extensions(places));
+    return tryboot::bless(facts);
+  }
+  if (asked.verb == "revert") return tryboot::revert(facts);
+  if (asked.verb == "return-try") return tryboot::return_try(facts);
+  return tryboot::forgive(facts, asked.word);
+}
+
+Result<upgrade::Plan> change_esp(const Asked& asked, MachineSlots& slots, const Places& places, upgrade::ImageSource* source) {
+  STEPPE_TRY(const upgrade::Facts facts, slots.survey());
+  STEPPE_TRY(upgrade::Plan plan, make_plan(asked, facts, slots, places));
+  STEPPE_TRY_VOID(slots.carry_out(plan, source));
+  return plan;
+}
+
+// The plan that is returned has no steps.
+Result<upgrade::Plan> change_card(const Asked& asked, const MachineSlots& slots, const Places& places, upgrade::ImageSource* source) {
+  STEPPE_TRY(const auto card, CardSlots::open(places, slots, CardSlots::Access::kChange));
+  STEPPE_TRY(const tryboot::Facts facts, card->survey());
+  STEPPE_TRY(const tryboot::Plan plan, make_plan(asked, facts, slots, places));
+  STEPPE_TRY_VOID(card->carry_out(plan, source));
+  if (asked.verb == "stage" && plan.reboot == upgrade::Reboot::kTryboot) {
+    STEPPE_TRY(const tryboot::Facts staged, card->survey());
+    STEPPE_TRY(const tryboot::Plan first_try, tryboot::try_staged(staged));
+    STEPPE_TRY_VOID(card->carry_out(first_try, nullptr));
+  }
+  return upgrade::Plan{.reboot = plan.reboot, .summary = plan.summary};
+}
+
 void next_keys(const Places& places, FirmwareSteps steps) {
   const FirmwareUpdate update = update_firmware(places, steps);
   for (const std::string& line : update.done) say("INFO", line);
@@ -220,13 +299,13 @@ Result<upgrade::Plan> change_extensions(const Asked& asked, const Places& places
     return keep_extension(places, asked.word);
   }
   std::vector<std::string> problems;
-  upgrade::Facts facts;
+  Listing listing;
   Result<MachineSlots> slots = MachineSlots::open(places, problems);
   if (!slots.ok() && slots.error().code() != Code::kNotFound) return std::move(slots).error();
   if (slots.ok()) {
-    STEPPE_TRY(facts, slots->survey());
+    STEPPE_TRY(listing, list_slots(*slots, places));
   }
-  return remove_extension(places, facts, asked.word);
+  return remove_extension(places, listing.facts, asked.word);
 }
 
 Result<std::string> change(const Asked& asked, const Places& places) {
@@ -249,17 +328,17 @@ Result<std::string> change(const Asked& asked, const Places& places) {
   }
   if (!opened.ok()) return std::move(opened).error();
   MachineSlots& slots = *opened;
-  STEPPE_TRY(const upgrade::Facts facts, slots.survey());
   if (asked.verb == "list") {
-    STEPPE_TRY(const std::vector<KeptExtension> extensions, list_extensions(places, facts));
-    return list_text(facts, extensions);
+    STEPPE_TRY(const Listing listing, list_slots(slots, places));
+    STEPPE_TRY(const std::vector<KeptExtension> extensions, list_extensions(places, listing.facts));
+    return list_text(listing, extensions);
   }
-  STEPPE_TRY(const upgrade::Plan plan, make_plan(asked, facts, slots, places));
   std::optional<ImageFile> source;
   if (asked.verb == "stage") {
     STEPPE_TRY(source, ImageFile::open(asked.word));
   }
-  STEPPE_TRY_VOID(slots.carry_out(plan, source ? &*source : nullptr));
+  ImageFile* image = source ? &*source : nullptr;
+  STEPPE_TRY(const upgrade::Plan plan, booted_side(places) ? change_card(asked, slots, places, image) : change_esp(asked, slots, places, image));
   say("INFO", plan.summary);
   if (asked.verb == "bless") {
     // Good on the disk is what counts; a PID 1 that does not hear it would reboot into the same image, good.
@@ -370,7 +449,44 @@ Result<std::optional<FirmwareSteps>> start_up(const Places& places) {
   return std::optional<FirmwareSteps>();
 }
 
+// The usual side of a card runs although a trial is not over: its last try did not end well, or the power went before the first was
+// asked for. The next try begins, or the image is refused. Returns a note for the console.
+Result<std::string> continue_trial(const Places& places) {
+  std::vector<std::string> problems;
+  STEPPE_TRY(MachineSlots slots, MachineSlots::open(places, problems));
+  STEPPE_TRY(auto card, CardSlots::open(places, slots, CardSlots::Access::kChange));
+  STEPPE_TRY(const tryboot::Facts facts, card->survey());
+  const tryboot::Side& idle = facts.sides[facts.sides[0].partition == facts.autoboot.once ? 0 : 1];
+  const std::string version = idle.manifest ? idle.manifest->version : "unknown";
+  // Another restart would end here again.
+  if (idle.armed) return {Code::kIo, "the boot loader did not take the request to try version " + version};
+  if (const Result<tryboot::Plan> again = tryboot::try_staged(facts); again.ok()) {
+    STEPPE_TRY_VOID(card->carry_out(*again, nullptr));
+    card.reset();
+    STEPPE_TRY([[maybe_unused]] const control::Reply told, control::ask({.verb = control::Verb::kEnd, .reason = again->summary}, kAskLimit));
+    return "; version " + version + " is tried again";
+  }
+  STEPPE_TRY(const tryboot::Plan plan, tryboot::recover(facts));
+  STEPPE_TRY_VOID(card->carry_out(plan, nullptr));
+  const bool failed = !plan.acts.empty() && plan.acts.back().record.refuses(idle.digest);
+  return failed ? "; version " + version + " failed its trial (steppe machine slots)" : std::string();
+}
+
+// Reads no image unless a trial is to be continued. Whether this is one, U-Boot says: the card may be what the image cannot see.
+void start_card(const Places& places, uint32_t side) {
+  repair_esp(places);
+  const std::string from = "partition " + std::to_string(side);
+  const bool trial = !machine::argument_named(kernel::read_host_file(places.command_line).value_or(""), "boot_counted").empty();
+  Result<std::string> note = std::string(trial ? ", on trial" : "");
+  if (!trial && CardSlots::has_trial(places)) note = continue_trial(places);
+  if (!note.ok()) say("ERROR", note.error().message());
+  if (const Result<RunningImage> running = read_running(places.manifest); running.ok()) show_running(running->manifest.version, from + note.value_or(""));
+  if (!trial) return;
+  if (Result<> told = tell_trial(from); !told.ok()) say("ERROR", told.error().message());
+}
+
 void at_start(const Places& places) {
+  if (const std::optional<uint32_t> side = booted_side(places)) return start_card(places, *side);
   const Result<std::optional<FirmwareSteps>> steps = start_up(places);
   if (steps.ok()) {
     if (*steps) next_keys(places, **steps);

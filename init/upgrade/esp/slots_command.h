@@ -23,6 +23,8 @@ namespace steppe::esp {
 //   return-try         a restart that people asked for costs no try
 //   forgive DIGEST     a refused image may be staged again
 //
+// On a Raspberry Pi the same verbs act on the two sides of its card (card_slots.h).
+//
 // Prints one JSON object on standard output, in the shape of the machine API (agent/schema/machine.proto): a list for `list`; else
 // {"Summary": ..., "Reboot": ""|"firmware"|"tryboot"}; on failure {"Error": {"Code": ..., "Message": ...}} and exit code 1. Lines for the
 // log go to standard error. 2 for words that it does not know. Before VERB: -efi DIR, -efivars DIR and -run DIR name other places than

@@ -17,6 +17,7 @@
 #include "init/io/path_file.h"
 #include "init/sys/kernel/fd.h"
 #include "init/upgrade/esp/firmware_update.h"
+#include "init/upgrade/tryboot.h"
 
 namespace steppe::esp {
 namespace {
@@ -169,6 +170,96 @@ TEST_F(SlotsTest, a_new_image_is_staged_tried_and_blessed) {
   EXPECT_EQ(code, 0) << out;
   EXPECT_EQ(names(), (Names{"steppe-1.0.efi", "steppe-2.0.efi"}));
   EXPECT_NE(run({"list"}).second.find("\"SecurityFloor\":1"), std::string::npos) << "remembered";
+}
+
+// A Raspberry Pi's card in directories, with version 1.0 on partition 2.
+class CardTest : public SlotsTest {
+ protected:
+  CardTest() {
+    places_.command_line = root_ + "/cmdline";
+    places_.sides = root_ + "/card";
+    places_.reboot_argument = root_ + "/reboot";
+    std::filesystem::remove_all(root_ + "/efi/EFI");
+    for (const char* side : {"/card/2", "/card/3"}) std::filesystem::create_directories(root_ + side);
+    put(root_ + "/efi/autoboot.txt", upgrade::tryboot::format_autoboot({.always = 2, .once = 3}));
+    for (const char* name : {"config.txt", "kernel.img", "initrd.img", "args.txt", "start4.elf", "u-boot.bin"})
+      put(root_ + "/card/2/" + name, name);
+    put(root_ + "/card/2/steppe.efi", make_image("1.0", signer()));
+    put(root_ + "/new", make_image("2.0", signer()));
+    put(places_.command_line, "steppe.boot_side=2");
+  }
+  std::string file(const std::string& path) const { return io::read_path(root_ + path, Bytes::mib(8)).value_or("absent"); }
+  // What U-Boot and PID 1 do. Returns the version that runs.
+  std::string restart() {
+    std::filesystem::remove(places_.reboot_argument);
+    const upgrade::tryboot::Autoboot autoboot = *upgrade::tryboot::parse_autoboot(file("/efi/autoboot.txt"));
+    const bool once = std::filesystem::remove(root_ + "/card/" + std::to_string(autoboot.once) + "/TRY");
+    const uint32_t side = once ? autoboot.once : autoboot.always;
+    put(places_.command_line, "steppe.boot_side=" + std::to_string(side) + (once ? " steppe.boot_counted=once" : ""));
+    std::string version = side == 2 ? "1.0" : "2.0";
+    runs(version);
+    run({"boot"});
+    return version;
+  }
+  void expect(const std::vector<std::string>& words, int code, std::string_view text) {
+    const auto [got, out] = run(words);
+    EXPECT_EQ(got, code) << out << log_;
+    EXPECT_TRUE(out.contains(text)) << out << log_;
+  }
+};
+
+TEST_F(CardTest, an_image_is_staged_tried_blessed_and_turned_back) {
+  expect({"stage", root_ + "/card/2/steppe.efi"}, 0, R"(is here already","Reboot":"")");
+  expect({"stage", root_ + "/new"}, 0, R"("Reboot":"tryboot")");
+  EXPECT_EQ(file("/reboot"), "0 tryboot");
+  EXPECT_EQ(file("/card/3/initrd.img"), std::string(3001, 'i'));
+  EXPECT_EQ(file("/card/3/args.txt"), "steppe_arguments=quiet\n");
+  EXPECT_EQ(file("/card/3/u-boot.bin"), "u-boot.bin");
+  expect({"stage", root_ + "/new"}, 0, "is staged");
+  expect({"list"}, 0, R"("Version":"2.0","State":"pending","Running":false,"Next":true,"TriesLeft":3)");
+  for (int i = 0; i < 4; ++i) {
+    ASSERT_EQ(restart(), "2.0");
+    EXPECT_TRUE(log_.contains("this is a trial: partition 3")) << log_;
+    expect({"return-try"}, 0, "costs no try");
+  }
+  expect({"list"}, 0, R"("Trial":true)");
+  expect({"stage", root_ + "/new"}, 1, "a trial is running");
+  expect({"bless"}, 0, "version 2.0 is good");
+  EXPECT_EQ(file("/card/3/TRY") + file("/reboot"), "absentabsent");
+  ASSERT_EQ(restart(), "2.0");
+  expect({"try", "1.0"}, 1, "a step back must be asked for");
+  expect({"revert"}, 0, "back to version 1.0");
+  ASSERT_EQ(restart(), "1.0");
+  expect({"bless"}, 0, "version 1.0 is good");
+  EXPECT_EQ(restart(), "1.0");
+  expect({"stage", root_ + "/new"}, 1, "was turned back");
+}
+
+TEST_F(CardTest, an_image_that_fails_three_times_is_refused_until_it_is_forgiven) {
+  expect({"stage", root_ + "/new"}, 0, "staged");
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_EQ(restart(), "2.0");
+    ASSERT_EQ(restart(), "1.0");
+  }
+  EXPECT_EQ(restart(), "1.0");
+  expect({"list"}, 0, R"("Version":"2.0","State":"bad","Running":false,"Next":false)");
+  expect({"stage", root_ + "/new"}, 1, "was tried here and failed");
+  expect({"forgive", hex(upgrade::sha256(as_bytes(file("/new"))))}, 0, "no longer refused");
+  expect({"try", "3.0"}, 1, "has no version 3.0");
+  expect({"try", "2.0"}, 0, "tryboot");
+  ASSERT_EQ(restart(), "2.0");
+  expect({"revert"}, 0, "the trial ended as bad");
+  EXPECT_EQ(restart() + restart(), "1.01.0");
+}
+
+TEST_F(CardTest, a_foreign_image_and_a_request_that_stays_change_nothing) {
+  put(root_ + "/foreign", make_image("2.0", Signer()));
+  expect({"stage", root_ + "/foreign"}, 1, "the new image");
+  EXPECT_TRUE(std::filesystem::is_empty(root_ + "/card/3"));
+  expect({"stage", root_ + "/new"}, 0, "staged");
+  run({"boot"});
+  EXPECT_TRUE(log_.contains("did not take the request to try version 2.0")) << log_;
+  EXPECT_FALSE(upgrade::tryboot::format_arguments("a=\"b c\"").ok());
 }
 
 TEST_F(SlotsTest, an_image_needs_its_extensions_to_be_staged_and_to_be_good) {

@@ -145,7 +145,11 @@ class Board {
       broken_ = "the usual side does not start a healthy image";
       return;
     }
-    std::optional<std::string> image = std::exchange(tryboot_, false) ? firmware(true) : firmware(false);
+    FatDisk& idle = partition_ == 2 ? right_ : left_;
+    const std::string request(pi::kOnce);
+    if ((partition_ == 2 ? left_ : right_).content(request).ok()) broken_ = "the usual side asks for a trial";
+    const bool once = idle.content(request).ok() && idle.remove(request).ok() && idle.sync_directory().ok();
+    std::optional<std::string> image = firmware(once);
     if (image && made_.at(*image).second) live(*image);
     for (FatDisk* disk : {&left_, &right_, &boot_}) disk->power_cut();
   }
@@ -165,6 +169,7 @@ class Board {
         if (done && facts->record.trial && facts->record.trial->left == 0) refused++;
       } else if (i == 1) {
         bool change = facts->autoboot.always != partition_;
+        if (change && rng_.chance(1, 4) && carry(return_try(*facts), store, nullptr)) facts->sides[partition_ - 2].armed = true;
         done = carry(bless(*facts), store, nullptr);
         if (done && change) blessed++;
       } else if (i == 2) {
@@ -175,19 +180,16 @@ class Board {
       } else {
         Result<pi::Plan> plan = rng_.chance(1, 6) ? revert(*facts) : try_staged(*facts);
         if (!plan.ok()) break;
-        bool once = plan->reboot == upgrade::Reboot::kTryboot;
         done = carry(std::move(plan), store, nullptr);
-        tryboot_ = done && once;
       }
       if (left_.off() || right_.off() || boot_.off()) {
         cuts++;
-        tryboot_ = false;  // the flag does not outlive the power
         return;
       }
     }
     // More tries of what is staged: the firmware came back to the usual side.
     Result<pi::Facts> facts = survey(store, kPartitions, partition_, made_.at(image).first.section);
-    if (facts.ok() && !tryboot_ && carry(try_staged(*facts), store, nullptr)) tryboot_ = true;
+    if (facts.ok()) carry(try_staged(*facts), store, nullptr);
   }
 
   bool carry(Result<pi::Plan> plan, pi::Store& store, upgrade::ImageSource* source) {
@@ -211,7 +213,6 @@ class Board {
   FatDisk left_, right_, boot_;
   std::map<std::string, std::pair<Candidate, bool>> made_;
   uint32_t partition_ = 2;
-  bool tryboot_ = false;
   uint64_t version_ = 1;
   std::string broken_;
 };
@@ -257,7 +258,11 @@ TEST(Tryboot, FindsEveryPlantedFault) {
   auto other_side = [](pi::Plan& plan) {
     for (pi::Act& act : plan.acts) act.side = 1 - act.side;
   };
+  auto stays_armed = [](pi::Plan& plan) {
+    std::erase_if(plan.acts, [](const pi::Act& act) { return act.kind == pi::ActKind::kDisarm; });
+  };
   const Case cases[] = {
+      {"a side that is blessed keeps its request", {.plan = stays_armed}},
       {"autoboot.txt is changed before the trial", {.plan = good_at_once}},
       {"the running side is written", {.plan = other_side}},
       {"autoboot.txt is written anew", {.replace_autoboot = true}},
