@@ -34,6 +34,7 @@ boot {
   stub   = "/usr/lib/systemd/boot/efi/linuxx64.efi.stub"
   loader = "/usr/lib/systemd/boot/efi/systemd-bootx64.efi"
   bios   = true # false; disks and discs also start under a legacy BIOS, by Debian's GRUB
+  raspberry_pi = false # this; of an arm64 image: its lock has what `build -raspberry-pi` needs
   # Loaded before all else. Intel's is too large to take whole: its files are named FAMILY-MODEL-STEPPING.
   microcode "intel-microcode" {
     files   = ["/usr/lib/firmware/intel-ucode/06-3c-*"]

@@ -57,6 +57,8 @@ boot {
   strip   = true
   package = var.arch == "amd64" ? "" : "systemd-boot-efi" # for amd64 the build root's
   bios    = var.arch == "amd64"
+
+  raspberry_pi = var.arch == "arm64"
   microcode "amd64-microcode" {
     enabled = var.arch == "amd64" && var.drivers == "full"
     files   = ["/usr/lib/firmware/amd-ucode/*.bin"]

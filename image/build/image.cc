@@ -8,6 +8,7 @@
 #include "image/build/extension.h"
 #include "image/build/iso_image.h"
 #include "image/build/package_list.h"
+#include "image/build/pi_card.h"
 #include "image/fs/compression.h"
 #include "image/fs/cpio.h"
 #include "image/fs/pseudo.h"
@@ -381,6 +382,12 @@ Result<Outcome> build_in(const spec::Spec& spec, const spec::Lock& lock, const R
       results.write(".spdx.json", spdx_document(spec, results.stem + ".efi", outcome.digest, list.parts()), outcome));
   if (results.options.netboot) STEPPE_TRY_VOID(write_netboot(spec, parts, results, outcome));
   STEPPE_TRY_VOID(write_media(spec, image, parts, results, shop, report, outcome));
+  if (results.options.raspberry_pi) {
+    report.step("card for a Raspberry Pi");
+    const CardContent card{image, *parts.kernel.program, parts.initrd.bytes, parts.arguments, outcome.extension_files, results.options.disk_config};
+    STEPPE_TRY_VOID(make_pi_card(spec, card, packages, shop, results.path(".pi.raw")));
+    outcome.files.push_back(results.path(".pi.raw"));
+  }
   return outcome;
 }
 }  // namespace
@@ -388,6 +395,8 @@ Result<Outcome> build_in(const spec::Spec& spec, const spec::Lock& lock, const R
 Result<Outcome> build_image(const spec::Spec& spec, const spec::Lock& lock, const Options& options, Store& store,
                             Workbench& bench, const Report& report) {
   if (options.qcow2 && !options.disk_size) return Error(Code::kInvalid, "a qcow2 is a disk image: say of which size");
+  if (options.raspberry_pi && (!spec.boot.raspberry_pi || spec.kernel.package.empty()))
+    return Error(Code::kInvalid, "a card for a Raspberry Pi needs an arm64 image (-var arch=arm64) with boot.raspberry_pi and kernel.package");
   STEPPE_TRY(const kernel::Beneath directory, open_directory(options.directory));
   const Results results{directory, options, spec::file_stem(spec.image)};
   return with_scratch(results, [&](const std::string& scratch) {

@@ -23,6 +23,7 @@ struct Options {
   Compress compress = Compress::kNo;  // the qcow2
   bool iso = false;
   bool netboot = false;               // kernel, initrd and iPXE script beside the image
+  bool raspberry_pi = false;          // an SD card for one
   std::string disk_config = {};       // the disk image's steppe.hcl, which goes nowhere else; empty: none
 };
 

@@ -221,7 +221,7 @@ Result<std::vector<update::Change>> changes_with_reasons(Context& context, const
 }  // namespace
 
 Result<int> build_command(Context& context, const std::vector<std::string>& arguments) {
-  STEPPE_TRY(const Words words, Words::parse(arguments, {"netboot", "iso", "qcow2", "compress", "only-extensions", "unpinned", "json"},
+  STEPPE_TRY(const Words words, Words::parse(arguments, {"netboot", "raspberry-pi", "iso", "qcow2", "compress", "only-extensions", "unpinned", "json"},
                                                {"o", "var", "disk", "store", "sign", "config", "join", "join-key"}));
   if (words.has("qcow2") && !words.value("disk"))
     return Error(Code::kInvalid, "-qcow2 is the disk image in another form: it needs -disk SIZE");
@@ -239,6 +239,7 @@ Result<int> build_command(Context& context, const std::vector<std::string>& argu
                          .compress = words.has("compress") ? build::Compress::kYes : build::Compress::kNo,
                          .iso = words.has("iso"),
                          .netboot = words.has("netboot"),
+                         .raspberry_pi = words.has("raspberry-pi"),
                          .disk_config = config};
   if (const auto size = words.value("disk")) {
     STEPPE_TRY(options.disk_size, parse_byte_size(*size));

@@ -8,14 +8,15 @@ namespace {
 
 constexpr Command kCommands[] = {
     {"build",
-     "SPEC [-sign KEYS] [-o DIR] [-var NAME=VALUE]… [-disk SIZE [-config FILE] [-join SERVERS -join-key FILE] [-qcow2 [-compress]]] [-iso] [-netboot] [-only-extensions] [-unpinned] [-store DIR] [-json]",
+     "SPEC [-sign KEYS] [-o DIR] [-var NAME=VALUE]… [-disk SIZE [-qcow2 [-compress]]] [-raspberry-pi] [-config FILE] [-join SERVERS -join-key FILE] [-iso] [-netboot] [-only-extensions] [-unpinned] [-store DIR] [-json]",
      "make an image with its extensions and the list of what is in it; a disk image, a disc or a network boot set beside it",
      build_command,
      "-sign KEYS        sign with KEYS.key and KEYS.crt, as keygen makes them, in place of the spec's `sign { key, certificate }`\n"
      "-o DIR            where everything is written; here unless said\n"
      "-var NAME=VALUE   for a `variable` of the spec; may be repeated\n"
      "-disk SIZE        also NAME.raw, a disk or USB stick with the image on it: -disk 1GiB\n"
-     "-config FILE      a machine's configuration: checked, and put on the disk as steppe.hcl, never into the image\n"
+     "-raspberry-pi     also NAME.pi.raw, an SD card for a Raspberry Pi 3, 4 or Zero 2; of an arm64 image\n"
+     "-config FILE      a machine's configuration: checked, and put on the disk or card as steppe.hcl, never into the image\n"
      "-join SERVERS     adds a join block to that steppe.hcl: addresses parted by commas, or provider=mdns\n"
      "-join-key FILE    the cluster's key for that block; a new one is written to FILE where there is none\n"
      "-qcow2            the disk for clouds and QEMU, too; -compress deflates it\n"

@@ -50,8 +50,9 @@ Result<machine::Fragment> read_for_esp(const std::string& name, const std::strin
 Result<std::string> disk_config(Context& context, const Words& words) {
   const auto file = words.value("config"), servers = words.value("join"), key = words.value("join-key");
   if (!file && !servers && !key) return std::string();
-  if (!words.value("disk"))
-    return Error(Code::kInvalid, "-config and -join go on the disk, never into the image: they need -disk SIZE");
+  if (!words.value("disk") && !words.has("raspberry-pi"))
+    return Error(Code::kInvalid,
+                 "-config and -join go on the disk, never into the image: they need -disk SIZE or -raspberry-pi");
   if (servers.has_value() != key.has_value())
     return Error(Code::kInvalid, "-join SERVERS and -join-key FILE go together");
   const std::string name = file.value_or("steppe.hcl");

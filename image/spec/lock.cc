@@ -111,6 +111,9 @@ std::vector<std::pair<Role, std::string>> used_packages(const Spec& spec) {
   for (const std::string_view name : kBiosPackages) {
     if (spec.boot.bios) out.emplace_back(Role::kBoot, name);
   }
+  for (const std::string_view name : {kPiFirmwarePackage, kPiLoaderPackage}) {
+    if (spec.boot.raspberry_pi) out.emplace_back(Role::kBoot, name);
+  }
   return out;
 }
 

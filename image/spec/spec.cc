@@ -118,6 +118,8 @@ void read_boot(Body& body, const Place& place, Spec& spec) {
   const bool x86 = spec.image.architecture == Architecture::kAmd64;
   body.flag("bios", spec.boot.bios);
   if (spec.boot.bios && !x86) body.bad("bios", "only amd64 machines have a BIOS");
+  body.flag("raspberry_pi", spec.boot.raspberry_pi);
+  if (spec.boot.raspberry_pi && x86) body.bad("raspberry_pi", "a Raspberry Pi needs an arm64 image");
   body.labelled("microcode", [&](Body& inner, const std::string& name) {
     std::vector<PackageFiles> of_other_processors;
     const bool enabled = read_enabled(inner);

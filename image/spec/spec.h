@@ -48,12 +48,16 @@ struct PackageFiles {  // some files of a package, at their places
 // GRUB for a legacy BIOS, its tool, and the library of that.
 inline constexpr std::string_view kBiosPackages[] = {"grub-pc-bin", "grub-common", "libdevmapper1.02.1"};
 
+// A Raspberry Pi's firmware, and U-Boot.
+inline constexpr std::string_view kPiFirmwarePackage = "raspi-firmware", kPiLoaderPackage = "u-boot-rpi";
+
 struct Boot {
   std::string init;  // program that becomes /init
   bool strip = false;
   std::string package;       // Debian's, which the two below are taken from; none: from the build host
   std::string stub, loader;  // systemd's, for the image's architecture unless said
   bool bios = false;         // disks and discs also start under a legacy BIOS
+  bool raspberry_pi = false;  // a card for one can be made
   std::vector<PackageFiles> microcode;
 };
 
