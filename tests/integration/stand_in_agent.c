@@ -4,6 +4,7 @@
 //   note WORD        appends WORD to a file on /state, and prints that file
 //   reboot
 #include <arpa/inet.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,7 +31,7 @@ static void answer(int client) {
   if (!words[1]) return;
   dup2(client, 1);
   if (strcmp(words[1], "slots") == 0) execv("/usr/bin/steppe-node", words);
-  if (strcmp(words[1], "reboot") == 0) execl("/sbin/reboot", "/sbin/reboot", NULL);
+  if (strcmp(words[1], "reboot") == 0) kill(1, SIGINT);
   FILE* notes = words[2] ? fopen("/state/notes", "a+") : NULL;
   if (!notes) return;
   fprintf(notes, "%s ", words[2]);
