@@ -15,6 +15,9 @@ variable "bin" {
 variable "drivers" {
   default = "full" # or "minimal": for virtual machines and mini PCs, without the drivers of servers and old PCs, firmware and microcode
 }
+variable "encryption" {
+  default = "auto" # "on" or "off": whether the image can encrypt and unlock disks; "auto" is "on" unless the drivers are "minimal"
+}
 variable "gpu" {
   default = "none" # "amd", "intel" or "all": the drivers of GPUs, as extensions
 }
@@ -107,6 +110,43 @@ root {
   # What makes the EFI system partition when a machine is installed onto a disk.
   package "dosfstools" {
     files = ["/usr/sbin/mkfs.fat"]
+  }
+  # What opens encrypted state and data, with its libraries.
+  package "cryptsetup-bin" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/sbin/cryptsetup"]
+  }
+  package "libcryptsetup12" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/lib/*-linux-gnu/libcryptsetup.so.12*"]
+  }
+  package "libdevmapper1.02.1" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/lib/*-linux-gnu/libdevmapper.so.1*"]
+  }
+  package "libpopt0" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/lib/*-linux-gnu/libpopt.so.0*"]
+  }
+  package "libjson-c5" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/lib/*-linux-gnu/libjson-c.so.5*"]
+  }
+  package "libudev1" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/lib/*-linux-gnu/libudev.so.1*"]
+  }
+  package "libcap2" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/lib/*-linux-gnu/libcap.so.2*"]
+  }
+  package "libselinux1" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/lib/*-linux-gnu/libselinux.so.1*"]
+  }
+  package "libpcre2-8-0" {
+    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
+    files   = ["/usr/lib/*-linux-gnu/libpcre2-8.so.0*"]
   }
   # Once for the agent, steppe-node and dhcpcd.
   package "libssl3t64" {

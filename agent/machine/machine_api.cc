@@ -257,6 +257,7 @@ io::Task<endpoint::Outcome<>> MachineApi::install(const schema::MachineInstallRe
   if (!disk.starts_with("/dev/") || disk.contains("..")) co_return endpoint::bad_request(std::format("install: \"{}\" is no disk: expected its path, such as /dev/sda (GET /v1/machine/disks lists them)", disk));
   std::vector<std::string> words{"install", disk};
   if (request.wipe()) words.push_back("-wipe");
+  if (request.encrypt()) words.push_back("-encrypt");
   const std::vector<std::string> options{"-image", "-loader"}, digests{request.image(), request.loader()};
   for (size_t i = 0; i < digests.size(); ++i) {
     if (digests[i].empty()) continue;

@@ -69,7 +69,7 @@ class DiskPlan {
     if (!*found) return create(wanted);
     const Partition& partition = gpt_.partitions[**found];
     const std::string& filesystem = filesystems_[**found];
-    if (!filesystem.empty() && filesystem != kFilesystem)
+    if (!filesystem.empty() && filesystem != kFilesystem && filesystem != kEncryptedContent)
       return (void)refuse("partition " + std::to_string(partition.number) + " (" + partition.label + ") holds " + filesystem +
                           ", expected " + std::string(kFilesystem));
     uint64_t room = after(**found);

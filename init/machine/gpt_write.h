@@ -25,6 +25,8 @@ inline constexpr uint64_t kUnfinished = uint64_t{1} << 48;
 // else is set, but extensions.
 inline constexpr uint64_t kKeepConfig = uint64_t{1} << 49, kKeepExtensions = uint64_t{1} << 50;
 inline constexpr uint64_t kMarks = kUnfinished | kKeepConfig | kKeepExtensions;
+// Of the state partition, from its installation on: the machine formats nothing in clear. Unlike the marks, it stays.
+inline constexpr uint64_t kEncrypted = uint64_t{1} << 51;
 
 // What shall be different. The table's own bytes that are not named here stay as they are.
 struct GptChange {

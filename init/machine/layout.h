@@ -38,5 +38,12 @@ inline constexpr std::string_view kExtensionDirectory = "EFI/steppe/extensions";
 inline constexpr std::string_view kLoaderX64 = "EFI/BOOT/BOOTX64.EFI";
 inline constexpr std::string_view kLoaderArm64 = "EFI/BOOT/BOOTAA64.EFI";
 inline constexpr std::string_view kConfigFile = "steppe.hcl";
+inline constexpr std::string_view kSealedKeyFile = "disk-key.sealed";  // of an encrypted machine
+
+// An encrypted installation keeps its medium's steppe.hcl under this name in /state/config, not on the ESP.
+inline constexpr std::string_view kInstalledConfigFile = "installed.hcl";
+
+// What storage::content_of() calls an encrypted partition.
+inline constexpr std::string_view kEncryptedContent = "crypto_LUKS";
 
 }  // namespace steppe::machine

@@ -10,7 +10,7 @@ namespace steppe::upgrade {
 namespace {
 
 constexpr uint16_t kVersion = 1;
-enum Tag : uint16_t { kTagVersion = 1, kTagArch, kTagSecurity, kTagKernel, kTagBuildId, kTagExtensions, kTagBuilt = 8 };
+enum Tag : uint16_t { kTagVersion = 1, kTagArch, kTagSecurity, kTagKernel, kTagBuildId, kTagExtensions, kTagBuilt = 8, kTagUnlocks };
 enum ExtensionTag : uint16_t { kTagName = 1, kTagDigest, kTagSize, kTagRecord };
 
 Result<> check(const Manifest& manifest) {
@@ -77,6 +77,7 @@ Result<std::string> encode_manifest(const Manifest& manifest) {
   builder.integer(kTagSecurity, static_cast<int64_t>(manifest.security_version)).text(kTagKernel, manifest.kernel);
   builder.bytes(kTagBuildId, manifest.build_id);
   if (!extensions.empty()) builder.text(kTagExtensions, extensions);
+  if (manifest.unlocks_disks) builder.integer(kTagUnlocks, 1);
   std::string bytes = builder.integer(kTagBuilt, static_cast<int64_t>(manifest.built_unix_s)).finish();
   if (bytes.size() > kMaxManifest) return {Code::kInvalid, "image manifest: longer than " + std::to_string(kMaxManifest) + " bytes"};
   return bytes;
@@ -98,6 +99,7 @@ Result<Manifest> decode_manifest(ByteView section) {
     return {Code::kCorrupt, "image manifest: security version, build time or build id is missing or wrong"};
   manifest.security_version = static_cast<uint64_t>(security);
   manifest.built_unix_s = static_cast<uint64_t>(built);
+  manifest.unlocks_disks = message.integer(kTagUnlocks, 0) == 1;
   std::ranges::copy(build_id, manifest.build_id.begin());
   for (ByteView rest = message.bytes(kTagExtensions); !rest.empty();) {
     if (manifest.extensions.size() == kMaxExtensions) return {Code::kInvalid, "image manifest: too many extensions"};

@@ -176,7 +176,10 @@ constexpr Change<SlotsChange> kBlessVerb{"bless", "blessing the image"}, kRevert
     kTryVerb{"try", "trying the version", "version", [](SlotsChange& request, const std::string& word) { request.set_version(word); }, kWithDowngrade},
     kForgiveVerb{"forgive", "forgiving the image", "digest", [](SlotsChange& request, const std::string& word) { request.set_digest(word); }};
 constexpr Change<schema::MachineInstallRequest> kInstallVerb{"install", "installing the machine", "disk", [](schema::MachineInstallRequest& request, const std::string& word) { request.set_disk(word); },
-                                                         [](schema::MachineInstallRequest& request, const Flags& flags) { request.set_wipe(flags.on("wipe")); }};
+                                                         [](schema::MachineInstallRequest& request, const Flags& flags) {
+                                                           request.set_wipe(flags.on("wipe"));
+                                                           request.set_encrypt(flags.on("encrypt"));
+                                                         }};
 constexpr Change<schema::MachineWipeRequest> kWipeVerb{"wipe", "resetting the machine", nullptr, nullptr,
                                                    [](schema::MachineWipeRequest& request, const Flags& flags) {
                                                      request.set_keep_config(flags.on("keep-config"));
@@ -190,6 +193,16 @@ io::Task<int> put(Context& context, std::string verb, std::string doing, Request
   Result<> done = co_await context.put_into("/v1/machine/" + verb, {}, request, &reply);
   if (!done.ok()) co_return fail(context, doing, done.error());
   context.ui().line(reply.summary());
+  if constexpr (std::is_same_v<Request, schema::MachineInstallRequest>) {
+    // An older machine ignores the request's field.
+    if (request.encrypt() && reply.recovery_key().empty()) {
+      co_return fail(context, doing, Error(Code::kUnsupported, "the disk is NOT encrypted: start the machine from a newer image and install again with -wipe"));
+    }
+    if (request.encrypt()) {
+      context.ui().line("Recovery key: " + reply.recovery_key());
+      context.ui().line("Store it away from the machine. It is not shown again, and only it opens the disk without this machine's TPM.");
+    }
+  }
   const char* next = verb == "install" ? "The machine starts from there once the medium that it was started from is out" : "It takes effect at the next start";
   if (!reply.reboot().empty()) context.ui().line(std::format("{}: {} machine reboot", next, context.program()));
   co_return 0;
@@ -291,7 +304,7 @@ io::Task<int> machine_install(Context& context, const Flags& flags) {
   if (!sent.ok()) co_return fail(context, "uploading the image", sent.error());
   schema::MachineInstallRequest request;
   request.set_disk(flags.words()[0]);
-  request.set_wipe(flags.on("wipe"));
+  kInstallVerb.read_flags(request, flags);
   request.set_image(image->digest);
   request.set_loader(loader->digest);
   co_return co_await put(context, "install", "installing the machine", std::move(request));

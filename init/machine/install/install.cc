@@ -60,6 +60,7 @@ class Installation {
     for (Partition& partition : partitions_) {
       partition.unique = machine::random_guid(hardware_.rng());
       partition.attributes = machine::kUnfinished;
+      if (encrypted() && partition.label == machine::kLabelState) partition.attributes |= machine::kEncrypted;
     }
     for (const Step step : order()) {
       say(step_name(step));
@@ -81,6 +82,7 @@ class Installation {
     return {};
   }
 
+  bool encrypted() const { return request_.volumes != nullptr; }
   const std::string& disk() const { return target_.facts.device; }
   std::string esp() const { return partition_path(disk(), partitions_.front().number); }
   std::string below(std::string_view path) const { return std::string(kMountedAt) + "/" + std::string(path); }
@@ -99,7 +101,7 @@ class Installation {
         return copy(loader_directory(), kLoaderPart, request_.loader, any);
       }
       case Step::kTableWhole: return finish_table();
-      case Step::kApplied: return request_.applied ? keep_applied(*request_.applied) : Result<>();
+      case Step::kApplied: return request_.applied || encrypted() ? make_state() : Result<>();
       case Step::kNameImage: return rename(below(machine::kImageDirectory), upgrade::part_name(request_.version), upgrade::slot_file_name({.version = request_.version, .counter = {}}));
       case Step::kNameLoader: {
         STEPPE_TRY_VOID(rename(loader_directory(), kLoaderPart, request_.loader_name));
@@ -111,6 +113,10 @@ class Installation {
   }
 
   Result<> write_table() {
+    // An installation that was killed may have left its volume open. Usually none is, and closing fails.
+    for (const device::DiskPartition& partition : target_.known) {
+      if (encrypted()) (void)request_.volumes->close(partition.path);
+    }
     // Whoever uses a partition still needs it: the kernel says so before anything is gone.
     for (const device::DiskPartition& partition : target_.known) STEPPE_TRY_VOID(hardware_.forget_partition(disk(), partition.number));
     STEPPE_TRY(std::unique_ptr<BlockWriter> writer, hardware_.open(disk(), Hardware::Access::kWrite));
@@ -130,21 +136,30 @@ class Installation {
     return {};
   }
 
-  Result<> keep_applied(std::string_view text) {
+  Result<> make_state() {
     const Partition& state = *std::ranges::find(partitions_, *machine::parse_guid(machine::kTypeState), &Partition::type);
+    const std::string device = partition_path(disk(), state.number);
     STEPPE_TRY_VOID(announce(state));
-    STEPPE_TRY_VOID(make_ext4(hardware_, disk(), target_.facts.block_bytes, state, state.label));
-    STEPPE_TRY_VOID(files_.make_directory(kStateMountedAt));
-    STEPPE_TRY_VOID(hardware_.mount({partition_path(disk(), state.number), kStateMountedAt, "ext4", kFlags, ""}));
-    const std::string directory = std::string(kStateMountedAt) + "/config";
-    Result<> written = files_.make_directory(directory);
-    if (written.ok()) written = copy_text(directory, std::string(machine::kAppliedName), text);
-    const Result<> unmounted = files_.unmount(kStateMountedAt);
-    STEPPE_TRY_VOID(written);
-    STEPPE_TRY_VOID(unmounted);
+    Result<> filled = make_ext4(hardware_, disk(), target_.facts.block_bytes, state, state.label, request_.volumes);
+    if (filled.ok()) filled = fill_state(encrypted() ? storage::opened_path(device) : device);
+    const Result<> closed = encrypted() ? request_.volumes->close(device) : Result<>();
+    STEPPE_TRY_VOID(filled);
+    STEPPE_TRY_VOID(closed);
     STEPPE_TRY(std::unique_ptr<BlockWriter> writer, hardware_.open(disk(), Hardware::Access::kWrite));
     STEPPE_TRY_VOID(change_gpt(*writer, {.finish = {state.number}}));
     return {};
+  }
+
+  Result<> fill_state(const std::string& device) {
+    STEPPE_TRY_VOID(files_.make_directory(kStateMountedAt));
+    STEPPE_TRY_VOID(hardware_.mount({device, kStateMountedAt, "ext4", kFlags, ""}));
+    const std::string directory = std::string(kStateMountedAt) + "/config";
+    Result<> written = files_.make_directory(directory);
+    if (written.ok() && request_.applied) written = copy_text(directory, std::string(machine::kAppliedName), *request_.applied);
+    if (written.ok() && encrypted() && request_.configuration) written = copy_text(directory, std::string(machine::kInstalledConfigFile), *request_.configuration);
+    const Result<> unmounted = files_.unmount(kStateMountedAt);
+    STEPPE_TRY_VOID(written);
+    return unmounted;
   }
 
   Result<> announce(const Partition& partition) {
@@ -221,6 +236,7 @@ class Installation {
   Result<> write_settings() {
     if (for_bios()) STEPPE_TRY_VOID(write_bios_files());
     STEPPE_TRY_VOID(copy_text(below("loader"), "loader.conf", request_.loader_settings));
+    if (encrypted()) return copy_text(kMountedAt, std::string(machine::kSealedKeyFile), request_.sealed_key);
     if (!request_.configuration) return {};
     return copy_text(kMountedAt, std::string(machine::kConfigFile), *request_.configuration);
   }
@@ -244,7 +260,8 @@ class Installation {
 std::string user_of(const device::Disk& disk, const std::vector<kernel::MountEntry>& mounts) {
   for (const kernel::MountEntry& mount : mounts) {
     const bool whole = mount.source == disk.path;
-    if (whole || std::ranges::contains(disk.partitions, mount.source, &device::DiskPartition::path)) return mount.source + " is mounted on " + mount.target;
+    const auto is_mounted = [&](const device::DiskPartition& partition) { return storage::is_source_of(mount.source, partition.path); };
+    if (whole || std::ranges::any_of(disk.partitions, is_mounted)) return mount.source + " is mounted on " + mount.target;
   }
   return "";
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "init/machine/install/plan.h"
+#include "init/machine/storage/encrypted_volumes.h"
 #include "init/machine/storage/hardware.h"
 #include "init/sys/kernel/mounts.h"
 #include "init/upgrade/carry.h"
@@ -48,6 +49,9 @@ struct Request {
   std::optional<std::string> configuration; // steppe.hcl
   std::optional<std::string> applied;       // over this machine's API (init/machine/applied_document.h)
   std::string bios_loader = {};             // grub::kBootCodeFile; empty: the disk starts under UEFI alone
+  // Both or neither. With them state is encrypted and holds the configuration, and the first start encrypts data.
+  storage::EncryptedVolumes* volumes = nullptr;
+  std::string sealed_key = {};              // machine::kSealedKeyFile
 };
 
 // All disks of the machine; the one that is meant, with who uses it. kNotFound names the disks that there are.

@@ -193,6 +193,39 @@ struct Scene {
   FakeDisk& disk() { return machine.all["/dev/vdb"]; }
 };
 
+class NotedVolumes final : public storage::EncryptedVolumes {
+ public:
+  Result<> format(const std::string& partition) override { return note("format " + partition); }
+  Result<> open(const std::string& partition) override { return note("open " + partition); }
+  Result<> close(const std::string& partition) override { return note("close " + partition); }
+  std::vector<std::string> did;
+
+ private:
+  Result<> note(std::string what) {
+    did.push_back(std::move(what));
+    return {};
+  }
+};
+
+TEST(Install, AnEncryptedOneKeepsTheConfigurationOffTheEsp) {
+  Scene scene;
+  NotedVolumes volumes;
+  scene.request.volumes = &volumes;
+  scene.request.sealed_key = "sealed";
+  const Result<> done = scene.run();
+  ASSERT_TRUE(done.ok()) << done.error().message();
+  EXPECT_EQ(volumes.did, (std::vector<std::string>{"format /dev/vdb2", "open /dev/vdb2", "close /dev/vdb2"}));
+  EXPECT_EQ(scene.machine.formatted.back(), "/dev/mapper/steppe-vdb2");
+  EXPECT_FALSE(scene.machine.has("steppe.hcl"));
+  EXPECT_EQ(scene.machine.text("disk-key.sealed"), "sealed");
+  EXPECT_TRUE(std::filesystem::exists(scene.machine.tree + ".state/config/installed.hcl"));
+  EXPECT_EQ(scene.disk().table().partitions[1].attributes, machine::kEncrypted);
+  scene.machine.mounted = {{}};
+  scene.machine.mounted[0].source = "/dev/mapper/steppe-vdb2";
+  scene.machine.mounted[0].target = "/state";
+  EXPECT_EQ(find_target(scene.machine, scene.machine, "/dev/vdb").value().used, "/dev/mapper/steppe-vdb2 is mounted on /state");
+}
+
 TEST(Install, AnEmptyDiskBecomesAMachine) {
   Scene scene;
   Result<> done = scene.run();

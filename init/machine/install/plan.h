@@ -22,7 +22,8 @@ enum class Step : uint8_t {
   kSettings,    // what lies beside it: the boot loader's, steppe.hcl
   kLoader,      // under a name that nothing starts, as the image
   kTableWhole,  // the ESP is finished; state and data are there, unfinished, for the first start to format. One change
-  kApplied,     // what was applied over the machine's API, onto state, which is finished then; it may hold what an ESP may not say
+  kApplied,     // what was applied over the machine's API, onto state, which is finished then; it may hold what an ESP may not say.
+                // An encrypted installation always makes state here, and puts steppe.hcl there
   kNameImage,
   kNameLoader,  // from here on firmware starts this disk
   kUnmount,

@@ -33,7 +33,7 @@ struct Place {
 bool is_data(const Partition& partition) { return partition.type == *machine::parse_guid(machine::kTypeData); }
 
 bool mounted_at(const std::vector<kernel::MountEntry>& mounts, const Place& place, const char* at) {
-  return std::ranges::any_of(mounts, [&](const kernel::MountEntry& mount) { return mount.target == at && mount.source == place.path(); });
+  return std::ranges::any_of(mounts, [&](const kernel::MountEntry& mount) { return mount.target == at && storage::is_source_of(mount.source, place.path()); });
 }
 
 Result<std::optional<Place>> find(const std::vector<DiskFacts>& disks, const std::vector<kernel::MountEntry>& mounts, machine::BootedFrom booted, std::string_view type_text, const char* at) {
@@ -133,7 +133,7 @@ Result<std::string> take_back_reset(Hardware& hardware, const std::vector<kernel
     const Result<machine::Gpt> gpt = read_gpt(*writer);
     if (!gpt.ok()) continue;
     const auto is_mounted = [&](const Partition& partition, const char* at) {
-      return std::ranges::any_of(mounts, [&](const kernel::MountEntry& mount) { return mount.target == at && mount.source == partition_path(disk.path, partition.number); });
+      return std::ranges::any_of(mounts, [&](const kernel::MountEntry& mount) { return mount.target == at && storage::is_source_of(mount.source, partition_path(disk.path, partition.number)); });
     };
     const auto is_marked = [](const Partition& partition) { return (partition.attributes & machine::kMarks) != 0; };
     const bool beside_state = std::ranges::any_of(gpt->partitions, [&](const Partition& partition) { return is_marked(partition) && is_mounted(partition, storage::kStateAt); });

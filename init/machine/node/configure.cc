@@ -6,6 +6,7 @@
 #include "init/base/text.h"
 #include "init/machine/boot_server.h"
 #include "init/machine/kernel_arguments.h"
+#include "init/machine/layout.h"
 #include "init/machine/signed_document.h"
 #include "init/machine/smbios.h"
 #include "init/sys/kernel/beneath.h"
@@ -119,6 +120,8 @@ RawSources read_sources(const std::string& root, std::vector<std::string>& probl
     return text.has_value();
   };
   if (!document(Origin::kApplied, kAppliedForNow)) document(Origin::kApplied, kAppliedFile);
+  // Moved off the ESP by an encrypted installation. It is trusted no more than it was there.
+  document(Origin::kEspFile, std::format("state/config/{}", machine::kInstalledConfigFile));
   document(Origin::kEspFile, "efi/steppe.hcl");
   document(Origin::kConfigPartition, "run/steppe/config/steppe.hcl");
   document(Origin::kCloudMetadata, "run/steppe/metadata/user-data");

@@ -10,6 +10,8 @@
 
 #include "init/json/writer.h"
 #include "init/machine/applied_document.h"
+#include "init/machine/encryption/disk_key.h"
+#include "init/machine/encryption/luks.h"
 #include "init/machine/install/install.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/layout.h"
@@ -42,13 +44,14 @@ void print(const std::string& text) {
 }
 
 enum class Reboot : uint8_t { kNone, kFirmware };  // what it takes to take effect
-int answer(const Result<std::string>& done, Reboot reboot = Reboot::kFirmware) {
+int answer(const Result<std::string>& done, Reboot reboot = Reboot::kFirmware, const Secret& recovery_key = {}) {
   std::string text;
   json::Writer writer(&text);
   writer.begin_object();
   if (done.ok()) {
     writer.key("Summary"), writer.text(*done);
     if (reboot == Reboot::kFirmware) writer.key("Reboot"), writer.text("firmware");
+    if (!recovery_key.empty()) writer.key("RecoveryKey"), writer.text(recovery_key.reveal());
   } else {
     writer.key("Error");
     writer.begin_object();
@@ -80,7 +83,7 @@ class MachineFiles final : public install::Files {
 
 struct Asked {
   std::string disk;
-  bool wipe = false, no_config = false;
+  bool wipe = false, no_config = false, encrypt = false;
   std::string image, loader, config;
 };
 
@@ -94,6 +97,8 @@ std::optional<Asked> read_words(const std::vector<std::string>& words) {
       *takes = words[i];
     } else if (word == "-wipe") {
       asked.wipe = true;
+    } else if (word == "-encrypt") {
+      asked.encrypt = true;
     } else if (word == "-no-config") {
       asked.no_config = true;
     } else if (word.starts_with("/dev/") && asked.disk.empty()) {
@@ -124,7 +129,8 @@ Result<Image> running_image(const esp::Places& places, const upgrade::Digest& se
 
 Result<std::optional<std::string>> configuration(const Asked& asked, const esp::Places& places) {
   if (asked.no_config) return std::optional<std::string>();
-  const std::string path = asked.config.empty() ? std::format("{}/{}", places.efi, machine::kConfigFile) : asked.config;
+  std::string path = asked.config.empty() ? std::format("{}/config/{}", storage::kStateAt, machine::kInstalledConfigFile) : asked.config;
+  if (asked.config.empty() && ::access(path.c_str(), F_OK) != 0) path = std::format("{}/{}", places.efi, machine::kConfigFile);
   Result<std::string> text = kernel::read_host_file(path, kMaxConfiguration);
   if (text.ok()) return std::optional(*std::move(text));
   if (asked.config.empty() && text.error().code() == Code::kNotFound) return std::optional<std::string>();
@@ -147,8 +153,21 @@ Result<std::vector<esp::ImageFile>> extensions_of(const upgrade::Manifest& manif
   return out;
 }
 
-Result<std::string> run_install(const Asked& asked) {
+// Refuses an encrypted installation that would not start as configured, and else seals its key. No disk is touched.
+Result<std::string> prepare_encryption(const upgrade::Manifest& running, const upgrade::Manifest& installed, const install::Request& request, const Secret& key) {
+  if (!running.unlocks_disks) return Error(Code::kUnsupported, std::format("the running image {}", esp::kCannotUnlock));
+  if (!installed.unlocks_disks) return Error(Code::kUnsupported, std::format("the image to install {}", esp::kCannotUnlock));
+  hcl::Diagnostics ignored;  // the machine reports a document's faults when it starts
+  if (request.configuration && machine::read_machine_config("steppe.hcl", *request.configuration, ignored).disks.system)
+    return Error(Code::kInvalid, "steppe.hcl has disks { system }, but would itself lie in the encrypted state of this disk: remove that block");
+  return encryption::seal_key(encryption::open_machine_tpm, key);
+}
+
+// `key`: of an encrypted installation.
+Result<std::string> run_install(const Asked& asked, const Secret& key) {
   const esp::Places places;
+  if (!asked.encrypt && ::access(places.encrypted.c_str(), F_OK) == 0)
+    return Error(Code::kDenied, "this machine is encrypted, and the copy would hold its configuration in clear: say -encrypt");
   STEPPE_TRY([[maybe_unused]] const kernel::Fd lock, kernel::lock_file(install::kLock).wrap("one installation at a time"));
   STEPPE_TRY(const esp::RunningImage running, esp::read_running(places.manifest).wrap("what runs here is not known, so this is no machine of an image"));
   std::vector<std::string> problems;
@@ -189,13 +208,18 @@ Result<std::string> run_install(const Asked& asked) {
     if (applied) request.applied = std::move(applied->text);
   }
   STEPPE_TRY(const std::unique_ptr<MachineHardware> hardware, MachineHardware::create());
+  encryption::Luks volumes(*hardware, key);
+  if (asked.encrypt) {
+    STEPPE_TRY(request.sealed_key, prepare_encryption(running.manifest, image.manifest, request, key).wrap("the disk cannot be encrypted and was not changed"));
+    request.volumes = &volumes;
+  }
   MachineFiles files;
   esp::ConfinedJudge judge(std::format("{}/{}", install::kMountedAt, machine::kImageDirectory), wanted);
   STEPPE_TRY_VOID(install::install(*hardware, files, judge, request, say));
   // The kernel was told of partitions one by one, as they were needed, and without their names: whoever lists the disks now sees all of them.
   if (const Result<kernel::BlockDevice> disk = kernel::BlockDevice::open(asked.disk, kernel::BlockDevice::Access::kRead); disk.ok()) disk->read_table_again();
-  return std::format("{} is installed on {}{}: it can be started from there{}", upgrade::slot_file_name({.version = image.manifest.version, .counter = {}}), asked.disk,
-                     request.configuration || request.applied ? " with its configuration" : "",
+  return std::format("{} is installed on {}{}{}: it can be started from there{}", upgrade::slot_file_name({.version = image.manifest.version, .counter = {}}), asked.disk,
+                     request.configuration || request.applied ? " with its configuration" : "", asked.encrypt ? ", encrypted" : "",
                      request.bios_loader.empty() && ::access("/sys/firmware/efi", F_OK) != 0 ? ", but under UEFI only: this medium has no boot loader for a BIOS" : "");
 }
 
@@ -204,10 +228,11 @@ Result<std::string> run_install(const Asked& asked) {
 int install_command(const std::vector<std::string>& words) {
   const std::optional<Asked> asked = read_words(words);
   if (!asked) {
-    std::fprintf(stderr, "steppe-node: install: the words are /dev/DISK [-wipe] [-image FILE] [-loader FILE] [-config FILE | -no-config]; files by absolute paths\n");
+    std::fprintf(stderr, "steppe-node: install: the words are /dev/DISK [-wipe] [-encrypt] [-image FILE] [-loader FILE] [-config FILE | -no-config]; files by absolute paths\n");
     return 2;
   }
-  return answer(run_install(*asked));
+  const Secret key = asked->encrypt ? encryption::new_key(io::system_rng()) : Secret();
+  return answer(run_install(*asked, key), Reboot::kFirmware, key);
 }
 
 int reset_command(const std::vector<std::string>& words) {

@@ -10,11 +10,17 @@
 #include "init/base/text.h"
 #include "init/boot/kernel_log.h"
 #include "init/boot/random_seed.h"
+#include "init/control/ask.h"
 #include "init/io/epoll_loop.h"
+#include "init/machine/encryption/luks.h"
+#include "init/machine/encryption/unlock.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/node/configure.h"
+#include "init/machine/node/console.h"
 #include "init/machine/node/image_rules.h"
 #include "init/machine/node/machine_hardware.h"
+#include "init/machine/node/parent_lines.h"
+#include "init/machine/node/secret_prompt.h"
 #include "init/machine/node/stderr_sink.h"
 #include "init/machine/storage/kept.h"
 #include "init/machine/storage/metadata_volume.h"
@@ -26,6 +32,9 @@
 
 namespace steppe::node {
 namespace {
+
+// Since the last line that was typed. Less than what PID 1 gives the step.
+constexpr Duration kRecoveryKeyLimit = std::chrono::minutes(5);
 
 // They name the partition that was booted from. Here, not with PID 1's own mounts: the driver is a module in most kernels, and to list the
 // variables asks the firmware for each, which may hang. Read-only: a careless write can brick firmware.
@@ -67,6 +76,23 @@ Result<> keep_user_data(storage::Hardware& hardware, const kernel::Beneath& run,
   return run.write("metadata/user-data", as_bytes(*text), 0600);
 }
 
+Result<Secret> disk_key(storage::Hardware& hardware, const std::string& root, const std::string& state, const storage::Speech& speech) {
+  SecretPrompt prompt(console_devices(root));
+  const auto read_line = [&] {
+    ParentLines::tell("EXTEND_TIMEOUT_USEC=480000000");
+    std::optional<Secret> line = prompt.read_line(io::system_clock(), kRecoveryKeyLimit);
+    ParentLines::tell("EXTEND_TIMEOUT_USEC=480000000");
+    return line;
+  };
+  return encryption::unlock(hardware, {storage::kEspAt, encryption::open_machine_tpm, read_line}, state, speech);
+}
+
+// A locked machine must not go on as a new one. Its TPM may answer after a reboot, and an image on trial loses a try.
+void reboot_locked(const storage::Speech& speech) {
+  const control::Request reboot{.verb = control::Verb::kEnd, .ending = control::Ending::kReboot, .reason = std::string_view("the disk is locked")};
+  if (const Result<control::Reply> told = control::ask(reboot, std::chrono::seconds(5)); !told.ok()) speech.wrong("the machine does not reboot: " + told.error().message());
+}
+
 Result<> run(const std::string& run_directory, const std::string& root) {
   STEPPE_TRY(kernel::Beneath top, kernel::Beneath::at("/", kernel::Beneath::Links::kFollow));
   STEPPE_TRY_VOID(top.make_directories(run_directory.substr(1), 0711));
@@ -97,8 +123,19 @@ Result<> run(const std::string& run_directory, const std::string& root) {
   };
   // An image may have it among its own arguments, and goes onto a disk with them.
   const bool diskless = hardware->booted_partition().empty() && std::ranges::contains(settings_of(root), "diskless", &machine::Setting::name);
+  std::optional<encryption::Luks> volumes;
+  const storage::Unlocking unlocking{.has_sealed_key = [] { return encryption::has_sealed_key(storage::kEspAt); },
+                                     .unlock = [&](const std::string& state) -> Result<storage::EncryptedVolumes*> {
+                                       STEPPE_TRY(Secret key, disk_key(*hardware, root, state, speech));
+                                       return &volumes.emplace(*hardware, std::move(key));
+                                     }};
   const storage::Outcome outcome = diskless ? storage::leave_alone("steppe.diskless says so", speech)
-                                            : storage::set_up(*hardware, wanted, [&](const std::string& state) { finish_reset(*hardware, state, speech); }, speech);
+                                            : storage::set_up(*hardware, wanted, [&](const std::string& state) { finish_reset(*hardware, state, speech); }, speech, unlocking);
+  if (outcome.encrypted) STEPPE_TRY_VOID(directory.write("encrypted", {}, 0644));
+  if (outcome.locked) {
+    reboot_locked(speech);
+    return directory.write("storage.missing", as_bytes(outcome.state.why), 0600);
+  }
   if (outcome.boot_disk_missing) STEPPE_TRY_VOID(directory.write("storage.missing", as_bytes(outcome.esp.why), 0600));
   STEPPE_TRY_VOID(keep_user_data(*hardware, directory, root, speech));
   if (!outcome.state.device.empty()) take_up_state(root, directory, speech);

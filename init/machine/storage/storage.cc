@@ -42,7 +42,7 @@ std::string last_line(std::string_view text) {
 
 class SetUp {
  public:
-  SetUp(Hardware& hardware, const Speech& speech) : hardware_(hardware), speech_(speech), booted_(hardware.booted_partition()) {}
+  SetUp(Hardware& hardware, const Speech& speech, const Unlocking& unlocking) : hardware_(hardware), speech_(speech), unlocking_(unlocking), booted_(hardware.booted_partition()) {}
 
   Outcome run(const std::function<machine::Disks()>& wanted, const std::function<void(const std::string&)>& take_state) {
     await_disks();
@@ -50,6 +50,11 @@ class SetUp {
     mount_config();
     const machine::Disks choice = wanted();
     std::vector<DiskAction> actions = plan(choice);
+    if (Result<> unlocked = unlock(actions); !unlocked.ok()) {
+      out_.locked = true;
+      out_.state.why = out_.data.why = "the disk is locked: " + unlocked.error().message();
+      return out_;
+    }
     // State first: what was applied over the machine's API lies there, and may say where data goes.
     const auto is_state = [](const DiskAction& action) { return action.label == machine::kLabelState; };
     const auto after = std::ranges::find_last_if(actions, is_state);
@@ -87,6 +92,45 @@ class SetUp {
       if (first != actions.end() && first->step != DiskStep::kRefuse && first->step != DiskStep::kWipe) announce(disk);
     }
     return actions;
+  }
+
+  // Gets the key if the machine is encrypted.
+  Result<> unlock(const std::vector<DiskAction>& actions) {
+    out_.encrypted = !out_.esp.device.empty() && unlocking_.has_sealed_key && unlocking_.has_sealed_key();
+    std::string volume;
+    // The plan begins with the system disk.
+    const auto disk = actions.empty() ? facts_.end() : std::ranges::find(facts_, actions.front().device, &DiskFacts::device);
+    const std::vector<Partition> partitions = disk != facts_.end() && disk->gpt ? disk->gpt->partitions : std::vector<Partition>();
+    for (size_t i = 0; i < partitions.size(); ++i) {
+      if (partitions[i].type != *machine::parse_guid(machine::kTypeState)) continue;
+      out_.encrypted |= (partitions[i].attributes & machine::kEncrypted) != 0 || disk->filesystems[i] == machine::kEncryptedContent;
+      // Also one that is marked to be wiped: until then it tells a right recovery key from a wrong one.
+      const DiskAction state{.step = DiskStep::kUse, .device = disk->device, .number = partitions[i].number};
+      if (out_.encrypted && holds_luks(state).value_or(false)) volume = partition_path(state.device, state.number);
+    }
+    if (!out_.encrypted) return {};
+    if (!unlocking_.unlock) return {Code::kUnsupported, "nothing here can unlock it"};
+    STEPPE_TRY(volumes_, unlocking_.unlock(volume));
+    return {};
+  }
+
+  Result<bool> holds_luks(const DiskAction& action) {
+    STEPPE_TRY(const Partition partition, partition_now(action));
+    STEPPE_TRY(std::unique_ptr<BlockWriter> disk, hardware_.open(action.device, Access::kRead));
+    PartitionReader part(*disk, partition);
+    STEPPE_TRY(const std::string content, content_of(part));
+    return content == machine::kEncryptedContent;
+  }
+
+  // The device that has the file system of a partition that was there before this start.
+  Result<std::string> open_existing(const DiskAction& action) {
+    std::string device = partition_path(action.device, action.number);
+    STEPPE_TRY(const bool luks, holds_luks(action));
+    if (!luks && volumes_ != nullptr) speech_.wrong(device + " is NOT encrypted and is used as it is; `steppe machine wipe` makes it anew, encrypted");
+    if (!luks) return device;
+    if (volumes_ == nullptr) return Error(Code::kDenied, "it is encrypted, and this machine is not");
+    STEPPE_TRY_VOID(volumes_->open(device));
+    return opened_path(device);
   }
 
   // Facts of all disks as they are now. What cannot be read has no facts, and the reason is said once.
@@ -261,7 +305,7 @@ class SetUp {
 
   Result<> format(const DiskAction& action) {
     STEPPE_TRY(const Partition partition, partition_now(action));
-    STEPPE_TRY_VOID(make_ext4(hardware_, action.device, block_of(action.device), partition, action.label));
+    STEPPE_TRY_VOID(make_ext4(hardware_, action.device, block_of(action.device), partition, action.label, volumes_));
     if ((partition.attributes & machine::kUnfinished) == 0) return {};
     return change(action, {.finish = {action.number}});
   }
@@ -271,14 +315,17 @@ class SetUp {
     Place& place = *place_of(action);
     const bool state = &place == &out_.state;
     const std::string device = partition_path(action.device, action.number);
+    std::string source = volumes_ != nullptr ? opened_path(device) : device;
     if (done.empty()) {
-      STEPPE_TRY(done, check(device, state ? kCheckStateLimit : kCheckDataLimit).wrap(std::format("{} on {} is damaged and is not used", action.label, device)));
+      STEPPE_TRY(source, open_existing(action).wrap(std::format("{} on {} is not used", action.label, device)));
+      STEPPE_TRY(done, check(source, state ? kCheckStateLimit : kCheckDataLimit).wrap(std::format("{} on {} is damaged and is not used", action.label, device)));
     }
     const char* at = state ? kStateAt : kDataAt;
-    STEPPE_TRY_VOID(hardware_.mount({device, at, "ext4", state ? kStateFlags : kDataFlags, ""}));
+    STEPPE_TRY_VOID(hardware_.mount({source, at, "ext4", state ? kStateFlags : kDataFlags, ""}));
+    if (source != device) done += ", encrypted";
     place = {device, done, ""};
     speech_.say(std::format("{} is on {} ({})", at, device, done));
-    if (Result<> grown = reach_end(action, device, at); !grown.ok()) speech_.wrong(grown.error().message());
+    if (Result<> grown = reach_end(action, source, at); !grown.ok()) speech_.wrong(grown.error().message());
     return {};
   }
 
@@ -298,8 +345,10 @@ class SetUp {
   // A file system that is smaller than its partition: one that has just grown, or at a start that was cut off then.
   Result<> reach_end(const DiskAction& action, const std::string& device, const char* at) {
     STEPPE_TRY(const Partition partition, partition_now(action));
-    STEPPE_TRY(std::unique_ptr<BlockWriter> disk, hardware_.open(action.device, Access::kRead));
-    PartitionReader part(*disk, partition);
+    const bool opened = device.starts_with(kMapperDirectory);
+    STEPPE_TRY(std::unique_ptr<BlockWriter> disk, hardware_.open(opened ? device : action.device, Access::kRead));
+    PartitionReader plain(*disk, partition);
+    machine::BlockReader& part = opened ? static_cast<machine::BlockReader&>(*disk) : plain;
     STEPPE_TRY(const Bytes has, ext4_size(part));
     const uint64_t room = part.blocks() * part.block_bytes();
     if (room < has.count + kWorthGrowing) return {};
@@ -327,6 +376,8 @@ class SetUp {
 
   Hardware& hardware_;
   const Speech& speech_;
+  const Unlocking& unlocking_;
+  EncryptedVolumes* volumes_ = nullptr;  // of an encrypted machine, once it has its key
   std::string booted_;
   std::vector<DiskFacts> facts_;
   std::string stopped_;  // a disk that was not emptied, or lacks a partition: what else is new there builds on it, what is there does not
@@ -343,8 +394,9 @@ std::string line_of(std::string_view name, const Place& place) {
 
 }  // namespace
 
-Outcome set_up(Hardware& hardware, const std::function<machine::Disks()>& wanted, const std::function<void(const std::string&)>& take_state, const Speech& speech) {
-  return SetUp(hardware, speech).run(wanted, take_state);
+Outcome set_up(Hardware& hardware, const std::function<machine::Disks()>& wanted, const std::function<void(const std::string&)>& take_state, const Speech& speech,
+               const Unlocking& unlocking) {
+  return SetUp(hardware, speech, unlocking).run(wanted, take_state);
 }
 
 Outcome leave_alone(std::string_view why, const Speech& speech) {
@@ -357,10 +409,15 @@ std::string describe(const Outcome& outcome) {
   return "steppe-storage 1\n" + line_of("esp", outcome.esp) + line_of("config", outcome.config) + line_of("state", outcome.state) + line_of("data", outcome.data);
 }
 
-Result<> make_ext4(Hardware& hardware, const std::string& disk, uint64_t block_bytes, const Partition& partition, std::string label) {
+Result<> make_ext4(Hardware& hardware, const std::string& disk, uint64_t block_bytes, const Partition& partition, std::string label, EncryptedVolumes* volumes) {
   // What spreads names in directories is nobody's to know.
   FormatRequest request{.device = partition_path(disk, partition.number), .label = std::move(label), .uuid = lower(guid_text(partition.unique)), .hash_seed = lower(guid_text(random_guid(hardware.rng()))),
                         .size = Bytes{(partition.last - partition.first + 1) * block_bytes}};
+  if (volumes != nullptr) {
+    STEPPE_TRY_VOID(volumes->format(request.device));
+    STEPPE_TRY_VOID(volumes->open(request.device));
+    request.device = opened_path(request.device);
+  }
   STEPPE_TRY(const ProgramEnd end, hardware.run(kFormatter, format_arguments(request), kFormatLimit));
   if (end.code == 0 && end.signal == 0) return {};
   return {Code::kIo, std::format("mke2fs ended with {}: {}", end.signal != 0 ? end.signal + 128 : end.code, last_line(end.text))};

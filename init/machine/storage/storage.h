@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "init/machine/disk_plan.h"
+#include "init/machine/storage/encrypted_volumes.h"
 #include "init/machine/storage/hardware.h"
 
 namespace steppe::storage {
@@ -30,12 +31,14 @@ inline constexpr Duration kCheckDataLimit = std::chrono::hours(4);
 // One of the places where a file system of the machine's own may be mounted.
 struct Place {
   std::string device;   // "/dev/vda2"; "": nothing of a disk is mounted there
-  std::string done;     // "created", "checked", "repaired", "not checked"
+  std::string done;     // "created", "checked", "repaired", "not checked"; then ", encrypted" if it is
   std::string why;      // when nothing is mounted
 };
 struct Outcome {
   Place esp, config, state, data;
   bool boot_disk_missing = false;  // it is known what was booted from, and that has not come: esp.why says so
+  bool encrypted = false;          // the machine was installed so
+  bool locked = false;             // and its key was not to be had: no disk was changed, state.why says why
 };
 
 // Lines for whoever stands before the machine, and for the log.
@@ -51,7 +54,11 @@ struct Speech {
 //
 // A partition that cannot be repaired is never formatted: only one that this code made and did not finish, or that was found
 // without anything in it. Once at a start, by one process.
-Outcome set_up(Hardware& hardware, const std::function<machine::Disks()>& wanted, const std::function<void(const std::string& device)>& take_state, const Speech& speech);
+//
+// A machine is encrypted if its state partition is a LUKS volume or has machine::kEncrypted, or if its ESP holds a sealed key. Such a
+// machine changes no disk before it has its key, and encrypts every partition that it formats. It converts none.
+Outcome set_up(Hardware& hardware, const std::function<machine::Disks()>& wanted, const std::function<void(const std::string& device)>& take_state, const Speech& speech,
+               const Unlocking& unlocking = {});
 
 // Instead of it: no disk is mounted or written, so that each may be installed to.
 Outcome leave_alone(std::string_view why, const Speech& speech);
@@ -67,6 +74,8 @@ struct FormatRequest {
 std::vector<std::string> format_arguments(const FormatRequest& request);
 
 // Makes the file system of a partition on `disk`, which has blocks of that many bytes; its id is the partition's. The partition keeps its marks.
-Result<> make_ext4(Hardware& hardware, const std::string& disk, uint64_t block_bytes, const machine::Partition& partition, std::string label);
+// With `volumes` the file system lies in a new encrypted volume, which is left open.
+Result<> make_ext4(Hardware& hardware, const std::string& disk, uint64_t block_bytes, const machine::Partition& partition, std::string label,
+                   EncryptedVolumes* volumes = nullptr);
 
 }  // namespace steppe::storage

@@ -76,7 +76,7 @@ class FakeMachine final : public Hardware {
   std::string booted_partition() override { return booted; }
   bool disks_may_come() override { return hidden > 0; }
   Result<std::unique_ptr<BlockWriter>> open(const std::string& path, Access) override {
-    for (std::map<std::string, FakeDisk>* each : {&all, &optical})
+    for (std::map<std::string, FakeDisk>* each : {&all, &optical, &opened})
       if (each->contains(path)) return std::make_unique<SparseDisk>((*each)[path].open());
     return Error(Code::kNotFound, path);
   }
@@ -128,6 +128,7 @@ class FakeMachine final : public Hardware {
   Rng& rng() override { return chance; }
 
   std::pair<FakeDisk*, std::pair<uint64_t, uint64_t>> place(const std::string& device) {
+    if (opened.contains(device)) return {&opened[device], {0, opened[device].mib << 20}};
     for (auto& [path, disk] : all) {
       for (const auto& [number, at] : disk.known)
         if (device == path + std::to_string(number)) return {&disk, at};
@@ -137,6 +138,7 @@ class FakeMachine final : public Hardware {
   }
 
   std::map<std::string, FakeDisk> all, optical;
+  std::map<std::string, FakeDisk> opened;  // what encrypted volumes hold
   ProgramEnd user_data{0, 0, "version = 1\n"};  // what a child says that reads one
   std::string booted;
   int hidden = 0;  // rests until the disks come
@@ -208,6 +210,113 @@ TEST(Storage, TheFirstStartMakesAndTheSecondFinds) {
   EXPECT_EQ(machine.did, kSecond);
   EXPECT_EQ(outcome.data.done, "checked");
   EXPECT_EQ(table_of(machine.all["/dev/vda"]).partitions[1].unique, gpt.partitions[1].unique);
+}
+
+// A machine after its first start, with volumes that have a LUKS signature and their content in FakeMachine::opened.
+class EncryptedStorage : public testing::Test, public EncryptedVolumes {
+ protected:
+  EncryptedStorage() {
+    machine_.all["/dev/vda"] = builder_disk(300, 4000);
+    machine_.booted = machine::guid_text(kEspId);
+  }
+
+  Result<> format(const std::string& partition) override {
+    machine_.did.push_back("encrypt " + partition);
+    machine_.opened.erase(opened_path(partition));
+    auto [disk, at] = machine_.place(partition);
+    std::string header = "LUKS\xba\xbe";
+    header.resize(4096);
+    return disk->open().write(at.first / 512, as_bytes(header));
+  }
+  Result<> open(const std::string& partition) override {
+    machine_.opened[opened_path(partition)].mib = (machine_.place(partition).second.second >> 20) - 16;
+    return {};
+  }
+  Result<> close(const std::string&) override { return {}; }
+
+  Outcome boot() {
+    machine_.did.clear();
+    wrong_.clear();
+    const Speech speech{[](std::string_view) {}, [&](std::string_view text) { wrong_.emplace_back(text); }};
+    const auto unlock = [&](const std::string& state) -> Result<EncryptedVolumes*> {
+      asked_for_ = state;
+      if (!has_key_) return Error(Code::kDenied, "another TPM");
+      return static_cast<EncryptedVolumes*>(this);
+    };
+    return set_up(machine_, [] { return machine::Disks(); }, [](const std::string&) {}, speech, {[&] { return sealed_key_; }, unlock});
+  }
+  void mark_for_wipe() {
+    SparseDisk disk = machine_.all["/dev/vda"].open();
+    ASSERT_TRUE(change_gpt(disk, {.mark = {{2, machine::kUnfinished}, {3, machine::kUnfinished}}}).ok());
+  }
+
+  FakeMachine machine_;
+  bool sealed_key_ = true, has_key_ = true;
+  std::string asked_for_;
+  std::vector<std::string> wrong_;
+};
+
+const std::vector<std::string> kFirstEncrypted = {"mount /dev/vda1 /efi", "encrypt /dev/vda2", "mke2fs /dev/mapper/steppe-vda2", "mount /dev/mapper/steppe-vda2 /state",
+                                                  "encrypt /dev/vda3", "mke2fs /dev/mapper/steppe-vda3", "mount /dev/mapper/steppe-vda3 /data"};
+
+TEST_F(EncryptedStorage, IsMadeOpenedGrownAndWipedEncrypted) {
+  EXPECT_EQ(boot().state.done, "created, encrypted");
+  EXPECT_EQ(machine_.did, kFirstEncrypted);
+  machine_.all["/dev/vda"].mib = 9000;
+  EXPECT_EQ(boot().data.done, "checked, encrypted");
+  EXPECT_EQ(machine_.did.back(), "grow /data 7660");
+  mark_for_wipe();
+  boot();
+  EXPECT_EQ(asked_for_, "/dev/vda2");
+  EXPECT_EQ(machine_.did, kFirstEncrypted);
+  EXPECT_EQ(wrong_, std::vector<std::string>());
+}
+
+TEST_F(EncryptedStorage, WithoutItsKeyNoBlockChanges) {
+  boot();
+  has_key_ = false;
+  machine_.all["/dev/vda"].mib = 9000;
+  for (const bool wiped : {false, true}) {
+    sealed_key_ = wiped;  // either the volume or the file says that the machine is encrypted
+    if (wiped) mark_for_wipe();
+    const auto before = machine_.all["/dev/vda"].blocks;
+    const Outcome outcome = boot();
+    EXPECT_TRUE(outcome.locked);
+    EXPECT_EQ(outcome.state.why, "the disk is locked: another TPM");
+    EXPECT_EQ(machine_.did, std::vector<std::string>{"mount /dev/vda1 /efi"});
+    EXPECT_TRUE(machine_.all["/dev/vda"].blocks == before);
+  }
+}
+
+TEST_F(EncryptedStorage, TheAttributeAloneKeepsAWipeFromFormattingInClear) {
+  SparseDisk disk = machine_.all["/dev/vda"].open();
+  ASSERT_TRUE(change_gpt(disk, {}).ok());
+  const Partition state{.number = 2, .type = *machine::parse_guid(machine::kTypeState), .unique = {std::byte{2}}, .first = 300 * kMib, .last = 600 * kMib - 1,
+                        .attributes = machine::kUnfinished | machine::kEncrypted, .label = std::string(machine::kLabelState)};
+  ASSERT_TRUE(change_gpt(disk, {.add = {state}}).ok());
+  sealed_key_ = false;
+  boot();
+  EXPECT_EQ(machine_.did, kFirstEncrypted);
+  EXPECT_EQ(table_of(machine_.all["/dev/vda"]).partitions[1].attributes, machine::kEncrypted);
+}
+
+TEST_F(EncryptedStorage, APlainPartitionIsNeverConverted) {
+  sealed_key_ = false;
+  EXPECT_FALSE(boot().encrypted);
+  sealed_key_ = true;
+  EXPECT_EQ(boot().data.done, "checked");
+  EXPECT_EQ(machine_.did, kSecond);
+  ASSERT_EQ(wrong_.size(), 2U);
+  EXPECT_TRUE(wrong_[1].starts_with("/dev/vda3 is NOT encrypted")) << wrong_[1];
+}
+
+TEST_F(EncryptedStorage, APlainMachineLeavesEncryptedDataAlone) {
+  sealed_key_ = false;
+  boot();
+  ASSERT_TRUE(format("/dev/vda3").ok());
+  const Outcome outcome = boot();
+  EXPECT_EQ(outcome.data.why, "STEPPE-DATA on /dev/vda3 is not used: it is encrypted, and this machine is not");
+  EXPECT_EQ(machine_.did.back(), "mount /dev/vda2 /state");
 }
 
 TEST(Storage, ALargerDiskGrowsData) {

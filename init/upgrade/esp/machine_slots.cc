@@ -231,6 +231,8 @@ Result<upgrade::Candidate> MachineSlots::judge_new(const std::string& path, uint
 
 Result<> MachineSlots::check_told(const upgrade::Digest& digest, const upgrade::Manifest& manifest) const {
   if (!firmware_.ok()) return firmware_unknown(firmware_.error());
+  if (!manifest.unlocks_disks && ::access(places_.encrypted.c_str(), F_OK) == 0)
+    return {Code::kDenied, "this machine is encrypted, and version " + manifest.version + " " + std::string(kCannotUnlock)};
   return check_rules(told_, digest, manifest);
 }
 

@@ -37,12 +37,17 @@ struct Places {
   std::string command_line = "/proc/cmdline";               // in place of efivars under a BIOS
   std::string sides = "/run/steppe/card";                   // a Raspberry Pi's are mounted below it (card_slots.h)
   std::string reboot_argument = control::kRebootArgument;
+  std::string encrypted = "/run/steppe/encrypted";          // is there if state and data are
 };
 
 // The partition of a Raspberry Pi's card that the kernel was loaded from; nullopt on every other machine.
 std::optional<uint32_t> booted_side(const Places& places);
 // fat::Volume::repair() of a partition that is not mounted.
 Result<> repair_partition(const std::string& device);
+
+// Follows "the image" where Manifest::unlocks_disks is needed and not set.
+inline constexpr std::string_view kCannotUnlock =
+    "cannot unlock an encrypted disk: it needs cryptsetup, the modules dm_crypt and xts, and a TPM driver (build it with -var encryption=on)";
 
 // Whether names alone say that recover() has something to do: two for one version, a leftover, an empty image, one whose trial
 // failed. Pure, and cheap: images are not read.
@@ -77,7 +82,7 @@ class MachineSlots {
   bool has_record() { return upgrade::read_record(*images_).generation > 0; }
   // The file, judged as an image that this machine may start, and that its firmware does. kDenied without keys.
   Result<upgrade::Candidate> judge_new(const std::string& path, uint64_t security_floor) const;
-  // kDenied for what the machine's configuration refuses by its digest, or for its security version; an error, too, where it cannot be known what its
+  // kDenied for what the machine's configuration refuses by its digest, or for its security version, and for what could not unlock its disk; an error, too, where it cannot be known what its
   // firmware starts.
   Result<> check_told(const upgrade::Digest& digest, const upgrade::Manifest& manifest) const;
   verify::Requirements requirements() const { return {.keys = keys_, .arch = kArch}; }

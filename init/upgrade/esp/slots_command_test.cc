@@ -29,9 +29,10 @@ struct Signer {
 };
 
 std::string make_image(const std::string& version, const Signer& signer, uint64_t security = 1, const std::string& arch = "x86-64",
-                       const std::vector<upgrade::Extension>& extensions = {}) {
+                       const std::vector<upgrade::Extension>& extensions = {}, bool unlocks_disks = false) {
   upgrade::Manifest manifest{.version = version, .arch = arch, .security_version = security, .kernel = "6.12"};
   manifest.extensions = extensions;
+  manifest.unlocks_disks = unlocks_disks;
   const std::string stub = *io::read_path("/usr/lib/systemd/boot/efi/linuxx64.efi.stub", Bytes::mib(8));
   const std::string kernel = *io::read_path("/usr/lib/systemd/boot/efi/systemd-bootx64.efi", Bytes::mib(8));  // stands in for one
   auto file = uki::assemble(as_bytes(stub), {{".linux", kernel},
@@ -419,6 +420,16 @@ TEST_F(SlotsTest, what_the_configuration_refuses_is_not_staged) {
 }
 
 // The image's own key and those that the configuration adds: a machine goes over from one to the other.
+TEST_F(SlotsTest, an_encrypted_machine_stages_only_what_can_unlock_it) {
+  places_.encrypted = root_ + "/encrypted";
+  put(places_.encrypted, "");
+  put(root_ + "/new", make_image("2.0", signer()));
+  EXPECT_NE(run({"stage", root_ + "/new"}).second.find("version 2.0 cannot unlock"), std::string::npos);
+  EXPECT_EQ(names(), (Names{"steppe-1.0.efi"}));
+  put(root_ + "/new", make_image("2.0", signer(), 1, "x86-64", {}, true));
+  EXPECT_EQ(run({"stage", root_ + "/new"}).first, 0);
+}
+
 TEST_F(SlotsTest, a_key_of_the_configuration_is_trusted_beside_the_images) {
   const Signer next;
   put(root_ + "/new", make_image("2.0", next));
