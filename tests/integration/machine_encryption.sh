@@ -58,6 +58,23 @@ truncate -s 1400M "$disk"
 mkfifo "$work/keyboard"
 exec 9<>"$work/keyboard"
 
+# new_tpm DIRECTORY: with a SHA-256 bank only. Firmware hashes the image for each bank, which is slow in emulation.
+new_tpm() {
+  local session=00000009400000090000000000 banks=00000004000403000000000b03ffffff000c03000000000d03000000
+  local allocate=8002000000370000012b4000000c$session$banks shutdown=80010000000c000001450000 command
+  mkdir "$1"
+  tool usr/bin/swtpm socket --tpm2 --daemon --tpmstate "dir=$1" --server "type=unixio,path=$1.socket" \
+    --pid "file=$1.pid" --flags not-need-init,startup-clear
+  for command in "$allocate" "$shutdown"; do
+    python3 -c 'import socket, sys
+tpm = socket.socket(socket.AF_UNIX)
+tpm.connect(sys.argv[1])
+tpm.sendall(bytes.fromhex(sys.argv[2]))
+sys.exit(tpm.recv(4096)[6:10] != bytes(4))' "$1.socket" "$command" || bad "the TPM refuses $command"
+  done
+  kill "$(cat "$1.pid")"
+  eventually test ! -e "$1.pid"
+}
 # start NAME TPM DISK QEMU-WORDS...: a machine with a console of its own and the TPM of that name, or "none".
 # swtpm ends with QEMU.
 start() {
@@ -66,7 +83,7 @@ start() {
   console=$work/console-$1
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
   if [ "$2" != none ]; then
-    mkdir -p "$work/tpm-$2"
+    [ -d "$work/tpm-$2" ] || new_tpm "$work/tpm-$2"
     tool usr/bin/swtpm socket --tpm2 --daemon --terminate --tpmstate "dir=$work/tpm-$2" \
       --ctrl "type=unixio,path=$work/$1.socket" || { bad "swtpm"; exit 1; }
     tpm=(-chardev "socket,id=tpm,path=$work/$1.socket" -tpmdev "emulator,id=tpm,chardev=tpm"
@@ -86,11 +103,6 @@ partition() {
 }
 opens() { printf %s "$2" | tool usr/sbin/cryptsetup open --disable-locks --test-passphrase --key-file=- "$1"; }
 second=(-drive "if=none,id=second,format=raw,file=$disk" -device "virtio-blk-pci,drive=second")
-
-start without-tpm none "$medium" "${second[@]}"
-seen "a machine without a TPM is up" 1 '^steppe: ready$' || exit 1
-refuses "it does not install encrypted" 'was not changed: this machine has no TPM 2\.0' install -encrypt /dev/vdb
-check "and the disk is still blank" cmp -n 16M "$disk" /dev/zero
 
 start installer a "$medium" "${second[@]}"
 seen "with a TPM it is up" 1 '^steppe: ready$' || exit 1
@@ -143,9 +155,6 @@ seen "with another TPM the console says why it is locked" 1 'the disk is locked:
 seen "and asks for the recovery key" 1 'type the recovery key' || exit 1
 printf '%s\n' "$wrong_key" >&9
 seen "a wrong one is refused" 1 'that is not the recovery key of /dev/vda2'
-seen "left alone, it reboots" 1 '^steppe: rebooting: .*the disk is locked'
-seen "and asks again" 3 'type the recovery key' || exit 1
-check "it never ran as a new machine" test "$(said '^steppe: ready$|maintenance')" = 0
 for number in 2 3; do
   partition "$number" "$work/after"
   check "partition $number is unchanged" cmp "$work/before-$number" "$work/after"
@@ -168,3 +177,17 @@ seen "the configuration went with state" 1 'maintenance mode: no configuration n
 end_guest
 partition 2 "$work/after"
 check "the recovery key still fits" opens "$work/after" "$recovery_key"
+
+# ---- Without a TPM
+
+start without-tpm none "$disk"
+seen "without a TPM the disk stays locked" 1 'the disk is locked: this machine has no TPM 2\.0' || exit 1
+seen "left alone, the machine reboots" 1 '^steppe: rebooting: .*the disk is locked'
+check "and never ran as a new one" test "$(said '^steppe: ready$|maintenance')" = 0
+
+end_guest
+truncate -s 0 "$disk"; truncate -s 1400M "$disk"
+start refusing none "$medium" "${second[@]}"
+seen "a machine without a TPM is up" 1 '^steppe: ready$' || exit 1
+refuses "it does not install encrypted" 'was not changed: this machine has no TPM 2\.0' install -encrypt /dev/vdb
+check "and the disk is still blank" cmp -n 16M "$disk" /dev/zero
