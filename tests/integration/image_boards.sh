@@ -13,7 +13,7 @@ echo none >"$work/init"
 {
   grep -E '^steppe-lock|^asked kernel' /src/image/steppe.arm64.lock
   printf 'asked root %s\nasked boot systemd-boot-efi\n' "$kernel"
-  sed -n '/^package kernel/{p;s/kernel/root/p}; /^package boot/p' /src/image/steppe.arm64.lock
+  sed -n '/^package kernel/{p;s/kernel/root/p}; /^package boot systemd/p' /src/image/steppe.arm64.lock
 } >"$work/boards.arm64.lock"
 "$bin/steppe-image" build "$work/boards.hcl" -var arch=arm64 -netboot -o "$work/image" >"$work/out" 2>&1 || { bad "the image is built"; cat "$work/out"; exit 1; }
 grep '^note: this kernel' "$work/out"

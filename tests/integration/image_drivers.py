@@ -103,8 +103,9 @@ def check_pi(lib: Path, kernel: bytes, tree: Path) -> list[str]:
     nodes = read_tree(tree.read_bytes())
     by_handle = {node["phandle"]: path for path, node in nodes.items() if "phandle" in node}
     aliases = [alias for alias, _ in aliases_of(lib)]
-    needed = [path for path, node in nodes.items() if node.get("status", b"okay\0") == b"okay\0"
-              and re.search(r"/(mmc|usb|ethernet|pcie|mdio)@[^/]*$", path)]  # fmt: skip
+    # Linux does not wait for a supplier that is disabled, as the displays' clocks are.
+    enabled = [path for path, node in nodes.items() if node.get("status", b"okay\0") == b"okay\0"]
+    needed = [path for path in enabled if re.search(r"/(mmc|usb|ethernet|pcie|mdio)@[^/]*$", path)]
     faults = [] if len(needed) >= 2 else [f"{tree.name} has no controllers"]
     for path in needed:  # it grows meanwhile
         found = [path.rpartition("/")[0]] if path else []
@@ -113,7 +114,7 @@ def check_pi(lib: Path, kernel: bytes, tree: Path) -> list[str]:
             while cells is not None and value[:4] in by_handle:
                 found.append(by_handle[value[:4]])
                 value = value[4 + 4 * int.from_bytes(nodes[found[-1]].get(cells, b"")) :]
-        needed += [one for one in dict.fromkeys(found) if one not in needed]
+        needed += [one for one in dict.fromkeys(found) if one in enabled and one not in needed]
         names = nodes[path].get("compatible", b"").decode().split("\0")[:-1]
         # The kernel of arm64 is not compressed, so the names that its own drivers take can be found in it.
         known = any(f"of:N*T*C{name}" in aliases or b"\0" + name.encode() + b"\0" in kernel for name in names)
