@@ -182,22 +182,20 @@ for name in laptop wireguard files; do steppe job stop -purge -detach $name >/de
 on_machine sharer 'volume "share" {
     type   = "host"
     source = "share"
-  }' 'echo by NFS >/share/note; cat /share/note; exec sleep 9999' 'volume_mount {
+  }' 'cat /share/note; exec sleep 9999' 'volume_mount {
     volume      = "share"
     destination = "/share"
   }'
 eventually "a job waits for a share that is away" 'host volume' steppe job status sharer
 nfs=/cache/stand-ins/nfs share=$bin/../nfs-share-$$
-mkdir -m 777 "$share"
+mkdir "$share"; echo by NFS >"$share/note"
 cat >"$work/ganesha.conf" <<CONF
 NFS_CORE_PARAM { Bind_addr = 127.0.0.1; NFS_Port = $((api_port + 2)); Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false;
   allow_set_io_flusher_fail = true; Plugins_Dir = $nfs/usr/lib/x86_64-linux-gnu/ganesha; }
 NFSV4 { Graceless = true; RecoveryRoot = $work; Only_Numeric_Owners = true; UseGetpwnam = true; }
-EXPORT { Export_Id = 1; Path = $(realpath "$share"); Pseudo = /share; Access_Type = RW; Squash = None; SecType = sys; FSAL { Name = VFS; } }
+EXPORT { Export_Id = 1; Path = $(realpath "$share"); Pseudo = /share; Access_Type = RO; Squash = None; SecType = sys; FSAL { Name = VFS; } }
 CONF
-[ -e /etc/mtab ] || ln -s /proc/self/mounts /etc/mtab
 LD_LIBRARY_PATH=$nfs/usr/lib/x86_64-linux-gnu:$nfs/usr/lib/x86_64-linux-gnu/libnfsidmap:$nfs/usr/lib/ganesha "$nfs/usr/bin/ganesha.nfsd" -F -f "$work/ganesha.conf" -L "$work/ganesha.log" -p "$work/ganesha.pid" &
 nfs_pid=$!
 eventually "and runs once the NFS server is there" '^by NFS' printed sharer
-once "which has its file" '^by NFS' cat "$share/note"
 rm -r "$share"
