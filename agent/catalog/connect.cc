@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/model/connect.h"
+#include "init/base/text.h"
 
 namespace steppe::catalog {
 namespace {
@@ -15,7 +16,9 @@ std::string sidecar_name(std::string_view service) { return std::format("{}{}", 
 std::vector<Endpoint> connect_endpoints(const Catalog& catalog, std::string_view service) {
   std::vector<Endpoint> out = catalog.named(sidecar_name(service));
   std::ranges::copy(catalog.named(service), std::back_inserter(out));
-  std::erase_if(out, [&](const Endpoint& endpoint) { return endpoint.service->connect_service() != service; });
+  std::erase_if(out, [&](const Endpoint& endpoint) {
+    return !equals_ignoring_case(endpoint.service->connect_service(), service);
+  });
   return out;
 }
 
@@ -30,8 +33,8 @@ const schema::Intention* deciding_intention(const schema::IntentionSet& set, std
   };
   const schema::Intention* best = nullptr;
   for (const schema::Intention& one : set.intentions()) {
-    const bool matches = (one.source() == source || one.source() == "*") &&
-                         (one.destination() == destination || one.destination() == "*");
+    const bool matches = (equals_ignoring_case(one.source(), source) || one.source() == "*") &&
+                         (equals_ignoring_case(one.destination(), destination) || one.destination() == "*");
     if (matches && (best == nullptr || rank(one) > rank(*best))) best = &one;
   }
   return best;
@@ -45,7 +48,7 @@ bool allows_connection(const schema::IntentionSet& set, std::string_view source,
 std::map<std::string, bool> sources_of(const schema::IntentionSet& set, std::string_view destination) {
   std::map<std::string, bool> named, for_all;
   for (const schema::Intention& one : set.intentions()) {
-    if (one.destination() == destination) named[one.source()] = one.action() == "allow";
+    if (equals_ignoring_case(one.destination(), destination)) named[one.source()] = one.action() == "allow";
     if (one.destination() == "*") for_all[one.source()] = one.action() == "allow";
   }
   if (!named.contains("*")) named.merge(for_all);

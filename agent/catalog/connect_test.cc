@@ -28,6 +28,7 @@ TEST(Intentions, TheDestinationCountsBeforeTheSource) {
   add_intention(set, "web", "db", "deny");
   EXPECT_FALSE(allows_connection(set, "web", "db"));
   EXPECT_TRUE(allows_connection(set, "api", "db"));
+  EXPECT_FALSE(allows_connection(set, "Web", "DB"));
 }
 
 TEST(Intentions, ASidecarsListSaysTheSameAsACheck) {

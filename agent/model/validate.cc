@@ -232,7 +232,7 @@ void warn_of_service_ports(const schema::TaskGroup& group, Findings* out) {
     std::set<std::string> named{service.port_label()};
     for (const auto& check : service.checks()) named.insert(check.port_label());
     for (const std::string& label : named) {
-      if (service.has_connect() || labels.contains(label) || label.contains("${") || parse_uint(label).ok()) continue;
+      if (label.starts_with("connect-proxy-") || labels.contains(label) || label.contains("${") || parse_uint(label).ok()) continue;
       out->add("Service {} will not be offered: group {} has no port {}", go_quoted(service.name()), go_quoted(group.name()), go_quoted(label));
     }
   }

@@ -5,6 +5,7 @@
 
 #include "agent/proxy/exposed_request.h"
 #include "agent/proxy/relay.h"
+#include "init/base/text.h"
 #include "init/json/writer.h"
 
 namespace steppe::proxy {
@@ -83,7 +84,7 @@ void Sidecar::set_routes(const schema::SidecarRoutes& routes) {
 }
 
 Result<> Sidecar::admit(const std::string& source) const {
-  const auto found = routes_.sources().find(source);
+  const auto found = routes_.sources().find(lower(source));
   if (found == routes_.sources().end() ? routes_.other_sources() : found->second) return {};
   return {Code::kDenied, std::format("intentions do not allow \"{}\" to connect to \"{}\"", source, routes_.service())};
 }
@@ -126,7 +127,7 @@ io::Task<Result<Sidecar::Link>> Sidecar::dial(const Upstream& upstream, std::str
   if (!at.unix_path.empty()) co_return Error(Code::kInvalid, "that is no IP address");
   STEPPE_CO_TRY(Stream stream, co_await network_.connect(at, deadline));
   const auto is_wanted = [&upstream](const std::string& service) -> Result<> {
-    if (service == upstream.service) return {};
+    if (equals_ignoring_case(service, upstream.service)) return {};
     return {Code::kDenied, std::format("its certificate is that of \"{}\"", service)};
   };
   co_return co_await credentials_.shake_hands(std::move(stream), Side::kCaller, is_wanted, deadline);

@@ -136,7 +136,8 @@ start_second
 steppe alloc exec -i=false -task t "$api" /bin/busybox touch /local/ok
 until_text "the next agent keeps the sidecar up to date" '^confidential-0 confidential-1$' answers
 
-expect_text "an intention is replaced" 'Created: web => api \(deny\)' steppe intention create -deny web api
+expect_text "a mistyped name is pointed out" 'No service "apii" is listed' steppe intention create -deny web apii
+expect_text "an intention is replaced, whatever its case" '^Created: Web => API \(deny\)$' steppe intention create -deny Web API
 until_text "and blocks the calls" '^failed$' answers
 expect_text "intention check agrees" '^Denied by the intention web => api' steppe intention check web api
 expect_text "intention list has both" '^web +api +deny' steppe intention list
@@ -144,3 +145,10 @@ expect_text "an intention is deleted" 'Intention deleted' steppe intention delet
 expect_text "once" 'intention not found' steppe intention delete web api
 for name in api web native; do steppe job stop -detach $name >/dev/null; done
 for name in api web native; do until_text "$name stops with its sidecar" '^(complete ?)+$' status_of $name; done
+
+steppe job init -connect "$work/example.hcl" >/dev/null; steppe intention create count-dashboard count-api >/dev/null 2>&1
+steppe job run -detach "$work/example.hcl" >/dev/null 2>&1
+dashboard() { steppe alloc logs -task dashboard "$(allocs_of countdash | jq -r 'map(select(.TaskGroup == "dashboard"))[0].ID')"; }
+until_text "the example of job init runs" '^42$' dashboard
+steppe job stop -detach countdash >/dev/null
+until_text "and stops" '^complete complete$' status_of countdash

@@ -7,6 +7,7 @@
 #include "agent/cli/core/show.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/connect.pb.h"
+#include "init/base/text.h"
 
 namespace steppe::cli {
 namespace {
@@ -39,6 +40,15 @@ io::Task<int> intention_create(Context& context, const Flags& flags) {
   const Result<http::Response> done = co_await context.request("PUT", kIntentionsPath, {}, schema::write_json(request));
   if (!done.ok()) co_return fail(context, "creating the intention", done.error());
   context.ui().line(std::format("Created: {} => {} ({})", request.source(), request.destination(), request.action()));
+  for (const std::string& name : flags.words()) {
+    http::Query query;
+    query.add("provider", "consul");
+    query.add("namespace", "*");
+    const Result<std::string> found =
+        co_await context.get("/v1/service/" + http::percent_encode(name), std::move(query));
+    if (name != "*" && found.ok() && trim(*found) == "[]")
+      context.ui().warn(std::format("No service \"{}\" is listed now: check the name", name));
+  }
   co_return 0;
 }
 

@@ -86,7 +86,8 @@ job "example" {
 
 // A service of the mesh, and a task that reaches another one through its sidecar.
 constexpr std::string_view kExampleConnect =
-    R"hcl(# Two services that talk through Connect sidecars, with mutual TLS.
+    R"hcl(# Two services that talk through Connect sidecars, with mutual TLS. The nodes need busybox, which a
+# Steppe machine has. With ACLs: steppe intention create count-dashboard count-api
 job "countdash" {
   group "api" {
     network {
@@ -106,7 +107,8 @@ job "countdash" {
       driver = "exec"
 
       config {
-        command = "local/count-api"
+        command = "busybox"
+        args    = ["sh", "-c", "echo 42 >/local/index.html; exec busybox httpd -f -p 127.0.0.1:9001 -h /local"]
       }
     }
   }
@@ -114,16 +116,10 @@ job "countdash" {
   group "dashboard" {
     network {
       mode = "bridge"
-
-      port "http" {
-        static = 9002
-        to     = 9002
-      }
     }
 
     service {
       name = "count-dashboard"
-      port = "http"
 
       connect {
         sidecar_service {
@@ -141,7 +137,8 @@ job "countdash" {
       driver = "exec"
 
       config {
-        command = "local/dashboard"
+        command = "busybox"
+        args    = ["sh", "-c", "while :; do busybox wget -qO- $COUNTING_SERVICE_URL; sleep 10; done"]
       }
 
       env {

@@ -62,6 +62,9 @@ io::Task<int> put_volume(Context& context, const Flags& flags, bool creates) {
   if (!text.ok()) co_return fail(context, "reading the volume's file", text.error());
   const Result<VolumeSpec> spec = parse_volume_spec(flags.words()[0], *text);
   if (!spec.ok()) co_return fail(context, "decoding the volume definition", spec.error());
+  if (creates && spec->host.capacity_bytes() != 0)
+    co_return usage(context,
+                    "`capacity` describes a volume that is registered. To limit a new one, write capacity_min");
   if (spec->is_host) co_return co_await put_host_volume(context, flags, spec->host, creates);
   if (flags.given("id")) co_return misused(context, "-id is for host volumes: a CSI volume's file has its id");
   if (spec->csi.id().empty()) co_return usage(context, "A CSI volume needs an id");

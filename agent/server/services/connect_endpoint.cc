@@ -13,6 +13,7 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/tls/service_mesh.h"
+#include "init/base/text.h"
 
 namespace steppe::server {
 namespace {
@@ -42,7 +43,7 @@ Outcome<schema::ItemWrite> intention_row(const schema::IntentionWriteRequest& re
   }
   schema::ItemWrite write;
   write.set_kind(std::string(kIntentionItems));
-  write.set_id(std::format("{}/{}", request.destination(), request.source()));
+  write.set_id(lower(std::format("{}/{}", request.destination(), request.source())));
   return write;
 }
 
@@ -105,8 +106,8 @@ io::Task<Outcome<>> ConnectEndpoint::apply(const schema::IntentionWriteRequest& 
       intentions(core_.store.snapshot()).intentions_size() >= kMostIntentions)
     co_return endpoint::too_large("there are 5,000 intentions, which is the limit");
   schema::Intention intention;
-  intention.set_source(request.source());
-  intention.set_destination(request.destination());
+  intention.set_source(lower(request.source()));
+  intention.set_destination(lower(request.destination()));
   intention.set_action(request.action());
   intention.set_description(request.description());
   command.mutable_writes(0)->set_value(intention.SerializeAsString());

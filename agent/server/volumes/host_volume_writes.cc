@@ -100,7 +100,7 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
   if (!volume.node_pool().empty() && volume.node_pool() != "all" && volume.node_pool() != view.pool())
     return "is not in node pool " + volume.node_pool();
   const schema::Node node = view.decode();
-  if (node.host_volumes().contains(volume.name())) return "has a volume of this name";
+  if (node.host_volumes().contains(volume.name())) return "has a volume of this name (-id changes it)";
   const std::string plugin = std::format("plugins.host_volume.{}.version", volume.plugin_id());
   if (!volume.plugin_id().empty() && !node.attributes().contains(plugin)) return "lacks plugin " + volume.plugin_id();
   for (const schema::Constraint& one : volume.constraints()) {
@@ -124,8 +124,8 @@ Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, con
     const std::string id = view.id().text();
     const bool named = !volume.node_id().empty();
     if (named && id != volume.node_id()) return true;
-    const std::string why =
-        namesakes.contains(id) ? "has a volume of this name" : unfit_for_volume(view, volume, named, checker);
+    const std::string why = namesakes.contains(id) ? "has a volume of this name (-id changes it)"
+                                                   : unfit_for_volume(view, volume, named, checker);
     if (why.empty()) nodes.push_back(id);
     else ++refusals[why];
     return true;
@@ -136,7 +136,8 @@ Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, con
   if (refusals.empty()) return bad_request(std::format("no such node {}", volume.node_id()));
   std::vector<std::string> reasons;
   reasons.reserve(refusals.size());
-  for (const auto& [why, count] : refusals) reasons.push_back(std::format("{} x {}", count, why));
+  for (const auto& [why, count] : refusals)
+    reasons.push_back(std::format("{} {}", count == 1 ? "1 node" : std::format("each of {} nodes", count), why));
   return bad_request(std::format("could not place volume \"{}\" on any node: {}", volume.name(), join(reasons, "; ")));
 }
 
