@@ -262,6 +262,8 @@ io::Task<int> volume_delete(Context& context, const Flags& flags) {
     http::Query query;
     if (type == "host" && flags.on("force")) query.add("force", "true");
     const Result<http::Response> done = co_await context.request("DELETE", path, std::move(query));
+    if (!done.ok() && !flags.given("type") && (co_await host_volume_id(context, id)).ok())
+      co_return usage(context, std::format("\"{}\" is a host volume: add -type host to delete it", id));
     if (!done.ok()) co_return fail(context, "deleting volume", done.error());
     context.ui().line(std::format("Successfully deleted volume \"{}\"!", id));
   }

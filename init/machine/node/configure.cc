@@ -265,9 +265,11 @@ class Sorter {
     }
     out.problems = std::move(faults);
     const bool unread = !out.problems.empty();
-    for (hcl::Diagnostic found : diagnostics_.list()) {
-      found.excerpt.clear();  // problems are logged and shown, and the faulty line may hold a passphrase or a key
-      for (std::string_view line : split(trim(found.text()), '\n')) out.problems.emplace_back(line);
+    for (const hcl::Diagnostic& found : diagnostics_.list()) {
+      // Without the faulty line: problems are logged and shown, and it may hold a passphrase or a key.
+      std::string text = found.text();
+      text.resize(text.size() - found.excerpt.size());
+      for (std::string_view line : split(trim(text), '\n')) out.problems.emplace_back(line);
     }
     const std::set<Section>& given = out.config.given;
     const bool agent = agent_ok && given.contains(Section::kAgent);
