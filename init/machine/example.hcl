@@ -47,6 +47,14 @@ network {
     members = ["eth2", "02:00:5e:10:00:02"] # required: names, patterns or hardware addresses
     mode    = "lacp"                        # "active-backup"; round-robin, xor, broadcast, lacp, tlb, alb
   }
+
+  # A wireless network; the label is its name. It needs the extension `wifi` (docs/wifi.md).
+  wifi_country = "DE" # none; whose radio rules apply
+  wifi "Workshop" {
+    passphrase = "correct horse" # required, unless the network is open
+    security   = "wpa3"          # "auto": WPA2 or WPA3; wpa2, open
+    hidden     = true            # false
+  }
 }
 
 # The cluster to join: the same block on each machine, the first ones included. servers = ["provider=mdns"] names nobody: machines of

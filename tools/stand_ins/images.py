@@ -167,7 +167,8 @@ def haproxy() -> None:
 
 
 def wireguard() -> None:
-    packages = sorted(set(download([*BASE, "wireguard-tools", "iproute2", "iptables", "busybox"])) - set(download(BASE)))
+    wanted = [*BASE, "wireguard-tools", "iproute2", "iptables", "busybox"]
+    packages = sorted(set(download(wanted)) - set(download(BASE)))
     layer = make_layer(lambda tar: add(tar, "usr/sbin/iptables", linkname="iptables-nft"), packages)
     STORAGE.image("linuxserver/wireguard:latest", [base(), layer], {"Env": [PATH]})
 
