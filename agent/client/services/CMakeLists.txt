@@ -1,7 +1,7 @@
 # A node's services: their checks, what it reports of them, and the listeners that answer from its copy of the catalogue.
 steppe_room(agent/client/services
-  ROOMS agent/model
+  ROOMS agent/grpc
+        agent/model
         agent/catalog agent/catalog/consul agent/catalog/dns agent/client/containers agent/client/context
         agent/client/lifecycle agent/endpoint agent/http agent/providers agent/schema agent/tls drivers/api init/base
-        init/io init/sys/kernel init/upgrade
-  SYSTEM nghttp2)
+        init/io init/sys/kernel init/upgrade)

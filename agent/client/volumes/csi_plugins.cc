@@ -9,8 +9,8 @@
 #include <ranges>
 
 #include "agent/client/context/task_group.h"
-#include "agent/client/volumes/grpc_call.h"
 #include "agent/client/volumes/host_tools.h"
+#include "agent/grpc/call.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/csi_messages.h"
 #include "agent/volumes/rows.h"
@@ -88,7 +88,7 @@ io::Task<Result<std::string>> CsiPlugins::call(Plugin plugin, std::string method
   const auto stream =
       co_await network_->connect({.unix_path = std::format("/proc/self/fd/{}", socket->get())}, deadline);
   if (!stream.ok()) co_return Error(Code::kUnavailable, what + ": nothing listens on its socket");
-  Result<std::string> reply = co_await grpc_call(**stream, "/csi.v1." + method, std::move(request), deadline);
+  Result<std::string> reply = co_await grpc::call_unary(**stream, {"/csi.v1." + method}, std::move(request), deadline);
   if (!reply.ok() && reply.error().code() == Code::kTimeout && node_.loop.now() >= deadline.at)
     co_return Error(Code::kTimeout, what + ": no answer in time");
   co_return std::move(reply).wrap(what);

@@ -1,4 +1,4 @@
-#include "agent/client/volumes/grpc_call.h"
+#include "agent/grpc/call.h"
 
 #include <nghttp2/nghttp2.h>
 
@@ -7,7 +7,7 @@
 
 #include "init/base/text.h"
 
-namespace steppe::client {
+namespace steppe::grpc {
 namespace {
 
 constexpr size_t kMessagePrefix = 5;  // a flag for compression, and the length
@@ -46,7 +46,7 @@ struct UnaryCall {
 
 using Session = std::unique_ptr<nghttp2_session, decltype(&nghttp2_session_del)>;
 
-Result<Session> submit_call(const std::string& path, UnaryCall& call) {
+Result<Session> submit_call(const Target& target, UnaryCall& call) {
   nghttp2_session_callbacks* callbacks = nullptr;
   nghttp2_session* opened = nullptr;
   if (nghttp2_session_callbacks_new(&callbacks) != 0) return {Code::kExhausted, "out of memory"};
@@ -57,9 +57,10 @@ Result<Session> submit_call(const std::string& path, UnaryCall& call) {
   nghttp2_session_callbacks_del(callbacks);
   if (made != 0) return {Code::kExhausted, "out of memory"};
   Session session(opened, nghttp2_session_del);
-  std::vector<std::pair<std::string, std::string>> texts = {{":method", "POST"}, {":scheme", "http"},
-                                                            {":path", path},     {":authority", "localhost"},
-                                                            {"te", "trailers"},  {"content-type", "application/grpc"}};
+  std::vector<std::pair<std::string, std::string>> texts = {
+      {":method", "POST"},    {":scheme", target.scheme},
+      {":path", target.path}, {":authority", target.authority},
+      {"te", "trailers"},     {"content-type", "application/grpc"}};
   std::vector<nghttp2_nv> headers;
   headers.reserve(texts.size());
   for (auto& [name, value] : texts) {
@@ -113,10 +114,10 @@ Error error_of_status(const UnaryCall& call) {
 
 }  // namespace
 
-io::Task<Result<std::string>> grpc_call(io::Stream& stream, std::string path, std::string request,
-                                        io::Deadline deadline) {
+io::Task<Result<std::string>> call_unary(io::Stream& stream, Target target, std::string request,
+                                         io::Deadline deadline) {
   UnaryCall call{.request = length_prefix(request.size()) + request};
-  STEPPE_CO_TRY(const Session session, submit_call(path, call));
+  STEPPE_CO_TRY(const Session session, submit_call(target, call));
   std::vector<uint8_t> buffer(16 << 10);
   for (size_t total = 0; !call.closed;) {
     std::string out;
@@ -139,4 +140,4 @@ io::Task<Result<std::string>> grpc_call(io::Stream& stream, std::string path, st
   co_return call.reply.substr(kMessagePrefix);
 }
 
-}  // namespace steppe::client
+}  // namespace steppe::grpc
