@@ -51,6 +51,7 @@ TEST(Connect, WhatOnlyEnvoyDoesIsRefusedByName) {
         {R"({"SidecarService":{},"SidecarTask":{"Config":{"image":"envoy"}}})", "sidecar_task > config is not"},
         {R"({"SidecarService":{"Proxy":{"Upstreams":[{"DestinationName":"db"}]}}})", "needs a local_bind_port"},
         {R"({"SidecarService":{},"Native":true})", "either sidecar_service or native"},
+        {R"({"Native":true,"SidecarTask":{}})", "remove sidecar_task"},
         {R"({"Gateway":{}})", "gateways are not supported"}}) {
     EXPECT_THAT(validate(job_with_connect(connect), {}).error_text(), testing::HasSubstr(named));
   }

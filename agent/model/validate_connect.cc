@@ -103,6 +103,8 @@ void validate_connect(const schema::TaskGroup& group, Findings* out) {
     else
       inner.require(connect.native() != connect.has_sidecar_service(),
                     "A connect block needs either sidecar_service or native = true");
+    inner.require(!connect.native() || !connect.has_sidecar_task(),
+                  "A native service has no sidecar: remove sidecar_task");
     if (connect.has_sidecar_service()) validate_sidecar(group, service, &inner);
     for (const schema::ConsulUpstream& upstream : connect.sidecar_service().proxy().upstreams())
       validate_upstream(upstream, &bound, &inner);

@@ -17,8 +17,9 @@ struct RelayCounts {
 io::Task<Result<>> relay(io::Loop& loop, io::Stream& plain, tls::MeshLink& link, RelayCounts counts,
                          io::Scope& connection);
 
-// Copies until the end of `from`.
-io::Task<Result<>> copy_stream(io::Loop& loop, io::Stream& from, io::Stream& to, uint64_t& count,
-                               io::Deadline deadline);
+// Copies until one of the two ends. An error is that of reading.
+enum class CopyEnd : uint8_t { kSourceEnded, kWriteFailed };
+io::Task<Result<CopyEnd>> copy_stream(io::Loop& loop, io::Stream& from, io::Stream& to, uint64_t& count,
+                                      io::Deadline deadline);
 
 }  // namespace steppe::proxy

@@ -45,12 +45,12 @@ def make_certificate(work: Path, name: str, *words: str) -> None:
 def start_sidecar(program: str, work: Path, name: str, routes: dict[str, Any]) -> subprocess.Popen[bytes]:
     make_certificate(work, name, "-CA", "ca.crt", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE",
                      "-addext", f"subjectAltName=URI:spiffe://example.org/ns/default/dc/dc1/svc/{name}")
-    for folder in ("secrets", "local", "tmp"):
+    for folder in ("secrets", "tmp"):
         (work / name / folder).mkdir(parents=True)
     files = {"Certificate": f"{name}.crt", "Key": f"{name}.key", "Authority": "ca.crt"}
     identity = {key: (work / file).read_text() for key, file in files.items()}
     (work / name / "secrets/identity.json").write_text(json.dumps(identity))
-    (work / name / "local/routes.json").write_text(json.dumps({"Service": name, "OtherSources": True, **routes}))
+    (work / name / "secrets/routes.json").write_text(json.dumps({"Service": name, "OtherSources": True, **routes}))
     return subprocess.Popen([program, "__connect-proxy"], cwd=work / name)
 
 

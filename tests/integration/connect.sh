@@ -136,9 +136,12 @@ start_second
 steppe alloc exec -i=false -task t "$api" /bin/busybox touch /local/ok
 until_text "the next agent keeps the sidecar up to date" '^confidential-0 confidential-1$' answers
 
+# From here on nothing can be written to the sidecars' directories on disk.
+for dir in "$data"/alloc/*/connect-proxy-api/{local,tmp}; do mount -t tmpfs -o ro none "$dir"; done
 expect_text "a mistyped name is pointed out" 'No service "apii" is listed' steppe intention create -deny web apii
 expect_text "an intention is replaced, whatever its case" '^Created: Web => API \(deny\)$' steppe intention create -deny Web API
-until_text "and blocks the calls" '^failed$' answers
+until_text "and blocks the calls, also with a disk that takes no writes" '^failed$' answers
+umount "$data"/alloc/*/connect-proxy-api/{local,tmp}
 expect_text "intention check agrees" '^Denied by the intention web => api' steppe intention check web api
 expect_text "intention list has both" '^web +api +deny' steppe intention list
 expect_text "an intention is deleted" 'Intention deleted' steppe intention delete web api

@@ -102,6 +102,9 @@ io::Task<void> TaskRunner::follow_sidecar_routes(std::stop_token stop) {
         co_await write_sidecar_routes(seen, io::Deadline::in(context_.loop, kRoutesWait, stop));
     seen = index.value_or(0);
     failures = index.ok() ? 0 : failures + 1;
+    if (failures == 1 && !stop.stop_requested())
+      record(event::with_message(event::kTaskSetup, to_utf8("The sidecar keeps its last instances and intentions: " +
+                                                            index.error().message())));
     if (!index.ok()) (void)co_await pause_for_servers(failures, index.error(), stop);
   }
 }
