@@ -58,8 +58,8 @@ expect() { local name=$1; shift; if "$@" >"$work/out" 2>&1; then ok "$name"; els
 expect_text() { local name=$1 pattern=$2; shift 2; "$@" >"$work/out" 2>&1; if grep -Eq -- "$pattern" "$work/out"; then ok "$name"; else bad "$name: no \"$pattern\" in the output of: $*"; cat "$work/out"; fi; }
 # until_text NAME PATTERN COMMAND...: it matches in the end (a minute is generous).
 until_text() {
-  local name=$1 pattern=$2; shift 2
-  for _ in $(seq "${STEPPE_TEST_TRIES:-300}"); do "$@" >"$work/out" 2>&1; grep -Eq -- "$pattern" "$work/out" && { ok "$name"; return 0; }; sleep 0.2; done
+  local name=$1 pattern=$2 end=$((SECONDS + 600)); shift 2  # for a command that itself waits: the logs are shown before the script is killed
+  for _ in $(seq "${STEPPE_TEST_TRIES:-300}"); do [ $SECONDS -lt $end ] || break; "$@" >"$work/out" 2>&1; grep -Eq -- "$pattern" "$work/out" && { ok "$name"; return 0; }; sleep 0.2; done
   bad "$name: never \"$pattern\" in the output of: $*"; cat "$work/out"; return 1
 }
 running_alloc() { steppe operator api "/v1/job/$1/allocations" | jq -r 'map(select(.ClientStatus == "running" and .DesiredStatus == "run")) | .[0].ID // empty'; }
