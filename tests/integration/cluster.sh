@@ -5,7 +5,7 @@
 key=$(openssl rand -base64 32)
 declare -A pids=()
 # address ROLE NUMBER: 127.1.X.NUMBER, where nothing else of this machine listens.
-net=127.1.$((RANDOM % 250 + 1))
+net=127.1.$slot
 for n in 1 2 3; do
   cat >"$work/server$n.hcl" <<HCL
 name      = "server-$n"

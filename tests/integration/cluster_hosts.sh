@@ -3,8 +3,8 @@
 # that share a key, two clients without any. Then the same with certificates made by openssl. What was said between the hosts is captured:
 # none of it can be read.
 . "$(dirname "$0")/lib.sh"
-tag=s$((RANDOM % 9000 + 1000))
-net=10.$((RANDOM % 100 + 100)).7
+tag=s$$
+net=10.207.$slot
 declare -A pids=()
 capture_pid=
 

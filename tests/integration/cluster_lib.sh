@@ -1,7 +1,7 @@
 # Sourced by the tests of clusters, after lib.sh: agents on loopback addresses of their own, $net.1 and up. Servers 1 to 3 share
 # a key, clients work for them.
 # shellcheck disable=SC2154 # variables are shared with the script that sources this
-net=127.2.$((RANDOM % 250 + 1))
+net=127.2.$slot
 cluster_key=$(openssl rand -base64 32)
 declare -A pids=()
 writer=  # a process of the test's own that ends with it

@@ -2,7 +2,7 @@
 # Four hosts (network namespaces on a bridge of their own) that are told no address at all: three servers and a client find each
 # other by multicast DNS, and again after all of them have other addresses.
 . "$(dirname "$0")/lib.sh"
-tag=m$((RANDOM % 9000 + 1000))
+tag=m$$
 declare -A pids=()
 at_end() {
   local name n

@@ -2,8 +2,8 @@
 # A node whose link is cut, and that comes back: a server and two clients, each a host of its own (network namespaces on a bridge).
 # What a job's `disconnect` block says is what happens on both sides of the cut, and one instance is left in the end.
 . "$(dirname "$0")/lib.sh"
-tag=dc$((RANDOM % 9000 + 1000))
-net=10.$((RANDOM % 100 + 100)).9
+tag=dc$$
+net=10.209.$slot
 declare -A pids=()
 
 at_end() {

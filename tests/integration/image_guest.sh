@@ -85,7 +85,8 @@ until_line() {
 
 # What a machine with slots, a disk of its own and a network has beside its agent, for spec.
 machine_programs=("/usr/bin/steppe-node=$bin/steppe-node" /usr/sbin/dhcpcd /usr/sbin/mke2fs /usr/sbin/e2fsck /usr/sbin/mkfs.fat)
-api_port=$((21000 + RANDOM % 8000))
+. "$(dirname "${BASH_SOURCE[0]}")/slot_lib.sh"
+api_port=$((port + 20))
 console=$work/console
 steppe() { STEPPE_ADDR=http://127.0.0.1:$api_port "$bin/steppe" "$@"; }
 # machine DISK QEMU-WORDS...: one that restarts by itself, on a disk that keeps what is written there. $console has all that it says, and what machines

@@ -2,7 +2,7 @@
 set -uo pipefail
 bin=${STEPPE_BIN:-/src/build/release/bin}
 work=$(mktemp -d /tmp/steppe-test-XXXXXX)
-port=$((21000 + RANDOM % 11000))  # below those that the kernel gives to connections
+. "$(dirname "${BASH_SOURCE[0]}")/slot_lib.sh"
 agent_pid=
 files_pid=
 failures=0

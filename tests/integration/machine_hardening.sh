@@ -2,7 +2,6 @@
 # (long) The product's image, booted and read back row by row against its hardening table; and the same with rows that were not applied. An
 # extension of it is the root of a job that names it.
 . "$(dirname "$0")/image_guest.sh"
-port=$((21000 + RANDOM % 8000))
 export STEPPE_ADDR=http://127.0.0.1:$port
 steppe() { "$bin/steppe" "$@"; }
 
