@@ -101,7 +101,7 @@ function(steppe_room room)
   if(sources AND STEPPE_PLAIN_TREE AND NOT room IN_LIST STEPPE_SANITIZED AND NOT "${room} tests" IN_LIST STEPPE_SANITIZED)
     add_library(${target} STATIC ${CMAKE_BINARY_DIR}/empty.cc)
     target_include_directories(${target} PUBLIC ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-    target_link_libraries(${target} PUBLIC ${STEPPE_PLAIN_TREE}/${room}/lib${target}.a ${rooms} ${system})
+    target_link_libraries(${target} PUBLIC ${STEPPE_PLAIN_TREE}/${room}/lib${target}.a init_std_instances ${rooms} ${system})
   elseif(sources)
     add_library(${target} STATIC ${sources})
     if(NOT ARG_HOT)
@@ -156,6 +156,14 @@ function(steppe_fuzz name)
   set_property(GLOBAL APPEND PROPERTY STEPPE_FUZZ_TARGETS ${name})
 endfunction()
 
+# steppe_precompile_own(TARGET HEADER...): system headers for a target whose options differ from the rooms'.
+function(steppe_precompile_own target)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    target_compile_options(${target} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")  # for the compiler cache
+    target_precompile_headers(${target} PRIVATE ${ARGN})
+  endif()
+endfunction()
+
 # Headers that most files read (the standard library's, the messages', GoogleTest's) are parsed once a tree. Which set a
 # target gets follows from the rooms that it may use; a file still names what it includes (`tools/tidy/tidy --headers` and
 # the second compiler build without these).
@@ -187,7 +195,8 @@ function(steppe_precompile)
     return()
   endif()
   set(standard <algorithm> <array> <charconv> <chrono> <coroutine> <cstdint> <deque> <filesystem> <format> <functional>
-      <map> <memory> <optional> <set> <span> <stop_token> <string> <string_view> <variant> <vector>)
+      <map> <memory> <optional> <set> <span> <stop_token> <string> <string_view> <variant> <vector>
+      ${CMAKE_SOURCE_DIR}/init/std_instances/std_instances.h)
   file(GLOB protos ${CMAKE_SOURCE_DIR}/agent/schema/*.proto)
   list(FILTER protos INCLUDE REGEX "/(alloc|job|log|node|options|plan|rpc|stats|value)\\.proto$")  # others: for few files
   set(messages)
@@ -239,5 +248,6 @@ function(steppe_precompile)
       string(APPEND set _test)
     endif()
     target_precompile_headers(${target} REUSE_FROM ${set})
+    target_link_libraries(${target} PRIVATE init_std_instances)
   endforeach()
 endfunction()

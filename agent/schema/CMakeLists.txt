@@ -24,6 +24,8 @@ if(STEPPE_PLAIN_TREE)
   target_link_libraries(agent_schema_messages PUBLIC ${STEPPE_PLAIN_TREE}/agent/schema/libagent_schema_messages.a)
 else()
   add_library(agent_schema_messages STATIC ${schema_sources})
+  steppe_precompile_own(agent_schema_messages <google/protobuf/descriptor.pb.h> <google/protobuf/map_entry.h>
+                        <google/protobuf/map_field_inl.h> <google/protobuf/wire_format.h>)
 endif()
 target_compile_options(agent_schema_messages PRIVATE -w $<$<STREQUAL:${STEPPE_TREE},release>:-O1>
                        $<$<STREQUAL:${STEPPE_TREE},asan>:-fno-sanitize=all>)

@@ -12,6 +12,7 @@ add_executable(steppe-init pid1_main.cc ${steppe_init_sources}
 target_include_directories(steppe-init PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_definitions(steppe-init PRIVATE STEPPE_VERSION="${PROJECT_VERSION}")
 target_compile_options(steppe-init PRIVATE -O2 -fno-exceptions -fno-rtti -fno-sanitize=all)
+steppe_precompile_own(steppe-init <algorithm> <chrono> <format> <functional> <map> <optional> <string> <vector>)
 # Position-independent: the kernel places it by chance, and it does not register its unwind tables at every start of it. -nostdlib++
 # and the library by name, since -static-libstdc++ (of the other programs) asks for shared libraries after it.
 target_link_options(steppe-init PRIVATE -static-pie -nostdlib++ -fno-sanitize=all -Wno-unused-command-line-argument)
