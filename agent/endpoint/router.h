@@ -73,7 +73,7 @@ class Router final : public Caller {
     Caller* here = nullptr;  // instead
   };
   // What goes on to a node is judged first, and goes without the token: `context` is changed for it.
-  io::Task<Outcome<Way>> way_to_node(const Row& row, const Message& request, CallContext& context);
+  io::Task<Outcome<Way>> way_to_node(const Row& at, const Message& request, CallContext& context);
 
   io::Loop& loop_;
   Caller& here_;

@@ -189,6 +189,7 @@ std::vector<bench::Goal> judge(const Outcome& out) {
   writes.ours = rate(out.ours.together.per_second);
   writes.peer = beside ? peer(rate(out.etcd.together.per_second)) : "no etcd";
   std::vector<double> floor;
+  floor.reserve(out.sync_us.size());
   for (size_t i = 0; i < out.sync_us.size(); ++i) floor.push_back(out.sync_us[i] + out.trip_us[i]);
   bench::Goal commit =
       bench::at_most("cluster: p50 commit over fdatasync + round trip", over(out.ours.alone.median_us, floor), 1.3);
@@ -197,7 +198,7 @@ std::vector<bench::Goal> judge(const Outcome& out) {
   commit.floor = us(floor);
   const auto seconds = [](double value) { return std::format("{:.2f} s", value); };
   std::vector<bench::Goal> goals{writes, commit};
-  const auto more = [&](std::string name, std::string ours, std::string theirs) {
+  const auto more = [&](std::string name, std::string ours, const std::string& theirs) {
     goals.push_back({.name = std::move(name), .ours = std::move(ours), .peer = peer(theirs)});
   };
   more("cluster: p99 commit, 1 client", us(out.ours.alone.p99_us), us(out.etcd.alone.p99_us));

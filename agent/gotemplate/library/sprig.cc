@@ -44,7 +44,7 @@ Result<std::string> repeat(int64_t count, const std::string& text) {
   return out;
 }
 
-Result<std::string> indented(int64_t spaces, std::string text) {
+Result<std::string> indented(int64_t spaces, const std::string& text) {
   STEPPE_TRY(const std::string pad, repeat(spaces, " "));
   return pad + replace_all(text, "\n", "\n" + pad);
 }
@@ -196,8 +196,8 @@ void add_texts(Functions& out) {
   out["substr"] = typed(+part);
   out["repeat"] = typed(+repeat);
   out["indent"] = typed(+indented);
-  out["nindent"] = typed(+[](int64_t spaces, std::string text) -> Result<std::string> {
-    STEPPE_TRY(const std::string inside, indented(spaces, std::move(text)));
+  out["nindent"] = typed(+[](int64_t spaces, const std::string& text) -> Result<std::string> {
+    STEPPE_TRY(const std::string inside, indented(spaces, text));
     return "\n" + inside;
   });
   out["abbrev"] = typed(+[](int64_t width, const std::string& text) {

@@ -20,10 +20,11 @@ const char* search_path(char** environment) {
 }
 
 [[noreturn]] void execute(char** command, char** environment) {
+  const long argv = pointer(static_cast<void*>(command)), envp = pointer(static_cast<void*>(environment));
   bool has_slash = false;
   size_t length = 0;
   for (; command[0][length] != '\0'; ++length) has_slash = has_slash || command[0][length] == '/';
-  if (has_slash) syscall(__NR_execve, pointer(command[0]), pointer(command), pointer(environment));
+  if (has_slash) syscall(__NR_execve, pointer(command[0]), argv, envp);
   for (const char* at = has_slash ? "" : search_path(environment); *at != '\0';) {
     char path[4096];
     size_t n = 0;
@@ -34,7 +35,7 @@ const char* search_path(char** environment) {
     path[n++] = '/';
     if (n + length >= sizeof path) continue;
     for (size_t i = 0; i <= length; ++i) path[n + i] = command[0][i];
-    syscall(__NR_execve, pointer(path), pointer(command), pointer(environment));
+    syscall(__NR_execve, pointer(path), argv, envp);
   }
   constexpr char kFailed[] = ": init cannot execute it\n";
   sys_write(2, command[0], length);

@@ -69,8 +69,8 @@ class Batch {
   void add_rule(const std::string& chain, const Rule& rule);
   void add_commented_rule(const std::string& chain, const Rule& rule, const std::string& comment);
   void add_port_table(const PortTable& table);
-  void add_entry(const std::string& table, const PortEntry& entry);
-  void remove_entry(const std::string& table, const PortEntry& entry);
+  void add_entry(const std::string& table, const PortEntry& one);
+  void remove_entry(const std::string& table, const PortEntry& one);
 
  private:
   friend class Netfilter;
