@@ -33,6 +33,14 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 endif()
 if(STEPPE_TREE STREQUAL "asan")
   add_compile_options(-O1 -gline-tables-only -fsanitize=address,undefined -fno-sanitize-recover=all)
+  if(STEPPE_PLAIN_TREE)
+    # The checks at each member access and call are a third of the compile time, so only the whole tree has them. ASan
+    # still stops at a null, freed or out-of-bounds pointer.
+    add_compile_options(-fno-sanitize=null,alignment,vptr,object-size)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+      add_compile_options(-fno-sanitize=function)
+    endif()
+  endif()
   # Of a test's own files, which took longer than all that they test: the checks stay, fuzzing is not about them.
   set(STEPPE_TEST_OPTIONS -O0)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")

@@ -194,12 +194,14 @@ function(steppe_precompile)
   if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     return()
   endif()
-  set(standard <algorithm> <array> <charconv> <chrono> <coroutine> <cstdint> <deque> <filesystem> <format> <functional>
-      <map> <memory> <optional> <set> <span> <stop_token> <string> <string_view> <variant> <vector>
-      ${CMAKE_SOURCE_DIR}/init/std_instances/std_instances.h)
+  set(standard <algorithm> <array> <charconv> <chrono> <coroutine> <cstdint> <cstring> <deque> <expected> <filesystem>
+      <format> <functional> <map> <memory> <optional> <set> <span> <stop_token> <string> <string_view> <utility> <variant> <vector>)
+  foreach(header std_instances/std_instances base/bytes base/clock base/result)
+    list(APPEND standard ${CMAKE_SOURCE_DIR}/init/${header}.h)
+  endforeach()
   file(GLOB protos ${CMAKE_SOURCE_DIR}/agent/schema/*.proto)
   list(FILTER protos INCLUDE REGEX "/(alloc|job|log|node|options|plan|rpc|stats|value)\\.proto$")  # others: for few files
-  set(messages)
+  set(messages ${CMAKE_SOURCE_DIR}/init/io/wait.h)
   foreach(proto IN LISTS protos)
     get_filename_component(stem ${proto} NAME_WE)
     list(APPEND messages "${CMAKE_BINARY_DIR}/agent/schema/${stem}.pb.h")
