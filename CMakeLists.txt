@@ -34,8 +34,8 @@ endif()
 if(STEPPE_TREE STREQUAL "asan")
   add_compile_options(-O1 -gline-tables-only -fsanitize=address,undefined -fno-sanitize-recover=all)
   if(STEPPE_PLAIN_TREE)
-    # The checks at each member access and call are a third of the compile time, so only the whole tree has them. ASan
-    # still stops at a null, freed or out-of-bounds pointer.
+    # UBSan's checks at each member access and call take a third of the compile time, so they run only with
+    # `tools/test --long`. ASan still stops at a null, freed or out-of-bounds pointer.
     add_compile_options(-fno-sanitize=null,alignment,vptr,object-size)
     if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
       add_compile_options(-fno-sanitize=function)

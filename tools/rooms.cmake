@@ -164,9 +164,9 @@ function(steppe_precompile_own target)
   endif()
 endfunction()
 
-# Headers that most files read (the standard library's, the messages', GoogleTest's) are parsed once a tree. Which set a
-# target gets follows from the rooms that it may use; a file still names what it includes (`tools/tidy/tidy --headers` and
-# the second compiler build without these).
+# Headers that most files read (the standard library's, a few of init/, the messages', GoogleTest's) are parsed once a tree.
+# Which set a target gets follows from the rooms that it may use; a file still names what it includes
+# (`tools/tidy/tidy --headers` and the second compiler build without these).
 function(steppe_uses_messages out target)
   set(answer FALSE)
   set(queue ${target})
