@@ -156,12 +156,34 @@ function(steppe_fuzz name)
   set_property(GLOBAL APPEND PROPERTY STEPPE_FUZZ_TARGETS ${name})
 endfunction()
 
+# steppe_header_set(NAME): a target that only compiles a precompiled header, for others to reuse. It never goes through the
+# compiler cache. Clang notes the absolute path and the size of each input in the header and refuses it if they differ, while
+# the cache gives one build directory the results of another.
+function(steppe_header_set name)
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled.cc CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/precompiled.cc)
+  set_target_properties(${name} PROPERTIES CXX_COMPILER_LAUNCHER "")
+  # The same bytes each time, so that the files which use it are found in the cache.
+  target_compile_options(${name} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
+endfunction()
+
 # steppe_precompile_own(TARGET HEADER...): system headers for a target whose options differ from the rooms'.
 function(steppe_precompile_own target)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    target_compile_options(${target} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")  # for the compiler cache
-    target_precompile_headers(${target} PRIVATE ${ARGN})
+  if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    return()
   endif()
+  set(set precompiled_${target})
+  steppe_header_set(${set})
+  foreach(property COMPILE_OPTIONS COMPILE_DEFINITIONS INCLUDE_DIRECTORIES)
+    set_property(TARGET ${set} APPEND PROPERTY ${property} $<TARGET_PROPERTY:${target},${property}>)
+  endforeach()
+  get_target_property(type ${target} TYPE)
+  if(type STREQUAL "EXECUTABLE")
+    set_target_properties(${set} PROPERTIES POSITION_INDEPENDENT_CODE OFF)
+    target_compile_options(${set} PRIVATE -fPIE)
+  endif()
+  target_precompile_headers(${set} PRIVATE ${ARGN})
+  target_precompile_headers(${target} REUSE_FROM ${set})
 endfunction()
 
 # Headers that most files read (the standard library's, a few of init/, the messages', GoogleTest's) are parsed once a tree.
@@ -206,18 +228,13 @@ function(steppe_precompile)
     get_filename_component(stem ${proto} NAME_WE)
     list(APPEND messages "${CMAKE_BINARY_DIR}/agent/schema/${stem}.pb.h")
   endforeach()
-  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled.cc CONTENT "")
   foreach(kind "" _test)
     if(kind AND CMAKE_CROSSCOMPILING)
       continue()
     endif()
     foreach(with "" _messages)
       set(set precompiled${with}${kind})
-      add_library(${set} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/precompiled.cc)
-      # Never from the compiler cache: two headers that differ in a comment alone are one to it, but not to clang, which has
-      # noted their sizes and refuses the set.
-      set_target_properties(${set} PROPERTIES CXX_COMPILER_LAUNCHER "")
-      target_compile_options(${set} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
+      steppe_header_set(${set})
       target_include_directories(${set} PRIVATE ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
       set(headers ${standard})
       if(with)
