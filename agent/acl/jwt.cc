@@ -107,7 +107,7 @@ Result<schema::Value> object_of_part(std::string_view part) {
 
 }  // namespace
 
-const schema::Value& member(const schema::Value& object, const std::string& name) {
+const schema::Value& member(const schema::Value& object, std::string_view name) {
   const auto& fields = object.object().fields();
   const auto at = fields.find(name);
   return at == fields.end() ? schema::Value::default_instance() : at->second;

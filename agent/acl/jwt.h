@@ -31,6 +31,6 @@ Result<schema::Value> signed_claims(std::string_view token, std::span<const Publ
                                     std::span<const std::string> algorithms);
 
 // A member of a JSON object; a null value where there is none.
-const schema::Value& member(const schema::Value& object, const std::string& name);
+const schema::Value& member(const schema::Value& object, std::string_view name);
 
 }  // namespace steppe::acl

@@ -1,5 +1,6 @@
 #include "agent/providers/vault.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/discover/cloud/document.h"

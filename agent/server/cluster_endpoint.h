@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/dispatcher.h"
+#include "agent/schema/rpc.pb.h"
 #include "agent/server/core/core.h"
 
 namespace steppe::server {

@@ -1,3 +1,5 @@
+#include <google/protobuf/message.h>
+
 #include "agent/cli/core/command.h"
 #include "agent/schema/codec.h"
 

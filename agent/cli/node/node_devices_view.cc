@@ -12,7 +12,7 @@
 namespace steppe::cli {
 namespace {
 
-const schema::Value& value_member(const schema::Value& value, const std::string& key) {
+const schema::Value& value_member(const schema::Value& value, std::string_view key) {
   const auto found = value.object().fields().find(key);
   return found == value.object().fields().end() ? schema::Value::default_instance() : found->second;
 }
