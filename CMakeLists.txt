@@ -66,8 +66,12 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # Most of the code runs seldom: it is inlined where that makes it smaller. A third less time to compile and a quarter
   # less to ship; the rooms that benches are about say HOT.
   set(STEPPE_COLD_OPTIONS "SHELL:-mllvm -inline-threshold=25")
+  # We throw nothing, and a library's exception ends the process: no code for unwinding is generated (decision 0106).
+  add_compile_options($<$<AND:$<COMPILE_LANGUAGE:CXX>,$<NOT:$<BOOL:$<TARGET_PROPERTY:STEPPE_CATCHES>>>>:-fignore-exceptions>)
   add_link_options(-fuse-ld=lld)
   if(STEPPE_TREE STREQUAL "release")
+    # For the rooms of tools/cold-rooms. -Oz would need precompiled headers of its own.
+    set(STEPPE_SMALL_OPTIONS -O1 "SHELL:-mllvm -force-attribute=minsize" "SHELL:-mllvm -force-attribute=optsize")
     # Relative relocations packed (1.3 MB less to read at every start), equal functions whose address nobody takes folded.
     add_link_options(-Wl,-z,pack-relative-relocs -Wl,--icf=safe)
   endif()

@@ -76,14 +76,18 @@ endfunction()
 file(STRINGS ${CMAKE_SOURCE_DIR}/tools/sanitized-rooms STEPPE_SANITIZED REGEX "^[a-z]")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tools/sanitized-rooms)
 add_custom_target(sanitized)
+file(STRINGS ${CMAKE_SOURCE_DIR}/tools/cold-rooms STEPPE_COLD_ROOMS REGEX "^[a-z]")
+list(JOIN STEPPE_COLD_ROOMS "|" STEPPE_COLD_ROOMS)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tools/cold-rooms)
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")
 
 # steppe_room(init/hcl ROOMS init/base SYSTEM re2)
 #   The library of one folder: its *.cc and *.c without the tests, as target init_hcl. ROOMS are the rooms that it may
 #   include (tools/tidy compares), SYSTEM the system libraries it may link. Its *_test.cc become init_hcl_test; a room
 #   that only tests need goes into TEST_ROOMS. HOT: its speed is a goal, size and compile time come second.
+#   CATCHES: it catches a library's exceptions.
 function(steppe_room room)
-  cmake_parse_arguments(ARG "HOT" "" "ROOMS;SYSTEM;TEST_ROOMS;TEST_SYSTEM" ${ARGN})
+  cmake_parse_arguments(ARG "HOT;CATCHES" "" "ROOMS;SYSTEM;TEST_ROOMS;TEST_SYSTEM" ${ARGN})
   string(REPLACE "/" "_" target ${room})
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${room}/*.cc ${CMAKE_SOURCE_DIR}/${room}/*.c)
   set(tests ${sources})
@@ -107,8 +111,15 @@ function(steppe_room room)
     if(NOT ARG_HOT)
       target_compile_options(${target} PRIVATE ${STEPPE_COLD_OPTIONS})
     endif()
+    if(room MATCHES "^(${STEPPE_COLD_ROOMS})(/|$)")
+      target_compile_options(${target} PRIVATE ${STEPPE_SMALL_OPTIONS})
+    endif()
     target_include_directories(${target} PUBLIC ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-    set_property(GLOBAL APPEND PROPERTY STEPPE_PRECOMPILED ${target})
+    if(ARG_CATCHES)
+      set_target_properties(${target} PROPERTIES STEPPE_CATCHES ON)
+    else()
+      set_property(GLOBAL APPEND PROPERTY STEPPE_PRECOMPILED ${target})
+    endif()
     target_link_libraries(${target} PUBLIC ${rooms} ${system})
   else()
     add_library(${target} INTERFACE)
@@ -127,6 +138,11 @@ function(steppe_room room)
     add_dependencies(sanitized ${target}_test)
     add_test(NAME ${target} COMMAND ${target}_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   endif()
+endfunction()
+
+# steppe_compile_alone(FILE...): files whose names without linkage collide with a neighbour's in a unity build.
+function(steppe_compile_alone)
+  set_source_files_properties(${ARGN} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endfunction()
 
 # steppe_program(steppe-executor SOURCES main.cc ROOMS drivers/executor)
@@ -260,7 +276,8 @@ function(steppe_precompile)
     endif()
     # Most of a file's time is what the headers cost each: a few files of a room are compiled as one, so their names
     # without linkage are unique in the room.
-    if(messages_too OR NOT target MATCHES "^(init_(boot|control|machine|pid1|supervise|sys|upgrade)|tests_sim_slots)")
+    if(messages_too OR NOT target MATCHES
+       "^(init_(boot|control|pid1|supervise|sys_kernel|upgrade_esp)|init_(machine|sys|upgrade).*_test$|tests_sim_slots)")
       set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 8)
     endif()
     if(target MATCHES "_test$")
