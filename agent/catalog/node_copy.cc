@@ -2,12 +2,13 @@
 
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "init/io/backoff.h"
 
 namespace steppe::catalog {
 namespace {
 
 constexpr Duration kWatchLimit = std::chrono::minutes(6), kPageLimit = std::chrono::seconds(30);
-constexpr Duration kFirstPause = std::chrono::milliseconds(100);
+constexpr io::Backoff::Steps kFollowBackoff{std::chrono::milliseconds(100), std::chrono::seconds(3)};
 
 }  // namespace
 
@@ -91,14 +92,20 @@ io::Task<Result<>> NodeCopy::follow_once(std::stop_token stop) {
 
 io::Task<void> NodeCopy::run(std::stop_token stop) {
   (void)co_await wanted_.wait({.stop = stop});
-  for (int failures = 0; !stop.stop_requested();) {
+
+  io::Backoff backoff(loop_, rng_, kFollowBackoff);
+  while (!stop.stop_requested()) {
     const Result<> done = co_await follow_once(stop);
     in_touch_ = done.ok();
-    failures = done.ok() ? 0 : failures + 1;
-    if (done.ok()) changed_.pulse();
-    if (failures == 8)
+    if (done.ok()) {
+      backoff.reset();
+      changed_.pulse();
+      continue;
+    }
+
+    if (backoff.failures() == 8)
       logger_.warn("the copy of the service catalogue is not kept up to date", {{"error", done.error()}});
-    if (!done.ok()) (void)co_await io::sleep_for(loop_, kFirstPause * (1 << std::min(failures - 1, 5)), stop);
+    (void)co_await backoff.wait(stop);
   }
 }
 

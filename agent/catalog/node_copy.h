@@ -7,6 +7,7 @@
 #include "agent/catalog/catalog.h"
 #include "agent/endpoint/caller.h"
 #include "init/base/log.h"
+#include "init/base/rng.h"
 #include "init/io/wait.h"
 
 namespace steppe::schema {
@@ -26,8 +27,8 @@ class NodeCopy {
     // Asked before a copy is replaced. Blank servers of another cluster must not empty it under running tasks.
     std::function<io::Task<Result<>>()> vouch;
   };
-  NodeCopy(io::Loop& loop, endpoint::Caller& servers, log::Logger logger, Settings settings)
-      : loop_(loop), servers_(servers), logger_(std::move(logger)), settings_(std::move(settings)) {}
+  NodeCopy(io::Loop& loop, Rng& rng, endpoint::Caller& servers, log::Logger logger, Settings settings)
+      : loop_(loop), rng_(rng), servers_(servers), logger_(std::move(logger)), settings_(std::move(settings)) {}
 
   // Null until the servers have first answered. Valid until the caller next waits.
   const Catalog* get();
@@ -46,6 +47,7 @@ class NodeCopy {
   io::Task<Result<>> follow_once(std::stop_token stop);
 
   io::Loop& loop_;
+  Rng& rng_;
   endpoint::Caller& servers_;
   log::Logger logger_;
   const Settings settings_;

@@ -14,6 +14,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "drivers/api/device_host.h"
+#include "init/io/backoff.h"
 #include "init/io/posix_child.h"
 #include "init/sys/kernel/file_access.h"
 
@@ -29,15 +30,9 @@ constexpr Duration kPromptPause = std::chrono::milliseconds(1);
 constexpr Duration kLastReport = std::chrono::seconds(3);
 constexpr Duration kBlockingQuery = std::chrono::minutes(5);
 constexpr Duration kRetryBase = std::chrono::seconds(1);
-constexpr Duration kRetryMost = std::chrono::seconds(15);
+constexpr io::Backoff::Steps kRetrySteps{2 * kRetryBase, std::chrono::seconds(30)};
 constexpr size_t kAllocsPerFetch = 64;
 constexpr Duration kQuietAfterStart = std::chrono::milliseconds(200);
-
-// 1 s, 2 s, 4 s ... 15 s, each plus up to as much again: a lost server is not stormed on its return.
-Duration backoff(int failures, Rng& rng) {
-  Duration base = std::min(kRetryMost, kRetryBase * (1 << std::min(failures, 4)));
-  return base + Duration(static_cast<int64_t>(rng.below(static_cast<uint64_t>(base.count()))));
-}
 
 }  // namespace
 
@@ -77,19 +72,20 @@ io::Task<Result<>> Client::open() {
   else logger_.error("what changed of the node's metadata cannot be read; starting without it", {{"error", changes.error()}});
   fill_meta(*draft_);
   draft_->set_computed_class(model::computed_class(*draft_));
-  context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, artifacts_, *alloc_root_, config_.alloc_dir,
-                          config_.region, config_.host_env, config_.max_kill_timeout, config_.host_volumes,
-                          std::shared_ptr<const schema::Node>(std::move(draft_))});
-  context_->containers = config_.containers;
-  context_->devices = config_.devices;
-  context_->services = config_.services;
-  context_->volumes = config_.volumes;
-  context_->has_mounted_paths = config_.has_mounted_paths;
-  context_->users = config_.users;
+  context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, *alloc_root_, config_.alloc_dir, config_.region,
+                          std::make_shared<const EnvMap>(config_.host_env), config_.max_kill_timeout, std::shared_ptr<const schema::Node>(std::move(draft_))});
+  hooks_ = node_hooks({.context = *context_,
+                       .users = config_.users,
+                       .templates = config_.templates,
+                       .artifacts = artifacts_,
+                       .volumes = config_.volumes != nullptr ? static_cast<TaskVolumes&>(*config_.volumes) : declared_volumes_,
+                       .plugins = config_.volumes != nullptr ? &config_.volumes->plugins() : nullptr,
+                       .workloads = servers_.workloads(),
+                       .containers = config_.containers,
+                       .services = config_.services,
+                       .devices = config_.devices});
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
-  context_->workloads = servers_.workloads();
-  context_->templates = config_.templates;
   context_->hold_to_disk = config_.hold_to_disk;
   context_->disk_interval = config_.disk_interval;
   context_->unfinished = [this](std::string_view id) {
@@ -109,7 +105,10 @@ void Client::fill_meta(schema::Node& node) const {
   if (config_.services != nullptr) {
     for (const auto& [key, value] : config_.services->attributes()) (*node.mutable_attributes())[key] = value;
   }
+  declared_volumes_.describe(node);
   if (config_.volumes != nullptr) config_.volumes->describe(node);
+  node.mutable_attributes()->erase(std::string(model::kDiskTroubleAttribute));
+  if (!disk_trouble().empty()) (*node.mutable_attributes())[std::string(model::kDiskTroubleAttribute)] = disk_trouble();
   node.set_computed_class(model::computed_class(node));
 }
 
@@ -131,6 +130,20 @@ io::Task<void> Client::start_services() {
   };
   co_await config_.services->start([this]() -> const schema::Node& { return *context_->node; }, scope_);
   config_.services->attributes_changed();
+}
+
+io::Task<void> Client::start_volumes() {
+  co_await declared_volumes_.start(scope_, [this] { refresh_node(); });
+  if (!config_.host_volumes.empty()) refresh_node();
+  if (config_.volumes == nullptr) co_return;
+
+  co_await config_.volumes->start({*context_, allocs_, declared_volumes_, [this] { refresh_node(); }, std::bind_front(&io::Scope::spawn, &scope_), scope_.token()});
+}
+
+void Client::disk_health_changed() {
+  if (disk_trouble().empty()) logger_.info("the node's disk answers again");
+  else logger_.error("the node takes no new work", {{"why", disk_trouble()}});
+  refresh_node();
 }
 
 void Client::refresh_node() {
@@ -163,9 +176,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   co_await look_at_home();
   co_await read_history();
   co_await start_services();
-  if (config_.volumes != nullptr) {
-    co_await config_.volumes->start({*context_, allocs_, [this] { refresh_node(); }, std::bind_front(&io::Scope::spawn, &scope_), scope_.token()});
-  }
+  co_await start_volumes();
   if (!doubted_) co_await restore();
   co_await await_devices();
   scope_.spawn(serve_registration());
@@ -176,6 +187,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   scope_.spawn(collect_garbage());
   scope_.spawn(keep_room());
   scope_.spawn(keep_prepared());
+  if (config_.disk_health) scope_.spawn(disk_health_.emplace(loop_, *writer_, *config_.disk_health).run([this] { disk_health_changed(); }, scope_.token()));
   io::Event never(loop_);
   (void)co_await never.wait({.stop = std::move(stop)});
   co_await leave(leave_, stop_limit);
@@ -212,6 +224,9 @@ io::Task<void> Client::leave(Leave how, Duration limit) {
   co_await scope_.join();
   left_ = true;
   for (auto& [id, alloc] : allocs_) {
+    if (how != Leave::kStopTasks || !alloc->finished()) alloc->begin_detach();
+  }
+  for (auto& [id, alloc] : allocs_) {
     if (how == Leave::kStopTasks && alloc->finished()) {
       Result<> gone = co_await alloc->destroy();
       if (!gone.ok()) logger_.warn("alloc is not cleaned up", {{"alloc_id", id}, {"error", gone.error()}});
@@ -236,7 +251,7 @@ io::Task<void> Client::restore() {
   for (StoredAlloc& stored : loaded->allocs) {
     std::string id = stored.alloc->id();
     auto copy = std::make_unique<schema::Allocation>(*stored.alloc);
-    auto runner = std::make_unique<AllocRunner>(*context_, std::move(copy), [this, id] { mark(id); });
+    auto runner = std::make_unique<AllocRunner>(*context_, hooks_, std::move(copy), [this, id] { mark(id); });
     runner->restore(std::move(stored));
     if (!runner->desired_to_run() || history_.orphans.contains(id)) runner->request_stop(TaskMachine::KillMode::kOrderly);
     allocs_[id] = std::move(runner);
@@ -282,7 +297,7 @@ io::Task<Result<>> Client::heartbeat() {
 
 io::Task<void> Client::serve_registration() {
   bool known = false;
-  int failures = 0;
+  io::Backoff backoff(loop_, rng_, kRetrySteps);
   while (!scope_.token().stop_requested()) {
     Result<> done;
     if (node_changed_.is_set()) known = false;
@@ -302,16 +317,12 @@ io::Task<void> Client::serve_registration() {
       }
     }
     heartbeat_ok_ = done.ok() && waiting_.empty();
-    if (!done.ok()) {
-      logger_.warn("servers do not answer", {{"error", done.error()}});
-      failures = std::min(failures + 1, 10);
-    } else {
-      failures = 0;
-    }
+    if (done.ok()) backoff.reset();
+    else logger_.warn("servers do not answer", {{"error", done.error()}});
     // Half to three quarters of the TTL: one lost beat leaves time for another.
     Duration half = std::max<Duration>(ttl_ / 2, std::chrono::milliseconds(100));
-    Duration pause = failures > 0 ? std::min(backoff(failures - 1, rng_), std::max<Duration>(half, kRetryBase))
-                                  : half + Duration(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(half.count()) / 2 + 1)));
+    Duration pause = !done.ok() ? std::min(backoff.next(), std::max<Duration>(half, kRetryBase))
+                                : half + Duration(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(half.count()) / 2 + 1)));
     (void)co_await node_changed_.wait(io::Deadline::in(loop_, pause, scope_.token()));
   }
 }
@@ -370,7 +381,7 @@ void Client::add(std::unique_ptr<schema::Allocation> alloc) {
   }
   if (model::client_terminal(*alloc)) return;  // collected here already, or given up by the servers
   context_->state.post(StateWrite::alloc(*alloc));
-  auto runner = std::make_unique<AllocRunner>(*context_, std::move(alloc), [this, id] { mark(id); });
+  auto runner = std::make_unique<AllocRunner>(*context_, hooks_, std::move(alloc), [this, id] { mark(id); });
   AllocRunner& started = *runner;
   allocs_[id] = std::move(runner);
   mark(id);
@@ -387,7 +398,7 @@ AllocRunner* Client::find(std::string_view alloc_id) {
 
 io::Task<void> Client::watch_allocs() {
   uint64_t index = 0;
-  int failures = 0;
+  io::Backoff backoff(loop_, rng_, kRetrySteps);
   (void)co_await registered_.wait({.stop = scope_.token()});
   while (!scope_.token().stop_requested()) {
     if (!waiting_.empty()) {
@@ -416,10 +427,12 @@ io::Task<void> Client::watch_allocs() {
     if (scope_.token().stop_requested()) co_return;
     // The next server may have another history, in which this index is far ahead.
     index = done.ok() && changed->index >= index ? changed->index : 0;
-    failures = done.ok() ? 0 : failures + 1;
-    if (done.ok()) continue;
+    if (done.ok()) {
+      backoff.reset();
+      continue;
+    }
     logger_.warn("allocs cannot be watched", {{"error", done.error()}});
-    (void)co_await back_in_touch_.wait(io::Deadline::in(loop_, backoff(failures - 1, rng_), scope_.token()));
+    (void)co_await back_in_touch_.wait(io::Deadline::in(loop_, backoff.next(), scope_.token()));
   }
 }
 
@@ -524,7 +537,7 @@ io::Task<Result<>> Client::flush_updates(Duration limit) {
 }
 
 io::Task<void> Client::send_updates() {
-  int failures = 0;
+  io::Backoff backoff(loop_, rng_, kRetrySteps);
   Duration pause = kUpdateLeast;
   int prompt = kPromptReports;
   (void)co_await registered_.wait({.stop = scope_.token()});
@@ -541,11 +554,11 @@ io::Task<void> Client::send_updates() {
     pause = std::clamp<Duration>(loop_.now() - begin, kUpdateLeast, kUpdateMost);
     prompt = pause > kUpdateLeast ? 0 : std::max(prompt - 1, 0);
     if (sent.ok()) {
-      failures = 0;
+      backoff.reset();
       continue;
     }
     logger_.warn("alloc states are not reported", {{"error", sent.error()}});
-    (void)co_await io::sleep_for(loop_, backoff(failures++, rng_), scope_.token());
+    (void)co_await backoff.wait(scope_.token());
   }
 }
 
@@ -558,7 +571,7 @@ std::vector<std::string> Client::finished_oldest_first() const {
   std::vector<std::pair<int64_t, std::string>> found;
   for (const auto& [id, alloc] : allocs_) {
     if (!waiting_.empty() || history_.orphans.contains(id)) continue;
-    if (alloc->finished() && !alloc->disk_wanted() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
+    if (alloc->finished() && !alloc->disk().wanted() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
   }
   std::ranges::sort(found);
   std::vector<std::string> out;
@@ -607,7 +620,7 @@ io::Task<void> Client::keep_room() {
     if (std::ranges::any_of(allocs_, [](const auto& entry) { return entry.second->ending_for_disk(); })) continue;
     AllocRunner* most = nullptr;
     for (auto& [id, alloc] : allocs_) {
-      if (!alloc->finished() && alloc->disk_over() > (most == nullptr ? 0 : most->disk_over())) most = alloc.get();
+      if (!alloc->finished() && alloc->disk().over() > (most == nullptr ? 0 : most->disk().over())) most = alloc.get();
     }
     if (most != nullptr) most->end_for_disk(std::format("the node's disk has {} MiB left", disk->available >> 20));
   }
@@ -615,10 +628,11 @@ io::Task<void> Client::keep_room() {
 
 // What the next start can use is made while nothing starts: in a burst of starts the making would only slow them.
 io::Task<void> Client::keep_prepared() {
+  io::HangGuard guard(loop_);  // a standby executor may look at paths of the host
   for (;;) {
     for (auto& [name, driver] : drivers_) {
       auto work = [driver] { return driver->prepare(); };
-      Result<> ready = co_await io::run_blocking(loop_, std::move(work));
+      Result<> ready = co_await guard.run(std::move(work), io::Deadline::in(loop_, kCallLimit, scope_.token()));
       if (!ready.ok()) logger_.debug("nothing stands ready for the next start", {{"driver", name}, {"error", ready.error()}});
     }
     Result<> began = co_await context_->started.wait({.stop = scope_.token()});

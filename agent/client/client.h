@@ -11,14 +11,20 @@
 
 #include "agent/client/alloc/alloc_runner.h"
 #include "agent/client/context/client_context.h"
+#include "agent/client/context/declared_volumes.h"
+#include "agent/client/context/disk_health.h"
+#include "agent/client/hook_list.h"
 #include "agent/client/meta_changes.h"
 #include "agent/client/store/state_recovery.h"
 #include "agent/client/link/server_link.h"
 #include "agent/client/store/state_store.h"
+#include "agent/fetch/fetcher.h"
 #include "init/io/scope.h"
 #include "init/sys/kernel/file_access.h"
 
 namespace steppe::client {
+
+class NodeVolumes;
 
 // Settings of the client part of an agent; the defaults are Nomad's.
 struct ClientConfig {
@@ -35,12 +41,12 @@ struct ClientConfig {
   drivers::DeviceHost* devices = nullptr;  // likewise; null: the node has none
   ServiceHost* services = nullptr;  // outlives the client
   NodeVolumes* volumes = nullptr;  // likewise
-  bool has_mounted_paths = false;  // see ClientContext
   size_t gc_max_allocs = 50;
   bool hold_to_disk = false;  // see ClientContext
   Duration disk_interval = std::chrono::seconds(30);
   // (blocks) Of the file system that holds the directory.
   std::function<Result<kernel::FileSystemUsage>(const kernel::Fd&)> disk_usage = kernel::file_system_usage;
+  std::optional<DiskHealth::Settings> disk_health;  // absent: nobody looks
   double gc_disk_usage_threshold = 80;
   double gc_inode_usage_threshold = 70;
   Duration gc_interval = std::chrono::minutes(1);
@@ -83,6 +89,8 @@ class Client {
   bool heartbeating() const { return heartbeat_ok_; }
   // The servers take this node for a copy of another: it runs nothing, and has no more to say to them.
   bool refused() const { return refused_; }
+  // Why the node gets no new work although it is in touch with the servers; empty: it does.
+  std::string disk_trouble() const { return disk_health_ ? disk_health_->trouble() : ""; }
   Duration heartbeat_ttl() const { return ttl_; }
   MonoTime last_heartbeat() const { return last_heartbeat_; }  // that the servers took: when it was sent
   // True once run() lets go of the allocs: nobody asks anything of them any more.
@@ -136,6 +144,8 @@ class Client {
   io::Task<Result<>> open();
   io::Task<void> restore();
   io::Task<void> start_services();
+  io::Task<void> start_volumes();
+  void disk_health_changed();
   io::Task<Result<>> vouch_for_servers();
   void fill_meta(schema::Node& node) const;
   void refresh_node();  // after a change of its metadata or its volumes
@@ -177,6 +187,9 @@ class Client {
   std::unique_ptr<StateWriter> writer_;
   std::unique_ptr<kernel::Beneath> alloc_root_;
   std::unique_ptr<ClientContext> context_;
+  DeclaredVolumes declared_volumes_{loop_, rng_, logger_, config_.host_volumes};
+  std::optional<DiskHealth> disk_health_;
+  HookFactories hooks_;
   NodeIdentity identity_;
   std::map<std::string, std::string> configured_meta_;
   MetaChanges meta_changes_;

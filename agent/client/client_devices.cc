@@ -3,9 +3,10 @@
 
 #include "agent/client/client.h"
 #include "agent/client/devices/node_devices.h"
-#include "agent/client/task/task_devices.h"
+#include "agent/client/devices/task_devices.h"
 #include "agent/model/node_class.h"
 #include "agent/schema/node.pb.h"
+#include "drivers/api/device_host.h"
 
 namespace steppe::client {
 

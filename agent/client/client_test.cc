@@ -878,7 +878,7 @@ TEST_F(DiskLimit, MoreThanTheJobSaysIsToldAndGoesOn) {
     server_->put(alloc);
     co_await until([&] { return std::ranges::contains(events(alloc.id(), "work"), "Disk Resources Exceeded"); }, "told");
     // It may be told while the task still starts and writes.
-    co_await until([&] { return client_->find(alloc.id())->disk_over() == Bytes::mib(2).count; }, "all is counted");
+    co_await until([&] { return client_->find(alloc.id())->disk().over() == Bytes::mib(2).count; }, "all is counted");
     co_await until([&] { return server_->status(alloc.id()) == "running"; }, "goes on");
     EXPECT_TRUE(driver_.stopped().empty());
   };
@@ -889,7 +889,7 @@ TEST_F(DiskLimit, WhenTheDiskRunsShortTheFurthestOverEnds) {
   const schema::Allocation inside = writer(81, 9), over = writer(82, 14), further = writer(83, 20);
   auto body = [&]() -> io::Task<void> {
     for (const schema::Allocation* alloc : {&inside, &over, &further}) server_->put(*alloc);
-    const auto seen = [&](const schema::Allocation& alloc, int mib) { return client_->find(alloc.id()) != nullptr && client_->find(alloc.id())->disk_over() == Bytes::mib(mib).count; };
+    const auto seen = [&](const schema::Allocation& alloc, int mib) { return client_->find(alloc.id()) != nullptr && client_->find(alloc.id())->disk().over() == Bytes::mib(mib).count; };
     co_await until([&] { return seen(over, 4) && seen(further, 10); }, "both are over");
     room_ = Bytes::mib(500).count;
     co_await until([&] { return server_->status(over.id()) == "failed" && server_->status(further.id()) == "failed"; }, "both end");

@@ -5,23 +5,17 @@
 
 #include "agent/endpoint/remote.h"
 #include "init/base/assert.h"
+#include "init/io/backoff.h"
 #include "init/io/resolve.h"
 
 namespace steppe::connections {
 namespace {
 
-// Between two tries to reach a server: doubled from the first to the last, each with up to half as much again at random, so
-// that what comes back is not stormed by all at once.
-constexpr Duration kFirstPause = std::chrono::milliseconds(200);
-constexpr Duration kLongestPause = std::chrono::seconds(5);
+constexpr io::Backoff::Steps kConnectBackoff{std::chrono::milliseconds(300), std::chrono::seconds(7)};
+constexpr io::Backoff::Steps kAboutASecond{std::chrono::milliseconds(1200), std::chrono::milliseconds(1200)};
 // When no server has a leader, a client stays this long with each: thousands of handshakes would slow the election.
 constexpr Duration kStayWithoutLeader = std::chrono::seconds(15);
 constexpr Duration kNodeKnown = std::chrono::seconds(5);
-
-Duration pause_after(int failures, Rng& rng) {
-  const Duration base = std::min(kLongestPause, kFirstPause * (1 << std::min(failures, 6)));
-  return base + Duration(static_cast<int64_t>(rng.below(static_cast<uint64_t>(base.count()) / 2 + 1)));
-}
 
 // `dialled` is the card of the end that did; `called` of the server at the other.
 enum class Ours : uint8_t { kDialled, kCalled };
@@ -257,12 +251,12 @@ void Pool::hold(std::vector<ServerAddress> addresses) {
 io::Task<void> Pool::keep(std::shared_ptr<Held> held) {
   const std::stop_callback both(scope_.token(), [&] { held->stop.request_stop(); });
   const std::stop_token stop = held->stop.get_token();
-  int failures = 0;
+  io::Backoff backoff(loop_, rng_, kConnectBackoff);
   while (!stop.stop_requested()) {
     auto made = co_await connect_in_region(held->address, Purpose::kCalls, stop);
     if (stop.stop_requested()) co_return;
     if (made.ok()) {
-      failures = 0;
+      backoff.reset();
       told_.erase(held->address.text());
       held->connection = *made;
       const std::stop_callback end(stop, [&] { held->connection->session->close(); });
@@ -270,12 +264,12 @@ io::Task<void> Pool::keep(std::shared_ptr<Held> held) {
       co_await carry(*made);
       changed_.pulse();
       if (stop.stop_requested()) co_return;
-      (void)co_await io::sleep_for(loop_, pause_after(0, rng_), stop);
+      (void)co_await backoff.wait(stop);
       continue;
     }
     if (made.error().code() == Code::kExists) co_return;  // ourselves: nobody to talk to
     tell(held->address.text(), made.error());
-    (void)co_await io::sleep_for(loop_, pause_after(failures++, rng_), stop);
+    (void)co_await backoff.wait(stop);
   }
 }
 
@@ -311,6 +305,7 @@ size_t Pool::release_clients() {
 
 io::Task<void> Pool::keep_one(std::stop_token stop) {
   size_t failures = 0;
+  io::Backoff backoff(loop_, rng_, kConnectBackoff);
   // Servers may ask which node this is.
   const io::Deadline known = io::Deadline::in(loop_, kNodeKnown, stop);
   while (settings_.card.node_id.empty()) {
@@ -318,7 +313,7 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
     if (!changed.ok()) break;
   }
   while (any_of_.empty()) {
-    if (!(co_await io::sleep_for(loop_, kLongestPause, stop)).ok()) co_return;
+    if (!(co_await io::sleep_for(loop_, std::chrono::seconds(5), stop)).ok()) co_return;
   }
   ServerAddress address;
   std::string cluster_id;  // of the last server
@@ -340,14 +335,15 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
     if (!made.ok()) {
       tell(address.text(), made.error());
       const bool looked_at_all = ++failures % any_of_.size() == 0;
-      if (looked_at_all) (void)co_await io::sleep_for(loop_, pause_after(static_cast<int>(failures), rng_), stop);
+      if (looked_at_all) (void)co_await backoff.wait(stop);
       continue;
     }
     failures = 0;
+    backoff.reset();
     cluster_id = (*made)->peer.card.cluster_id;
     told_.erase(address.text());
     co_await work_for(*std::move(made), address, stop);
-    (void)co_await io::sleep_for(loop_, pause_after(0, rng_), stop);
+    (void)co_await backoff.wait(stop);
   }
 }
 
@@ -383,7 +379,7 @@ io::Task<void> Pool::be_called(ServerAddress address, std::stop_token stop) {
       const std::stop_callback end(stop, [&] { (*made)->session->close({}); });
       co_await carry(*made);
     }
-    (void)co_await io::sleep_for(loop_, pause_after(2, rng_), stop);
+    (void)co_await io::Backoff(loop_, rng_, kAboutASecond).wait(stop);
   }
 }
 

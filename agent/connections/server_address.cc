@@ -7,13 +7,16 @@
 #include "agent/discover/neighbours.h"
 #include "agent/discover/program.h"
 #include "agent/discover/srv.h"
+#include "agent/resolver/resolver.h"
+#include "init/io/epoll_loop.h"
+#include "init/io/hang_guard.h"
 #include "init/io/resolve.h"
 #include "init/io/wait.h"
 
 namespace steppe::connections {
 
 struct ServerAddress::Source {
-  const discover::Provider provider;  // the one member that the pool's threads read
+  const discover::Provider provider;  // the one member that other threads read
   discover::KeptAnswer kept;
   bool asking = false;
   std::string told;
@@ -35,13 +38,18 @@ FoundAddresses find_by_srv(const std::string& name, const Clock& clock, const st
 
 // (blocks)
 FoundAddresses find_now(const ServerAddress& address, const Clock& clock, const std::stop_token& stop) {
-  if (address.source == nullptr)
-    return discover::is_srv_name(address.host) ? find_by_srv(address.host, clock, stop)
-                                               : io::resolve(address.host, address.port);
+  if (address.source == nullptr) return find_by_srv(address.host, clock, stop);
   const discover::Provider& provider = address.source->provider;
   if (provider.kind == ProviderKind::kMdns) return discover::find_neighbours(provider, clock);
   if (provider.kind == ProviderKind::kSrv) return find_by_srv(provider.type, clock, stop);
   return discover::find_in_cloud(provider, address.port, *discover::host_surroundings(clock, stop));
+}
+
+// Name servers and cloud APIs may be silent. The search ends by itself, but nobody waits for that after a stop.
+io::Task<FoundAddresses> find_on_spare_thread(io::Loop& loop, ServerAddress address, std::stop_token stop) {
+  io::HangGuard guard(loop);
+  auto work = [address = std::move(address), stop] { return find_now(address, io::system_clock(), stop); };
+  co_return co_await guard.run(std::move(work), {.stop = stop});
 }
 
 }  // namespace
@@ -65,17 +73,19 @@ std::string ServerAddress::text() const { return source != nullptr ? host : io::
 io::Task<FoundAddresses> look_up(io::Loop& loop, ServerAddress address, std::stop_token stop, log::Logger logger) {
   // What is an address already needs no thread.
   if (auto literal = io::Address::parse(address.text()); literal.ok()) co_return std::vector<io::Address>{*literal};
-  auto work = [&] { return find_now(address, loop, stop); };
+
   ServerAddress::Source* source = address.source.get();
+  if (source == nullptr && !discover::is_srv_name(address.host))
+    co_return co_await resolver::resolve(loop, address.host, address.port, {.stop = stop});
   // Neighbours set no limit on questions, and those that start together should meet at once.
   if (source == nullptr || source->provider.kind == ProviderKind::kMdns)
-    co_return co_await io::run_blocking(loop, work);
+    co_return co_await find_on_spare_thread(loop, address, stop);
   if (source->asking || !source->kept.due(loop.now())) co_return source->kept.answer();
   source->asking = true;
   FoundAddresses found = std::vector<io::Address>();
   if (source->provider.kind == ProviderKind::kProgram)
     found = co_await discover::find_by_program(loop, source->provider, address.port, stop);
-  else found = co_await io::run_blocking(loop, work);
+  else found = co_await find_on_spare_thread(loop, address, stop);
   source->asking = false;
   if (stop.stop_requested()) co_return found;
   const std::string fault = found.ok() ? "" : found.error().message();

@@ -9,6 +9,7 @@
 
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
+#include "init/sys/kernel/tree_edit.h"
 
 namespace steppe::client {
 namespace {
@@ -374,7 +375,7 @@ Result<> DirectorySink::directory(const std::string& path, uint32_t mode) {
 Result<> DirectorySink::begin_file(const std::string& path, uint32_t mode) {
   STEPPE_TRY_VOID(make_parents(path));
   // A link that an earlier entry made is replaced, not written through.
-  STEPPE_TRY_VOID(into_.remove_tree(path));
+  STEPPE_TRY_VOID(kernel::remove_entry(into_, path));
   STEPPE_TRY(file_, into_.open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, mode));
   return {};
 }
@@ -389,7 +390,7 @@ Result<> DirectorySink::end_file() { return file_.close(); }
 
 Result<> DirectorySink::symlink(const std::string& path, const std::string& target) {
   STEPPE_TRY_VOID(make_parents(path));
-  STEPPE_TRY_VOID(into_.remove_tree(path));
+  STEPPE_TRY_VOID(kernel::remove_entry(into_, path));
   return into_.symlink(target, path);
 }
 

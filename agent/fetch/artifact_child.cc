@@ -25,6 +25,7 @@
 #include "init/io/scope.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/tree_edit.h"
 
 namespace steppe::client {
 namespace {
@@ -196,7 +197,7 @@ Result<> store_file(const ArtifactPlan& plan, const kernel::Fd& from, uint64_t s
     }
   }
   if (done.ok()) done = sink.end_file();
-  if (!done.ok()) (void)into.remove_tree(plan.file_name);
+  if (!done.ok()) (void)kernel::remove_entry(into, plan.file_name);
   return done;
 }
 

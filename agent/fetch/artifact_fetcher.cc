@@ -7,6 +7,7 @@
 #include <format>
 #include <set>
 
+#include "agent/resolver/name_channel.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
 #include "init/sys/kernel/descriptor_io.h"
@@ -16,7 +17,7 @@ namespace steppe::client {
 
 ChildArtifactFetcher::ChildArtifactFetcher(io::Loop& loop, io::Processes& processes, std::string program,
                                            std::vector<std::string> arguments, ArtifactSettings settings)
-    : processes_(processes), program_(std::move(program)), arguments_(std::move(arguments)), settings_(std::move(settings)), freed_(loop) {}
+    : loop_(loop), processes_(processes), program_(std::move(program)), arguments_(std::move(arguments)), settings_(std::move(settings)), freed_(loop) {}
 
 namespace {
 
@@ -67,9 +68,11 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   options.environment = {"PATH=/usr/bin:/bin"};
   options.environment.insert(options.environment.end(), settings_.environment.begin(), settings_.environment.end());
   options.descriptors = {{sealed.get(), 3}, {directory.get(), 4}, {answer.write.get(), 5}};
+  resolver::NameChannel names(loop_, settings_.catalog);
+  STEPPE_CO_TRY_VOID(names.offer_to(options));
   STEPPE_CO_TRY(std::unique_ptr<io::Child> child, processes_.spawn(options));
   STEPPE_CO_TRY_VOID(answer.write.close());
-  Result<io::ExitStatus> exit = co_await child->wait(deadline);
+  Result<io::ExitStatus> exit = co_await names.serve_and_wait(*child, deadline);
   if (!exit.ok()) co_return std::move(exit).error().wrap("artifact");  // the child dies with its object
   std::array<std::byte, kMaxAnswer> text;
   Result<size_t> n = kernel::read_now(answer.read.get(), text);

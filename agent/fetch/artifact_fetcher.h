@@ -7,6 +7,7 @@
 
 #include "agent/fetch/artifact_child.h"
 #include "agent/fetch/fetcher.h"
+#include "agent/resolver/resolver.h"
 #include "init/io/child.h"
 
 namespace steppe::client {
@@ -21,6 +22,7 @@ struct ArtifactSettings {
   std::vector<std::string> environment;
   // Where the node's allocs are: their files can be read by anybody who knows their names, and are still nobody else's.
   std::string alloc_dir;
+  resolver::CatalogLookup catalog = {};
 };
 
 // Of the agent's environment: where OpenSSL finds whom to trust, and the variables that `names` lists, by commas.
@@ -37,6 +39,7 @@ class ChildArtifactFetcher final : public ArtifactFetcher {
   io::Task<Result<Notes>> fetch(const kernel::Beneath& task_dir, Request request, io::Deadline deadline) override;
 
  private:
+  io::Loop& loop_;
   io::Processes& processes_;
   std::string program_;
   std::vector<std::string> arguments_;

@@ -15,9 +15,12 @@
 #include <cerrno>
 #include <csignal>
 #include <format>
+#include <set>
 
+#include "agent/resolver/name_channel.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/descriptor_io.h"
+#include "init/sys/kernel/tree_edit.h"
 
 namespace steppe::client {
 namespace {
@@ -27,6 +30,8 @@ using GitWords = std::vector<std::string>;
 constexpr const char* kCheckoutName = ".steppe-artifact-git";
 constexpr uid_t kGitUser = 65534;
 constexpr size_t kLongestGitComplaint = 600;
+constexpr size_t kMaxCheckoutFiles = 1'000'000;
+constexpr Bytes kLongestFileList = Bytes::mib(256);
 
 std::vector<char*> pointers_to(GitWords& words) {
   std::vector<char*> out;
@@ -84,8 +89,11 @@ struct Git {
   }
 };
 
+std::string in_brackets(const std::string& host) { return host.contains(':') ? "[" + host + "]" : host; }
+
 // Credentials go by the environment, for this origin alone: a URL would show them in `ps` and stay in .git/config.
-GitWords git_environment(const ArtifactPlan& plan, const std::string& origin) {
+// `address` is the catalogue's for the host, or the host itself.
+GitWords git_environment(const ArtifactPlan& plan, const std::string& origin, const std::string& address) {
   GitWords out{"GIT_ALLOW_PROTOCOL=http:https:git", "GIT_TERMINAL_PROMPT=0", "GIT_CONFIG_NOSYSTEM=1",
                "GIT_CONFIG_GLOBAL=/dev/null", "HOME=/nonexistent"};
   if (plan.insecure) out.emplace_back("GIT_SSL_NO_VERIFY=1");
@@ -100,17 +108,34 @@ GitWords git_environment(const ArtifactPlan& plan, const std::string& origin) {
     out.push_back(std::format("GIT_CONFIG_KEY_{}=http.{}/.extraHeader", count, origin));
     out.push_back(std::format("GIT_CONFIG_VALUE_{}={}: {}", count++, name, value));
   }
+  if (address != plan.url.host) {
+    out.push_back(std::format("GIT_CONFIG_KEY_{}=http.curloptResolve", count));
+    out.push_back(
+        std::format("GIT_CONFIG_VALUE_{}={}:{}:{}", count++, plan.url.host, plan.url.port, in_brackets(address)));
+  }
   out.push_back(std::format("GIT_CONFIG_COUNT={}", count));
   return out;
 }
 
+// The task's own directories lie there, and no repository replaces them.
+Result<> move_into_task_dir(const kernel::Beneath& from, const kernel::Beneath& task_dir) {
+  STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, from.list(""));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    if (task_dir.stat(entry.name).ok()) return {Code::kExists, entry.name + " is in the way: name a destination"};
+    STEPPE_TRY_VOID(from.move(entry.name, task_dir, entry.name));
+  }
+  return {};
+}
+
 Result<> clone_and_move(const ArtifactPlan& plan, const GitSource& source, const ArtifactOrder& order,
                         const kernel::Beneath& task_dir) {
-  const std::string host = plan.url.host.contains(':') ? "[" + plan.url.host + "]" : plan.url.host;
+  // Over HTTP the name stays in the URL, for certificates and virtual hosts.
+  const std::string address = resolver::ask_agent(plan.url.host);
+  const std::string host = in_brackets(source.own_protocol ? address : plan.url.host);
   const bool usual_port = plan.url.port == (plan.url.scheme == "https" ? 443 : 80);
   const std::string origin = std::format("{}://{}{}", source.own_protocol ? "git" : plan.url.scheme, host,
                                          usual_port ? "" : std::format(":{}", plan.url.port));
-  Git git{"", git_environment(plan, origin), order};
+  Git git{"", git_environment(plan, origin, address), order};
   for (const char* place : {"/bin/git", "/usr/bin/git", "/usr/local/bin/git"}) {
     if (::access(place, X_OK) == 0) git.program = place;
   }
@@ -135,17 +160,29 @@ Result<> clone_and_move(const ArtifactPlan& plan, const GitSource& source, const
   STEPPE_TRY(const kernel::Beneath from, checkout.sub(source.directory.empty() ? "." : source.directory));
   if (!plan.directory.empty()) STEPPE_TRY_VOID(task_dir.make_directories(plan.directory, 0777));
   STEPPE_TRY(const kernel::Beneath into, task_dir.sub(plan.directory.empty() ? "." : plan.directory));
-  STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, from.list(""));
-  for (const kernel::DirectoryEntry& entry : entries) {
-    // The task's own directories lie there, and no repository replaces them.
-    if (!plan.directory.empty()) STEPPE_TRY_VOID(into.remove_tree(entry.name));
-    else if (into.stat(entry.name).ok()) return {Code::kExists, entry.name + " is in the way: name a destination"};
-    STEPPE_TRY_VOID(from.move(entry.name, into, entry.name));
-  }
-  return {};
+  return plan.directory.empty() ? move_into_task_dir(from, into) : update_checkout(from, into);
 }
 
 }  // namespace
+
+Result<> update_checkout(const kernel::Beneath& from, const kernel::Beneath& into) {
+  const bool has_git = from.stat(".git").ok();
+  const std::string list_path = has_git ? ".git/steppe-files" : ".steppe-files";
+  const std::string before = into.read(list_path, kLongestFileList).value_or("");
+
+  STEPPE_TRY(std::vector<std::string> tracked, kernel::list_tree(from, kMaxCheckoutFiles));
+  std::erase_if(tracked, [](const std::string& path) { return path == ".git" || path.starts_with(".git/"); });
+  const std::set<std::string_view> current(tracked.begin(), tracked.end());
+
+  // A directory that the task has put files in stays.
+  for (const std::string_view path : split(before, '\0')) {
+    if (!path.empty() && !current.contains(path)) (void)kernel::remove_entry(into, path);
+  }
+
+  if (has_git) STEPPE_TRY_VOID(into.remove_tree(".git"));
+  STEPPE_TRY_VOID(kernel::merge_tree(from, into));
+  return into.write(list_path, as_bytes(join(tracked, std::string_view("\0", 1))), 0644);
+}
 
 Result<> check_out_git(const ArtifactPlan& plan, const GitSource& source, const ArtifactOrder& order,
                        const kernel::Beneath& task_dir) {

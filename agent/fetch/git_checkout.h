@@ -9,4 +9,9 @@ namespace steppe::client {
 Result<> check_out_git(const ArtifactPlan& plan, const GitSource& source, const ArtifactOrder& order,
                        const kernel::Beneath& task_dir);
 
+// Moves a fresh checkout into a directory that may hold an earlier one. Files that the earlier one tracked and this one
+// does not are removed; files that neither tracks stay. The tracked paths are listed in .git/steppe-files, or in
+// .steppe-files where a subdirectory of the repository is checked out.
+Result<> update_checkout(const kernel::Beneath& from, const kernel::Beneath& into);
+
 }  // namespace steppe::client

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <format>
 
+#include "agent/resolver/name_channel.h"
 #include "agent/tls/tls_stream.h"
 #include "init/base/text.h"
 #include "init/io/resolve.h"
@@ -80,7 +81,7 @@ bool ResolvingConnector::whole_url(const Url& url) const {
 
 io::Task<Result<std::unique_ptr<io::Stream>>> ResolvingConnector::reach(Url url, io::Deadline deadline) {
   // Blocks; nothing else runs in this process, and its time is limited from outside.
-  STEPPE_CO_TRY(const std::vector<io::Address> addresses, io::resolve(url.host, url.port));
+  STEPPE_CO_TRY(const std::vector<io::Address> addresses, io::resolve(resolver::ask_agent(url.host), url.port));
   co_return co_await io::connect_any(clock_, network_, addresses, deadline);
 }
 

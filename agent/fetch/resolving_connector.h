@@ -18,7 +18,7 @@ Proxies proxies_of_environment();
 // The proxy for this URL; nullopt: none. kInvalid for a proxy that is no URL. Pure.
 Result<std::optional<Url>> proxy_for(const Proxies& proxies, const Url& url);
 
-// Resolves names by the C library, goes through a proxy where one is named (CONNECT for https, the whole URL in the request
+// Resolves names by the agent's catalogue and the C library, goes through a proxy where one is named (CONNECT for https, the whole URL in the request
 // otherwise), and speaks TLS. Resolving blocks: for processes that do nothing else and whose time is limited from outside.
 class ResolvingConnector final : public Connector {
  public:

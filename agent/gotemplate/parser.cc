@@ -186,7 +186,11 @@ class TemplateParser {
     size_t line = 0, piece = 0;
   };
 
-  static Error at(size_t line, Error error) { return std::move(error).wrap(std::format("line {}", line)); }
+  // Names the innermost line only.
+  Error at(size_t line, Error error) {
+    if (std::exchange(error_has_line_, true)) return error;
+    return std::move(error).wrap(std::format("line {}", line));
+  }
 
   Result<Ending> nodes(Nodes& out) {
     for (; next_ < pieces_.size();) {
@@ -203,9 +207,7 @@ class TemplateParser {
       const std::string_view keyword = action.keyword();
       if (keyword == "end" || keyword == "else") return Ending{keyword, piece.line, index};
       const Result<> done = statement(keyword, action, piece.line, out);
-      if (done.ok()) continue;
-      // The innermost line is the one.
-      return done.error().message().starts_with("line ") ? done.error() : at(piece.line, done.error());
+      if (!done.ok()) return at(piece.line, done.error());
     }
     return Ending{"", pieces_.empty() ? 1 : pieces_.back().line, pieces_.size()};
   }
@@ -314,6 +316,7 @@ class TemplateParser {
   std::vector<std::string> variables_ = {"$"};
   size_t next_ = 0;
   int depth_ = 0, ranges_ = 0;
+  bool error_has_line_ = false;
 };
 
 }  // namespace

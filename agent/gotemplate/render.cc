@@ -51,10 +51,10 @@ class Evaluator {
   Result<Flow> walk_all(const Nodes& nodes, const Value& dot) {
     for (const Node& node : nodes) {
       Result<Flow> done = step(node, dot);
-      if (!done.ok())
-        return done.error().message().starts_with("line ")
-                   ? std::move(done).error()
-                   : std::move(done).error().wrap(std::format("line {}", node.line));
+      if (!done.ok()) {
+        if (std::exchange(error_has_line_, true)) return done;  // the innermost line is the one
+        return std::move(done).error().wrap(std::format("line {}", node.line));
+      }
       if (*done != Flow::kOn) return done;
     }
     return Flow::kOn;
@@ -249,6 +249,7 @@ class Evaluator {
     const Result<Flow> done = walk(found->second, data);
     --executing_;
     variables_ = std::move(outer);
+    error_has_line_ = false;  // the call's own line is named too
     if (!done.ok()) return done.error();
     Value text(out_.substr(begin));
     out_.resize(begin);
@@ -333,6 +334,7 @@ class Evaluator {
   std::vector<Variable> variables_;
   uint64_t steps_ = 0;
   int depth_ = 0;
+  bool error_has_line_ = false;
   int executing_ = 0;
 };
 

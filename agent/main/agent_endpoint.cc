@@ -196,8 +196,9 @@ io::Task<Outcome<>> AgentEndpoint::health(const schema::AgentRequest& request, c
   };
   writer.begin_object();
   if (client_ != nullptr && request.type() != "server") {
-    const std::string waiting = client_->standing().waiting;
-    part("client", client_->healthy(), waiting.empty() ? "no known servers" : waiting);
+    const ClientRole::Standing node = client_->standing();
+    if (!node.disk_trouble.empty()) part("client", false, node.disk_trouble);
+    else part("client", client_->healthy(), node.waiting.empty() ? "no known servers" : node.waiting);
   }
   if (server_ != nullptr && !server_->works_for_others() && request.type() != "client") {
     const std::string trouble = server_->trouble();

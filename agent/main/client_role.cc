@@ -137,6 +137,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.rejoins_unasked = settings.join.discard_alone;
   config.state_reader = {settings.program, {std::string(client::kStateReadCommand)}};
   config.alloc_dir = places.alloc_dir;
+  config.disk_health = client::DiskHealth::Settings{{config.state_dir, config.alloc_dir}};
   config.region = settings.region;
   config.host_env = std::move(host_env);
   config.max_kill_timeout = settings.max_kill_timeout;
@@ -150,12 +151,14 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->services_ = std::make_unique<client::ServiceHost>(*role->loop_, io::system_rng(), role->logger_, servers, *role->containers_, std::move(services));
   config.services = role->services_.get();
   config.host_volumes = settings.node.host_volumes;
-  role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, volume_settings_of(settings, places.state_dir), settings.region);
+  client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
+  volumes.catalog = role->services_->catalog_lookup();
+  role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
   config.volumes = role->volumes_.get();
-  config.has_mounted_paths = !settings.volumes.mounts.empty();
   config.refresh_network = [about, without_ipv4 = 0](schema::Node& known) mutable { return client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4); };
   client::ArtifactSettings artifact = settings.artifact;
   artifact.alloc_dir = places.alloc_dir;
+  artifact.catalog = role->services_->catalog_lookup();
   role->artifacts_ = client::make_artifact_fetcher(*role->loop_, settings.program, std::move(artifact));
   role->link_ = std::make_unique<client::EndpointLink>(servers, *role->loop_, settings.region);
   role->link_->introduction = Secret(settings.join.introduction_token);
@@ -181,7 +184,13 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
 }
 
 ClientRole::ClientRole() = default;
-ClientRole::~ClientRole() { STEPPE_ASSERT(!thread_.joinable()); }
+ClientRole::~ClientRole() {
+  STEPPE_ASSERT(!thread_.joinable());
+  // A call that hangs in a driver may still return before the process has ended.
+  if (loop_ == nullptr || !loop_->spare_threads_busy()) return;
+  for (auto& driver : drivers_) (void)driver.release();
+  for (auto& driver : refusing_) (void)driver.release();
+}
 
 void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   client::serve_identity(dispatcher, *client_, region_);
@@ -229,6 +238,7 @@ io::Task<void> ClientRole::watch_health(std::stop_token stop) {
     known = !client_->node().id().empty();
     standing_.registered = client_->ready();
     standing_.waiting = client_->waiting();
+    standing_.disk_trouble = client_->disk_trouble();
     standing_.allocs = client_->allocs().size();
     standing_.heartbeat_ttl = client_->heartbeat_ttl();
     standing_.since_heartbeat = loop_->now() - client_->last_heartbeat();

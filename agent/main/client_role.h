@@ -60,6 +60,7 @@ class ClientRole {
     Secret node_secret;
     std::vector<std::string> servers;
     std::string waiting;  // Client::waiting()
+    std::string disk_trouble;  // Client::disk_trouble()
     size_t allocs = 0;
     bool registered = false;  // once at least
     Duration heartbeat_ttl{}, since_heartbeat{};

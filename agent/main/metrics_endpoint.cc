@@ -2,13 +2,13 @@
 
 #include <sys/utsname.h>
 
+#include "agent/resolver/resolver.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/stats.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/metrics/cluster_metrics.h"
 #include "init/io/host_address.h"
-#include "init/io/resolve.h"
 
 namespace steppe::agent {
 namespace {
@@ -89,8 +89,8 @@ void MetricsEndpoint::start(io::Scope& scope) {
 io::Task<Result<>> MetricsEndpoint::send_once(const std::string& address, std::vector<std::string> datagrams,
                                               std::stop_token stop) {
   STEPPE_CO_TRY(const io::HostAddress host, io::HostAddress::parse(address, 8125));
-  auto look_up = [&host] { return io::resolve(host.host, host.port); };
-  STEPPE_CO_TRY(const std::vector<io::Address> found, co_await io::run_blocking(parts_.loop, std::move(look_up)));
+  STEPPE_CO_TRY(const std::vector<io::Address> found,
+                co_await resolver::resolve(parts_.loop, host.host, host.port, {.stop = stop}));
   const io::Address& to = found.front();
   STEPPE_CO_TRY(const auto socket, parts_.network.bind_datagram({.ip = to.ip.contains(':') ? "::" : "0.0.0.0"}));
   const io::Deadline deadline = io::Deadline::in(parts_.loop, std::chrono::seconds(5), std::move(stop));

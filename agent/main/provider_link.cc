@@ -4,13 +4,13 @@
 
 #include "agent/acl/jwt.h"
 #include "agent/http/client.h"
+#include "agent/resolver/resolver.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/value.pb.h"
 #include "agent/tls/tls_stream.h"
 #include "init/base/text.h"
 #include "init/base/version.h"
 #include "init/io/epoll_loop.h"
-#include "init/io/resolve.h"
 
 namespace steppe::agent {
 namespace {
@@ -84,8 +84,7 @@ io::Task<Result<http::Response>> ask_once(io::Loop& loop, io::Network& network, 
                                           const acl::WebRequest& asked, io::Deadline deadline) {
   if (asked.authorization.reveal().find_first_of("\r\n") != std::string::npos)
     co_return Error(Code::kInvalid, "the provider's access token has a line break");
-  auto look_up = [host = place.host, port = place.port] { return io::resolve(host, port); };
-  STEPPE_CO_TRY(std::vector<io::Address> addresses, co_await io::run_blocking(loop, std::move(look_up)));
+  STEPPE_CO_TRY(std::vector<io::Address> addresses, co_await resolver::resolve(loop, place.host, place.port, deadline));
   http::Target target{std::move(addresses), place.authority};
   if (place.secure) {
     target.secure = [host = place.host, pem = asked.authority](std::unique_ptr<io::Stream> stream, io::Deadline until) {

@@ -6,6 +6,7 @@
 #include "agent/model/quoted.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
+#include "init/time_zone/time_zone.h"
 
 namespace steppe::model {
 namespace {
@@ -133,14 +134,10 @@ unsigned nearest_work_day(chrono::year year, chrono::month month, unsigned day) 
 
 Result<UtcOffset> find_time_zone(std::string_view name) {
   if (name.empty() || name == "UTC") return UtcOffset([](WallTime) { return chrono::seconds(0); });
-  try {
-    const chrono::time_zone* zone = name == "Local" ? chrono::current_zone() : chrono::locate_zone(name);
-    return UtcOffset([zone](WallTime at) {
-      return zone->get_info(chrono::sys_seconds(chrono::floor<chrono::seconds>(chrono::nanoseconds(at.unix_ns)))).offset;
-    });
-  } catch (const std::runtime_error&) {
-    return Error(Code::kNotFound, std::format("unknown time zone {}", name));
-  }
+  STEPPE_TRY(const chrono::time_zone* zone, locate_time_zone(name));
+  return UtcOffset([zone](WallTime at) {
+    return zone->get_info(chrono::sys_seconds(chrono::floor<chrono::seconds>(chrono::nanoseconds(at.unix_ns)))).offset;
+  });
 }
 
 Result<> CronExpression::parse_days(std::string_view text) {

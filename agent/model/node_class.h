@@ -1,12 +1,16 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace steppe::schema {
 class Node;
 }
 
 namespace steppe::model {
+
+// A node has this attribute, with the reason, while its own disk does not answer. Nothing new is placed on it.
+inline constexpr std::string_view kDiskTroubleAttribute = "steppe.disk.unresponsive";
 
 // "v1:HASH": equal for nodes that a scheduler may treat alike. Hashes datacenter, class, pool, resources, attributes and
 // meta, without what is below `unique.`; not id, name, address, status, drain or indexes. The same on every machine and

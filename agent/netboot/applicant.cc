@@ -8,6 +8,7 @@
 #include "agent/netboot/rows.h"
 #include "agent/schema/codec.h"
 #include "init/base/text.h"
+#include "init/io/backoff.h"
 #include "init/io/host_address.h"
 #include "init/io/resolve.h"
 
@@ -71,7 +72,9 @@ io::Task<Result<schema::NetbootDocuments>> Applicant::run(std::stop_token stop) 
   if (!options_.enrolment_key.empty()) {
     STEPPE_CO_TRY(*options_.ask.mutable_proof(), proof_of(options_.ask, options_.enrolment_key));
   }
-  for (Duration pause = kWhileWaiting;; pause = std::min(pause * 2, kLongestPause)) {
+
+  io::Backoff backoff(loop_, rng_, {kWhileWaiting, kLongestPause});
+  while (true) {
     std::set<std::string> urls{options_.url};
     if (options_.url.empty()) urls = co_await find_servers(stop);
     if (urls.empty())
@@ -83,7 +86,7 @@ io::Task<Result<schema::NetbootDocuments>> Applicant::run(std::stop_token stop) 
         say(std::format("{}: {}", url, answer.error().message()));
       } else if (answer->status() == kWaiting) {
         say(std::format("waits at {} for: steppe netboot approve {}", url, code));
-        pause = kWhileWaiting;
+        backoff.reset();
       } else if (answer->status() != kAdmitted) {
         say(std::format("refused by {}: {}", url, answer->reason()));
       } else {
@@ -92,7 +95,7 @@ io::Task<Result<schema::NetbootDocuments>> Applicant::run(std::stop_token stop) 
         if (documents.ok()) co_return documents;
       }
     }
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, pause, stop));
+    STEPPE_CO_TRY_VOID(co_await backoff.wait(stop));
   }
 }
 

@@ -5,7 +5,8 @@
 #include <format>
 #include <ranges>
 
-#include "agent/discover/cloud/document.h"
+#include "agent/schema/cni.pb.h"
+#include "agent/schema/codec.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/json/reader.h"
@@ -16,8 +17,6 @@
 
 namespace steppe::network {
 namespace {
-
-using discover::Document;
 
 constexpr Duration kPluginLimit = std::chrono::seconds(60);
 
@@ -42,21 +41,31 @@ Result<std::vector<std::pair<std::string, std::string_view>>> raw_members(std::s
 }
 
 void write_port_mappings(json::Writer& out, const std::vector<PortMap>& ports) {
-  std::vector<std::string> items;
+  schema::CniRuntimeConfig config;
   for (const PortMap& port : ports) {
     for (const char* protocol : {"tcp", "udp"}) {
-      items.push_back(std::format(R"({{"hostPort":{},"containerPort":{},"protocol":"{}","hostIP":"{}"}})", port.port,
-                                  port.to, protocol, port.host.size == 0 ? "" : port.host.text()));
+      schema::CniPortMapping& mapping = *config.add_port_mappings();
+      mapping.set_host_port(port.port);
+      mapping.set_container_port(port.to);
+      mapping.set_protocol(protocol);
+      mapping.set_host_ip(port.host.size == 0 ? "" : port.host.text());
     }
   }
+
   out.key("runtimeConfig");
-  out.raw(std::format(R"({{"portMappings":[{}]}})", join(items, ",")));
+  schema::write_json(config, &out);
 }
 
-Result<CniCall> call_for(const Attachment& attachment, const Document& list, std::string_view plugin) {
-  STEPPE_TRY(const Document about, Document::parse(plugin));
+Result<schema::CniConfig> parse_cni_config(std::string_view text) {
+  schema::CniConfig config;
+  STEPPE_TRY_VOID(schema::read_json(text, &config));
+  return config;
+}
+
+Result<CniCall> call_for(const Attachment& attachment, const schema::CniConfig& list, std::string_view plugin) {
+  STEPPE_TRY(const schema::CniConfig about, parse_cni_config(plugin));
   STEPPE_TRY(const auto members, raw_members(plugin));
-  CniCall call{.type = about.first("type")};
+  CniCall call{.type = about.type()};
   if (call.type.empty() || call.type.contains('/'))
     return {Code::kInvalid, "a plugin has no type, or a path as its type"};
   json::Writer out(&call.input);
@@ -66,11 +75,11 @@ Result<CniCall> call_for(const Attachment& attachment, const Document& list, std
     out.key(key);
     out.raw(raw);
   }
-  for (const char* key : {"name", "cniVersion"}) {
-    out.key(key);
-    out.text(list.first(key));
-  }
-  if (about.first("capabilities/portMappings") == "true") write_port_mappings(out, attachment.spec.ports);
+  out.key("name");
+  out.text(list.name());
+  out.key("cniVersion");
+  out.text(list.cni_version());
+  if (about.capabilities().port_mappings()) write_port_mappings(out, attachment.spec.ports);
   if (!attachment.cni_result.empty()) {
     out.key("prevResult");
     out.raw(attachment.cni_result);
@@ -106,9 +115,11 @@ io::Task<Result<std::string>> run_plugin(io::Loop& loop, io::Processes& processe
   if (!exit.ok()) co_return exit.error().wrap("CNI plugin " + call.type);
   STEPPE_CO_TRY(std::string said, kernel::read_all(output, call.type, Bytes::mib(1)));
   if (exit->ok()) co_return said;
-  const Document error = or_default(Document::parse(said));
+
+  schema::CniError error;
+  if (!schema::read_json(said, &error).ok()) error.set_msg(to_utf8(trim(said).substr(0, 300)));
   co_return Error(Code::kUnavailable, std::format("CNI plugin {} failed with exit code {}: {:.300} {:.300}", call.type,
-                                                  exit->code, error.first("msg"), error.first("details")));
+                                                  exit->code, error.msg(), error.details()));
 }
 
 }  // namespace
@@ -124,7 +135,7 @@ std::map<std::string, std::string> read_cni_configs(const std::string& directory
     Attachment probe{.cni_config = kernel::read_host_file(path).value_or("")};
     if (probe.cni_config.starts_with("\xEF\xBB\xBF")) probe.cni_config.erase(0, 3);
     const auto calls = cni_calls(probe);
-    if (calls.ok()) out.emplace(Document::parse(probe.cni_config)->first("name"), probe.cni_config);
+    if (calls.ok()) out.emplace(parse_cni_config(probe.cni_config)->name(), probe.cni_config);
     else problems.push_back(calls.error().wrap(path).message());
   }
   return out;
@@ -132,8 +143,8 @@ std::map<std::string, std::string> read_cni_configs(const std::string& directory
 
 Result<std::vector<CniCall>> cni_calls(const Attachment& attachment) {
   STEPPE_TRY(const auto members, raw_members(attachment.cni_config));
-  STEPPE_TRY(const Document list, Document::parse(attachment.cni_config));
-  if (list.first("name").empty()) return {Code::kInvalid, "the network has no name"};
+  STEPPE_TRY(const schema::CniConfig list, parse_cni_config(attachment.cni_config));
+  if (list.name().empty()) return {Code::kInvalid, "the network has no name"};
   std::vector<std::pair<std::string, std::string_view>> plugins = {{"", attachment.cni_config}};
   for (const auto& [key, raw] : members) {
     if (key != "plugins") continue;
@@ -151,10 +162,14 @@ io::Task<Result<>> cni_add(io::Loop& loop, io::Processes& processes, std::string
     STEPPE_CO_TRY(const std::vector<CniCall> calls, cni_calls(attachment));
     if (i == calls.size()) co_return Result<>();
     STEPPE_CO_TRY(std::string said, co_await run_plugin(loop, processes, search_path, attachment, calls[i], "ADD"));
-    STEPPE_CO_TRY(const Document result, Document::parse(said).wrap("the result of CNI plugin " + calls[i].type));
+    const std::string what = "the result of CNI plugin " + calls[i].type;
+    schema::CniResult result;
+    STEPPE_CO_TRY_VOID(schema::read_json(said, &result).wrap(what));
     attachment.cni_result = std::move(said);
-    for (const Document* entry : result.all("ips/address")) {
-      const kernel::IpAddress ip = or_default(kernel::IpPrefix::parse(entry->text)).address;
+
+    for (const schema::CniAddress& entry : result.ips()) {
+      STEPPE_CO_TRY(const kernel::IpPrefix prefix, kernel::IpPrefix::parse(entry.address()).wrap(what));
+      const kernel::IpAddress& ip = prefix.address;
       kernel::IpAddress& own = ip.size == 16 ? attachment.ipv6 : attachment.ipv4;
       if (own.size == 0) own = ip;
     }

@@ -2,9 +2,8 @@
 
 #include <format>
 
-#include "agent/discover/cloud/document.h"
 #include "agent/schema/codec.h"
-#include "init/base/or_default.h"
+#include "agent/schema/value.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::providers {
@@ -20,9 +19,11 @@ io::Task<Result<ConsulFacts>> ask_consul_about_itself(HttpPeer& peer, io::Deadli
   STEPPE_CO_TRY(const http::Response response, co_await peer.call(std::move(request), std::move(deadline)));
   if (http::find_header(response.headers, "X-Steppe-Catalog") != nullptr)
     co_return Error(Code::kNotFound, "it is another Steppe agent");
-  const discover::Document self = or_default(discover::Document::parse(response.body));
-  ConsulFacts facts{self.first("Config/Version"), self.first("Config/Datacenter"), self.first("Config/NodeName")};
-  if (!facts.version.empty()) co_return facts;
+
+  schema::ConsulAgentSelf self;
+  if (schema::read_json(response.body, &self).ok() && !self.config().version().empty())
+    co_return ConsulFacts{self.config().version(), self.config().datacenter(), self.config().node_name()};
+
   co_return Error(Code::kUnavailable,
                   std::format("{} answers {}, and is no Consul agent that we may ask", peer.url(), response.status));
 }
@@ -61,13 +62,14 @@ io::Task<Result<std::string>> ConsulAgent::ask(std::string method, std::string p
 
 io::Task<Result<>> ConsulAgent::compare(bool remove_strangers, std::stop_token stop) {
   STEPPE_CO_TRY(const std::string text, co_await ask("GET", "/v1/agent/services", "", stop));
-  STEPPE_CO_TRY(const discover::Document services, discover::Document::parse(text));
-  std::set<std::string> present;
-  for (const discover::Document& service : services.children) {
-    present.insert(service.name);
-    if (remove_strangers && !own_prefix_.empty() && service.name.starts_with(own_prefix_) &&
-        !wanted_.contains(service.name))
-      unsent_.insert(service.name);
+  schema::Value services;  // by their ids
+  STEPPE_CO_TRY_VOID(schema::read_json(text, &services).wrap("Consul's list of services"));
+  if (!services.has_object()) co_return Error(Code::kUnavailable, "Consul's list of services is no JSON object");
+
+  const auto& present = services.object().fields();
+  for (const auto& [id, service] : present) {
+    if (remove_strangers && !own_prefix_.empty() && id.starts_with(own_prefix_) && !wanted_.contains(id))
+      unsent_.insert(id);
   }
   for (const auto& [id, json] : wanted_) {
     if (!present.contains(id)) unsent_.insert(id);

@@ -4,7 +4,6 @@
 
 #include "agent/fetch/artifact_plan.h"
 #include "init/base/text.h"
-#include "init/io/resolve.h"
 
 namespace steppe::providers {
 namespace {
@@ -21,26 +20,20 @@ std::string encode_path(std::string_view path) {
   return join(parts, "/");
 }
 
-io::Task<Result<std::vector<io::Address>>> find_host(io::Loop& loop, std::string host, uint16_t port) {
-  if (host.contains(':') || host.find_first_not_of("0123456789.") == std::string::npos) {
-    co_return std::vector<io::Address>{{.ip = host, .port = port}};
-  }
-  co_return co_await io::run_blocking(loop, [&] { return io::resolve(host, port); });
-}
-
-io::Task<Result<http::Target>> HttpPeer::target(http::Request& request) {
+io::Task<Result<http::Target>> HttpPeer::target(http::Request& request, io::Deadline deadline) {
   if (settings_.url.starts_with("unix://"))
     co_return http::Target{{{.unix_path = settings_.url.substr(7)}}, "localhost"};
   STEPPE_CO_TRY(const client::Url url, client::Url::parse(settings_.url));
   http::Target out{.host = io::Address{.ip = url.host, .port = url.port}.text()};
-  const std::string known = settings_.resolve ? settings_.resolve(url.host) : "";
-  STEPPE_CO_TRY(out.addresses, co_await find_host(loop_, known.empty() ? url.host : known, url.port));
+  STEPPE_CO_TRY(out.addresses,
+                co_await resolver::resolve(loop_, url.host, url.port, std::move(deadline), {settings_.catalog}));
+
   const auto is_host = [](const auto& header) { return equals_ignoring_case(header.first, "Host"); };
   if (const std::string* host = http::find_header(request.headers, "Host")) out.host = *host;
   std::erase_if(request.headers, is_host);
   if (url.scheme != "https") co_return out;
-  out.secure = [this, host = url.host](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
-    return tls::start_tls(std::move(stream), host, settings_.tls, std::move(deadline));
+  out.secure = [this, host = url.host](std::unique_ptr<io::Stream> stream, io::Deadline until) {
+    return tls::start_tls(std::move(stream), host, settings_.tls, std::move(until));
   };
   co_return out;
 }
@@ -54,7 +47,7 @@ io::Task<Result<http::Response>> HttpPeer::call(http::Request request, io::Deadl
   if (breaks_a_line(line) || line.contains(' ') || std::ranges::any_of(request.headers, broken)) {
     co_return Error(Code::kInvalid, "the request has a line break in a header, or white space in its method or path");
   }
-  STEPPE_CO_TRY(http::Target to, co_await target(request));
+  STEPPE_CO_TRY(http::Target to, co_await target(request, deadline));
   http::Client client(loop_, network_, rng_, std::move(to), {.body = sink ? Bytes::mib(1) : Bytes::mib(32)});
   co_return co_await client.stream(std::move(request), std::move(sink), std::move(deadline));
 }

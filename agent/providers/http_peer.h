@@ -4,6 +4,7 @@
 #include <string>
 
 #include "agent/http/client.h"
+#include "agent/resolver/resolver.h"
 #include "agent/tls/tls_stream.h"
 #include "init/io/loop.h"
 
@@ -13,12 +14,8 @@ struct PeerSettings {
   std::string url;  // "https://HOST:PORT", "http://HOST:PORT" or "unix://PATH"
   tls::ClientTls tls;
   http::Headers headers;  // of every request
-  std::function<std::string(const std::string& host)>
-      resolve;  // asked before the host's resolver; "": it does not know
+  resolver::CatalogLookup catalog = {};
 };
-
-// The addresses of a host's name or of an IP address. Names are resolved on the pool.
-io::Task<Result<std::vector<io::Address>>> find_host(io::Loop& loop, std::string host, uint16_t port);
 
 // One HTTP server, asked on a new connection each time. Loop thread only.
 class HttpPeer {
@@ -31,7 +28,7 @@ class HttpPeer {
   io::Task<Result<http::Response>> call(http::Request request, io::Deadline deadline, http::BodySink sink = {});
 
  private:
-  io::Task<Result<http::Target>> target(http::Request& request);
+  io::Task<Result<http::Target>> target(http::Request& request, io::Deadline deadline);
 
   io::Loop& loop_;
   io::Network& network_;

@@ -161,7 +161,7 @@ io::Task<Result<>> Sidecar::serve_upstream(Upstream& upstream, Stream stream, io
         co_await relay(loop_, *stream, **link, {upstream.counts.sent, upstream.counts.received}, connection);
     upstream.counts.active -= 1;
     instance->connections -= 1;
-    if (ended.ok() || !ended.error().message().contains("alert")) break;
+    if (ended.ok() || ended.error().code() != Code::kDenied) break;
     co_return Error(Code::kDenied,
                     std::format("{} refuses \"{}\": see `steppe intention check {} {}` ({})", what, routes_.service(),
                                 routes_.service(), upstream.service, ended.error().message()));

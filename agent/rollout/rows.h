@@ -8,19 +8,23 @@
 #include "agent/endpoint/failure.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rollout.pb.h"
+#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 
 // This room's rows of the item table (agent/state/items.h).
 namespace steppe::rollout {
 
-inline constexpr std::string_view kImageItems = "image";  // Image by digest
-inline constexpr std::string_view kMachineItems = "machine";  // MachineReport by node id
-inline constexpr std::string_view kCertificateItems = "image-key";  // a certificate, DER, by its SHA-256
-inline constexpr std::string_view kRolloutItems = "rollout";  // Rollout by id
-inline constexpr std::string_view kMemberItems = "rollout-node";  // RolloutNode by member_key()
-inline constexpr std::string_view kLeaseItems = "lease";  // Lease by node id
-inline constexpr std::string_view kOfferedItems = "netboot-image";  // by digest, without a value: network boot uses it
-inline constexpr std::string_view kShareItems = "image-share";  // ImageShare of the open rollout, under kOpenShare
+inline constexpr std::string_view kImageItems = state::declared_kind("image");  // Image by digest
+inline constexpr std::string_view kMachineItems = state::declared_kind("machine");  // MachineReport by node id
+// a certificate, DER, by its SHA-256
+inline constexpr std::string_view kCertificateItems = state::declared_kind("image-key");
+inline constexpr std::string_view kRolloutItems = state::declared_kind("rollout");  // Rollout by id
+inline constexpr std::string_view kMemberItems = state::declared_kind("rollout-node");  // RolloutNode by member_key()
+inline constexpr std::string_view kLeaseItems = state::declared_kind("lease");  // Lease by node id
+// by digest, without a value: network boot uses it
+inline constexpr std::string_view kOfferedItems = state::declared_kind("netboot-image");
+// ImageShare of the open rollout, under kOpenShare
+inline constexpr std::string_view kShareItems = state::declared_kind("image-share");
 inline constexpr std::string_view kOpenShare = "open";
 
 inline constexpr int kWritesOfAnEntry = 2000;  // rows of a few hundred bytes stay well below what an entry may hold

@@ -5,6 +5,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/interpolate.h"
+#include "agent/model/node_class.h"
 #include "agent/scheduler/device_ledger.h"
 #include "init/base/text.h"
 
@@ -172,6 +173,8 @@ class FeasibleFinder {
     if (trait.sample == nullptr) [[unlikely]] {
       trait.sample = &cluster_.alike(ordinal);
       trait.verdict = check_node(checker_, by_trait_, *trait.sample);
+      // Not in check_node(): what runs there is still updated in place.
+      if (trait.sample->attributes().contains(std::string(model::kDiskTroubleAttribute))) trait.verdict = {"node's disk does not answer", false};
       // Refused for a driver or a volume: the class stays unknown, so that a change of the node is looked at.
       if (trait.verdict.ok()) trait.of_class = Feasible::OfClass::kEligible;
       else if (trait.verdict.by_class) trait.of_class = Feasible::OfClass::kIneligible;

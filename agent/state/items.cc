@@ -3,6 +3,8 @@
 #include <format>
 
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/node.pb.h"
+#include "agent/state/built_in_pools.h"
 #include "agent/state/entry.h"
 #include "agent/state/root.h"
 #include "agent/state/snapshot.h"
@@ -37,6 +39,28 @@ void Snapshot::each_item(std::string_view kind, std::string_view from, Order ord
     const ItemView view(*root_->items.at(cursor.value()));
     if (!view.id().empty() && !visit(view)) return;
   }
+}
+
+bool Snapshot::holds_user_data() const {
+  bool found = job_count() != 0;
+  each_node_pool({}, Order::kForward, [&](const schema::NodePool& pool) {
+    found = found || !built_in_pool(pool.name());
+    return !found;
+  });
+
+  // A kind's own row stands before its items, and stays when the last of them is erased.
+  const auto& keys = root_->items.keys;
+  for (auto cursor = keys.lower_bound(std::string()); !found && cursor.valid();) {
+    const std::string kind(kind_of_item(cursor.key()));
+    if (find_item_kind(kind).holds == ItemKind::Holds::kUserData) {
+      each_item(kind, {}, Order::kForward, [&](const ItemView&) {
+        found = true;
+        return false;
+      });
+    }
+    cursor = keys.lower_bound(kind + '\1');
+  }
+  return found;
 }
 
 namespace {

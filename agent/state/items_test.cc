@@ -40,6 +40,20 @@ class Items : public testing::Test {
   uint64_t index_ = 0;
 };
 
+TEST_F(Items, OfEachKindButBookkeepingAreDataThatAServerHolds) {
+  const auto holds_with = [](std::string_view kind) {
+    Store store;
+    schema::LogItems command;
+    *command.add_writes() = write(std::string(kind), "1", "x");
+    EXPECT_TRUE(sample::apply(store, 1, schema::LOG_ITEMS, command).ok());
+    return store.snapshot().holds_user_data();
+  };
+  for (const char* kind :
+       {"kv", "intention", "variable", "host_volume", "csi_volume", "acl_policy", "of-a-later-version"})
+    EXPECT_TRUE(holds_with(kind)) << kind;
+  for (const char* kind : {"server", "cluster", "root_key", "connect_ca"}) EXPECT_FALSE(holds_with(kind)) << kind;
+}
+
 TEST_F(Items, AreKeptByKindAndId) {
   apply({write("a", "2", "two"), write("a", "1", "one"), write("b", "1", "other")});
   apply({write("a", "2", "TWO")});

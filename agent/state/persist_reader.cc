@@ -35,6 +35,14 @@ std::string_view section_name(Section section) {
   return "Unknown";
 }
 
+// Items are shown by their kind. A kind's own row, which has no id, is not one of them.
+std::string_view title_of(Section section, std::string_view record) {
+  if (section != Section::kItems) return section_name(section);
+
+  const std::string_view key = RecordIn(record).text();
+  return key.ends_with('\0') ? section_name(section) : find_item_kind(kind_of_item(key)).title;
+}
+
 constexpr size_t kMaxVersions = 100000;  // of one job: a bound for what a record may make us reserve
 
 Error damaged(std::string_view what) {
@@ -131,7 +139,7 @@ struct PersistReader::Progress {
   std::array<uint64_t, kTables> table_index{};
   std::array<uint64_t, kTables> digests{};
   std::map<uint64_t, JobSpec*> specs;
-  std::array<std::pair<uint64_t, uint64_t>, kSections> counted{};  // records and bytes
+  std::map<std::string_view, std::pair<uint64_t, uint64_t>> counted;  // records and bytes, by their title
 
   ~Progress() {
     for (auto& [number, spec] : specs) {
@@ -169,7 +177,7 @@ Result<> PersistReader::Progress::read_chunk(std::string_view header, std::strin
   while (!records.done()) {
     std::string_view record = records.text();
     if (!records.ok()) return damaged(std::format("chunk {} is cut", sequence - 1));
-    auto& [count, bytes] = counted[section];
+    auto& [count, bytes] = counted[title_of(static_cast<Section>(section), record)];
     ++count;
     bytes += record.size();
     STEPPE_TRY_VOID(read_record(static_cast<Section>(section), record).wrap(std::format("section {}", section)));
@@ -362,10 +370,7 @@ Result<> PersistReader::Progress::read_item(RecordIn in) {
 
 std::vector<PersistReader::Counted> PersistReader::counted() const {
   std::vector<Counted> out;
-  for (size_t i = 0; i < kSections; ++i) {
-    const auto& [count, bytes] = progress_->counted[i];
-    if (count != 0) out.push_back({section_name(static_cast<Section>(i)), count, bytes});
-  }
+  for (const auto& [title, sum] : progress_->counted) out.push_back({title, sum.first, sum.second});
   return out;
 }
 

@@ -13,6 +13,22 @@
 namespace steppe::tls {
 namespace {
 
+// Under TLS 1.3 a client learns only after its handshake that the server refuses its certificate.
+Code code_of_reason(int reason) {
+  switch (reason) {
+    case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+    case SSL_R_TLSV1_ALERT_ACCESS_DENIED:
+    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED: return Code::kDenied;
+    default: return Code::kIo;
+  }
+}
+
 // OpenSSL works on two memory buffers; we carry their bytes to and from the stream.
 class TlsStream final : public io::Stream {
  public:
@@ -61,7 +77,7 @@ class TlsStream final : public io::Stream {
       if (step.why == SSL_ERROR_ZERO_RETURN) co_return size_t{0};
       if (step.why != SSL_ERROR_WANT_READ) {
         if (step.reason == SSL_R_HTTP_REQUEST) co_await answer_plainly(deadline);
-        co_return Error(Code::kIo, "TLS: " + step.text);
+        co_return Error(code_of_reason(step.reason), "TLS: " + step.text);
       }
       STEPPE_CO_TRY(bool more, co_await fill(deadline));
       // Without the peer's close_notify the end may be an attacker's.
@@ -79,7 +95,7 @@ class TlsStream final : public io::Stream {
         bytes = bytes.subspan(n);
         continue;
       }
-      if (step.why != SSL_ERROR_WANT_READ) co_return Error(Code::kIo, "TLS: " + step.text);
+      if (step.why != SSL_ERROR_WANT_READ) co_return Error(code_of_reason(step.reason), "TLS: " + step.text);
       STEPPE_CO_TRY(bool more, co_await fill(deadline));
       if (!more) co_return Error(Code::kIo, "TLS: the connection was cut");
     }

@@ -7,15 +7,18 @@
 #include <vector>
 
 #include "agent/schema/volumes.pb.h"
+#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 
 // The items of the state that are about volumes. Any thread.
 namespace steppe::volumes {
 
-inline constexpr std::string_view kHostVolumeItems = "host_volume";  // HostVolume by id
-inline constexpr std::string_view kStickyClaimItems = "host_volume_claim";  // StickyClaim by sticky_key()
-inline constexpr std::string_view kCsiVolumeItems = "csi_volume";  // CSIVolume by {namespace, id}
-inline constexpr std::string_view kCsiPluginItems = "csi_plugin";  // CSIPluginInstance by {plugin, role, node}
+inline constexpr std::string_view kHostVolumeItems = state::declared_kind("host_volume");  // HostVolume by id
+// StickyClaim by sticky_key()
+inline constexpr std::string_view kStickyClaimItems = state::declared_kind("host_volume_claim");
+inline constexpr std::string_view kCsiVolumeItems = state::declared_kind("csi_volume");  // CSIVolume by {namespace, id}
+// CSIPluginInstance by {plugin, role, node}
+inline constexpr std::string_view kCsiPluginItems = state::declared_kind("csi_plugin");
 
 inline constexpr std::string_view kController = "controller", kNodePlugin = "node";
 

@@ -1,9 +1,12 @@
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
 namespace steppe::drivers {
+
+struct ContainerConfig;
 
 // What an image says about the process to run (OCI image specification, config.md).
 struct ImageProcess {
@@ -19,6 +22,7 @@ struct Container {
   std::string space;                // the job's namespace, which owns its named volumes
   std::string hostname, hosts, resolv_conf;
   int64_t mhz_per_core = 0;
+  std::shared_ptr<const ContainerConfig> config = {};  // of Driver::parse_container(); null: the driver parses it
 };
 
 }  // namespace steppe::drivers

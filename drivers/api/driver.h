@@ -21,7 +21,8 @@
 //
 // Threads: a Driver may be called from several pool threads at once, for different tasks. A Task may be called from any
 // thread, also while another call of it runs; destroy() is its last. Calls marked (blocks) make system calls that may take
-// milliseconds, or seconds where a disk is slow, and belong on the pool; the others return at once and are fit for a loop
+// milliseconds, or seconds where a disk is slow, or for ever where a share hangs, and
+// belong on another thread (io::HangGuard); the others return at once and are fit for a loop
 // thread.
 //
 // Life: the task outlives the Task object, the Driver and the agent. Destroying a Task object lets go of it and
@@ -203,6 +204,11 @@ class Driver {
 
   // Pure check of a `config` block as written (strings may still hold ${...}). The error names the key.
   virtual Result<> validate(const ConfigMap& config) const = 0;
+
+  // For drivers that run images: validate() of a block whose strings are final, and what the block says.
+  virtual Result<std::shared_ptr<const ContainerConfig>> parse_container(const ConfigMap&) const {
+    return Error(Code::kUnsupported, "the driver runs no images");
+  }
 
   // Gets ready what the next start() can use, if it is not. Called while nothing starts. After an error the next start()
   // takes a little longer.

@@ -13,6 +13,7 @@ class RefusingDriver final : public Driver {
   Capabilities capabilities() const override { return driver_.capabilities(); }
   Fingerprint fingerprint() override { return {Health::kUndetected, why_, {}}; }
   Result<> validate(const ConfigMap&) const override { return refusal(); }
+  Result<std::shared_ptr<const ContainerConfig>> parse_container(const ConfigMap&) const override { return refusal(); }
   Result<std::unique_ptr<Task>> start(TaskConfig) override { return refusal(); }
   Result<std::unique_ptr<Task>> recover(const TaskHandle& handle) override { return driver_.recover(handle); }
   Result<std::unique_ptr<Task>> recover_attempt(std::string_view id) override { return driver_.recover_attempt(id); }

@@ -130,10 +130,16 @@ class OciDriver final : public drivers::Driver {
   }
 
   Result<> validate(const drivers::ConfigMap& map) const override {
-    STEPPE_TRY(const drivers::ContainerConfig config, drivers::ContainerConfig::parse(map, name_));
+    STEPPE_TRY_VOID(parse_container(map));
+    return {};
+  }
+
+  Result<std::shared_ptr<const drivers::ContainerConfig>> parse_container(
+      const drivers::ConfigMap& map) const override {
+    STEPPE_TRY(drivers::ContainerConfig config, drivers::ContainerConfig::parse(map, name_));
     STEPPE_TRY_VOID(options_.permits(config));
     STEPPE_TRY_VOID(bounding_set(config));
-    return {};
+    return std::make_shared<const drivers::ContainerConfig>(std::move(config));
   }
 
   // A node that runs no container keeps no executor waiting for one.
@@ -211,8 +217,10 @@ class OciDriver final : public drivers::Driver {
   }
 
   Result<std::unique_ptr<Task>> start_in_root(drivers::TaskConfig& task) {
-    STEPPE_TRY_VOID(validate(task.config));
-    STEPPE_TRY(const drivers::ContainerConfig config, drivers::ContainerConfig::parse(task.config, name_));
+    if (!task.container->config) {
+      STEPPE_TRY(task.container->config, parse_container(task.config));
+    }
+    const drivers::ContainerConfig& config = *task.container->config;
     apply_limits(config, options_, task);
     task.host_env.clear();
     STEPPE_TRY_VOID(data_root_->remove_tree("roots/" + task.id));

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "init/base/assert.h"
+#include "init/io/spare_threads.h"
 
 namespace steppe::io {
 namespace {
@@ -71,9 +72,10 @@ class Pool {
 
 class Epoll final : public EpollLoop {
  public:
-  Epoll(int epoll, int event, size_t pool_threads) : epoll_(epoll), event_(event), pool_(std::make_unique<Pool>(pool_threads)) {}
+  Epoll(int epoll, int event, size_t pool_threads) : epoll_(epoll), event_(event), pool_(std::make_unique<Pool>(pool_threads)), spare_(std::make_unique<SpareThreads>(*this, pool_threads)) {}
 
   ~Epoll() override {
+    spare_.reset();
     pool_.reset();  // its last callbacks are posted to us and dropped
     close(event_);
     close(epoll_);
@@ -150,6 +152,9 @@ class Epoll final : public EpollLoop {
       post(std::move(done));
     });
   }
+
+  void run_on_spare_thread(Work work, Work done) override { spare_->submit(std::move(work), std::move(done)); }
+  bool spare_threads_busy() const override { return spare_->busy(); }
 
   void run() override {
     thread_.store(std::this_thread::get_id(), std::memory_order_release);
@@ -288,6 +293,7 @@ class Epoll final : public EpollLoop {
   mutable std::mutex mutex_;
   std::deque<Work> posted_;  // guarded by mutex_
   std::unique_ptr<Pool> pool_;
+  std::unique_ptr<SpareThreads> spare_;
 };
 
 }  // namespace

@@ -18,6 +18,8 @@ class EpollLoop : public Loop {
   virtual void run() = 0;
   // From any thread: run() returns after the current turn.
   virtual void stop() = 0;
+  // From any thread: whether a spare thread is still in its work. What that work uses must then not be destroyed.
+  virtual bool spare_threads_busy() const = 0;
 };
 
 // The kernel's clocks: CLOCK_BOOTTIME and CLOCK_REALTIME.

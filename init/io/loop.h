@@ -43,6 +43,10 @@ class Loop : public Clock {
   // `done` on the loop. `work` may block, for a bounded time; it may not touch the loop.
   virtual void run_on_pool(Work work, Work done) = 0;
 
+  // The same for work that may never return (see HangGuard), on threads that the pool does not need. The loop may be
+  // destroyed first, and then `done` is not called: both own all that they use.
+  virtual void run_on_spare_thread(Work work, Work done) { run_on_pool(std::move(work), std::move(done)); }
+
   virtual bool on_thread() const = 0;
 };
 

@@ -1,6 +1,7 @@
 #include "init/io/posix_child.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <spawn.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -13,6 +14,8 @@
 namespace steppe::io {
 namespace {
 
+constexpr int kKillWaitMs = 100;
+
 class PosixChild final : public Child {
  public:
   PosixChild(Loop& loop, pid_t pid, int pidfd) : loop_(loop), pid_(pid), pidfd_(pidfd) {}
@@ -20,8 +23,13 @@ class PosixChild final : public Child {
   ~PosixChild() override {
     if (!reaped_) {
       kill(pid_, SIGKILL);
-      int status;
-      while (waitpid(pid_, &status, 0) < 0 && errno == EINTR) {}
+      const auto reap = [pid = pid_] {
+        while (waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {}
+      };
+      // One that waits for a disk or a file server does not end at once, and must not hold up the loop.
+      pollfd ended{pidfd_, POLLIN, 0};
+      if (poll(&ended, 1, kKillWaitMs) > 0 || !loop_.on_thread()) reap();
+      else loop_.run_on_spare_thread(reap, [] {});
     }
     close(pidfd_);
   }

@@ -27,9 +27,10 @@ io::Task<void> Endpoints::serve(SimNode& node, std::shared_ptr<SimNode::Program>
   schema::Node own;
   own.set_id(node.node_id());
   own.set_secret_id(node.node_secret());
-  client::Reporter reporter(program->loop, *program->router, {}, "global");
+  SeededRng jitter(static_cast<uint64_t>(program->loop.now().ns));
+  client::Reporter reporter(program->loop, jitter, *program->router, {}, "global");
   catalog::NodeCopy copy(
-      program->loop, *program->router, {},
+      program->loop, jitter, *program->router, {},
       {"global", [&own]() -> const schema::Node& { return own; }, [&reporter] { reporter.repeat_all(); }});
   (void)copy.get();
   served_[node.ip()].copy = &copy;

@@ -42,6 +42,17 @@ function inside_ok(from, to) {
   return 1
 }
 
+# The runners, and all that they may include, know hooks only by their interface (agent/client/hooks). What they may include
+# is listed, so that a new feature needs no entry here. The client's context and drivers/api have headers of both kinds.
+function serves_runners(file) {
+  return file ~ /^agent\/client\/(alloc|task|hooks)\// || file ~ /^agent\/client\/context\/client_context\.h$/
+}
+function is_feature(header) {
+  if (header ~ /^init\// || header ~ /^agent\/client\/(alloc|task|hooks|lifecycle|store)\//) return 0
+  if (header ~ /^agent\/client\/context\/(alloc_dir|client_context|leftovers|task_env|task_group)\.h$/) return 0
+  return header !~ /^(agent\/client\/link\/server_link|drivers\/api\/driver|agent\/schema\/(alloc|job|node|nodes)\.pb)\.h$/
+}
+
 FILENAME ~ /CMakeLists\.txt$/ {
   room = FILENAME; sub(/\/?CMakeLists\.txt$/, "", room)
   if (room == "") next
@@ -80,10 +91,13 @@ FNR == 1 && !checked {
 
 /^#include "/ {
   target = $2; gsub(/"/, "", target)
+  in_test = FILENAME ~ /_(test|fuzz)\.cc$|\/test_[a-z_]*\.h$|_test_[a-z_]*\.h$/
+  if (!in_test && serves_runners(FILENAME) && is_feature(target))
+    printf "%s:%d: [runner-feature] %s belongs to a feature: make that a hook (agent/client/hook_list.cc)\n", FILENAME, FNR, target
   if (target ~ /\.pb\.h$/) next
   from = room_of(FILENAME); to = room_of(target)
   if (from == "" || to == "" || from == to) next
-  is_test = FILENAME ~ /_(test|fuzz)\.cc$|\/test_[a-z_]*\.h$|_test_[a-z_]*\.h$/ || from ~ /^(tests|bench|tools)\//
+  is_test = in_test || from ~ /^(tests|bench|tools)\//
   if (is_test) next
   if (!direction_ok(from, to)) printf "%s:%d: [room-direction] %s may not include %s\n", FILENAME, FNR, from, to
   else if (!((from, to) in allowed)) printf "%s:%d: [room-undeclared] %s does not name %s in its ROOMS\n", FILENAME, FNR, from, to

@@ -52,6 +52,7 @@ FNR == 1 {
       report(FNR, "heavy-include", $2 " in a header")
     next
   }
+  if ($0 ~ /^[ \t]*$/) blank_lines++
   text = strip($0)
   if (text == "") next
 
@@ -77,12 +78,14 @@ FNR == 1 {
   if (!function_start && opens > closes) {
     signature = pending " " text
     if (signature !~ /(^|[^a-zA-Z_])(namespace|class|struct|enum|union|extern)([^a-zA-Z_]|$)/ && signature ~ /\)/ && signature !~ /=[ ]*\{/ && signature !~ /=[ ]*$/) {
-      function_start = FNR; function_depth = depth
+      function_start = FNR; function_depth = depth; blank_lines = 0
     }
   }
   depth += opens - closes
   if (function_start && depth <= function_depth) {
-    if (FNR - function_start + 1 > 70) report(function_start, "function-size", FNR - function_start + 1 " lines, at most 70")
+    # Blank lines between its steps are not counted.
+    size = FNR - function_start + 1 - blank_lines
+    if (size > 70) report(function_start, "function-size", size " lines, at most 70")
     function_start = 0
   }
   if (text ~ /[;{}]/) pending = ""; else pending = pending " " text

@@ -97,7 +97,7 @@ io::Task<Outcome<std::set<std::string, std::less<>>>> Api::readable_namespaces(E
 }
 
 Api::Answer Api::read_catalog(Exchange& exchange, const ReadRoute& route) {
-  const bool judged = settings_.acls && exchange.asker == Asker::kAnybody && !route.path.starts_with("/v1/status/");
+  const bool judged = settings_.acls && !route.path.starts_with("/v1/status/");
   const schema::CatalogAccess anywhere;
   if (judged) STEPPE_CO_TRY_VOID(co_await caller_.call<Method::kCatalogRead>(anywhere, context(exchange, kCallLimit)));
   STEPPE_CO_TRY_VOID(co_await copy_.wait_ready(io::Deadline::in(loop_, kCallLimit, exchange.stop)));
@@ -209,8 +209,7 @@ Api::Answer Api::route(Exchange& exchange) {
   const bool changes = request.method == "PUT" && (exchange.path.starts_with("/v1/agent/service/") ||
                                                    exchange.path.starts_with("/v1/agent/check/"));
   const bool of_connect = exchange.path.starts_with("/v1/agent/connect/") || exchange.path == "/v1/connect/ca/roots";
-  if ((of_keys || changes || of_connect) && settings_.certificates && !settings_.acls &&
-      exchange.asker == Asker::kAnybody) {
+  if ((of_keys || changes || of_connect) && settings_.certificates && !settings_.acls) {
     co_return endpoint::Failure(403, Code::kDenied,
                                 "Permission denied: the agent's API demands a certificate, and this port cannot check "
                                 "one. Turn ACLs on, and send a token");
@@ -225,8 +224,8 @@ Api::Answer Api::route(Exchange& exchange) {
   co_return co_await read_catalog(exchange, *found);
 }
 
-io::Task<http::Response> Api::answer(const http::Request& request, Asker asker, std::stop_token stop) {
-  Exchange exchange{request, asker, std::move(stop)};
+io::Task<http::Response> Api::answer(const http::Request& request, std::stop_token stop) {
+  Exchange exchange{request, std::move(stop)};
   Outcome<http::Response> response = co_await route(exchange);
   if (!response.ok()) co_return http::Response::text(response.error().http_status(), response.error().message());
   co_return *std::move(response);

@@ -22,14 +22,12 @@ class Api {
     OutsideServices::Publish publish;
     std::function<io::Task<Result<>>(io::Deadline)> published;  // returns when the servers have all of it
   };
-  // A template of one of the node's tasks may read the whole catalogue, and needs no certificate.
-  enum class Asker : uint8_t { kAnybody, kTemplate };
 
   Api(io::Loop& loop, endpoint::Caller& caller, catalog::NodeCopy& copy, Settings settings);
   // Catalog.Read and Catalog.Register, by which it asks for rights.
   void add_methods(endpoint::Dispatcher& dispatcher);
 
-  io::Task<http::Response> answer(const http::Request& request, Asker asker, std::stop_token stop);
+  io::Task<http::Response> answer(const http::Request& request, std::stop_token stop);
   // Keeps the clocks of TTL checks.
   io::Task<void> run(std::stop_token stop);
   void catalog_read_whole() { clocks_changed_.set(); }
@@ -38,7 +36,6 @@ class Api {
   static constexpr Duration kUsualWait = std::chrono::minutes(5), kCallLimit = std::chrono::seconds(10);
   struct Exchange {
     const http::Request& request;
-    Asker asker;
     std::stop_token stop;
     std::string path;  // decoded
     uint64_t index = 0;

@@ -318,6 +318,12 @@ schema::ConsulService service_of(const Endpoint& endpoint) {
   return out;
 }
 
+Result<std::string> show_service_health(const View& view) { return health_service<Reach::kPlain>(view); }
+Result<std::string> show_services(const View& view) { return catalog_services(view); }
+Result<std::string> show_node(const View& view) { return catalog_node<true>(view); }
+Result<std::string> show_nodes(const View& view) { return catalog_nodes(view); }
+Result<std::string> show_datacenters(const View& view) { return datacenters(view); }
+
 const ReadRoute* find_read_route(std::string_view path) {
   for (const ReadRoute& route : kReadRoutes) {
     if (route.path.ends_with('/') ? path.starts_with(route.path) && path != route.path : path == route.path)

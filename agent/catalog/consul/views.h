@@ -29,6 +29,13 @@ struct ReadRoute {
 // Null when there is none.
 const ReadRoute* find_read_route(std::string_view path);
 
+// The answers of the routes that templates use. `argument` is the name of the service or node.
+Result<std::string> show_service_health(const View& view);
+Result<std::string> show_services(const View& view);
+Result<std::string> show_node(const View& view);
+Result<std::string> show_nodes(const View& view);
+Result<std::string> show_datacenters(const View& view);
+
 schema::ConsulService service_of(const catalog::Endpoint& endpoint);
 
 }  // namespace steppe::consul

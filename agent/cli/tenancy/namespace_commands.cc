@@ -21,6 +21,9 @@ std::string space_table(gotemplate::List spaces) {
   return table(rows);
 }
 
+// Of a prefix that several names have. The message lists them.
+constexpr Code kAmbiguous = Code::kExists;
+
 // The one of that name, or whose name begins so.
 io::Task<Result<gotemplate::Value>> find_space(Context& context, std::string prefix) {
   http::Query query;
@@ -32,7 +35,7 @@ io::Task<Result<gotemplate::Value>> find_space(Context& context, std::string pre
     if (spaces.size() == 1 || text_in(one, "Name") == prefix) co_return one;
   }
   if (spaces.empty()) co_return Error(Code::kNotFound, std::format("Namespace \"{}\" matched no namespaces", prefix));
-  co_return Error(Code::kInvalid, "Prefix matched multiple namespaces\n\n" + space_table(spaces));
+  co_return Error(kAmbiguous, "Prefix matched multiple namespaces\n\n" + space_table(spaces));
 }
 
 std::string show_space(const gotemplate::Value& space, const Ui& ui) {
@@ -96,8 +99,7 @@ io::Task<int> namespace_list(Context& context, const Flags& flags) {
 io::Task<int> namespace_status(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <namespace>");
   const Result<gotemplate::Value> space = co_await find_space(context, flags.words()[0]);
-  if (!space.ok() && space.error().code() == Code::kInvalid && space.error().message().starts_with("Prefix"))
-    co_return usage(context, space.error().message());
+  if (!space.ok() && space.error().code() == kAmbiguous) co_return usage(context, space.error().message());
   if (!space.ok()) co_return fail(context, "retrieving namespaces", space.error());
   if (flags.on("json")) co_return print_value(context, *space);
   context.ui().line(show_space(*space, context.ui()));
@@ -107,7 +109,7 @@ io::Task<int> namespace_status(Context& context, const Flags& flags) {
 io::Task<int> namespace_inspect(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <namespace>");
   const Result<gotemplate::Value> space = co_await find_space(context, flags.words()[0]);
-  if (!space.ok() && space.error().message().starts_with("Prefix")) co_return usage(context, space.error().message());
+  if (!space.ok() && space.error().code() == kAmbiguous) co_return usage(context, space.error().message());
   if (!space.ok()) co_return fail(context, "retrieving namespaces", space.error());
   co_return print_value(context, *space);
 }
@@ -186,7 +188,7 @@ io::Task<Result<ServiceName>> find_service(Context& context, std::string prefix,
   if (names.empty())
     co_return Error(Code::kNotFound, std::format("No service registrations with prefix \"{}\" found", prefix));
   if (names.size() == 1) co_return names[0];
-  co_return Error(Code::kInvalid,
+  co_return Error(kAmbiguous,
                   "Prefix matched multiple services\n\n" + service_table(names, context.options().space == "*"));
 }
 
@@ -230,8 +232,7 @@ io::Task<int> service_list(Context& context, const Flags& flags) {
 io::Task<int> service_info(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <service_name>");
   const Result<ServiceName> name = co_await find_service(context, flags.words()[0], of_provider(flags));
-  if (!name.ok() && name.error().code() == Code::kInvalid && name.error().message().starts_with("Prefix"))
-    co_return usage(context, name.error().message());
+  if (!name.ok() && name.error().code() == kAmbiguous) co_return usage(context, name.error().message());
   if (!name.ok()) co_return fail(context, "listing service registrations", name.error());
   http::Query query = of_provider(flags, in_space(name->space));
   for (const auto& [flag, parameter] :

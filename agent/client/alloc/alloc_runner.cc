@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <format>
-#include <map>
 
-#include "agent/client/alloc/disk_migration.h"
-#include "agent/client/containers/container_host.h"
+#include "agent/client/alloc/alloc_job.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -14,375 +12,311 @@
 namespace steppe::client {
 namespace {
 
-constexpr Duration kPreviousPeriod = std::chrono::milliseconds(200);
+AllocDisk::Past past_of(const std::optional<StoredAlloc>& stored) {
+  if (!stored) return AllocDisk::Past::kNew;
 
-TaskRole role_of(const schema::Task& task) {
-  TaskRole role;
-  role.name = task.name();
-  role.leader = task.leader();
-  if (!task.has_lifecycle()) return role;
-  role.sidecar = task.lifecycle().sidecar();
-  const std::string& hook = task.lifecycle().hook();
-  if (hook == "prestart") role.hook = Hook::kPrestart;
-  if (hook == "poststart") role.hook = Hook::kPoststart;
-  if (hook == "poststop") role.hook = Hook::kPoststop;
-  return role;
+  const auto was_started = [](const StoredTask& task) { return task.snapshot.attempt > 0; };
+  return std::ranges::any_of(stored->tasks, was_started) ? AllocDisk::Past::kBegun : AllocDisk::Past::kRecorded;
 }
 
-// Of an `update` or a `migrate` block.
-template <class Strategy>
-HealthPolicy health_policy(const Strategy& update) {
-  HealthPolicy out;
-  out.manual = update.health_check() == "manual";
-  out.by_checks = update.health_check() == "checks";
-  if (update.has_min_healthy_time()) out.min_healthy_time = Duration(update.min_healthy_time());
-  if (update.has_healthy_deadline()) out.healthy_deadline = Duration(update.healthy_deadline());
-  return out;
+TaskEvent disk_event(const schema::Allocation& alloc, std::string message) {
+  TaskEvent exceeded = event::with_detail(event::kDiskExceeded, "disk_limit", std::to_string(disk_limit_mb(alloc)));
+  exceeded.message = std::move(message);
+  return exceeded;
 }
-
-StoredTask guess_from_server(const std::string& name, const schema::TaskState& state) {
-  StoredTask out;
-  out.name = name;
-  out.snapshot.phase = state.state() == "dead" ? TaskPhase::kDead : TaskPhase::kStarting;
-  out.snapshot.failed = state.failed();
-  out.snapshot.restarts = state.restarts();
-  out.snapshot.attempt = state.restarts() + 1;
-  out.snapshot.started_at = {state.started_at()};
-  out.snapshot.finished_at = {state.finished_at()};
-  for (const schema::TaskEvent& event : state.events()) {
-    if (out.snapshot.events.size() < kMaxTaskEvents) out.snapshot.events.push_back(TaskEvent::from_schema(event));
-  }
-  return out;
-}
-
-bool runs_on_server(const schema::Allocation& alloc) { return alloc.desired_status() == "run" || alloc.desired_status().empty(); }
-
-std::vector<AllocDir::TaskSpec> task_specs(const schema::Allocation& alloc) {
-  std::vector<AllocDir::TaskSpec> out;
-  const schema::TaskGroup* group = group_of(alloc);
-  if (group == nullptr) return out;
-  for (const schema::Task& task : group->tasks()) {
-    out.push_back({task.name(), Bytes::mib(static_cast<uint64_t>(std::max<int64_t>(0, task.resources().secrets_mb())))});
-  }
-  return out;
-}
-
-// How long the alloc may run; 0: as long as it likes.
-Duration run_limit(const schema::Allocation& alloc) {
-  const bool batch = alloc.job().type() == "batch" || alloc.job().type() == "sysbatch";
-  const schema::TaskGroup* group = group_of(alloc);
-  return batch && group != nullptr ? Duration(group->max_run_duration()) : Duration(0);
-}
-
-bool seen_running(const schema::Allocation& alloc) { return !alloc.client_status().empty() && alloc.client_status() != "pending"; }
 
 }  // namespace
 
-std::string disk_excess(const kernel::TreeUsage& usage, uint64_t limit_mb) {
-  if (usage.bytes > Bytes::mib(limit_mb)) return std::format("the alloc uses {} MiB of its {} MiB ephemeral_disk", usage.bytes.count >> 20, limit_mb);
-  // What hides from being counted may be any size.
-  if (usage.too_deep) return "the alloc's directories are nested too deep for its ephemeral_disk to be measured";
-  if (!usage.complete) return std::format("the alloc has {} files or more, too many for its ephemeral_disk to be measured", usage.entries);
-  return "";
-}
-
-AllocRunner::AllocRunner(ClientContext& context, std::unique_ptr<schema::Allocation> alloc, std::function<void()> changed)
+AllocRunner::AllocRunner(ClientContext& context, const HookFactories& hooks, std::unique_ptr<schema::Allocation> alloc,
+                         std::function<void()> changed)
     : context_(context),
+      factories_(hooks),
       alloc_(std::move(alloc)),
       changed_(std::move(changed)),
       scope_(context.loop),
       logger_(context.logger.with({{"alloc_id", alloc_->id()}})),
+      disk_(context, logger_, alloc_->id(), [this] { changed_(); }),
+      set_up_(context.loop),
       finished_event_(context.loop) {}
 
 AllocRunner::~AllocRunner() = default;
 
+// ---- Setting up ----
+
 void AllocRunner::start() { scope_.spawn(run(std::nullopt)); }
+
 void AllocRunner::restore(StoredAlloc stored) {
   recovering_ = true;
   scope_.spawn(run(std::move(stored)));
 }
 
 io::Task<void> AllocRunner::run(std::optional<StoredAlloc> stored) {
-  const schema::TaskGroup* group = group_of(*alloc_);
-  if (group == nullptr) {
-    fail_setup(Error(Code::kInvalid, std::format("the job has no group \"{}\"", alloc_->task_group())));
-    co_return;
-  }
-  std::vector<AllocDir::TaskSpec> specs = task_specs(*alloc_);
-  std::vector<TaskRole> roles;
-  for (const schema::Task& task : group->tasks()) roles.push_back(role_of(task));
-  machine_.emplace(std::move(roles));
-  std::string id = alloc_->id();
-  std::string sticky_from;
-  bool begun = stored && std::ranges::any_of(stored->tasks, [](const StoredTask& task) { return task.snapshot.attempt > 0; });
-  const bool migrates = group->ephemeral_disk().migrate();
-  if ((group->ephemeral_disk().sticky() || migrates) && !begun && !seen_running(*alloc_)) sticky_from = alloc_->previous_allocation();
-  // Before it takes a place: the one before may need one to be recovered.
-  if (!sticky_from.empty()) co_await wait_for_previous();
-  bool fetched = false;
-  if (!sticky_from.empty() && migrates) fetched = co_await fetch_previous_disk();
-  auto place = co_await context_.setting_up.take({.stop = scope_.token()});
-  if (!place.ok() || detached_) co_return;  // detached
-  const bool was_here = stored || seen_running(*alloc_);
-  auto build = [this, id, specs = std::move(specs), sticky_from, was_here, fetched]() -> Result<AllocDir> {
-    Result<AllocDir> built = AllocDir::build(context_.alloc_root, context_.alloc_root_path, id, specs);
-    // Tasks without isolation do with their directories what they like. Those that still run there must not lose their owner.
-    if (!built.ok() && was_here) {
-      if (Result<AllocDir> found = AllocDir::open(context_.alloc_root, context_.alloc_root_path, id); found.ok()) return found;
-    }
-    STEPPE_TRY(AllocDir made, std::move(built));
-    if (!sticky_from.empty()) STEPPE_TRY_VOID(AllocDir::take_over(context_.alloc_root, sticky_from, id, specs));
-    if (fetched) STEPPE_TRY_VOID(AllocDir::remove(context_.alloc_root, sticky_from));
-    return made;
-  };
-  Result<AllocDir> built = co_await io::run_blocking(context_.loop, std::move(build));
-  if (!built.ok()) {
-    fail_setup(built.error());
-    co_return;
-  }
-  place->give_back();  // what is recovered may take long to be found
-  directory_.emplace(*std::move(built));
-  for (const std::string& warning : directory_->warnings()) logger_.debug(warning);
-  // Directories may be in a machine's memory, or on a disk that was replaced, and the records elsewhere.
-  if (stored && directory_->fresh()) {
-    for (StoredTask& task : stored->tasks) task.prepared_once = false;
-  }
-  for (const schema::Task& task : group_of(*alloc_)->tasks()) {
-    tasks_.push_back(std::make_unique<TaskRunner>(context_, *this, scope_, task));
-  }
-  // It has run here, say the servers or its directory, but we have no record of it: ask the drivers before anything is
-  // started twice.
-  bool guess = !stored && (seen_running(*alloc_) || !directory_->fresh());
-  recovering_ = recovering_ || guess;
-  if (stored || guess) {
-    co_await recover_tasks(stored ? std::move(*stored) : StoredAlloc{});
-    if (detached_) co_return;
-    update_tasks();  // the job may have changed meanwhile
-  }
-  for (auto& task : tasks_) {
-    if (task->snapshot().events.empty()) task->record(event::plain(event::kReceived));
-    if (!disk_note_.empty()) task->record(event::with_message(event::kTaskSetup, disk_note_));
-  }
-  ready_ = true;
-  start_services();
-  recovering_ = false;
-  if (stop_asked_) machine_->request_stop(*stop_asked_);
-  if (cut_off_) machine_->cut_off();
-  start_timers();
-  schedule_step();
-}
+  const std::shared_ptr<const schema::Allocation> alloc = alloc_;  // an update may come meanwhile
+  const schema::TaskGroup* group = group_of(*alloc);
+  if (group == nullptr)
+    co_return fail_setup(Error(Code::kInvalid, std::format("the job has no group \"{}\"", alloc->task_group())));
 
-// A sticky disk moves once nobody writes to it any more.
-io::Task<void> AllocRunner::wait_for_previous() {
-  const std::string previous = alloc_->previous_allocation();
-  while (!detached_ && !stop_asked_ && context_.unfinished && context_.unfinished(previous)) {
-    Result<> slept = co_await io::sleep_for(context_.loop, kPreviousPeriod, scope_.token());
-    if (!slept.ok()) co_return;
-  }
-}
+  machine_.emplace(task_roles(*alloc));
+  hooks_ = factories_.for_alloc({context_.loop, *this, scope_}, hook_input());
+  const Result<> built = co_await disk_.build(alloc, past_of(stored), scope_.token());
+  if (detached_) co_return;
+  if (!built.ok()) co_return fail_setup(built.error());
 
-// True: the disk of the alloc before lies here now. Without it the tasks begin with an empty one, and their events say why.
-io::Task<bool> AllocRunner::fetch_previous_disk() {
-  const std::string id = alloc_->id(), previous = alloc_->previous_allocation();
-  const std::stop_token stop = fetching_.get_token();
-  auto look = [this, id, previous] { return std::pair(context_.alloc_root.stat(id).ok(), context_.alloc_root.stat(previous + "/alloc").ok()); };
-  // Its own directory is made afterwards: where that stands, an agent before has done this.
-  const auto [done, here] = co_await io::run_blocking(context_.loop, std::move(look));
-  while (!done && !context_.disk_tokens && !stop.stop_requested()) (void)co_await io::sleep_for(context_.loop, kPreviousPeriod, stop);
-  if (done || stop.stop_requested()) co_return false;
-  const std::string from = previous.substr(0, 8);
-  if (!context_.disk_tokens->contains(id)) {
-    if (!here) disk_note_ = std::format("The ephemeral disk of alloc {} is gone, or its node is: beginning with an empty one", from);
-    co_return false;
+  for (const schema::Task& task : group->tasks()) {
+    TaskRunner::Parent parent{*this, scope_, disk_.directory()};
+    tasks_.push_back(std::make_unique<TaskRunner>(context_, factories_.for_task, std::move(parent), alloc, task));
   }
-  DiskFetch what{.previous = previous, .token = context_.disk_tokens->at(id), .tasks = {}, .size = Bytes::mib(disk_limit_mb(*alloc_))};
-  for (const AllocDir::TaskSpec& task : task_specs(*alloc_)) what.tasks.push_back(task.name);
-  fetches_ = true;
-  changed_();
-  const Result<Bytes> copied = co_await fetch_disk(context_, std::move(what), stop);
-  fetches_ = false;
-  if (stop.stop_requested()) co_return copied.ok();
-  disk_note_ = copied.ok() ? std::format("Copied the ephemeral disk of alloc {} from its node: {} KiB", from, copied->count >> 10)
-                           : std::format("The ephemeral disk of alloc {} was not copied, beginning with an empty one: {}", from, to_utf8(copied.error().message()));
-  if (copied.ok()) logger_.info(disk_note_);
-  else logger_.warn(disk_note_);
-  co_return copied.ok();
-}
+  update_tasks();
 
-void AllocRunner::note_disk_wanted() { disk_asked_ = context_.loop.now(); }
-bool AllocRunner::disk_wanted() const { return disk_asked_ && context_.loop.now() - *disk_asked_ < context_.disk_patience; }
+  // The servers or its directory may say that it has run here although there is no record of it. Then too the drivers are
+  // asked, so that nothing is started twice.
+  recovering_ = stored || seen_running(*alloc_) || !directory().fresh();
+  if (recovering_) co_await recover_tasks(stored ? *std::move(stored) : StoredAlloc());
+  if (!detached_) begin();
+}
 
 // Each task by its record; one without a record by what the servers know of it.
 io::Task<void> AllocRunner::recover_tasks(StoredAlloc stored) {
   healthy_ = stored.health;
-  std::map<std::string, StoredTask> records;
-  for (StoredTask& task : stored.tasks) records.emplace(task.name, std::move(task));
-  for (auto& task : tasks_) {
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) {
     if (detached_) co_return;
-    auto found = records.find(task->name());
-    if (found != records.end()) {
-      co_await task->restore(std::move(found->second), TaskRunner::Record::kStored);
+
+    const auto record = std::ranges::find(stored.tasks, task->name(), &StoredTask::name);
+    if (record == stored.tasks.end()) {
+      co_await task->restore(guess_from_server(*alloc_, task->name()), TaskRunner::Record::kGuessed);
       continue;
     }
-    auto known = alloc_->task_states().find(task->name());
-    StoredTask guess = guess_from_server(task->name(), known != alloc_->task_states().end() ? known->second : schema::TaskState());
-    co_await task->restore(std::move(guess), TaskRunner::Record::kGuessed);
+
+    // Directories may be in a machine's memory, or on a disk that was replaced, and the records elsewhere.
+    if (directory().fresh()) record->prepared_once = false;
+    co_await task->restore(*record, TaskRunner::Record::kStored);
   }
 }
 
-void AllocRunner::start_timers() {
-  const schema::TaskGroup* group = group_of(*alloc_);
+void AllocRunner::begin() {
+  update_tasks();
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) {
+    if (task->snapshot().events.empty()) task->emit_event(event::plain(event::kReceived));
+    if (!disk_.inheritance_note().empty()) task->emit_event(setup_message(disk_.inheritance_note()));
+  }
+
+  ready_ = true;
+  set_up_.set();
+  if (std::exchange(recovering_, false)) {
+    const AllocInput input = hook_input();
+    for (const std::unique_ptr<AllocHook>& hook : hooks_) hook->recover(input);
+  }
+
+  if (stop_asked_) machine_->request_stop(*stop_asked_);
+  if (cut_off_) machine_->cut_off();
+  if (const std::optional<HealthPolicy> policy = health_policy(*alloc_); policy && !healthy_)
+    health_.emplace(*policy, machine_->roles(), context_.loop.now());
+
   if (!finished()) scope_.spawn(watch_disk());
-  if (!alloc_->deployment_id().empty() && group->has_update() && !healthy_) {
-    health_.emplace(health_policy(group->update()), machine_->roles(), context_.loop.now());
-  } else if (alloc_->deployment_id().empty() && group->has_migrate() && !healthy_) {
-    health_.emplace(health_policy(group->migrate()), machine_->roles(), context_.loop.now());  // for drains
-  }
   limit_run_time();
-}
-
-// From when its first task began on, whoever was the agent then.
-void AllocRunner::limit_run_time() {
-  ++run_limit_serial_;
-  const Duration limit = run_limit(*alloc_);
-  if (limit.count() <= 0 || finished()) return;
-  const MonoTime now = context_.loop.now();
-  MonoTime begun = now;
-  for (const auto& task : tasks_) {
-    if (task->begun().ns != 0) begun = std::min(begun, task->begun());
-  }
-  scope_.spawn(end_run_time(run_limit_serial_, std::max(limit - (now - begun), Duration(0))));
+  schedule_step();
 }
 
 void AllocRunner::fail_setup(const Error& error) {
   logger_.error("alloc cannot be set up", {{"error", error}});
   setup_error_ = to_utf8(error.message());
   recovering_ = false;
+
+  set_up_.set();
   finished_event_.set();
   changed_();
 }
 
+// ---- Hooks ----
+
+AllocInput AllocRunner::hook_input() const {
+  AllocInput input{.alloc = alloc_, .node = context_.node};
+  if (finished()) input.phase = AllocInput::Phase::kFinished;
+  else if (stop_asked_ || (machine_ && machine_->stopping())) input.phase = AllocInput::Phase::kStopping;
+
+  for (const std::unique_ptr<TaskRunner>& task : tasks_)
+    input.tasks.push_back({task->name(), task->snapshot().phase, task->snapshot().attempt});
+  return input;
+}
+
+AllocReport AllocRunner::hook_report() const {
+  const AllocInput input{.alloc = alloc_, .node = context_.node};
+  AllocReport merged;
+  for (const std::unique_ptr<AllocHook>& hook : hooks_) {
+    AllocReport report = hook->report(input);
+    merged.env.merge(report.env);
+    if (!merged.network) merged.network = std::move(report.network);
+    if (!merged.unhealthy) merged.unhealthy = std::move(report.unhealthy);
+  }
+  return merged;
+}
+
+void AllocRunner::notify_hooks() {
+  const AllocInput input = hook_input();
+  for (const std::unique_ptr<AllocHook>& hook : hooks_) hook->watch(input);
+}
+
+io::Task<Result<>> AllocRunner::prepare_for_task() {
+  const AllocInput input = hook_input();
+  for (const std::unique_ptr<AllocHook>& hook : hooks_) STEPPE_CO_TRY_VOID(co_await hook->prepare(input));
+
+  if (!detached_) notify_hooks();  // one may have waited for another
+  co_return Result<>();
+}
+
+io::Task<void> AllocRunner::release_hooks() {
+  for (size_t i = hooks_.size(); i > 0; --i) co_await hooks_[i - 1]->release();
+}
+
+TaskEnv AllocRunner::env_of(const std::string& task) const {
+  if (const TaskRunner* runner = this->task(task)) return runner->environment();
+
+  return TaskEnv({.alloc = *alloc_,
+                  .task = schema::Task::default_instance(),
+                  .node = context_.node,
+                  .region = context_.region,
+                  .hooks = group_env()});
+}
+
+void AllocRunner::emit_event(const std::string& task, const TaskEvent& event) {
+  for (const std::unique_ptr<TaskRunner>& runner : tasks_) {
+    if (task.empty() || runner->name() == task) runner->emit_event(event);
+  }
+}
+
+void AllocRunner::restart_unhealthy(const std::string& task, const std::string& reason) {
+  for (const std::unique_ptr<TaskRunner>& runner : tasks_) {
+    if (task.empty() || runner->name() == task) runner->restart_unhealthy(reason);
+  }
+}
+
+io::Task<Result<std::unique_ptr<drivers::ExecSession>>> AllocRunner::exec(std::string task,
+                                                                          drivers::ExecRequest request) {
+  TaskRunner* runner = task.empty() && tasks_.size() == 1 ? tasks_[0].get() : this->task(task);
+  if (runner == nullptr)
+    co_return Error(Code::kInvalid, "a script check needs `task`, the name of a task of its group");
+  co_return co_await runner->exec(std::move(request));
+}
+
+// ---- Steps ----
+
 std::vector<TaskView> AllocRunner::views() const {
   std::vector<TaskView> out;
-  for (const auto& task : tasks_) {
+  out.reserve(tasks_.size());
+  for (const std::unique_ptr<TaskRunner>& task : tasks_)
     out.push_back({task->snapshot().phase, task->snapshot().failed, task->ever_started()});
-  }
   return out;
 }
-
-bool AllocRunner::finished() const {
-  if (setup_error_) return true;
-  return ready_ && machine_->finished(views());
-}
-
-WallTime AllocRunner::finished_at() const {
-  WallTime last{};
-  for (const auto& task : tasks_) last = std::max(last, task->snapshot().finished_at);
-  return last;
-}
-
-bool AllocRunner::desired_to_run() const { return runs_on_server(*alloc_); }
 
 void AllocRunner::task_changed() {
   schedule_step();
   changed_();
 }
 
+// From the loop: a task's machine may be in the middle of telling us.
 void AllocRunner::schedule_step() {
-  if (step_scheduled_ || !ready_ || detached_) return;
-  step_scheduled_ = true;
-  // From the loop: a task machine is in the middle of telling us.
-  auto later = [](AllocRunner& self) -> io::Task<void> {
-    self.step();
-    co_return;
-  };
-  scope_.spawn(later(*this));
+  if (ready_ && !detached_ && !std::exchange(step_scheduled_, true)) scope_.spawn(step());
 }
 
-void AllocRunner::step() {
+io::Task<void> AllocRunner::step() {
   step_scheduled_ = false;
-  if (detached_) return;
-  if (!secrets_there_ && !finished()) {
-    if (!std::exchange(moving_secrets_, true)) scope_.spawn(move_secrets());
-    return;  // it has us called again
+  if (detached_) co_return;
+
+  // No gate opens before the secrets are back in memory: what is rendered into them would be on the disk.
+  if (released_ && !finished()) {
+    if (!std::exchange(releasing_, true)) scope_.spawn(release_or_revive());
+    co_return;
   }
-  step_services();  // before a gate opens: its task may need a port of the catalogue's
+
+  notify_hooks();  // before a gate opens: its task may need a port that a hook frees
   for (AllocEffect& effect : machine_->step(views())) {
     TaskRunner& task = *tasks_[effect.task];
-    if (effect.kind == AllocEffect::Kind::kOpenGate) {
-      task.open_gate();
-    } else {
-      task.kill(std::move(effect.why), effect.mode, effect.meaning);
-    }
+    if (effect.kind == AllocEffect::Kind::kOpenGate) task.open_gate();
+    else task.kill(std::move(effect.why), effect.mode, effect.meaning);
   }
-  step_services();
+  notify_hooks();
   step_health();
+
   if (finished()) {
     finished_event_.set();
-    if (secrets_there_ && !std::exchange(moving_secrets_, true)) scope_.spawn(move_secrets());
+    if (!released_ && !std::exchange(releasing_, true)) scope_.spawn(release_or_revive());
   }
   changed_();
 }
 
-// The tasks' secrets lie in memory while a task may run, and no longer. No gate opens before they are back: what is rendered
-// into them would be on the disk.
-io::Task<void> AllocRunner::move_secrets() {
-  while (!detached_ && secrets_there_ == finished()) {
-    const std::string id = alloc_->id();
-    if (std::exchange(secrets_there_, false)) {
-      auto drop = [this, id] { return AllocDir::drop_secrets(context_.alloc_root, id); };
-      Result<> dropped = co_await io::run_blocking(context_.loop, std::move(drop));
-      if (!dropped.ok()) logger_.warn("secrets stay mounted", {{"error", dropped.error()}});
-      for (auto& task : tasks_) task->secrets_dropped();
-      if (context_.containers != nullptr) co_await context_.containers->release(id);
+// The allocation may be revived while it is released, and end again while it is revived.
+io::Task<void> AllocRunner::release_or_revive() {
+  while (!detached_ && released_ != finished()) {
+    if (!std::exchange(released_, true)) {
+      co_await disk_.drop_secrets();
+      for (const std::unique_ptr<TaskRunner>& task : tasks_) task->secrets_dropped();
+      co_await release_hooks();
       continue;
     }
-    auto build = [this, id, specs = task_specs(*alloc_)] { return AllocDir::build(context_.alloc_root, context_.alloc_root_path, id, specs); };
-    Result<AllocDir> built = co_await io::run_blocking(context_.loop, std::move(build));
-    secrets_there_ = true;
-    if (!built.ok() && !detached_) fail_tasks(built.error());
+
+    const Result<> restored = co_await disk_.restore_secrets(alloc_);
+    released_ = false;
+    if (!restored.ok() && !detached_) fail_tasks(setup_failure(restored.error()));
   }
-  moving_secrets_ = false;
+
+  releasing_ = false;
   if (!finished()) schedule_step();
 }
 
-void AllocRunner::fail_tasks(const Error& error) {
-  for (auto& task : tasks_) {
-    TaskEvent why = event::with_detail(event::kSetupFailure, "setup_error", to_utf8(error.message()));
-    task->kill(std::move(why), TaskMachine::KillMode::kNoDelay, TaskMachine::KillMeaning::kFail);
-  }
+void AllocRunner::fail_tasks(const TaskEvent& why) {
+  for (const std::unique_ptr<TaskRunner>& task : tasks_)
+    task->kill(why, TaskMachine::KillMode::kNoDelay, TaskMachine::KillMeaning::kFail);
 }
 
 void AllocRunner::step_health() {
   if (!health_ || healthy_) return;
   if (stop_asked_ && alloc_->deployment_id().empty()) return;  // no drain asks any more
+
   std::vector<uint64_t> restarts;
-  for (const auto& task : tasks_) restarts.push_back(task->snapshot().restarts);
-  const std::optional<std::string> trouble = services_ ? services_->unhealthy() : std::nullopt;
+  restarts.reserve(tasks_.size());
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) restarts.push_back(task->snapshot().restarts);
+
+  const std::optional<std::string> trouble = hook_report().unhealthy;
   const auto checks = trouble ? HealthMachine::Checks::kFail : HealthMachine::Checks::kPass;
-  std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now(), checks);
-  if (verdict) {
-    for (auto& task : tasks_) {
-      if (!*verdict && trouble) task->record(event::with_message(event::kAllocUnhealthy, *trouble));
-    }
-    healthy_ = verdict;
-    healthy_at_ = context_.loop.wall();
-    logger_.info(*verdict ? "alloc is healthy" : "alloc is unhealthy");
-    context_.state.post(StateWrite::health(alloc_->id(), *verdict));
-    changed_();
+  const std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now(), checks);
+  if (!verdict) {
+    if (const auto wake = health_->wake()) scope_.spawn(wake_health(++health_serial_, *wake));
     return;
   }
-  if (auto wake = health_->wake()) scope_.spawn(wake_health(++health_serial_, *wake));
+
+  if (!*verdict && trouble) emit_event("", event::with_message(event::kAllocUnhealthy, *trouble));
+  healthy_ = verdict;
+  healthy_at_ = context_.loop.wall();
+  logger_.info(*verdict ? "alloc is healthy" : "alloc is unhealthy");
+  context_.state.post(StateWrite::health(alloc_->id(), *verdict));
+  changed_();
 }
 
 io::Task<void> AllocRunner::wake_health(uint64_t serial, MonoTime at) {
-  Result<> slept = co_await io::sleep_until(context_.loop, at, scope_.token());
+  const Result<> slept = co_await io::sleep_until(context_.loop, at, scope_.token());
   if (slept.ok() && serial == health_serial_ && !detached_) step_health();
 }
 
+// ---- Limits ----
+
+// From when its first task began on, whoever was the agent then.
+void AllocRunner::limit_run_time() {
+  ++run_limit_serial_;
+  const Duration limit = run_limit(*alloc_);
+  if (limit <= Duration::zero() || finished()) return;
+
+  const MonoTime now = context_.loop.now();
+  MonoTime begun = now;
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) {
+    if (task->begun().ns != 0) begun = std::min(begun, task->begun());
+  }
+  scope_.spawn(end_run_time(run_limit_serial_, std::max(limit - (now - begun), Duration::zero())));
+}
+
 io::Task<void> AllocRunner::end_run_time(uint64_t serial, Duration left) {
-  Result<> slept = co_await io::sleep_for(context_.loop, left, scope_.token());
+  const Result<> slept = co_await io::sleep_for(context_.loop, left, scope_.token());
   if (!slept.ok() || serial != run_limit_serial_ || detached_ || finished()) co_return;
+
   logger_.info("max_run_duration is over");
   machine_->run_time_over();
   schedule_step();
@@ -390,114 +324,127 @@ io::Task<void> AllocRunner::end_run_time(uint64_t serial, Duration left) {
 
 io::Task<void> AllocRunner::watch_disk() {
   if (std::exchange(watching_disk_, true)) co_return;
-  while (!finished() && !detached_) {
-    Result<> slept = co_await io::sleep_for(context_.loop, context_.disk_interval, scope_.token());
-    if (!slept.ok()) co_return;  // detached
+
+  while (!finished() && (co_await io::sleep_for(context_.loop, context_.disk_interval, scope_.token())).ok()) {
     std::vector<int> pids;
-    for (auto& task : tasks_) {
-      Result<drivers::TaskStats> stats = co_await task->stats();
+    for (const std::unique_ptr<TaskRunner>& task : tasks_) {
+      const Result<drivers::TaskStats> stats = co_await task->stats();
       if (stats.ok()) pids.insert(pids.end(), stats->pids.begin(), stats->pids.end());
     }
-    auto work = [this, pids = std::move(pids)] { return directory_->usage(pids); };
-    Result<kernel::TreeUsage> usage = co_await io::run_blocking(context_.loop, std::move(work));
-    if (usage.ok() && !detached_ && !finished()) judge_disk(*usage);
+    if (detached_ || finished()) break;
+
+    const bool went_over = co_await disk_.measure(std::move(pids), disk_limit_mb(*alloc_));
+    if (!went_over || detached_ || finished()) continue;
+    if (context_.hold_to_disk) end_for_disk("this node ends what does");
+    else emit_event("", disk_event(*alloc_, disk_.excess() + ": it goes on as long as the node's disk has room"));
   }
   watching_disk_ = false;
 }
 
-void AllocRunner::judge_disk(const kernel::TreeUsage& usage) {
-  const uint64_t limit_mb = disk_limit_mb(*alloc_), limit = Bytes::mib(limit_mb).count;
-  std::string excess = disk_excess(usage, limit_mb);
-  const bool news = disk_excess_.empty() && !excess.empty();
-  disk_over_ = excess.empty() ? 0 : usage.bytes.count > limit ? usage.bytes.count - limit : UINT64_MAX;
-  disk_excess_ = std::move(excess);
-  if (!news) return;
-  logger_.warn("alloc is over its ephemeral_disk", {{"why", disk_excess_}, {"used_bytes", usage.bytes.count}, {"limit_mb", limit_mb}});
-  if (context_.hold_to_disk) {
-    end_for_disk("this node ends what does");
-    return;
-  }
-  TaskEvent told = event::with_detail(event::kDiskExceeded, "disk_limit", std::to_string(limit_mb));
-  told.message = disk_excess_ + ": it goes on as long as the node's disk has room";
-  for (auto& task : tasks_) task->record(told);
-}
-
 void AllocRunner::end_for_disk(std::string_view shortage) {
   if (std::exchange(ended_for_disk_, true)) return;
-  logger_.warn("alloc is ended for its use of the disk", {{"why", disk_excess_}, {"because", shortage}});
-  TaskEvent why = event::with_detail(event::kDiskExceeded, "disk_limit", std::to_string(disk_limit_mb(*alloc_)));
-  why.message = std::format("{}, and {}", disk_excess_, shortage);
-  for (auto& task : tasks_) task->kill(why, TaskMachine::KillMode::kNoDelay, TaskMachine::KillMeaning::kFail);
+
+  logger_.warn("alloc is ended for its use of the disk", {{"why", disk_.excess()}, {"because", shortage}});
+  fail_tasks(disk_event(*alloc_, std::format("{}, and {}", disk_.excess(), shortage)));
 }
 
+// ---- What the servers and operators ask ----
+
 void AllocRunner::update(std::unique_ptr<schema::Allocation> alloc) {
-  bool was_running = runs_on_server(*alloc_);
-  bool new_deployment = alloc->deployment_id() != alloc_->deployment_id();
-  const Duration run_limit_before = run_limit(*alloc_);
-  // The server sends the job only where it differs from what we hold.
+  // The servers send the job only where it differs from what we hold.
   if (!alloc->has_job() && alloc_->has_job()) *alloc->mutable_job() = alloc_->job();
-  alloc_ = std::move(alloc);
+  const std::shared_ptr<const schema::Allocation> before = std::exchange(alloc_, std::move(alloc));
   context_.state.post(StateWrite::alloc(*alloc_));
-  bool hurry = alloc_->desired_transition().no_shutdown_delay();
-  if (!runs_on_server(*alloc_)) {
-    if (was_running || hurry) request_stop(hurry ? TaskMachine::KillMode::kNoDelay : TaskMachine::KillMode::kOrderly);
+  update_tasks();
+
+  if (!desired_to_run()) {
+    if (alloc_->desired_transition().no_shutdown_delay()) request_stop(TaskMachine::KillMode::kNoDelay);
+    else if (client::desired_to_run(*before)) request_stop(TaskMachine::KillMode::kOrderly);
     return;
   }
-  const schema::TaskGroup* group = group_of(*alloc_);
-  if (group == nullptr || !ready_) return;  // what is being set up is updated once it stands
-  update_tasks();
-  if (services_) services_->job_changed();
-  step_services();
-  if (run_limit(*alloc_) != run_limit_before) limit_run_time();
-  if (new_deployment && group->has_update() && !alloc_->deployment_id().empty()) {
+  if (!ready_) return;  // begin() reads the newest picture
+
+  notify_hooks();
+  if (run_limit(*alloc_) != run_limit(*before)) limit_run_time();
+
+  const bool new_deployment = !alloc_->deployment_id().empty() && alloc_->deployment_id() != before->deployment_id();
+  if (const std::optional<HealthPolicy> policy = health_policy(*alloc_); policy && new_deployment) {
     healthy_.reset();
-    health_.emplace(health_policy(group->update()), machine_->roles(), context_.loop.now());
+    health_.emplace(*policy, machine_->roles(), context_.loop.now());
     step_health();
   }
 }
 
+// An allocation that is told to stop may come with another version of its job. Its tasks end by the one that they ran with.
 void AllocRunner::update_tasks() {
   const schema::TaskGroup* group = group_of(*alloc_);
-  if (group == nullptr) return;
+  if (group == nullptr || !desired_to_run()) return;
+
   for (const schema::Task& task : group->tasks()) {
-    if (TaskRunner* runner = this->task(task.name())) runner->update(task);
+    if (TaskRunner* runner = this->task(task.name())) runner->update(alloc_, task);
   }
 }
 
 void AllocRunner::request_stop(TaskMachine::KillMode mode) {
   stop_asked_ = mode;
-  fetching_.request_stop();
+  disk_.stop_inheriting();
   if (!ready_) return;
-  step_services();
+  notify_hooks();
+
   const schema::TaskGroup* group = group_of(*alloc_);
-  const Duration delay(group != nullptr ? group->shutdown_delay() : 0);
-  const std::vector<TaskView> now = views();
-  if (mode == TaskMachine::KillMode::kOrderly && delay > Duration::zero() && !machine_->stopping() && std::ranges::any_of(now, &TaskView::running)) {
+  const Duration delay(group != nullptr && mode == TaskMachine::KillMode::kOrderly ? group->shutdown_delay() : 0);
+  if (delay > Duration::zero() && !machine_->stopping() && std::ranges::any_of(views(), &TaskView::running)) {
     if (!std::exchange(stop_delayed_, true)) scope_.spawn(stop_after(delay));
     return;
   }
+
   machine_->request_stop(mode);
   schedule_step();
 }
 
 // The group's shutdown_delay: its tasks go on serving, and their own delays come after it.
 io::Task<void> AllocRunner::stop_after(Duration delay) {
-  for (auto& task : tasks_) {
-    if (task->snapshot().state() == "running") task->record(event::shutdown_delay(delay));
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) {
+    if (task->snapshot().state() == "running") task->emit_event(event::shutdown_delay(delay));
   }
-  Result<> slept = co_await io::sleep_for(context_.loop, delay, scope_.token());
+
+  const Result<> slept = co_await io::sleep_for(context_.loop, delay, scope_.token());
   if (!slept.ok() || detached_) co_return;
   machine_->request_stop(TaskMachine::KillMode::kOrderly);
   schedule_step();
 }
 
 void AllocRunner::end_cut_off() {
-  if (finished() || (ready_ ? machine_->stopping() : std::exchange(cut_off_, true))) return;
+  if (finished() || (ready_ ? machine_->stopping() : cut_off_)) return;
+
   logger_.warn("alloc is ended: no server was heard for longer than its stop_on_client_after");
-  if (!ready_) return;
-  machine_->cut_off();
+  cut_off_ = true;
+  if (ready_) machine_->cut_off();
   schedule_step();
 }
+
+Result<> AllocRunner::restart_all(const std::string& reason) {
+  if (!ready_) return Error(Code::kUnavailable, "the alloc is still being set up");
+  // Its successor may run already, and the servers, who have ended it, would not end it again.
+  if (!desired_to_run()) return Error(Code::kInvalid, "restart of an alloc that should not run");
+
+  for (size_t i = 0; i < tasks_.size(); ++i) {
+    if (machine_->roles()[i].hook == Hook::kPoststop) continue;
+    if (tasks_[i]->snapshot().phase == TaskPhase::kDead) {
+      machine_->revive(i);
+      tasks_[i]->revive();
+    } else {
+      tasks_[i]->restart(reason);
+    }
+  }
+
+  finished_event_.reset();
+  if (!finished()) scope_.spawn(watch_disk());
+  schedule_step();
+  return {};
+}
+
+// ---- Leaving ----
 
 io::Task<void> AllocRunner::end_with_machine(io::Deadline deadline) {
   for (int turn = 0; turn <= kLastKillTurn; ++turn) {
@@ -509,61 +456,80 @@ io::Task<void> AllocRunner::end_with_machine(io::Deadline deadline) {
   }
 }
 
-io::Task<Result<>> AllocRunner::wait_finished(io::Deadline deadline) { return finished_event_.wait(std::move(deadline)); }
+io::Task<Result<>> AllocRunner::wait_finished(io::Deadline deadline) {
+  return finished_event_.wait(std::move(deadline));
+}
 
 io::Task<Result<>> AllocRunner::destroy(std::stop_token stop) {
   if (destroyed_) co_return Result<>();
-  fetching_.request_stop();
-  while (!ready_ && !setup_error_) STEPPE_CO_TRY_VOID(co_await io::sleep_for(context_.loop, std::chrono::milliseconds(5), stop));
-  if (ready_ && !finished()) {
+  disk_.stop_inheriting();
+  STEPPE_CO_TRY_VOID(co_await set_up_.wait({.stop = stop}));
+
+  if (!finished()) {
     machine_->destroy();
     schedule_step();
     STEPPE_CO_TRY_VOID(co_await finished_event_.wait({.stop = stop}));
   }
   if (std::exchange(destroyed_, true)) co_return Result<>();
+
   co_await detach();
-  for (auto& task : tasks_) co_await task->release();
-  std::string id = alloc_->id();
-  if (context_.containers != nullptr) co_await context_.containers->release(id);
-  // A disk may be too full to write even this: it is tried again while the agent lives, and what makes room comes next.
-  Result<> forgotten = co_await context_.state.write(StateWrite::forget(id));
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) co_await task->release();
+  co_await release_hooks();
+
+  // A disk may be too full to write even this. It is tried again while the agent lives, and what makes room comes next.
+  const Result<> forgotten = co_await context_.state.write(StateWrite::forget(alloc_->id()));
   if (!forgotten.ok()) logger_.warn("alloc is not forgotten yet", {{"error", forgotten.error()}});
-  auto work = [this, id] { return AllocDir::remove(context_.alloc_root, id); };
-  co_return co_await io::run_blocking(context_.loop, std::move(work));
+  co_return co_await disk_.remove();
+}
+
+void AllocRunner::begin_detach() {
+  detached_ = true;
+  disk_.stop_inheriting();
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) task->detach();
+  scope_.request_stop();
 }
 
 io::Task<void> AllocRunner::detach() {
-  detached_ = true;
-  fetching_.request_stop();
-  for (auto& task : tasks_) task->detach();
-  scope_.request_stop();
+  begin_detach();
   co_await scope_.join();
 }
 
-TaskRunner* AllocRunner::task(std::string_view name) {
-  for (auto& task : tasks_) {
-    if (task->name() == name) return task.get();
-  }
-  return nullptr;
+// ---- Status ----
+
+TaskRunner* AllocRunner::task(std::string_view name) const {
+  const auto found = std::ranges::find(tasks_, name, &TaskRunner::name);
+  return found == tasks_.end() ? nullptr : found->get();
 }
 
-Result<> AllocRunner::restart_all(std::string reason) {
-  if (!ready_) return Error(Code::kUnavailable, "the alloc is still being set up");
-  // Its successor may run already, and the servers, who have ended it, would not end it again.
-  if (!desired_to_run()) return Error(Code::kInvalid, "restart of an alloc that should not run");
-  for (size_t i = 0; i < tasks_.size(); ++i) {
-    if (machine_->roles()[i].hook == Hook::kPoststop) continue;
-    if (tasks_[i]->snapshot().phase == TaskPhase::kDead) {
-      machine_->revive(i);
-      tasks_[i]->revive();
-    } else {
-      tasks_[i]->restart(reason);
-    }
+bool AllocRunner::finished() const { return setup_error_ || (ready_ && machine_->finished(views())); }
+
+bool AllocRunner::desired_to_run() const { return client::desired_to_run(*alloc_); }
+
+WallTime AllocRunner::finished_at() const {
+  WallTime last{};
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) last = std::max(last, task->snapshot().finished_at);
+  return last;
+}
+
+void AllocRunner::describe_failed_setup(schema::Allocation& out) const {
+  out.set_client_status("failed");
+  out.set_client_description("failed to set up the alloc: " + *setup_error_);
+
+  TaskEvent why = event::with_detail(event::kSetupFailure, "setup_error", *setup_error_);
+  why.time = context_.loop.wall();
+  for (const TaskRole& task : task_roles(*alloc_)) {
+    schema::TaskState& state = (*out.mutable_task_states())[task.name];
+    state.set_state("dead");
+    state.set_failed(true);
+    why.to_schema(*state.add_events());
   }
-  finished_event_.reset();
-  if (!finished()) scope_.spawn(watch_disk());
-  schedule_step();
-  return {};
+}
+
+std::string AllocRunner::description(ClientStatus status) const {
+  if (disk_.copying()) return "Copying the ephemeral disk of the allocation before";
+  if (machine_ && machine_->was_cut_off()) return "no server was heard for longer than stop_on_client_after";
+  if (machine_ && machine_->timed_out()) return "allocation exceeded max_run_duration";
+  return std::string(client_status_description(status));
 }
 
 std::unique_ptr<schema::Allocation> AllocRunner::status() const {
@@ -573,35 +539,30 @@ std::unique_ptr<schema::Allocation> AllocRunner::status() const {
   out->set_job_id(alloc_->job_id());
   out->set_node_id(context_.node->id());
   out->set_modify_time(context_.loop.wall().unix_ns);
+
   schema::AllocNetworkStatus& network = *out->mutable_network_status();
-  if (const schema::TaskGroup* group = group_of(*alloc_); group != nullptr && !group->networks().empty() && group->networks(0).has_dns()) {
+  const schema::TaskGroup* group = group_of(*alloc_);
+  if (group != nullptr && !group->networks().empty() && group->networks(0).has_dns())
     *network.mutable_dns() = group->networks(0).dns();
+  if (const std::optional<AllocReport::Network> own = hook_report().network) {
+    network.set_interface_name(own->interface);
+    network.set_address(own->address);
+    network.set_address_ipv6(own->address_ipv6);
   }
-  if (context_.containers != nullptr) context_.containers->describe(*alloc_, network);
+
   if (setup_error_) {
-    out->set_client_status("failed");
-    out->set_client_description("failed to set up the alloc: " + *setup_error_);
-    if (const schema::TaskGroup* group = group_of(*alloc_)) {
-      for (const schema::Task& task : group->tasks()) {
-        schema::TaskState& state = (*out->mutable_task_states())[task.name()];
-        state.set_state("dead");
-        state.set_failed(true);
-        TaskEvent why = event::with_detail(event::kSetupFailure, "setup_error", *setup_error_);
-        why.time = context_.loop.wall();
-        why.to_schema(*state.add_events());
-      }
-    }
+    describe_failed_setup(*out);
     return out;
   }
-  ClientStatus status = tasks_.empty() ? ClientStatus::kPending : client_status(views());
+
+  const ClientStatus status = tasks_.empty() ? ClientStatus::kPending : client_status(views());
   out->set_client_status(std::string(client_status_name(status)));
-  out->set_client_description(std::string(client_status_description(status)));
-  if (machine_ && machine_->timed_out()) out->set_client_description("allocation exceeded max_run_duration");
-  if (machine_ && machine_->was_cut_off()) out->set_client_description("no server was heard for longer than stop_on_client_after");
-  if (fetches_) out->set_client_description("Copying the ephemeral disk of the allocation before");
+  out->set_client_description(description(status));
+  for (const std::unique_ptr<TaskRunner>& task : tasks_)
+    task->snapshot().to_schema((*out->mutable_task_states())[task->name()]);
+
   // Empty, it tells the servers that a verdict will come: they take running for healthy otherwise.
   if (health_ && alloc_->deployment_id().empty()) out->mutable_deployment_status();
-  for (const auto& task : tasks_) task->snapshot().to_schema((*out->mutable_task_states())[task->name()]);
   if (healthy_) {
     out->mutable_deployment_status()->set_healthy(*healthy_);
     out->mutable_deployment_status()->set_timestamp(healthy_at_.unix_ns);

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "agent/client/alloc/alloc_runner.h"
+#include "agent/client/context/task_group.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 

@@ -9,7 +9,6 @@
 #include <cerrno>
 #include <format>
 
-#include "agent/fetch/archive.h"
 #include "agent/schema/nodes.pb.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
@@ -145,6 +144,12 @@ Result<uint64_t> write_disk_entry(const kernel::Beneath& into, const schema::Dis
   return taken;
 }
 
+// Relative, and without an empty part, "." or "..".
+bool is_plain_path(std::string_view path) {
+  const auto is_name = [](std::string_view part) { return !part.empty() && part != "." && part != ".."; };
+  return path.size() <= PATH_MAX && !path.contains('\0') && std::ranges::all_of(split(path, '/'), is_name);
+}
+
 }  // namespace
 
 std::vector<std::string> kept_directories(const std::vector<std::string>& tasks) {
@@ -173,8 +178,7 @@ Result<> DiskCopy::add(const schema::DiskPieceReply& piece) {
     const std::string& path = entry.path();
     const bool goes_on = path == place_.path && entry.offset() == place_.offset && entry.offset() > 0 &&
                          S_ISREG(entry.mode()) && !entry.data().empty();
-    const Result<std::string> clean = clean_entry_name(path);
-    if (!clean.ok() || *clean != path || !(goes_on || (walked_before(place_.path, path) && entry.offset() == 0)))
+    if (!is_plain_path(path) || !(goes_on || (walked_before(place_.path, path) && entry.offset() == 0)))
       return Error(Code::kCorrupt, std::format("\"{}\" is out of place", to_utf8(path.substr(0, 256))));
     place_ = {path, entry.offset() + entry.data().size()};
     const bool kept = std::ranges::any_of(kept_, [&](const std::string& directory) {

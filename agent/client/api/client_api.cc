@@ -7,12 +7,14 @@
 
 #include "agent/client/api/host_reading.h"
 #include "agent/client/metrics/gpu_sensors.h"
+#include "agent/client/task/task_policy.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
+#include "drivers/api/device_host.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 

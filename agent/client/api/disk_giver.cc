@@ -25,7 +25,7 @@ io::Task<endpoint::Outcome<>> DiskGiver::give(const schema::DiskPieceRequest& re
     co_return endpoint::permission_denied();
   AllocRunner* alloc = client_.find(request.alloc_id());
   if (alloc == nullptr) co_return endpoint::Failure(404, Code::kNotFound, "its node has no such alloc any more");
-  alloc->note_disk_wanted();
+  alloc->disk().note_wanted();
   if (!alloc->finished()) {
     reply.set_in_use(true);
     co_return endpoint::Outcome<>();

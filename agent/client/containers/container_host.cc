@@ -10,7 +10,6 @@
 #include "agent/client/containers/network_specs.h"
 #include "agent/client/context/task_group.h"
 #include "agent/fetch/registry/image_puller.h"
-#include "agent/model/interpolate.h"
 #include "agent/network/cni.h"
 #include "agent/network/networks.h"
 #include "agent/schema/alloc.pb.h"
@@ -69,7 +68,7 @@ DnsSettings host_dns(bool own_namespace, bool ipv6, const std::string& first = "
   return out;
 }
 
-DnsSettings group_dns(const ContainerHost::Request& request) {
+DnsSettings group_dns(const NodeNetworks::Request& request) {
   const schema::NetworkResource* block = group_network_block(*request.alloc);
   DnsSettings out;
   if (block == nullptr) return out;
@@ -79,12 +78,12 @@ DnsSettings group_dns(const ContainerHost::Request& request) {
   return out;
 }
 
-std::string group_hostname(const ContainerHost::Request& request) {
+std::string group_hostname(const NodeNetworks::Request& request) {
   const schema::NetworkResource* block = group_network_block(*request.alloc);
   return block == nullptr ? "" : request.env.replace(block->hostname());
 }
 
-bool mounts_own_resolv_conf(const ContainerHost::Request& request) {
+bool mounts_own_resolv_conf(const NodeNetworks::Request& request) {
   const auto& tasks = group_of(*request.alloc)->tasks();
   const auto task = std::ranges::find(tasks, request.task, &schema::Task::name);
   if (task == tasks.end() || task->config().contains("task_root")) return true;
@@ -135,27 +134,6 @@ io::Task<Result<>> ContainerHost::attach_group(const schema::Allocation& alloc) 
   co_return co_await networks_->attach(*std::move(spec));
 }
 
-void ContainerHost::add_variables(const schema::Allocation& alloc, EnvMap& into) const {
-  const std::vector<std::string> addresses = addresses_of(networks_->find(alloc.id()));
-  if (addresses.empty()) return;
-  const std::string& ip = addresses.front();
-  for (const auto& port : alloc.allocated_resources().shared().ports()) {
-    const std::string label = model::clean_env_name(port.label());
-    into["NOMAD_ALLOC_INTERFACE_" + label] = network::kInterface;
-    into["NOMAD_ALLOC_IP_" + label] = ip;
-    into["NOMAD_ALLOC_ADDR_" + label] =
-        std::format("{}:{}", ip.contains(':') ? "[" + ip + "]" : ip, port.to() > 0 ? port.to() : port.value());
-  }
-}
-
-void ContainerHost::describe(const schema::Allocation& alloc, schema::AllocNetworkStatus& into) const {
-  const network::Attachment* attachment = networks_->find(alloc.id());
-  if (addresses_of(attachment).empty()) return;
-  into.set_interface_name(network::kInterface);
-  into.set_address(addresses_of(attachment).front());
-  if (attachment->ipv6.size != 0) into.set_address_ipv6(attachment->ipv6.text());
-}
-
 std::vector<ContainerHost::BridgeInfo> ContainerHost::bridges() const {
   std::vector<BridgeInfo> out;
   for (const network::BridgeSettings& bridge : networks_->bridges())
@@ -168,12 +146,12 @@ io::Task<Result<>> ContainerHost::redirect(std::string address, uint16_t port, u
   co_return co_await networks_->redirect({host, port, to});
 }
 
-std::pair<std::string, std::string> ContainerHost::addresses(const std::string& alloc_id,
-                                                             const std::string& task) const {
+NodeNetworks::Addresses ContainerHost::addresses(const std::string& alloc_id, const std::string& task) const {
   const network::Attachment* found = task.empty() ? nullptr : networks_->find(container_network_id(alloc_id, task));
   if (found == nullptr) found = networks_->find(alloc_id);
   if (found == nullptr) return {};
-  return {found->ipv4.size == 0 ? "" : found->ipv4.text(), found->ipv6.size == 0 ? "" : found->ipv6.text()};
+  return {std::string(network::kInterface), found->ipv4.size == 0 ? "" : found->ipv4.text(),
+          found->ipv6.size == 0 ? "" : found->ipv6.text()};
 }
 
 bool ContainerHost::has_group_network(const schema::Allocation& alloc) const {
@@ -197,7 +175,7 @@ Result<kernel::Fd> ContainerHost::network_namespace(const std::string& id) const
 }
 
 // A task's own network_mode wins over its group's network.
-io::Task<Result<std::string>> ContainerHost::join_network(const Request& request,
+io::Task<Result<std::string>> ContainerHost::join_network(const NodeNetworks::Request& request,
                                                           const drivers::ContainerConfig& config) {
   const std::string& alloc_id = request.alloc->id();
   const bool grouped = networks_->find(alloc_id) != nullptr;
@@ -221,8 +199,8 @@ io::Task<Result<std::string>> ContainerHost::join_network(const Request& request
   co_return spec.id;
 }
 
-io::Task<Result<>> ContainerHost::add_names(const Request& request, const drivers::ContainerConfig& config,
-                                            Prepared& prepared) {
+io::Task<Result<>> ContainerHost::add_names(const NodeNetworks::Request& request,
+                                            const drivers::ContainerConfig& config, Joined& prepared) {
   const bool own = !prepared.network_id.empty();
   const std::vector<std::string> addresses = addresses_of(networks_->find(prepared.network_id));
   drivers::Container& container = *prepared.container;
@@ -249,42 +227,49 @@ io::Task<Result<>> ContainerHost::add_names(const Request& request, const driver
   if (!container.hosts.ends_with('\n')) container.hosts += '\n';
   container.hosts += extra_hosts_text(config.extra_hosts, gateway_);
   if (!has_servers && !addresses.empty())
-    request.tell("The node has no DNS server that a container can reach: set dns_servers");
+    request.emit_event("The node has no DNS server that a container can reach: set dns_servers");
   co_return Result<>();
 }
 
-io::Task<Result<ContainerHost::Prepared>> ContainerHost::prepare_container(const Request& request,
-                                                                           drivers::ContainerConfig config,
-                                                                           std::stop_token stop) {
-  registry::ImagePuller::Request wanted{config,      request.alloc->namespace_(), request.alloc->id(), request.task, {},
-                                        request.tell};
-  if (!config.load.empty()) {
+void ContainerHost::resolve_by(resolver::CatalogLookup catalog) { puller_->resolve_by(std::move(catalog)); }
+
+io::Task<Result<NodeImages::Image>> ContainerHost::pull(const NodeImages::Request& request, std::stop_token stop) {
+  registry::ImagePuller::Request wanted{request.config,    request.namespace_name, request.alloc_id, request.task, {},
+                                        request.emit_event};
+  if (!request.config.load.empty()) {
     STEPPE_CO_TRY(const kernel::Beneath task_dir,
                   kernel::Beneath::at(request.task_dir, kernel::Beneath::Links::kFollow));
-    STEPPE_CO_TRY(wanted.archive, task_dir.open_file("local/" + config.load).wrap("load"));
+    STEPPE_CO_TRY(wanted.archive, task_dir.open_file("local/" + request.config.load).wrap("load"));
   }
+
   Result<registry::Image> image = co_await puller_->pull(wanted, std::move(stop));
   // The task's next attempt may then find room.
   if (!image.ok() && image.error().code() == Code::kExhausted) co_await collect_images(0);
   if (!image.ok()) co_return image.error();
-  Prepared out{.container = drivers::Container{.process = std::move(image->process),
-                                               .space = request.alloc->namespace_(),
-                                               .mhz_per_core = request.mhz_per_core}};
-  for (const registry::Layer& layer : image->layers) out.container->layers.push_back(store_->layer_path(layer.diff_id));
-  STEPPE_CO_TRY(out.network_id, co_await join_network(request, config));
-  STEPPE_CO_TRY_VOID(co_await add_names(request, config, out));
+
+  Image out{.process = std::move(image->process)};
+  for (const registry::Layer& layer : image->layers) out.layers.push_back(store_->layer_path(layer.diff_id));
   co_return out;
 }
 
-io::Task<Result<ContainerHost::Prepared>> ContainerHost::prepare_process(const Request& request,
-                                                                         drivers::Capabilities driver) {
+io::Task<Result<NodeNetworks::Joined>> ContainerHost::join_container(const NodeNetworks::Request& request,
+                                                                     drivers::Container container) {
+  const std::shared_ptr<const drivers::ContainerConfig> config = container.config;
+  Joined out{.container = std::move(container)};
+  STEPPE_CO_TRY(out.network_id, co_await join_network(request, *config));
+  STEPPE_CO_TRY_VOID(co_await add_names(request, *config, out));
+  co_return out;
+}
+
+io::Task<Result<NodeNetworks::Joined>> ContainerHost::join_process(const NodeNetworks::Request& request,
+                                                                   drivers::Capabilities driver) {
   const network::Attachment* attachment = networks_->find(request.alloc->id());
-  Prepared out;
+  Joined out;
   if (attachment != nullptr && driver.network_namespace) out.network_id = request.alloc->id();
-  if (!group_hostname(request).empty()) request.tell("The network's hostname applies to containers only");
+  if (!group_hostname(request).empty()) request.emit_event("The network's hostname applies to containers only");
   const DnsSettings wanted = group_dns(request);
   if (!driver.mounts && !wanted.empty())
-    request.tell("The network's dns block does not apply: this driver uses the host's files");
+    request.emit_event("The network's dns block does not apply: this driver uses the host's files");
   const bool own = !addresses_of(attachment).empty(), ipv6 = own && attachment->ipv6.size != 0;
   std::string first = co_await own_name_server(out.network_id);
   if (!settings_.exec_has_host_etc || mounts_own_resolv_conf(request)) first.clear();
@@ -302,21 +287,22 @@ io::Task<Result<ContainerHost::Prepared>> ContainerHost::prepare_process(const R
   co_return out;
 }
 
-io::Task<void> ContainerHost::release_images(std::function<bool(std::string_view)> over) {
+io::Task<void> ContainerHost::release_images_of(std::function<bool(std::string_view)> over) {
   const Result<> released = co_await io::run_blocking(loop_, [&] { return store_->release(over); });
   if (!released.ok()) logger_.warn("an image is still noted as in use", {{"error", released.error()}});
 }
 
-io::Task<void> ContainerHost::release(std::string alloc_id) {
-  co_await networks_->release(alloc_id);
-  co_await release_images([&](std::string_view id) { return id == alloc_id; });
+io::Task<void> ContainerHost::release_networks(std::string alloc_id) { co_await networks_->release(alloc_id); }
+
+io::Task<void> ContainerHost::release_images(std::string alloc_id) {
+  co_await release_images_of([&](std::string_view id) { return id == alloc_id; });
 }
 
 io::Task<void> ContainerHost::release_all_but(std::set<std::string, std::less<>> known) {
   for (const std::string& owner : networks_->owners()) {
     if (!known.contains(owner)) co_await networks_->release(owner);
   }
-  co_await release_images([&](std::string_view id) { return !known.contains(id); });
+  co_await release_images_of([&](std::string_view id) { return !known.contains(id); });
 }
 
 io::Task<void> ContainerHost::collect_images(double threshold) {

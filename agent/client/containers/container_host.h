@@ -8,7 +8,9 @@
 #include <stop_token>
 #include <string>
 
-#include "agent/client/context/task_env.h"
+#include "agent/client/containers/node_images.h"
+#include "agent/client/containers/node_networks.h"
+#include "agent/resolver/resolver.h"
 #include "drivers/api/container_options.h"
 #include "drivers/api/driver.h"
 #include "init/base/log.h"
@@ -23,9 +25,6 @@ namespace steppe::registry {
 class ImagePuller;
 class ImageStore;
 }  // namespace steppe::registry
-namespace steppe::schema {
-class AllocNetworkStatus;
-}
 
 namespace steppe::client {
 
@@ -38,7 +37,7 @@ struct NetworkSettings {
 };
 
 // A node's images and network namespaces, as its allocations use them. Loop thread only.
-class ContainerHost {
+class ContainerHost final : public NodeImages, public NodeNetworks {
  public:
   struct Settings {
     drivers::ContainerOptions options;  // with its data_root
@@ -51,34 +50,27 @@ class ContainerHost {
     bool exec_has_host_etc =
         true;  // false: chroot_env gives exec tasks a resolv.conf of the operator's choice, or none
   };
-  // One attempt of one task. `env` outlives the call.
-  struct Request {
-    std::shared_ptr<const schema::Allocation> alloc;
-    std::string task, task_dir;
-    const TaskEnv& env;
-    int64_t mhz_per_core = 0;
-    std::function<void(std::string)> tell;  // a task event
-  };
-  struct Prepared {
-    std::string network_id;  // empty: the host's network
-    std::optional<drivers::Container> container;
-    bool own_resolv_conf = false;  // for a task that is no container: kResolvConfPath is written
-  };
-  static constexpr const char* kResolvConfPath = "private/resolv.conf";  // in the task's directory
 
   // Adopts the networks of tasks that run. Blocks. kInvalid for a subnet or bridge name that is none.
   static Result<std::unique_ptr<ContainerHost>> open(io::Loop& loop, log::Logger logger, Settings settings);
-  ~ContainerHost();
+  ~ContainerHost() override;
 
   // What the node says of itself: "bridge", "cni/NAME", and the container bridge's address ("" without one).
   const std::vector<std::string>& network_modes() const { return modes_; }
   const std::string& bridge_address() const { return gateway_; }
 
-  // Before anything that needs the task's environment. May be repeated.
-  io::Task<Result<>> attach_group(const schema::Allocation& alloc);
-  // NOMAD_ALLOC_IP_* and its kin.
-  void add_variables(const schema::Allocation& alloc, EnvMap& into) const;
-  void describe(const schema::Allocation& alloc, schema::AllocNetworkStatus& into) const;
+  io::Task<Result<Image>> pull(const NodeImages::Request& request, std::stop_token stop) override;
+  io::Task<void> release_images(std::string alloc_id) override;
+  // For the names of registries. Set before the first pull.
+  void resolve_by(resolver::CatalogLookup catalog);
+
+  io::Task<Result<>> attach_group(const schema::Allocation& alloc) override;
+  bool has_group_network(const schema::Allocation& alloc) const override;
+  Addresses addresses(const std::string& alloc_id, const std::string& task) const override;
+  io::Task<Result<Joined>> join_container(const NodeNetworks::Request& request, drivers::Container container) override;
+  io::Task<Result<Joined>> join_process(const NodeNetworks::Request& request, drivers::Capabilities driver) override;
+  Result<kernel::Fd> network_namespace(const std::string& id) const override;
+  io::Task<void> release_networks(std::string alloc_id) override;
 
   // ---- For services ----
 
@@ -88,19 +80,10 @@ class ContainerHost {
   };
   std::vector<BridgeInfo> bridges() const;
   io::Task<Result<>> redirect(std::string address, uint16_t port, uint16_t to);
-  // IPv4 and IPv6 of a task's network namespace, or with "" of its group's. Empty on the host's network.
-  std::pair<std::string, std::string> addresses(const std::string& alloc_id, const std::string& task) const;
-  bool has_group_network(const schema::Allocation& alloc) const;  // also when that is the host's
   // Asked before each start, with the task's gateway or "" on the host's network: a name server to put before the host's.
   std::function<io::Task<std::string>(std::string gateway)> name_server;
 
-  io::Task<Result<Prepared>> prepare_container(const Request& request, drivers::ContainerConfig config,
-                                               std::stop_token stop);
-  io::Task<Result<Prepared>> prepare_process(const Request& request, drivers::Capabilities driver);
-  Result<kernel::Fd> network_namespace(const std::string& id) const;
-
-  // Once none of its tasks runs.
-  io::Task<void> release(std::string alloc_id);
+  // What belongs to allocations that nobody knows any more.
   io::Task<void> release_all_but(std::set<std::string, std::less<>> known);
 
   // Keeps the firewall whole, and collects images when the disk is short.
@@ -108,10 +91,12 @@ class ContainerHost {
 
  private:
   ContainerHost(io::Loop& loop, log::Logger logger, Settings settings);
-  io::Task<Result<std::string>> join_network(const Request& request, const drivers::ContainerConfig& config);
-  io::Task<Result<>> add_names(const Request& request, const drivers::ContainerConfig& config, Prepared& prepared);
+  io::Task<Result<std::string>> join_network(const NodeNetworks::Request& request,
+                                             const drivers::ContainerConfig& config);
+  io::Task<Result<>> add_names(const NodeNetworks::Request& request, const drivers::ContainerConfig& config,
+                               Joined& prepared);
   io::Task<std::string> own_name_server(std::string network_id);
-  io::Task<void> release_images(std::function<bool(std::string_view)> over);
+  io::Task<void> release_images_of(std::function<bool(std::string_view)> over);
   io::Task<void> collect_images(double threshold);
 
   io::Loop& loop_;

@@ -5,6 +5,7 @@
 
 #include "init/base/ids.h"
 #include "init/sys/kernel/file_access.h"
+#include "init/sys/kernel/tree_edit.h"
 
 namespace steppe::client {
 namespace {
@@ -101,9 +102,14 @@ Result<> AllocDir::drop_secrets(const kernel::Beneath& allocs, std::string_view 
   return {};
 }
 
-Result<> AllocDir::remove(const kernel::Beneath& allocs, std::string_view alloc_id) {
+Result<std::vector<std::string>> AllocDir::remove(const kernel::Beneath& allocs, std::string_view alloc_id) {
   STEPPE_TRY_VOID(drop_secrets(allocs, alloc_id));
-  return allocs.remove_tree(alloc_id);
+  // The mount table is read only when something is in the way: with thousands of tasks it is long.
+  if (allocs.remove_tree(alloc_id).ok()) return std::vector<std::string>();
+
+  STEPPE_TRY(std::vector<std::string> detached, kernel::detach_mounts(allocs, alloc_id));
+  STEPPE_TRY_VOID(allocs.remove_tree(alloc_id));
+  return detached;
 }
 
 Result<kernel::TreeUsage> AllocDir::usage(std::span<const int> pids) const {

@@ -38,8 +38,8 @@ class AllocDir {
   // Unmounts the tasks' secrets: nobody needs them once all have ended, and each mount makes the next task's start a
   // little slower. Fine when they, or all of it, are gone.
   static Result<> drop_secrets(const kernel::Beneath& allocs, std::string_view alloc_id);
-  // Unmounts what was mounted for `tasks` and removes the tree. Fine when it is gone.
-  static Result<> remove(const kernel::Beneath& allocs, std::string_view alloc_id);
+  // Removes the tree. Mounts that tasks have left in it are detached, keep their files, and are returned. Fine when it is gone.
+  static Result<std::vector<std::string>> remove(const kernel::Beneath& allocs, std::string_view alloc_id);
 
   // Opened for the asking: a descriptor kept for each of thousands of allocs would be closed anew by each child's exec.
   // When the directory is gone meanwhile, whatever is done beneath fails.

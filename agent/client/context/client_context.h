@@ -10,8 +10,6 @@
 
 #include "agent/client/store/state_store.h"
 #include "agent/client/context/task_env.h"
-#include "agent/client/context/template_rules.h"
-#include "agent/fetch/fetcher.h"
 #include "drivers/api/driver.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"
@@ -22,32 +20,17 @@
 
 namespace steppe::schema {
 class Node;
-class TaskArtifact;
-}
-
-namespace steppe::drivers {
-class DeviceHost;
 }
 
 namespace steppe::client {
 
-class ContainerHost;
-class NodeVolumes;
 class ServerLink;
-class ServiceHost;
-class WorkloadLink;
 
 // Whom tasks may not run as on this node (client options user.denylist and user.checked_drivers).
 struct UserRules {
   std::set<std::string, std::less<>> denied, checked_drivers;
   // `user` as a job has it: "name", "uid", "name:group". Root is root by its number, too.
   bool allows(std::string_view driver, std::string_view user) const;
-};
-
-// A directory of this node that jobs may mount.
-struct HostVolume {
-  std::string path;
-  bool read_only = false;
 };
 
 // Drivers by name. They outlive the client.
@@ -59,12 +42,14 @@ using DriverTable = std::map<std::string, drivers::Driver*, std::less<>>;
 class StateWriter {
  public:
   StateWriter(io::Loop& loop, StateStore& store, io::Scope& scope, log::Logger logger, Duration retry = std::chrono::seconds(1));
-  // Returns when the writes are in the store, or could not be written this time.
-  io::Task<Result<>> write(std::vector<StateWrite> writes);
+  // Returns when the writes are in the store, or could not be written this time. At the deadline they may still be written.
+  io::Task<Result<>> write(std::vector<StateWrite> writes, io::Deadline deadline = {});
   // Without waiting; a failure is logged.
   void post(StateWrite write);
   // Returns when all that was asked for before is in the store, or could not be written this time.
-  io::Task<Result<>> flush();
+  io::Task<Result<>> flush(io::Deadline deadline = {});
+  // For how long the transaction that is under way has run; 0 without one.
+  Duration stalled_for() const { return current_ ? loop_.now() - began_ : Duration::zero(); }
 
  private:
   io::Task<void> run();
@@ -85,6 +70,7 @@ class StateWriter {
   log::Logger logger_;
   Duration retry_;
   std::shared_ptr<Batch> next_, current_;
+  MonoTime began_;  // current_
   bool running_ = false, failing_ = false;
 };
 
@@ -95,13 +81,11 @@ struct ClientContext {
   log::Logger logger;
   StateWriter& state;
   const DriverTable& drivers;
-  ArtifactFetcher& artifacts;
   const kernel::Beneath& alloc_root;
   std::string alloc_root_path;
   std::string region = "global";
-  EnvMap host_env;                             // already filtered
+  std::shared_ptr<const EnvMap> host_env;      // already filtered
   Duration max_kill_timeout = std::chrono::seconds(30);
-  std::map<std::string, HostVolume> host_volumes;
   std::shared_ptr<const schema::Node> node;    // replaced when the node's picture changes: who reads it elsewhere, or later, holds it
   // Allocs are set up a few at a time: the first of a thousand run while the last still wait, and what a start costs
   // does not grow with how many directories stand ready.
@@ -114,14 +98,6 @@ struct ClientContext {
   ServerLink* servers = nullptr;
   std::optional<std::map<std::string, std::string>> disk_tokens = {};
   Duration disk_patience = std::chrono::minutes(2);
-  drivers::DeviceHost* devices = nullptr;  // null: the node has none
-  UserRules users = {};
-  TemplateRules templates = {};
-  WorkloadLink* workloads = nullptr;
-  ContainerHost* containers = nullptr;  // null: every task is on the host's network, and none has an image
-  ServiceHost* services = nullptr;      // null: services are not offered, and templates read variables alone
-  NodeVolumes* volumes = nullptr;  // null: the node has no volumes but `host_volumes`
-  bool has_mounted_paths = false;  // a `mount` block lies behind a host path that containers may bind
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
 };

@@ -50,7 +50,7 @@ Leftovers clear_leftovers(const DriverTable& drivers, const kernel::Beneath& all
   if (!entries.ok() || !out.problems.empty()) return out;  // a task that could not be ended keeps its files
   for (const kernel::DirectoryEntry& entry : *entries) {
     if (entry.name.size() != kUuidLength || !orphaned(entry.name, known)) continue;
-    Result<> gone = AllocDir::remove(alloc_root, entry.name);
+    const auto gone = AllocDir::remove(alloc_root, entry.name);
     if (gone.ok()) out.directories.push_back(entry.name);
     else out.problems.push_back(gone.error().message());
   }

@@ -15,13 +15,12 @@ void StateWriter::kick() {
   scope_.spawn(run());
 }
 
-io::Task<Result<>> StateWriter::write(std::vector<StateWrite> writes) {
+io::Task<Result<>> StateWriter::write(std::vector<StateWrite> writes, io::Deadline deadline) {
   if (!next_) next_ = std::make_shared<Batch>(loop_);
   std::shared_ptr<Batch> batch = next_;
   for (StateWrite& write : writes) batch->writes.push_back(std::move(write));
   kick();
-  // No deadline: the transaction is bounded, and a caller that left early could not know what is stored.
-  STEPPE_CO_TRY_VOID(co_await batch->done.wait());
+  STEPPE_CO_TRY_VOID(co_await batch->done.wait(std::move(deadline)));
   co_return batch->result;
 }
 
@@ -38,11 +37,11 @@ void StateWriter::post(StateWrite write) {
   kick();
 }
 
-io::Task<Result<>> StateWriter::flush() {
+io::Task<Result<>> StateWriter::flush(io::Deadline deadline) {
   // The newest batch: those before it are written first.
   std::shared_ptr<Batch> batch = next_ ? next_ : current_;
   if (!batch) co_return Result<>();
-  STEPPE_CO_TRY_VOID(co_await batch->done.wait());
+  STEPPE_CO_TRY_VOID(co_await batch->done.wait(std::move(deadline)));
   co_return batch->result;
 }
 
@@ -66,6 +65,7 @@ void StateWriter::tell(const Result<>& result) {
 io::Task<void> StateWriter::run() {
   while (next_) {
     current_ = std::exchange(next_, nullptr);
+    began_ = loop_.now();
     auto work = [this] { return store_.write(current_->writes); };
     current_->result = co_await io::run_blocking(loop_, std::move(work));
     const Result<> result = current_->result;

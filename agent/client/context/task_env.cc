@@ -86,7 +86,7 @@ TaskEnv::TaskEnv(const EnvSources& sources) : secrets_(sources.secrets), node_(s
   // Values of `env` see the layers below them, not each other: their order is nobody's.
   EnvMap own;
   for (const auto& [key, value] : sources.task.env()) own[key] = replace(value);
-  for (const EnvMap* layer : std::initializer_list<const EnvMap*>{&own, &sources.hooks, &sources.templates}) {
+  for (const EnvMap* layer : std::initializer_list<const EnvMap*>{&own, &sources.hooks}) {
     for (const auto& [key, value] : *layer) {
       variables_[key] = value;
       of_host_.erase(key);
@@ -109,10 +109,10 @@ void TaskEnv::add_identity(const EnvSources& s) {
   v["NOMAD_JOB_ID"] = alloc.job_id();
   v["NOMAD_JOB_NAME"] = alloc.job().name();
   if (!alloc.job().parent_id().empty()) v["NOMAD_JOB_PARENT_ID"] = alloc.job().parent_id();
-  v["NOMAD_DC"] = s.node.datacenter();
+  v["NOMAD_DC"] = s.node->datacenter();
   v["NOMAD_REGION"] = s.region;
   v["NOMAD_NAMESPACE"] = alloc.namespace_();
-  if (!s.node.cgroup_parent().empty()) v["NOMAD_PARENT_CGROUP"] = s.node.cgroup_parent();
+  if (!s.node->cgroup_parent().empty()) v["NOMAD_PARENT_CGROUP"] = s.node->cgroup_parent();
 }
 
 void TaskEnv::add_resources(const EnvSources& s) {
@@ -228,7 +228,7 @@ std::optional<std::string> TaskEnv::lookup(std::string_view key) const {
   if (auto found = secrets_.find(key); found != secrets_.end()) return found->second;
   if (key == "node.region") return region_;
   if (!key.starts_with("node.") && !key.starts_with("attr.") && !key.starts_with("meta.")) return std::nullopt;
-  auto value = model::resolve_target(node_, std::format("${{{}}}", key));
+  auto value = model::resolve_target(*node_, std::format("${{{}}}", key));
   if (!value) return std::nullopt;
   return std::string(*value);
 }

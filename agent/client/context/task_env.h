@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -28,17 +29,16 @@ struct TaskPaths {
 struct EnvSources {
   const schema::Allocation& alloc;  // with its job
   const schema::Task& task;
-  const schema::Node& node;
+  std::shared_ptr<const schema::Node> node;
   std::string region;
   TaskPaths paths;
   EnvMap host;       // the agent's own environment after filter_host_env()
-  EnvMap hooks;      // of devices and other hooks
-  EnvMap templates;  // of templates with env = true
+  EnvMap hooks;      // of devices, templates with env = true and other hooks
   EnvMap secrets = {};  // "secret.NAME.KEY": for ${...} alone, not part of the environment
 };
 
 // The environment of a task, and ${...} replaced in its fields. Layers, weakest first: NOMAD_* and meta, host, the
-// task's `env`, hooks, templates. The host never overrides NOMAD_*. Pure.
+// task's `env`, hooks. The host never overrides NOMAD_*. Pure.
 class TaskEnv {
  public:
   explicit TaskEnv(const EnvSources& sources);
@@ -68,7 +68,7 @@ class TaskEnv {
   EnvMap variables_;
   EnvMap secrets_;
   std::set<std::string, std::less<>> of_host_;  // which of them
-  const schema::Node& node_;
+  std::shared_ptr<const schema::Node> node_;
   std::string region_;
 };
 

@@ -330,12 +330,7 @@ Result<> check_node(const NodeConfig& config, const MachineView& machine) {
   }
   std::vector<uint32_t> ports;
   if (!model::parse_port_ranges(config.reserved.ports, &ports)) wrong.push_back(std::format("reserved.reserved_ports \"{}\": expected ports and ranges, as in 22,80,8500-8600", config.reserved.ports));
-  for (const auto& [name, volume] : config.host_volumes) {
-    struct stat st;
-    const bool there = volume.path.starts_with('/') && ::stat(volume.path.c_str(), &st) == 0;
-    if (!there) wrong.push_back(std::format("host_volume \"{}\": path \"{}\" {}", name, volume.path, volume.path.starts_with('/') ? "is not there: make the folder, or mount what holds it, first" : "is not absolute"));
-    else if (!S_ISDIR(st.st_mode)) wrong.push_back(std::format("host_volume \"{}\": path \"{}\" is no folder", name, volume.path));
-  }
+  for (std::string& fault : host_volume_faults(config.host_volumes)) wrong.push_back(std::move(fault));
   return wrong.empty() ? Result<>() : Result<>(Code::kInvalid, join(wrong, "; "));
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/client/context/client_context.h"
+#include "agent/client/context/declared_volumes.h"
 #include "init/base/version.h"
 #include "init/sys/device/interfaces.h"
 #include "init/sys/kernel/file_access.h"
@@ -89,5 +90,8 @@ void fingerprint_drivers(const DriverTable& drivers, WallTime now, schema::Node&
 
 // "0-3,8" -> {0,1,2,3,8}; kInvalid names the part. At most 65536 numbers.
 Result<std::vector<uint64_t>> parse_cpuset(std::string_view text);
+
+// (blocks, two seconds at most) What is wrong with the paths of `host_volume` blocks. One that does not answer is not wrong.
+std::vector<std::string> host_volume_faults(const std::map<std::string, HostVolume>& volumes);
 
 }  // namespace steppe::client

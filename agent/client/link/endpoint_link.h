@@ -37,7 +37,7 @@ class EndpointLink final : public ServerLink, public WorkloadLink {
 
   WorkloadLink* workloads() override { return this; }
   io::Task<Result<std::vector<Secret>>> sign_identities(Signing what, io::Deadline deadline) override;
-  io::Task<Result<KnownVariables>> watch_variables(Secret token, std::vector<VariableKey> keys, uint64_t min_index,
+  io::Task<Result<KnownVariables>> watch_variables(Secret token, std::vector<VariableRead> keys, uint64_t min_index,
                                                    io::Deadline deadline) override;
   // kDenied unless `token` is a workload identity that still counts.
   io::Task<Result<>> check_identity(Secret node_secret, Secret token, io::Deadline deadline);

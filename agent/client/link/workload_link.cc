@@ -22,14 +22,14 @@ io::Task<Result<std::vector<Secret>>> EndpointLink::sign_identities(Signing what
   co_return tokens;
 }
 
-io::Task<Result<KnownVariables>> EndpointLink::watch_variables(Secret token, std::vector<VariableKey> keys,
+io::Task<Result<KnownVariables>> EndpointLink::watch_variables(Secret token, std::vector<VariableRead> keys,
                                                                uint64_t min_index, io::Deadline deadline) {
   schema::VariableWatchRequest request;
   request.mutable_query()->set_region(region_);
   request.mutable_query()->set_min_query_index(min_index);
-  for (const VariableKey& key : keys) {
+  for (const VariableRead& key : keys) {
     schema::VariableAsk& ask = *request.add_asks();
-    ask.set_namespace_(key.space);
+    ask.set_namespace_(key.namespace_name);
     ask.set_path(key.path);
     ask.set_list(key.list);
   }

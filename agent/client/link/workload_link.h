@@ -25,7 +25,7 @@ class WorkloadLink {
   // One token for each name.
   virtual io::Task<Result<std::vector<Secret>>> sign_identities(Signing what, io::Deadline deadline) = 0;
   // As the task whose default identity `token` is. Waits, five minutes at most, while the index is `min_index` or less.
-  virtual io::Task<Result<KnownVariables>> watch_variables(Secret token, std::vector<VariableKey> keys,
+  virtual io::Task<Result<KnownVariables>> watch_variables(Secret token, std::vector<VariableRead> keys,
                                                            uint64_t min_index, io::Deadline deadline) = 0;
 
   // Makes the socket `api.sock` in that directory, and gives what answers there until `stop`. Empty: no task has one.

@@ -92,7 +92,7 @@ io::Task<void> Listeners::answer_http(http::Request& request, http::ResponseWrit
   const io::Address from = or_default(io::Address::parse(request.remote));
   http::Response response = http::Response::text(403, "this port answers the node's own tasks only");
   if (strangers || is_local(from.ip.empty() ? request.remote : from.ip)) {
-    response = co_await parts_.api.answer(request, consul::Api::Asker::kAnybody, writer.stop());
+    response = co_await parts_.api.answer(request, writer.stop());
   }
   (void)co_await writer.send(std::move(response));
 }

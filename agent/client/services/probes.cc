@@ -29,8 +29,9 @@ io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io:
   const schema::ServiceCheck& check = spec.check;
   const std::string url = std::format("{}://{}", check.protocol().empty() ? "http" : lower(check.protocol()),
                                       io::Address{.ip = spec.host, .port = spec.port}.text());
-  providers::HttpPeer peer(with.loop, with.network, with.rng,
-                           {url, tls_of(check), {{"User-Agent", "Steppe Health Check"}, {"Accept", "*/*"}}});
+  providers::HttpPeer peer(
+      with.loop, with.network, with.rng,
+      {url, tls_of(check), {{"User-Agent", "Steppe Health Check"}, {"Accept", "*/*"}}, with.catalog});
   http::Request request{.method = check.method().empty() ? "GET" : check.method(), .body = check.body()};
   request.path = check.path().starts_with('/') ? check.path() : "/" + check.path();
   for (const auto& [name, values] : check.header()) {
@@ -53,7 +54,7 @@ io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io:
 
 io::Task<Result<ProbeResult>> probe_connection(Prober with, const CheckSpec& spec, io::Deadline deadline) {
   const std::string at = io::Address{.ip = spec.host, .port = spec.port}.text();
-  STEPPE_CO_TRY(auto addresses, co_await providers::find_host(with.loop, spec.host, spec.port));
+  STEPPE_CO_TRY(auto addresses, co_await resolver::resolve(with.loop, spec.host, spec.port, deadline, {with.catalog}));
   STEPPE_CO_TRY(auto stream, co_await io::connect_any(with.loop, with.network, std::move(addresses), deadline));
   if (spec.check.type() == "tcp")
     co_return ProbeResult{CheckStatus::kPassing, std::format("TCP connect {}: Success", at)};

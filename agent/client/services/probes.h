@@ -4,6 +4,7 @@
 
 #include "agent/client/services/check_machine.h"
 #include "agent/client/services/service_specs.h"
+#include "agent/resolver/resolver.h"
 #include "drivers/api/driver.h"
 #include "init/base/rng.h"
 #include "init/io/stream.h"
@@ -23,6 +24,7 @@ struct Prober {
   io::Loop& loop;
   io::Network& network;
   Rng& rng;
+  resolver::CatalogLookup catalog = {};
 };
 
 // http, tcp and grpc. HTTP passes below 400 and warns at 429; redirects are not followed.

@@ -2,12 +2,14 @@
 
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "init/io/backoff.h"
 
 namespace steppe::client {
 namespace {
 
 constexpr size_t kLargestReport = 1 << 20;
 constexpr Duration kReportLimit = std::chrono::seconds(15), kBetweenReports = std::chrono::milliseconds(20);
+constexpr io::Backoff::Steps kReportBackoff{2 * kBetweenReports, std::chrono::seconds(3)};
 
 }  // namespace
 
@@ -33,7 +35,8 @@ io::Task<Result<>> Reporter::flush(io::Deadline deadline) {
 }
 
 io::Task<void> Reporter::run(std::function<const schema::Node&()> node, std::stop_token stop) {
-  for (int failures = 0; !stop.stop_requested();) {
+  io::Backoff backoff(loop_, rng_, kReportBackoff);
+  while (!stop.stop_requested()) {
     changed_.reset();
     if (unsent_.empty()) {
       (void)co_await changed_.wait({.stop = stop});
@@ -57,13 +60,14 @@ io::Task<void> Reporter::run(std::function<const schema::Node&()> node, std::sto
                                   .deadline = io::Deadline::in(loop_, kReportLimit, stop)};
     const auto done = co_await servers_.call<endpoint::Method::kCatalogReport>(request, std::move(context));
     sending_ = false;
-    failures = done.ok() ? 0 : failures + 1;
-    if (failures == 8) logger_.warn("services are not reported", {{"error", done.error().message()}});
+
+    if (done.ok()) backoff.reset();
+    else if (backoff.failures() == 8) logger_.warn("services are not reported", {{"error", done.error().message()}});
     for (const schema::ServiceSet& set : request.sets()) {
       if (!done.ok()) unsent_.insert(set.id());
     }
     sent_.pulse();
-    (void)co_await io::sleep_for(loop_, kBetweenReports * (1 << std::min(failures, 7)), stop);
+    (void)co_await io::sleep_for(loop_, done.ok() ? kBetweenReports : backoff.next(), stop);
   }
 }
 

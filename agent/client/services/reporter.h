@@ -8,6 +8,7 @@
 #include "agent/endpoint/caller.h"
 #include "agent/schema/services.pb.h"
 #include "init/base/log.h"
+#include "init/base/rng.h"
 
 namespace steppe::schema {
 class Node;
@@ -18,8 +19,8 @@ namespace steppe::client {
 // Tells the servers of a node's services. What changes while one report is under way goes into the next. Loop thread only.
 class Reporter {
  public:
-  Reporter(io::Loop& loop, endpoint::Caller& servers, log::Logger logger, std::string region)
-      : loop_(loop), servers_(servers), logger_(std::move(logger)), region_(std::move(region)) {}
+  Reporter(io::Loop& loop, Rng& rng, endpoint::Caller& servers, log::Logger logger, std::string region)
+      : loop_(loop), rng_(rng), servers_(servers), logger_(std::move(logger)), region_(std::move(region)) {}
 
   void set(schema::ServiceSet set);
   void repeat_all();
@@ -30,6 +31,7 @@ class Reporter {
 
  private:
   io::Loop& loop_;
+  Rng& rng_;
   endpoint::Caller& servers_;
   log::Logger logger_;
   const std::string region_;

@@ -3,9 +3,8 @@
 #include <format>
 
 #include "agent/catalog/dns/zone.h"
-#include "agent/client/services/alloc_services.h"
+#include "agent/client/services/catalog_readers.h"
 #include "agent/client/services/listeners.h"
-#include "agent/client/services/probes.h"
 #include "agent/client/services/reporter.h"
 #include "agent/client/services/sidecar_routes.h"
 #include "agent/providers/consul_agent.h"
@@ -14,7 +13,6 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/tls/service_mesh.h"
-#include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/posix_net.h"
 #include "init/sys/kernel/beneath.h"
@@ -27,17 +25,10 @@ namespace {
 constexpr const char* kCatalogFile = "catalog";
 constexpr const char* kOutsideFile = "outside-services";
 constexpr Duration kFirstLook = std::chrono::seconds(2), kLookAgain = std::chrono::seconds(5);
-constexpr Duration kLookAtKnown = std::chrono::minutes(1), kTemplateWait = std::chrono::minutes(5);
+constexpr Duration kLookAtKnown = std::chrono::minutes(1), kCatalogNameLimit = std::chrono::seconds(5);
 constexpr Duration kSignLimit = std::chrono::seconds(10);
 
-Result<http::Request> request_for(std::string_view target) {
-  const size_t mark = std::min(target.find('?'), target.size());
-  http::Request request{.method = "GET", .path = std::string(target.substr(0, mark))};
-  STEPPE_TRY(request.query, http::Query::parse(target.substr(std::min(mark + 1, target.size()))));
-  return request;
-}
-
-io::Task<endpoint::Outcome<>> show_checks(const std::map<std::string, AllocServices*, std::less<>>& allocs,
+io::Task<endpoint::Outcome<>> show_checks(const std::map<std::string, const AllocChecks*, std::less<>>& allocs,
                                           const schema::AllocSpecificRequest& request, const endpoint::Call& call,
                                           schema::AllocChecksReply& reply) {
   const auto found = allocs.find(request.alloc_id());
@@ -50,29 +41,12 @@ io::Task<endpoint::Outcome<>> show_checks(const std::map<std::string, AllocServi
   co_return endpoint::Outcome<>();
 }
 
-std::string nomad_services_json(const catalog::Catalog& catalog, const http::Query& query) {
-  const std::string space = query.value("namespace"), name = query.value("name");
-  if (name.empty()) {
-    return schema::write_json(
-        catalog::list_services(catalog, "nomad", [&](std::string_view one) { return one == space; })[space]);
-  }
-  std::vector<catalog::Endpoint> found = catalog.named(name);
-  std::erase_if(found, [&](const catalog::Endpoint& one) {
-    return one.service->name() != name || one.set->namespace_() != space || !catalog::is_of_provider(one, "nomad");
-  });
-  if (query.has("count")) catalog::choose(found, parse_uint(query.value("count")).value_or(0), query.value("key"));
-  std::ranges::sort(found, {}, [](const catalog::Endpoint& one) { return one.service->id(); });
-  schema::ServiceRegistrationsReply reply;
-  for (const catalog::Endpoint& one : found) *reply.add_services() = one.registration();
-  return schema::write_json(reply);
-}
-
 }  // namespace
 
 struct ServiceHost::Parts {
   Parts(ServiceHost& host, endpoint::Caller& caller)
-      : reporter(host.loop_, caller, host.logger_, host.settings_.region),
-        copy(host.loop_, caller, host.logger_,
+      : reporter(host.loop_, host.rng_, caller, host.logger_, host.settings_.region),
+        copy(host.loop_, host.rng_, caller, host.logger_,
              {host.settings_.region, [&host]() -> const schema::Node& { return host.node_(); },
               [this] {
                 reporter.repeat_all();
@@ -85,14 +59,7 @@ struct ServiceHost::Parts {
         consul_agent(host.loop_, consul, host.logger_, "_nomad-task-") {}
 
   consul::Api::Settings api_settings(ServiceHost& host) {
-    const auto self = [&host] {
-      schema::ConsulNode out;
-      out.set_id(host.node_().id());
-      out.set_node(host.node_().name());
-      out.set_datacenter(host.node_().datacenter());
-      out.set_address(host.node_address());
-      return out;
-    };
+    const auto self = [&host] { return host.consul_node(); };
     const auto publish = [this, &host](schema::ServiceSet set) {
       if (!std::exchange(host.has_outside_services_, true)) host.remember(kOutsideFile, "");
       reporter.set(std::move(set));
@@ -124,13 +91,12 @@ ServiceHost::ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint:
       network_(io::make_posix_network(loop)),
       parts_(std::make_unique<Parts>(*this, caller)) {
   containers_.name_server = [this](std::string gateway) { return name_server(std::move(gateway)); };
+  containers_.resolve_by(catalog_lookup());
   if (!settings_.vault) return;
+
   providers::VaultSettings vault = *settings_.vault;
-  vault.peer.resolve = [this](const std::string& host) {
-    const catalog::Catalog* copy = built_in_ ? parts_->copy.get() : nullptr;
-    return copy == nullptr ? "" : dns::address_of(*copy, host, rng_);
-  };
-  vault_ = std::make_unique<providers::Vault>(loop, *network_, rng, std::move(vault));
+  vault.peer.catalog = catalog_lookup();
+  vault_ = providers::make_http_vault(loop, *network_, rng, std::move(vault));
 }
 
 ServiceHost::~ServiceHost() = default;
@@ -215,6 +181,12 @@ io::Task<void> ServiceHost::start(std::function<const schema::Node&()> node, io:
   node_ = std::move(node);
   const std::stop_token stop = scope.token();
   co_await choose_catalog(stop);
+
+  CatalogReaderParts reading{
+      loop_, caller_, parts_->copy, settings_, [this] { return consul_node(); }, vouch_for_servers};
+  reader_ =
+      built_in_ ? make_built_in_reader(std::move(reading)) : make_consul_reader(std::move(reading), parts_->consul);
+
   scope.spawn(parts_->reporter.run(node_, stop));
   scope.spawn(parts_->copy.run(stop));
   if (!built_in_ || vault_) scope.spawn(watch_providers(stop));
@@ -225,11 +197,12 @@ io::Task<void> ServiceHost::start(std::function<const schema::Node&()> node, io:
   scope.spawn(parts_->listeners.run(stop));
 }
 
-void ServiceHost::enroll(const std::string& alloc_id, AllocServices* services) {
-  if (services == nullptr) allocs_.erase(alloc_id);
-  else allocs_[alloc_id] = services;
+void ServiceHost::enroll(const std::string& alloc_id, const AllocChecks* checks) {
+  if (checks == nullptr) allocs_.erase(alloc_id);
+  else allocs_[alloc_id] = checks;
+
   // A node with work has the catalogue before it is first asked, which may be after it has lost the servers.
-  if (services != nullptr && built_in_) (void)parts_->copy.get();
+  if (checks != nullptr && built_in_) (void)parts_->copy.get();
 }
 
 void ServiceHost::reserve(const std::string& alloc_id, std::vector<uint16_t> ports) {
@@ -253,7 +226,29 @@ void ServiceHost::script_has_run(const std::string& check_id, std::string_view s
   if (!built_in_) parts_->consul_agent.update_check(check_id, std::string(status), output);
 }
 
-Prober ServiceHost::prober() const { return {loop_, *network_, rng_}; }
+io::Task<ProbeResult> ServiceHost::probe(const CheckSpec& spec, io::Deadline deadline) {
+  return probe_network({loop_, *network_, rng_, catalog_lookup()}, spec, std::move(deadline));
+}
+
+resolver::CatalogLookup ServiceHost::catalog_lookup() { return std::bind_front(&ServiceHost::address_of, this); }
+
+io::Task<std::string> ServiceHost::address_of(std::string host, io::Deadline deadline) {
+  if (!reader_ || !built_in_) co_return "";
+
+  deadline.at = std::min(deadline.at, loop_.now() + kCatalogNameLimit);
+  const Result<> ready = co_await parts_->copy.wait_ready(std::move(deadline));
+  if (host.ends_with('.')) host.pop_back();
+  co_return ready.ok() ? dns::address_of(*parts_->copy.get(), host, rng_) : "";
+}
+
+schema::ConsulNode ServiceHost::consul_node() const {
+  schema::ConsulNode out;
+  out.set_id(node_().id());
+  out.set_node(node_().name());
+  out.set_datacenter(node_().datacenter());
+  out.set_address(node_address());
+  return out;
+}
 
 std::string ServiceHost::node_address() const {
   const auto found = node_().attributes().find("unique.network.ip-address");
@@ -266,36 +261,8 @@ io::Task<std::string> ServiceHost::name_server(std::string gateway) {
   co_return parts_->listeners.name_server(gateway);
 }
 
-io::Task<Result<http::Response>> ServiceHost::ask_consul(std::string target, uint64_t index, Secret identity,
-                                                         std::stop_token stop) {
-  STEPPE_CO_TRY(http::Request request, request_for(target));
-  request.query.add("index", std::to_string(index));
-  if (!built_in_) {
-    request.query.add("stale", "");
-    co_return co_await parts_->consul.call(
-        std::move(request), io::Deadline::in(loop_, kTemplateWait + std::chrono::minutes(1), std::move(stop)));
-  }
-  request.headers.emplace_back("X-Consul-Token", identity.reveal());
-  http::Response response = co_await parts_->api.answer(request, consul::Api::Asker::kTemplate, std::move(stop));
-  // Blank servers of another cluster have no keys.
-  if (response.status == 404 && !parts_->copy.in_touch()) STEPPE_CO_TRY_VOID(co_await vouch_for_servers());
-  co_return response;
-}
-
-io::Task<Result<http::Response>> ServiceHost::ask_nomad(std::string target, uint64_t index, std::stop_token stop) {
-  STEPPE_CO_TRY(const http::Request request, request_for(target));
-  const io::Deadline deadline = io::Deadline::in(loop_, kTemplateWait, std::move(stop));
-  STEPPE_CO_TRY_VOID(co_await parts_->copy.wait_ready(deadline));
-  const std::string name = request.query.value("name");
-  const auto index_of = [&](const catalog::Catalog& now) { return name.empty() ? now.index() : now.index_of(name); };
-  co_await parts_->copy.wait_past(index, index_of, deadline);
-  http::Response response = http::Response::json(nomad_services_json(*parts_->copy.get(), request.query));
-  response.headers.emplace_back("X-Consul-Index", std::to_string(index_of(*parts_->copy.get())));
-  co_return response;
-}
-
-io::Task<Result<>> ServiceHost::sign_sidecar(std::string alloc_id, std::string service, schema::SidecarIdentity& into,
-                                             std::stop_token stop) {
+io::Task<Result<schema::SidecarIdentity>> ServiceHost::sign_sidecar(std::string alloc_id, std::string service,
+                                                                    std::stop_token stop) {
   STEPPE_CO_TRY(const tls::KeyPair key, tls::make_key_pair());
   schema::ConnectSignRequest request;
   request.mutable_write()->set_region(settings_.region);
@@ -311,10 +278,12 @@ io::Task<Result<>> ServiceHost::sign_sidecar(std::string alloc_id, std::string s
                                 .deadline = io::Deadline::in(loop_, kSignLimit, std::move(stop))};
   const auto reply = co_await caller_.call<endpoint::Method::kConnectSignSidecar>(request, std::move(context));
   if (!reply.ok()) co_return Error(reply.error());
-  into.set_certificate((*reply)->certificate());
-  into.set_key(key.private_key.reveal());
-  into.set_authority((*reply)->authority().certificate());
-  co_return Result<>();
+
+  schema::SidecarIdentity identity;
+  identity.set_certificate((*reply)->certificate());
+  identity.set_key(key.private_key.reveal());
+  identity.set_authority((*reply)->authority().certificate());
+  co_return identity;
 }
 
 io::Task<Result<uint64_t>> ServiceHost::route_sidecar(schema::SidecarRoutes& routes, uint64_t seen,

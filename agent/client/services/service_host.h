@@ -6,8 +6,10 @@
 #include <string>
 #include <vector>
 
+#include "agent/client/services/service_mesh.h"
+#include "agent/client/services/service_registry.h"
 #include "agent/client/services/service_settings.h"
-#include "agent/http/message.h"
+#include "agent/client/templates/catalog_reader.h"
 #include "init/base/log.h"
 #include "init/io/scope.h"
 
@@ -16,25 +18,21 @@ class Caller;
 class Dispatcher;
 }  // namespace steppe::endpoint
 namespace steppe::schema {
+class ConsulNode;
 class Node;
-class SidecarIdentity;
-class SidecarRoutes;
 }  // namespace steppe::schema
 
 namespace steppe::client {
 
-class AllocServices;
 class ContainerHost;
-struct Prober;
-struct ServiceSpec;
 
 // A node's part in the service catalogue, and its way to a real Consul and a real Vault. Loop thread only.
-class ServiceHost {
+class ServiceHost final : public ServiceRegistry, public ServiceMesh {
  public:
   // All references outlive it.
   ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint::Caller& caller, ContainerHost& containers,
               ServiceSettings settings);
-  ~ServiceHost();
+  ~ServiceHost() override;
   void add_methods(endpoint::Dispatcher& dispatcher);
 
   // Before the node's first task: finds out which catalogue it uses, and opens the listeners.
@@ -47,42 +45,35 @@ class ServiceHost {
 
   // ---- For allocations ----
 
-  void enroll(const std::string& alloc_id, AllocServices* services);  // null: it is gone
-  void reserve(const std::string& alloc_id, std::vector<uint16_t> ports);
-  void publish(const std::string& alloc_id, std::vector<ServiceSpec> services);
-  void script_has_run(const std::string& check_id, std::string_view status, const std::string& output);
-  io::Loop& loop() const { return loop_; }
-  Prober prober() const;
-  ContainerHost& containers() const { return containers_; }
-  std::string node_address() const;
+  void enroll(const std::string& alloc_id, const AllocChecks* checks) override;
+  void reserve(const std::string& alloc_id, std::vector<uint16_t> ports) override;
+  void publish(const std::string& alloc_id, std::vector<ServiceSpec> services) override;
+  io::Task<ProbeResult> probe(const CheckSpec& spec, io::Deadline deadline) override;
+  void script_has_run(const std::string& check_id, std::string_view status, const std::string& output) override;
+  std::string node_address() const override;
 
   // ---- For tasks ----
 
   // Before a task starts: frees the ports that it needs. Returns the name server for a task behind that bridge address,
   // or with "" on the host's network; empty when there is none.
   io::Task<std::string> name_server(std::string gateway);
-  // Whether tasks need a token for Consul's API, and a workload identity is one.
-  bool takes_identities() const { return built_in_ && settings_.acls; }
-  // A blocking query of a template. `target` is a route of Consul's API, or of Nomad's that lists services.
-  io::Task<Result<http::Response>> ask_consul(std::string target, uint64_t index, Secret identity,
-                                              std::stop_token stop);
-  io::Task<Result<http::Response>> ask_nomad(std::string target, uint64_t index, std::stop_token stop);
+  CatalogReader& catalog() const { return *reader_; }  // after start()
   providers::Vault* vault() const { return vault_.get(); }  // null: none is configured
+  // For the agent's own requests. It knows nothing before start(), and on a node that uses a real Consul.
+  resolver::CatalogLookup catalog_lookup();
 
-  // ---- For Connect ----
-
-  // A new key, and the servers' certificate for it.
-  io::Task<Result<>> sign_sidecar(std::string alloc_id, std::string service, schema::SidecarIdentity& into,
-                                  std::stop_token stop);
-  // Adds what the catalogue says to `routes`, once its index has passed `seen` or at the deadline. Returns that index.
-  io::Task<Result<uint64_t>> route_sidecar(schema::SidecarRoutes& routes, uint64_t seen, io::Deadline deadline);
-  uint16_t consul_port() const { return built_in_ ? settings_.http_port : 0; }  // 0: this node serves none
+  io::Task<Result<schema::SidecarIdentity>> sign_sidecar(std::string alloc_id, std::string service,
+                                                         std::stop_token stop) override;
+  io::Task<Result<uint64_t>> route_sidecar(schema::SidecarRoutes& routes, uint64_t seen,
+                                           io::Deadline deadline) override;
 
  private:
   struct Parts;
   io::Task<void> choose_catalog(std::stop_token stop);
   io::Task<void> watch_providers(std::stop_token stop);
   io::Task<bool> look_at_providers(std::stop_token stop);
+  io::Task<std::string> address_of(std::string host, io::Deadline deadline);
+  schema::ConsulNode consul_node() const;
   void remember(const char* file, std::string_view text);
 
   io::Loop& loop_;
@@ -95,7 +86,8 @@ class ServiceHost {
   std::function<const schema::Node&()> node_;
   std::unique_ptr<Parts> parts_;
   std::unique_ptr<providers::Vault> vault_;
-  std::map<std::string, AllocServices*, std::less<>> allocs_;
+  std::unique_ptr<CatalogReader> reader_;
+  std::map<std::string, const AllocChecks*, std::less<>> allocs_;
   std::map<std::string, std::string> attributes_;
   bool built_in_ = true, has_outside_services_ = false;
 };

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/providers/vault.h"
+#include "agent/providers/http_vault.h"
 
 namespace steppe::client {
 

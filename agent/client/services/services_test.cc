@@ -52,7 +52,7 @@ class ServiceSpecs : public testing::Test {
   Result<ServiceSpec> spec(std::string_view json) {
     schema::Service service;
     EXPECT_TRUE(schema::read_json(json, &service).ok());
-    const TaskEnv env({alloc, task, node, "global"});
+    const TaskEnv env({alloc, task, std::make_shared<const schema::Node>(node), "global"});
     return service_spec(service, {alloc, env, "", "172.26.64.2", "", "10.0.0.1"});
   }
   // The service's address, then that of its check.

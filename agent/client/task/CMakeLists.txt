@@ -1,6 +1,5 @@
-# Runs one task: its hooks, its driver, its restarts.
+# Runs one task: its state machine, its driver and a list of hooks. It knows no feature (tools/tidy checks that).
 steppe_room(agent/client/task
-  ROOMS agent/proxy
-        agent/client/services agent/providers
-        agent/client/context agent/client/lifecycle agent/client/link agent/client/templates agent/fetch agent/gotemplate agent/model
-        agent/schema drivers/api init/base init/io init/sys/kernel agent/client/containers)
+  ROOMS agent/client/context agent/client/hooks agent/client/lifecycle agent/schema drivers/api init/base init/io
+        init/sys/kernel
+  TEST_ROOMS tests/sim)

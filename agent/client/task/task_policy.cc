@@ -1,9 +1,10 @@
+#include "agent/client/task/task_policy.h"
+
 #include <array>
 #include <csignal>
 #include <format>
 #include <utility>
 
-#include "agent/client/task/task_runner.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -47,20 +48,14 @@ TaskPolicy task_policy(const schema::Allocation& alloc, const schema::Task& task
   return out;
 }
 
-bool UserRules::allows(std::string_view driver, std::string_view user) const {
-  if (!checked_drivers.contains(driver)) return true;
-  user = user.substr(0, user.find(':'));
-  const auto number = parse_uint(user);
-  return !denied.contains(user) && !(number.ok() && *number == 0 && denied.contains("root"));
-}
-
 Result<int> signal_number(std::string_view name) {
   static constexpr std::pair<std::string_view, int> kSignals[] = {
-      {"ABRT", SIGABRT}, {"ALRM", SIGALRM}, {"BUS", SIGBUS},   {"CHLD", SIGCHLD}, {"CONT", SIGCONT}, {"FPE", SIGFPE},
-      {"HUP", SIGHUP},   {"ILL", SIGILL},   {"INT", SIGINT},   {"IO", SIGIO},     {"IOT", SIGIOT},   {"KILL", SIGKILL},
-      {"PIPE", SIGPIPE}, {"PROF", SIGPROF}, {"QUIT", SIGQUIT}, {"SEGV", SIGSEGV}, {"STOP", SIGSTOP}, {"SYS", SIGSYS},
-      {"TERM", SIGTERM}, {"TRAP", SIGTRAP}, {"TSTP", SIGTSTP}, {"TTIN", SIGTTIN}, {"TTOU", SIGTTOU}, {"URG", SIGURG},
-      {"USR1", SIGUSR1}, {"USR2", SIGUSR2}, {"WINCH", SIGWINCH}, {"XCPU", SIGXCPU}, {"XFSZ", SIGXFSZ}};
+      {"ABRT", SIGABRT}, {"ALRM", SIGALRM},   {"BUS", SIGBUS},   {"CHLD", SIGCHLD}, {"CONT", SIGCONT},
+      {"FPE", SIGFPE},   {"HUP", SIGHUP},     {"ILL", SIGILL},   {"INT", SIGINT},   {"IO", SIGIO},
+      {"IOT", SIGIOT},   {"KILL", SIGKILL},   {"PIPE", SIGPIPE}, {"PROF", SIGPROF}, {"QUIT", SIGQUIT},
+      {"SEGV", SIGSEGV}, {"STOP", SIGSTOP},   {"SYS", SIGSYS},   {"TERM", SIGTERM}, {"TRAP", SIGTRAP},
+      {"TSTP", SIGTSTP}, {"TTIN", SIGTTIN},   {"TTOU", SIGTTOU}, {"URG", SIGURG},   {"USR1", SIGUSR1},
+      {"USR2", SIGUSR2}, {"WINCH", SIGWINCH}, {"XCPU", SIGXCPU}, {"XFSZ", SIGXFSZ}};
   std::string upper_name;
   for (char c : trim(name)) upper_name += c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
   std::string_view text = upper_name;

@@ -4,7 +4,6 @@
 #include <format>
 
 #include "agent/gotemplate/format.h"
-#include "agent/http/message.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/json/reader.h"
@@ -16,7 +15,7 @@ namespace {
 using gotemplate::List;
 using gotemplate::Record;
 using gotemplate::Value;
-using Source = VariableKey::Source;
+using Subject = CatalogQuery::Subject;
 using Words = std::vector<std::string>;
 
 Result<Value> read_answer(json::Reader& reader, json::Kind kind) {
@@ -84,11 +83,10 @@ struct Wording {
     name.erase(0, dot + 1);
     return tag;
   }
-  std::string query() const { return datacenter.empty() ? "?" : "?dc=" + http::percent_encode(datacenter) + "&"; }
 };
 
 // Absent while it is unknown.
-Result<std::optional<Value>> look_up(const VariableScope& scope, const VariableKey& key) {
+Result<std::optional<Value>> look_up(const VariableScope& scope, const Dependency& key) {
   const auto found = scope.known.by_key.find(key);
   const bool known = found != scope.known.by_key.end();
   scope.reads.versions.try_emplace(key, known ? found->second.version : "");
@@ -97,8 +95,8 @@ Result<std::optional<Value>> look_up(const VariableScope& scope, const VariableK
   return std::optional(found->second.value);
 }
 
-Result<Value> look_up_or_nil(const VariableScope& scope, Source source, std::string target) {
-  STEPPE_TRY(const std::optional<Value> found, look_up(scope, {.path = std::move(target), .source = source}));
+Result<Value> look_up_or_nil(const VariableScope& scope, const Dependency& dependency) {
+  STEPPE_TRY(const std::optional<Value> found, look_up(scope, dependency));
   return found.value_or(Value());
 }
 
@@ -108,17 +106,11 @@ void wait_for(const VariableScope& scope, std::string what) {
 
 // ---- Keys ----
 
-struct KeyName {
-  std::string path;
-  explicit KeyName(std::string_view text) : path(text.substr(0, text.rfind('@'))) {
-    path.erase(0, path.find_first_not_of('/'));
-  }
-  std::string target() const {
-    std::string out = "/v1/kv";
-    for (const std::string_view part : split(path, '/')) out += "/" + http::percent_encode(part);
-    return out;
-  }
-};
+// "PATH" or "PATH@DATACENTER".
+KeyRead key_named(std::string_view text) {
+  text = text.substr(0, text.rfind('@'));
+  return {std::string(text.substr(std::min(text.find_first_not_of('/'), text.size())))};
+}
 
 Value value_of_pair(const Value& pair) { return unbase64(text_at(pair, "Value")).value_or(""); }
 
@@ -126,27 +118,27 @@ enum class KeyUse : uint8_t { kNeeded, kExists, kOrDefault };
 
 Result<Value> one_key(const VariableScope& scope, const Words& words, KeyUse use) {
   if (words.size() != (use == KeyUse::kOrDefault ? 2 : 1)) return {Code::kInvalid, "wrong number of args"};
-  const KeyName key(words[0]);
+  const KeyRead key = key_named(words[0]);
   std::optional<Value> found;
-  if (!key.path.empty()) {
-    STEPPE_TRY(found, look_up(scope, {.path = key.target(), .source = Source::kConsul}));
+  if (!key.key.empty()) {
+    STEPPE_TRY(found, look_up(scope, key));
   }
   const List pairs = items_in(found.value_or(Value()));
   if (use == KeyUse::kExists) return Value(!pairs.empty());
-  if (use == KeyUse::kNeeded && found && pairs.empty()) wait_for(scope, std::format("kv.block({})", key.path));
+  if (use == KeyUse::kNeeded && found && pairs.empty()) wait_for(scope, describe(key));
   const Value value = pairs.empty() ? Value("") : value_of_pair(pairs[0]);
   return use == KeyUse::kOrDefault && !value.truth() ? Value(words[1]) : value;
 }
 
 Result<Value> keys_below(const VariableScope& scope, const Words& words, bool deep, bool needed) {
   if (words.size() != 1) return {Code::kInvalid, "wrong number of args"};
-  const KeyName prefix(words[0]);
-  STEPPE_TRY(const std::optional<Value> found,
-             look_up(scope, {.path = prefix.target() + "?recurse", .source = Source::kConsul}));
+  const KeyRead prefix{.key = key_named(words[0]).key, .recurse = true};
+  STEPPE_TRY(const std::optional<Value> found, look_up(scope, prefix));
+
   List out;
   for (const Value& pair : items_in(found.value_or(Value()))) {
     const std::string path = text_at(pair, "Key");
-    std::string key = path.substr(std::min(prefix.path.size(), path.size()));
+    std::string key = path.substr(std::min(prefix.key.size(), path.size()));
     key.erase(0, key.find_first_not_of('/'));
     if (key.empty() || (deep ? key.ends_with('/') : key.contains('/'))) continue;
     out.emplace_back(Record{"dependency.KeyPair",
@@ -159,7 +151,7 @@ Result<Value> keys_below(const VariableScope& scope, const Words& words, bool de
                              {"Flags", at(pair, "Flags")},
                              {"Session", text_at(pair, "Session")}}});
   }
-  if (needed && found && out.empty()) wait_for(scope, std::format("kv.list({})", prefix.path));
+  if (needed && found && out.empty()) wait_for(scope, describe(prefix));
   return Value(std::move(out));
 }
 
@@ -207,9 +199,9 @@ Result<Value> consul_service(const VariableScope& scope, const Words& words) {
       return {Code::kInvalid, std::format("invalid filter: \"{}\"", word)};
     }
   }
-  const std::string target = std::format("/v1/health/service/{}{}{}", http::percent_encode(asked.name), asked.query(),
-                                         tag.empty() ? "" : "tag=" + http::percent_encode(tag));
-  STEPPE_TRY(const Value entries, look_up_or_nil(scope, Source::kConsul, target));
+
+  const CatalogQuery query{Subject::kService, asked.name, tag, asked.datacenter};
+  STEPPE_TRY(const Value entries, look_up_or_nil(scope, query));
   List out;
   for (const Value& entry : items_in(entries)) {
     if (std::ranges::contains(wanted, "any") || std::ranges::contains(wanted, worst_status(at(entry, "Checks"))))
@@ -220,8 +212,9 @@ Result<Value> consul_service(const VariableScope& scope, const Words& words) {
 }
 
 Result<Value> consul_services(const VariableScope& scope, const Words& words) {
-  STEPPE_TRY(const Value found,
-             look_up_or_nil(scope, Source::kConsul, "/v1/catalog/services" + Wording(join(words, "")).query()));
+  const CatalogQuery query{.subject = Subject::kServices, .datacenter = Wording(join(words, "")).datacenter};
+  STEPPE_TRY(const Value found, look_up_or_nil(scope, query));
+
   List out;
   if (found.map() == nullptr) return Value(out);
   for (const auto& [name, tags] : found.map()->entries) {
@@ -241,8 +234,9 @@ Value node_record(const Value& node) {
 }
 
 Result<Value> consul_nodes(const VariableScope& scope, const Words& words) {
-  STEPPE_TRY(const Value found,
-             look_up_or_nil(scope, Source::kConsul, "/v1/catalog/nodes" + Wording(join(words, "")).query()));
+  const CatalogQuery query{.subject = Subject::kNodes, .datacenter = Wording(join(words, "")).datacenter};
+  STEPPE_TRY(const Value found, look_up_or_nil(scope, query));
+
   List out;
   for (const Value& node : items_in(found)) out.push_back(node_record(node));
   std::ranges::sort(out, {}, [](const Value& node) { return text_at(node, "Node"); });
@@ -252,8 +246,9 @@ Result<Value> consul_nodes(const VariableScope& scope, const Words& words) {
 Result<Value> consul_node(const VariableScope& scope, const Words& words) {
   const Wording asked(join(words, ""));
   const std::string name = asked.name.empty() ? scope.node : asked.name;
-  STEPPE_TRY(const Value found,
-             look_up_or_nil(scope, Source::kConsul, "/v1/catalog/node/" + http::percent_encode(name) + asked.query()));
+  const CatalogQuery query{.subject = Subject::kNode, .name = name, .datacenter = asked.datacenter};
+  STEPPE_TRY(const Value found, look_up_or_nil(scope, query));
+
   const Value by_id = texts_by_name(at(found, "Services"));
   List services;
   for (const auto& [id, one] : by_id.map()->entries) {
@@ -277,10 +272,11 @@ Result<Value> nomad_service(const VariableScope& scope, const Words& words) {
   Wording asked(words.back());
   const std::string tag = asked.take_tag();
   if (asked.name.empty()) return Value(List());
-  std::string target =
-      std::format("?namespace={}&name={}", http::percent_encode(scope.space), http::percent_encode(asked.name));
-  if (words.size() == 3) target += std::format("&count={}&key={}", words[0], http::percent_encode(words[1]));
-  STEPPE_TRY(const Value found, look_up_or_nil(scope, Source::kNomad, target));
+
+  NomadServiceQuery query{scope.namespace_name, asked.name};
+  if (words.size() == 3) query.choice = NomadServiceQuery::Choice{*parse_uint(words[0]), words[1]};
+  STEPPE_TRY(const Value found, look_up_or_nil(scope, query));
+
   List out;
   for (const Value& one : items_in(at(found, "Services"))) {
     const auto is_tag = [&](const Value& have) { return gotemplate::show(have) == tag; };
@@ -300,8 +296,7 @@ Result<Value> nomad_service(const VariableScope& scope, const Words& words) {
 }
 
 Result<Value> nomad_services(const VariableScope& scope, const Words&) {
-  STEPPE_TRY(const Value found,
-             look_up_or_nil(scope, Source::kNomad, "?namespace=" + http::percent_encode(scope.space)));
+  STEPPE_TRY(const Value found, look_up_or_nil(scope, NomadServiceQuery{scope.namespace_name}));
   List out;
   for (const Value& one : items_in(at(found, "Services"))) {
     out.emplace_back(Record{"dependency.NomadServicesSnippet",
@@ -315,13 +310,13 @@ Result<Value> nomad_services(const VariableScope& scope, const Words&) {
 // A path, and for a write its "KEY=value" pairs. Nil while it is unknown or missing.
 Result<Value> vault_answer(const VariableScope& scope, const Words& words, std::string_view query = "") {
   if (words.empty() || words[0].find_first_not_of("/ ") == std::string::npos) return Value();
-  VariableKey key{.path = std::string(trim(words[0])), .source = Source::kVault};
-  key.path.erase(0, key.path.find_first_not_of('/'));
-  key.path.erase(key.path.find_last_not_of('/') + 1);
-  const std::string path = key.path;
-  key.path += query;
+
+  VaultRequest request{std::string(trim(words[0]))};
+  request.target.erase(0, request.target.find_first_not_of('/'));
+  request.target.erase(request.target.find_last_not_of('/') + 1);
+  request.target += query;
   if (words.size() > 1) {
-    json::Writer body(&key.space);
+    json::Writer body(&request.body);
     body.begin_object();
     for (const std::string_view pair : std::span(words).subspan(1)) {
       if (pair.empty()) continue;
@@ -331,9 +326,9 @@ Result<Value> vault_answer(const VariableScope& scope, const Words& words, std::
     }
     body.end_object();
   }
-  STEPPE_TRY(const std::optional<Value> found, look_up(scope, key));
-  if (found && found->is_nil() && query.empty())
-    wait_for(scope, std::format("vault.{}({})", words.size() > 1 ? "write" : "read", path));
+
+  STEPPE_TRY(const std::optional<Value> found, look_up(scope, request));
+  if (found && found->is_nil() && query.empty()) wait_for(scope, describe(request));
   return found.value_or(Value());
 }
 
@@ -387,8 +382,10 @@ Result<Value> value_of_answer(std::string_view json) {
   return read_answer(reader, reader.next());
 }
 
-Value secret_items_of(const VariableKey& key, const KnownVariable& known) {
-  if (key.source != Source::kVault) return key.source == Source::kVariables ? known.value : Value();
+Value secret_items_of(const Dependency& source, const KnownVariable& known) {
+  if (std::holds_alternative<VariableRead>(source)) return known.value;
+  if (!std::holds_alternative<VaultRequest>(source)) return {};
+
   const Value data = at(known.value, "data");
   return at(data, "metadata").map() != nullptr && at(data, "data").map() != nullptr ? at(data, "data") : data;
 }
@@ -404,8 +401,7 @@ void add_lookup_functions(gotemplate::Functions& out, const VariableScope& scope
       {"safeLs", [](Scope s, const Words& w) { return keys_below(s, w, false, true); }},
       {"tree", [](Scope s, const Words& w) { return keys_below(s, w, true, false); }},
       {"safeTree", [](Scope s, const Words& w) { return keys_below(s, w, true, true); }},
-      {"datacenters",
-       [](Scope s, const Words&) { return look_up_or_nil(s, Source::kConsul, "/v1/catalog/datacenters"); }},
+      {"datacenters", [](Scope s, const Words&) { return look_up_or_nil(s, CatalogQuery{Subject::kDatacenters}); }},
       {"service", consul_service},
       {"services", consul_services},
       {"nodes", consul_nodes},

@@ -4,8 +4,8 @@
 
 #include "agent/client/templates/template_variables.h"
 
-// The functions that read the catalogue, its keys, and Vault. As with variables, rendering asks nobody: a key of another
-// source names the request whose answer it needs, and that answer's JSON is the known value (nil for 404). Pure.
+// The functions that read the catalogue, its keys, and Vault. As with variables, rendering asks nobody: it notes
+// each Dependency, whose known value is the JSON of the source's answer (nil where there is no such thing). Pure.
 namespace steppe::client {
 
 // `scope` outlives the functions.
@@ -15,6 +15,6 @@ void add_lookup_functions(gotemplate::Functions& out, const VariableScope& scope
 Result<gotemplate::Value> value_of_answer(std::string_view json);
 
 // The items of a variable, or of a secret of KV version 1 or 2. Nil for the catalogue's answers.
-gotemplate::Value secret_items_of(const VariableKey& key, const KnownVariable& known);
+gotemplate::Value secret_items_of(const Dependency& source, const KnownVariable& known);
 
 }  // namespace steppe::client

@@ -20,14 +20,14 @@ class TemplateLookups : public testing::Test {
     (void)gotemplate::render(text, {}, functions, {});
     for (const auto& [key, version] : std::exchange(reads, {}).versions) {
       known.by_key[key] = {.value = value_of_answer(json).value(), .version = "1"};
-      asked = key.path + " " + key.space;
+      asked = key;
     }
     const auto out = gotemplate::render(text, {}, functions, {});
     return out.ok() ? *out : "error: " + without_secrets(out.error().message(), text, known);
   }
 
   VariableReads reads;
-  std::string asked;
+  Dependency asked;
 };
 
 TEST_F(TemplateLookups, ServicesAreFilteredByHealth) {
@@ -36,15 +36,15 @@ TEST_F(TemplateLookups, ServicesAreFilteredByHealth) {
     {"Node":{"Node":"a"},"Service":{"Address":"10.0.0.1","Port":1,"Tags":["z","y"]},"Checks":[]}])";
   EXPECT_EQ(shown(R"({{ range service "v1.2.web@dc2" }}{{ .Address }}:{{ .Port }} {{ .Tags }}{{ end }})", kTwo),
             "10.0.0.1:1 [y z]");
-  EXPECT_EQ(asked, "/v1/health/service/web?dc=dc2&tag=v1.2 ");
+  EXPECT_TRUE(asked == Dependency(CatalogQuery{.name = "web", .tag = "v1.2", .datacenter = "dc2"}));
   EXPECT_EQ(shown(R"({{ range service "web|any" }}{{ .Address }} {{ .Status }},{{ end }})", kTwo),
             "10.0.0.1 passing,10.0.0.2 warning,");
   EXPECT_TRUE(shown(R"({{ service "web|sick" }})", kTwo).contains("invalid filter"));
 }
 
-TEST_F(TemplateLookups, KeysAreEncodedAndWaitedFor) {
+TEST_F(TemplateLookups, KeysAreWaitedFor) {
   EXPECT_EQ(shown(R"({{ key "/a b/c?d" }})", R"([{"Value":"aGk="}])"), "hi");
-  EXPECT_EQ(asked, "/v1/kv/a%20b/c%3Fd ");
+  EXPECT_TRUE(asked == Dependency(KeyRead{"a b/c?d"}));
   EXPECT_EQ(shown(R"({{ keyOrDefault "a" "else" }} {{ keyExists "a" }})", "null"), "else false");
   EXPECT_TRUE(reads.missing.empty());
   shown(R"({{ key "a" }})", "null");
@@ -61,7 +61,7 @@ TEST_F(TemplateLookups, SecretsKeepTheirTypesAndStayOutOfErrors) {
   const std::string error = shown(R"({{ with secret "kv/db" }}{{ .Data.data.word | parseInt }}{{ end }})", kSecret);
   EXPECT_TRUE(error.starts_with("error: ") && !error.contains("sesame")) << error;
   shown(R"({{ secret "pki/issue/web" "common_name=a\",\"b" }})", "{}");
-  EXPECT_EQ(asked, R"(pki/issue/web {"common_name":"a\",\"b"})");
+  EXPECT_TRUE(asked == Dependency(VaultRequest{"pki/issue/web", R"({"common_name":"a\",\"b"})"}));
 }
 
 TEST_F(TemplateLookups, ServersKnowThemByName) {

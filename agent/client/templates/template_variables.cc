@@ -89,8 +89,8 @@ gotemplate::Value variable_items(const schema::Variable& variable) {
 }
 
 // "path", "path@namespace" or "path@namespace.region".
-Result<VariableKey> variable_named(std::span<const gotemplate::Value> arguments, const VariableScope& scope,
-                                   bool list) {
+Result<VariableRead> variable_named(std::span<const gotemplate::Value> arguments, const VariableScope& scope,
+                                    bool list) {
   if (arguments.size() > 1 || (arguments.empty() && !list))
     return Error(Code::kInvalid, std::format("wrong number of args: want 1 got {}", arguments.size()));
   if (!arguments.empty() && arguments[0].text() == nullptr && arguments[0].object() == nullptr)
@@ -109,24 +109,25 @@ Result<VariableKey> variable_named(std::span<const gotemplate::Value> arguments,
   }
   while (path.starts_with('/')) path.remove_prefix(1);
   while (!list && path.ends_with('/')) path.remove_suffix(1);
-  return VariableKey{space.empty() ? scope.space : std::string(space), std::string(path), list};
+  return VariableRead{space.empty() ? scope.namespace_name : std::string(space), std::string(path), list};
 }
 
 enum class WhenAbsent : uint8_t { kGoOn, kWait };
 
 Result<gotemplate::Value> read_variable(const VariableScope& scope, std::span<const gotemplate::Value> arguments,
                                         bool list, WhenAbsent absent) {
-  STEPPE_TRY(const VariableKey key, variable_named(arguments, scope, list));
+  STEPPE_TRY(const VariableRead key, variable_named(arguments, scope, list));
   if (key.path.empty() && !list) return gotemplate::Value();
   const auto found = scope.known.by_key.find(key);
   const bool known = found != scope.known.by_key.end();
   const bool first = scope.reads.versions.try_emplace(key, known ? found->second.version : "").second;
   if (!known) return list ? gotemplate::Value(gotemplate::List()) : gotemplate::Value();
   if (found->second.denied)
-    return Error(Code::kDenied, std::format("Permission denied: the task may not read {}@{}", key.path, key.space));
+    return Error(Code::kDenied,
+                 std::format("Permission denied: the task may not read {}@{}", key.path, key.namespace_name));
   const gotemplate::Value& value = found->second.value;
   const std::string name =
-      std::format("nomad.var.{}({}@{}.{})", list ? "list" : "block", key.path, key.space, scope.region);
+      std::format("nomad.var.{}({}@{}.{})", list ? "list" : "block", key.path, key.namespace_name, scope.region);
   const bool lacks = absent == WhenAbsent::kWait && (list ? !value.truth() : value.is_nil());
   if (lacks && (first || !std::ranges::contains(scope.reads.missing, name))) scope.reads.missing.push_back(name);
   return value;
@@ -134,7 +135,7 @@ Result<gotemplate::Value> read_variable(const VariableScope& scope, std::span<co
 
 }  // namespace
 
-KnownVariable KnownVariable::of(const VariableKey& key, const schema::VariablesFound& found) {
+KnownVariable KnownVariable::of(const VariableRead& key, const schema::VariablesFound& found) {
   KnownVariable out{.denied = found.denied(), .version = found.denied() ? "denied" : "found"};
   gotemplate::List listed;
   for (const schema::Variable& variable : found.variables()) {

@@ -1,12 +1,12 @@
 #pragma once
 
-#include <compare>
 #include <cstdint>
 #include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "agent/client/templates/dependency.h"
 #include "agent/gotemplate/value.h"
 
 namespace steppe::schema {
@@ -17,31 +17,23 @@ class VariablesFound;
 // something was unknown fetches it and renders again. Pure.
 namespace steppe::client {
 
-struct VariableKey {
-  std::string space, path;
-  bool list = false;  // `path` is a prefix
-  // Of the others, `path` is a request's target, and `space` the body of a write to Vault (template_lookups.h).
-  enum class Source : uint8_t { kVariables, kConsul, kNomad, kVault } source = Source::kVariables;
-  friend auto operator<=>(const VariableKey&, const VariableKey&) = default;
-};
-
 struct KnownVariable {
   gotemplate::Value value;  // the items, nil where there is no such variable; or the list
   bool denied = false;
   std::string version;  // differs when the above do; never empty
   std::string error;    // why a source other than the variables refuses it
 
-  static KnownVariable of(const VariableKey& key, const schema::VariablesFound& found);
+  static KnownVariable of(const VariableRead& key, const schema::VariablesFound& found);
 };
 
 struct KnownVariables {
   uint64_t index = 0;
-  std::map<VariableKey, KnownVariable> by_key;
+  std::map<Dependency, KnownVariable> by_key;
 };
 
 // What one rendering has read. Its text counts only when nothing was unknown or missing.
 struct VariableReads {
-  std::map<VariableKey, std::string> versions;  // "": unknown
+  std::map<Dependency, std::string> versions;  // "": unknown
   std::vector<std::string> missing;             // what it waits for: "nomad.var.block(path@default.global)"
   std::map<std::string, size_t> files;          // read by `file`: a hash of the content, or of the error
   bool files_changed = false;                   // set by whoever looked at them again
@@ -54,7 +46,7 @@ struct VariableReads {
 struct VariableScope {
   const KnownVariables& known;
   VariableReads& reads;
-  std::string space, region;  // the task's
+  std::string namespace_name, region;  // the task's
   std::string node;           // its name
 };
 // `scope` outlives the functions.

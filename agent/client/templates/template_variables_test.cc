@@ -20,7 +20,7 @@ class TemplateVariables : public testing::Test {
     know({"default", "d", true}, R"({"Variables":[{"Path":"db"}]})");
     know({"default", "x", true}, "{}");
   }
-  void know(const VariableKey& key, std::string_view json) {
+  void know(const VariableRead& key, std::string_view json) {
     schema::VariablesFound found;
     ASSERT_TRUE(schema::read_json(json, &found).ok());
     known.by_key[key] = KnownVariable::of(key, found);

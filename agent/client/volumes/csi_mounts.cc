@@ -52,14 +52,20 @@ Error claim_failure(const Error& error) {
 
 }  // namespace
 
-io::Task<kernel::Fd> CsiMounts::open_mounted(const std::string& plugin, std::string path) {
-  return io::run_blocking(node_.loop,
-                          [directory = node_.settings.csi_dir + "/mounts/" + plugin, path = std::move(path)] {
-                            const auto tree = kernel::Beneath::at(directory);
-                            if (!tree.ok()) return kernel::Fd();
-                            Result<kernel::Fd> opened = tree->open(path, O_PATH);
-                            return opened.ok() && is_mount_point(*opened) ? *std::move(opened) : kernel::Fd();
-                          });
+io::Task<Result<kernel::Fd>> CsiMounts::open_mounted(const std::string& plugin, std::string path,
+                                                     std::stop_token stop) {
+  const std::string directory = node_.settings.csi_dir + "/mounts/" + plugin;
+  const auto open = [directory, path]() -> Result<kernel::Fd> {
+    STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
+    STEPPE_TRY(kernel::Fd opened, tree.open(path, O_PATH));
+    if (!is_mount_point(opened)) return {Code::kNotFound, "nothing is mounted there"};
+    return opened;
+  };
+
+  Result<kernel::Fd> opened = co_await node_.probes->open(directory + "/" + path, open, std::move(stop));
+  const bool unknown =
+      !opened.ok() && (opened.error().code() == Code::kUnavailable || opened.error().code() == Code::kCancelled);
+  co_return opened.ok() || unknown ? std::move(opened) : kernel::Fd();
 }
 
 // An allocation that the servers have given up may still run here. If its node was detached to stop its writes,
@@ -86,13 +92,15 @@ io::Task<Result<>> CsiMounts::publish(Entry& entry, const schema::CSIClaimReply&
                                       std::stop_token stop) {
   const CSIMountRecord& record = entry.record;
   const std::string staging = staging_path(record), target = target_path(record);
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(node_.loop, [&]() -> Result<> {
-    STEPPE_TRY_VOID(write_record(node_.settings.csi_dir + "/records",
-                                 record_name(record.alloc_id(), record.volume_id()), record.SerializeAsString()));
-    STEPPE_TRY(const auto tree, kernel::Beneath::at(node_.settings.csi_dir + "/mounts/" + record.plugin_id()));
+  auto make_places = [directory = node_.settings.csi_dir, record, staging, target]() -> Result<> {
+    STEPPE_TRY_VOID(write_record(directory + "/records", record_name(record.alloc_id(), record.volume_id()),
+                                 record.SerializeAsString()));
+    STEPPE_TRY(const auto tree, kernel::Beneath::at(directory + "/mounts/" + record.plugin_id()));
     if (record.staged() && !is_mount_point(tree, staging)) STEPPE_TRY_VOID(tree.make_directories(staging, 0700));
     return tree.make_directories(target.substr(0, target.rfind('/')), 0700);  // the plugin makes the target itself
-  }));
+  };
+  STEPPE_CO_TRY_VOID(co_await on_volume_disk(node_.loop, std::move(make_places), stop));
+
   const schema::CSIVolume& volume = claimed.volume();
   const csi::VolumeCapability capability =
       volumes::csi_capability(claimed.claim().access_mode(), claimed.claim().attachment_mode(), volume.mount_options());
@@ -134,7 +142,8 @@ io::Task<Result<drivers::Mount>> CsiMounts::mount(const schema::Allocation& allo
   STEPPE_CO_TRY(const auto turn,
                 co_await turns_.take(volumes::key_of({alloc.namespace_(), record.volume_id()}), {.stop = stop}));
   if (const auto known = entries_.find(name); known != entries_.end() && known->second.published) {
-    kernel::Fd source = co_await open_mounted(known->second.record.plugin_id(), target_path(known->second.record));
+    const CSIMountRecord& had = known->second.record;
+    STEPPE_CO_TRY(kernel::Fd source, co_await open_mounted(had.plugin_id(), target_path(had), stop));
     if (source) co_return drivers::Mount{.source = std::move(source), .read_only = !known->second.writes};
   }
   STEPPE_CO_TRY_VOID(co_await clear_the_way(record, stop));
@@ -153,7 +162,7 @@ io::Task<Result<drivers::Mount>> CsiMounts::mount(const schema::Allocation& allo
   Entry& entry = entries_[name] = {.record = record, .writes = claim.writes()};
   any_.set();
   STEPPE_CO_TRY_VOID(co_await publish(entry, **claimed, plugin, stop));
-  kernel::Fd source = co_await open_mounted(plugin.id, target_path(record));
+  STEPPE_CO_TRY(kernel::Fd source, co_await open_mounted(plugin.id, target_path(record), stop));
   if (!source) {
     co_return Error(Code::kIo,
                     std::format("CSI plugin {} says that it has published the volume, but nothing is mounted. "
@@ -172,7 +181,7 @@ io::Task<Result<>> CsiMounts::undo_path(const CsiPlugins::Plugin& plugin, std::s
   csi::Empty unused;
   Result<> done = co_await plugins_.call(plugin, "Node/" + method, request, unused, deadline);
   if (!done.ok() && done.error().code() != Code::kNotFound) co_return done;
-  const kernel::Fd left = co_await open_mounted(plugin.id, path);
+  STEPPE_CO_TRY(const kernel::Fd left, co_await open_mounted(plugin.id, path, deadline.stop));
   if (left)
     co_return Error(Code::kIo, std::format("CSI plugin {}: the volume is still mounted after {}", plugin.id, method));
   remove_empty_parents(node_.settings.csi_dir + "/mounts/" + plugin.id, path);

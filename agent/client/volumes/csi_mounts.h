@@ -41,7 +41,8 @@ class CsiMounts {
   io::Task<Result<>> undo_path(const CsiPlugins::Plugin& plugin, std::string method,
                                const schema::CSIMountRecord& record, std::string path, io::Deadline deadline);
   // Invalid when nothing is mounted at the path, which is below the plugin's directory.
-  io::Task<kernel::Fd> open_mounted(const std::string& plugin, std::string path);
+  // An invalid descriptor: nothing is mounted there. kUnavailable: what is mounted there does not answer.
+  io::Task<Result<kernel::Fd>> open_mounted(const std::string& plugin, std::string path, std::stop_token stop);
 
   NodeLink& node_;
   CsiPlugins& plugins_;

@@ -15,6 +15,7 @@
 #include "agent/volumes/csi_messages.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
+#include "init/io/backoff.h"
 #include "init/io/path_file.h"
 #include "init/io/posix_net.h"
 
@@ -28,12 +29,12 @@ constexpr Duration kFirstProbePause = 50ms, kLongestProbePause = 2s, kUsualHealt
 constexpr Duration kReportAgain = 1min;  // the servers may have been restored from a snapshot
 constexpr Duration kReportRetry = 1s, kReportLimit = 30s;
 
-const schema::Task& plugin_task(const NodeVolumes::Request& request) {
+const schema::Task& plugin_task(const TaskPlugins::Request& request) {
   return group_of(*request.alloc)->tasks(request.task);
 }
 
 // Short: the path of a socket has at most 107 bytes, and a plugin without a root of its own binds the whole of it.
-std::string socket_directory(const NodeVolumes::Request& request) {
+std::string socket_directory(const TaskPlugins::Request& request) {
   return std::format("run/{}.{}", request.alloc->id().substr(0, 8), request.task);
 }
 
@@ -54,27 +55,35 @@ Result<> share_mounts(const kernel::Beneath& tree) {
 CsiPlugins::CsiPlugins(NodeLink& node)
     : node_(node), network_(io::make_posix_network(node.loop)), changed_(node.loop) {}
 
-io::Task<Result<>> CsiPlugins::prepare(const NodeVolumes::Request& request, NodeVolumes::Prepared& prepared) {
+std::string CsiPlugins::endpoint(const Request& request) const {
+  const std::string& inside = plugin_task(request).csi_plugin_config().mount_dir();
+  return std::format("unix://{}/csi.sock",
+                     request.isolated ? inside : node_.settings.csi_dir + "/" + socket_directory(request));
+}
+
+// On the loop: two plugins that start together must not both share the directory.
+Result<std::vector<drivers::Mount>> CsiPlugins::prepare(const Request& request) {
   const schema::TaskCSIPluginConfig& config = plugin_task(request).csi_plugin_config();
-  STEPPE_CO_TRY_VOID(volumes::check_name("csi_plugin id", config.id()));
-  const std::string sockets = socket_directory(request), mounts = "mounts/" + config.id();
-  prepared.csi_endpoint =
-      std::format("unix://{}/csi.sock", request.isolated ? config.mount_dir() : node_.settings.csi_dir + "/" + sockets);
-  // On the loop: two plugins that start together must not both share the directory.
-  STEPPE_CO_TRY(const kernel::Beneath tree, private_directory(node_.settings.csi_dir));
-  STEPPE_CO_TRY_VOID(tree.make_directories(sockets, 0700));
-  STEPPE_CO_TRY_VOID(tree.remove_tree(sockets + "/csi.sock"));
-  STEPPE_CO_TRY_VOID(tree.make_directories(mounts, 0700));
-  if (!request.isolated) co_return Result<>();
-  STEPPE_CO_TRY(kernel::Fd directory, tree.open_directory(sockets));
-  prepared.plugin_mounts.push_back({.source = std::move(directory), .destination = config.mount_dir(), .adopt = true});
-  if (config.type() == volumes::kController) co_return Result<>();
-  STEPPE_CO_TRY_VOID(share_mounts(tree));
-  STEPPE_CO_TRY(directory, tree.open_directory(mounts));
-  prepared.plugin_mounts.push_back({.source = std::move(directory),
-                                    .destination = config.stage_publish_base_dir(),
-                                    .propagation = drivers::Mount::Propagation::kBoth});
-  co_return Result<>();
+  STEPPE_TRY_VOID(volumes::check_name("csi_plugin id", config.id()));
+
+  const std::string sockets = socket_directory(request), staging = "mounts/" + config.id();
+  STEPPE_TRY(const kernel::Beneath tree, private_directory(node_.settings.csi_dir));
+  STEPPE_TRY_VOID(tree.make_directories(sockets, 0700));
+  STEPPE_TRY_VOID(tree.remove_tree(sockets + "/csi.sock"));
+  STEPPE_TRY_VOID(tree.make_directories(staging, 0700));
+
+  std::vector<drivers::Mount> mounts;
+  if (!request.isolated) return mounts;
+  STEPPE_TRY(kernel::Fd directory, tree.open_directory(sockets));
+  mounts.push_back({.source = std::move(directory), .destination = config.mount_dir(), .adopt = true});
+  if (config.type() == volumes::kController) return mounts;
+
+  STEPPE_TRY_VOID(share_mounts(tree));
+  STEPPE_TRY(directory, tree.open_directory(staging));
+  mounts.push_back({.source = std::move(directory),
+                    .destination = config.stage_publish_base_dir(),
+                    .propagation = drivers::Mount::Propagation::kBoth});
+  return mounts;
 }
 
 io::Task<Result<std::string>> CsiPlugins::call(Plugin plugin, std::string method, std::string request,
@@ -151,7 +160,7 @@ void CsiPlugins::set_health(Plugin& plugin, const Result<>& health) {
   node_.client->refresh_node();
 }
 
-io::Task<Result<>> CsiPlugins::supervise(NodeVolumes::Request request, std::stop_token stop) {
+io::Task<Result<>> CsiPlugins::supervise(TaskPlugins::Request request, std::stop_token stop) {
   const schema::TaskCSIPluginConfig& config = plugin_task(request).csi_plugin_config();
   Plugin plugin{config.id(), socket_directory(request) + "/csi.sock",
                 request.isolated ? config.stage_publish_base_dir() : node_.settings.csi_dir + "/mounts/" + config.id()};
@@ -162,20 +171,21 @@ io::Task<Result<>> CsiPlugins::supervise(NodeVolumes::Request request, std::stop
   if (config.type() != volumes::kController) plugin.node.emplace(instance).mutable_node_info();
   const Duration patience = config.health_timeout() > 0 ? Duration(config.health_timeout()) : kUsualHealthTimeout;
   const MonoTime give_up = node_.loop.now() + patience;
-  for (Duration pause = kFirstProbePause;; pause = std::min(pause * 2, kLongestProbePause)) {
+  io::Backoff backoff(node_.loop, node_.client->context.rng, {kFirstProbePause, kLongestProbePause});
+  while (true) {
     Result<> health = co_await probe(plugin, stop);
     if (health.ok()) health = co_await interview(plugin, stop);
     if (health.ok()) break;
     if (node_.loop.now() >= give_up)
       co_return health.error().wrap(
           std::format("not healthy within its health_timeout of {}", format_duration(patience)));
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(node_.loop, pause, stop));
+    STEPPE_CO_TRY_VOID(co_await backoff.wait(stop));
   }
   const auto entry = plugins_.insert(plugins_.end(), plugin);
   Result<> health;
   for (bool told_healthy = false; !stop.stop_requested(); health = co_await probe(plugin, stop)) {
     if (std::exchange(told_healthy, health.ok()) != health.ok())
-      request.tell(health.ok() ? std::format("CSI plugin {} is healthy", plugin.id) : health.error().message());
+      request.emit_event(health.ok() ? std::format("CSI plugin {} is healthy", plugin.id) : health.error().message());
     set_health(*entry, health);
     if (!(co_await io::sleep_for(node_.loop, health.ok() ? kProbePeriod : kLongestProbePause, stop)).ok()) break;
   }

@@ -17,7 +17,7 @@
 // None of it lies in an allocation's directory, so collecting garbage never meets a mounted volume.
 namespace steppe::client {
 
-class CsiPlugins {
+class CsiPlugins final : public TaskPlugins {
  public:
   explicit CsiPlugins(NodeLink& node);
 
@@ -28,8 +28,9 @@ class CsiPlugins {
     std::optional<schema::CSIPluginInstance> controller = {}, node = {};
   };
 
-  io::Task<Result<>> prepare(const NodeVolumes::Request& request, NodeVolumes::Prepared& prepared);
-  io::Task<Result<>> supervise(NodeVolumes::Request request, std::stop_token stop);
+  std::string endpoint(const Request& request) const override;
+  Result<std::vector<drivers::Mount>> prepare(const Request& request) override;
+  io::Task<Result<>> supervise(Request request, std::stop_token stop) override;
   // Tells the servers of each change, and removes the sockets of allocations that have ended, until `stop`.
   io::Task<void> report(std::stop_token stop);
   void describe(schema::Node& node) const;

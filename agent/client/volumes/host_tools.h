@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "init/io/hang_guard.h"
 #include "init/io/loop.h"
 #include "init/io/wait.h"
 #include "init/sys/kernel/beneath.h"
@@ -24,6 +25,14 @@ io::Task<Result<ProgramResult>> run_program(io::Loop& loop, ProgramRun run, std:
 // Runs mke2fs on a device or a file. kUnsupported: the host has none.
 io::Task<Result<>> make_ext4(io::Loop& loop, std::string target, std::vector<std::string> options,
                              std::stop_token stop);
+
+// One step of making, mounting or deleting a volume, whose disk or share may hang. `work` owns all that it uses.
+template <class F>
+auto on_volume_disk(io::Loop& loop, F work, std::stop_token stop) -> io::Task<std::invoke_result_t<F&>> {
+  constexpr Duration kLimit = std::chrono::minutes(10);  // a large volume takes minutes to delete
+  io::HangGuard guard(loop);
+  co_return co_await guard.run(std::move(work), io::Deadline::in(loop, kLimit, std::move(stop)));
+}
 
 // These block.
 // Opens the directory, after making it for root alone if it is not there.

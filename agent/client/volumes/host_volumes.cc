@@ -1,5 +1,6 @@
 #include "agent/client/volumes/host_volumes.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,6 +14,7 @@
 #include "agent/volumes/access.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::client {
 namespace {
@@ -43,11 +45,6 @@ std::vector<std::string> volume_environment(const schema::HostVolume& volume) {
           "DHV_CREATED_PATH=" + volume.host_path()};
 }
 
-Result<kernel::Fd> open_volume_path(const std::string& path) {
-  STEPPE_TRY(const kernel::Beneath directory, kernel::Beneath::at(path));
-  return directory.open_directory(".");
-}
-
 }  // namespace
 
 io::Task<Result<std::string>> HostVolumes::run_plugin(std::string plugin, std::string operation,
@@ -56,8 +53,8 @@ io::Task<Result<std::string>> HostVolumes::run_plugin(std::string plugin, std::s
                  .arguments = {operation},
                  .limit = volume == nullptr ? kFingerprintLimit : kPluginLimit};
   if (volume != nullptr) {
-    STEPPE_CO_TRY_VOID(
-        co_await io::run_blocking(node_.loop, [&] { return private_directory(node_.settings.volumes_dir); }));
+    auto make = [directory = node_.settings.volumes_dir] { return private_directory(directory); };
+    STEPPE_CO_TRY_VOID(co_await on_volume_disk(node_.loop, std::move(make), stop));
     run.environment = volume_environment(*volume);
   }
   run.environment.insert(run.environment.end(),
@@ -104,7 +101,7 @@ io::Task<Result<>> HostVolumes::provision(schema::HostVolume& volume, std::stop_
     volume.set_capacity_bytes(
         std::max<int64_t>(0, parse_int(schema::write_json(plugin_says(out, "bytes"))).value_or(0)));
   }
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(node_.loop, [&] { return open_volume_path(volume.host_path()); }));
+  STEPPE_CO_TRY_VOID(co_await node_.probes->open_directory(volume.host_path(), stop));
   co_return Result<>();
 }
 
@@ -116,8 +113,8 @@ io::Task<Result<>> HostVolumes::store(const schema::HostVolume& volume) {
 
 io::Task<Result<>> HostVolumes::destroy(schema::HostVolume volume, std::stop_token stop) {
   if (volume.plugin_id() == "mkdir") {
-    const auto work = [&] { return mkdir_delete(node_.settings.volumes_dir, volume.id()); };
-    STEPPE_CO_TRY_VOID(co_await io::run_blocking(node_.loop, work));
+    auto work = [directory = node_.settings.volumes_dir, id = volume.id()] { return mkdir_delete(directory, id); };
+    STEPPE_CO_TRY_VOID(co_await on_volume_disk(node_.loop, std::move(work), stop));
   } else if (!volume.plugin_id().empty()) {
     STEPPE_CO_TRY_VOID(co_await run_plugin(volume.plugin_id(), "delete", &volume, stop));
   }
@@ -132,7 +129,7 @@ io::Task<Result<>> HostVolumes::create(schema::HostVolume& volume, io::Deadline 
   STEPPE_CO_TRY(const auto turn, co_await turns_.take(volume.name(), deadline));
   const auto known = entries_.find(volume.name());
   if ((known != entries_.end() && known->second.volume.id() != volume.id()) ||
-      node_.client->context.host_volumes.contains(volume.name()) || node_.settings.mounts.contains(volume.name()))
+      node_.client->declared.contains(volume.name()) || node_.settings.mounts.contains(volume.name()))
     co_return Error(Code::kExists, "the node has another volume of this name");
   if (known != entries_.end() && !volume.plugin_id().empty()) {
     volume.set_host_path(known->second.volume.host_path());
@@ -181,11 +178,14 @@ io::Task<void> HostVolumes::check(std::string name, std::stop_token stop) {
   schema::HostVolume volume = entry.volume;
   Result<> there;
   if (entry.fault.empty() || volume.plugin_id() == "mkdir") {
-    there = co_await io::run_blocking(node_.loop, [&]() -> Result<> {
-      if (volume.plugin_id() == "mkdir") STEPPE_TRY_VOID(mkdir_restore(node_.settings.volumes_dir, volume));
-      STEPPE_TRY_VOID(open_volume_path(volume.host_path()));
-      return {};
-    });
+    const auto restore_and_open = [directory = node_.settings.volumes_dir, volume]() -> Result<kernel::Fd> {
+      if (volume.plugin_id() == "mkdir") STEPPE_TRY_VOID(mkdir_restore(directory, volume));
+      return kernel::open_host(volume.host_path(), O_PATH | O_DIRECTORY);
+    };
+    const Result<kernel::Fd> opened = co_await node_.probes->open(volume.host_path(), restore_and_open, stop);
+    if (!opened.ok()) there = opened.error();
+    // One that hangs stays offered: its tasks wait, and are not moved for that.
+    if (!opened.ok() && opened.error().code() == Code::kUnavailable && entry.fault.empty()) co_return;
   } else {
     there = co_await provision(volume, stop);  // an external plugin restores by creating again
   }
@@ -260,9 +260,10 @@ std::vector<const schema::Allocation*> HostVolumes::users(const Entry& entry, st
 }
 
 io::Task<Result<std::optional<drivers::Mount>>> HostVolumes::acquire(const schema::Allocation& alloc,
-                                                                     schema::VolumeRequest request) {
+                                                                     schema::VolumeRequest request,
+                                                                     std::stop_token stop) {
   const std::string name = volumes::source_of(request, alloc.name());
-  if (node_.client->context.host_volumes.contains(name)) co_return std::optional<drivers::Mount>();
+  if (node_.client->declared.contains(name)) co_return std::optional<drivers::Mount>();
   if (!loaded_) co_return Error(Code::kUnavailable, "the node's volumes are not restored yet");
   const auto known = entries_.find(name);
   if (known == entries_.end()) co_return std::optional<drivers::Mount>();
@@ -281,8 +282,7 @@ io::Task<Result<std::optional<drivers::Mount>>> HostVolumes::acquire(const schem
   std::erase_if(entry.holders, [&](const std::string& id) { return !node_.runs(id); });
   entry.holders.insert(alloc.id());
   drivers::Mount mount{.read_only = !use->writes, .adopt = mkdir_lets_adopt(entry.volume)};
-  auto opened =
-      co_await io::run_blocking(node_.loop, [path = entry.volume.host_path()] { return open_volume_path(path); });
+  auto opened = co_await node_.probes->open_directory(entry.volume.host_path(), std::move(stop));
   if (!opened.ok()) co_return Error(Code::kUnavailable, opened.error().message());
   mount.source = *std::move(opened);
   co_return std::optional(std::move(mount));

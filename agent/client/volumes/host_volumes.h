@@ -25,9 +25,9 @@ class HostVolumes {
   io::Task<Result<>> create(schema::HostVolume& volume, io::Deadline deadline);
   io::Task<Result<>> remove(schema::HostVolume volume, io::Deadline deadline);
 
-  // Nothing: there is no dynamic volume of this name. kUnavailable: it is missing, or its single writer is another.
+  // Nothing: there is no dynamic volume of this name. kUnavailable: it is missing or hangs, or its single writer is another.
   io::Task<Result<std::optional<drivers::Mount>>> acquire(const schema::Allocation& alloc,
-                                                          schema::VolumeRequest request);
+                                                          schema::VolumeRequest request, std::stop_token stop);
 
  private:
   struct Entry {

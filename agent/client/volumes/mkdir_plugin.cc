@@ -170,42 +170,71 @@ Result<kernel::Beneath> open_on_disk(const std::string& directory) {
                                           directory)};
 }
 
+// What a creation has found, and what it is to make. A copy, since the directory may be on a share that hangs.
+struct Creation {
+  std::string directory;
+  schema::HostVolume volume;
+  Ownership ownership;
+  int64_t size = 0;
+  bool has_image = false;
+
+  std::string image() const { return volume.id() + ".img"; }
+  std::string draft() const { return volume.id() + ".new"; }
+  bool needs_image() const { return !has_image && size != 0; }
+};
+
+Result<Creation> begin_creation(Creation plan) {
+  STEPPE_TRY(const kernel::Beneath tree, open_on_disk(plan.directory));
+  const schema::HostVolume& volume = plan.volume;
+  plan.has_image = tree.stat(plan.image()).ok();
+  if (plan.needs_image() && tree.stat(volume.id()).ok() && volume.capacity_bytes() == 0)
+    return Error(Code::kInvalid, "a volume that was made without a capacity cannot get one: make another");
+  if (!volume.host_path().empty() && !tree.stat(volume.capacity_bytes() != 0 ? plan.image() : volume.id()).ok())
+    return Error(Code::kNotFound, std::format("the volume's data is gone from {}: delete the volume", plan.directory));
+
+  if (plan.needs_image()) STEPPE_TRY_VOID(reserve(tree, plan.draft(), plan.size));
+  return plan;
+}
+
+Result<schema::HostVolume> finish_creation(const Creation& plan) {
+  STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(plan.directory));
+  schema::HostVolume volume = plan.volume;
+  const std::string& id = plan.volume.id();
+  if (plan.needs_image()) {
+    STEPPE_TRY_VOID(reserve(tree, plan.draft(), plan.size));  // mke2fs zeroes by punching holes
+    STEPPE_TRY_VOID(tree.move(plan.draft(), tree, plan.image()));
+  }
+
+  const bool sized = plan.has_image || plan.size != 0;
+  if (sized) STEPPE_TRY_VOID(mount_volume_image(tree, id));
+  if (plan.has_image && volume.capacity_bytes() == 0) {  // an earlier attempt made it, and its answer was lost
+    STEPPE_TRY(const kernel::FileInfo made, tree.stat(plan.image()));
+    volume.set_capacity_bytes(static_cast<int64_t>(made.size.count));
+  }
+  if (plan.has_image && plan.size > volume.capacity_bytes()) STEPPE_TRY_VOID(grow_volume_image(tree, id, plan.size));
+
+  STEPPE_TRY_VOID(make_data_directory(tree, sized ? id + "/data" : id, plan.ownership));
+  volume.set_host_path(std::format("{}/{}{}", plan.directory, id, sized ? "/data" : ""));
+  volume.set_capacity_bytes(std::max(plan.size, volume.capacity_bytes()));
+  return volume;
+}
+
 }  // namespace
 
 io::Task<Result<>> mkdir_create(io::Loop& loop, std::string directory, schema::HostVolume& volume,
                                 std::stop_token stop) {
-  STEPPE_CO_TRY(const Ownership ownership, ownership_of(volume));
-  STEPPE_CO_TRY(const int64_t size, size_wanted(volume));
-  STEPPE_CO_TRY(const kernel::Beneath tree, co_await io::run_blocking(loop, [&] { return open_on_disk(directory); }));
-  const std::string id = volume.id(), image = id + ".img", draft = id + ".new";
-  const bool has_image = tree.stat(image).ok();
-  if (!has_image && size != 0 && tree.stat(id).ok() && volume.capacity_bytes() == 0)
-    co_return Error(Code::kInvalid, "a volume that was made without a capacity cannot get one: make another");
-  if (!volume.host_path().empty() && !tree.stat(volume.capacity_bytes() != 0 ? image : id).ok())
-    co_return Error(Code::kNotFound, std::format("the volume's data is gone from {}: delete the volume", directory));
-  if (!has_image && size != 0) {
-    STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop, [&] { return reserve(tree, draft, size); }));
+  Creation plan{std::move(directory), volume};
+  STEPPE_CO_TRY(plan.ownership, ownership_of(volume));
+  STEPPE_CO_TRY(plan.size, size_wanted(volume));
+  STEPPE_CO_TRY(plan, co_await on_volume_disk(loop, [plan] { return begin_creation(plan); }, stop));
+
+  if (plan.needs_image()) {
     std::vector<std::string> options{"-F", "-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1"};
-    STEPPE_CO_TRY_VOID(co_await make_ext4(loop, directory + "/" + draft, std::move(options), stop));
+    STEPPE_CO_TRY_VOID(co_await make_ext4(loop, plan.directory + "/" + plan.draft(), std::move(options), stop));
   }
-  const auto finish = [&]() -> Result<> {
-    const bool sized = has_image || size != 0;
-    if (sized && !has_image) {
-      STEPPE_TRY_VOID(reserve(tree, draft, size));  // mke2fs zeroes by punching holes
-      STEPPE_TRY_VOID(tree.move(draft, tree, image));
-    }
-    if (sized) STEPPE_TRY_VOID(mount_volume_image(tree, id));
-    if (has_image && volume.capacity_bytes() == 0) {  // an earlier attempt made it, and its answer was lost
-      STEPPE_TRY(const kernel::FileInfo made, tree.stat(image));
-      volume.set_capacity_bytes(static_cast<int64_t>(made.size.count));
-    }
-    if (has_image && size > volume.capacity_bytes()) STEPPE_TRY_VOID(grow_volume_image(tree, id, size));
-    STEPPE_TRY_VOID(make_data_directory(tree, sized ? id + "/data" : id, ownership));
-    volume.set_host_path(std::format("{}/{}{}", directory, id, sized ? "/data" : ""));
-    volume.set_capacity_bytes(std::max(size, volume.capacity_bytes()));
-    return {};
-  };
-  co_return co_await io::run_blocking(loop, finish);
+
+  STEPPE_CO_TRY(volume, co_await on_volume_disk(loop, [plan] { return finish_creation(plan); }, stop));
+  co_return Result<>();
 }
 
 Result<> mkdir_restore(const std::string& directory, const schema::HostVolume& volume) {

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "agent/client/alloc/alloc_runner.h"
+#include "agent/client/context/mount_probes.h"
 #include "agent/client/context/node_volumes.h"
 #include "agent/client/volumes/volume_settings.h"
 #include "agent/endpoint/caller.h"
@@ -18,6 +19,7 @@ struct NodeLink {
   const VolumeSettings settings;
   const std::string region;
   std::unique_ptr<NodeVolumes::Owner> client = {};  // from NodeVolumes::start() on
+  std::unique_ptr<MountProbes> probes = std::make_unique<MountProbes>(loop);
   bool allocs_known = false;  // NodeVolumes::allocs_known()
 
   // Whether a task of the allocation runs here, or may start.

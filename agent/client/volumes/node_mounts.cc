@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <format>
+#include <list>
 
 #include "agent/client/volumes/host_tools.h"
 #include "init/base/text.h"
@@ -21,6 +22,7 @@ namespace steppe::client {
 namespace {
 
 constexpr Duration kMountPeriod = std::chrono::seconds(5), kShareConnectLimit = std::chrono::seconds(5);
+constexpr Duration kMountLimit = std::chrono::minutes(1);
 constexpr uint16_t kNfsPort = 2049, kSmbPort = 445;
 
 class DeviceReader final : public machine::BlockReader {
@@ -96,7 +98,18 @@ Result<kernel::Fd> open_if_mounted(const std::string& path) {
 }  // namespace
 
 NodeMounts::NodeMounts(NodeLink& node) : node_(node) {
-  for (const auto& [name, wanted] : node.settings.mounts) faults_[name] = "it is not mounted yet";
+  for (const auto& [name, wanted] : node.settings.mounts) {
+    faults_[name] = "it is not mounted yet";
+    guards_.try_emplace(name, node.loop);
+  }
+}
+
+template <class F>
+auto NodeMounts::guarded(const std::string& name, F work, std::stop_token stop) -> io::Task<std::invoke_result_t<F&>> {
+  io::HangGuard& guard = guards_.at(name);
+  auto result = co_await guard.run(std::move(work), io::Deadline::in(node_.loop, kMountLimit, std::move(stop)));
+  if (!result.ok() && guard.stuck()) co_return Error(Code::kTimeout, "its disk or file server does not answer");
+  co_return result;
 }
 
 std::string NodeMounts::mount_point(const std::string& name) const {
@@ -104,14 +117,16 @@ std::string NodeMounts::mount_point(const std::string& name) const {
   return path.empty() ? node_.settings.volumes_dir + "/mounts/" + name : node_.settings.host_path_root + path;
 }
 
-io::Task<Result<>> NodeMounts::mount_disk(const MountSettings& wanted, std::string target, std::stop_token stop) {
-  kernel::MountRequest request = mount_request(wanted, std::move(target));
-  const auto look = [&]() -> Result<> {
-    STEPPE_TRY(request.source, find_device(wanted));
-    STEPPE_TRY(request.type, ask_device(request.source, storage::content_of));
-    return {};
+io::Task<Result<>> NodeMounts::mount_disk(const std::string& name, std::stop_token stop) {
+  const MountSettings& wanted = node_.settings.mounts.at(name);
+  auto look = [wanted, target = mount_point(name)]() -> Result<kernel::MountRequest> {
+    kernel::MountRequest found = mount_request(wanted, target);
+    STEPPE_TRY(found.source, find_device(wanted));
+    STEPPE_TRY(found.type, ask_device(found.source, storage::content_of));
+    return found;
   };
-  STEPPE_CO_TRY_VOID(co_await io::run_blocking(node_.loop, look));
+  STEPPE_CO_TRY(kernel::MountRequest request, co_await guarded(name, std::move(look), stop));
+
   if (request.type.empty()) {
     if (!wanted.format)
       co_return Error(Code::kNotFound, request.source + " is blank: format = true makes a file system on it");
@@ -127,12 +142,13 @@ io::Task<Result<>> NodeMounts::mount_disk(const MountSettings& wanted, std::stri
                                 "partitions, name one by label or device",
                                 request.source, request.type));
   }
-  co_return co_await io::run_blocking(node_.loop, [&] { return kernel::mount_device(request); });
+  co_return co_await guarded(name, [request] { return kernel::mount_device(request); }, stop);
 }
 
-io::Task<Result<>> NodeMounts::mount_share(const MountSettings& wanted, std::string target, std::stop_token stop) {
+io::Task<Result<>> NodeMounts::mount_share(const std::string& name, std::stop_token stop) {
+  const MountSettings& wanted = node_.settings.mounts.at(name);
   const bool nfs = !wanted.nfs.empty();
-  kernel::MountRequest request = mount_request(wanted, std::move(target));
+  kernel::MountRequest request = mount_request(wanted, mount_point(name));
   request.source = source_of_mount(wanted);
   request.type = nfs ? "nfs4" : "cifs";
   std::string host =
@@ -141,7 +157,8 @@ io::Task<Result<>> NodeMounts::mount_share(const MountSettings& wanted, std::str
   const auto port =
       static_cast<uint16_t>(parse_uint(option_value(wanted, "port=").value_or("")).value_or(nfs ? kNfsPort : kSmbPort));
   // The kernel resolves no names, and waits minutes for a server that is away.
-  STEPPE_CO_TRY(const auto addresses, co_await io::run_blocking(node_.loop, [&] { return io::resolve(host, port); }));
+  STEPPE_CO_TRY(const auto addresses,
+                co_await resolver::resolve(node_.loop, host, port, {.stop = stop}, {node_.settings.catalog}));
   const std::unique_ptr<io::Network> network = io::make_posix_network(node_.loop);
   STEPPE_CO_TRY(auto probe, co_await io::connect_any(node_.loop, *network, addresses,
                                                      io::Deadline::in(node_.loop, kShareConnectLimit, stop)));
@@ -154,7 +171,8 @@ io::Task<Result<>> NodeMounts::mount_share(const MountSettings& wanted, std::str
   std::vector<std::string> versions{""};
   if (nfs && !option_value(wanted, "vers=") && !option_value(wanted, "nfsvers="))
     versions = {",vers=4.2", ",vers=4.1", ",vers=4.0"};
-  co_return co_await io::run_blocking(node_.loop, [&] {
+
+  auto try_versions = [request, versions] {
     Result<> mounted;
     for (const std::string& version : versions) {
       kernel::MountRequest one = request;
@@ -163,39 +181,53 @@ io::Task<Result<>> NodeMounts::mount_share(const MountSettings& wanted, std::str
       if (mounted.ok() || mounted.error().sys_errno() != EPROTONOSUPPORT) break;
     }
     return mounted;
-  });
+  };
+  co_return co_await guarded(name, std::move(try_versions), stop);
 }
 
 io::Task<Result<>> NodeMounts::mount(std::string name, std::stop_token stop) {
   const MountSettings& wanted = node_.settings.mounts.at(name);
-  const std::string target = mount_point(name);
-  const auto mounted_already = [&]() -> Result<bool> {
+  const std::string own_directory = wanted.path.empty() ? node_.settings.volumes_dir : "";
+  auto mounted_already = [target = mount_point(name), own_directory]() -> Result<bool> {
     if (open_if_mounted(target).ok()) return true;
-    if (wanted.path.empty()) STEPPE_TRY_VOID(private_directory(node_.settings.volumes_dir));
+    if (!own_directory.empty()) STEPPE_TRY_VOID(private_directory(own_directory));
     std::error_code ignored;  // opening it says what is wrong
     std::filesystem::create_directories(target, ignored);
     STEPPE_TRY(const kernel::Beneath below, kernel::Beneath::at(target));
     if (const auto entries = below.list("", 1); entries.ok() && entries->empty()) return false;
     return {Code::kExists, target + " is not empty, and mounting would hide its files"};
   };
-  STEPPE_CO_TRY(const bool mounted, co_await io::run_blocking(node_.loop, mounted_already));
+  STEPPE_CO_TRY(const bool mounted, co_await guarded(name, std::move(mounted_already), stop));
   if (mounted) co_return Result<>();
-  if (wanted.nfs.empty() && wanted.smb.empty()) co_return co_await mount_disk(wanted, target, stop);
-  co_return co_await mount_share(wanted, target, stop);
+  if (wanted.nfs.empty() && wanted.smb.empty()) co_return co_await mount_disk(name, stop);
+  co_return co_await mount_share(name, stop);
 }
 
-io::Task<void> NodeMounts::run(io::Event& settled, std::stop_token stop) {
+io::Task<void> NodeMounts::keep_mounted(std::string name, io::Event& tried, std::stop_token stop) {
+  std::string& fault = faults_.at(name);
   do {
-    for (auto& [name, fault] : faults_) {
-      const Result<> mounted = co_await mount(name, stop);
-      const std::string now = mounted.ok() ? "" : mounted.error().message();
-      if (stop.stop_requested() || now == fault) continue;
+    const Result<> mounted = co_await mount(name, stop);
+    const std::string now = mounted.ok() ? "" : mounted.error().message();
+    // One that hangs stays offered: its tasks wait, and are not moved for that.
+    const bool hangs = fault.empty() && guards_.at(name).stuck();
+    if (!stop.stop_requested() && now != fault && !hangs) {
       if (mounted.ok()) node_.logger.info("mounted", {{"mount", name}, {"at", mount_point(name)}});
       else node_.logger.error("not mounted; tasks that need it wait", {{"mount", name}, {"why", now}});
       if (std::exchange(fault, now).empty() != now.empty()) node_.client->refresh_node();
     }
-    settled.set();
-  } while (!faults_.empty() && (co_await io::sleep_for(node_.loop, kMountPeriod, stop)).ok());
+    tried.set();
+  } while ((co_await io::sleep_for(node_.loop, kMountPeriod, stop)).ok());
+}
+
+// Side by side, so that one which hangs holds up no other.
+io::Task<void> NodeMounts::run(io::Event& settled, std::stop_token stop) {
+  io::Scope mounts(node_.loop);
+  std::list<io::Event> tried;
+  for (const auto& [name, fault] : faults_) mounts.spawn(keep_mounted(name, tried.emplace_back(node_.loop), stop));
+
+  for (io::Event& one : tried) (void)co_await one.wait();
+  settled.set();
+  co_await mounts.join();
 }
 
 void NodeMounts::describe(schema::Node& node) const {
@@ -214,9 +246,11 @@ void NodeMounts::describe(schema::Node& node) const {
   }
 }
 
-io::Task<Result<drivers::Mount>> NodeMounts::acquire(std::string name) {
+io::Task<Result<drivers::Mount>> NodeMounts::acquire(std::string name, std::stop_token stop) {
   if (const std::string& fault = faults_.at(name); !fault.empty()) co_return Error(Code::kUnavailable, fault);
-  auto opened = co_await io::run_blocking(node_.loop, [path = mount_point(name)] { return open_if_mounted(path); });
+
+  const std::string path = mount_point(name);
+  auto opened = co_await node_.probes->open(path, [path] { return open_if_mounted(path); }, std::move(stop));
   if (!opened.ok()) co_return Error(Code::kUnavailable, opened.error().message());
   co_return drivers::Mount{.source = *std::move(opened), .read_only = node_.settings.mounts.at(name).read_only};
 }

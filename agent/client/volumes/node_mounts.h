@@ -17,18 +17,22 @@ class NodeMounts {
   void describe(schema::Node& node) const;
 
   // kUnavailable with the reason while it is not mounted. Requires a block of this name.
-  io::Task<Result<drivers::Mount>> acquire(std::string name);
+  io::Task<Result<drivers::Mount>> acquire(std::string name, std::stop_token stop);
   // The blocks that a container's bind of this host path would show a part of.
   std::vector<std::string> behind(const std::string& path) const;
 
  private:
+  io::Task<void> keep_mounted(std::string name, io::Event& tried, std::stop_token stop);
+  template <class F>
+  auto guarded(const std::string& name, F work, std::stop_token stop) -> io::Task<std::invoke_result_t<F&>>;
   std::string mount_point(const std::string& name) const;
   io::Task<Result<>> mount(std::string name, std::stop_token stop);
-  io::Task<Result<>> mount_disk(const MountSettings& wanted, std::string target, std::stop_token stop);
-  io::Task<Result<>> mount_share(const MountSettings& wanted, std::string target, std::stop_token stop);
+  io::Task<Result<>> mount_disk(const std::string& name, std::stop_token stop);
+  io::Task<Result<>> mount_share(const std::string& name, std::stop_token stop);
 
   NodeLink& node_;
   std::map<std::string, std::string> faults_;  // by name; "": it is mounted
+  std::map<std::string, io::HangGuard> guards_;  // by name
 };
 
 }  // namespace steppe::client

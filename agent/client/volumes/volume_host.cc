@@ -17,7 +17,6 @@ using endpoint::Outcome;
 using MaybeMount = std::optional<drivers::Mount>;
 
 constexpr Duration kRestorePatience = std::chrono::seconds(5);
-constexpr Duration kFirstVolumePause = std::chrono::milliseconds(50), kLongestVolumePause = std::chrono::seconds(2);
 
 class WholeVolumeHost final : public VolumeHost {
  public:
@@ -58,32 +57,30 @@ class WholeVolumeHost final : public VolumeHost {
     plugins_.describe(node);
   }
 
-  io::Task<Result<Prepared>> prepare(Request request, std::stop_token stop) override {
-    const schema::TaskGroup* group = group_of(*request.alloc);
-    if (group == nullptr || request.task >= group->tasks_size())
-      co_return Error(Code::kInvalid, "the job has no such task");
-    const schema::Task& task = group->tasks(request.task);
+  io::Task<Result<Opened>> open(Request request, std::stop_token stop) override {
     // In one order for all allocations: two that want the same volumes must not get one each.
     std::set<std::pair<std::string, std::string>> wanted;
-    for (const schema::VolumeMount& mount : task.volume_mounts()) {
-      if (const auto block = group->volumes().find(mount.volume()); block != group->volumes().end())
-        wanted.emplace(volumes::source_of(block->second, request.alloc->name()), mount.volume());
+    for (const schema::VolumeMount& mount : request.task->volume_mounts()) {
+      const schema::VolumeRequest& block = group_of(*request.alloc)->volumes().at(mount.volume());
+      wanted.emplace(volumes::source_of(block, request.alloc->name()), mount.volume());
     }
     for (const std::string& path : request.bound_paths) {
       for (const std::string& name : mounts_.behind(path)) wanted.emplace(name, "");
     }
-    Prepared prepared;
-    for (const auto& [source, label] : wanted) {
-      STEPPE_CO_TRY(MaybeMount mount, co_await wait_for(request, source, label, stop));
-      if (mount && !label.empty()) prepared.volumes.emplace(label, *std::move(mount));
+
+    Opened opened;
+    for (const std::pair<std::string, std::string>& volume : wanted) {
+      const VolumeWait wait{node_.loop, node_.client->context.rng, request, volume.first};
+      const auto once = [&] { return acquire(*request.alloc, volume.first, volume.second, stop); };
+      STEPPE_CO_TRY(MaybeMount mount, co_await wait.until_acquired(once, stop));
+      if (mount && !volume.second.empty()) opened.emplace(volume.second, *std::move(mount));
     }
-    if (task.has_csi_plugin_config()) STEPPE_CO_TRY_VOID(co_await plugins_.prepare(request, prepared));
-    co_return prepared;
+
+    STEPPE_CO_TRY_VOID(co_await node_.client->declared.open_rest(request, opened, stop));
+    co_return opened;
   }
 
-  io::Task<Result<>> supervise_plugin(Request request, std::stop_token stop) override {
-    return plugins_.supervise(std::move(request), std::move(stop));
-  }
+  TaskPlugins& plugins() override { return plugins_; }
 
  private:
   // Without a label, `source` is a `mount` block.
@@ -91,24 +88,11 @@ class WholeVolumeHost final : public VolumeHost {
                                        std::stop_token stop) {
     const schema::VolumeRequest block = label.empty() ? schema::VolumeRequest() : group_of(alloc)->volumes().at(label);
     const bool csi = block.type() == "csi";
-    if (!csi && !node_.settings.mounts.contains(source)) co_return co_await host_volumes_.acquire(alloc, block);
-    io::Task<Result<drivers::Mount>> mounting = csi ? csi_mounts_.mount(alloc, label, stop) : mounts_.acquire(source);
+    if (!csi && !node_.settings.mounts.contains(source)) co_return co_await host_volumes_.acquire(alloc, block, stop);
+    io::Task<Result<drivers::Mount>> mounting =
+        csi ? csi_mounts_.mount(alloc, label, stop) : mounts_.acquire(source, stop);
     STEPPE_CO_TRY(drivers::Mount mount, co_await std::move(mounting));
     co_return MaybeMount(std::move(mount));
-  }
-
-  io::Task<Result<MaybeMount>> wait_for(const Request& request, std::string source, std::string label,
-                                        std::stop_token stop) {
-    std::string told;
-    for (Duration pause = kFirstVolumePause;; pause = std::min(pause * 2, kLongestVolumePause)) {
-      Result<MaybeMount> mount = co_await acquire(*request.alloc, source, label, stop);
-      if (mount.ok() || mount.error().code() != Code::kUnavailable || stop.stop_requested())
-        co_return std::move(mount).wrap("volume " + source);
-      // What passes in a moment is not worth one of the task's few events.
-      if (pause > 4 * kFirstVolumePause && std::exchange(told, mount.error().message()) != mount.error().message())
-        request.tell(std::format("Waiting for volume {}: {}", source, told));
-      STEPPE_CO_TRY_VOID(co_await io::sleep_for(node_.loop, pause, stop));
-    }
   }
 
   // The leader's calls end with the client, too.

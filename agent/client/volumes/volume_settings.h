@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/resolver/resolver.h"
 #include "init/base/secret.h"
 
 namespace steppe::client {
@@ -24,6 +25,7 @@ struct VolumeSettings {
   std::string volumes_dir, plugin_dir, records_dir, csi_dir;
   std::string host_path_root;  // beneath which containers' host paths lie; "": the host's own
   std::map<std::string, MountSettings> mounts;
+  resolver::CatalogLookup catalog = {};  // for the names of file servers
 };
 
 }  // namespace steppe::client

@@ -3,9 +3,12 @@
 #include <unistd.h>
 
 #include <format>
+#include <map>
 
 #include "agent/fetch/registry/manifest.h"
 #include "agent/fetch/registry/reference.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/registry.pb.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
@@ -29,24 +32,30 @@ Result<std::string> find_helper(const std::vector<std::string>& environment, con
 
 Result<ConfigEntry> find_in_docker_config(std::string_view text, const std::string& host) {
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
-  STEPPE_TRY(const Document config, Document::parse(text));
-  for (const Document* entry : config.all("credHelpers/*")) {
-    if (registry_host(entry->name) == host) return ConfigEntry{.helper = entry->text};
+  schema::DockerConfigFile config;
+  if (!schema::read_json(text, &config).ok())  // its error could quote a password
+    return {Code::kInvalid, "expected JSON in the form of Docker's config.json"};
+
+  // In order, since several keys may name one host.
+  const std::map<std::string, std::string> helpers(config.cred_helpers().begin(), config.cred_helpers().end());
+  for (const auto& [name, helper] : helpers) {
+    if (registry_host(name) == host) return ConfigEntry{.helper = helper};
   }
-  for (const Document* entry : config.all("auths/*")) {
-    if (registry_host(entry->name) != host) continue;
-    if (!entry->first("identitytoken").empty())
-      return {Code::kUnsupported, host + ": identity tokens are not supported"};
-    const auto both = unbase64(trim(entry->first("auth")));
+
+  const std::map<std::string, schema::DockerAuth> auths(config.auths().begin(), config.auths().end());
+  for (const auto& [name, entry] : auths) {
+    if (registry_host(name) != host) continue;
+    if (!entry.identity_token().empty()) return {Code::kUnsupported, host + ": identity tokens are not supported"};
+    const auto both = unbase64(trim(entry.auth()));
     if (!both.ok() || (!both->empty() && !both->contains(':')))
       return {Code::kInvalid, host + ": auth is not USER:PASSWORD in base64"};
     const size_t colon = both->find(':');
-    ConfigEntry found{{entry->first("username"), Secret(entry->first("password"))}};
+    ConfigEntry found{{entry.username(), Secret(entry.password())}};
     if (!both->empty())
       found.credentials = {both->substr(0, colon), Secret(std::string(trim(both->substr(colon + 1))))};
     if (!found.credentials.empty()) return found;
   }
-  return ConfigEntry{.helper = config.first("credsStore")};
+  return ConfigEntry{.helper = config.creds_store()};
 }
 
 io::Task<Result<Credentials>> node_credentials(io::Loop& loop, io::Processes& processes,
@@ -72,13 +81,13 @@ io::Task<Result<Credentials>> node_credentials(io::Loop& loop, io::Processes& pr
   STEPPE_CO_TRY(const io::ExitStatus exit, co_await child->wait(std::move(deadline)));
   STEPPE_CO_TRY(const std::string said, kernel::read_all(output, helper.program, Bytes::mib(1)));
   if (!exit.ok() && said.contains("credentials not found")) co_return Credentials();
-  const auto answer = Document::parse(said);
+  schema::DockerCredentials answer;
   // What it printed may be a password.
-  if (!exit.ok() || !answer.ok()) {
+  if (!exit.ok() || !schema::read_json(said, &answer).ok()) {
     co_return Error(Code::kInvalid,
                     std::format("{} gave no credentials for {} (exit code {})", helper.program, host, exit.code));
   }
-  co_return Credentials{answer->first("Username"), Secret(answer->first("Secret"))};
+  co_return Credentials{answer.username(), Secret(answer.secret())};
 }
 
 }  // namespace steppe::registry

@@ -7,6 +7,7 @@
 #include <format>
 
 #include "agent/fetch/registry/pull_child.h"
+#include "agent/resolver/name_channel.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
@@ -95,9 +96,12 @@ io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order,
   std::ranges::copy_if(settings_.environment, std::back_inserter(options.environment), passes_to_child);
   options.descriptors = {{sealed.get(), kOrderFd}, {staging.root.get(), kDirectoryFd}, {answer.get(), kAnswerFd}};
   if (pull.archive >= 0) options.descriptors.emplace_back(pull.archive, kArchiveFd);
+  resolver::NameChannel names(loop_, catalog_);
+  STEPPE_CO_TRY_VOID(names.offer_to(options));
+
   STEPPE_CO_TRY(const auto child, processes_->spawn(options));
   pull.running.insert(&answer);
-  const Result<io::ExitStatus> exit = co_await child->wait(std::move(deadline));
+  const Result<io::ExitStatus> exit = co_await names.serve_and_wait(*child, std::move(deadline));
   pull.running.erase(&answer);
   if (!exit.ok()) {
     // It may be in a long write: waiting for that in the child's destructor would stall the loop.

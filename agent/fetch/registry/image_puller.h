@@ -11,6 +11,7 @@
 #include "agent/fetch/registry/image_store.h"
 #include "agent/fetch/registry/pull_order.h"
 #include "agent/fetch/registry/reference.h"
+#include "agent/resolver/resolver.h"
 
 namespace steppe::registry {
 
@@ -33,6 +34,7 @@ class ImagePuller {
   // `store` outlives it.
   ImagePuller(io::Loop& loop, ImageStore& store, Settings settings);
   ~ImagePuller();
+  void resolve_by(resolver::CatalogLookup catalog) { catalog_ = std::move(catalog); }
 
   // On success all layers are in the store, and stay until the allocation is released there.
   io::Task<Result<Image>> pull(const Request& request, std::stop_token stop);
@@ -62,6 +64,7 @@ class ImagePuller {
   std::set<std::string> busy_;  // images and layers that somebody is getting
   io::Event freed_;
   std::map<std::string, MonoTime> resolved_;  // by namespace and name: when a registry last said what it is
+  resolver::CatalogLookup catalog_;
 };
 
 }  // namespace steppe::registry

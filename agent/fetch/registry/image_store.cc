@@ -76,7 +76,10 @@ std::string Stored::encode() const {
 }
 
 Result<Stored> Stored::decode(std::string_view text) {
-  const Document in = or_default(Document::parse(text));
+  const Result<Document> parsed = Document::parse(text);
+  if (!parsed.ok()) return {Code::kCorrupt, "the image's record is damaged"};
+
+  const Document& in = *parsed;
   if (number_at(in, "version") > 1) return {Code::kUnsupported, "a newer release wrote this image's record"};
   auto image = Image::read(in);
   if (!image.ok()) return {Code::kCorrupt, "the image's record is damaged"};

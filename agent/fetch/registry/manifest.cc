@@ -1,45 +1,73 @@
 #include "agent/fetch/registry/manifest.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/fetch/registry/reference.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/registry.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::registry {
 namespace {
 
-Result<Document> parse_document(std::string_view text, std::string_view what) {
+template <class Message>
+Result<Message> parse_document(std::string_view text, std::string_view what) {
   if (text.size() > kMaxDocument.count) return {Code::kInvalid, std::format("{} is larger than 4 MiB", what)};
-  auto parsed = Document::parse(text);
-  if (parsed.ok() && trim(text).starts_with('{')) return parsed;
-  return {Code::kInvalid, std::format("{} is not a JSON object (is this a registry?)", what)};
+  if (!trim(text).starts_with('{'))
+    return {Code::kInvalid, std::format("{} is not a JSON object (is this a registry?)", what)};
+
+  Message message;
+  const Result<> read = schema::read_json(text, &message);
+  if (!read.ok()) return {Code::kInvalid, std::format("{} cannot be read: {:.300}", what, read.error().message())};
+  return message;
 }
 
-Result<std::string> digest_at(const Document& from, std::string_view path) {
-  std::string digest = from.first(path);
+Result<std::string> checked_digest(const std::string& digest, std::string_view path) {
   if (is_digest(digest)) return digest;
   return {Code::kInvalid, std::format("the image has no SHA-256 digest at \"{}\"", path)};
 }
 
-Result<std::string> choose_manifest(const Document& index, const Platform& platform) {
-  const Document* chosen = nullptr;
+Result<std::string> choose_manifest(const schema::OciManifest& index, const Platform& platform) {
+  const schema::OciDescriptor* chosen = nullptr;
   std::vector<std::string> others;
-  for (const Document* entry : index.all("manifests")) {
-    const std::string os = entry->first("platform/os"), architecture = entry->first("platform/architecture");
-    const std::string variant = entry->first("platform/variant");
-    if (os == "linux" && architecture == platform.architecture && (variant.empty() || variant == platform.variant)) {
-      return digest_at(*entry, "digest");
-    }
-    if (os.empty() && chosen == nullptr) chosen = entry;
-    if (os != "unknown" && others.size() < 16) {
+  for (const schema::OciDescriptor& entry : index.manifests()) {
+    const std::string& os = entry.platform().os();
+    const std::string& architecture = entry.platform().architecture();
+    const std::string& variant = entry.platform().variant();
+    if (os == "linux" && architecture == platform.architecture && (variant.empty() || variant == platform.variant))
+      return checked_digest(entry.digest(), "digest");
+
+    if (os.empty() && chosen == nullptr) chosen = &entry;
+    if (os != "unknown" && others.size() < 16)
       others.push_back(std::format("{:.20}/{:.20}{}{:.8}", os, architecture, variant.empty() ? "" : "/", variant));
-    }
   }
-  if (chosen != nullptr) return digest_at(*chosen, "digest");
+
+  if (chosen != nullptr) return checked_digest(chosen->digest(), "digest");
   return {Code::kNotFound,
           std::format("the image is not built for linux/{}; it is for: {}", platform.architecture, join(others, ", "))};
 }
 
+std::vector<std::string> command_words(const schema::Value& command) {
+  if (command.has_text()) return {command.text()};
+  std::vector<std::string> words;
+  for (const schema::Value& word : command.list().items()) words.push_back(word.text());
+  return words;
+}
+
+drivers::ImageProcess process_of(const schema::OciProcess& config) {
+  drivers::ImageProcess out{.entrypoint = command_words(config.entrypoint()),
+                            .command = command_words(config.cmd()),
+                            .env = {config.env().begin(), config.env().end()},
+                            .user = config.user(),
+                            .work_dir = config.working_dir(),
+                            .stop_signal = config.stop_signal()};
+  for (const auto& [path, nothing] : config.volumes()) out.volumes.push_back(path);
+  std::ranges::sort(out.volumes);
+  return out;
+}
+
+// Of the node's own record.
 drivers::ImageProcess read_process(const Document& from) {
   drivers::ImageProcess out{.entrypoint = texts_at(from, "config/Entrypoint"),
                             .command = texts_at(from, "config/Cmd"),
@@ -87,30 +115,31 @@ Platform Platform::of_this_machine() {
 }
 
 Result<Manifest> parse_manifest(std::string_view text, const Platform& platform) {
-  STEPPE_TRY(const Document document, parse_document(text, "the manifest"));
-  if (document.first("schemaVersion") == "1") {
+  STEPPE_TRY(const auto document, parse_document<schema::OciManifest>(text, "the manifest"));
+  if (document.schema_version() == 1) {
     return {Code::kUnsupported, "the image has a manifest of schema 1, which Docker no longer pulls: push it again"};
   }
   Manifest out;
-  if (!document.all("manifests").empty()) {
+  if (!document.manifests().empty()) {
     STEPPE_TRY(out.next, choose_manifest(document, platform));
     return out;
   }
-  STEPPE_TRY(out.config, digest_at(document, "config/digest"));
-  for (const Document* entry : document.all("layers")) {
+  STEPPE_TRY(out.config, checked_digest(document.config().digest(), "config/digest"));
+  for (const schema::OciDescriptor& entry : document.layers()) {
     if (out.layers.size() == kMaxLayers)
       return {Code::kInvalid, std::format("the image has more than {} layers", kMaxLayers)};
     Layer& layer = out.layers.emplace_back();
-    STEPPE_TRY(layer.digest, digest_at(*entry, "digest"));
-    layer.size = number_at(*entry, "size");
+    STEPPE_TRY(layer.digest, checked_digest(entry.digest(), "digest"));
+    layer.size = entry.size();
     if (layer.size == 0) return {Code::kInvalid, "a layer of the manifest has no size"};
   }
   return out;
 }
 
 Result<Image> parse_configuration(std::string_view text, std::vector<Layer> layers, const Platform& platform) {
-  STEPPE_TRY(const Document document, parse_document(text, "the image's configuration"));
-  const std::string os = document.first("os"), architecture = document.first("architecture");
+  STEPPE_TRY(const auto document, parse_document<schema::OciImageConfig>(text, "the image's configuration"));
+  const std::string& os = document.os();
+  const std::string& architecture = document.architecture();
   const bool runs = architecture.empty() || architecture == platform.architecture ||
                     (architecture == "386" && platform.architecture == "amd64") ||
                     (architecture == "arm" && platform.architecture == "arm64");
@@ -118,7 +147,7 @@ Result<Image> parse_configuration(std::string_view text, std::vector<Layer> laye
     return {Code::kUnsupported, std::format("the image is for {:.20}/{:.20}, and this node is linux/{}", os,
                                             architecture, platform.architecture)};
   }
-  const std::vector<std::string> diff_ids = texts_at(document, "rootfs/diff_ids");
+  const std::vector<std::string> diff_ids(document.rootfs().diff_ids().begin(), document.rootfs().diff_ids().end());
   if (diff_ids.size() != layers.size() || layers.size() > kMaxLayers) {
     return {Code::kInvalid,
             std::format("the image has {} layers, and its configuration lists {} (is it a container image?)",
@@ -128,7 +157,7 @@ Result<Image> parse_configuration(std::string_view text, std::vector<Layer> laye
     if (!is_digest(diff_ids[i])) return {Code::kInvalid, "a diff id of the image's configuration is no SHA-256 digest"};
     layers[i].diff_id = diff_ids[i];
   }
-  return Image{digest_of(text), std::move(layers), read_process(document)};
+  return Image{digest_of(text), std::move(layers), process_of(document.config())};
 }
 
 void Image::write(json::Writer& out) const {
@@ -161,11 +190,11 @@ void Image::write(json::Writer& out) const {
 
 Result<Image> Image::read(const Document& from) {
   Image out{.process = read_process(from)};
-  STEPPE_TRY(out.id, digest_at(from, "id"));
+  STEPPE_TRY(out.id, checked_digest(from.first("id"), "id"));
   for (const Document* entry : from.all("layers")) {
     Layer layer{
         .digest = entry->first("digest"), .size = number_at(*entry, "size"), .offset = number_at(*entry, "offset")};
-    STEPPE_TRY(layer.diff_id, digest_at(*entry, "diff_id"));
+    STEPPE_TRY(layer.diff_id, checked_digest(entry->first("diff_id"), "diff_id"));
     if (out.layers.size() == kMaxLayers) return {Code::kInvalid, "the image has too many layers"};
     out.layers.push_back(std::move(layer));
   }

@@ -13,8 +13,9 @@
 #include "agent/fetch/registry/pull_order.h"
 #include "agent/fetch/registry/saved_image.h"
 #include "agent/fetch/resolving_connector.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/registry.pb.h"
 #include "agent/tls/host_authorities.h"
-#include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
@@ -158,9 +159,10 @@ io::Task<Result<PullAnswer>> ask_docker(io::Loop& loop, io::Network& network, co
     return Result<>();
   };
   const auto inspected = co_await client::http_get(connector, request, gather, {});
-  const Document about = inspected.ok() ? or_default(Document::parse(text)) : Document();
-  const std::string id = about.first("Id");
-  if (!is_digest(id) || (order.local_builds_only && !about.all("RepoDigests").empty())) {
+  schema::DockerImage about;
+  if (inspected.ok()) STEPPE_CO_TRY_VOID(schema::read_json(text, &about).wrap("Docker's answer"));
+  const std::string& id = about.id();
+  if (!is_digest(id) || (order.local_builds_only && !about.repo_digests().empty())) {
     co_return Error(Code::kNotFound, "Docker has no such image");
   }
   if (id == order.known_id) co_return PullAnswer();

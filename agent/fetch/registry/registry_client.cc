@@ -4,7 +4,8 @@
 #include <format>
 
 #include "agent/fetch/registry/reference.h"
-#include "init/base/or_default.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/registry.pb.h"
 #include "init/base/text.h"
 #include "init/upgrade/sha256.h"
 
@@ -140,8 +141,11 @@ io::Task<Result<>> RegistryClient::authenticate(Challenge challenge) {
   };
   const auto answer = co_await client::http_get(connector_, std::move(request), take, {});
   if (!answer.ok()) co_return classified(answer.error(), status);
-  const Document document = or_default(Document::parse(body));
-  const std::string token = document.first("token").empty() ? document.first("access_token") : document.first("token");
+
+  schema::RegistryToken granted;
+  if (!schema::read_json(body, &granted).ok())  // its error could quote a token
+    co_return Error(Code::kInvalid, realm->shown() + " answered without a token: it is no token service");
+  const std::string& token = granted.token().empty() ? granted.access_token() : granted.token();
   if (token.empty() || std::ranges::any_of(token, [](unsigned char c) { return c <= ' ' || c >= 0x7f; })) {
     co_return Error(Code::kInvalid, realm->shown() + " answered without a token");
   }

@@ -9,7 +9,8 @@
 #include <map>
 
 #include "agent/fetch/archive.h"
-#include "init/base/or_default.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/registry.pb.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
 
@@ -53,19 +54,22 @@ class Contents final : public client::TarSink {
 };
 
 Result<Image> read_docker_archive(const Contents& contents, const std::string& manifest, const Reference& wanted) {
-  STEPPE_TRY(const Document document, Document::parse("{\"images\":" + manifest + "}").wrap("manifest.json"));
-  const Document* chosen = document.children.size() == 1 ? &document.children.front() : nullptr;
-  for (const Document& entry : document.children) {
-    for (const std::string& tag : texts_at(entry, "RepoTags")) {
-      if (or_default(Reference::parse(tag)) == wanted) chosen = &entry;
+  schema::DockerSavedImages saved;
+  STEPPE_TRY_VOID(schema::read_json("{\"images\":" + manifest + "}", &saved).wrap("manifest.json"));
+
+  const schema::DockerSavedImage* chosen = saved.images_size() == 1 ? &saved.images(0) : nullptr;
+  for (const schema::DockerSavedImage& entry : saved.images()) {
+    for (const std::string& tag : entry.repo_tags()) {
+      const Result<Reference> name = Reference::parse(tag);
+      if (name.ok() && *name == wanted) chosen = &entry;
     }
   }
   if (chosen == nullptr) return {Code::kInvalid, "the archive holds several images, and none is " + wanted.text()};
   std::vector<Layer> layers;
-  for (const std::string& name : texts_at(*chosen, "Layers")) {
+  for (const std::string& name : chosen->layers()) {
     STEPPE_TRY(layers.emplace_back(), contents.find(name));
   }
-  STEPPE_TRY(const std::string configuration, contents.read(chosen->first("Config")));
+  STEPPE_TRY(const std::string configuration, contents.read(chosen->config()));
   return parse_configuration(configuration, std::move(layers), Platform::of_this_machine());
 }
 

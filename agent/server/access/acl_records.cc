@@ -7,7 +7,9 @@
 
 namespace steppe::server {
 
-bool is_sealed_kind(std::string_view kind) { return std::ranges::contains(kSealedKinds, kind); }
+bool is_sealed_kind(std::string_view kind) {
+  return state::find_item_kind(kind).storage == state::ItemKind::Storage::kSealed;
+}
 
 std::string shown_part(std::string_view kind, const state::ItemView& item) {
   if (!is_sealed_kind(kind)) return item.value();

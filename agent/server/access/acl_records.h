@@ -11,18 +11,23 @@
 #include "agent/schema/acl.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/item_kinds.h"
 
 // The rows of ACLs. A token is found by the digest of its secret, so requests are judged without any key; the secret itself
 // is sealed, for those who may read it back.
 namespace steppe::server {
 
-inline constexpr std::string_view kPolicyItems = "acl_policy";  // ACLPolicy by name
-inline constexpr std::string_view kRoleItems = "acl_role";  // ACLRole by id
-inline constexpr std::string_view kDigestItems = "acl_hash";  // the accessor id by the digest, where it is not derived
-inline constexpr std::string_view kBindingItems = "acl_binding";  // ACLBindingRule by id
-inline constexpr std::string_view kBootstrapItems = "acl_bootstrap";  // one row, whose index is the reset index
-inline constexpr std::string_view kOneTimeItems = "acl_once";  // ACLOneTimeToken by the digest of its secret
-inline constexpr std::string_view kOneTimeOwnerItems = "acl_once_of";  // that digest by the token's accessor id
+inline constexpr std::string_view kPolicyItems = state::declared_kind("acl_policy");  // ACLPolicy by name
+inline constexpr std::string_view kRoleItems = state::declared_kind("acl_role");  // ACLRole by id
+// the accessor id by the digest, where it is not derived
+inline constexpr std::string_view kDigestItems = state::declared_kind("acl_hash");
+inline constexpr std::string_view kBindingItems = state::declared_kind("acl_binding");  // ACLBindingRule by id
+// one row, whose index is the reset index
+inline constexpr std::string_view kBootstrapItems = state::declared_kind("acl_bootstrap");
+// ACLOneTimeToken by the digest of its secret
+inline constexpr std::string_view kOneTimeItems = state::declared_kind("acl_once");
+// that digest by the token's accessor id
+inline constexpr std::string_view kOneTimeOwnerItems = state::declared_kind("acl_once_of");
 inline constexpr std::string_view kBootstrapRow = "done";
 inline constexpr std::string_view kAnonymousPolicy = "anonymous";  // of requests without a token
 // kTokenItems (ACLToken by accessor id) and kAuthMethodItems (ACLAuthMethod by name) are of keyring.h's sealed kinds.

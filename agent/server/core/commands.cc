@@ -71,7 +71,10 @@ io::Task<endpoint::Outcome<state::Outcome>> Commands::propose(uint32_t log_type,
     co_return Failure(std::move(index).error());
   }
   if (!waiting.outcome) co_return Failure(Error(Code::kUncertain, "the change was committed but not applied in time"));
-  if (waiting.outcome->refused) co_return endpoint::rpc_error(waiting.outcome->refused->message());
+  if (const auto& refused = waiting.outcome->refused) {
+    // kExists: the row was written after the caller had read it.
+    co_return endpoint::Failure(500, refused->code() == Code::kExists ? Code::kExists : Code::kInvalid, refused->message());
+  }
   co_return *std::move(waiting.outcome);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/filter/expression.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/state/job_key.h"
 
@@ -18,7 +19,7 @@ Outcome<Page> Page::open(const schema::QueryOptions& options, const google::prot
     Result<filter::Filter> made = filter::Filter::make(options.filter(), row);
     if (!made.ok()) {
       // By the words before the colon Nomad's commands tell a filter that cannot be read from one that does not suit.
-      const bool unread = made.error().message().starts_with("column ");
+      const bool unread = !filter::parse(options.filter()).ok();
       const std::string_view what =
           unread ? "failed to create result paginator: failed to read filter expression" : "failed to read result page";
       return endpoint::bad_request(std::format("{}: {}", what, made.error().message()));

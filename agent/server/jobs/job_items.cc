@@ -8,6 +8,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/jobs/job_endpoint.h"
+#include "agent/state/item_kinds.h"
 #include "agent/state/items.h"
 #include "agent/state/job_key.h"
 
@@ -20,8 +21,8 @@ using state::Snapshot;
 namespace {
 
 // On disk: never used for something else.
-constexpr std::string_view kScalingItems = "job_scaling";
-constexpr std::string_view kTagItems = "job_tags";
+constexpr std::string_view kScalingItems = state::declared_kind("job_scaling");
+constexpr std::string_view kTagItems = state::declared_kind("job_tags");
 constexpr int kMostEvents = 20;  // of a group
 constexpr int kMostTags = 100;   // of a job
 constexpr int kTries = 5;        // for an item that others change at the same time

@@ -171,7 +171,7 @@ io::Task<Outcome<>> KeyKeeper::add_rsa_half(RootKey key) {
 
 // Rows that `old` sealed, one command each: whoever writes such a row meanwhile wins.
 io::Task<Outcome<>> KeyKeeper::seal_anew(const RootKey& old) {
-  for (const std::string_view kind : kSealedKinds) {
+  for (const std::string_view kind : sealed_kinds()) {
     std::vector<std::string> ids;
     parts_.core.store.snapshot().each_item(kind, {}, state::Order::kForward, [&](const state::ItemView& item) {
       schema::SealedItem sealed;

@@ -21,6 +21,14 @@ std::string root_key_place(std::string_view id) { return place_of(kRootKeyItems,
 
 }  // namespace
 
+std::vector<std::string_view> sealed_kinds() {
+  std::vector<std::string_view> names;
+  for (const state::ItemKind& kind : state::item_kinds::kAll) {
+    if (kind.storage == state::ItemKind::Storage::kSealed) names.push_back(kind.name);
+  }
+  return names;
+}
+
 std::string Keyring::recovery_key() const {
   const state::Snapshot snapshot = store_.snapshot();
   schema::ClusterRecord cluster;
@@ -155,7 +163,7 @@ Result<Secret> Keyring::rsa_half(const RootKey& key) {
 bool Keyring::in_use(std::string_view key_id) const {
   const state::Snapshot snapshot = store_.snapshot();
   bool used = false;
-  for (const std::string_view kind : kSealedKinds) {
+  for (const std::string_view kind : sealed_kinds()) {
     snapshot.each_item(kind, {}, state::Order::kForward, [&](const state::ItemView& item) {
       schema::SealedItem sealed;
       used = sealed.ParseFromString(item.value()) && key_of(sealed.sealed()) == key_id;

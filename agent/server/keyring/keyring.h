@@ -9,6 +9,7 @@
 
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/state/item_kinds.h"
 #include "agent/state/items.h"
 #include "agent/state/snapshot.h"
 #include "agent/state/store.h"
@@ -21,21 +22,23 @@
 //   recovery key   on the servers' disks alone, the same on each (key_keeper.h): never in the log, the state or a snapshot.
 //                  One snapshot and this key give everything back
 //   root keys      rows of the state, encrypted by the recovery key; one is active, the others open what they sealed
-//   sealed rows    items whose secret part a root key encrypts: variables, and what else kSealedKinds names
+//   sealed rows    items whose secret part a root key encrypts: variables, and what else item_kinds.h marks as sealed
 namespace steppe::server {
 
-inline constexpr std::string_view kRootKeyItems = "root_key";  // RootKeyRecord by key id
-inline constexpr std::string_view kVariableItems = "variable";  // SealedItem
-inline constexpr std::string_view kTokenItems = "acl_token";  // SealedItem (acl_records.h)
-inline constexpr std::string_view kAuthMethodItems = "acl_method";  // likewise
-inline constexpr std::string_view kNetbootSecretItems = "netboot-secret";  // likewise (agent/netboot/rows.h)
-inline constexpr std::string_view kKvItems = "kv";  // likewise (services/kv_endpoint.h)
-inline constexpr std::string_view kCsiSecretItems = "csi_secret";  // likewise: CSISecrets, by the key of its volume
-inline constexpr std::string_view kConnectAuthorityItems = "connect_ca";  // likewise (services/connect_endpoint.h)
-// All kinds whose rows are SealedItem: a full rotation encrypts them anew, and a key that one of them needs is not removed.
-inline constexpr std::string_view kSealedKinds[] = {kVariableItems,        kTokenItems, kAuthMethodItems,
-                                                    kNetbootSecretItems,   kKvItems,    kCsiSecretItems,
-                                                    kConnectAuthorityItems};
+inline constexpr std::string_view kRootKeyItems = state::declared_kind("root_key");  // RootKeyRecord by key id
+inline constexpr std::string_view kVariableItems = state::declared_kind("variable");  // SealedItem
+inline constexpr std::string_view kTokenItems = state::declared_kind("acl_token");  // SealedItem (acl_records.h)
+inline constexpr std::string_view kAuthMethodItems = state::declared_kind("acl_method");  // likewise
+// likewise (agent/netboot/rows.h)
+inline constexpr std::string_view kNetbootSecretItems = state::declared_kind("netboot-secret");
+inline constexpr std::string_view kKvItems = state::declared_kind("kv");  // likewise (services/kv_endpoint.h)
+// likewise: CSISecrets, by the key of its volume
+inline constexpr std::string_view kCsiSecretItems = state::declared_kind("csi_secret");
+// likewise (services/connect_endpoint.h)
+inline constexpr std::string_view kConnectAuthorityItems = state::declared_kind("connect_ca");
+
+// All kinds whose rows are SealedItem.
+std::vector<std::string_view> sealed_kinds();
 
 namespace root_key {
 inline constexpr std::string_view kActive = "active";
@@ -68,7 +71,7 @@ class Keyring {
   Result<std::string> seal(std::string_view secret, std::string_view bound_to);
   Result<Secret> open(std::string_view sealed, std::string_view bound_to);
 
-  // The same for rows of kSealedKinds: `shown` is for lists and stands in the clear.
+  // The same for rows of sealed_kinds(): `shown` is for lists and stands in the clear.
   Result<schema::ItemWrite> seal_item(std::string_view kind, std::string_view id, std::string shown,
                                       std::string_view secret);
   struct Opened {

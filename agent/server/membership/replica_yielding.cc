@@ -19,26 +19,6 @@ namespace {
 
 constexpr Duration kShortAnswer = std::chrono::seconds(2);
 
-// Whether users have stored anything. Keys and the rows of idle nodes are made by any cluster on its own.
-bool holds_data(const state::Snapshot& state) {
-  constexpr std::string_view kUsersItems[] = {"variable",   "namespace", "quota",   "acl_token",      "acl_policy",
-                                              "acl_method", "image",     "netboot", "netboot-machine"};
-  const auto has_any = [&](std::string_view kind) {
-    bool found = false;
-    state.each_item(kind, {}, state::Order::kForward, [&](const state::ItemView&) {
-      found = true;
-      return false;
-    });
-    return found;
-  };
-  bool has_pools = false;
-  state.each_node_pool({}, state::Order::kForward, [&](const schema::NodePool& pool) {
-    has_pools = has_pools || !state::built_in_pool(pool.name());
-    return !has_pools;
-  });
-  return state.job_count() != 0 || has_pools || std::ranges::any_of(kUsersItems, has_any);
-}
-
 }  // namespace
 
 // Those whose place ours took.
@@ -126,8 +106,8 @@ io::Task<void> Replica::leave_diverged(Error why) {
 // Only a server that is alone, and has nothing to lose or was told to discard it.
 bool Replica::may_give_up_cluster() {
   if (!established_ || servers().size() != 1 || identity_.older) return false;
-  if (!joining_.as_needed) return !holds_data(snapshot());
-  return !joining_.others.empty() && (snapshot().job_count() == 0 || joining_.discard_alone);
+  if (!joining_.as_needed) return !snapshot().holds_user_data();
+  return !joining_.others.empty() && (!snapshot().holds_user_data() || joining_.discard_alone);
 }
 
 // True when this server was alone and has given its cluster up for one that it is told to join, or that invited it.
@@ -149,7 +129,7 @@ io::Task<bool> Replica::gives_up_alone() {
   if (!may_give_up_cluster()) {
     if (!told || servers().size() != 1) co_return false;
     parts_.logger.warn(
-        "this machine is told to join others, and has jobs of its own: it stays alone until they are stopped and "
+        "this machine is told to join others, and has jobs or other data of its own: it stays alone until that is "
         "purged, or its join block says discard = true",
         {{"jobs", snapshot().job_count()}, {"others", other->cluster_id}});
     (void)co_await io::sleep_for(parts_.loop, std::chrono::minutes(1), scope_.token());

@@ -5,6 +5,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
+#include "agent/state/item_kinds.h"
 
 // Drains as nodes and people see them: what one waits for, a node that drains itself as its agent ends, and the tokens by
 // which ephemeral disks follow their allocs.
@@ -15,7 +16,7 @@ class LogNodeDrain;
 namespace steppe::server {
 
 // Empty rows by node id: the node was eligible when it drained itself, and is so again when its agent is back.
-inline constexpr std::string_view kShutdownDrains = "shutdown_drain";
+inline constexpr std::string_view kShutdownDrains = state::declared_kind("shutdown_drain");
 
 // Node.DrainStatus and Node.DrainSelf.
 class NodeDrains {

@@ -126,7 +126,8 @@ io::Task<Outcome<>> KvEndpoint::write(const schema::KvWriteRequest& request, con
   }
   if (request.has_cas()) change.set_expected_index(request.cas());
   const Outcome<state::Outcome> done = co_await core_.commands.request(schema::LOG_ITEMS, command);
-  if (!done.ok() && !done.error().message().contains("has changed: its index is")) co_return done.error();
+  const bool lost_race = !done.ok() && done.error().code() == Code::kExists;
+  if (!done.ok() && !lost_race) co_return done.error();
   reply.set_done(done.ok());
   if (done.ok()) reply.mutable_meta()->set_index(done->index);
   co_return Outcome<>();

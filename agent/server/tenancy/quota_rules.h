@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/scheduler/quota.h"
+#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 #include "init/base/result.h"
 
@@ -18,7 +19,7 @@ class QuotaUsage;
 // thread.
 namespace steppe::server {
 
-inline constexpr std::string_view kQuotaItems = "quota";  // QuotaSpec by name
+inline constexpr std::string_view kQuotaItems = state::declared_kind("quota");  // QuotaSpec by name
 
 std::optional<schema::QuotaSpec> find_quota(const state::Snapshot& snapshot, std::string_view name);
 std::string quota_name_of(const state::Snapshot& snapshot, std::string_view space);  // "": it has none

@@ -211,7 +211,7 @@ io::Task<Outcome<>> VariableEndpoint::carry_out(Order order, const Call& call, s
     *command.add_writes() = *std::move(write);
     command.set_unix_ns(core_.loop.wall().unix_ns);
     const Outcome<state::Outcome> done = co_await core_.commands.request(schema::LOG_ITEMS, command);
-    if (!done.ok() && done.error().message().contains("has changed: its index is")) continue;
+    if (!done.ok() && done.error().code() == Code::kExists) continue;
     if (!done.ok()) co_return done.error();
     reply.mutable_meta()->set_index(done->index);
     reply.mutable_variable()->set_modify_index(done->index);

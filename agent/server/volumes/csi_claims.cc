@@ -18,7 +18,7 @@ constexpr const char* kAttaching = "attaching";
 constexpr const char* kHeld = "held";
 constexpr const char* kDetaching = "detaching";
 constexpr int kMostClaims = 4096;  // of one volume, whose row holds them
-constexpr Duration kFirstReleasePause = std::chrono::seconds(1), kLongestReleasePause = std::chrono::seconds(30);
+constexpr io::Backoff::Steps kReleaseBackoff{std::chrono::seconds(1), std::chrono::seconds(30)};
 
 Error not_yet(std::string why) { return {Code::kUnavailable, std::move(why)}; }
 
@@ -255,10 +255,9 @@ io::Task<void> CsiClaims::try_release(Place place, std::stop_token stop, io::Eve
   if (done.ok()) {
     retries_.erase(place);
   } else {
-    Retry& retry = retries_[place];
-    retry.pause = std::clamp(retry.pause * 2, kFirstReleasePause, kLongestReleasePause);
-    retry.at = core_.loop.now() + retry.pause;
-    if (retry.pause == 4 * kFirstReleasePause)
+    Retry& retry = retries_.try_emplace(place, io::Backoff(core_.loop, core_.rng, kReleaseBackoff)).first->second;
+    retry.at = core_.loop.now() + retry.backoff.next();
+    if (retry.backoff.failures() == 3)
       core_.log.warn("a claim of a CSI volume is not released", {{"volume", place.volume}, {"why", done.error()}});
   }
   releasing_.erase(place);

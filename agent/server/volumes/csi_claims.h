@@ -5,6 +5,7 @@
 #include <string>
 
 #include "agent/server/volumes/volume_context.h"
+#include "init/io/backoff.h"
 #include "init/io/scope.h"
 
 // A claim is an allocation's right to mount a CSI volume. It is committed before anything is attached, and it excludes
@@ -59,8 +60,8 @@ class CsiClaims {
   io::Task<void> try_release(Place place, std::stop_token stop, io::Event& finished);
 
   struct Retry {
-    MonoTime at;
-    Duration pause{};
+    io::Backoff backoff;
+    MonoTime at = {};
   };
   VolumeContext& context_;
   Core& core_;

@@ -44,7 +44,7 @@ io::Task<Outcome<uint64_t>> VolumeContext::commit(std::vector<schema::ItemWrite>
   command.set_unix_ns(core.loop.wall().unix_ns);
   const Outcome<state::Outcome> done = co_await core.commands.request(schema::LOG_ITEMS, command);
   if (done.ok()) co_return done->index;
-  if (!done.error().message().contains("has changed: its index is")) co_return done.error();
+  if (done.error().code() != Code::kExists) co_return done.error();
   co_return Error(Code::kExists, "the volume was changed at the same time: try again");
 }
 

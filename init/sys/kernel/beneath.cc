@@ -95,13 +95,15 @@ class Reader {
 // what lies deeper than kMaxDepth is first moved up, into the tree's own top directory, and its turn comes again there.
 class Removal {
  public:
-  explicit Removal(dev_t device) : device_(device) {}  // stops at mounts
+  explicit Removal(dev_t device) : device_(device) {}  // stops at mounts and at btrfs subvolumes
 
   Result<> remove(int parent, const char* name, const std::string& what, int depth) {
     if (::unlinkat(parent, name, 0) == 0 || errno == ENOENT) return {};
     if (errno != EISDIR && errno != EPERM) return failed("remove", what);
     if (depth > kMaxDepth) return lift(parent, name, what);
-    Fd fd(::openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    // A bind from the same file system has the same device number, so the kernel is asked not to cross any mount.
+    Fd fd(openat2_call(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0, RESOLVE_NO_XDEV));
+    if (!fd && errno == EXDEV) return {Code::kDenied, concat({"remove ", what, ": something is mounted there"})};
     if (!fd) return failed("remove", what);
     struct stat st;
     if (::fstat(fd.get(), &st) != 0) return failed("stat", what);
@@ -136,7 +138,7 @@ class Removal {
   uint64_t lifted_ = 0;
 };
 
-Result<> count_beneath(Fd fd, const std::string& what, dev_t device, uint64_t limit, int depth, Beneath::Usage& out) {
+Result<> count_beneath(Fd fd, const std::string& what, uint64_t limit, int depth, Beneath::Usage& out) {
   int number = fd.get();
   Reader directory(std::move(fd));
   while (const dirent64* entry = directory.next()) {
@@ -144,14 +146,14 @@ Result<> count_beneath(Fd fd, const std::string& what, dev_t device, uint64_t li
       out.complete = false;
       return {};
     }
-    struct stat st;
-    if (::fstatat(number, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) continue;  // gone meanwhile
-    if (st.st_dev != device) continue;
-    out.disk.count += static_cast<uint64_t>(st.st_blocks) * 512;
-    if (!S_ISDIR(st.st_mode)) continue;
+    struct statx st;
+    if (::statx(number, entry->d_name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_BLOCKS, &st) != 0) continue;  // gone meanwhile
+    if ((st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0) continue;
+    out.disk.count += st.stx_blocks * 512;
+    if (!S_ISDIR(st.stx_mode)) continue;
     Fd child(::openat(number, entry->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     if (!child) continue;
-    STEPPE_TRY_VOID(count_beneath(std::move(child), what, device, limit, depth + 1, out));
+    STEPPE_TRY_VOID(count_beneath(std::move(child), what, limit, depth + 1, out));
     if (!out.complete) return {};
   }
   return {};
@@ -351,9 +353,8 @@ Result<> Beneath::remove_tree(std::string_view path) const {
 
 Result<Beneath::Usage> Beneath::usage(std::string_view path, uint64_t entry_limit) const {
   STEPPE_TRY(Fd fd, open(path, O_RDONLY | O_DIRECTORY));
-  STEPPE_TRY(FileInfo info, stat_fd(fd, describe(path)));
   Usage out;
-  STEPPE_TRY_VOID(count_beneath(std::move(fd), describe(path), info.device, entry_limit, 0, out));
+  STEPPE_TRY_VOID(count_beneath(std::move(fd), describe(path), entry_limit, 0, out));
   return out;
 }
 

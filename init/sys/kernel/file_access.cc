@@ -28,7 +28,7 @@ struct CloseDir {
 
 bool is_dot(const char* name) { return name[0] == '.' && (name[1] == 0 || (name[1] == '.' && name[2] == 0)); }
 
-Result<> count_below(int directory, dev_t device, uint64_t limit, int depth, TreeUsage& out) {
+Result<> count_below(int directory, uint64_t limit, int depth, TreeUsage& out) {
   if (depth > kMaxDepth) {
     out.too_deep = true;
     return {};
@@ -47,14 +47,15 @@ Result<> count_below(int directory, dev_t device, uint64_t limit, int depth, Tre
       out.complete = false;
       return {};
     }
-    struct stat found;
-    if (::fstatat(directory, entry->d_name, &found, AT_SYMLINK_NOFOLLOW) != 0) continue;  // gone meanwhile
-    if (found.st_dev != device) continue;
-    out.bytes.count += static_cast<uint64_t>(found.st_blocks) * 512;
-    if (!S_ISDIR(found.st_mode)) continue;
+    struct statx found;
+    // Not asking the server of a share that is mounted here, which may not answer.
+    if (::statx(directory, entry->d_name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_BLOCKS, &found) != 0) continue;  // gone meanwhile
+    if ((found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0) continue;
+    out.bytes.count += found.stx_blocks * 512;
+    if (!S_ISDIR(found.stx_mode)) continue;
     Fd child(::openat(directory, entry->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     if (!child) continue;
-    STEPPE_TRY_VOID(count_below(child.get(), device, limit, depth + 1, out));
+    STEPPE_TRY_VOID(count_below(child.get(), limit, depth + 1, out));
     if (!out.complete) return {};
   }
   return {};
@@ -149,10 +150,8 @@ Result<FileSystemUsage> file_system_usage(const Fd& directory) {
 
 Result<TreeUsage> tree_usage(const Beneath& tree, std::string_view path, uint64_t entry_limit) {
   STEPPE_TRY(Fd fd, tree.open(path, O_RDONLY | O_DIRECTORY));
-  struct stat found;
-  if (::fstat(fd.get(), &found) != 0) return Error::from_errno(errno, "stat");
   TreeUsage out;
-  STEPPE_TRY_VOID(count_below(fd.get(), found.st_dev, entry_limit, 0, out));
+  STEPPE_TRY_VOID(count_below(fd.get(), entry_limit, 0, out));
   return out;
 }
 

@@ -1,0 +1,162 @@
+#include "agent/client/alloc/alloc_disk.h"
+
+#include <format>
+
+#include "agent/client/alloc/alloc_job.h"
+#include "agent/client/alloc/disk_migration.h"
+#include "agent/client/context/task_group.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/job.pb.h"
+#include "init/base/text.h"
+#include "init/io/hang_guard.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr Duration kPreviousPeriod = std::chrono::milliseconds(200);
+constexpr Duration kRemoveLimit = std::chrono::seconds(30);
+
+struct DirectoryPlan {
+  std::string id;
+  std::vector<AllocDir::TaskSpec> tasks;
+  std::string inherits_from = {};
+  bool copied = false;  // that allocation's directory is a copy from another node
+  bool was_here = false;
+};
+
+Result<AllocDir> build_directory(const ClientContext& context, const DirectoryPlan& plan) {
+  Result<AllocDir> built = AllocDir::build(context.alloc_root, context.alloc_root_path, plan.id, plan.tasks);
+  // Tasks without isolation do with their directories what they like. Those that still run there must keep their owner.
+  if (!built.ok() && plan.was_here) {
+    Result<AllocDir> found = AllocDir::open(context.alloc_root, context.alloc_root_path, plan.id);
+    if (found.ok()) return found;
+  }
+  if (!built.ok() || plan.inherits_from.empty()) return built;
+
+  STEPPE_TRY_VOID(AllocDir::take_over(context.alloc_root, plan.inherits_from, plan.id, plan.tasks));
+  if (plan.copied) STEPPE_TRY_VOID(AllocDir::remove(context.alloc_root, plan.inherits_from));
+  return built;
+}
+
+}  // namespace
+
+std::string disk_excess(const kernel::TreeUsage& usage, uint64_t limit_mb) {
+  if (usage.bytes > Bytes::mib(limit_mb))
+    return std::format("the alloc uses {} MiB of its {} MiB ephemeral_disk", usage.bytes.count >> 20, limit_mb);
+
+  // Files that cannot be counted may be of any size.
+  if (usage.too_deep) return "the alloc's directories are nested too deep for its ephemeral_disk to be measured";
+  if (usage.complete) return "";
+  return std::format("the alloc has {} files or more, too many for its ephemeral_disk to be measured", usage.entries);
+}
+
+io::Task<void> AllocDisk::await_previous(const std::string& previous) {
+  while (context_.unfinished && context_.unfinished(previous)) {
+    const Result<> slept = co_await io::sleep_for(context_.loop, kPreviousPeriod, inheriting_.get_token());
+    if (!slept.ok()) co_return;
+  }
+}
+
+// True: the disk of the allocation before is on this node now. Otherwise the tasks begin with an empty one.
+io::Task<bool> AllocDisk::copy_previous(const schema::Allocation& alloc) {
+  const std::string& previous = alloc.previous_allocation();
+  const std::stop_token stop = inheriting_.get_token();
+  const kernel::Beneath& allocs = context_.alloc_root;
+
+  // Its own directory is made afterwards: where that exists, an earlier agent has done this.
+  auto look = [&] { return std::pair(allocs.stat(id_).ok(), allocs.stat(previous + "/alloc").ok()); };
+  const auto [done, here] = co_await io::run_blocking(context_.loop, std::move(look));
+  while (!done && !context_.disk_tokens && !stop.stop_requested())
+    (void)co_await io::sleep_for(context_.loop, kPreviousPeriod, stop);
+  if (done || stop.stop_requested()) co_return false;
+
+  const std::string from = previous.substr(0, 8);
+  if (!context_.disk_tokens->contains(id_)) {
+    if (!here)
+      note_ = std::format("The ephemeral disk of alloc {} is gone, or its node is: beginning with an empty one", from);
+    co_return false;
+  }
+
+  DiskFetch what{
+      .previous = previous, .token = context_.disk_tokens->at(id_), .size = Bytes::mib(disk_limit_mb(alloc))};
+  for (const AllocDir::TaskSpec& task : task_specs(alloc)) what.tasks.push_back(task.name);
+  copying_ = true;
+  changed_();
+  const Result<Bytes> copied = co_await fetch_disk(context_, std::move(what), stop);
+  copying_ = false;
+  if (stop.stop_requested()) co_return copied.ok();
+
+  if (copied.ok()) {
+    note_ = std::format("Copied the ephemeral disk of alloc {} from its node: {} KiB", from, copied->count >> 10);
+    logger_.info(note_);
+  } else {
+    note_ = std::format("The ephemeral disk of alloc {} was not copied, beginning with an empty one: {}", from,
+                        to_utf8(copied.error().message()));
+    logger_.warn(note_);
+  }
+  co_return copied.ok();
+}
+
+io::Task<Result<>> AllocDisk::build(Alloc alloc, Past past, std::stop_token stop) {
+  DirectoryPlan plan{.id = id_, .tasks = task_specs(*alloc), .was_here = past != Past::kNew || seen_running(*alloc)};
+  const schema::EphemeralDisk& disk = group_of(*alloc)->ephemeral_disk();
+  if ((disk.sticky() || disk.migrate()) && past != Past::kBegun && !seen_running(*alloc))
+    plan.inherits_from = alloc->previous_allocation();
+
+  // Before it takes a turn at being set up: the allocation before may need one to be recovered.
+  if (!plan.inherits_from.empty()) {
+    co_await await_previous(plan.inherits_from);
+    if (disk.migrate()) plan.copied = co_await copy_previous(*alloc);
+  }
+
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await context_.setting_up.take({.stop = stop}));
+  if (stop.stop_requested()) co_return Error(Code::kCancelled, "the agent leaves");
+  STEPPE_CO_TRY(AllocDir built,
+                co_await io::run_blocking(context_.loop, [&] { return build_directory(context_, plan); }));
+
+  for (const std::string& warning : built.warnings()) logger_.debug(warning);
+  directory_ = std::make_shared<const AllocDir>(std::move(built));
+  co_return Result<>();
+}
+
+io::Task<void> AllocDisk::drop_secrets() {
+  auto drop = [this] { return AllocDir::drop_secrets(context_.alloc_root, id_); };
+  const Result<> dropped = co_await io::run_blocking(context_.loop, std::move(drop));
+  if (!dropped.ok()) logger_.warn("secrets stay mounted", {{"error", dropped.error()}});
+}
+
+io::Task<Result<>> AllocDisk::restore_secrets(Alloc alloc) {
+  const DirectoryPlan plan{.id = id_, .tasks = task_specs(*alloc)};
+  STEPPE_CO_TRY_VOID(co_await io::run_blocking(context_.loop, [&] { return build_directory(context_, plan); }));
+  co_return Result<>();
+}
+
+io::Task<Result<>> AllocDisk::remove() {
+  STEPPE_CO_TRY(kernel::Beneath allocs, context_.alloc_root.sub("."));
+  auto work = [allocs = std::move(allocs), id = id_] { return AllocDir::remove(allocs, id); };
+
+  io::HangGuard guard(context_.loop);
+  const io::Deadline deadline = io::Deadline::in(context_.loop, kRemoveLimit);
+  STEPPE_CO_TRY(const std::vector<std::string> detached, co_await guard.run(std::move(work), deadline));
+  for (const std::string& point : detached)
+    logger_.warn("detached a mount that a task had left; its files are kept", {{"mount", point}});
+  co_return Result<>();
+}
+
+io::Task<bool> AllocDisk::measure(std::vector<int> pids, uint64_t limit_mb) {
+  const Result<kernel::TreeUsage> usage =
+      co_await io::run_blocking(context_.loop, [&] { return directory_->usage(pids); });
+  if (!usage.ok()) co_return false;
+
+  const bool was_within = excess_.empty();
+  const uint64_t limit = Bytes::mib(limit_mb).count;
+  excess_ = disk_excess(*usage, limit_mb);
+  over_ = excess_.empty() ? 0 : usage->bytes.count > limit ? usage->bytes.count - limit : UINT64_MAX;
+  if (!was_within || excess_.empty()) co_return false;
+
+  logger_.warn("alloc is over its ephemeral_disk",
+               {{"why", excess_}, {"used_bytes", usage->bytes.count}, {"limit_mb", limit_mb}});
+  co_return true;
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,320 @@
+#include "agent/client/alloc_hooks/services_hook.h"
+
+#include <algorithm>
+#include <format>
+#include <map>
+
+#include "agent/client/context/task_group.h"
+#include "agent/client/services/sidecar_routes.h"
+#include "agent/schema/alloc.pb.h"
+
+namespace steppe::client {
+namespace {
+
+using JobServices = google::protobuf::RepeatedPtrField<schema::Service>;
+
+// Until a check has first passed it is tried sooner than its interval, so that a deployment need not wait for that.
+constexpr Duration kEagerInterval = std::chrono::milliseconds(500), kEagerFor = std::chrono::seconds(10);
+constexpr Duration kShortestInterval = std::chrono::milliseconds(100), kUsualTimeout = std::chrono::seconds(10);
+
+CheckPolicy policy_of(const schema::ServiceCheck& check) {
+  const std::string& initial = check.initial_status();
+  return {.initial = initial == "passing"   ? CheckStatus::kPassing
+                     : initial == "warning" ? CheckStatus::kWarning
+                                            : CheckStatus::kCritical,
+          .successes = check.success_before_passing(),
+          .failures_before_warning = check.failures_before_warning(),
+          .failures_before_critical = check.failures_before_critical(),
+          .restart_limit = check.check_restart().limit(),
+          .grace = Duration(check.check_restart().grace()),
+          .ignore_warnings = check.check_restart().ignore_warnings()};
+}
+
+struct RunningCheck {
+  CheckSpec spec;
+  std::string service, task;  // "": the group's
+  CheckMachine machine;
+  CheckMachine::Begin begin = CheckMachine::Begin::kFresh;
+  ProbeResult last = {};
+  std::string reported_output = {};
+  int64_t at_s = 0;
+  std::stop_source stop = {};
+
+  bool resumed() const { return begin == CheckMachine::Begin::kResumed; }
+
+  // As its on_update asks.
+  bool holds_up_deployment() const {
+    const std::string& on_update = spec.check.on_update();
+    if (on_update == "ignore") return false;
+
+    const CheckStatus worst = on_update == "ignore_warnings" ? CheckStatus::kWarning : CheckStatus::kPassing;
+    return !machine.has_run() || machine.status() > worst;
+  }
+
+  void add_state_to(schema::ServiceInstance& instance) const {
+    schema::CheckState& state = *instance.add_checks();
+    state.set_id(spec.id);
+    state.set_name(spec.check.name());
+    state.set_type(spec.check.type());
+    state.set_status(std::string(check_status_name(machine.status())));
+    state.set_output(reported_output);
+    state.set_notes(spec.check.notes());
+  }
+};
+
+// A sidecar is as healthy as the service that it stands for.
+void add_alias_check(schema::ServiceInstance& sidecar, const schema::ServiceInstance& service) {
+  schema::CheckState& alias = *sidecar.add_checks();
+  alias.set_id(sidecar.id() + ":alias");
+  alias.set_name("Connect Sidecar Aliasing " + service.id());
+  alias.set_type("alias");
+  alias.set_status(std::string(catalog::Endpoint{.service = &service}.status()));
+}
+
+TaskProgress progress_of(const AllocInput& input, const std::string& task) {
+  const auto found = std::ranges::find(input.tasks, task, &TaskProgress::name);
+  return found == input.tasks.end() ? TaskProgress() : *found;
+}
+
+class ServicesHook final : public AllocHook, private AllocChecks {
+ public:
+  ServicesHook(const AllocHookContext& context, const AllocInput& input, ServiceRegistry& registry,
+               const NodeNetworks& networks)
+      : context_(context), registry_(registry), networks_(networks), id_(input.alloc->id()), alloc_(input.alloc) {
+    registry_.enroll(id_, this);
+  }
+  ServicesHook(const ServicesHook&) = delete;
+  ~ServicesHook() override { registry_.enroll(id_, nullptr); }
+
+  void recover(const AllocInput& input) override {
+    if (input.phase != AllocInput::Phase::kRunning) return;
+
+    const bool changed = update_offers(input);
+    if (changed) adjust_checks(CheckMachine::Begin::kResumed);
+
+    // What an earlier agent has reported may have ended meanwhile.
+    const auto has_services = [](const schema::Task& task) { return !task.services().empty(); };
+    published_ = std::ranges::any_of(group_of(*alloc_)->tasks(), has_services);
+    if (changed || published_) publish();
+  }
+
+  void watch(const AllocInput& input) override {
+    if (!update_offers(input)) return;
+
+    adjust_checks(CheckMachine::Begin::kFresh);
+    publish();
+  }
+
+  // For a deployment: all that should be offered is, and its checks pass.
+  AllocReport report(const AllocInput&) const override {
+    if (waits_for_network_) return {.unhealthy = "the group's network is not there"};
+    for (const auto& [task, offer] : offers_) {
+      if (!offer.problem.empty()) return {.unhealthy = offer.problem};
+    }
+
+    for (const auto& [id, check] : checks_) {
+      if (!check->holds_up_deployment()) continue;
+      return {.unhealthy = std::format("check \"{}\" is {}: {}", check->spec.check.name(),
+                                       check_status_name(check->machine.status()), check->last.output)};
+    }
+    return {};
+  }
+
+ private:
+  // The services of the group or of one task.
+  struct Offer {
+    std::pair<uint64_t, uint64_t> made_for;  // the allocation's version, the task's attempt
+    std::vector<ServiceSpec> services = {};
+    std::string problem = {};
+  };
+
+  const schema::Allocation& alloc() const override { return *alloc_; }
+
+  void show_checks(schema::AllocChecksReply& reply) const override {
+    for (const auto& [id, check] : checks_) {
+      const bool passes = check->machine.status() == CheckStatus::kPassing;
+      schema::CheckResult& out = (*reply.mutable_results())[id];
+      out.set_id(id);
+      out.set_check(check->spec.check.name());
+      out.set_group(alloc_->name());
+      out.set_task(check->task);
+      out.set_service(check->service);
+      out.set_mode(check->spec.check.on_update() == "ignore" ? "readiness" : "healthiness");
+      out.set_status(!check->machine.has_run() ? "pending" : passes ? "success" : "failure");
+      out.set_output(check->last.output);
+      out.set_status_code(check->last.code);
+      out.set_timestamp(check->at_s);
+    }
+  }
+
+  Result<> add_service(Offer& offer, const schema::Service& service, const ServicePlace& place) const {
+    STEPPE_TRY(ServiceSpec spec, service_spec(service, place));
+    const auto same_id = [&](const ServiceSpec& other) { return other.instance.id() == spec.instance.id(); };
+    if (std::ranges::any_of(offer.services, same_id))
+      *spec.instance.mutable_id() += std::format("-{}", offer.services.size());
+    offer.services.push_back(std::move(spec));
+    if (!service.connect().has_sidecar_service()) return {};
+
+    Result<ServiceSpec> sidecar = service_spec(sidecar_service(service), place);
+    if (!sidecar.ok()) return {Code::kInvalid, sidecar.error().message() + ": run the job again to give it a sidecar"};
+    sidecar->instance.set_connect_service(offer.services.back().instance.name());
+    sidecar->is_sidecar = true;
+    offer.services.push_back(*std::move(sidecar));
+    return {};
+  }
+
+  // Returns whether anything has changed.
+  bool update_offer(const TaskProgress& task, const JobServices& services, bool wanted) {
+    if (!wanted || services.empty()) return offers_.erase(task.name) != 0;
+
+    const std::pair<uint64_t, uint64_t> now{version_, task.attempt};
+    Offer& offer = offers_[task.name];
+    if (offer.made_for == now) return false;
+    offer = {.made_for = now};
+
+    const TaskEnv env = context_.alloc.env_of(task.name);
+    const NodeNetworks::Addresses addresses = networks_.addresses(id_, task.name);
+    const ServicePlace place{*alloc_, env, task.name, addresses.ipv4, addresses.ipv6, registry_.node_address()};
+    for (const schema::Service& service : services) {
+      const Result<> added = add_service(offer, service, place);
+      if (added.ok()) continue;
+      offer.problem = added.error().message();
+      context_.alloc.emit_event(task.name, event::with_message(event::kTaskSetup, offer.problem));
+    }
+    return true;
+  }
+
+  bool update_offers(const AllocInput& input) {
+    const schema::TaskGroup* group = group_of(*input.alloc);
+    if (group == nullptr) return false;
+    if (std::exchange(alloc_, input.alloc) != input.alloc) ++version_;  // also when a canary was promoted
+
+    const bool finished = input.phase == AllocInput::Phase::kFinished;
+    registry_.reserve(id_, finished ? std::vector<uint16_t>() : ports_bound_on_host(*alloc_));
+
+    const bool lives = input.phase == AllocInput::Phase::kRunning;
+    waits_for_network_ = lives && !group->services().empty() && !networks_.has_group_network(*alloc_);
+    bool changed = update_offer({}, group->services(), lives && !waits_for_network_);
+    bool all_run = true;
+    for (const schema::Task& task : group->tasks()) {
+      TaskProgress progress = progress_of(input, task.name());
+      progress.name = task.name();
+      const bool runs = progress.phase == TaskPhase::kRunning;
+      changed = update_offer(progress, task.services(), lives && runs) || changed;
+      all_run = all_run && (runs || task.has_lifecycle());
+    }
+
+    // A group's checks are not held against tasks that are not there yet.
+    for (const auto& [id, check] : checks_) {
+      if (check->task.empty() && !all_run) check->machine.task_started(context_.loop.now());
+    }
+    return changed;
+  }
+
+  void adjust_checks(CheckMachine::Begin begin) {
+    std::map<std::string, std::shared_ptr<RunningCheck>> before = std::exchange(checks_, {});
+    for (const auto& [task, offer] : offers_) {
+      for (const ServiceSpec& service : offer.services) {
+        for (const CheckSpec& spec : service.checks) {
+          if (auto known = before.extract(spec.id)) checks_.insert(std::move(known));
+          if (checks_.contains(spec.id)) continue;
+
+          const CheckMachine machine(policy_of(spec.check), begin, context_.loop.now());
+          checks_[spec.id] = std::make_shared<RunningCheck>(spec, service.instance.name(), task, machine, begin);
+          context_.scope.spawn(run_check(checks_[spec.id]));
+        }
+      }
+    }
+
+    for (const auto& [id, check] : before) check->stop.request_stop();
+  }
+
+  io::Task<ProbeResult> probe(const CheckSpec& spec, std::stop_token stop) {
+    const Duration limit = spec.check.timeout() > 0 ? Duration(spec.check.timeout()) : kUsualTimeout;
+    const io::Deadline deadline = io::Deadline::in(context_.loop, limit, std::move(stop));
+    if (spec.check.type() != "script") co_return co_await registry_.probe(spec, deadline);
+
+    drivers::ExecRequest request{.argv = {spec.check.command()}};
+    request.argv.insert(request.argv.end(), spec.check.args().begin(), spec.check.args().end());
+    const auto session = co_await context_.alloc.exec(spec.check.task_name(), std::move(request));
+    if (!session.ok()) co_return ProbeResult{.output = session.error().message()};
+    co_return co_await probe_script(context_.loop, **session, deadline);
+  }
+
+  void take_result(RunningCheck& check, ProbeResult result) {
+    const CheckStatus before = check.machine.status();
+    const bool first = !check.machine.has_run();
+    const bool restarts = check.machine.record(result.status, context_.loop.now());
+    check.last = std::move(result);
+    check.at_s = context_.loop.wall().unix_ns / 1'000'000'000;
+
+    if (check.spec.check.type() == "script")
+      registry_.script_has_run(check.spec.id, check_status_name(check.machine.status()), check.last.output);
+    if (first || check.machine.status() != before) {
+      check.reported_output = check.last.output;
+      publish();
+      context_.alloc.report_changed();
+    }
+    if (!restarts) return;
+
+    const std::string& task = check.task.empty() ? check.spec.check.task_name() : check.task;
+    context_.alloc.restart_unhealthy(task, std::format("healthcheck: check \"{}\" unhealthy", check.spec.check.name()));
+  }
+
+  io::Task<void> run_check(std::shared_ptr<RunningCheck> check) {
+    const std::stop_token stop = check->stop.get_token();
+    const std::stop_callback relay(context_.scope.token(), [&check] { check->stop.request_stop(); });
+    const Duration interval = std::max(Duration(check->spec.check.interval()), kShortestInterval);
+    const MonoTime began = context_.loop.now();
+
+    bool eager = !check->resumed();
+    for (MonoTime due = began; !stop.stop_requested();) {
+      ProbeResult result = co_await probe(check->spec, stop);
+      if (stop.stop_requested()) co_return;
+
+      // A failure between two intervals is not counted.
+      const MonoTime now = context_.loop.now();
+      eager = eager && result.status != CheckStatus::kPassing && now - began < kEagerFor;
+      if (now >= due || result.status == CheckStatus::kPassing) {
+        take_result(*check, std::move(result));
+        due = now + interval;
+      }
+      (void)co_await io::sleep_until(context_.loop, eager ? std::min(due, now + kEagerInterval) : due, stop);
+    }
+  }
+
+  void publish() {
+    const auto unknown = [](const auto& entry) { return entry.second->resumed() && !entry.second->machine.has_run(); };
+    if (std::ranges::any_of(checks_, unknown) || (offers_.empty() && !published_)) return;
+    published_ = !offers_.empty();
+
+    std::vector<ServiceSpec> services;
+    for (const auto& [task, offer] : offers_)
+      services.insert(services.end(), offer.services.begin(), offer.services.end());
+    for (size_t i = 0; i < services.size(); ++i) {
+      if (services[i].is_sidecar && i > 0) add_alias_check(services[i].instance, services[i - 1].instance);
+      for (const CheckSpec& spec : services[i].checks) checks_.at(spec.id)->add_state_to(services[i].instance);
+    }
+    registry_.publish(id_, std::move(services));
+  }
+
+  const AllocHookContext context_;
+  ServiceRegistry& registry_;
+  const NodeNetworks& networks_;
+  const std::string id_;
+  std::shared_ptr<const schema::Allocation> alloc_;
+  uint64_t version_ = 1;
+  std::map<std::string, Offer> offers_;                          // by task; "": the group's
+  std::map<std::string, std::shared_ptr<RunningCheck>> checks_;  // by id
+  bool waits_for_network_ = false, published_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<AllocHook> make_services_hook(const AllocHookContext& context, const AllocInput& input,
+                                              ServiceRegistry* registry, const NodeNetworks* networks) {
+  if (registry == nullptr || networks == nullptr) return nullptr;
+  return std::make_unique<ServicesHook>(context, input, *registry, *networks);
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,100 @@
+#include "agent/client/task_hooks/artifact_hook.h"
+
+#include <format>
+
+#include "agent/client/context/task_group.h"
+#include "agent/fetch/artifact_plan.h"
+#include "agent/schema/job.pb.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr Duration kArtifactTimeLimit = std::chrono::minutes(30);
+
+bool is_needed(const TaskInput& input, const TaskFile& target) {
+  const bool secret = target.directory == input.name() && (target.path + "/").starts_with("secrets/");
+  return !input.prepared_once || (secret && input.secrets_lost);
+}
+
+ArtifactFetcher::Request request_for(const schema::TaskArtifact& artifact, const TaskEnv& env, const TaskFile& target) {
+  ArtifactFetcher::Request request{.source = env.replace(artifact.getter_source()),
+                                   .destination = target.path,
+                                   .mode = artifact.getter_mode().empty() ? "any" : artifact.getter_mode(),
+                                   .insecure = artifact.getter_insecure()};
+  for (const auto& [key, value] : artifact.getter_options()) request.options[key] = env.replace(value);
+  for (const auto& [key, value] : artifact.getter_headers()) request.headers[key] = env.replace(value);
+  return request;
+}
+
+class ArtifactHook final : public TaskHook {
+ public:
+  ArtifactHook(const TaskHookContext& context, ArtifactFetcher& fetcher, ArtifactLimit limit)
+      : context_(context), fetcher_(fetcher), limit_(limit) {}
+
+  io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
+    bool announced = false;
+    for (const schema::TaskArtifact& artifact : input.task->artifacts()) {
+      const TaskFile target = input.locate(artifact.relative_dest());
+      if (!is_needed(input, target)) continue;
+
+      if (!std::exchange(announced, true)) context_.task.emit_event(event::plain(event::kDownloadingArtifacts));
+      STEPPE_CO_TRY_VOID(co_await fetch(input, artifact, target, stop));
+    }
+    co_return HookOutput();
+  }
+
+  TaskEvent failure_event(const Error& error) const override {
+    return event::with_detail(event::kArtifactFailed, "download_error", error.message());
+  }
+
+ private:
+  // What is not there, not allowed or not what was expected may be a moment later: it is published while the job starts.
+  static Error download_failure(const Error& error, Bytes disk) {
+    if (error.code() != Code::kExhausted || disk.count == 0) return {Code::kUnavailable, error.message()};
+    return {Code::kExhausted,
+            std::format("{}; the group's ephemeral_disk is {} MiB", error.message(), disk.count >> 20)};
+  }
+
+  io::Task<Result<>> fetch(const TaskInput& input, const schema::TaskArtifact& artifact, const TaskFile& target,
+                           std::stop_token stop) {
+    const TaskEnv env = input.env();
+    const Bytes disk = limit_ == ArtifactLimit::kEphemeralDisk ? Bytes::mib(disk_limit_mb(*input.alloc)) : Bytes{};
+    ArtifactFetcher::Request request = request_for(artifact, env, target);
+    request.max_bytes = disk;
+    if (const Result<ArtifactPlan> plan = ArtifactPlan::make(request); !plan.ok())
+      co_return Error(Code::kInvalid, plan.error().message());
+
+    const Result<kernel::Beneath> directory = input.directory->root().sub(target.directory);
+    if (!directory.ok()) co_return download_failure(directory.error(), {});
+
+    const io::Deadline deadline = io::Deadline::in(context_.loop, kArtifactTimeLimit, std::move(stop));
+    const Result<ArtifactFetcher::Notes> notes = co_await fetcher_.fetch(*directory, std::move(request), deadline);
+    if (!notes.ok()) co_return download_failure(notes.error(), disk);
+
+    if (artifact.chown()) {
+      auto give = [&, user = env.replace(input.task->user())] { return give_to_user(*directory, target.path, user); };
+      const Result<> given = co_await io::run_blocking(context_.loop, std::move(give));
+      if (!given.ok()) co_return given.error().wrap("chown");
+    }
+
+    for (const std::string& note : *notes) {
+      const std::string text = std::format("artifact {}: {}", artifact.getter_source(), note);
+      context_.task.emit_event(event::with_message(event::kHookMessage, text));
+    }
+    co_return Result<>();
+  }
+
+  const TaskHookContext context_;
+  ArtifactFetcher& fetcher_;
+  const ArtifactLimit limit_;
+};
+
+}  // namespace
+
+std::unique_ptr<TaskHook> make_artifact_hook(const TaskHookContext& context, const TaskInput& input,
+                                             ArtifactFetcher& fetcher, ArtifactLimit limit) {
+  if (input.task->artifacts().empty()) return nullptr;
+  return std::make_unique<ArtifactHook>(context, fetcher, limit);
+}
+
+}  // namespace steppe::client

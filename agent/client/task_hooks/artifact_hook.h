@@ -1,0 +1,15 @@
+#pragma once
+
+#include "agent/client/hooks/task_hook.h"
+#include "agent/fetch/fetcher.h"
+
+namespace steppe::client {
+
+// kEphemeralDisk: on a node that ends allocations which are over it, no artifact may be larger than the group's disk.
+enum class ArtifactLimit : uint8_t { kNode, kEphemeralDisk };
+
+// Fetches a task's artifacts before its first attempt, and again those in secrets/ when that was lost. Null without any.
+std::unique_ptr<TaskHook> make_artifact_hook(const TaskHookContext& context, const TaskInput& input,
+                                             ArtifactFetcher& fetcher, ArtifactLimit limit);
+
+}  // namespace steppe::client

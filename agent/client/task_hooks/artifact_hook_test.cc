@@ -1,0 +1,73 @@
+#include "agent/client/task_hooks/artifact_hook.h"
+
+#include "agent/client/hooks/hook_test_world.h"
+#include "agent/fetch/artifact_fetcher.h"
+
+namespace steppe::client::test {
+namespace {
+
+class ArtifactHookTest : public TaskHookWorld, public ArtifactFetcher {
+ protected:
+  ArtifactHookTest() {
+    merge(task(), R"(artifacts { getter_source: "http://files/${NOMAD_TASK_NAME}.txt" relative_dest: "local/" }
+                     artifacts { getter_source: "http://files/key.txt" relative_dest: "secrets/" })");
+  }
+
+  std::unique_ptr<TaskHook> make(const TaskHookContext& context) override {
+    return make_artifact_hook(context, input(), *this, ArtifactLimit::kEphemeralDisk);
+  }
+
+  io::Task<Result<Notes>> fetch(const kernel::Beneath&, Request request, io::Deadline) override {
+    fetched_.push_back(request.source);
+    if (!answer_.ok()) co_return answer_.error();
+    co_return Notes{"a device node was left out"};
+  }
+
+  Result<> answer_;
+  std::vector<std::string> fetched_;
+};
+
+TEST_F(ArtifactHookTest, PrepareFetchesEachInOrderWithVariablesReplaced) {
+  ASSERT_TRUE(prepare().ok());
+  EXPECT_THAT(fetched_, testing::ElementsAre("http://files/web.txt", "http://files/key.txt"));
+  EXPECT_EQ(events_with("Downloading Artifacts"), 1u);
+  EXPECT_EQ(events_with("a device node was left out"), 2u);
+}
+
+TEST_F(ArtifactHookTest, AMissingFileIsRetriedAndAWrongSourceIsNot) {
+  answer_ = Error(Code::kNotFound, "404");
+  const Result<HookOutput> missing = prepare();
+  ASSERT_TRUE(fails_with(missing, Code::kUnavailable, "404"));
+  EXPECT_EQ(hook().failure_event(missing.error()).type, event::kArtifactFailed);
+
+  task().mutable_artifacts(0)->set_getter_source("gopher://files/x");
+  EXPECT_TRUE(fails_with(prepare(), Code::kInvalid));
+}
+
+TEST_F(ArtifactHookTest, TooLargeNamesTheGroupsDisk) {
+  merge(group(), "ephemeral_disk { size_mb: 300 }");
+  merge(alloc_, "allocated_resources { shared { disk_mb: 300 } }");
+  answer_ = Error(Code::kExhausted, "too large");
+  EXPECT_TRUE(fails_with(prepare(), Code::kExhausted, "ephemeral_disk is 300 MiB"));
+}
+
+TEST_F(ArtifactHookTest, NothingIsFetchedAgainAfterAKill) {
+  start();
+  facts_.prepared_once = true;
+  recover();
+  ASSERT_TRUE(prepare().ok());
+  EXPECT_EQ(fetched_.size(), 2u);
+}
+
+TEST_F(ArtifactHookTest, AfterReleaseOnlyWhatWasInSecretsIsFetchedAgain) {
+  start();
+  release();
+  fetched_.clear();
+
+  facts_.prepared_once = facts_.secrets_lost = true;
+  ASSERT_TRUE(prepare().ok());
+  EXPECT_THAT(fetched_, testing::ElementsAre("http://files/key.txt"));
+}
+
+}  // namespace
+}  // namespace steppe::client::test

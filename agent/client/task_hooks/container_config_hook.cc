@@ -1,0 +1,48 @@
+#include "agent/client/task_hooks/container_config_hook.h"
+
+#include <algorithm>
+
+#include "agent/model/interpolate.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/node.pb.h"
+#include "drivers/api/container_config.h"
+#include "init/base/text.h"
+
+namespace steppe::client {
+namespace {
+
+int64_t mhz_per_core(const schema::Node& node) {
+  const auto cores = node.attributes().find("cpu.numcores");
+  const int64_t count = cores == node.attributes().end() ? 1 : parse_int(cores->second).value_or(1);
+  return node.node_resources().cpu().cpu_shares() / std::max<int64_t>(1, count);
+}
+
+class ContainerConfigHook final : public TaskHook {
+ public:
+  explicit ContainerConfigHook(const drivers::Driver& driver) : driver_(driver) {}
+
+  io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token) override {
+    STEPPE_CO_TRY(const auto config, driver_.parse_container(input.env().config(*input.task)));
+
+    HookOutput output{.container = drivers::Container{.space = input.alloc->namespace_(),
+                                                      .mhz_per_core = mhz_per_core(*input.node),
+                                                      .config = config}};
+    for (const auto& [label, port] : config->port_map)
+      output.process_env["NOMAD_PORT_" + model::clean_env_name(label)] = std::to_string(port);
+    co_return output;
+  }
+
+  TaskEvent failure_event(const Error& error) const override { return driver_failure(error); }
+
+ private:
+  const drivers::Driver& driver_;
+};
+
+}  // namespace
+
+std::unique_ptr<TaskHook> make_container_config_hook(const TaskInput& input, const drivers::Driver* driver) {
+  if (driver == nullptr || !input.is_container()) return nullptr;
+  return std::make_unique<ContainerConfigHook>(*driver);
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,17 @@
+#pragma once
+
+#include "agent/client/hooks/task_hook.h"
+#include "drivers/api/device_host.h"
+
+namespace steppe::client {
+
+// Waits until the devices that the scheduler has given the task can be used, and names them in its environment. Null on a
+// node without devices, and for a task that can have none.
+std::unique_ptr<TaskHook> make_device_hook(const TaskHookContext& context, const TaskInput& input,
+                                           drivers::DeviceHost* devices);
+
+// Gives the task those devices and what a container names itself: their nodes, and the libraries of their drivers. It
+// comes after the image, whose environment may name cards.
+std::unique_ptr<TaskHook> make_device_grant_hook(const TaskInput& input, const drivers::DeviceHost* devices);
+
+}  // namespace steppe::client

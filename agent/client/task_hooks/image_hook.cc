@@ -1,0 +1,44 @@
+#include "agent/client/task_hooks/image_hook.h"
+
+#include "agent/client/hooks/retry.h"
+#include "agent/schema/alloc.pb.h"
+
+namespace steppe::client {
+namespace {
+
+class ImageHook final : public TaskHook {
+ public:
+  ImageHook(const TaskHookContext& context, NodeImages& images) : context_(context), images_(images) {}
+
+  io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
+    const NodeImages::Request request{
+        .config = *input.container->config,
+        .namespace_name = input.alloc->namespace_(),
+        .alloc_id = input.alloc->id(),
+        .task = input.name(),
+        .task_dir = input.directory->task_path(input.name()),
+        .emit_event = [this](std::string text) { context_.task.emit_event(driver_message(std::move(text))); }};
+    Result<NodeImages::Image> image = co_await images_.pull(request, std::move(stop));
+    if (!image.ok()) co_return from_outside(image.error());
+
+    HookOutput output{.container = input.container};
+    output.container->layers = std::move(image->layers);
+    output.container->process = std::move(image->process);
+    co_return output;
+  }
+
+  TaskEvent failure_event(const Error& error) const override { return driver_failure(error); }
+
+ private:
+  const TaskHookContext context_;
+  NodeImages& images_;
+};
+
+}  // namespace
+
+std::unique_ptr<TaskHook> make_image_hook(const TaskHookContext& context, const TaskInput& input, NodeImages* images) {
+  if (images == nullptr || !input.is_container()) return nullptr;
+  return std::make_unique<ImageHook>(context, *images);
+}
+
+}  // namespace steppe::client

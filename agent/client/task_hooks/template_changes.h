@@ -1,0 +1,24 @@
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "agent/client/hooks/task_hook.h"
+#include "agent/schema/job.pb.h"
+
+namespace steppe::client {
+
+// What the `change_mode` of templates that changed together asks for. A restart makes the rest needless.
+struct TemplateChanges {
+  bool restart = false;
+  std::set<std::string> signals;
+  std::vector<schema::ChangeScript> scripts;
+  Duration splay{};
+
+  void add(const schema::Template& changed);
+};
+
+io::Task<void> carry_out_changes(TaskHookContext context, TemplateChanges changes, std::stop_token stop);
+
+}  // namespace steppe::client

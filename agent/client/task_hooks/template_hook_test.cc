@@ -1,0 +1,132 @@
+#include "agent/client/task_hooks/template_hook.h"
+
+#include "agent/client/context/template_rules.h"
+#include "agent/client/task_sources/sources_test_world.h"
+
+namespace steppe::client::test {
+namespace {
+
+class TemplateHookTest : public SourcesWorld {
+ protected:
+  static constexpr const char* kVariable = R"({{ with nomadVar "app" }}PORT={{ .value }}{{ end }})";
+
+  std::unique_ptr<TaskHook> make(const TaskHookContext& context) override {
+    return make_template_hook(context, input(), new_sources(context), rules_);
+  }
+
+  void add(const std::string& destination, const std::string& text, const std::string& options = "") {
+    schema::Template& entry = *task().add_templates();
+    entry.set_dest_path(destination);
+    entry.set_embedded_tmpl(text);
+    merge(entry, options);
+  }
+
+  TemplateRules rules_;
+};
+
+TEST_F(TemplateHookTest, PrepareWaitsForAVariableAndLaterTemplatesSeeEarlierOnes) {
+  add("local/env", kVariable, "envvars: true");
+  add("local/conf", R"(listen {{ env "PORT" }})");
+  const auto pending = begin_prepare();
+  loop_.run_for(1min);
+  EXPECT_EQ(events_with("Missing: nomad.var.block(app@default.global)"), 1u);
+
+  servers_.put("app", "80");
+  ASSERT_TRUE(finish(pending).ok());
+  EXPECT_EQ(env_.variables["PORT"], "80");
+  EXPECT_EQ(read("local/conf"), "listen 80");
+}
+
+TEST_F(TemplateHookTest, EachChangeOfTheTextHasItsEffectOnce) {
+  add("local/a", kVariable, R"(change_mode: "signal" change_signal: "SIGHUP")");
+  add("local/b", R"({{ key "port" }})");
+  servers_.put("app", "80");
+  catalog_.put("1");
+  start();
+
+  servers_.put("app", "80");
+  loop_.run_for(1min);
+  EXPECT_TRUE(signals_.empty());
+  servers_.put("app", "81");
+  loop_.run_for(1min);
+  EXPECT_THAT(signals_, testing::ElementsAre("SIGHUP"));
+  EXPECT_TRUE(restarts_.empty());
+
+  catalog_.put("2");
+  loop_.run_for(1min);
+  EXPECT_EQ(read("local/b"), "2");
+  EXPECT_EQ(restarts_.size(), 1u);
+}
+
+TEST_F(TemplateHookTest, ASyntaxErrorFailsTheTaskAtOnce) {
+  add("local/conf", "{{ if }}");
+  const Result<HookOutput> output = prepare();
+  ASSERT_FALSE(output.ok());
+  EXPECT_FALSE(worth_retrying(output.error()));
+  EXPECT_THAT(output.error().message(), testing::StartsWith("template local/conf: "));
+}
+
+TEST_F(TemplateHookTest, AFailureWhileTheTaskRunsKeepsTheFile) {
+  add("local/conf", kVariable);
+  servers_.put("app", "80");
+  start();
+
+  servers_.deny("app");
+  loop_.run_for(1min);
+  EXPECT_EQ(read("local/conf"), "PORT=80");
+  EXPECT_EQ(events_with("local/conf stays as it was"), 1u);
+  EXPECT_TRUE(restarts_.empty());
+}
+
+TEST_F(TemplateHookTest, AScriptThatCannotRunFailsTheTaskIfTheJobSaysSo) {
+  add("local/conf", kVariable, R"(change_mode: "script" change_script { command: "reload" fail_on_error: true })");
+  servers_.put("app", "80");
+  start();
+
+  servers_.put("app", "81");
+  loop_.run_for(1min);
+  EXPECT_THAT(failures_, testing::ElementsAre(testing::HasSubstr("reload is not in the task")));
+}
+
+TEST_F(TemplateHookTest, AKillAloneRestartsNothing) {
+  add("local/env", kVariable, "envvars: true");
+  servers_.put("app", "80");
+  start();
+
+  EXPECT_EQ(recover().variables["PORT"], "80");
+  loop_.run_for(10min);
+  EXPECT_TRUE(restarts_.empty());
+}
+
+TEST_F(TemplateHookTest, AChangeDuringAKillIsRenderedOnceTheEnvironmentIsWhole) {
+  add("local/conf", kVariable);
+  servers_.put("app", "80");
+  start();
+  kill_agent();
+
+  servers_.put("app", "81");
+  others_complete_ = false;
+  recover();
+  loop_.run_for(1min);
+  EXPECT_EQ(read("local/conf"), "PORT=80");
+
+  others_complete_ = true;
+  others_changed_.pulse();
+  loop_.run_for(1min);
+  EXPECT_EQ(read("local/conf"), "PORT=81");
+  EXPECT_EQ(restarts_.size(), 1u);
+}
+
+TEST_F(TemplateHookTest, ReleaseEndsItsQueries) {
+  add("local/conf", R"({{ key "port" }})");
+  catalog_.put("1");
+  start();
+  EXPECT_EQ(catalog_.readers, 1);
+
+  release();
+  EXPECT_EQ(catalog_.readers, 0);
+  EXPECT_EQ(scope_->running(), 0u);
+}
+
+}  // namespace
+}  // namespace steppe::client::test
