@@ -722,7 +722,7 @@ TEST_F(World, TemplatesReadTheirTaskAndSayWhatTheyCannotHave) {
   EXPECT_EQ(out, "0=A 1=B else");
   std::string told;
   for (const auto& event : server_->reported(other.id())->task_states().at("asks").events()) told += event.display_message() + "\n";
-  EXPECT_NE(told.find("template local/out: this client has no service catalogue"), told.npos) << told;
+  EXPECT_NE(told.find("template local/out: line 2: key: kv.block(service/web): this client has no service catalogue"), told.npos) << told;
 }
 
 TEST_F(World, WhatTheJobSaysWronglyFailsWithoutRetries) {
@@ -737,7 +737,7 @@ TEST_F(World, WhatTheJobSaysWronglyFailsWithoutRetries) {
       {"name is alloc", [](schema::Task& t) { t.set_name("alloc"); }, "Setup Failure"},
       {"name leads out", [](schema::Task& t) { t.set_name("../../etc"); }, "Setup Failure"},
       {"template function", [](schema::Task& t) { auto& x = *t.add_templates(); x.set_embedded_tmpl("{{ key \"a\" }}"); x.set_dest_path("local/x"); }, "Task hook failed"},
-      {"volume that is not there", [](schema::Task& t) { t.add_volume_mounts()->set_volume("data"); }, "Driver Failure"},
+      {"volume that is not there", [](schema::Task& t) { t.add_volume_mounts()->set_volume("data"); }, "Setup Failure"},
   };
   uint64_t seed = 100;
   for (const Case& c : cases) {

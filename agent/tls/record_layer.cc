@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "agent/tls/alert.h"
 #include "init/base/assert.h"
 
 namespace steppe::tls {
@@ -87,7 +88,8 @@ io::Task<Result<size_t>> RecordLayer::read(ByteSpan into, io::Deadline deadline)
     if (code == 1 && (got == into.size() || unread_.empty())) co_return got;
     if (code == 1) continue;
     const int why = SSL_get_error(ssl_.get(), code);
-    if (why != SSL_ERROR_ZERO_RETURN && why != SSL_ERROR_WANT_READ) failed_ = openssl_error(Code::kIo, "TLS");
+    if (why != SSL_ERROR_ZERO_RETURN && why != SSL_ERROR_WANT_READ)
+      failed_ = openssl_error(code_of_reason(ERR_GET_REASON(ERR_peek_last_error())), "TLS");
     if (got > 0 || why == SSL_ERROR_ZERO_RETURN) co_return got;
     if (!failed_.ok()) break;
     // As large as the reader expects: one that is mostly idle holds little.

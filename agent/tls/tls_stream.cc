@@ -7,27 +7,12 @@
 #include <format>
 #include <vector>
 
+#include "agent/tls/alert.h"
 #include "agent/tls/certificate.h"
 #include "agent/tls/host_authorities.h"
 
 namespace steppe::tls {
 namespace {
-
-// Under TLS 1.3 a client learns only after its handshake that the server refuses its certificate.
-Code code_of_reason(int reason) {
-  switch (reason) {
-    case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
-    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
-    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
-    case SSL_R_TLSV1_ALERT_ACCESS_DENIED:
-    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED: return Code::kDenied;
-    default: return Code::kIo;
-  }
-}
 
 // OpenSSL works on two memory buffers; we carry their bytes to and from the stream.
 class TlsStream final : public io::Stream {

@@ -25,7 +25,7 @@ git init && git add . && git commit -m one
 started+=($!)
 until_text "git is served" HEAD command git ls-remote git://127.0.0.1/app >/dev/null
 register() { get -f -X PUT -d "{\"Name\":\"$1\",\"Address\":\"127.0.0.1\"}" 127.0.0.1:8500/v1/agent/service/register; }
-for name in git registry; do expect "the service $name is registered" register $name; done
+expect "the service is registered" register git
 
 site() {
   driver=raw_exec write_job site "$(shell "cd local/app; touch uploads/$1; echo \$(ls . uploads); exec sleep 1000")" '

@@ -61,7 +61,7 @@ job checks "$(script 'exec sleep 1000')" 'kill_timeout = "100ms"' "network {
   }
   $checks"
 until_text "each task on the share has an event" '^8$' events_with mounts 'does not answer'
-until_text "a bind of it too" 'does not answer' events_of binds
+until_text "a bind of it too" 'may not answer' events_of binds
 until_text "the checks' task runs" '^running$' status_of checks
 until_text "their questions wait at the name server" '^UNCONN +[1-9]' outside ss -Huln
 unrelated beside

@@ -5,7 +5,6 @@
 #include <format>
 #include <span>
 
-#include "agent/client/api/host_reading.h"
 #include "agent/client/metrics/gpu_sensors.h"
 #include "agent/client/task/task_policy.h"
 #include "agent/schema/alloc.pb.h"
@@ -271,9 +270,7 @@ io::Task<Outcome<>> ClientApi::collect_all(const schema::ClientGarbageCollectReq
 io::Task<Outcome<>> ClientApi::node_stats(const schema::ClientStatsRequest& request, const Call&, schema::ClientStatsReply& reply) {
   if (!request.node_id().empty() && request.node_id() != client_.node().id()) co_return not_found("node");
   std::string alloc_dir = client_.alloc_dir();
-  auto work = [alloc_dir] { return read_host(alloc_dir); };
-  HostReading looked = co_await io::run_blocking(loop_, std::move(work));
-  looked.sample.at = loop_.now();
+  HostReading looked = co_await host_reader_.read(alloc_dir);
   schema::HostStats& out = *reply.mutable_host_stats();
   out.set_timestamp(loop_.wall().unix_ns);
   host_stats(looked.sample, host_before_, static_cast<double>(client_.node().node_resources().cpu().cpu_shares()), out);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "agent/client/api/host_reading.h"
 #include "agent/client/client.h"
 #include "agent/client/api/file_view.h"
 #include "agent/client/api/usage.h"
@@ -45,6 +46,7 @@ class ClientApi {
   Client& client_;
   io::Loop& loop_;
   UsageMeter meter_;
+  HostReader host_reader_{loop_};
   std::optional<HostSample> host_before_;
 };
 

@@ -1,20 +1,38 @@
 #include "agent/client/api/host_reading.h"
 
+#include <fcntl.h>
+
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::client {
+namespace {
 
-HostReading read_host(const std::string& alloc_dir) {
-  HostReading out;
-  out.sample.meminfo = kernel::read_host_file("/proc/meminfo").value_or("");
-  out.sample.stat = kernel::read_host_file("/proc/stat", Bytes::mib(1)).value_or("");
-  out.sample.uptime = kernel::read_host_file("/proc/uptime").value_or("");
-  const auto root = kernel::Beneath::at(alloc_dir);
-  if (!root.ok()) return out;
-  const auto directory = root->open_directory(".");
-  if (!directory.ok()) return out;
-  if (const auto usage = kernel::file_system_usage(*directory); usage.ok()) out.disk = *usage;
-  return out;
+constexpr Duration kDiskPatience = std::chrono::seconds(1);
+
+HostSample read_sample() {
+  HostSample sample;
+  sample.meminfo = kernel::read_host_file("/proc/meminfo").value_or("");
+  sample.stat = kernel::read_host_file("/proc/stat", Bytes::mib(1)).value_or("");
+  sample.uptime = kernel::read_host_file("/proc/uptime").value_or("");
+  return sample;
+}
+
+Result<kernel::FileSystemUsage> usage_of(const std::string& path) {
+  STEPPE_TRY(const kernel::Fd directory, kernel::open_host(path, O_PATH | O_DIRECTORY));
+  return kernel::file_system_usage(directory);
+}
+
+}  // namespace
+
+io::Task<HostReading> HostReader::read(std::string alloc_dir) {
+  HostReading reading;
+  auto ask = [alloc_dir = std::move(alloc_dir)] { return usage_of(alloc_dir); };
+  const auto usage = co_await disk_.run(std::move(ask), io::Deadline::in(loop_, kDiskPatience));
+  if (usage.ok()) reading.disk = *usage;
+
+  reading.sample = co_await io::run_blocking(loop_, &read_sample);
+  reading.sample.at = loop_.now();
+  co_return reading;
 }
 
 }  // namespace steppe::client

@@ -1,17 +1,26 @@
 #pragma once
 
 #include "agent/client/api/usage.h"
+#include "init/io/hang_guard.h"
 #include "init/sys/kernel/file_access.h"
 
 namespace steppe::client {
 
 // What the kernel says of the host at one moment.
 struct HostReading {
-  HostSample sample;                            // the caller sets its time
-  std::optional<kernel::FileSystemUsage> disk;  // of the allocations' directory
+  HostSample sample;
+  std::optional<kernel::FileSystemUsage> disk;  // of the allocations' directory, if it answers
 };
 
-// (blocks)
-HostReading read_host(const std::string& alloc_dir);
+class HostReader {
+ public:
+  explicit HostReader(io::Loop& loop) : loop_(loop), disk_(loop) {}
+
+  io::Task<HostReading> read(std::string alloc_dir);
+
+ private:
+  io::Loop& loop_;
+  io::HangGuard disk_;
+};
 
 }  // namespace steppe::client

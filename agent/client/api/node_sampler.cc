@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "agent/client/api/host_reading.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
@@ -122,9 +121,7 @@ Labels NodeSampler::task_labels(const schema::Allocation& alloc, const std::stri
 }
 
 io::Task<void> NodeSampler::sample_host(Report& out) {
-  auto read = [directory = client_.alloc_dir()] { return read_host(directory); };
-  HostReading reading = co_await io::run_blocking(client_.loop(), std::move(read));
-  reading.sample.at = client_.loop().now();
+  HostReading reading = co_await host_reader_.read(client_.alloc_dir());
   schema::HostStats host;
   const auto& processors = client_.node().node_resources().cpu();
   const auto total_mhz = static_cast<double>(processors.cpu_shares());

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/client/api/host_reading.h"
 #include "agent/client/api/usage.h"
 #include "agent/client/client.h"
 #include "agent/client/metrics/usage_history.h"
@@ -62,6 +63,7 @@ class NodeSampler {
   io::Permits turn_{client_.loop(), 1};  // one sample at a time
   std::optional<size_t> sampled_tasks_;
   UsageMeter meter_{0};
+  HostReader host_reader_{client_.loop()};
   std::optional<HostSample> host_before_;
   UsageHistory host_history_;
   std::map<std::string, TaskRecords, std::less<>> records_;  // by allocation id
