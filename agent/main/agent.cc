@@ -18,12 +18,12 @@
 #include "agent/main/agent_endpoint.h"
 #include "agent/main/client_role.h"
 #include "agent/main/cluster_role.h"
-#include "agent/main/front_door.h"
-#include "agent/main/host_endpoint.h"
-#include "agent/main/leaving.h"
-#include "agent/main/metrics_endpoint.h"
-#include "agent/main/repeated_warnings.h"
-#include "agent/main/rights_endpoint.h"
+#include "agent/routes/front_door.h"
+#include "agent/routes/host_endpoint.h"
+#include "agent/routes/leaving.h"
+#include "agent/routes/metrics_endpoint.h"
+#include "agent/logging/repeated_warnings.h"
+#include "agent/routes/rights_endpoint.h"
 #include "agent/main/server_settings.h"
 #include "agent/main/service_notices.h"
 #include "agent/main/service_settings.h"
@@ -211,9 +211,14 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   }
   endpoint_ = std::make_unique<AgentEndpoint>(settings_, *loop_, cluster_->server(), client_.get());
   endpoint_->add_methods(dispatcher_);
-  host_ = std::make_unique<HostEndpoint>(settings_, *loop_, sink_);
+  host_ = std::make_unique<HostEndpoint>(settings_.dev, *loop_, sink_);
   host_->add_methods(dispatcher_);
-  metrics_endpoint_.emplace(settings_, MetricsEndpoint::Parts{*loop_, *network_, logger_, metrics_, dispatcher_, cluster_->server(), client_.get()});
+  MetricsEndpoint::Parts measured{*loop_, *network_, logger_, metrics_, dispatcher_, cluster_->server()};
+  if (client_) {
+    measured.client = std::bind_front(&ClientRole::metrics, client_.get());
+    measured.update_client = std::bind_front(&ClientRole::update_metrics, client_.get());
+  }
+  metrics_endpoint_.emplace(settings_.telemetry, settings_.name, std::move(measured));
   serve_rights(*loop_, dispatcher_);
   processes_ = io::make_posix_processes(*loop_);
   machine_files_ = client::make_artifact_fetcher(*loop_, settings_.program, settings_.artifact);

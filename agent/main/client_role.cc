@@ -7,9 +7,9 @@
 #include <format>
 
 #include "agent/client/api/node_sampler.h"
-#include "agent/main/metrics_endpoint.h"
+#include "agent/routes/metrics_endpoint.h"
 #include "agent/client/identity_endpoint.h"
-#include "agent/main/task_api.h"
+#include "agent/routes/task_api.h"
 #include "agent/client/api/disk_giver.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/client/devices/cluster_profiles.h"
@@ -175,7 +175,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->task_api_->acls = settings.acl.enabled;
   role->link_->open_task_api = std::bind_front(&TaskApi::open, role->task_api_.get());
   role->api_ = std::make_unique<client::ClientApi>(*role->client_, *role->loop_);
-  role->sampler_ = std::make_unique<client::NodeSampler>(*role->client_, sampler_options(settings));
+  role->sampler_ = std::make_unique<client::NodeSampler>(*role->client_, sampler_options(settings.telemetry, settings.name));
   role->api_->remote_exec = settings.remote_exec;
   role->region_ = settings.region;
   role->meta_ = std::make_unique<client::NodeMeta>(*role->client_);

@@ -7,8 +7,8 @@
 
 #include "agent/discover/neighbours.h"
 #include "agent/discover/srv.h"
-#include "agent/main/provider_link.h"
 #include "agent/main/server_settings.h"
+#include "agent/providers/provider_link.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
@@ -106,7 +106,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server.serf_port = settings_.serf_port;
   server.acl = settings_.acl;
   server.acl.reset_file = settings_.server_dir + "/acl-bootstrap-reset";
-  server.acl.fetch = std::bind_front(ask_provider, std::ref(loop), std::ref(parts_.network));
+  server.acl.fetch = std::bind_front(providers::ask_provider, std::ref(loop), std::ref(parts_.network));
   const JoinSettings& join = settings_.join;
   server.heartbeats = {join.min_heartbeat_ttl, join.heartbeat_grace, std::max(0.1, join.max_heartbeats_per_second),
                        join.failover_heartbeat_ttl};

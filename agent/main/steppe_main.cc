@@ -16,7 +16,7 @@
 #include "agent/main/completion.h"
 #include "agent/main/image_command.h"
 #include "agent/main/portable.h"
-#include "agent/main/server_files.h"
+#include "agent/server_files/server_files.h"
 #include "agent/main/settings.h"
 #include "agent/maintenance/maintenance_command.h"
 #include "agent/netboot/ask_command.h"

@@ -111,7 +111,7 @@ refused() {
 http=http://127.0.0.1:$plain
 refused bomb "$http/bomb.tar.gz" 'bomb.tar.gz: the archive unpacks to more than 314572800 bytes; the group.s ephemeral_disk is 300 MiB$'
 refused single "$http/single.gz" 'single.gz: the file unpacks to more than 314572800 bytes; the group.s ephemeral_disk is 300 MiB$'
-refused many "$http/many.tar.gz" 'many.tar.gz: the archive holds more than 2000 entries$'
+refused many "$http/many.tar.gz" 'many.tar.gz: the archive holds more than 2000 entries;'
 refused dotdot "$http/dotdot.tar.gz" 'archive entry \.\./\.\..*/evil: its name leads out of the archive$'
 refused hardlink "$http/hardlink.tar.gz" 'archive entry \.\./.*canary: its name leads out of the archive$'
 refused cut "$http/cut.tar.gz" 'cut.tar.gz: .*(ends|damaged|cut)'

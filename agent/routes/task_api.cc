@@ -1,4 +1,4 @@
-#include "agent/main/task_api.h"
+#include "agent/routes/task_api.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -1,11 +1,11 @@
-#include "agent/main/log_file.h"
+#include "agent/logging/log_file.h"
 
 #include <gtest/gtest.h>
 
 #include <cstdlib>
 #include <filesystem>
 
-#include "agent/main/log_tap.h"
+#include "agent/logging/log_tap.h"
 #include "init/io/path_file.h"
 
 namespace steppe::agent {

@@ -1,4 +1,4 @@
-#include "agent/main/leaving.h"
+#include "agent/routes/leaving.h"
 
 #include <algorithm>
 #include <map>

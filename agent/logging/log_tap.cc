@@ -1,4 +1,4 @@
-#include "agent/main/log_tap.h"
+#include "agent/logging/log_tap.h"
 
 #include <format>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "agent/main/provider_link.h"
+#include "agent/providers/provider_link.h"
 
 #include <format>
 
@@ -12,7 +12,7 @@
 #include "init/base/version.h"
 #include "init/io/epoll_loop.h"
 
-namespace steppe::agent {
+namespace steppe::providers {
 namespace {
 
 constexpr Duration kProviderAnswersWithin = std::chrono::seconds(10);
@@ -117,4 +117,4 @@ io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network,
   }
 }
 
-}  // namespace steppe::agent
+}  // namespace steppe::providers

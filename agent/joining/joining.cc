@@ -1,4 +1,4 @@
-#include "agent/main/joining.h"
+#include "agent/joining/joining.h"
 
 #include <format>
 

@@ -1,4 +1,4 @@
-#include "agent/main/repeated_warnings.h"
+#include "agent/logging/repeated_warnings.h"
 
 #include <map>
 #include <mutex>

@@ -3,8 +3,7 @@
 #include <memory>
 
 #include "agent/endpoint/dispatcher.h"
-#include "agent/main/log_tap.h"
-#include "agent/main/settings.h"
+#include "agent/logging/log_tap.h"
 
 namespace steppe::agent {
 
@@ -12,8 +11,8 @@ namespace steppe::agent {
 // fault.
 class HostEndpoint {
  public:
-  HostEndpoint(const Settings& settings, io::Loop& loop, std::shared_ptr<LogTap> tap)
-      : settings_(settings), loop_(loop), tap_(std::move(tap)) {}
+  HostEndpoint(bool dev_mode, io::Loop& loop, std::shared_ptr<LogTap> tap)
+      : dev_mode_(dev_mode), loop_(loop), tap_(std::move(tap)) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
 
  private:
@@ -22,7 +21,7 @@ class HostEndpoint {
                                         endpoint::Stream& stream);
   io::Task<endpoint::Outcome<>> host(const schema::AgentRequest& request, const Call& call, schema::AgentReply& reply);
 
-  const Settings& settings_;
+  const bool dev_mode_;
   io::Loop& loop_;
   std::shared_ptr<LogTap> tap_;
 };

@@ -1,4 +1,4 @@
-#include "agent/main/metrics_endpoint.h"
+#include "agent/routes/metrics_endpoint.h"
 
 #include <sys/utsname.h>
 
@@ -13,9 +13,9 @@
 namespace steppe::agent {
 namespace {
 
-telemetry::LabelPairs host_label(const Settings& settings) {
-  if (settings.telemetry.disable_hostname) return {};
-  if (settings.telemetry.use_node_name && !settings.name.empty()) return {{"host", settings.name}};
+telemetry::LabelPairs host_label(const config::Telemetry& given, const std::string& node_name) {
+  if (given.disable_hostname) return {};
+  if (given.use_node_name && !node_name.empty()) return {{"host", node_name}};
   utsname system = {};
   uname(&system);
   return {{"host", system.nodename}};
@@ -23,19 +23,18 @@ telemetry::LabelPairs host_label(const Settings& settings) {
 
 }  // namespace
 
-client::NodeSampler::Options sampler_options(const Settings& settings) {
-  const config::Telemetry& given = settings.telemetry;
+client::NodeSampler::Options sampler_options(const config::Telemetry& given, const std::string& node_name) {
   client::NodeSampler::Options options{.node_metrics = given.publish_node_metrics,
                                        .allocation_metrics = given.publish_allocation_metrics,
                                        .interval = given.collection_interval,
-                                       .labels = host_label(settings)};
+                                       .labels = host_label(given, node_name)};
   if (given.include_alloc_metadata_in_metrics) options.meta_keys = given.allowed_metadata_keys_in_metrics;
   return options;
 }
 
-MetricsEndpoint::MetricsEndpoint(const Settings& settings, Parts parts)
-    : options_(settings.telemetry),
-      labels_(host_label(settings)),
+MetricsEndpoint::MetricsEndpoint(const config::Telemetry& given, const std::string& node_name, Parts parts)
+    : options_(given),
+      labels_(host_label(given, node_name)),
       filter_{options_.prefix_filter, options_.filter_default},
       parts_(std::move(parts)) {
   parts_.dispatcher.add<endpoint::Method::kAgentMetrics>(
@@ -47,7 +46,7 @@ MetricsEndpoint::Gathered MetricsEndpoint::gather() {
   parts_.registry.count(telemetry::Metric::kRpcRequest, calls - std::exchange(calls_counted_, calls));
   Gathered out;
   parts_.registry.report(out.registry);
-  if (parts_.client != nullptr) out.client = parts_.client->metrics();
+  if (parts_.client) out.client = parts_.client();
   if (server::Replica* replica = parts_.server; replica != nullptr && !replica->works_for_others()) {
     const server::ClusterMetricsOptions options{labels_, !options_.disable_dispatched_job_summary_metrics};
     server::report_raft(replica->metrics(), replica->members().voters.size(), options, out.server);
@@ -57,7 +56,7 @@ MetricsEndpoint::Gathered MetricsEndpoint::gather() {
 }
 
 io::Task<endpoint::Outcome<>> MetricsEndpoint::answer(const schema::AgentRequest& request, schema::AgentReply& reply) {
-  if (parts_.client != nullptr) co_await parts_.client->update_metrics(parts_.loop);
+  if (parts_.update_client) co_await parts_.update_client(parts_.loop);
   const Gathered gathered = gather();
   if (request.format() == "prometheus") {
     reply.set_content_type("text/plain; version=0.0.4");

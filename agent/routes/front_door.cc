@@ -1,4 +1,4 @@
-#include "agent/main/front_door.h"
+#include "agent/routes/front_door.h"
 
 #include "agent/endpoint/route.h"
 #include "agent/ui/multiplexer.h"

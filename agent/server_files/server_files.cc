@@ -1,4 +1,4 @@
-#include "agent/main/server_files.h"
+#include "agent/server_files/server_files.h"
 
 #include <sys/stat.h>
 

@@ -5,16 +5,15 @@
 #include <string>
 
 #include "agent/client/api/node_sampler.h"
+#include "agent/config/agent_config.h"
 #include "agent/endpoint/dispatcher.h"
-#include "agent/main/client_role.h"
-#include "agent/main/settings.h"
 #include "agent/server/membership/replica.h"
 #include "agent/telemetry/exposition.h"
 #include "init/io/stream.h"
 
 namespace steppe::agent {
 
-client::NodeSampler::Options sampler_options(const Settings& settings);
+client::NodeSampler::Options sampler_options(const config::Telemetry& given, const std::string& node_name);
 
 // Gathers the metrics of the agent's roles, for /v1/metrics and for statsd. Server loop.
 class MetricsEndpoint {
@@ -26,11 +25,13 @@ class MetricsEndpoint {
     telemetry::Registry& registry;
     endpoint::Dispatcher& dispatcher;
     server::Replica* server;  // null without that role
-    const ClientRole* client;
+    // Both are empty without that role. `update_client` samples anew, and returns on the loop that it is given.
+    std::function<std::shared_ptr<const telemetry::Report>()> client = {};
+    std::function<io::Task<void>(io::Loop& home)> update_client = {};
   };
 
   // Registers its method with the dispatcher.
-  MetricsEndpoint(const Settings& settings, Parts parts);
+  MetricsEndpoint(const config::Telemetry& given, const std::string& node_name, Parts parts);
   // Starts a sender for each statsd address of the configuration.
   void start(io::Scope& scope);
 

@@ -1,4 +1,4 @@
-#include "agent/main/repeated_warnings.h"
+#include "agent/logging/repeated_warnings.h"
 
 #include <gtest/gtest.h>
 

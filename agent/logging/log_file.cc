@@ -1,4 +1,4 @@
-#include "agent/main/log_file.h"
+#include "agent/logging/log_file.h"
 
 #include <fcntl.h>
 #include <syslog.h>

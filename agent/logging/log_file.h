@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "agent/main/log_sink.h"
+#include "agent/logging/log_sink.h"
 #include "init/base/bytes.h"
 #include "init/base/log.h"
 #include "init/base/result.h"

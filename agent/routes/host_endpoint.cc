@@ -1,4 +1,4 @@
-#include "agent/main/host_endpoint.h"
+#include "agent/routes/host_endpoint.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
@@ -245,7 +245,7 @@ io::Task<Outcome<>> HostEndpoint::monitor(const schema::MonitorRequest& request,
 
 // Without access control this much is told only where somebody tries things out.
 io::Task<Outcome<>> HostEndpoint::host(const schema::AgentRequest&, const Call&, schema::AgentReply& reply) {
-  if (!settings_.dev) co_return endpoint::permission_denied();
+  if (!dev_mode_) co_return endpoint::permission_denied();
   reply.set_body(co_await io::run_blocking(loop_, [] { return describe_host(); }));
   reply.set_content_type("application/json");
   co_return Outcome<>();

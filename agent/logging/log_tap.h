@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/main/log_sink.h"
+#include "agent/logging/log_sink.h"
 #include "init/base/log.h"
 
 namespace steppe::agent {

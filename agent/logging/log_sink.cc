@@ -1,11 +1,11 @@
-#include "agent/main/log_sink.h"
+#include "agent/logging/log_sink.h"
 
 #include <unistd.h>
 
 #include <cerrno>
 #include <mutex>
 
-#include "agent/main/repeated_warnings.h"
+#include "agent/logging/repeated_warnings.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
 
@@ -56,6 +56,8 @@ class FdSink final : public log::Sink {
 
 }  // namespace
 
-std::shared_ptr<log::Sink> make_log_sink(int fd, LogFormat format) { return count_repeated_warnings(std::make_shared<FdSink>(fd, format)); }
+std::shared_ptr<log::Sink> make_log_sink(int fd, LogFormat format) {
+  return count_repeated_warnings(std::make_shared<FdSink>(fd, format));
+}
 
 }  // namespace steppe::agent

@@ -1,4 +1,4 @@
-#include "agent/main/rights_endpoint.h"
+#include "agent/routes/rights_endpoint.h"
 
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/rpc.pb.h"
