@@ -14,6 +14,7 @@ namespace steppe::catalog {
 
 inline constexpr std::string_view kPassing = "passing", kWarning = "warning", kCritical = "critical";
 inline constexpr std::string_view kNodePrefix = "node/";
+inline constexpr size_t kLargestServiceSet = 512 << 10;
 
 // One instance of a service. Valid until the catalogue next changes.
 struct Endpoint {

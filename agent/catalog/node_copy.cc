@@ -61,7 +61,8 @@ io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
   Catalog whole;
   whole.raise_index(index);
   whole.servers.assign(page->servers().begin(), page->servers().end());
-  whole.intentions = page->intentions();
+  // Older servers send them with the next answer only.
+  whole.intentions = page->has_intentions() || !catalog_ ? page->intentions() : catalog_->intentions;
   for (;;) {
     for (schema::ServiceSet& set : *page->mutable_sets()) whole.put(std::move(set), index);
     if (!page->more() || whole.sets().empty()) break;
@@ -95,11 +96,13 @@ io::Task<void> NodeCopy::run(std::stop_token stop) {
 
   io::Backoff backoff(loop_, rng_, kFollowBackoff);
   while (!stop.stop_requested()) {
+    const uint64_t before = catalog_ ? catalog_->index() : 0;
     const Result<> done = co_await follow_once(stop);
     in_touch_ = done.ok();
     if (done.ok()) {
       backoff.reset();
       changed_.pulse();
+      if (settings_.on_change && catalog_->index() != before) settings_.on_change();
       continue;
     }
 

@@ -26,6 +26,7 @@ class NodeCopy {
     std::function<void()> on_whole;  // all of it was read anew: the servers may have lost what this node reported
     // Asked before a copy is replaced. Blank servers of another cluster must not empty it under running tasks.
     std::function<io::Task<Result<>>()> vouch;
+    std::function<void()> on_change = {};
   };
   NodeCopy(io::Loop& loop, Rng& rng, endpoint::Caller& servers, log::Logger logger, Settings settings)
       : loop_(loop), rng_(rng), servers_(servers), logger_(std::move(logger)), settings_(std::move(settings)) {}

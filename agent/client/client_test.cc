@@ -316,11 +316,11 @@ TEST_F(World, WhatTheServersHaveStoppedIsNotRestarted) {
   auto body = [&]() -> io::Task<void> {
     server_->put(alloc);
     co_await until([&] { return server_->status(id) == "running"; }, "running");
-    EXPECT_TRUE(client_->find(id)->restart_all("asked").ok());
+    EXPECT_TRUE(client_->find(id)->restart(AllocRunner::Restart::kAllTasks, "asked").ok());
     co_await until([&] { return driver_.starts() == 2 && server_->status(id) == "running"; }, "restarted");
     server_->stop(id);
     co_await until([&] { return server_->status(id) == "complete"; }, "complete");
-    Result<> refused = client_->find(id)->restart_all("asked");
+    Result<> refused = client_->find(id)->restart(AllocRunner::Restart::kAllTasks, "asked");
     EXPECT_FALSE(refused.ok());
     if (!refused.ok()) EXPECT_EQ(refused.error().message(), "restart of an alloc that should not run");
     EXPECT_TRUE(client_->find(id)->finished());
@@ -350,7 +350,7 @@ TEST_F(World, ARestartAfterTheEndHasItsSecretsInMemory) {
     server_->put(alloc);
     for (int runs = 1; runs <= 3; ++runs) {
       co_await until([&] { return driver_.starts() == runs && client_->find(id)->finished() && !in_memory(); }, "ended, and its secrets are gone");
-      if (runs < 3) EXPECT_TRUE(client_->find(id)->restart_all("asked").ok());
+      if (runs < 3) EXPECT_TRUE(client_->find(id)->restart(AllocRunner::Restart::kAllTasks, "asked").ok());
     }
   };
   live(body);

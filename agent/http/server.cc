@@ -132,11 +132,19 @@ class Server::Connection final : public ResponseWriter {
 
   io::Task<Result<>> write(std::string_view bytes) override {
     if (request_.method == "HEAD") co_return Error(Code::kCancelled, "only the head was asked for");
-    if (bytes.empty()) co_return co_await ask_for_reader();
+    if (bytes.empty()) co_return co_await ask_for_reader({.at = server_.loop_.now()});
     if (request_.http_1_0) co_return co_await stream_->write(as_bytes(bytes), write_deadline());
     std::string chunk = std::format("{:x}\r\n", bytes.size());
     chunk.append(bytes).append("\r\n");
     co_return co_await stream_->write(as_bytes(chunk), write_deadline());
+  }
+
+  io::Task<bool> await_hang_up(std::stop_token stop) override {
+    while (!stop.stop_requested()) {
+      const Result<> there = co_await ask_for_reader({.stop = stop});
+      if (!there.ok()) break;
+    }
+    co_return !stop.stop_requested();
   }
 
   io::Task<Result<>> finish() override {
@@ -245,10 +253,9 @@ class Server::Connection final : public ResponseWriter {
   }
 
   // A reader that went away has ended its stream of bytes. One that listens may have sent its next request already.
-  io::Task<Result<>> ask_for_reader() {
+  io::Task<Result<>> ask_for_reader(io::Deadline until) {
     std::string bytes(1 << 10, '\0');
-    const io::Deadline now{.at = server_.loop_.now()};
-    const Result<size_t> count = co_await stream_->read(std::as_writable_bytes(std::span(bytes)), now);
+    const Result<size_t> count = co_await stream_->read(std::as_writable_bytes(std::span(bytes)), std::move(until));
     if (!count.ok() && count.error().code() == Code::kTimeout) co_return Result<>();
     if (!count.ok()) co_return count.error();
     if (*count == 0 || buffer_.size() > server_.options_.limits.header_bytes) co_return Error(Code::kCancelled, "the reader went away");

@@ -33,6 +33,9 @@ class ResponseWriter {
   virtual io::Task<Result<std::unique_ptr<WebSocket>>> upgrade() = 0;
   // The next piece of a request's body that comes in pieces (ServerOptions::in_pieces); empty at its end.
   virtual io::Task<Result<std::string>> read_body() = 0;
+  // True when the reader has closed its connection; false when stopped, or if that cannot be told. For a request
+  // without a body. It must have returned before the handler answers.
+  virtual io::Task<bool> await_hang_up(std::stop_token) { co_return false; }
   virtual bool answered() const = 0;
   // Requested when the server stops. A handler that waits observes it.
   virtual std::stop_token stop() const = 0;

@@ -169,8 +169,12 @@ Result<> Api::apply_change(const Exchange& exchange) {
   const std::string node_id = settings_.self().id();
   const auto behind = [&](std::string_view route) { return path.starts_with(route) ? path.substr(route.size()) : ""; };
   outside_.adopt(*copy_.get(), node_id, loop_.now());
-  if (path == "/v1/agent/service/register")
-    return outside_.add(exchange.request.body, *copy_.get(), node_id, loop_.now());
+  if (path == "/v1/agent/service/register") {
+    const http::Query& query = exchange.request.query;
+    const bool replaces = query.has("replace-existing-checks") && query.value("replace-existing-checks") != "false";
+    return outside_.add(exchange.request.body, *copy_.get(), node_id, loop_.now(),
+                        replaces ? OutsideServices::OtherChecks::kRemove : OutsideServices::OtherChecks::kKeep);
+  }
   if (const std::string id = behind("/v1/agent/service/deregister/"); !id.empty()) return outside_.remove(id);
   for (const auto& [verb, status] :
        {std::pair{"pass", catalog::kPassing}, {"warn", catalog::kWarning}, {"fail", catalog::kCritical}}) {

@@ -61,6 +61,20 @@ TEST_F(ConsulViews, ATtlRunsFromTheLastUpdate) {
   EXPECT_EQ(get("/v1/catalog/services"), "{}");
 }
 
+TEST_F(ConsulViews, RegisteringAgainKeepsChecksAndTheirStatus) {
+  ASSERT_TRUE(add(kNas).ok());
+  ASSERT_TRUE(add(R"({"Name":"nas","ID":"nas-1","Check":{"TTL":"30s"}})").ok());
+  EXPECT_NE(get("/v1/health/service/nas", "passing"), "[]");
+
+  constexpr std::string_view kBare = R"({"Name":"nas","ID":"nas-1"})";
+  ASSERT_TRUE(add(kBare).ok());
+  (void)outside.expire(MonoTime{} + 30s);
+  EXPECT_EQ(get("/v1/health/service/nas", "passing"), "[]");
+
+  ASSERT_TRUE(outside.add(kBare, catalog, "n", {}, OutsideServices::OtherChecks::kRemove).ok());
+  EXPECT_NE(get("/v1/health/service/nas", "passing"), "[]");
+}
+
 TEST_F(ConsulViews, ARegistrationIsRefusedWithItsReason) {
   for (const auto& [json, why] : {std::pair{"{", "decode failed"},
                                   {"{}", "Missing service name"},

@@ -63,26 +63,49 @@ Result<schema::ServiceInstance> outside_instance(schema::ConsulRegistration give
 
 }  // namespace
 
-void OutsideServices::keep(schema::ServiceSet set, MonoTime now) {
-  Entry& entry = entries_[set.services(0).id()];
-  entry = {std::move(set)};
+OutsideServices::Entry OutsideServices::entry_of(schema::ServiceSet set, MonoTime now) {
+  Entry entry{std::move(set)};
   for (const auto& check : entry.set.services(0).checks()) entry.deadlines.push_back(now + Duration(check.ttl_ns()));
+  return entry;
+}
+
+void OutsideServices::take_over_checks(const Entry& old, OtherChecks others, Entry& entry) {
+  auto& checks = *entry.set.mutable_services(0)->mutable_checks();
+  for (size_t i = 0; i < old.deadlines.size(); ++i) {
+    const schema::CheckState& before = old.set.services(0).checks(static_cast<int>(i));
+    const auto same = std::ranges::find(checks, before.id(), &schema::CheckState::id);
+    if (same != checks.end()) {
+      same->set_status(before.status());
+      same->set_output(before.output());
+      if (same->ttl_ns() == before.ttl_ns())
+        entry.deadlines[static_cast<size_t>(same - checks.begin())] = old.deadlines[i];
+    } else if (others == OtherChecks::kKeep) {
+      *checks.Add() = before;
+      entry.deadlines.push_back(old.deadlines[i]);
+    }
+  }
+}
+
+void OutsideServices::keep(Entry entry) {
   publish_(entry.set);
+  const std::string id = entry.set.services(0).id();
+  entries_[id] = std::move(entry);
 }
 
 void OutsideServices::adopt(const catalog::Catalog& catalog, const std::string& node_id, MonoTime now) {
   const std::string own = std::format("{}{}", catalog::kNodePrefix, node_id), prefix = own + "/";
-  // The catalogue shows nothing of a node that is not ready yet.
+  // The catalogue shows nothing of a node that is down.
   if (adopted_ || catalog.find(own) == nullptr) return;
   adopted_ = true;
   for (auto at = catalog.sets().lower_bound(prefix); at != catalog.sets().end() && at->first.starts_with(prefix);
        ++at) {
-    if (at->second.services_size() == 1 && !entries_.contains(at->second.services(0).id())) keep(at->second, now);
+    if (at->second.services_size() == 1 && !entries_.contains(at->second.services(0).id()))
+      keep(entry_of(at->second, now));
   }
 }
 
 Result<> OutsideServices::add(std::string_view json, const catalog::Catalog& catalog, const std::string& node_id,
-                              MonoTime now) {
+                              MonoTime now, OtherChecks others) {
   schema::ConsulRegistration given;
   STEPPE_TRY_VOID(schema::read_json(json, &given, {.max_bytes = kLargestRegistration}).wrap("Request decode failed"));
   schema::ServiceSet set;
@@ -95,7 +118,13 @@ Result<> OutsideServices::add(std::string_view json, const catalog::Catalog& cat
     return {Code::kExhausted, "this node has 1000 services from outside already"};
   }
   set.set_id(std::format("{}{}/{}", catalog::kNodePrefix, node_id, service.id()));
-  keep(std::move(set), now);
+  const auto old = entries_.find(service.id());
+  Entry entry = entry_of(std::move(set), now);
+  if (old != entries_.end()) take_over_checks(old->second, others, entry);
+  if (entry.set.ByteSizeLong() > catalog::kLargestServiceSet)
+    return {Code::kExhausted, "the service has too many checks: register it with ?replace-existing-checks"};
+
+  keep(std::move(entry));
   return {};
 }
 

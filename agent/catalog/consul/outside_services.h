@@ -21,8 +21,11 @@ class OutsideServices {
   // Takes over this node's services from an earlier agent. Their TTLs begin anew.
   void adopt(const catalog::Catalog& catalog, const std::string& node_id, MonoTime now);
 
-  // `json` is the body of /v1/agent/service/register. kDenied: a job has a service of that name.
-  Result<> add(std::string_view json, const catalog::Catalog& catalog, const std::string& node_id, MonoTime now);
+  // `json` is the body of /v1/agent/service/register. kDenied: a job has a service of that name. A check that
+  // the service has already keeps its status and its clock.
+  enum class OtherChecks : uint8_t { kKeep, kRemove };
+  Result<> add(std::string_view json, const catalog::Catalog& catalog, const std::string& node_id, MonoTime now,
+               OtherChecks others = OtherChecks::kKeep);
   Result<> remove(const std::string& service_id);
   Result<> update_check(const std::string& check_id, std::string_view status, std::string_view output, MonoTime now);
 
@@ -34,7 +37,9 @@ class OutsideServices {
     schema::ServiceSet set;           // with one service
     std::vector<MonoTime> deadlines;  // by check
   };
-  void keep(schema::ServiceSet set, MonoTime now);
+  static Entry entry_of(schema::ServiceSet set, MonoTime now);
+  static void take_over_checks(const Entry& old, OtherChecks others, Entry& entry);
+  void keep(Entry entry);
 
   Publish publish_;
   std::map<std::string, Entry> entries_;  // by the service's id

@@ -10,6 +10,12 @@ constexpr int kBetweenYields = 64;
 
 std::string refusal(const Query& query, Status status) { return Reply(query, status, kPlainDatagram).finish(); }
 
+// The C library, too, asks the next server after these. The reply has a whole header.
+bool is_failure(std::string_view reply) {
+  const auto status = static_cast<Status>(u16_at(reply, 2) & 0xf);
+  return status == Status::kFailure || status == Status::kNotImplemented || status == Status::kRefused;
+}
+
 io::Task<Result<std::string>> read_message(io::Stream& stream, io::Deadline deadline) {
   std::string bytes(2, '\0');
   STEPPE_CO_TRY_VOID(co_await io::read_exactly(stream, std::as_writable_bytes(std::span(bytes)), deadline));
@@ -82,7 +88,7 @@ io::Task<std::string> Server::answer_later(std::string packet, std::string from,
   }
   for (const io::Address& upstream : sources_.upstreams()) {
     Result<std::string> reply = co_await ask(upstream, packet, stream);
-    if (reply.ok()) co_return *std::move(reply);
+    if (reply.ok() && !is_failure(*reply)) co_return *std::move(reply);
   }
   co_return refusal(query, Status::kFailure);
 }

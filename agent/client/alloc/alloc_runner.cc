@@ -132,10 +132,11 @@ void AllocRunner::fail_setup(const Error& error) {
 AllocInput AllocRunner::hook_input() const {
   AllocInput input{.alloc = alloc_, .node = context_.node};
   if (finished()) input.phase = AllocInput::Phase::kFinished;
-  else if (stop_asked_ || (machine_ && machine_->stopping())) input.phase = AllocInput::Phase::kStopping;
+  else if (stop_asked_ || restarting() || (machine_ && machine_->stopping()))
+    input.phase = AllocInput::Phase::kStopping;
 
   for (const std::unique_ptr<TaskRunner>& task : tasks_)
-    input.tasks.push_back({task->name(), task->snapshot().phase, task->snapshot().attempt});
+    input.tasks.push_back({task->name(), task->snapshot().phase, task->snapshot().attempt, task->stays_listed()});
   return input;
 }
 
@@ -402,12 +403,15 @@ void AllocRunner::request_stop(TaskMachine::KillMode mode) {
   schedule_step();
 }
 
-// The group's shutdown_delay: its tasks go on serving, and their own delays come after it.
-io::Task<void> AllocRunner::stop_after(Duration delay) {
+void AllocRunner::announce_shutdown_delay(Duration delay) {
   for (const std::unique_ptr<TaskRunner>& task : tasks_) {
     if (task->snapshot().state() == "running") task->emit_event(event::shutdown_delay(delay));
   }
+}
 
+// The group's shutdown_delay: its tasks go on serving, and their own delays come after it.
+io::Task<void> AllocRunner::stop_after(Duration delay) {
+  announce_shutdown_delay(delay);
   const Result<> slept = co_await io::sleep_for(context_.loop, delay, scope_.token());
   if (!slept.ok() || detached_) co_return;
   machine_->request_stop(TaskMachine::KillMode::kOrderly);
@@ -423,10 +427,44 @@ void AllocRunner::end_cut_off() {
   schedule_step();
 }
 
-Result<> AllocRunner::restart_all(const std::string& reason) {
+Result<> AllocRunner::restart(Restart which, const std::string& reason) {
   if (!ready_) return Error(Code::kUnavailable, "the alloc is still being set up");
   // Its successor may run already, and the servers, who have ended it, would not end it again.
   if (!desired_to_run()) return Error(Code::kInvalid, "restart of an alloc that should not run");
+
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) {
+    if (task->snapshot().state() == "running") restarted_attempts_[task->name()] = task->snapshot().attempt;
+  }
+  notify_hooks();
+
+  const schema::TaskGroup* group = group_of(*alloc_);
+  const Duration delay(group != nullptr && !group->services().empty() ? group->shutdown_delay() : 0);
+  if (delay > Duration::zero() && restarting()) scope_.spawn(restart_after(delay, which, reason));
+  else restart_now(which, reason);
+  return {};
+}
+
+bool AllocRunner::restarting() const {
+  return std::ranges::any_of(tasks_, [this](const std::unique_ptr<TaskRunner>& task) {
+    const auto found = restarted_attempts_.find(task->name());
+    return found != restarted_attempts_.end() && found->second == task->snapshot().attempt &&
+           task->snapshot().state() == "running";
+  });
+}
+
+io::Task<void> AllocRunner::restart_after(Duration delay, Restart which, std::string reason) {
+  announce_shutdown_delay(delay);
+  const Result<> slept = co_await io::sleep_for(context_.loop, delay, scope_.token());
+  if (slept.ok() && !detached_ && desired_to_run() && !machine_->stopping()) restart_now(which, reason);
+}
+
+void AllocRunner::restart_now(Restart which, const std::string& reason) {
+  if (which == Restart::kRunningTasks) {
+    for (const std::unique_ptr<TaskRunner>& task : tasks_) {
+      if (task->snapshot().state() == "running") task->restart(reason);
+    }
+    return;
+  }
 
   for (size_t i = 0; i < tasks_.size(); ++i) {
     if (machine_->roles()[i].hook == Hook::kPoststop) continue;
@@ -441,7 +479,6 @@ Result<> AllocRunner::restart_all(const std::string& reason) {
   finished_event_.reset();
   if (!finished()) scope_.spawn(watch_disk());
   schedule_step();
-  return {};
 }
 
 // ---- Leaving ----

@@ -36,7 +36,9 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   // Fails the tasks of an allocation that is over its ephemeral_disk. `shortage` says why now.
   void end_for_disk(std::string_view shortage);
   // Dead tasks too. kInvalid once the servers want the allocation to be over.
-  Result<> restart_all(const std::string& reason);
+  // Withdraws its services, lets the group's shutdown_delay pass, and restarts. kAllTasks revives those that have ended.
+  enum class Restart : uint8_t { kRunningTasks, kAllTasks };
+  Result<> restart(Restart which, const std::string& reason);
 
   // Ends every task, forgets the allocation and removes its directory, once. kCancelled when stopped while a task still
   // runs: then all is as it was, except that the tasks have been told to end.
@@ -99,7 +101,11 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   io::Task<void> wake_health(uint64_t serial, MonoTime at);
   void limit_run_time();
   io::Task<void> end_run_time(uint64_t serial, Duration left);
+  void announce_shutdown_delay(Duration delay);
   io::Task<void> stop_after(Duration delay);
+  io::Task<void> restart_after(Duration delay, Restart which, std::string reason);
+  void restart_now(Restart which, const std::string& reason);
+  bool restarting() const;
   io::Task<void> watch_disk();
 
   void describe_failed_setup(schema::Allocation& out) const;
@@ -125,6 +131,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   std::optional<bool> healthy_;
   WallTime healthy_at_;
   uint64_t health_serial_ = 0;
+  std::map<std::string, uint64_t> restarted_attempts_;  // by task: what the last restart() is to end
 
   bool recovering_ = false;
   bool ready_ = false;  // the tasks exist and were restored

@@ -108,6 +108,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   // For a deployment: all that should be offered is, and its checks pass.
   AllocReport report(const AllocInput&) const override {
     if (waits_for_network_) return {.unhealthy = "the group's network is not there"};
+    if (!not_listed_.empty()) return {.unhealthy = not_listed_};
     for (const auto& [task, offer] : offers_) {
       if (!offer.problem.empty()) return {.unhealthy = offer.problem};
     }
@@ -200,15 +201,20 @@ class ServicesHook final : public AllocHook, private AllocChecks {
       TaskProgress progress = progress_of(input, task.name());
       progress.name = task.name();
       const bool runs = progress.phase == TaskPhase::kRunning;
-      changed = update_offer(progress, task.services(), lives && runs) || changed;
+      if (lives && progress.stays_listed) hold_checks_of(task.name());
+      else changed = update_offer(progress, task.services(), lives && runs) || changed;
       all_run = all_run && (runs || task.has_lifecycle());
     }
 
-    // A group's checks are not held against tasks that are not there yet.
-    for (const auto& [id, check] : checks_) {
-      if (check->task.empty() && !all_run) check->machine.task_started(context_.loop.now());
-    }
+    if (!all_run) hold_checks_of("");
     return changed;
+  }
+
+  // check_restart does not hold failures against tasks that are not there yet.
+  void hold_checks_of(const std::string& task) {
+    for (const auto& [id, check] : checks_) {
+      if (check->task == task) check->machine.task_started(context_.loop.now());
+    }
   }
 
   void adjust_checks(CheckMachine::Begin begin) {
@@ -295,7 +301,11 @@ class ServicesHook final : public AllocHook, private AllocChecks {
       if (services[i].is_sidecar && i > 0) add_alias_check(services[i].instance, services[i - 1].instance);
       for (const CheckSpec& spec : services[i].checks) checks_.at(spec.id)->add_state_to(services[i].instance);
     }
-    registry_.publish(id_, std::move(services));
+
+    const Result<> listed = registry_.publish(id_, std::move(services));
+    const std::string before = std::exchange(not_listed_, listed.ok() ? "" : listed.error().message());
+    if (!listed.ok() && before.empty())
+      context_.alloc.emit_event("", event::with_message(event::kTaskSetup, not_listed_));
   }
 
   const AllocHookContext context_;
@@ -306,6 +316,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   uint64_t version_ = 1;
   std::map<std::string, Offer> offers_;                          // by task; "": the group's
   std::map<std::string, std::shared_ptr<RunningCheck>> checks_;  // by id
+  std::string not_listed_;                                       // why
   bool waits_for_network_ = false, published_ = false;
 };
 

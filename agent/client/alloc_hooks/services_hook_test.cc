@@ -15,12 +15,13 @@ class FakeRegistry final : public ServiceRegistry {
   void script_has_run(const std::string&, std::string_view, const std::string&) override {}
   std::string node_address() const override { return "10.0.0.5"; }
 
-  void publish(const std::string&, std::vector<ServiceSpec> services) override {
+  Result<> publish(const std::string&, std::vector<ServiceSpec> services) override {
     std::string& text = published.emplace_back();
     for (const ServiceSpec& service : services) {
       text += service.instance.name();
       for (const schema::CheckState& check : service.instance.checks()) text += ":" + check.status();
     }
+    return listing;
   }
 
   io::Task<ProbeResult> probe(const CheckSpec&, io::Deadline deadline) override {
@@ -31,6 +32,7 @@ class FakeRegistry final : public ServiceRegistry {
 
   ProbeResult result{CheckStatus::kPassing, "200 OK"};
   std::vector<std::string> published;  // "NAME:STATUS"; empty: all are withdrawn
+  Result<> listing;
   int probes = 0;
 
  private:
@@ -103,6 +105,26 @@ TEST_F(ServicesHookTest, AHealthyServiceIsNeverReportedOtherwiseAfterAKill) {
   recover();
   loop_.run_for(1min);
   EXPECT_THAT(registry_.published, testing::ElementsAre("api:passing"));
+}
+
+TEST_F(ServicesHookTest, ServicesThatCannotBeListedAreOneEventAndHoldUpADeployment) {
+  registry_.listing = Error(Code::kExhausted, "too large");
+  enter(TaskPhase::kRunning);
+  EXPECT_THAT(events_, testing::ElementsAre(testing::HasSubstr("too large")));
+  EXPECT_EQ(report().unhealthy, "too large");
+}
+
+TEST_F(ServicesHookTest, AServiceThatStaysListedIsNotWithdrawnForARestart) {
+  enter(TaskPhase::kRunning);
+  input_.tasks[0].stays_listed = true;
+  enter(TaskPhase::kStopping);
+  ++input_.tasks[0].attempt;
+  input_.tasks[0].stays_listed = false;
+  enter(TaskPhase::kRunning);
+  EXPECT_THAT(registry_.published, testing::ElementsAre("api:critical", "api:passing", "api:passing"));
+
+  enter(TaskPhase::kStopping);
+  EXPECT_EQ(registry_.published.back(), "");
 }
 
 TEST_F(ServicesHookTest, AStopWithdrawsTheServiceAndEndsItsChecks) {

@@ -170,7 +170,7 @@ io::Task<Outcome<>> ClientApi::restart(const schema::AllocRestartRequest& reques
     for (const auto& task : (*alloc)->tasks()) {
       if (task->snapshot().state() == "running") attempts.emplace(task->name(), task->snapshot().attempt);
     }
-    Result<> done = (*alloc)->restart_all("User requested all tasks to restart");
+    Result<> done = (*alloc)->restart(AllocRunner::Restart::kAllTasks, "User requested all tasks to restart");
     if (!done.ok()) co_return endpoint::rpc_error(done.error().message());
     co_await await_restart(request.alloc_id(), std::move(attempts), call.deadline());
     co_return Outcome<>();
@@ -181,11 +181,15 @@ io::Task<Outcome<>> ClientApi::restart(const schema::AllocRestartRequest& reques
     if (!request.task_name().empty() && !runs) co_return endpoint::rpc_error("Task not running");
     if (!runs) continue;
     attempts.emplace(task->name(), task->snapshot().attempt);
-    task->restart(request.task_name().empty() ? "User requested running tasks to restart" : "User requested task to restart");
+    if (!request.task_name().empty()) task->restart("User requested task to restart");
   }
   if (attempts.empty()) {
     if (!request.task_name().empty()) co_return Failure(400, Code::kInvalid, "Could not find task runner for task: " + request.task_name());
     co_return endpoint::rpc_error("Task not running");
+  }
+  if (request.task_name().empty()) {
+    const Result<> done = (*alloc)->restart(AllocRunner::Restart::kRunningTasks, "User requested running tasks to restart");
+    if (!done.ok()) co_return endpoint::rpc_error(done.error().message());
   }
   co_await await_restart(request.alloc_id(), std::move(attempts), call.deadline());
   co_return Outcome<>();

@@ -25,11 +25,12 @@ struct TaskProgress {
   std::string name;
   TaskPhase phase = TaskPhase::kWaiting;
   uint64_t attempt = 0;
+  bool stays_listed = false;  // it is restarting, and its services are not withdrawn for that
 };
 
 // An allocation at one moment. It owns all that it refers to.
 struct AllocInput {
-  enum class Phase : uint8_t { kRunning, kStopping, kFinished };
+  enum class Phase : uint8_t { kRunning, kStopping, kFinished };  // kStopping: also for an operator's restart
 
   std::shared_ptr<const schema::Allocation> alloc;  // another object after each update by the servers
   std::shared_ptr<const schema::Node> node;

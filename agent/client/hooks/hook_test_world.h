@@ -112,6 +112,7 @@ class TaskHookWorld : public HookLoop, public TaskActions {
  private:
   void emit_event(TaskEvent event) override { events_.push_back(event.type + ": " + event.display()); }
   void restart(std::string reason) override { restarts_.push_back(std::move(reason)); }
+  void restart_listed(std::string reason) override { restarts_.push_back("listed: " + reason); }
   void fail(TaskEvent why, TaskMachine::KillMode) override { failures_.push_back(why.display()); }
   void update_env(const TaskHook&, HookEnv env) override { env_ = std::move(env); }
 

@@ -42,6 +42,7 @@ class TaskActions {
   virtual TaskInput input() const = 0;  // as it is now
   virtual void emit_event(TaskEvent event) = 0;
   virtual void restart(std::string reason) = 0;  // not counted by the restart policy
+  virtual void restart_listed(std::string reason) = 0;  // the same, but its services are not withdrawn
   virtual void fail(TaskEvent why, TaskMachine::KillMode mode) = 0;
   virtual io::Task<void> signal(std::string name, std::string reason) = 0;  // a failure is logged
   virtual io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request) = 0;

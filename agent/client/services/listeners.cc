@@ -28,6 +28,11 @@ io::Task<void> wait_for_copy(io::Loop& loop, catalog::NodeCopy& copy, std::stop_
   (void)co_await copy.wait_ready(io::Deadline::in(loop, kCatalogPatience, std::move(stop)));
 }
 
+// A watch would otherwise keep its place for as long as it waits.
+io::Task<void> stop_at_hang_up(http::ResponseWriter& writer, io::Scope& exchange) {
+  if (co_await writer.await_hang_up(exchange.token())) exchange.request_stop();
+}
+
 bool is_wildcard(const std::string& ip) { return ip == "0.0.0.0" || ip == "::"; }
 
 // Without IPv6's link-local ones. Blocks.
@@ -92,7 +97,12 @@ io::Task<void> Listeners::answer_http(http::Request& request, http::ResponseWrit
   const io::Address from = or_default(io::Address::parse(request.remote));
   http::Response response = http::Response::text(403, "this port answers the node's own tasks only");
   if (strangers || is_local(from.ip.empty() ? request.remote : from.ip)) {
-    response = co_await parts_.api.answer(request, writer.stop());
+    io::Scope exchange(parts_.loop);
+    const std::stop_callback relay(writer.stop(), [&exchange] { exchange.request_stop(); });
+    if (request.method == "GET" && request.query.has("index")) exchange.spawn(stop_at_hang_up(writer, exchange));
+    response = co_await parts_.api.answer(request, exchange.token());
+    exchange.request_stop();
+    co_await exchange.join();
   }
   (void)co_await writer.send(std::move(response));
 }
@@ -128,7 +138,7 @@ Result<> Listeners::open(const Place& place, Open& into) {
     return {};
   }
   dns::Server::Sources sources{
-      .catalog = [this] { return parts_.copy.get(); },
+      .catalog = [this] { return parts_.copy.get() != nullptr ? parts_.copy.get() : parts_.copy_file.recalled(); },
       .wait_for_catalog =
           [this](std::stop_token stop) { return wait_for_copy(parts_.loop, parts_.copy, std::move(stop)); },
       .upstreams = [this] { return upstreams_; },

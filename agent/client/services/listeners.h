@@ -6,6 +6,7 @@
 #include <string>
 
 #include "agent/catalog/consul/api.h"
+#include "agent/catalog/copy_file.h"
 #include "agent/client/containers/container_host.h"
 #include "agent/client/services/service_settings.h"
 #include "agent/http/server.h"
@@ -29,6 +30,7 @@ class Listeners {
     Rng& rng;
     const ServiceSettings& settings;
     catalog::NodeCopy& copy;
+    const catalog::CopyFile& copy_file;
     consul::Api& api;
     ContainerHost& containers;
   };

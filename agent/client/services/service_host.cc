@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/catalog/copy_file.h"
 #include "agent/catalog/dns/zone.h"
 #include "agent/client/services/catalog_readers.h"
 #include "agent/client/services/listeners.h"
@@ -28,6 +29,21 @@ constexpr Duration kFirstLook = std::chrono::seconds(2), kLookAgain = std::chron
 constexpr Duration kLookAtKnown = std::chrono::minutes(1), kCatalogNameLimit = std::chrono::seconds(5);
 constexpr Duration kSignLimit = std::chrono::seconds(10);
 
+// Leaves out the output of checks, and then all services.
+Result<> fit_to_limit(schema::ServiceSet& set) {
+  if (set.ByteSizeLong() <= catalog::kLargestServiceSet) return {};
+  for (schema::ServiceInstance& service : *set.mutable_services()) {
+    for (schema::CheckState& check : *service.mutable_checks()) check.clear_output();
+  }
+
+  const size_t bytes = set.ByteSizeLong();
+  if (bytes <= catalog::kLargestServiceSet) return {};
+  set.clear_services();
+  return {Code::kExhausted, std::format("the allocation's services are not listed: they take {} KiB, and the limit is "
+                                        "{} KiB. Use fewer or shorter tags and meta",
+                                        bytes >> 10, catalog::kLargestServiceSet >> 10)};
+}
+
 io::Task<endpoint::Outcome<>> show_checks(const std::map<std::string, const AllocChecks*, std::less<>>& allocs,
                                           const schema::AllocSpecificRequest& request, const endpoint::Call& call,
                                           schema::AllocChecksReply& reply) {
@@ -52,9 +68,11 @@ struct ServiceHost::Parts {
                 reporter.repeat_all();
                 api.catalog_read_whole();
               },
-              [&host] { return host.vouch_for_servers(); }}),
+              [&host] { return host.vouch_for_servers(); }, [this] { copy_file.changed(*copy.get()); }}),
+        copy_file(host.loop_, host.logger_, host.settings_.state_dir),
         api(host.loop_, caller, copy, api_settings(host)),
-        listeners({host.loop_, *host.network_, host.rng_, host.settings_, copy, api, host.containers_}, host.logger_),
+        listeners({host.loop_, *host.network_, host.rng_, host.settings_, copy, copy_file, api, host.containers_},
+                  host.logger_),
         consul(host.loop_, *host.network_, host.rng_, host.settings_.consul),
         consul_agent(host.loop_, consul, host.logger_, "_nomad-task-") {}
 
@@ -74,6 +92,7 @@ struct ServiceHost::Parts {
 
   Reporter reporter;
   catalog::NodeCopy copy;
+  catalog::CopyFile copy_file;
   consul::Api api;
   Listeners listeners;
   providers::HttpPeer consul;
@@ -187,6 +206,8 @@ io::Task<void> ServiceHost::start(std::function<const schema::Node&()> node, io:
   reader_ =
       built_in_ ? make_built_in_reader(std::move(reading)) : make_consul_reader(std::move(reading), parts_->consul);
 
+  if (built_in_) co_await parts_->copy_file.load();
+  if (built_in_) scope.spawn(parts_->copy_file.run(stop));
   scope.spawn(parts_->reporter.run(node_, stop));
   scope.spawn(parts_->copy.run(stop));
   if (!built_in_ || vault_) scope.spawn(watch_providers(stop));
@@ -209,7 +230,7 @@ void ServiceHost::reserve(const std::string& alloc_id, std::vector<uint16_t> por
   parts_->listeners.reserve(alloc_id, std::move(ports));
 }
 
-void ServiceHost::publish(const std::string& alloc_id, std::vector<ServiceSpec> services) {
+Result<> ServiceHost::publish(const std::string& alloc_id, std::vector<ServiceSpec> services) {
   schema::ServiceSet set;
   set.set_id(alloc_id);
   std::vector<schema::ConsulRegistration> for_consul;
@@ -219,7 +240,10 @@ void ServiceHost::publish(const std::string& alloc_id, std::vector<ServiceSpec> 
   }
   if (!built_in_) parts_->consul_agent.set(alloc_id, for_consul);
   if (!set.services().empty()) (void)parts_->copy.get();  // by which a restore of the servers is noticed
+
+  const Result<> fits = fit_to_limit(set);
   parts_->reporter.set(std::move(set));
+  return fits;
 }
 
 void ServiceHost::script_has_run(const std::string& check_id, std::string_view status, const std::string& output) {
@@ -237,8 +261,9 @@ io::Task<std::string> ServiceHost::address_of(std::string host, io::Deadline dea
 
   deadline.at = std::min(deadline.at, loop_.now() + kCatalogNameLimit);
   const Result<> ready = co_await parts_->copy.wait_ready(std::move(deadline));
+  const catalog::Catalog* known = ready.ok() ? parts_->copy.get() : parts_->copy_file.recalled();
   if (host.ends_with('.')) host.pop_back();
-  co_return ready.ok() ? dns::address_of(*parts_->copy.get(), host, rng_) : "";
+  co_return known == nullptr ? "" : dns::address_of(*known, host, rng_);
 }
 
 schema::ConsulNode ServiceHost::consul_node() const {
@@ -289,10 +314,11 @@ io::Task<Result<schema::SidecarIdentity>> ServiceHost::sign_sidecar(std::string 
 io::Task<Result<uint64_t>> ServiceHost::route_sidecar(schema::SidecarRoutes& routes, uint64_t seen,
                                                       io::Deadline deadline) {
   STEPPE_CO_TRY_VOID(co_await parts_->copy.wait_ready(deadline));
-  const auto index_of = [&routes](const catalog::Catalog& now) { return routes_index(now, routes); };
-  co_await parts_->copy.wait_past(seen, index_of, deadline);
+  // After a restore of the servers the index may have fallen.
+  const auto moved = [&](const catalog::Catalog& now) { return routes_index(now, routes) == seen ? seen : UINT64_MAX; };
+  co_await parts_->copy.wait_past(seen, moved, deadline);
   add_catalog(*parts_->copy.get(), node_().datacenter(), routes);
-  co_return index_of(*parts_->copy.get());
+  co_return routes_index(*parts_->copy.get(), routes);
 }
 
 }  // namespace steppe::client

@@ -25,7 +25,8 @@ class ServiceRegistry {
   // Ports of the host that its tasks bind: the catalogue's own listeners give way.
   virtual void reserve(const std::string& alloc_id, std::vector<uint16_t> ports) = 0;
   // Replaces all of its services.
-  virtual void publish(const std::string& alloc_id, std::vector<ServiceSpec> services) = 0;
+  // kExhausted: they are too large, and none is listed.
+  virtual Result<> publish(const std::string& alloc_id, std::vector<ServiceSpec> services) = 0;
 
   // One run of an http, tcp or grpc check. `spec` outlives the call.
   virtual io::Task<ProbeResult> probe(const CheckSpec& spec, io::Deadline deadline) = 0;

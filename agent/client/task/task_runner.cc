@@ -98,7 +98,17 @@ void TaskRunner::update(std::shared_ptr<const schema::Allocation> alloc, const s
 
 // ---- The machine's effects ----
 
+void TaskRunner::restart_listed(std::string reason) {
+  stays_listed_ = snapshot().phase == TaskPhase::kRunning;
+  restart(std::move(reason));
+}
+
 void TaskRunner::apply(const TaskEffects& effects) {
+  const TaskPhase phase = snapshot().phase;
+  const bool restarting =
+      phase == TaskPhase::kStopping || phase == TaskPhase::kPreparing || phase == TaskPhase::kStarting;
+  if (!restarting || snapshot().asked.kill) stays_listed_ = false;
+
   for (const TaskEffect& effect : effects) carry_out(effect);
 }
 

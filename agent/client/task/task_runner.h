@@ -35,6 +35,7 @@ class TaskRunner final : private TaskActions {
 
   const std::string& name() const { return name_; }
   const TaskSnapshot& snapshot() const { return machine_.snapshot(); }
+  bool stays_listed() const { return stays_listed_; }
   bool ever_started() const { return snapshot().started_at.unix_ns != 0; }
   MonoTime begun() const { return begun_; }  // its first attempt; 0: there was none
   bool isolated() const { return driver_.isolation != drivers::Isolation::kNone; }
@@ -71,6 +72,7 @@ class TaskRunner final : private TaskActions {
 
  private:
   TaskInput input() const override { return hooks_.input(); }
+  void restart_listed(std::string reason) override;
   void fail(TaskEvent why, TaskMachine::KillMode mode) override;
   io::Task<void> signal(std::string name, std::string reason) override;
   void update_env(const TaskHook& hook, HookEnv env) override { hooks_.update_env(hook, std::move(env)); }
@@ -112,6 +114,7 @@ class TaskRunner final : private TaskActions {
   MonoTime begun_;
   bool prepared_once_ = false;
   bool secrets_lost_ = false;
+  bool stays_listed_ = false;  // until the restart under way has succeeded or failed
   bool detached_ = false;
   uint64_t timer_serial_ = 0;
   io::Event changed_;  // pulsed

@@ -70,13 +70,35 @@ void TemplateChanges::add(const schema::Template& changed) {
   else restart = true;
 }
 
+bool lists_own_service(const TaskInput& input, const std::set<Dependency>& dependencies) {
+  const TaskEnv env = input.env();
+  const auto is_own = [&](const std::string& name) {
+    return std::ranges::any_of(input.task->services(), [&](const schema::Service& service) {
+      return name.empty() || equals_ignoring_case(env.replace(service.name()), name);
+    });
+  };
+
+  return std::ranges::any_of(dependencies, [&](const Dependency& dependency) {
+    if (const auto* query = std::get_if<NomadServiceQuery>(&dependency)) return is_own(query->name);
+    const auto* query = std::get_if<CatalogQuery>(&dependency);
+    if (query == nullptr) return false;
+    if (query->subject == CatalogQuery::Subject::kService) return is_own(query->name);
+    const bool of_all =
+        query->subject == CatalogQuery::Subject::kServices || query->subject == CatalogQuery::Subject::kNode;
+    return of_all && is_own("");
+  });
+}
+
 io::Task<void> carry_out_changes(TaskHookContext context, TemplateChanges changes, std::stop_token stop) {
   if (changes.splay > Duration::zero()) {
     const auto pause = Duration(static_cast<int64_t>(context.rng.below(static_cast<uint64_t>(changes.splay.count()))));
     (void)co_await io::sleep_for(context.loop, pause, stop);
   }
   if (stop.stop_requested()) co_return;
-  if (changes.restart) co_return context.task.restart("Template with change_mode restart re-rendered");
+
+  const std::string why = "Template with change_mode restart re-rendered";
+  if (changes.restart)
+    co_return changes.lists_own_service ? context.task.restart_listed(why) : context.task.restart(why);
 
   for (const std::string& name : changes.signals) co_await context.task.signal(name, "Template re-rendered");
   for (const schema::ChangeScript& script : changes.scripts) {

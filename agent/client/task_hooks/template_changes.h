@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "agent/client/hooks/task_hook.h"
+#include "agent/client/templates/dependency.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {
@@ -12,6 +13,7 @@ namespace steppe::client {
 // What the `change_mode` of templates that changed together asks for. A restart makes the rest needless.
 struct TemplateChanges {
   bool restart = false;
+  bool lists_own_service = false;  // withdrawing it for a restart would change the templates again
   std::set<std::string> signals;
   std::vector<schema::ChangeScript> scripts;
   Duration splay{};
@@ -20,5 +22,8 @@ struct TemplateChanges {
 };
 
 io::Task<void> carry_out_changes(TaskHookContext context, TemplateChanges changes, std::stop_token stop);
+
+// Whether the answers to `dependencies` show a service of this task.
+bool lists_own_service(const TaskInput& input, const std::set<Dependency>& dependencies);
 
 }  // namespace steppe::client

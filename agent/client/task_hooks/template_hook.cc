@@ -225,6 +225,7 @@ class TemplateHook final : public TaskHook {
     for (size_t i = 0; i < reads_.size(); ++i) {
       if (may_change(entry_at(input, i))) co_await render_again(i, entry_at(input, i), changes, stop);
     }
+    changes.lists_own_service = lists_own_service(input, sources_->wanted(TaskSources::Reader::kTemplates));
     co_await carry_out_changes(context_, std::move(changes), stop);
   }
 
@@ -233,6 +234,7 @@ class TemplateHook final : public TaskHook {
     for (size_t i = 0; i < reads_.size(); ++i) {
       if (reads_[i].outdated_by(*sources_->known())) co_await render_again(i, entry_at(input, i), changes, stop);
     }
+    changes.lists_own_service = lists_own_service(input, sources_->wanted(TaskSources::Reader::kTemplates));
     co_await carry_out_changes(context_, std::move(changes), stop);
   }
 

@@ -27,6 +27,8 @@ class TaskSources {
 
   // Replaces what `reader` needs. What no reader needs is no longer followed, and its lease is no longer renewed.
   void want(Reader reader, std::set<Dependency> dependencies);
+  const std::set<Dependency>& wanted(Reader reader) const { return wanted_[static_cast<size_t>(reader)]; }
+
   const std::shared_ptr<const KnownVariables>& known() const { return known_; }
 
   // One try to bring known() up to date. With kChange it first waits, some minutes at most, until something differs.

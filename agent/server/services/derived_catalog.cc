@@ -5,6 +5,7 @@
 #include <format>
 #include <ranges>
 
+#include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/services/service_rows.h"
@@ -16,6 +17,18 @@ namespace {
 constexpr size_t kChangesKept = 20'000;
 
 std::string set_of_node(std::string_view node_id) { return std::format("{}{}", catalog::kNodePrefix, node_id); }
+
+// Whether it is an allocation whose group says `disconnect { replace = false }`.
+bool outlasts_disconnect(const state::Snapshot& snapshot, const std::string& id) {
+  const Result<AllocId> alloc_id = AllocId::parse(id);
+  const auto alloc = alloc_id.ok() ? snapshot.alloc(*alloc_id) : std::nullopt;
+  if (!alloc) return false;
+
+  const schema::Job job = alloc->job().decode();
+  return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
+    return group.name() == alloc->task_group() && group.disconnect().has_replace() && !group.disconnect().replace();
+  });
+}
 
 }  // namespace
 
@@ -40,7 +53,8 @@ bool DerivedCatalog::replace(const std::string& id, std::optional<schema::Servic
 void DerivedCatalog::derive_services(const state::Snapshot& snapshot, const std::string& id) {
   std::optional<schema::ServiceSet> set = stored_services(snapshot, id);
   const schema::ServiceSet* node = set ? catalog_.find(set_of_node(set->node_id())) : nullptr;
-  if (node == nullptr || !has_owner(snapshot, id)) {
+  const bool cut_off = node != nullptr && disconnected_.contains(node->node_id());
+  if (node == nullptr || !has_owner(snapshot, id) || (cut_off && !outlasts_disconnect(snapshot, id))) {
     set.reset();
   } else {
     set->set_node_name(node->node_name());
@@ -52,7 +66,9 @@ void DerivedCatalog::derive_services(const state::Snapshot& snapshot, const std:
 void DerivedCatalog::derive_node(const state::Snapshot& snapshot, const NodeId& id) {
   const std::string own = set_of_node(id.text());
   std::optional<schema::ServiceSet> set;
-  if (const auto node = snapshot.node(id); node && node->status() == state::NodeStatus::kReady) {
+  // A node that registers again is `initializing` for a moment, and its tasks run on.
+  const auto node = snapshot.node(id);
+  if (node && node->status() != state::NodeStatus::kDown) {
     const schema::Node whole = node->decode();
     const auto address = whole.attributes().find("unique.network.ip-address");
     set.emplace().set_id(own);
@@ -63,7 +79,11 @@ void DerivedCatalog::derive_node(const state::Snapshot& snapshot, const NodeId& 
     set->set_create_index(node->create_index());
     set->set_modify_index(node->create_index());
   }
-  if (!replace(own, std::move(set), snapshot.index())) return;
+
+  const bool cut_off = node && node->status() == state::NodeStatus::kDisconnected;
+  const bool link_changed = cut_off ? disconnected_.insert(id.text()).second : disconnected_.erase(id.text()) != 0;
+  if (!replace(own, std::move(set), snapshot.index()) && !link_changed) return;
+
   for (const state::AllocView& alloc : snapshot.allocs_by_node(id)) derive_services(snapshot, alloc.id().text());
   snapshot.each_item(kServiceItems, own, state::Order::kForward, [&](const state::ItemView& item) {
     if (item.id().starts_with(own)) derive_services(snapshot, std::string(item.id()));
@@ -82,6 +102,7 @@ const catalog::Catalog& DerivedCatalog::at(const state::Snapshot& snapshot) {
   state_index_ = snapshot.index();
   if (sources_ == sources_of(snapshot)) return catalog_;
   catalog_ = {};
+  disconnected_.clear();
   catalog_.raise_index(snapshot.index());
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
     derive_node(snapshot, node.id());
@@ -109,9 +130,10 @@ std::vector<std::string> DerivedCatalog::applied(const state::Snapshot& before, 
     if (change.table == state::Table::kNodes) derive_node(after, NodeId(change.id));
     if (change.table == state::Table::kAllocs && any) {
       const std::string id = change.id.text();
-      if (catalog_.find(id) != nullptr ? !has_owner(after, id) : after.item(kServiceItems, id).has_value()) {
-        derive_services(after, id);
-      }
+      const schema::ServiceSet* listed = catalog_.find(id);
+      const bool may_change = listed == nullptr ? after.item(kServiceItems, id).has_value()
+                                                : !has_owner(after, id) || disconnected_.contains(listed->node_id());
+      if (may_change) derive_services(after, id);
     }
     if (change.table != state::Table::kItems) continue;
     const std::string_view kind = state::kind_of_item(change.key);

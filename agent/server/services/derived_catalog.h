@@ -13,7 +13,7 @@
 namespace steppe::server {
 
 // The catalogue as a function of the state: what nodes have reported, for as long as its allocation should run and its
-// node is ready. Nothing has to be deregistered. It is built at its first use and then follows each entry. Pure.
+// node is not down. A disconnected node keeps the allocations that are not replaced. Nothing has to be deregistered. It is built at its first use and then follows each entry. Pure.
 class DerivedCatalog {
  public:
   // Builds it anew if the state was replaced, or if it has never been asked for.
@@ -33,6 +33,7 @@ class DerivedCatalog {
   bool replace(const std::string& id, std::optional<schema::ServiceSet> set, uint64_t index);
 
   catalog::Catalog catalog_;
+  std::set<std::string> disconnected_;  // ids of nodes
   // The indexes of all that it is derived from. A refused entry changes none; a snapshot that is installed may.
   using Sources = std::array<uint64_t, 7>;
   static Sources sources_of(const state::Snapshot& snapshot);

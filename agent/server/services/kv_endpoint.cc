@@ -56,17 +56,51 @@ schema::ItemWrite erasure_of(std::string_view key) {
 
 }  // namespace
 
+void KvEndpoint::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
+  const uint64_t from = before.item_index(kKvItems), to = after.item_index(kKvItems);
+  if (from == to) return;
+  if (outcome.log_type == schema::LOG_RESTORE) return erased_.catch_up(to);
+
+  erased_.advance(from, to);
+  for (const state::Change& change : outcome.changes) {
+    if (change.table != state::Table::kItems || state::kind_of_item(change.key) != kKvItems) continue;
+    std::string key = change.key.substr(kKvItems.size() + 1);
+    if (!key.empty() && !after.item(kKvItems, key)) erased_.note(std::move(key));
+  }
+}
+
+uint64_t KvEndpoint::index_of(const state::Snapshot& snapshot, const schema::KvReadRequest& request) {
+  erased_.catch_up(snapshot.item_index(kKvItems));
+  if (!request.recurse()) {
+    const auto item = request.key().empty() ? std::nullopt : snapshot.item(kKvItems, request.key());
+    return item ? item->modify_index() : std::max<uint64_t>(erased_.last_of(request.key()), 1);
+  }
+
+  uint64_t index = std::max<uint64_t>(erased_.last_below(request.key()), 1);
+  each_key(snapshot, request.key(), [&](const state::ItemView& item) {
+    index = std::max(index, item.modify_index());
+    return true;
+  });
+  return index;
+}
+
 io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& request, const endpoint::Call& call,
                                      schema::KvReadReply& reply) {
   if (!request.recurse() && !allows_key(call, VariableAccess::kRead, request.key()))
     co_return endpoint::permission_denied();
+
+  std::pair<uint64_t, uint64_t> shown_at;  // the index of the reply, and of the last restore
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {state::WatchKey::item(kKvItems, request.recurse() ? "" : request.key())};
+    const uint64_t index = index_of(snapshot, request);
+    const std::pair now{index, snapshot.restored_index()};
+    if (std::exchange(shown_at, now) == now) return index;
+
     reply.clear_pairs();
     if (!request.recurse()) {
       const auto item = request.key().empty() ? std::nullopt : snapshot.item(kKvItems, request.key());
       if (item) STEPPE_TRY_VOID(show_pair(*core_.keyring, *item, false, *reply.add_pairs()));
-      return item ? item->modify_index() : snapshot.item_index(kKvItems);
+      return index;
     }
     Result<> shown;
     size_t bytes = 0;
@@ -79,7 +113,7 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& request, const
     STEPPE_TRY_VOID(shown);
     if (bytes > kLargestKvReply)
       return endpoint::too_large("these keys hold more than 16 MiB: ask for a longer prefix");
-    return snapshot.item_index(kKvItems);
+    return index;
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }

@@ -2,6 +2,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
+#include "agent/server/services/erased_keys.h"
 
 namespace steppe::server {
 
@@ -11,6 +12,7 @@ class KvEndpoint {
  public:
   explicit KvEndpoint(Core& core) : core_(core) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
+  void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -18,7 +20,11 @@ class KvEndpoint {
   Done write(const schema::KvWriteRequest& request, const endpoint::Call& call, schema::KvWriteReply& reply);
   Done erase_tree(const schema::KvWriteRequest& request, const endpoint::Call& call, schema::KvWriteReply& reply);
 
+  // Of the last change of what the request reads. Never 0, which would not block.
+  uint64_t index_of(const state::Snapshot& snapshot, const schema::KvReadRequest& request);
+
   Core& core_;
+  ErasedKeys erased_;
 };
 
 }  // namespace steppe::server

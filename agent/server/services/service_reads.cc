@@ -55,7 +55,6 @@ bool add_changes(const catalog::Catalog& catalog, const std::set<std::string>& i
 }
 
 void add_page(const catalog::Catalog& catalog, const std::string& after, schema::CatalogWatchReply& reply) {
-  reply.Clear();
   reply.set_whole(true);
   size_t bytes = 0;
   auto next = catalog.sets().upper_bound(after);
@@ -153,28 +152,33 @@ io::Task<Outcome<>> Services::watch(const schema::CatalogWatchRequest& request, 
                                     schema::CatalogWatchReply& reply) {
   STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.node_id()));
   const uint64_t since = request.query().min_query_index();
-  uint64_t page_index = 0;
+  std::optional<uint64_t> answer_index;
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {catalog_watch("")};
     const auto node = snapshot.node(NodeId(node_id));
     if (!node || !node->proves(request.secret_id())) return endpoint::permission_denied();
-    reply.clear_sets();
-    reply.clear_removed();
+
     const catalog::Catalog& catalog = catalog_.at(snapshot);
     const auto changed =
         since != 0 && request.history() == catalog_.history() ? catalog_.changed_since(since) : std::nullopt;
-    reply.clear_intentions();
-    if (request.intentions_index() != intentions_index(snapshot))
-      *reply.mutable_intentions() = connect_.intentions(snapshot);
-    if (changed && add_changes(catalog, *changed, reply)) return std::max(catalog.index(), since);
-    if (!reply.has_intentions()) *reply.mutable_intentions() = connect_.intentions(snapshot);
-    add_page(catalog, request.after(), reply);
-    page_index = snapshot.index();
-    return UINT64_MAX;  // answer at once, whatever index the other history had
+    reply.Clear();
+    if (changed && add_changes(catalog, *changed, reply)) {
+      const uint64_t index = std::max(catalog.index(), since);
+      if (request.intentions_index() == intentions_index(snapshot)) return index;
+      answer_index = index;
+    } else {
+      reply.Clear();
+      add_page(catalog, request.after(), reply);
+      answer_index = snapshot.index();
+    }
+
+    *reply.mutable_intentions() = connect_.intentions(snapshot);
+    return UINT64_MAX;  // answer at once, whatever index the node has
   };
+
   schema::QueryMeta meta;
   STEPPE_CO_TRY_VOID(co_await answer(core_, request.query(), call, &meta, look));
-  if (reply.whole()) meta.set_index(page_index);
+  if (answer_index) meta.set_index(*answer_index);
   *reply.mutable_meta() = meta;
   reply.set_history(catalog_.history());
   for (const ServerInfo& server : core_.servers) {

@@ -16,7 +16,6 @@ namespace {
 using endpoint::Method;
 using endpoint::Outcome;
 
-constexpr size_t kLargestServiceSet = 512 << 10;
 constexpr int kMostErasedAtOnce = 1000;
 constexpr Duration kGarbagePause = std::chrono::milliseconds(50), kGarbageRetry = std::chrono::seconds(1);
 
@@ -38,7 +37,8 @@ std::optional<schema::ServiceSet> as_stored(const state::Snapshot& snapshot, con
   out.set_node_id(node.id().text());
   out.set_datacenter(std::string(node.datacenter()));
   out.set_namespace_("default");
-  *out.mutable_services() = sent.services();
+  // Its node tells the owner of a set that is too large. The other sets of the report are taken.
+  if (sent.ByteSizeLong() <= catalog::kLargestServiceSet) *out.mutable_services() = sent.services();
   if (sent.id().starts_with(std::format("{}{}/", catalog::kNodePrefix, out.node_id()))) return out;
   const auto id = AllocId::parse(sent.id());
   const auto alloc = id.ok() && id->text() == sent.id() ? snapshot.alloc(*id) : std::nullopt;
@@ -60,8 +60,6 @@ io::Task<Outcome<>> Services::report(const schema::CatalogReportRequest& request
     if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
     reply.mutable_meta()->set_index(snapshot.index());
     for (const schema::ServiceSet& sent : request.sets()) {
-      if (sent.ByteSizeLong() > kLargestServiceSet)
-        co_return endpoint::too_large("an allocation's services are larger than 512 KiB");
       std::optional<schema::ServiceSet> set = as_stored(snapshot, *node, sent);
       if (!set) continue;
       const auto old = stored_services(snapshot, set->id());
@@ -106,6 +104,8 @@ void Services::find_garbage(const state::Snapshot& snapshot, std::string_view pr
 }
 
 void Services::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
+  keys_.applied(before, after, outcome);
+
   std::vector<state::WatchKey> keys;
   for (const std::string& name : catalog_.applied(before, after, outcome)) keys.push_back(catalog_watch(name));
   if (!keys.empty()) core_.store.watches().fire(outcome.index, keys);

@@ -2,6 +2,7 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/services.pb.h"
+#include "agent/server/services/erased_keys.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/server/test_cluster.h"
 
@@ -47,6 +48,28 @@ class ServicesOfCluster : public testing::Test {
     return c.call<Method::kKvWrite>(request).done();
   }
 
+  uint64_t index_below(const std::string& prefix) {
+    schema::KvReadRequest request;
+    request.set_key(prefix);
+    request.set_recurse(true);
+    return c.call<Method::kKvRead>(request).meta().index();
+  }
+  void erase(const std::string& key) {
+    schema::KvWriteRequest request;
+    request.set_key(key);
+    request.set_erase(true);
+    c.call<Method::kKvWrite>(request);
+  }
+  void set_disconnect(bool replace) {
+    schema::Job job = test_job("shop");
+    job.mutable_task_groups(0)->mutable_disconnect()->set_lost_after(Duration(1h).count());
+    job.mutable_task_groups(0)->mutable_disconnect()->set_replace(replace);
+    c.call<Method::kJobRegister>(registration(job));
+    c.settle();
+    c.obey(node);
+    c.call<Method::kCatalogReport>(report_of(node));
+  }
+
   TestCluster c;
   std::string node, alloc;
 };
@@ -70,6 +93,91 @@ TEST_F(ServicesOfCluster, AndWithItsNode) {
   EXPECT_EQ(listed(), 1);
   c.run_for(10min);
   EXPECT_EQ(listed(), 0);
+}
+
+TEST_F(ServicesOfCluster, ANodeThatRegistersAgainKeepsItsServices) {
+  c.call<Method::kCatalogReport>(report_of(node));
+  schema::NodeRegisterRequest again;
+  *again.mutable_node() = c.snapshot().node(*NodeId::parse(node))->decode();
+  again.mutable_node()->set_secret_id("secret-" + node);
+  again.mutable_node()->set_status("initializing");
+  c.call<Method::kNodeRegister>(again);
+
+  ASSERT_EQ(c.snapshot().node(*NodeId::parse(node))->status(), state::NodeStatus::kInitializing);
+  EXPECT_EQ(listed(), 1);
+}
+
+TEST_F(ServicesOfCluster, ADisconnectedNodeKeepsWhatIsNotReplacedUntilItIsLost) {
+  set_disconnect(false);
+  c.run_for(10min);
+  ASSERT_EQ(c.snapshot().node(*NodeId::parse(node))->status(), state::NodeStatus::kDisconnected);
+  EXPECT_EQ(listed(), 1);
+
+  c.run_for(55min);
+  EXPECT_EQ(listed(), 0);
+}
+
+TEST_F(ServicesOfCluster, ADisconnectedNodeLosesWhatIsReplaced) {
+  set_disconnect(true);
+  EXPECT_EQ(listed(), 1);
+  c.run_for(10min);
+  ASSERT_EQ(c.snapshot().node(*NodeId::parse(node))->status(), state::NodeStatus::kDisconnected);
+  EXPECT_EQ(listed(), 0);
+}
+
+TEST_F(ServicesOfCluster, ASetThatIsTooLargeDoesNotHoldUpTheOthers) {
+  schema::CatalogReportRequest request = report_of(node);
+  schema::ServiceSet& large = *request.add_sets() = request.sets(0);
+  large.set_id("node/" + node + "/large");
+  large.mutable_services(0)->add_tags(std::string(600 << 10, 'x'));
+  c.call<Method::kCatalogReport>(request);
+
+  EXPECT_EQ(listed(), 1);
+  EXPECT_FALSE(stored_services(c.snapshot(), large.id()));
+}
+
+TEST_F(ServicesOfCluster, ANodeGetsTheIntentionsWithAWholeCopyAndAtOnceIfItLacksThem) {
+  schema::CatalogWatchRequest next;
+  next.set_node_id(node);
+  next.set_secret_id("secret-" + node);
+  const schema::CatalogWatchReply whole = c.call<Method::kCatalogWatch>(next);
+  EXPECT_TRUE(whole.intentions().allows_by_default());
+
+  next.set_history(whole.history());
+  next.mutable_query()->set_min_query_index(whole.meta().index());
+  const MonoTime asked = c.loop.now();
+  const schema::CatalogWatchReply changes = c.call<Method::kCatalogWatch>(next);
+  EXPECT_TRUE(changes.intentions().allows_by_default());
+  EXPECT_EQ(changes.meta().index(), whole.meta().index());
+  EXPECT_LT(c.loop.now() - asked, 1s);
+}
+
+TEST_F(ServicesOfCluster, TheIndexOfAPrefixFollowsItsOwnKeysOnly) {
+  for (const char* key : {"config/a", "config/b", "status"}) put(key);
+  const uint64_t first = index_below("config/");
+  put("status");
+  erase("status");
+  EXPECT_EQ(index_below("config/"), first);
+
+  erase("config/a");
+  const uint64_t second = index_below("config/");
+  EXPECT_GT(second, first);
+  erase("config/b");
+  EXPECT_GT(index_below("config/"), second);
+}
+
+TEST(ErasedKeys, WhatIsForgottenOrWasNotSeenCountsAsErased) {
+  ErasedKeys erased;
+  erased.advance(5, 6);
+  erased.note("a/1");
+  EXPECT_EQ(erased.last_below("a/"), 6U);
+  EXPECT_EQ(erased.last_below("b/"), 5U);
+
+  erased.catch_up(9);
+  EXPECT_EQ(erased.last_of("b/1"), 9U);
+  erased.advance(9, 10);
+  for (size_t i = 0; i <= ErasedKeys::kMostKept; ++i) erased.note(std::to_string(i));
+  EXPECT_EQ(erased.last_of("0"), 10U);
 }
 
 TEST_F(ServicesOfCluster, ANodeSpeaksForItsOwnAllocationsOnlyAndRepeatsCostNoEntry) {
