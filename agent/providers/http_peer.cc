@@ -12,6 +12,38 @@ bool breaks_a_line(std::string_view text) {
   return text.find_first_of(std::string_view("\r\n\0", 3)) != std::string_view::npos;
 }
 
+constexpr int kMostPeerRedirects = 10;
+
+bool is_redirect(int status) { return (status >= 301 && status <= 303) || status == 307 || status == 308; }
+
+void erase_header(http::Headers& headers, std::string_view name) {
+  std::erase_if(headers, [&](const auto& header) { return equals_ignoring_case(header.first, name); });
+}
+
+// Points `peer` and `request` at `location`.
+Result<> redirect(int status, std::string_view location, Redirects rule, PeerSettings& peer, http::Request& request) {
+  const Result<client::Url> from = client::Url::parse(peer.url + request.path);  // fails for a Unix socket
+  STEPPE_TRY(const client::Url to, from.ok() ? from->resolve(location) : client::Url::parse(location));
+  const bool drops_tls = from.ok() && from->scheme == "https" && to.scheme != "https";
+  if (to.scheme == "file" || (drops_tls && rule == Redirects::kWithinOneService))
+    return {Code::kDenied, "it redirects to " + to.shown() + ", which is not HTTPS"};
+
+  const bool same_host = from.ok() && from->host == to.host;
+  if (!same_host || from->port != to.port) erase_header(request.headers, "Host");
+  if (rule == Redirects::kAsABrowser && !same_host) {
+    for (const char* name : {"Authorization", "Cookie"}) erase_header(request.headers, name);
+  }
+  if (rule == Redirects::kAsABrowser && status <= 303) {
+    if (request.method != "HEAD") request.method = "GET";
+    request.body.clear();
+  }
+
+  peer.url = std::format("{}://{}", to.scheme, io::Address{.ip = to.host, .port = to.port}.text());
+  request.path = to.target;
+  request.query = {};
+  return {};
+}
+
 }  // namespace
 
 std::string encode_path(std::string_view path) {
@@ -50,6 +82,20 @@ io::Task<Result<http::Response>> HttpPeer::call(http::Request request, io::Deadl
   STEPPE_CO_TRY(http::Target to, co_await target(request, deadline));
   http::Client client(loop_, network_, rng_, std::move(to), {.body = sink ? Bytes::mib(1) : Bytes::mib(32)});
   co_return co_await client.stream(std::move(request), std::move(sink), std::move(deadline));
+}
+
+io::Task<Result<http::Response>> HttpPeer::call_following(http::Request request, Redirects rule, io::Deadline deadline,
+                                                          http::BodySink sink) {
+  PeerSettings next = settings_;
+  for (int followed = 0; followed <= kMostPeerRedirects; ++followed) {
+    HttpPeer peer(loop_, network_, rng_, next);
+    STEPPE_CO_TRY(http::Response response, co_await peer.call(request, deadline, sink));
+    const std::string* location = http::find_header(response.headers, "Location");
+    if (!is_redirect(response.status) || location == nullptr) co_return response;
+
+    STEPPE_CO_TRY_VOID(redirect(response.status, *location, rule, next, request));
+  }
+  co_return Error(Code::kUnavailable, std::format("it redirects more than {} times", kMostPeerRedirects));
 }
 
 }  // namespace steppe::providers

@@ -17,6 +17,11 @@ struct PeerSettings {
   resolver::CatalogLookup catalog = {};
 };
 
+enum class Redirects : uint8_t {
+  kAsABrowser,        // 301 to 303 turn into GET; credentials stay with their host
+  kWithinOneService,  // the same request each time, as to Vault's leader; never from HTTPS to HTTP
+};
+
 // One HTTP server, asked on a new connection each time. Loop thread only.
 class HttpPeer {
  public:
@@ -26,6 +31,9 @@ class HttpPeer {
 
   // Any status is a success. `request.path` is sent as it is. With a sink, as http::Client::stream().
   io::Task<Result<http::Response>> call(http::Request request, io::Deadline deadline, http::BodySink sink = {});
+  // The same, after ten redirects at most. One without a Location is an answer.
+  io::Task<Result<http::Response>> call_following(http::Request request, Redirects rule, io::Deadline deadline,
+                                                  http::BodySink sink = {});
 
  private:
   io::Task<Result<http::Target>> target(http::Request& request, io::Deadline deadline);

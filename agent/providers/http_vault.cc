@@ -36,7 +36,7 @@ VaultLease lease_of_token(const schema::VaultAuth& auth) {
   return {.term = seconds_of(auth.lease_duration()), .renewable = auth.renewable()};
 }
 
-// Certificates and static credentials have no lease, and say themselves when they end.
+// Tokens, certificates, AppRole's secret ids and static credentials have no lease, and say themselves when they end.
 VaultLease lease_of_secret(const schema::VaultResponse& response, WallTime now) {
   const auto& data = response.data().object().fields();
   const auto has_number = [&](const char* name) { return data.contains(name) && data.at(name).has_integer(); };
@@ -45,8 +45,18 @@ VaultLease lease_of_secret(const schema::VaultResponse& response, WallTime now) 
   if (data.contains("certificate") && has_number("expiration"))
     return {.term = seconds_of(std::max<int64_t>(data.at("expiration").integer(), 0) - now.unix_ns / 1'000'000'000)};
 
+  if (data.contains("secret_id") && has_number("secret_id_ttl"))
+    return {.term = seconds_of(data.at("secret_id_ttl").integer())};
+  if (response.auth().lease_duration() > 0) return lease_of_token(response.auth());
   if (response.lease_id().empty()) return {};  // then a duration is only KV's hint
   return {response.lease_id(), seconds_of(response.lease_duration()), response.renewable()};
+}
+
+// Vault answers a doubled slash with a redirect or a 404, by its version.
+std::string without_empty_segments(std::string path) {
+  const auto doubled = std::ranges::unique(path, [](char a, char b) { return a == '/' && b == '/'; });
+  path.erase(doubled.begin(), doubled.end());
+  return path;
 }
 
 bool is_versioned(const schema::VaultMount& mount) {
@@ -122,7 +132,7 @@ class HttpVault final : public Vault {
 
   io::Task<Result<Found>> secret(Session session, std::string target, std::string body, std::stop_token stop) override {
     const size_t mark = std::min(target.find('?'), target.size());
-    const std::string query = target.substr(mark), asked = target.substr(0, mark);
+    const std::string query = target.substr(mark), asked = without_empty_segments(target.substr(0, mark));
     STEPPE_CO_TRY(const schema::VaultMount mount, co_await mount_of(session, asked, stop));
 
     const std::string path = with_kv2_folder(asked, mount, query == "?list=true" ? "metadata/" : "data/");
@@ -138,9 +148,16 @@ class HttpVault final : public Vault {
     co_return Found{std::move(text), lease_of_secret(response, loop_.wall())};
   }
 
-  io::Task<Result<VaultLease>> renew_lease(Session session, VaultLease lease, std::stop_token stop) override {
+  io::Task<Result<VaultLease>> renew_lease(Session session, Found held, std::stop_token stop) override {
+    // The secret is a token, which renews itself.
+    if (held.lease.id.empty()) {
+      STEPPE_CO_TRY(const schema::VaultAuth auth, parse_auth(held.json, "a template's request"));
+      session.token = Secret(auth.client_token());
+      co_return co_await renew_token(std::move(session), std::move(stop));
+    }
+
     schema::VaultRenewRequest request;
-    request.set_lease_id(lease.id);
+    request.set_lease_id(held.lease.id);
 
     const std::string target = "sys/leases/renew";
     STEPPE_CO_TRY(const std::string text, co_await ask(std::move(session), target, schema::write_json(request), stop));
@@ -166,7 +183,8 @@ class HttpVault final : public Vault {
     const std::string& name = session.namespace_name.empty() ? settings_.namespace_name : session.namespace_name;
     if (!name.empty() && target != "sys/seal-status") request.headers.emplace_back("X-Vault-Namespace", name);
 
-    auto response = co_await peer_.call(std::move(request), io::Deadline::in(loop_, kVaultLimit, std::move(stop)));
+    auto response = co_await peer_.call_following(std::move(request), Redirects::kWithinOneService,
+                                                  io::Deadline::in(loop_, kVaultLimit, std::move(stop)));
     if (!response.ok())
       co_return Error(Code::kUnavailable, std::format("Vault at {}: {}", peer_.url(), response.error().message()));
     if (response->status != 200 && response->status != 204) co_return refusal_of(*response, target);

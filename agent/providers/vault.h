@@ -49,7 +49,7 @@ class Vault {
   // version 2 the path need not name data/ or metadata/.
   virtual io::Task<Result<Found>> secret(Session session, std::string target, std::string body,
                                          std::stop_token stop) = 0;
-  virtual io::Task<Result<VaultLease>> renew_lease(Session session, VaultLease lease, std::stop_token stop) = 0;
+  virtual io::Task<Result<VaultLease>> renew_lease(Session session, Found held, std::stop_token stop) = 0;
 };
 
 }  // namespace steppe::providers

@@ -34,6 +34,7 @@ io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io:
       {url, tls_of(check), {{"User-Agent", "Steppe Health Check"}, {"Accept", "*/*"}}, with.catalog});
   http::Request request{.method = check.method().empty() ? "GET" : check.method(), .body = check.body()};
   request.path = check.path().starts_with('/') ? check.path() : "/" + check.path();
+  for (size_t at = 0; (at = request.path.find(' ', at)) != std::string::npos;) request.path.replace(at, 1, "%20");
   for (const auto& [name, values] : check.header()) {
     for (const std::string& value : values.items()) request.headers.emplace_back(name, value);
   }
@@ -41,12 +42,13 @@ io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io:
       std::format("HTTP {} {}{}", request.method, url, request.path.substr(0, request.path.find('?')));
   bool answered = false;
   http::BodySink sink = [&answered](std::string_view) { return stop_reading(answered); };
-  auto response = co_await peer.call(std::move(request), std::move(deadline), std::move(sink));
+  auto response = co_await peer.call_following(std::move(request), providers::Redirects::kAsABrowser,
+                                               std::move(deadline), std::move(sink));
   if (!response.ok() && !answered) co_return std::move(response).error().wrap(asked);
   const int code = answered ? 200 : response->status;
-  const CheckStatus status = code < 400    ? CheckStatus::kPassing
-                             : code == 429 ? CheckStatus::kWarning
-                                           : CheckStatus::kCritical;
+  const CheckStatus status = code < (spec.passes_on_3xx ? 400 : 300) ? CheckStatus::kPassing
+                             : code == 429                           ? CheckStatus::kWarning
+                                                                     : CheckStatus::kCritical;
   std::string output = std::format("{}: {} {}", asked, code, http::reason_phrase(code));
   if (code >= 400 && !response->body.empty()) output += " Output: " + response->body.substr(0, kLongestCheckOutput);
   co_return ProbeResult{status, std::move(output), code};

@@ -91,6 +91,7 @@ Result<CheckSpec> check_spec(const schema::Service& service, const schema::Servi
     for (std::string& value : *values.mutable_items()) headers[name] += value = to_utf8(place.env.replace(value));
   }
   check.set_type(lower(check.type()));
+  out.passes_on_3xx = service.provider() == "nomad";
   if (check.task_name().empty()) check.set_task_name(place.task.empty() ? service.task_name() : place.task);
   if (check.type() != "script") {
     const std::string label = check.port_label().empty() ? place.env.replace(service.port_label()) : check.port_label();

@@ -18,6 +18,7 @@ struct CheckSpec {
   schema::ServiceCheck check;  // its task is the one that a script runs in
   std::string host;
   uint16_t port = 0;
+  bool passes_on_3xx = false;  // with the nomad provider
 };
 
 struct ServiceSpec {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/hooks/due_time.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {
@@ -56,7 +57,7 @@ class IdentityHook final : public TaskHook {
       Result<WallTime> signed_at = input.started_at;
       if (identity.file()) signed_at = co_await context_.files.modified(file_of(input, identity));
       const Duration age = signed_at.ok() ? std::clamp<Duration>(context_.loop.wall() - *signed_at, {}, ttl) : ttl;
-      renewals_[identity.name()] = context_.loop.now() + (until_renewal(ttl, context_.rng) - age);
+      renewals_[identity.name()] = DueTime::in(context_.loop, until_renewal(ttl, context_.rng) - age);
     }
 
     if (const Result<> open = open_task_api(input); !open.ok())
@@ -72,7 +73,9 @@ class IdentityHook final : public TaskHook {
 
     Identities expiring = identities_of(*input.task);
     std::erase_if(expiring, [](const schema::WorkloadIdentity& one) { return one.ttl() <= 0; });
-    const auto renewal = [this](const schema::WorkloadIdentity& one) { return renewals_[one.name()]; };
+    const auto renewal = [this](const schema::WorkloadIdentity& one) {
+      return renewals_[one.name()].left(context_.loop);
+    };
 
     io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
     while (!expiring.empty() && !stop.stop_requested()) {
@@ -118,7 +121,9 @@ class IdentityHook final : public TaskHook {
     const MonoTime asked = context_.loop.now();
     STEPPE_CO_TRY_VOID(co_await sources_->identities().sign(std::move(names), std::move(stop)));
     for (const schema::WorkloadIdentity& identity : identities) {
-      if (identity.ttl() > 0) renewals_[identity.name()] = asked + until_renewal(ttl_of(identity), context_.rng);
+      if (identity.ttl() <= 0) continue;
+      const MonoTime renewal = asked + until_renewal(ttl_of(identity), context_.rng);
+      renewals_[identity.name()] = DueTime::in(context_.loop, renewal - context_.loop.now());
     }
     co_return Result<>();
   }
@@ -133,7 +138,7 @@ class IdentityHook final : public TaskHook {
   io::Task<Result<>> hand_out(const TaskInput& input, std::stop_token stop) {
     const Identities identities = identities_of(*input.task);
     const auto held = [this](const schema::WorkloadIdentity& one) {
-      return !token_of(one).empty() && (one.ttl() <= 0 || context_.loop.now() < renewals_[one.name()]);
+      return !token_of(one).empty() && (one.ttl() <= 0 || !renewals_[one.name()].over(context_.loop));
     };
 
     io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
@@ -159,12 +164,12 @@ class IdentityHook final : public TaskHook {
   }
 
   io::Task<Result<>> renew(const TaskInput& input, const schema::WorkloadIdentity& identity, std::stop_token stop) {
-    STEPPE_CO_TRY_VOID(co_await io::sleep_until(context_.loop, renewals_[identity.name()], stop));
+    STEPPE_CO_TRY_VOID(co_await sleep_until_due(context_.loop, renewals_[identity.name()], stop));
     const Identities one(1, identity);
     STEPPE_CO_TRY_VOID(co_await sign(one, stop));
 
     const Result<> written = co_await write_token(input, identity);
-    if (!written.ok()) renewals_[identity.name()] = context_.loop.now();
+    if (!written.ok()) renewals_[identity.name()] = {};
     if (!written.ok() || stop.stop_requested()) co_return written;
 
     context_.task.update_env(*this, env_of(input));
@@ -196,7 +201,7 @@ class IdentityHook final : public TaskHook {
   const TaskHookContext context_;
   const std::shared_ptr<TaskSources> sources_;
   WorkloadLink* servers_;
-  std::map<std::string, MonoTime> renewals_;     // by the name of each identity that has a ttl
+  std::map<std::string, DueTime> renewals_;     // by the name of each identity that has a ttl
   std::stop_source api_stop_{std::nostopstate};  // has a state while the socket is open
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/client/context/task_group.h"
+#include "agent/client/hooks/due_time.h"
 #include "agent/client/services/sidecar_routes.h"
 #include "agent/client/task_sources/task_identities.h"
 #include "agent/model/connect.h"
@@ -45,7 +46,7 @@ class SidecarHook final : public TaskHook {
 
   // An agent does not know how old the certificate of a sidecar that it has found is.
   io::Task<HookEnv> recover(const TaskInput&) override {
-    renewal_ = context_.loop.now();
+    renewal_ = {};
     co_return HookEnv();
   }
 
@@ -67,7 +68,7 @@ class SidecarHook final : public TaskHook {
     Secret text(schema::write_json(identity, {.redact = false}));
     STEPPE_CO_TRY_VOID(
         co_await context_.files.write({input.name(), proxy::kIdentityFile}, std::move(text), {0600, kSidecarOwner}));
-    renewal_ = context_.loop.now() + kSidecarRenewal;
+    renewal_ = DueTime::in(context_.loop, kSidecarRenewal);
     co_return Result<>();
   }
 
@@ -92,7 +93,7 @@ class SidecarHook final : public TaskHook {
 
   io::Task<void> renew_identity(std::stop_token stop) {
     io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
-    while ((co_await io::sleep_until(context_.loop, renewal_, stop)).ok()) {
+    while ((co_await sleep_until_due(context_.loop, renewal_, stop)).ok()) {
       const Result<> done = co_await write_identity(stop);
       if (done.ok()) backoff.reset();
       else (void)co_await pause_for_servers(context_, backoff, done.error(), stop);
@@ -133,7 +134,7 @@ class SidecarHook final : public TaskHook {
 
   const TaskHookContext context_;
   ServiceMesh& mesh_;
-  MonoTime renewal_;  // of the certificate
+  DueTime renewal_;  // of the certificate
 };
 
 }  // namespace

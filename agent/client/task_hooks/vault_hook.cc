@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/client/hooks/due_time.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {
@@ -9,6 +10,8 @@ namespace {
 
 // For the next agent. The task cannot see this directory.
 constexpr const char* kKeptVaultToken = "private/vault_token";
+constexpr const char* kKeptTokenKind = "private/vault_token_kind";
+constexpr const char* kNotRenewable = "not renewable";
 constexpr Duration kSoonestTokenRenewal = std::chrono::seconds(1);
 constexpr io::Backoff::Steps kRenewalBackoff{std::chrono::seconds(2), std::chrono::seconds(16)};
 
@@ -26,7 +29,8 @@ class VaultHook final : public TaskHook {
       co_return Error(Code::kUnsupported, "vault: this node has no vault block in its configuration");
 
     Result<> done;
-    if (token().empty()) done = co_await first_login(std::move(stop));
+    const bool expired = is_left_to_expire() && term_ != Duration::zero() && end_.over(context_.loop);
+    if (token().empty() || expired) done = co_await first_login(std::move(stop));
     if (done.ok() && !keeping_.stop_possible()) keep_token();
     if (done.ok()) done = co_await write_token();
 
@@ -44,7 +48,9 @@ class VaultHook final : public TaskHook {
 
     // Its term is learned by renewing it.
     term_ = kSoonestTokenRenewal;
-    end_ = context_.loop.now();
+    end_ = {};
+    const Result<std::string> kind = co_await context_.files.read({task_, kKeptTokenKind}, Bytes::kib(1));
+    renewable_ = !kind.ok() || *kind != kNotRenewable;
     keep_token();
     co_return token_env();
   }
@@ -59,6 +65,8 @@ class VaultHook final : public TaskHook {
 
  private:
   const Secret& token() const { return sources_->vault().session().token; }
+
+  bool is_left_to_expire() const { return !renewable_ || block_.allow_token_expiration(); }
 
   HookEnv token_env() const {
     if (token().empty() || (block_.has_env() && !block_.env())) return {};
@@ -79,7 +87,8 @@ class VaultHook final : public TaskHook {
     if (stop.stop_requested()) co_return Error(Code::kCancelled, "the task needs it no more");
 
     term_ = login.lease.term;
-    end_ = context_.loop.now() + term_;
+    end_ = DueTime::in(context_.loop, term_);
+    renewable_ = login.lease.renewable;
     sources_->vault().set_session(std::move(login.session));
     co_return Result<>();
   }
@@ -97,6 +106,8 @@ class VaultHook final : public TaskHook {
   }
 
   io::Task<Result<>> write_token() {
+    Secret kind(renewable_ ? "renewable" : kNotRenewable);
+    STEPPE_CO_TRY_VOID(co_await context_.files.write({task_, kKeptTokenKind}, std::move(kind), {.mode = 0600}));
     STEPPE_CO_TRY_VOID(co_await context_.files.write({task_, kKeptVaultToken}, token(), {.mode = 0600}));
     if (!block_.disable_file())
       STEPPE_CO_TRY_VOID(co_await context_.files.write({task_, "secrets/vault_token"}, token()));
@@ -106,14 +117,15 @@ class VaultHook final : public TaskHook {
   // Returns when the token has to be replaced. While Vault cannot be reached it is kept: the task is left alone.
   io::Task<void> renew(std::stop_token stop) {
     io::Loop& loop = context_.loop;
-    if (!token().empty() && (term_ == Duration::zero() || block_.allow_token_expiration())) {
+    if (!token().empty() && (term_ == Duration::zero() || is_left_to_expire())) {
       (void)co_await io::sleep_until(loop, io::Deadline().at, stop);
       co_return;
     }
 
     io::Backoff backoff(loop, context_.rng, kRenewalBackoff);
     for (Duration least = kSoonestTokenRenewal; !token().empty();) {
-      const Result<> slept = co_await io::sleep_for(loop, std::max(least, (end_ - loop.now()) / 2), stop);
+      const Result<> slept =
+          co_await sleep_until_due(loop, DueTime::in(loop, std::max(least, end_.left(loop) / 2)), stop);
       if (!slept.ok()) co_return;
 
       const Result<providers::VaultLease> lease = co_await vault_->renew_token(sources_->vault().session(), stop);
@@ -126,7 +138,7 @@ class VaultHook final : public TaskHook {
       backoff.reset();
       least = kSoonestTokenRenewal;
       term_ = std::max(term_, lease->term);
-      end_ = loop.now() + lease->term;
+      end_ = DueTime::in(loop, lease->term);
     }
   }
 
@@ -174,7 +186,8 @@ class VaultHook final : public TaskHook {
   const std::string task_;
   const schema::Vault block_;
   Duration term_{};  // the longest that Vault has granted the token; 0: it does not expire
-  MonoTime end_;
+  DueTime end_;
+  bool renewable_ = true;  // a batch token is not
   std::stop_source keeping_{std::nostopstate};  // has a state while the token is renewed
 };
 

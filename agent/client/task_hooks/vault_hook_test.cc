@@ -31,6 +31,24 @@ TEST_F(VaultHookTest, PrepareGivesATokenThatIsRenewedForAsLongAsTheTaskLives) {
   EXPECT_TRUE(restarts_.empty());
 }
 
+TEST_F(VaultHookTest, ATokenThatCannotBeRenewedIsLeftAloneAlsoByTheNextAgent) {
+  vault_.renewable = false;
+  start();
+  loop_.run_for(1h);
+  recover();
+  loop_.run_for(1h);
+  EXPECT_EQ(vault_.logins, 1);
+  EXPECT_TRUE(restarts_.empty());
+}
+
+TEST_F(VaultHookTest, ATokenThatEndedWhileTheMachineSleptIsReplacedAtOnce) {
+  start();
+  vault_.expire("token-1");
+  loop_.shift_wall(24h);
+  loop_.run_for(25s);
+  EXPECT_EQ(vault_.logins, 2);
+}
+
 TEST_F(VaultHookTest, TheJobMayKeepTheTokenFromTheTask) {
   merge(task(), "vault { env: false disable_file: true }");
   start();

@@ -131,21 +131,23 @@ class FakeVault final : public providers::Vault {
     co_return Found{std::format(R"({{"data":{{"user":"user-{}"}}}})", reads), grant(std::format("lease-{}", reads))};
   }
 
-  io::Task<Result<providers::VaultLease>> renew_lease(Session, providers::VaultLease lease, std::stop_token) override {
-    co_return extend(lease.id);
+  io::Task<Result<providers::VaultLease>> renew_lease(Session, Found held, std::stop_token) override {
+    co_return extend(held.lease.id);
   }
 
   Result<> answer;
+  bool renewable = true;
   int logins = 0, reads = 0;
 
  private:
   providers::VaultLease grant(const std::string& id) {
     ends_[id] = loop_.now() + kTerm;
-    return {id, kTerm, true};
+    return {id, kTerm, renewable};
   }
 
   Result<providers::VaultLease> extend(const std::string& id) {
     if (!answer.ok()) return answer.error();
+    if (!renewable) return Error(Code::kInvalid, "it cannot be renewed");
     if (!is_valid(id)) return Error(Code::kDenied, "permission denied");
     return grant(id);
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/hooks/due_time.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 
@@ -85,10 +86,14 @@ io::Task<void> VaultSecrets::renew(const VaultRequest& request, Leased& leased, 
   io::Loop& loop = context_.loop;
   const Duration first = leased.lease.term;
   while (leased.lease.renewable && leased.end - loop.now() > first / 8) {
-    const Result<> slept = co_await io::sleep_for(loop, std::max(kShortestLease, (leased.end - loop.now()) / 2), stop);
+    const DueTime end = DueTime::in(loop, leased.end - loop.now());
+    const Result<> slept =
+        co_await sleep_until_due(loop, DueTime::in(loop, std::max(kShortestLease, end.left(loop) / 2)), stop);
+    leased.end = loop.now() + end.left(loop);
     if (!slept.ok()) co_return;
 
-    const Result<providers::VaultLease> renewed = co_await vault_->renew_lease(session_, leased.lease, stop);
+    providers::Vault::Found held{leased.json, leased.lease};
+    const Result<providers::VaultLease> renewed = co_await vault_->renew_lease(session_, std::move(held), stop);
     if (!renewed.ok() && renewed.error().code() == Code::kUnavailable) continue;
     if (!renewed.ok() || stop.stop_requested()) co_return;
 
@@ -106,7 +111,7 @@ io::Task<void> VaultSecrets::hold(VaultRequest request, Leased leased, std::stop
   // Tasks that began together do not all restart together.
   const Duration left = has_lease ? leased.end - context_.loop.now() : kWithoutLease;
   const Duration pause = left / 100 * static_cast<int64_t>(80 + context_.rng.below(10));
-  (void)co_await io::sleep_for(context_.loop, std::max(kShortestLease, pause), stop);
+  (void)co_await sleep_until_due(context_.loop, DueTime::in(context_.loop, std::max(kShortestLease, pause)), stop);
 }
 
 void VaultSecrets::note_lease(const VaultRequest& request, const Leased& leased) {

@@ -316,13 +316,19 @@ Result<Value> vault_answer(const VariableScope& scope, const Words& words, std::
   request.target.erase(request.target.find_last_not_of('/') + 1);
   request.target += query;
   if (words.size() > 1) {
-    json::Writer body(&request.body);
-    body.begin_object();
+    // In one order, so that two templates share one answer: a certificate and its key.
+    std::map<std::string_view, std::string_view> pairs;
     for (const std::string_view pair : std::span(words).subspan(1)) {
       if (pair.empty()) continue;
       if (!pair.contains('=')) return {Code::kInvalid, "what follows the path must be KEY=value"};
-      body.key(trim(pair.substr(0, pair.find('='))));
-      body.text(trim(pair.substr(pair.find('=') + 1)));
+      pairs[trim(pair.substr(0, pair.find('=')))] = trim(pair.substr(pair.find('=') + 1));
+    }
+
+    json::Writer body(&request.body);
+    body.begin_object();
+    for (const auto& [key, value] : pairs) {
+      body.key(key);
+      body.text(value);
     }
     body.end_object();
   }
