@@ -212,6 +212,7 @@ io::Task<Result<std::vector<std::string>>> LocalServerFiles::recovery_keys(std::
   STEPPE_CO_TRY(const auto directory, io::open_posix_directory(loop_, place, io::DiskCalls::kInline));
   STEPPE_CO_TRY(const std::vector<Secret> keys, co_await server::read_recovery_keys(*directory));
   std::vector<std::string> out;
+  out.reserve(keys.size());
   for (const Secret& key : keys) out.push_back(base64(as_bytes(key.reveal())));
   co_return out;
 }
