@@ -123,7 +123,7 @@ public=$(port_named "$api" connect-proxy-api)
 until_text "with its certificate it reaches a sidecar" '^confidential-0$' get -k --cert "$work/native.pem" "https://$public/word"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=native -addext "subjectAltName=URI:$(jq -r .ServiceURI "$work/leaf")" \
   -keyout "$work/forged.pem" -out "$work/forged.pem" 2>/dev/null
-refused "the same name from another authority does not" get -k --cert "$work/forged.pem" "https://$public/word"
+refused "the same name from another authority does not" 'alert (unknown ca|decrypt error|bad certificate)' get -S -k --cert "$work/forged.pem" "https://$public/word"
 until_text "which is an event" 'its certificate is not a valid one of this cluster' events_of api
 
 steppe alloc exec -i=false -task t "$api" /bin/busybox rm /local/ok

@@ -47,7 +47,7 @@ fails "a certificate that nobody vouches for is refused" untrusted 'certificate'
 
 for name in token redirect; do pull $name $faulty/odd/$name:1 "$auth"; prints "$name" $name "^$name\$"; done
 expect_text "the host that it redirects to is asked" '^127.0.0.1:5003 ' cat "$work/requests"
-refused "without credentials" grep -E '^127.0.0.1:5003 .*(Bearer|Basic)' "$work/requests"
+no_match "without credentials" -E '^127.0.0.1:5003 .*(Bearer|Basic)' "$work/requests"
 pull busy $faulty/odd/busy:1; prints "429 with Retry-After" busy '^busy$'
 pull cut $faulty/odd/cut:1; prints "connections that break" cut '^cut$'
 expect_text "are resumed" 'odd/cut/blobs/.* bytes=800000-' cat "$work/requests"
@@ -72,7 +72,7 @@ fails "a name that climbs out of the layer" climb 'Failed to pull.*escaped'
 fails "a file written through a link to the host" link 'Failed to pull.*escaped'
 fails "a hard link to the host" hard-link 'Failed to pull.*taken'
 fails "a layer that is no tar" no-tar 'Failed to pull.*layer'
-refused "nothing has escaped" test -n "$(find "$work" -name escaped)"
+expect "nothing has escaped" test -z "$(find "$work" -name escaped)"
 job device "$(image=bad/device:1 script 'ls /disk || echo absent')"
 prints "a device node is left out" device '^absent$'
 expect_text "and an event says so" '1 device nodes outside /dev were left out' events_of device
@@ -96,7 +96,7 @@ pull offline odd/offline; prints "with the registry gone, the node's copy is" of
 expect_text "and an event says so" 'registry cannot be reached, so the node.s copy' events_of offline
 pull still $faulty/odd/revoked; fails "but not the revoked one" still 'Connection refused'
 curl -s "$STEPPE_ADDR/v1/allocations?namespace=*" >"$work/events"
-refused "no credential is in a log, an event or the image store" grep -rE 'marked-|bWFya2Vk|YWRhOm1h' "$work/agent.log" "$work/events" "$data/containers/images"
+no_match "no credential is in a log, an event or the image store" -rE 'marked-|bWFya2Vk|YWRhOm1h' "$work/agent.log" "$work/events" "$data/containers/images"
 
 stop_agent; start_registry $mirror
 mount -t tmpfs -o size=100m tmpfs "$work/small"

@@ -65,7 +65,7 @@ done
 kill "$prober"
 echo "kills inside a pull: $in_pull, a start: $in_start, a stop: $in_stop; probes: $(wc -l <"$work/probes")"
 expect "each kind of step was hit" test $((in_pull * in_start * in_stop)) -gt 0
-refused "no probe of the steady containers has failed" grep -c failed "$work/probes"
+no_match "no probe of the steady containers has failed" -c failed "$work/probes"
 for mode in host bridge; do
   expect "steady-$mode was started once" test "$(log_of steady-$mode)" = started
   steppe job stop -detach steady-$mode >/dev/null

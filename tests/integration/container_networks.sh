@@ -15,8 +15,9 @@ configure '' "$settings"
 start_node
 serve() { script "echo $1 >/tmp/index.html; trap exit TERM; httpd -f -p 80 -h /tmp & wait"; }
 network() { printf 'network {\n mode = "%s"\n port "http" {\n to = 80\n %s\n }\n %s\n}\n' "$1" "${2:-}" "${3:-}"; }
+curl_not_connected=7 curl_timed_out=28  # exit statuses; a dropped packet is a timeout
 
-refused "nothing on the host changes before a task needs it" ip link show steppe0
+refused "nothing on the host changes before a task needs it" '"steppe0" does not exist' ip link show steppe0
 job plain "$(serve plain)
   ports = [\"http\"]" '' "$(network host 'static = 8001')"
 until_text "a container without a network mode is reached by its port" '^plain$' get http://$node_ip:8001/
@@ -24,7 +25,7 @@ expect_text "it is on Docker's subnet" 'default via 172\.17\.0\.1 ' inside plain
 expect_text "which the node tells" 'driver.docker.bridge_ip *= 172\.17\.0\.1' steppe node status -self -verbose
 expect_text "it reaches its own mapped port" '^plain$' inside plain wget -qO- -T 5 http://$node_ip:8001/
 outside ip route add 172.17.0.0/16 via $node_ip
-refused "a neighbour that routes to the bridge reaches no unmapped port" outside curl -s -m 1 http://172.17.0.2/
+exits "a neighbour that routes to the bridge reaches no unmapped port" $curl_timed_out outside curl -s -m 1 http://172.17.0.2/
 outside ip route del 172.17.0.0/16
 
 job group "$(serve group)" '' "$(network bridge 'static = 8002' 'hostname = "shop"
@@ -69,11 +70,11 @@ SH
 job intruder "$(script 'exec sleep 1001')"
 until_text "another container runs" '^running$' status_of intruder
 pid=$(for pid in $(pgrep -fx 'sleep 1001'); do grep -qsa "$(alloc_of intruder)" "/proc/$pid/environ" && echo "$pid"; done)
-refused "the bridge cannot reach the node's loopback listeners" nsenter --net="/proc/$pid/ns/net" sh "$work/to-loopback" 172.17.0.1 "http://$mirror/v2/"
+exits "the bridge cannot reach the node's loopback listeners" $curl_timed_out nsenter --net="/proc/$pid/ns/net" sh "$work/to-loopback" 172.17.0.1 "http://$mirror/v2/"
 nft flush chain inet steppe guard
 expect "it could without the guard" nsenter --net="/proc/$pid/ns/net" curl -s -m 5 "http://$mirror/v2/"
-refused "the neighbour cannot" outside sh "$work/to-loopback" $node_ip "http://$mirror/v2/"
-refused "not a mapped port there either" outside curl -s -m 1 http://127.0.0.1:8002/
+exits "the neighbour cannot" $curl_timed_out outside sh "$work/to-loopback" $node_ip "http://$mirror/v2/"
+exits "not a mapped port there either" $curl_timed_out outside curl -s -m 1 http://127.0.0.1:8002/
 
 nft flush ruleset
 nft -f - <<'NFT'
@@ -108,10 +109,10 @@ expect_text "the next agent keeps the ports" '^group$' get http://$node_ip:8002/
 job private "$(serve private)" '' "$(network bridge 'static = 8005
   host_network = "private"')"
 until_text "a port of a host network answers there" '^private$' outside curl -s -m 5 http://10.97.0.1:8005/ || events_of private
-refused "and nowhere else" outside curl -s -m 1 http://$node_ip:8005/
+exits "and nowhere else" $curl_not_connected outside curl -s -m 1 http://$node_ip:8005/
 expect_text "the group's address was not given twice" '^group$' get http://172.26.64.2/
 
 for name in plain group old intruder lab private; do steppe job stop -detach $name >/dev/null; done
 until_text "no link is left" '^0$' sh -c 'ip -o link | grep -c veth[0-9a-fs]'
 until_text "no port" '^0$' sh -c 'nft list table inet steppe | grep -E "(tcp|udp) \. [0-9]+ :" | grep -vc " 53 : "'
-refused "and the CNI plugins have their address back" test -e "$work/leases/lab/10.98.0.2"
+expect "and the CNI plugins have their address back" test -d "$work/leases/lab" -a ! -e "$work/leases/lab/10.98.0.2"

@@ -35,7 +35,7 @@ until_text "and its port" '^0$' sh -c "nft list table inet steppe | grep -c $htt
 nomad=${STEPPE_NOMAD:-/cache/nomad}
 if [ -x "$nomad" ]; then
   (cd "$work" && CHECKPOINT_DISABLE=1 "$nomad" job init -short >/dev/null) && steppe job run -detach "$work/example.nomad.hcl" >"$work/example.out" 2>&1
-  refused "the example of nomad job init -short is taken without a warning" grep -i 'warning\|error' "$work/example.out"
+  no_match "the example of nomad job init -short is taken without a warning" -i 'warning\|error' "$work/example.out"
 else
   echo "SKIPPED the example of nomad job init -short: no program at STEPPE_NOMAD or /cache/nomad; a job like it runs"
   job example 'image = "redis:7"

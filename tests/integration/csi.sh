@@ -118,8 +118,9 @@ expect_text "a volume is created" 'Created external volume vol-data' create data
 prints "the job mounts it on node b and writes" db '^notes b$'
 create notes plain >/dev/null; use other notes
 prints "so does one whose plugin attaches nothing" other '^notes b$'
-refused "the API shows no secret" sh -c "curl -s '$STEPPE_ADDR/v1/volume/csi/data' '$STEPPE_ADDR/v1/volumes?type=csi' | grep sesame"
-refused "nor does the servers' log hold one" grep -rq 'open sesame' "$data/server"
+expect "the API shows the volume" get -f --fail-early -o "$work/one.json" "$STEPPE_ADDR/v1/volume/csi/data" -o "$work/all.json" "$STEPPE_ADDR/v1/volumes?type=csi"
+no_match "without its secret" sesame "$work/one.json" "$work/all.json"
+no_match "nor does the servers' log hold it" -rl 'open sesame' "$data/server"
 use rival data
 until_text "a second writer is not placed" 'exhausted its available writer claims' why_not rival
 steppe job stop -purge -detach rival >/dev/null

@@ -13,14 +13,23 @@ says() {
   failures=1
   exit 1
 }
-refused() { ! "$@"; }
+# refused NAME PATTERN COMMAND...: it exits with status 1 and its output matches, or the test ends.
+refused() {
+  local output status
+  output=$("${@:3}" 2>&1); status=$?
+  printf '%s\n' "$output" >&2
+  if [ "$status" = 1 ] && grep -aEq -- "$2" <<<"$output"; then printf 'ok      %s\n' "$1"; return; fi
+  printf 'FAILED  %s (status %s)\n' "$1" "$status"
+  failures=1
+  exit 1
+}
 
 says "three machines form a cluster" '^== whole after' tools/run
 says "a variable is written" 'kept' steppe var put kept word=precious
 says "a container answers on the port of the third" '^hello from a container on node-3$' curl -s -m 30 "http://127.0.0.1:$((STEPPE_HTTP_PORT + 14))/"
-says "an unknown machine is refused" 'there is no machine "node-7"' refused tools/run --replace node-7
+refused "an unknown machine is refused" 'there is no machine "node-7"' tools/run --replace node-7
 says "all three are replaced" '^== node-3 is replaced' tools/run --replace node-1 node-2 node-3
 says "the variable is still there" '^precious' steppe var get -item word kept
 says "and the job" '^Status += running' steppe job status hello
 says "one machine loses its power" '^== whole again' tools/run --kill node-3
-says "no second disk is erased then" 'no majority: its disk is not erased' refused tools/run --replace node-2
+refused "no second disk is erased then" 'no majority: its disk is not erased' tools/run --replace node-2

@@ -1,5 +1,6 @@
 # Sourced first by the tests that need real programs, with $peers naming them: they are taken from PATH (conda-forge has
-# nomad, vault, traefik, prometheus and etcd; Debian 11 has a consul that Nomad accepts). The script runs again in the build root.
+# nomad, vault, consul, traefik, prometheus and etcd; Nomad needs a newer consul, such as Debian 11's). The script runs again
+# in the build root.
 # shellcheck disable=SC2154 # the sourcing script sets peers, and lib.sh the others
 if [ ! -d /cache ]; then
   script=$(realpath --relative-to="$(dirname "${BASH_SOURCE[0]}")/../.." "$0")
@@ -11,6 +12,9 @@ if [ ! -d /cache ]; then
   done
   exec tools/sdk/sdk run env STEPPE_BENCH_GOALS="${STEPPE_BENCH_GOALS:-}" "$script" "$@"
 fi
+for name in $peers; do
+  [ -x "/src/build/test/peers/$name" ] || { echo "SKIPPED ${0##*/}: no $name; start the script outside the build root"; exit 0; }
+done
 export TRAEFIK=/src/build/test/peers/traefik CHECKPOINT_DISABLE=1
 . /src/tests/integration/service_lib.sh
 PATH=$PATH:/src/build/test/peers

@@ -25,7 +25,7 @@ expect_text "a node" "^$node_ip\$" dig +short node.node.consul
 until_text "the nomad provider's, as .nomad" "^$node_ip\$" dig +short native.service.nomad
 expect_text "the API's own name" '^127.0.0.1$' dig +short consul.service.consul
 expect_text "the servers' name" '^127.0.0.1$' dig +short nomad.service.consul
-refused "a neighbour gets no answer" outside busybox timeout 2 busybox nslookup shop.service.consul "$node_ip:8600"
+refused "a neighbour gets no answer" 'connection refused' outside dig +time=2 +tries=1 -p 8600 "@$node_ip" shop.service.consul
 # The host's name server, which has one address for every name.
 nsenter --net="/proc/$neighbour/ns/net" python3 -c '
 import socket
@@ -88,8 +88,8 @@ until_text "a task waits for its key" 'Missing: kv.block\(app/word\)' events_of 
 expect_text "a key is written" '^true$' get -X PUT -d precious-word "$consul_api/v1/kv/app/word"
 until_text "a template has keys and services" "^precious-word\|else\|word,\|$shop_port\|native\|" rendered reader
 expect_text "check-and-set" '^false$' get -X PUT -d other "$consul_api/v1/kv/app/word?cas=1"
-refused "a key is no variable" steppe var get app/word
-refused "and is not on the servers' disk in the clear" grep -rq precious-word "$data/server"
+refused "a key is no variable" '[Vv]ariable not found' steppe var get app/word
+no_match "and is not on the servers' disk in the clear" -rl precious-word "$data/server"
 head -c 600000 /dev/zero >"$work/large"
 expect_text "a value has a limit" '^413$' status_code -X PUT --data-binary "@$work/large" "$consul_api/v1/kv/large"
 

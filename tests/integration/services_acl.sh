@@ -60,4 +60,4 @@ expect_text "an unknown mode is named" 'expected auto, built-in or consul' stepp
 printf 'service_catalog {\n  dns_port = 0\n  http_port = 5000\n}\n' >>"$work/agent.hcl"
 start_node
 until_text "a taken port is a warning" 'a port of the service catalogue is taken.*5000' cat "$work/agent.log"
-refused "a listener is turned off" dig shop.service.consul
+refused "a listener is turned off" 'connection refused' dig shop.service.consul

@@ -30,5 +30,5 @@ PYTHON
 end_requests() {
   touch "$work/enough"; wait "$requester"
   expect "requests were made" test "$(wc -l <"$work/requests")" -gt 100
-  refused "none of $(wc -l <"$work/requests") requests failed" grep -v '^200 shop [12]$' "$work/requests"
+  no_match "none of $(wc -l <"$work/requests") requests failed" -v '^200 shop [12]$' "$work/requests"
 }

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# An external Consul, played by fake_consul.py: registration, checks, templates, and a Consul that loses its state.
+. "$(dirname "$0")/service_lib.sh"
+# start_consul HTTP-PORT: as in service_peers.sh, but without DNS.
+start_consul() {
+  python3 /src/tests/integration/fake_consul.py "$1" >>"$work/consul.log" 2>&1 &
+  # shellcheck disable=SC2034 # for consul_checks.sh
+  consul_pid=$!; started+=($!)
+  until_text "Consul is up" ':8300' get "http://127.0.0.1:$1/v1/status/leader" || { tail "$work/consul.log"; exit 1; }
+}
+
+. /src/tests/integration/consul_checks.sh
+no_match "the fake has understood every request" '^not implemented' "$work/consul.log"
