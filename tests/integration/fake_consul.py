@@ -19,7 +19,7 @@ from typing import Any
 from fake_server import STATE, Refusal, Request, Routes, serve
 
 NODE = {"Node": "node", "Address": "127.0.0.1", "Datacenter": "dc1"}
-SELF = {"Config": {"Version": "1.0.0-fake", "Datacenter": "dc1", "NodeName": "node"}}
+SELF = {"Config": {"Version": "1.20.0", "Datacenter": "dc1", "NodeName": "node"}}
 UNITS = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 
 
