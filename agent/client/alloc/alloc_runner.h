@@ -35,8 +35,8 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   void end_cut_off();
   // Fails the tasks of an allocation that is over its ephemeral_disk. `shortage` says why now.
   void end_for_disk(std::string_view shortage);
-  // Dead tasks too. kInvalid once the servers want the allocation to be over.
   // Withdraws its services, lets the group's shutdown_delay pass, and restarts. kAllTasks revives those that have ended.
+  // kInvalid once the servers want the allocation to be over.
   enum class Restart : uint8_t { kRunningTasks, kAllTasks };
   Result<> restart(Restart which, const std::string& reason);
 

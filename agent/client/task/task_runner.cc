@@ -96,12 +96,12 @@ void TaskRunner::update(std::shared_ptr<const schema::Allocation> alloc, const s
   machine_.set_policy(task_policy(*alloc_, task, context_.max_kill_timeout));
 }
 
-// ---- The machine's effects ----
-
 void TaskRunner::restart_listed(std::string reason) {
   stays_listed_ = snapshot().phase == TaskPhase::kRunning;
   restart(std::move(reason));
 }
+
+// ---- The machine's effects ----
 
 void TaskRunner::apply(const TaskEffects& effects) {
   const TaskPhase phase = snapshot().phase;

@@ -65,7 +65,7 @@ class ConsulHook final : public TaskHook {
     while (true) {
       Result<Secret> token = co_await sources_->identities().own(stop);
       if (token.ok()) co_return token;
-      STEPPE_CO_TRY_VOID(co_await pause_for_servers(context_, backoff, token.error(), stop));
+      STEPPE_CO_TRY_VOID(co_await pause_with_event(context_, backoff, token.error(), stop));
     }
   }
 

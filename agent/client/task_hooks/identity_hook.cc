@@ -146,7 +146,7 @@ class IdentityHook final : public TaskHook {
       const Result<> done = co_await sign(identities, stop);
       if (done.ok() || std::ranges::all_of(identities, held)) break;
       if (!worth_retrying(from_outside(done.error()))) co_return done;
-      STEPPE_CO_TRY_VOID(co_await pause_for_servers(context_, backoff, done.error(), stop));
+      STEPPE_CO_TRY_VOID(co_await pause_with_event(context_, backoff, done.error(), stop));
     }
 
     for (const schema::WorkloadIdentity& identity : identities)

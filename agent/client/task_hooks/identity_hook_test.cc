@@ -56,6 +56,7 @@ TEST_F(IdentityHookTest, WithoutServersARestartUsesTheTokenUntilItIsDue) {
   const auto pending = begin_prepare();
   loop_.run_for(5min);
   EXPECT_FALSE(pending->has_value());
+  EXPECT_THAT(events_, testing::ElementsAre(testing::HasSubstr("Waiting: ")));
   servers_.answer = {};
   EXPECT_TRUE(finish(pending).ok());
 }

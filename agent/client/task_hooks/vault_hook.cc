@@ -100,8 +100,7 @@ class VaultHook final : public TaskHook {
       const Result<> done = co_await log_in(stop);
       if (done.ok() || !worth_retrying(done.error()) || stop.stop_requested()) co_return done;
 
-      if (backoff.failures() == 0) context_.task.emit_event(setup_message("Waiting: " + done.error().message()));
-      STEPPE_CO_TRY_VOID(co_await pause_for_servers(context_, backoff, done.error(), stop));
+      STEPPE_CO_TRY_VOID(co_await pause_with_event(context_, backoff, done.error(), stop));
     }
   }
 

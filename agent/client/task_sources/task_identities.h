@@ -36,4 +36,8 @@ class TaskIdentities {
 io::Task<Result<>> pause_for_servers(const TaskHookContext& context, io::Backoff& backoff, Error why,
                                      std::stop_token stop);
 
+// The same for a wait that holds up the task: the first failure is also an event.
+io::Task<Result<>> pause_with_event(const TaskHookContext& context, io::Backoff& backoff, Error why,
+                                    std::stop_token stop);
+
 }  // namespace steppe::client

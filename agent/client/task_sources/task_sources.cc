@@ -89,7 +89,7 @@ io::Task<Result<>> TaskSources::fetch_patiently(Wait wait, std::stop_token stop)
     const Result<> done = co_await fetch(wait, stop);
     if (done.ok() || !worth_retrying(from_outside(done.error()))) co_return done;
 
-    const Result<> paused = co_await pause_for_servers(context_, backoff, done.error(), stop);
+    const Result<> paused = co_await pause_with_event(context_, backoff, done.error(), stop);
     if (!paused.ok()) co_return from_outside(done.error());
   }
 }
