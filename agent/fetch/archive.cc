@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <format>
 #include <map>
 
+#include "agent/fetch/sparse_map.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/tree_edit.h"
@@ -69,6 +71,7 @@ struct Extension {
   std::string path, link;
   std::optional<uint64_t> size, uid, gid;
   std::map<std::string, std::string> attributes;
+  std::optional<SparseMap> sparse;
 };
 
 // "25 path=some/name\n" records.
@@ -84,7 +87,10 @@ Result<> read_pax(std::string_view text, Extension& out) {
     std::string_view key = record.substr(0, equals), value = record.substr(equals + 1);
     if (key == "path") out.path = value;
     if (key == "linkpath") out.link = value;
-    if (key.starts_with("GNU.sparse")) return Error(Code::kUnsupported, "sparse files in archives are not supported");
+    if (key.starts_with("GNU.sparse.")) {
+      if (!out.sparse) out.sparse.emplace();
+      STEPPE_TRY_VOID(out.sparse->add_record(key.substr(11), value));
+    }
     if (key == "uid") out.uid = parse_uint(value).value_or(UINT64_MAX);
     if (key == "gid") out.gid = parse_uint(value).value_or(UINT64_MAX);
     if (key.starts_with("SCHILY.xattr.") && out.attributes.size() < 64) out.attributes.emplace(key.substr(13), value);
@@ -98,6 +104,12 @@ Result<> read_pax(std::string_view text, Extension& out) {
   return {};
 }
 
+// "a/../b" is "b". A name that leads above the top keeps its "..".
+std::string without_detours(const std::string& name) {
+  if (name.size() > kMaxName || !name.contains("..")) return name;
+  return std::filesystem::path(name).relative_path().lexically_normal();
+}
+
 class TarReader {
  public:
   TarReader(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits) : from_(from), to_(&to), limits_(limits) {}
@@ -109,7 +121,7 @@ class TarReader {
     while (true) {
       STEPPE_TRY(bool more, read_block(block));
       std::string_view header(block.data(), kBlock);
-      if (!more) return any ? Result<>() : corrupt("it is empty");  // many writers leave the end marker out
+      if (!more) return any || whole_ != nullptr ? Result<>() : corrupt("it is empty");  // many writers leave the end marker out
       if (std::ranges::all_of(header, [](char c) { return c == 0; })) return {};
       if (!header_sum_ok(header)) return corrupt("a header's checksum is wrong (is it a tar archive?)");
       any = true;
@@ -135,19 +147,31 @@ class TarReader {
   // Passes `size` bytes and the padding after them.
   template <class F>
   Result<> each_piece(uint64_t size, F take) {
+    STEPPE_TRY_VOID(pass_bytes(size, take));
+    return skip_padding();
+  }
+
+  template <class F>
+  Result<> pass_bytes(uint64_t size, F take) {
     std::array<std::byte, 64 << 10> buffer;
     uint64_t left = size;
-    position_ += (size + kBlock - 1) / kBlock * kBlock;
+    position_ += size;
     while (left > 0) {
       STEPPE_TRY(size_t n, from_.read(std::span(buffer).first(static_cast<size_t>(std::min<uint64_t>(left, buffer.size())))));
       if (n == 0) return corrupt("it ends in the middle of a file");
       STEPPE_TRY_VOID(take(ByteView(buffer.data(), n)));
       left -= n;
     }
-    uint64_t padding = (kBlock - size % kBlock) % kBlock;
+    return {};
+  }
+
+  Result<> skip_padding() {
+    std::array<std::byte, kBlock> buffer;
+    uint64_t padding = (kBlock - position_ % kBlock) % kBlock;
+    position_ += padding;
     while (padding > 0) {
       STEPPE_TRY(size_t n, from_.read(std::span(buffer).first(padding)));
-      if (n == 0) return corrupt("it ends in the middle of a file");
+      if (n == 0) return whole_ != nullptr ? Result<>() : corrupt("it ends in the middle of a file");
       padding -= n;
     }
     return {};
@@ -193,9 +217,12 @@ class TarReader {
     if (link.empty()) link = text_field(header, 157, 100);
     STEPPE_TRY(uint64_t mode, number_field(header, 100, 8));
     if (whole_ != nullptr) {
-      STEPPE_TRY(name, name_in_archive(name));
+      if (extension.sparse && !extension.sparse->name().empty()) name = extension.sparse->name();
+      if (type == '1') link = without_detours(link);
+      STEPPE_TRY(name, name_in_archive(without_detours(name)));
       return pass_on(header, extension, {.type = type, .name = name, .link = link, .size = extension.size.value_or(size), .mode = static_cast<uint32_t>(mode & 07777)});
     }
+    if (extension.sparse) return Error(Code::kUnsupported, "sparse files in archives are not supported");
     return store(type, name, link, extension.size.value_or(size), static_cast<uint32_t>(mode & 0777));
   }
 
@@ -208,14 +235,40 @@ class TarReader {
     entry.modified_s = static_cast<int64_t>(number_field(header, 136, 12).value_or(0));
     entry.attributes = std::move(extension.attributes);
     entry.offset = position_;
+    entry.device_major = static_cast<uint32_t>(number_field(header, 329, 8).value_or(0));
+    entry.device_minor = static_cast<uint32_t>(number_field(header, 337, 8).value_or(0));
     // Links, devices and directories have no content, whatever size their header gives.
     if (entry.type >= '1' && entry.type <= '6') entry.size = 0;
     if (entry.size > limits_.bytes.count - std::min(limits_.bytes.count, position_)) {
       return Error(Code::kInvalid, std::format("the archive unpacks to more than {} bytes", limits_.bytes.count));
     }
     STEPPE_TRY_VOID(whole_->begin(entry));
-    STEPPE_TRY_VOID(each_piece(entry.size, [&](ByteView bytes) { return whole_->data(bytes); }));
+    if (extension.sparse) STEPPE_TRY_VOID(pass_sparse(*extension.sparse, entry.size));
+    else STEPPE_TRY_VOID(each_piece(entry.size, [&](ByteView bytes) { return whole_->data(bytes); }));
     return whole_->end(entry);
+  }
+
+  Result<> pass_sparse(SparseMap& map, uint64_t stored) {
+    // Holes count, since a copy into a volume fills them.
+    if (map.size() > limits_.bytes.count - total_) {
+      return Error(Code::kInvalid, std::format("the archive unpacks to more than {} bytes", limits_.bytes.count));
+    }
+    total_ += map.size();
+
+    for (; map.needs_block(); stored -= kBlock) {
+      if (stored < kBlock) return corrupt("the map of a sparse file is cut");
+      STEPPE_TRY_VOID(pass_bytes(kBlock, [&](ByteView bytes) { return map.add_block(as_text(bytes)); }));
+    }
+    STEPPE_TRY(const auto extents, map.extents(stored));
+
+    uint64_t end = 0;
+    for (const SparseMap::Extent& extent : extents) {
+      STEPPE_TRY_VOID(whole_->hole(extent.offset - end));
+      STEPPE_TRY_VOID(pass_bytes(extent.size, [&](ByteView bytes) { return whole_->data(bytes); }));
+      end = extent.offset + extent.size;
+    }
+    STEPPE_TRY_VOID(whole_->hole(map.size() - end));
+    return skip_padding();
   }
 
   Result<> store(char type, const std::string& raw_name, const std::string& link, uint64_t size, uint32_t mode) {

@@ -79,6 +79,7 @@ class ImpliedDirectories {
 Result<> unpack_tar(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits);
 
 // The same formats with nothing judged or left out but names: for container layers, which need all that an entry says.
+// As Docker does, it takes an empty archive, a last file without padding, pax sparse files, and "a/../b" for "b".
 struct TarEntry {
   char type = '0';   // as the header has it
   std::string name;  // cleaned; "" is the archive's top
@@ -87,12 +88,15 @@ struct TarEntry {
   uint32_t mode = 0, uid = 0, gid = 0;
   int64_t modified_s = 0;
   std::map<std::string, std::string> attributes;  // extended ones
+  uint32_t device_major = 0, device_minor = 0;
 };
 class TarSink {
  public:
   virtual ~TarSink() = default;
   virtual Result<> begin(const TarEntry& entry) = 0;
   virtual Result<> data(ByteView bytes) = 0;
+  // So many zeros of a sparse file, in place of data().
+  virtual Result<> hole(uint64_t /*size*/) { return Error(Code::kUnsupported, "sparse files in archives are not supported"); }
   virtual Result<> end(const TarEntry& entry) = 0;
 };
 Result<> read_tar(ByteSource& from, TarSink& to, const ArchiveLimits& limits);

@@ -10,6 +10,8 @@ namespace steppe::client {
 namespace {
 
 constexpr size_t kMaxHead = 64 << 10;
+constexpr size_t kMaxIdleConnections = 4;
+constexpr Duration kSideBodyLimit = std::chrono::seconds(2);  // for the body of a redirect or a refusal
 
 io::Deadline until_idle(io::Deadline deadline, HttpGetRequest::Idle idle) {
   if (idle.clock != nullptr) deadline.at = std::min(deadline.at, idle.clock->now() + idle.limit);
@@ -49,6 +51,9 @@ class Reader {
     co_return out;
   }
 
+  bool drained() const { return at_ == buffer_.size(); }
+  void finish_within(Duration limit) { deadline_ = until_idle(deadline_, {idle_.clock, limit}); }
+
  private:
   io::Task<Result<bool>> fill() {
     buffer_.erase(0, at_);
@@ -73,7 +78,7 @@ struct Head {
   int status = 0;
   std::string location, encoding;
   std::optional<uint64_t> length;
-  bool chunked = false;
+  bool chunked = false, stays_open = false;
   HttpHeaders headers;
 };
 
@@ -83,6 +88,7 @@ io::Task<Result<Head>> read_head(Reader& reader) {
   auto code = parse_uint(std::string_view(status).substr(std::min<size_t>(9, status.size()), 3));
   if (!status.starts_with("HTTP/1.") || !code.ok() || *code < 100) co_return Error(Code::kIo, "the answer is not HTTP/1");
   out.status = static_cast<int>(*code);
+  out.stays_open = status.starts_with("HTTP/1.1");
   for (int count = 0;; ++count) {
     STEPPE_CO_TRY(std::string line, co_await reader.line());
     if (line.empty()) break;
@@ -90,7 +96,9 @@ io::Task<Result<Head>> read_head(Reader& reader) {
     size_t colon = line.find(':');
     if (colon == line.npos) continue;
     std::string_view name = std::string_view(line).substr(0, colon), value = trim(std::string_view(line).substr(colon + 1));
-    out.headers.emplace(lower(name), value);
+    const auto [entry, first] = out.headers.emplace(lower(name), value);
+    if (!first && entry->first == "www-authenticate") entry->second += std::format(", {}", value);
+    if (entry->first == "connection" && lower(value).contains("close")) out.stays_open = false;
     if (equals_ignoring_case(name, "Location")) out.location = value;
     if (equals_ignoring_case(name, "Content-Encoding") && !equals_ignoring_case(value, "identity")) out.encoding = lower(value);
     if (equals_ignoring_case(name, "Transfer-Encoding")) out.chunked = lower(value).ends_with("chunked");
@@ -154,12 +162,12 @@ io::Task<Result<>> read_body(Reader& reader, const Head& head, Taker& take) {
   co_return Result<>();
 }
 
-Error status_error(int status) {
+Error status_error(int status, const std::string& reason) {
   Code code = status == 404 || status == 410   ? Code::kNotFound
               : status == 401 || status == 403 ? Code::kDenied
               : status >= 500 || status == 429 || status == 408 ? Code::kUnavailable
                                                : Code::kInvalid;
-  return Error(code, std::format("the server answered {}", status));
+  return Error(code, std::format("the server answered {}{}{}", status, reason.empty() ? "" : ": ", reason));
 }
 
 std::string request_text(const HttpGetRequest& request, bool own_origin, bool whole_url) {
@@ -168,15 +176,94 @@ std::string request_text(const HttpGetRequest& request, bool own_origin, bool wh
   std::string host = url.host.find(':') != url.host.npos ? "[" + url.host + "]" : url.host;
   if (!usual) host += std::format(":{}", url.port);
   const std::string target = whole_url ? std::format("{}://{}{}", url.scheme, host, url.target) : url.target;
-  std::string out = std::format("{} {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: steppe\r\nConnection: close\r\n", request.method, target, host);
+  std::string out = std::format("{} {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: steppe\r\n", request.method, target, host);
+  if (request.connections == nullptr) out += "Connection: close\r\n";
   if (!request.public_headers.contains("Accept")) out += "Accept: */*\r\n";
   for (const auto& [key, value] : request.public_headers) out += key + ": " + value + "\r\n";
-  if (request.method != "GET") out += "Content-Length: 0\r\n";
+  if (request.method != "GET" && request.method != "HEAD") out += std::format("Content-Length: {}\r\n", request.body.size());
+  if (!own_origin && url.same_origin(request.redirect_target)) out += "Authorization: " + request.redirect_target.authorization + "\r\n";
   if (own_origin && !url.authorization.empty()) out += "Authorization: " + url.authorization + "\r\n";
   if (own_origin) {
     for (const auto& [key, value] : request.headers) out += key + ": " + value + "\r\n";
   }
-  return out + "\r\n";
+  return out + "\r\n" + request.body;
+}
+
+// A request whose answer is read up to its body.
+struct Exchange {
+  std::unique_ptr<io::Stream> stream;
+  std::unique_ptr<Reader> reader;
+  Head head;
+};
+
+io::Task<Result<Exchange>> exchange_on(std::unique_ptr<io::Stream> stream, const HttpGetRequest& request,
+                                       const std::string& text, io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(co_await stream->write(as_bytes(text), deadline));
+  Exchange out{std::move(stream)};
+  out.reader = std::make_unique<Reader>(*out.stream, deadline, request.idle);
+  while (out.head.status < 200) {
+    STEPPE_CO_TRY(out.head, co_await read_head(*out.reader));
+  }
+
+  if (request.method == "HEAD" || out.head.status == 204 || out.head.status == 304) {
+    out.head.length = 0;
+    out.head.chunked = false;
+  }
+  co_return out;
+}
+
+std::unique_ptr<io::Stream> take_idle(const HttpGetRequest& request) {
+  if (request.connections == nullptr) return nullptr;
+  const auto fits = [&](const IdleConnection& one) { return one.origin.same_origin(request.url); };
+  const auto found = std::ranges::find_if(*request.connections, fits);
+  if (found == request.connections->end()) return nullptr;
+
+  std::unique_ptr<io::Stream> stream = std::move(found->stream);
+  request.connections->erase(found);
+  return stream;
+}
+
+io::Task<Result<Exchange>> begin_exchange(Connector& connector, const HttpGetRequest& request, std::string text,
+                                          io::Deadline deadline) {
+  if (std::unique_ptr<io::Stream> idle = take_idle(request)) {
+    // The server may have closed it meanwhile.
+    Result<Exchange> reused = co_await exchange_on(std::move(idle), request, text, deadline);
+    if (reused.ok() || reused.error().code() == Code::kTimeout) co_return reused;
+  }
+
+  STEPPE_CO_TRY(auto stream, co_await connector.connect(request.url, request.insecure, until_idle(deadline, request.idle)));
+  co_return co_await exchange_on(std::move(stream), request, text, deadline);
+}
+
+// Reads the body, and keeps the connection if it can carry another request.
+io::Task<Result<>> finish_exchange(Exchange& exchange, const HttpGetRequest& request, Taker taker) {
+  const Head& head = exchange.head;
+  STEPPE_CO_TRY_VOID(co_await read_body(*exchange.reader, head, taker));
+  if (request.connections == nullptr || !head.stays_open || (!head.chunked && !head.length)) co_return Result<>();
+
+  if (head.chunked) {
+    exchange.reader->finish_within(kSideBodyLimit);
+    const Result<std::string> trailer = co_await exchange.reader->line();
+    if (!trailer.ok() || !trailer->empty()) co_return Result<>();
+  }
+  if (exchange.reader->drained() && request.connections->size() < kMaxIdleConnections) {
+    request.connections->push_back({request.url, std::move(exchange.stream)});
+  }
+  co_return Result<>();
+}
+
+// As much as arrives of the body of a redirect or a refusal.
+io::Task<std::string> read_side_body(Exchange& exchange, const HttpGetRequest& request) {
+  std::string body;
+  if (request.connections == nullptr && !request.explain_refusal) co_return body;
+
+  std::function<Result<>(ByteView)> gather = [&body](ByteView bytes) {
+    body += as_text(bytes);
+    return Result<>();
+  };
+  exchange.reader->finish_within(kSideBodyLimit);
+  (void)co_await finish_exchange(exchange, request, {gather, Bytes::kib(64)});
+  co_return body;
 }
 
 }  // namespace
@@ -184,29 +271,30 @@ std::string request_text(const HttpGetRequest& request, bool own_origin, bool wh
 io::Task<Result<HttpAnswer>> http_get(Connector& connector, HttpGetRequest request, std::function<Result<>(ByteView)> take, io::Deadline deadline) {
   const Url first = request.url;
   for (int hop = 0; hop <= request.max_redirects; ++hop) {
-    std::string where = request.url.shown();
-    auto connected = co_await connector.connect(request.url, request.insecure, until_idle(deadline, request.idle));
-    if (!connected.ok()) co_return std::move(connected).error().wrap("GET " + where);
+    const std::string what = request.method + " " + request.url.shown();
     std::string text = request_text(request, request.url.same_origin(first), connector.whole_url(request.url));
-    Result<> sent = co_await (*connected)->write(as_bytes(text), deadline);
-    if (!sent.ok()) co_return std::move(sent).error().wrap("GET " + where);
-    Reader reader(**connected, deadline, request.idle);
-    Result<Head> head = co_await read_head(reader);
-    while (head.ok() && head->status < 200) head = co_await read_head(reader);
-    if (!head.ok()) co_return std::move(head).error().wrap("GET " + where);
-    if (head->status >= 300 && head->status < 400 && !head->location.empty()) {
-      STEPPE_CO_TRY(Url next, request.url.resolve(head->location));
-      if (next.scheme == "file") co_return Error(Code::kDenied, "GET " + where + ": redirects to a file");
-      if (request.url.scheme == "https" && next.scheme == "http") co_return Error(Code::kDenied, "GET " + where + ": redirects from https to http");
+    Result<Exchange> exchange = co_await begin_exchange(connector, request, std::move(text), deadline);
+    if (!exchange.ok()) co_return std::move(exchange).error().wrap(what);
+
+    const Head& head = exchange->head;
+    if (head.status >= 300 && head.status < 400 && !head.location.empty() && request.body.empty()) {
+      STEPPE_CO_TRY(Url next, request.url.resolve(head.location));
+      if (next.scheme == "file") co_return Error(Code::kDenied, what + ": redirects to a file");
+      if (request.url.scheme == "https" && next.scheme == "http") co_return Error(Code::kDenied, what + ": redirects from https to http");
+      (void)co_await read_side_body(*exchange, request);
       request.url = std::move(next);
       continue;
     }
-    if (request.on_head) request.on_head(request.url, head->status, head->headers);
-    if (head->status < 200 || head->status >= 300) co_return status_error(head->status).wrap("GET " + where);
-    Taker taker{take, request.max_body};
-    Result<> body = co_await read_body(reader, *head, taker);
-    if (!body.ok()) co_return std::move(body).error().wrap("GET " + where);
-    co_return HttpAnswer{std::move(head->encoding)};
+
+    if (request.on_head) request.on_head(request.url, head.status, head.headers);
+    if (head.status >= 300) {
+      const std::string body = co_await read_side_body(*exchange, request);
+      co_return status_error(head.status, request.explain_refusal ? request.explain_refusal(body) : "").wrap(what);
+    }
+
+    Result<> body = co_await finish_exchange(*exchange, request, {take, request.max_body});
+    if (!body.ok()) co_return std::move(body).error().wrap(what);
+    co_return HttpAnswer{head.encoding};
   }
   co_return Error(Code::kInvalid, std::format("GET {}: more than {} redirects", first.shown(), request.max_redirects));
 }

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "agent/fetch/artifact_plan.h"
 #include "init/io/stream.h"
@@ -21,13 +22,20 @@ class Connector {
 
 using HttpHeaders = std::map<std::string, std::string, std::less<>>;  // names in lower case
 
+// Open connections between the requests of one client, at most one for each origin.
+struct IdleConnection {
+  Url origin;
+  std::unique_ptr<io::Stream> stream;
+};
+using IdleConnections = std::vector<IdleConnection>;
+
 struct HttpGetRequest {
   Url url;
   std::map<std::string, std::string> headers;
   bool insecure = false;
   Bytes max_body = Bytes::gib(100);
   int max_redirects = 10;
-  std::string method = "GET";  // or another without a body
+  std::string method = "GET";
   std::map<std::string, std::string> public_headers;  // sent to other origins too
   struct Idle {
     const Clock* clock = nullptr;  // null: only the deadline counts
@@ -35,6 +43,12 @@ struct HttpGetRequest {
   } idle;
   // Hears of the last answer's head, whatever its status, before its body.
   std::function<void(const Url& from, int status, const HttpHeaders& headers)> on_head;
+  std::string body = {};                 // a request with one follows no redirect
+  IdleConnections* connections = nullptr;  // null: each request has a connection of its own
+  // Its `authorization` is sent if a redirect leads to its origin.
+  Url redirect_target = {};
+  // Gets up to 64 KiB of a refusal's body, and returns the reason to add to the error.
+  std::function<std::string(std::string_view body)> explain_refusal = {};
 };
 
 struct HttpAnswer {

@@ -9,6 +9,7 @@
 #include "agent/tls/tls_stream.h"
 #include "init/base/text.h"
 #include "init/io/resolve.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::client {
 namespace {
@@ -17,18 +18,36 @@ constexpr size_t kMaxProxyHead = 8 << 10;
 
 std::string variable(const char* name) {
   const char* value = std::getenv(name);
-  if (value == nullptr) value = std::getenv(lower(name).c_str());
+  if (value == nullptr || *value == '\0') value = std::getenv(lower(name).c_str());
   return value == nullptr ? "" : value;
 }
 
-bool excepted(std::string_view host, std::string_view rule) {
+std::string proxy_variable(const char* name) {
+  const std::string value = variable(name);
+  return value.empty() || value.contains("://") ? value : "http://" + value;
+}
+
+bool excepted(const Url& url, std::string_view rule) {
   rule = trim(rule);
   if (rule == "*") return true;
+
+  // The colons of a bare IPv6 address begin no port.
+  const size_t colon = rule.rfind(':');
+  if (colon != rule.npos && (colon == rule.find(':') || rule[colon - 1] == ']')) {
+    if (rule.substr(colon + 1) != std::to_string(url.port)) return false;
+    rule = rule.substr(0, colon);
+  }
+  if (rule.starts_with('[') && rule.ends_with(']')) rule = rule.substr(1, rule.size() - 2);
+
+  if (const auto address = kernel::IpAddress::parse(url.host); address.ok()) {
+    const auto subnet = kernel::IpPrefix::parse(rule);
+    return subnet.ok() && subnet->contains(*address);
+  }
+
   if (rule.starts_with("*.")) rule.remove_prefix(1);
-  if (rule.starts_with('.')) rule.remove_prefix(1);
   if (rule.empty()) return false;
-  const std::string wanted = lower(rule), have = lower(host);
-  return have == wanted || have.ends_with("." + wanted);
+  const std::string wanted = lower(rule), have = lower(url.host);
+  return have == wanted || have.ends_with(wanted.starts_with('.') ? wanted : "." + wanted);
 }
 
 std::string authority(const Url& url) {
@@ -58,7 +77,7 @@ io::Task<Result<>> ask_proxy(io::Stream& stream, Url url, Url proxy, io::Deadlin
 }  // namespace
 
 Proxies proxies_of_environment() {
-  Proxies out{variable("HTTP_PROXY"), variable("HTTPS_PROXY"), {}};
+  Proxies out{proxy_variable("HTTP_PROXY"), proxy_variable("HTTPS_PROXY"), {"localhost", "127.0.0.0/8", "::1"}};
   const std::string except = variable("NO_PROXY");
   for (std::string_view rule : split(except, ',')) {
     if (!trim(rule).empty()) out.except.emplace_back(trim(rule));
@@ -68,7 +87,7 @@ Proxies proxies_of_environment() {
 
 Result<std::optional<Url>> proxy_for(const Proxies& proxies, const Url& url) {
   const std::string& proxy = url.scheme == "https" ? proxies.https : proxies.http;
-  if (proxy.empty() || std::ranges::any_of(proxies.except, [&](const std::string& rule) { return excepted(url.host, rule); })) return std::optional<Url>();
+  if (proxy.empty() || std::ranges::any_of(proxies.except, [&](const std::string& rule) { return excepted(url, rule); })) return std::optional<Url>();
   STEPPE_TRY(Url out, Url::parse(proxy).wrap("proxy"));
   if (out.scheme == "file") return Error(Code::kInvalid, "the proxy is no http:// or https:// URL");
   return std::optional<Url>(std::move(out));
@@ -93,7 +112,8 @@ io::Task<Result<std::unique_ptr<io::Stream>>> ResolvingConnector::connect(Url ur
   }
   if (url.scheme != "https") co_return stream;
   if (proxy) STEPPE_CO_TRY_VOID(co_await ask_proxy(*stream, url, *proxy, deadline));
-  tls::ClientTls settings{.authority = authority_, .verify = insecure ? tls::Verify::kNo : tls::Verify::kYes, .with_host_authorities = true};
+  tls::ClientTls settings{.authority = authority_, .certificate = certificate_, .key = std::string(key_.reveal()),
+                          .verify = insecure ? tls::Verify::kNo : tls::Verify::kYes, .with_host_authorities = true};
   co_return co_await tls::start_tls(std::move(stream), url.host, std::move(settings), deadline);
 }
 

@@ -5,15 +5,19 @@
 #include <vector>
 
 #include "agent/fetch/http_get.h"
+#include "init/base/secret.h"
 
 namespace steppe::client {
 
 // Who stands between this process and the servers that it asks.
 struct Proxies {
   std::string http, https;           // "http://HOST:PORT", "https://HOST:PORT"; "": none
-  std::vector<std::string> except;   // hosts that are asked directly: "host", ".domain" or "domain" (and all below it), "*"
+  // What is asked directly: "*", a subnet, or with an optional ":PORT" an address, "domain" (and all below it) or
+  // ".domain" (only what is below it).
+  std::vector<std::string> except;
 };
-// HTTP_PROXY, HTTPS_PROXY and NO_PROXY, in capitals or not, as curl and most others read them.
+// HTTP_PROXY, HTTPS_PROXY and NO_PROXY, in capitals or not, as Go's net/http reads them: a proxy without a scheme speaks
+// HTTP, and loopback is asked directly.
 Proxies proxies_of_environment();
 // The proxy for this URL; nullopt: none. kInvalid for a proxy that is no URL. Pure.
 Result<std::optional<Url>> proxy_for(const Proxies& proxies, const Url& url);
@@ -27,6 +31,11 @@ class ResolvingConnector final : public Connector {
   bool whole_url(const Url& url) const override;
   // Certificates in PEM that are trusted beside the machine's.
   void trust(std::string authority) { authority_ = std::move(authority); }
+  // A client certificate and its key in PEM, for servers that ask for one.
+  void identify(std::string certificate, Secret key) {
+    certificate_ = std::move(certificate);
+    key_ = std::move(key);
+  }
 
  private:
   io::Task<Result<std::unique_ptr<io::Stream>>> reach(Url url, io::Deadline deadline);
@@ -34,7 +43,8 @@ class ResolvingConnector final : public Connector {
   const Clock& clock_;
   io::Network& network_;
   const Proxies proxies_;
-  std::string authority_;
+  std::string authority_, certificate_;
+  Secret key_;
 };
 
 }  // namespace steppe::client

@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 TEST(Proxies, CountForWhatIsNotExcepted) {
   const Proxies proxies{"http://plain:3128", "http://user:word@secure:8080", {"localhost", ".lan", "*.example", "10.0.0.7", " "}};
   const std::pair<const char*, const char*> rows[] = {
-      {"http://a.test/x", "plain"}, {"https://a.test/x", "secure"}, {"https://localhost/x", ""}, {"https://lan/x", ""},        {"https://b.lan/x", ""},
+      {"http://a.test/x", "plain"}, {"https://a.test/x", "secure"}, {"https://localhost/x", ""}, {"https://lan/x", "secure"},  {"https://b.lan/x", ""},
       {"https://wlan/x", "secure"}, {"http://c.example/", ""},      {"http://10.0.0.7/", ""},    {"http://10.0.0.70/", "plain"}, {"https://LOCALHOST/", ""},
   };
   for (const auto& [url, host] : rows) {
@@ -29,6 +29,14 @@ TEST(Proxies, CountForWhatIsNotExcepted) {
   EXPECT_FALSE(proxy_for({"file:///x", "", {}}, *Url::parse("http://a/")).ok());
   EXPECT_FALSE(proxy_for({"nonsense", "", {}}, *Url::parse("http://a/")).ok());
   EXPECT_FALSE(proxy_for({"http://p:1", "", {"*"}}, *Url::parse("http://a/"))->has_value());
+}
+
+TEST(Proxies, ExceptionsTakeSubnetsAndPorts) {
+  const Proxies proxies{"http://p:1", "", {"10.0.0.0/8", "fd00::/8", "a.test:5000", "[2001:db8::1]:81", "2001:db8::2", "0.7", ":"}};
+  const auto direct = [&](const std::string& host) { return !proxy_for(proxies, *Url::parse("http://" + host + "/"))->has_value(); };
+
+  for (const char* host : {"10.1.2.3:5000", "[fd00::9]", "b.a.test:5000", "[2001:db8::1]:81", "[2001:db8::2]"}) EXPECT_TRUE(direct(host)) << host;
+  for (const char* host : {"11.0.0.7", "a.test", "[2001:db8::1]", "10.test"}) EXPECT_FALSE(direct(host)) << host;
 }
 
 struct World {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -12,6 +13,7 @@ struct ContainerConfig;
 struct ImageProcess {
   std::vector<std::string> entrypoint, command, env, volumes;
   std::string user, work_dir, stop_signal;
+  std::string foreign_architecture = {};  // the image's label, if this node's processor does not run that
   friend bool operator==(const ImageProcess&, const ImageProcess&) = default;
 };
 
@@ -23,6 +25,12 @@ struct Container {
   std::string hostname, hosts, resolv_conf;
   int64_t mhz_per_core = 0;
   std::shared_ptr<const ContainerConfig> config = {};  // of Driver::parse_container(); null: the driver parses it
+
+  struct Port {
+    std::string address;  // empty: every address
+    uint16_t number = 0;
+  };
+  std::vector<Port> host_ports = {};  // mapped to it: the driver keeps other programs from them while it runs
 };
 
 }  // namespace steppe::drivers

@@ -73,9 +73,8 @@ fails "a file written through a link to the host" link 'Failed to pull.*escaped'
 fails "a hard link to the host" hard-link 'Failed to pull.*taken'
 fails "a layer that is no tar" no-tar 'Failed to pull.*layer'
 expect "nothing has escaped" test -z "$(find "$work" -name escaped)"
-job device "$(image=bad/device:1 script 'ls /disk || echo absent')"
-prints "a device node is left out" device '^absent$'
-expect_text "and an event says so" '1 device nodes outside /dev were left out' events_of device
+job device "$(image=bad/device:1 script 'stat -c "%F %t" /disk')"
+prints "a device node is unpacked" device '^block special file 8$'
 for name in digest diff-id; do pull $name bad/$name:1; fails "a wrong $name" $name 'its digest is wrong'; done
 pull platform bad/platform:1; fails "another architecture" platform 'not built for linux/.*linux/s390x'
 until_text "nothing half-unpacked is left" '^0$' sh -c "ls '$data/containers/tmp' | wc -l"

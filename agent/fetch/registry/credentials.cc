@@ -45,7 +45,7 @@ Result<ConfigEntry> find_in_docker_config(std::string_view text, const std::stri
   const std::map<std::string, schema::DockerAuth> auths(config.auths().begin(), config.auths().end());
   for (const auto& [name, entry] : auths) {
     if (registry_host(name) != host) continue;
-    if (!entry.identity_token().empty()) return {Code::kUnsupported, host + ": identity tokens are not supported"};
+    if (!entry.identity_token().empty()) return ConfigEntry{{kIdentityTokenUser, Secret(entry.identity_token())}};
     const auto both = unbase64(trim(entry.auth()));
     if (!both.ok() || (!both->empty() && !both->contains(':')))
       return {Code::kInvalid, host + ": auth is not USER:PASSWORD in base64"};

@@ -8,6 +8,9 @@
 
 namespace steppe::registry {
 
+// The user name that marks a password as an identity token, as in the protocol of Docker's credential helpers.
+inline constexpr const char* kIdentityTokenUser = "<token>";
+
 struct Credentials {
   std::string username;
   Secret password;

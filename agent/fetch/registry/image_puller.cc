@@ -6,6 +6,7 @@
 #include <csignal>
 #include <format>
 
+#include "agent/fetch/registry/endpoints.h"
 #include "agent/fetch/registry/pull_child.h"
 #include "agent/resolver/name_channel.h"
 #include "init/base/or_default.h"
@@ -25,12 +26,6 @@ constexpr size_t kParallelLayers = 4;
 constexpr Duration kProgressPeriod = std::chrono::seconds(10);
 // With a copy on the node, a registry that does not answer at once is not waited for.
 constexpr Duration kPatienceWithCopy = std::chrono::seconds(10);
-
-bool is_loopback(std::string_view host) {
-  const std::string_view name = host.substr(0, host.find(':'));
-  return name == "localhost" || host.starts_with("[::1]") ||
-         (name.starts_with("127.") && name.find_first_not_of("0123456789.") == std::string_view::npos);
-}
 
 bool passes_to_child(std::string_view entry) {
   const std::string name = lower(entry.substr(0, entry.find('=')));
@@ -133,7 +128,10 @@ io::Task<Result<>> ImagePuller::unpack_one(Pull& pull, Layer layer, std::string 
     for (const std::string& note : answer->unpacked.notes) {
       pull.request.tell(std::format("Layer {}: {}", layer.diff_id.substr(7, 12), note));
     }
-    auto commit = [&] { return store_.commit(staging, layer.diff_id, scope, answer->unpacked.opaque); };
+    auto commit = [&]() -> Result<> {
+      for (const LayerDevice& device : answer->unpacked.devices) STEPPE_TRY_VOID(make_device(staging.root, device));
+      return store_.commit(staging, layer.diff_id, scope, answer->unpacked.opaque);
+    };
     done = co_await io::run_blocking(loop_, commit);
   }
   co_await discard(std::move(staging));
@@ -219,19 +217,17 @@ io::Task<Result<std::vector<Endpoint>>> ImagePuller::endpoints(Pull& pull) {
   const auto found = std::ranges::find(settings_.options.registries, host, &drivers::RegistryOptions::host);
   const drivers::RegistryOptions options =
       found == settings_.options.registries.end() ? drivers::RegistryOptions() : *found;
-  std::vector<std::string> urls = options.mirrors;
-  if (!options.mirrors_only) {
-    if (!options.plain_http) urls.push_back("https://" + (host == "docker.io" ? "registry-1.docker.io" : host));
-    // Docker takes every registry on loopback for an insecure one.
-    if (options.plain_http || is_loopback(host)) urls.push_back("http://" + host);
-  }
-  std::vector<Endpoint> out;
-  for (size_t i = 0; i < urls.size(); ++i) {
-    const bool mirror = i < options.mirrors.size();
-    const std::string asked = mirror ? registry_host(urls[i]) : host;
+
+  std::vector<Endpoint> out = list_endpoints(options, pull.name);
+  bool addressed = config.server_address.empty() || names_registry(config.server_address, host);
+  for (Endpoint& place : out) {
+    const std::string asked = place.mirror ? registry_host(place.url) : host;
     Credentials credentials;
-    // A job's password is for its registry, not for the node's mirror of it.
-    if (!mirror) credentials = {config.username, config.password};
+    // A job's password is for its registry, and for the node's mirror of it only if the job names that.
+    const bool meant = place.mirror ? registry_host(config.server_address) == asked
+                                    : config.server_address.empty() || names_registry(config.server_address, host);
+    if (meant) credentials = {config.username, config.password};
+    addressed = addressed || meant;
     if (credentials.empty()) {
       const auto of_node =
           co_await node_credentials(loop_, *processes_, settings_.options, settings_.environment, asked, pull.deadline);
@@ -239,25 +235,29 @@ io::Task<Result<std::vector<Endpoint>>> ImagePuller::endpoints(Pull& pull) {
         co_return Error(Code::kInvalid, "credentials: " + of_node.error().message());
       credentials = or_default(of_node);
     }
-    const std::string ca_file =
-        options.ca_file.empty() ? std::format("/etc/docker/certs.d/{}/ca.crt", asked) : options.ca_file;
-    const auto authority =
-        co_await io::run_blocking(loop_, [&] { return kernel::read_host_file(ca_file, Bytes::mib(1)); });
-    if (!authority.ok() && !options.ca_file.empty())
-      co_return Error(Code::kInvalid, "ca_file: " + authority.error().message());
-    out.push_back({.url = urls[i],
-                   .repository = pull.name.repository,
-                   .username = std::move(credentials.username),
-                   .password = std::move(credentials.password),
-                   .authority = authority.value_or(""),
-                   .skip_verify = options.skip_verify || (!mirror && config.skip_tls_verify) ||
-                                  (!mirror && is_loopback(host) && !authority.ok())});
+    place.username = std::move(credentials.username);
+    place.password = std::move(credentials.password);
+
+    const Result<> read = co_await io::run_blocking(loop_, [&]() -> Result<> {
+      if (!options.ca_file.empty()) {
+        STEPPE_TRY(place.authority, kernel::read_host_file(options.ca_file, Bytes::mib(1)).wrap("ca_file"));
+      }
+      STEPPE_TRY_VOID(read_certificates("/etc/docker/certs.d/" + asked, place));
+      return read_certificates("/etc/containers/certs.d/" + asked, place);
+    });
+    if (!read.ok()) co_return Error(Code::kInvalid, read.error().message());
+    const bool insecure = config.skip_tls_verify || (is_loopback(host) && place.authority.empty());
+    place.skip_verify = options.skip_verify || (!place.mirror && insecure);
   }
+
+  if (!addressed)
+    pull.request.tell(std::format("The job's credentials are not sent: auth.server_address does not name {}", host));
   co_return out;
 }
 
 io::Task<Result<Image>> ImagePuller::from_endpoint(Pull& pull, Endpoint endpoint) {
   PullOrder order{.step = Step::kResolve, .endpoint = endpoint};
+  if (pull.copy) order.known_id = pull.copy->image.digest;
   io::Deadline deadline = pull.deadline;
   if (pull.copy) deadline.at = std::min(deadline.at, loop_.now() + kPatienceWithCopy);
   // On loopback, https is only tried before http.
@@ -270,6 +270,8 @@ io::Task<Result<Image>> ImagePuller::from_endpoint(Pull& pull, Endpoint endpoint
     co_return Error(Code::kUnavailable, endpoint.url + " does not answer");
   }
   if (!answer.ok()) co_return answer.error();
+  if (answer->image.id.empty() && pull.copy) answer->image = pull.copy->image;
+
   pull.endpoint = std::move(endpoint);
   pull.endpoint.authorization = answer->authorization;
   // Anybody may claim any digest, so a layer is everybody's only when it was really sent to nobody in particular.
@@ -288,14 +290,20 @@ io::Task<Result<Image>> ImagePuller::from_registry(Pull& pull) {
   bool anonymous = true;
   for (Endpoint& place : places) {
     const bool with_credentials = !place.username.empty() || !place.password.empty();
+    const bool mirror = place.mirror;
     Result<Image> image = co_await from_endpoint(pull, std::move(place));
     if (image.ok()) co_return image;
     const Code last = image.error().code();
     if (last == Code::kCancelled || last == Code::kTimeout || last == Code::kExhausted) co_return image;
-    // A refusal outweighs all else, and any answer outweighs silence.
+
+    // Answers are named before failures to connect, such as that of https to a plain registry on loopback.
+    failures.insert(last == Code::kUnavailable ? failures.end() : failures.begin(), image.error().message());
+    // Only the registry itself can withdraw an image.
+    if (mirror && pull.copy && (last == Code::kDenied || last == Code::kNotFound)) continue;
+
+    // Of its answers a refusal outweighs all else, and any answer outweighs silence.
     if (code != Code::kDenied && last != Code::kUnavailable) code = last;
     if (last == Code::kDenied) anonymous = !with_credentials;
-    failures.push_back(image.error().message());
   }
   const std::string why = join(failures, "; ");
   if (code == Code::kUnavailable && pull.copy) {

@@ -4,6 +4,7 @@
 #include <linux/openat2.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -22,6 +23,7 @@ using kernel::Fd;
 
 constexpr std::string_view kWhiteout = ".wh.", kOpaque = ".wh..wh..opq", kAufsOwn = ".wh..wh.";
 constexpr uint64_t kBetweenDiskChecks = 4 << 20;
+constexpr size_t kMaxLayerDevices = 1024;
 constexpr size_t kMaxNameBytes = 256 << 20;  // of the directories that are remembered until the end
 
 Fd open_in_root(const Fd& root, const std::string& path) {
@@ -118,6 +120,13 @@ class LayerSink final : public client::TarSink {
     return kernel::write_all(file_, "the layer", bytes);
   }
 
+  Result<> hole(uint64_t size) override {
+    if (!file_ || size == 0) return {};
+    const off_t end = ::lseek(file_.get(), static_cast<off_t>(size), SEEK_CUR);
+    if (end < 0 || ::ftruncate(file_.get(), end) != 0) return Error::from_errno(errno, "extend a sparse file");
+    return {};
+  }
+
   Result<> end(const TarEntry& entry) override {
     if (!file_) return {};
     STEPPE_TRY_VOID(set_attributes(file_, entry).wrap(to_utf8(entry.name.substr(0, 200))));
@@ -166,8 +175,8 @@ class LayerSink final : public client::TarSink {
     if (::fchown(fd.get(), entry.uid, entry.gid) != 0) return Error::from_errno(errno, "set its owner");
     if (::fchmod(fd.get(), entry.mode) != 0) return Error::from_errno(errno, "set its mode");
     for (const auto& [name, value] : entry.attributes) {
-      const bool kept =
-          name == "security.capability" || (name.starts_with("user.") && !name.starts_with("user.overlay."));
+      const bool kept = name == "security.capability" || name.starts_with("system.posix_acl_") ||
+                        (name.starts_with("user.") && !name.starts_with("user.overlay."));
       if (kept && ::fsetxattr(fd.get(), name.c_str(), value.data(), value.size(), 0) != 0 && errno != EOPNOTSUPP) {
         return Error::from_errno(errno, "set its extended attributes");
       }
@@ -230,11 +239,23 @@ class LayerSink final : public client::TarSink {
     return made == 0 ? Result<>() : Error::from_errno(errno, "make it");
   }
 
-  Result<> place(const TarEntry& entry) {
-    if (entry.type == '3' || entry.type == '4') {
-      if (!entry.name.starts_with("dev/")) ++devices_;  // the container's own /dev covers those
+  Result<> place_device(TarEntry entry) {
+    if (entry.name.starts_with("dev/")) return {};  // the container's own /dev covers those
+
+    // To overlayfs, device 0 is a whiteout.
+    const dev_t number = makedev(entry.device_major, entry.device_minor);
+    if (number == 0 || out_.devices.size() == kMaxLayerDevices) {
+      ++devices_;
       return {};
     }
+
+    out_.devices.push_back({entry.name, entry.type == '4', number});
+    entry.type = '6';
+    return place(entry);
+  }
+
+  Result<> place(const TarEntry& entry) {
+    if (entry.type == '3' || entry.type == '4') return place_device(entry);
     if (!std::string_view("\0"
                           "012567",
                           7)
@@ -301,6 +322,23 @@ Result<> mark_opaque(const Fd& root, const std::string& directory) {
   if (!fd && (errno == ENOENT || errno == ENOTDIR)) return {};  // a later entry has replaced it
   if (!fd || ::fsetxattr(fd.get(), "trusted.overlay.opaque", "y", 1, 0) != 0 || ::fsync(fd.get()) != 0) {
     return Error::from_errno(errno, "mark a directory of the layer as opaque");
+  }
+  return {};
+}
+
+Result<> make_device(const Fd& root, const LayerDevice& device) {
+  const auto [parent, leaf] = parent_and_leaf(device.path);
+  const Fd directory = open_in_root(root, parent);
+  struct stat st;
+  // A later entry may have replaced it.
+  if (::fstatat(directory.get(), leaf.c_str(), &st, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISFIFO(st.st_mode)) return {};
+
+  if (::unlinkat(directory.get(), leaf.c_str(), 0) != 0 ||
+      ::mknodat(directory.get(), leaf.c_str(), device.block ? S_IFBLK : S_IFCHR, device.number) != 0 ||
+      ::fchownat(directory.get(), leaf.c_str(), st.st_uid, st.st_gid, AT_SYMLINK_NOFOLLOW) != 0 ||
+      ::fchmodat(directory.get(), leaf.c_str(), st.st_mode & 0777, 0) != 0 || ::fsync(directory.get()) != 0) {
+    // In a user namespace no node can be made, and Docker leaves them out too.
+    if (errno != EPERM) return Error::from_errno(errno, "make the device node " + to_utf8(device.path));
   }
   return {};
 }

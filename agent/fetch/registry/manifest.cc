@@ -11,6 +11,8 @@
 namespace steppe::registry {
 namespace {
 
+constexpr size_t kMaxChallenges = 16, kLongestReason = 400;
+
 template <class Message>
 Result<Message> parse_document(std::string_view text, std::string_view what) {
   if (text.size() > kMaxDocument.count) return {Code::kInvalid, std::format("{} is larger than 4 MiB", what)};
@@ -28,17 +30,44 @@ Result<std::string> checked_digest(const std::string& digest, std::string_view p
   return {Code::kInvalid, std::format("the image has no SHA-256 digest at \"{}\"", path)};
 }
 
+// Go's name, for what uname or a distribution calls it.
+std::string usual_architecture(std::string_view label) {
+  std::string name = lower(label);
+  if (name == "x86_64" || name == "x86-64") return "amd64";
+  if (name == "aarch64") return "arm64";
+  if (name == "i386") return "386";
+  if (name == "armhf" || name == "armel") return "arm";
+  return name;
+}
+
+// How well a node runs what is built for this architecture; higher is better, and 0 is not at all.
+int fitness(const Platform& node, std::string_view label, std::string_view variant) {
+  constexpr int kNative = 100, kUsualArm = 7, kNewestArm = 8;
+  const std::string architecture = usual_architecture(label);
+  if (variant.starts_with('v')) variant.remove_prefix(1);
+
+  if (architecture == node.architecture) return variant.empty() || node.variant.ends_with(variant) ? kNative : 0;
+  if (architecture == "386" && node.architecture == "amd64") return 2;
+  if (architecture != "arm" || node.architecture != "arm64") return 0;
+
+  const uint64_t version = parse_uint(variant).value_or(kUsualArm);
+  return version <= kNewestArm ? static_cast<int>(version) : 0;
+}
+
 Result<std::string> choose_manifest(const schema::OciManifest& index, const Platform& platform) {
   const schema::OciDescriptor* chosen = nullptr;
+  int best = 0;
   std::vector<std::string> others;
   for (const schema::OciDescriptor& entry : index.manifests()) {
     const std::string& os = entry.platform().os();
     const std::string& architecture = entry.platform().architecture();
     const std::string& variant = entry.platform().variant();
-    if (os == "linux" && architecture == platform.architecture && (variant.empty() || variant == platform.variant))
-      return checked_digest(entry.digest(), "digest");
+    const int fit = os.empty() ? 1 : lower(os) == "linux" ? fitness(platform, architecture, variant) : 0;
+    if (fit > best) {
+      best = fit;
+      chosen = &entry;
+    }
 
-    if (os.empty() && chosen == nullptr) chosen = &entry;
     if (os != "unknown" && others.size() < 16)
       others.push_back(std::format("{:.20}/{:.20}{}{:.8}", os, architecture, variant.empty() ? "" : "/", variant));
   }
@@ -74,9 +103,24 @@ drivers::ImageProcess read_process(const Document& from) {
                             .env = texts_at(from, "config/Env"),
                             .user = from.first("config/User"),
                             .work_dir = from.first("config/WorkingDir"),
-                            .stop_signal = from.first("config/StopSignal")};
+                            .stop_signal = from.first("config/StopSignal"),
+                            .foreign_architecture = from.first("foreign_architecture")};
   for (const Document* volume : from.all("config/Volumes/*")) out.volumes.push_back(volume->name);
   return out;
+}
+
+// Takes a parameter's value, quoted or bare, from the front of `rest`.
+std::string take_parameter(std::string_view& rest) {
+  const bool quoted = rest.starts_with('"');
+  std::string value;
+  size_t at = quoted ? 1 : 0;
+  for (; at < rest.size() && rest[at] != (quoted ? '"' : ','); ++at) {
+    if (quoted && rest[at] == '\\' && at + 1 < rest.size()) ++at;
+    value += rest[at];
+  }
+
+  rest.remove_prefix(std::min(at + 1, rest.size()));
+  return value;
 }
 
 }  // namespace
@@ -131,7 +175,8 @@ Result<Manifest> parse_manifest(std::string_view text, const Platform& platform)
     Layer& layer = out.layers.emplace_back();
     STEPPE_TRY(layer.digest, checked_digest(entry.digest(), "digest"));
     layer.size = entry.size();
-    if (layer.size == 0) return {Code::kInvalid, "a layer of the manifest has no size"};
+    if (layer.size == 0 && layer.digest != digest_of(""))
+      return {Code::kInvalid, "a layer of the manifest has no size"};
   }
   return out;
 }
@@ -140,10 +185,7 @@ Result<Image> parse_configuration(std::string_view text, std::vector<Layer> laye
   STEPPE_TRY(const auto document, parse_document<schema::OciImageConfig>(text, "the image's configuration"));
   const std::string& os = document.os();
   const std::string& architecture = document.architecture();
-  const bool runs = architecture.empty() || architecture == platform.architecture ||
-                    (architecture == "386" && platform.architecture == "amd64") ||
-                    (architecture == "arm" && platform.architecture == "arm64");
-  if ((!os.empty() && os != "linux") || !runs) {
+  if (!os.empty() && lower(os) != "linux") {
     return {Code::kUnsupported, std::format("the image is for {:.20}/{:.20}, and this node is linux/{}", os,
                                             architecture, platform.architecture)};
   }
@@ -157,11 +199,18 @@ Result<Image> parse_configuration(std::string_view text, std::vector<Layer> laye
     if (!is_digest(diff_ids[i])) return {Code::kInvalid, "a diff id of the image's configuration is no SHA-256 digest"};
     layers[i].diff_id = diff_ids[i];
   }
-  return Image{digest_of(text), std::move(layers), process_of(document.config())};
+
+  // A cross-compiled image often has the label of the machine that built it, and binfmt_misc may run the others.
+  Image image{digest_of(text), std::move(layers), process_of(document.config())};
+  if (fitness(platform, architecture, "") == 0)
+    image.process.foreign_architecture = to_utf8(architecture.substr(0, 20));
+  return image;
 }
 
 void Image::write(json::Writer& out) const {
   write_text(out, "id", id);
+  if (!digest.empty()) write_text(out, "digest", digest);
+  if (!process.foreign_architecture.empty()) write_text(out, "foreign_architecture", process.foreign_architecture);
   out.key("layers");
   out.begin_array();
   for (const Layer& layer : layers) {
@@ -191,6 +240,7 @@ void Image::write(json::Writer& out) const {
 Result<Image> Image::read(const Document& from) {
   Image out{.process = read_process(from)};
   STEPPE_TRY(out.id, checked_digest(from.first("id"), "id"));
+  if (is_digest(from.first("digest"))) out.digest = from.first("digest");
   for (const Document* entry : from.all("layers")) {
     Layer layer{
         .digest = entry->first("digest"), .size = number_at(*entry, "size"), .offset = number_at(*entry, "offset")};
@@ -202,26 +252,41 @@ Result<Image> Image::read(const Document& from) {
 }
 
 Challenge parse_challenge(std::string_view header) {
-  header = trim(header);
-  const size_t space = std::min(header.find(' '), header.size());
-  Challenge out{.scheme = lower(header.substr(0, space))};
-  header.remove_prefix(space);
-  for (size_t equals = 0; (equals = header.find('=')) != std::string_view::npos;) {
-    const std::string name = lower(trim(header.substr(0, equals)));
-    header = trim(header.substr(equals + 1));
-    const bool quoted = header.starts_with('"');
-    std::string value;
-    size_t at = quoted ? 1 : 0;
-    for (; at < header.size() && header[at] != (quoted ? '"' : ','); ++at) {
-      if (quoted && header[at] == '\\' && at + 1 < header.size()) ++at;
-      value += header[at];
+  std::vector<Challenge> all;
+  for (size_t begin = 0;
+       all.size() <= kMaxChallenges && (begin = header.find_first_not_of(", \t")) != std::string_view::npos;) {
+    const size_t end = std::min(header.find_first_of("=, \t", begin), header.size());
+    const std::string word = lower(header.substr(begin, end - begin));
+    header = trim(header.substr(end));
+    if (!header.starts_with('=')) {
+      all.push_back({.scheme = word});
+      continue;
     }
-    const size_t comma = header.find(',', at);
-    header = comma == std::string_view::npos ? "" : header.substr(comma + 1);
-    if (name == "realm") out.realm = std::move(value);
-    else if (name == "service") out.service = std::move(value);
+
+    header = trim(header.substr(1));
+    std::string value = take_parameter(header);
+    if (all.empty()) continue;
+    if (word == "realm") all.back().realm = std::move(value);
+    else if (word == "service") all.back().service = std::move(value);
+    else if (word == "scope") all.back().scope = std::move(value);
   }
-  return out;
+
+  const auto bearer = std::ranges::find(all, "bearer", &Challenge::scheme);
+  return bearer != all.end() ? *bearer : all.empty() ? Challenge() : all.front();
+}
+
+std::string refusal_reason(std::string_view body) {
+  schema::RegistryErrors document;
+  if (!schema::read_json(body, &document).ok()) return "";
+
+  std::vector<std::string> reasons = {document.details(), document.error_description()};
+  for (const schema::RegistryError& error : document.errors())
+    reasons.push_back(error.message().empty() ? error.code() : error.message());
+  std::erase(reasons, "");
+
+  std::string line = join(reasons, "; ").substr(0, kLongestReason);
+  std::ranges::replace_if(line, [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
+  return to_utf8(line);
 }
 
 }  // namespace steppe::registry

@@ -31,6 +31,7 @@ struct Image {
   std::string id;  // the digest of its configuration
   std::vector<Layer> layers;
   drivers::ImageProcess process;
+  std::string digest = {};  // of the index or manifest that its name led to; empty unless a registry sent it
 
   // Members of a JSON object that the caller opens and closes. read() checks all that becomes a file's name.
   void write(json::Writer& out) const;
@@ -56,9 +57,13 @@ Result<Image> parse_configuration(std::string_view text, std::vector<Layer> laye
 // WWW-Authenticate (RFC 9110, 11.6.1), as registries use it.
 struct Challenge {
   std::string scheme;  // in lower case
-  std::string realm, service;
+  std::string realm, service, scope;
 };
+// Of several challenges the first for a bearer token, else the first.
 Challenge parse_challenge(std::string_view header);
+
+// The reason in the error document of a registry or token service, as one short line; empty for any other text.
+std::string refusal_reason(std::string_view body);
 
 void write_text(json::Writer& out, std::string_view key, std::string_view value);
 void write_number(json::Writer& out, std::string_view key, uint64_t value);

@@ -187,13 +187,20 @@ io::Task<Result<PullAnswer>> carry_out(io::Loop& loop, PullOrder order, const Fd
   }
   const auto network = io::make_posix_network(loop);
   if (order.step == Step::kAskDocker) co_return co_await ask_docker(loop, *network, order, directory);
-  client::Proxies proxies = client::proxies_of_environment();
-  proxies.except.insert(proxies.except.end(), {"localhost", "127.0.0.1", "::1"});
-  client::ResolvingConnector connector(loop, *network, std::move(proxies));
+
+  client::ResolvingConnector connector(loop, *network, client::proxies_of_environment());
   connector.trust(order.endpoint.authority);
+  connector.identify(order.endpoint.certificate, order.endpoint.key);
   RegistryClient registry(loop, connector, order.endpoint, order.patience);
   if (order.step == Step::kUnpack) co_return co_await download_layer(registry, order, directory);
-  STEPPE_CO_TRY(Image image, co_await registry.resolve(wanted.digest.empty() ? wanted.tag : wanted.digest));
+
+  const std::string& reference = wanted.digest.empty() ? wanted.tag : wanted.digest;
+  if (!order.known_id.empty()) {
+    STEPPE_CO_TRY(const bool unchanged, co_await registry.is_unchanged(reference, order.known_id));
+    if (unchanged) co_return PullAnswer{{}, order.endpoint.authorization, order.endpoint.credentials_sent};
+  }
+
+  STEPPE_CO_TRY(Image image, co_await registry.resolve(reference));
   co_return PullAnswer{std::move(image), order.endpoint.authorization, order.endpoint.credentials_sent};
 }
 

@@ -16,6 +16,8 @@ std::string PullOrder::encode() const {
   write_text(out, "password", hex(as_bytes(endpoint.password.reveal())));
   write_text(out, "authorization", endpoint.authorization.reveal());
   write_text(out, "authority", endpoint.authority);
+  write_text(out, "certificate", endpoint.certificate);
+  write_text(out, "key", endpoint.key.reveal());
   write_number(out, "skip_verify", endpoint.skip_verify ? 1 : 0);
   write_text(out, "diff_id", layer.diff_id);
   write_text(out, "digest", layer.digest);
@@ -39,7 +41,9 @@ Result<PullOrder> PullOrder::decode(std::string_view text) {
                                 .password = Secret(unhex(in.first("password")).value_or("")),
                                 .authorization = Secret(in.first("authorization")),
                                 .authority = in.first("authority"),
-                                .skip_verify = number_at(in, "skip_verify") != 0},
+                                .skip_verify = number_at(in, "skip_verify") != 0,
+                                .certificate = in.first("certificate"),
+                                .key = Secret(in.first("key"))},
                    .layer = {in.first("diff_id"), in.first("digest"), number_at(in, "size"), number_at(in, "offset")},
                    .known_id = in.first("known_id"),
                    .local_builds_only = number_at(in, "local_builds_only") != 0,
@@ -58,6 +62,17 @@ std::string encode_pull_answer(const Result<PullAnswer>& answer) {
     std::string opaque;  // file names need not be UTF-8
     for (const std::string& path : answer->unpacked.opaque) opaque += "/" + path + '\0';
     write_text(out, "opaque", base64(as_bytes(opaque)));
+
+    out.key("devices");
+    out.begin_array();
+    for (const LayerDevice& device : answer->unpacked.devices) {
+      out.begin_object();
+      write_text(out, "path", base64(as_bytes(device.path)));
+      write_number(out, "block", device.block ? 1 : 0);
+      write_number(out, "number", device.number);
+      out.end_object();
+    }
+    out.end_array();
   } else {
     write_number(out, "code", static_cast<uint64_t>(answer.error().code()));
     write_text(out, "error", answer.error().message());
@@ -81,6 +96,11 @@ Result<PullAnswer> decode_pull_answer(std::string_view text) {
   STEPPE_TRY(const std::string opaque, unbase64(in.first("opaque")));
   for (const std::string_view path : split(opaque, '\0')) {
     if (!path.empty()) out.unpacked.opaque.emplace_back(path);
+  }
+
+  for (const Document* device : in.all("devices")) {
+    STEPPE_TRY(std::string path, unbase64(device->first("path")));
+    out.unpacked.devices.push_back({std::move(path), number_at(*device, "block") != 0, number_at(*device, "number")});
   }
   return out;
 }

@@ -23,7 +23,7 @@ struct PullOrder {
   std::string image;     // Reference::text()
   Endpoint endpoint;     // for kAskDocker its url is the socket's path; for kUnpack from an archive it is empty
   Layer layer;           // kUnpack
-  std::string known_id;  // kAskDocker: an image with this id need not be sent
+  std::string known_id;  // an image with this id (kAskDocker) or digest (kResolve) need not be sent
   bool local_builds_only = false;  // kAskDocker: what Docker got from a registry is kNotFound
   RegistryClient::Patience patience;
 
@@ -32,7 +32,7 @@ struct PullOrder {
 };
 
 struct PullAnswer {
-  Image image;  // without an id after kUnpack, and after kAskDocker when the id was known
+  Image image;  // without an id after kUnpack, and when it is the known one
   Secret authorization;
   bool credentials_sent = false;
   Unpacked unpacked;

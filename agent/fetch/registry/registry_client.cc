@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/fetch/registry/credentials.h"
 #include "agent/fetch/registry/reference.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/registry.pb.h"
@@ -39,27 +40,67 @@ Error classified(const Error& error, int status) {
   return {error.code() == Code::kDenied ? Code::kInvalid : Code::kUnavailable, error.message()};
 }
 
+std::string basic_authorization(const Credentials& credentials) {
+  return "Basic " + base64(as_bytes(credentials.username + ":" + credentials.password.reveal()));
+}
+
+// The distribution project's "Token Authentication Specification", and its OAuth 2 form for an identity token.
+Result<client::HttpGetRequest> token_request(const Challenge& challenge, const Credentials& credentials) {
+  client::HttpGetRequest request{.max_body = Bytes::mib(1)};
+  std::string form = "service=" + query_escaped(challenge.service);
+  if (credentials.username == kIdentityTokenUser) {
+    STEPPE_TRY(request.url, Url::parse(challenge.realm));
+    request.method = "POST";
+    request.headers["Content-Type"] = "application/x-www-form-urlencoded";
+    request.body = std::format("{}&scope={}&client_id=steppe&grant_type=refresh_token&refresh_token={}", form,
+                               query_escaped(challenge.scope), query_escaped(credentials.password.reveal()));
+    return request;
+  }
+
+  for (const std::string_view scope : split(challenge.scope, ' ')) form += "&scope=" + query_escaped(scope);
+  STEPPE_TRY(request.url, Url::parse(challenge.realm + (challenge.realm.contains('?') ? '&' : '?') + form));
+  if (!credentials.empty()) request.headers["Authorization"] = basic_authorization(credentials);
+  return request;
+}
+
 }  // namespace
 
 struct RegistryClient::Transfer {
   std::string path;
+  std::string method = "GET";
   uint64_t limit = 0;
   std::function<Result<>(ByteView)> take;
   uint64_t have = 0;
   // Of the last answer.
   int status = 0;
-  std::string challenge;
+  Url from;
+  bool redirected = false;  // to another origin
+  std::string challenge, digest;
   uint64_t retry_after_s = 0;
   Result<> taken;
 };
+
+void RegistryClient::prepare(client::HttpGetRequest& request) {
+  request.insecure = endpoint_.skip_verify;
+  request.idle = {&loop_, patience_.idle};
+  request.connections = &connections_;
+  request.explain_refusal = [this](std::string_view body) {
+    // The reason goes into an event, and a registry may quote what it was sent.
+    const std::string_view header = endpoint_.authorization.reveal();
+    const std::string_view secrets[] = {endpoint_.password.reveal(), header.substr(header.find(' ') + 1)};
+    const auto quoted = [&](std::string_view secret) { return !secret.empty() && body.contains(secret); };
+    return std::ranges::any_of(secrets, quoted) ? "" : refusal_reason(body);
+  };
+}
 
 io::Task<Result<>> RegistryClient::get_once(Transfer& transfer) {
   client::HttpGetRequest request;
   STEPPE_CO_TRY(request.url,
                 Url::parse(std::format("{}/v2/{}/{}", endpoint_.url, endpoint_.repository, transfer.path)));
-  request.insecure = endpoint_.skip_verify;
+  prepare(request);
+  request.method = transfer.method;
   request.max_body = Bytes{transfer.limit};
-  request.idle = {&loop_, patience_.idle};
+  request.redirect_target = moved_to_;
   if (!endpoint_.authorization.empty()) request.headers["Authorization"] = endpoint_.authorization.reveal();
   request.public_headers["Accept"] = kAccepted;
   if (transfer.have > 0) request.public_headers["Range"] = std::format("bytes={}-", transfer.have);
@@ -69,8 +110,10 @@ io::Task<Result<>> RegistryClient::get_once(Transfer& transfer) {
                                                               const client::HttpHeaders& headers) {
     const auto header = [&](const char* name) { return headers.contains(name) ? headers.at(name) : ""; };
     transfer.status = status;
-    // Whom the registry redirects to gets no credentials, not by way of a challenge either.
-    transfer.challenge = from.same_origin(own) ? header("www-authenticate") : "";
+    transfer.from = from;
+    transfer.redirected = !from.same_origin(own);
+    transfer.challenge = header("www-authenticate");
+    transfer.digest = header("docker-content-digest");
     transfer.retry_after_s = std::min(parse_uint(header("retry-after")).value_or(0), kLongestRetryAfter);
     position = status == 206 ? transfer.have : 0;
   };
@@ -90,17 +133,19 @@ io::Task<Result<>> RegistryClient::get_once(Transfer& transfer) {
 }
 
 io::Task<Result<>> RegistryClient::get(Transfer& transfer) {
-  bool authenticated = false;
+  bool with_registry = false, with_target = false;  // authenticated
   for (int tries = 1;; ++tries) {
     const uint64_t before = transfer.have;
     Result<> done = co_await get_once(transfer);
     if (done.ok() || !transfer.taken.ok()) co_return done;
     if (transfer.have > before) {
       tries = 0;
-      authenticated = false;  // the token may have expired meanwhile
+      with_registry = with_target = false;  // the token may have expired meanwhile
     }
+
+    bool& authenticated = transfer.redirected ? with_target : with_registry;
     if (transfer.status == 401 && !authenticated && !transfer.challenge.empty()) {
-      done = co_await authenticate(parse_challenge(transfer.challenge));
+      done = co_await authenticate(transfer);
       authenticated = done.ok();
       if (authenticated) {
         --tries;
@@ -114,24 +159,41 @@ io::Task<Result<>> RegistryClient::get(Transfer& transfer) {
   }
 }
 
-io::Task<Result<>> RegistryClient::authenticate(Challenge challenge) {
-  const bool known = !endpoint_.username.empty() || !endpoint_.password.empty();
-  const std::string basic = "Basic " + base64(as_bytes(endpoint_.username + ":" + endpoint_.password.reveal()));
-  endpoint_.credentials_sent = known;
+io::Task<Result<>> RegistryClient::authenticate(const Transfer& transfer) {
+  // Whom the registry redirects to gets no credentials, not by way of a challenge either.
+  Credentials credentials;
+  if (!transfer.redirected) credentials = {endpoint_.username, endpoint_.password};
+  if (!credentials.empty()) endpoint_.credentials_sent = true;
+
+  const std::string asker = transfer.redirected ? transfer.from.shown() : endpoint_.url;
+  Challenge challenge = parse_challenge(transfer.challenge);
   if (challenge.scheme != "bearer") {
-    if (!known) co_return Error(Code::kDenied, endpoint_.url + " asks for a user name and password");
-    endpoint_.authorization = Secret(basic);
+    if (credentials.empty()) co_return Error(Code::kDenied, asker + " asks for a user name and password");
+    endpoint_.authorization = Secret(basic_authorization(credentials));
     co_return Result<>();
   }
-  const auto realm = Url::parse(std::format("{}{}service={}&scope={}", challenge.realm,
-                                            challenge.realm.contains('?') ? '&' : '?', query_escaped(challenge.service),
-                                            query_escaped(std::format("repository:{}:pull", endpoint_.repository))));
-  if (!realm.ok() || (realm->scheme != "https" && (realm->scheme != "http" || endpoint_.url.starts_with("https")))) {
-    co_return Error(Code::kInvalid, endpoint_.url + " names a token service that is no https URL");
+
+  // Behind a proxy or a redirect, the repository may have another name.
+  if (!challenge.scope.contains("repository:"))
+    challenge.scope = std::format("repository:{}:pull", endpoint_.repository);
+  auto request = token_request(challenge, credentials);
+  if (!request.ok() || (request->url.scheme != "https" && request->url.scheme != transfer.from.scheme)) {
+    co_return Error(Code::kInvalid, asker + " names a token service that is no https URL");
   }
-  client::HttpGetRequest request{.url = *realm, .insecure = endpoint_.skip_verify, .max_body = Bytes::mib(1)};
-  if (known) request.headers["Authorization"] = basic;
-  request.idle = {&loop_, patience_.idle};
+
+  STEPPE_CO_TRY(const std::string token, co_await fetch_token(*std::move(request)));
+  if (transfer.redirected) {
+    moved_to_ = transfer.from;
+    moved_to_.authorization = "Bearer " + token;
+  } else {
+    endpoint_.authorization = Secret("Bearer " + token);
+  }
+  co_return Result<>();
+}
+
+io::Task<Result<std::string>> RegistryClient::fetch_token(client::HttpGetRequest request) {
+  const std::string service = request.url.shown();
+  prepare(request);
   int status = 0;
   request.on_head = [&status](const Url&, int answered, const client::HttpHeaders&) { status = answered; };
   std::string body;
@@ -144,13 +206,19 @@ io::Task<Result<>> RegistryClient::authenticate(Challenge challenge) {
 
   schema::RegistryToken granted;
   if (!schema::read_json(body, &granted).ok())  // its error could quote a token
-    co_return Error(Code::kInvalid, realm->shown() + " answered without a token: it is no token service");
+    co_return Error(Code::kInvalid, service + " answered without a token: it is no token service");
   const std::string& token = granted.token().empty() ? granted.access_token() : granted.token();
   if (token.empty() || std::ranges::any_of(token, [](unsigned char c) { return c <= ' ' || c >= 0x7f; })) {
-    co_return Error(Code::kInvalid, realm->shown() + " answered without a token");
+    co_return Error(Code::kInvalid, service + " answered without a token");
   }
-  endpoint_.authorization = Secret("Bearer " + token);
-  co_return Result<>();
+  co_return token;
+}
+
+io::Task<Result<bool>> RegistryClient::is_unchanged(std::string reference, std::string digest) {
+  Transfer transfer{.path = "manifests/" + reference, .method = "HEAD"};
+  const Result<> done = co_await get(transfer);
+  if (!done.ok() && transfer.status == 0) co_return done.error();
+  co_return done.ok() && (transfer.digest == digest || reference == digest);
 }
 
 io::Task<Result<std::string>> RegistryClient::get_document(std::string path, std::string digest) {
@@ -167,14 +235,18 @@ io::Task<Result<std::string>> RegistryClient::get_document(std::string path, std
 
 io::Task<Result<Image>> RegistryClient::resolve(std::string reference) {
   const Platform platform = Platform::of_this_machine();
+  std::string first_digest;
   for (int depth = 0; depth <= kMaxIndexDepth; ++depth) {
     const std::string digest = is_digest(reference) ? reference : "";
     STEPPE_CO_TRY(const std::string text, co_await get_document("manifests/" + reference, digest));
+    if (depth == 0) first_digest = digest_of(text);
     STEPPE_CO_TRY(Manifest manifest, parse_manifest(text, platform));
     reference = manifest.next;
     if (!reference.empty()) continue;
     STEPPE_CO_TRY(const std::string configuration, co_await get_document("blobs/" + manifest.config, manifest.config));
-    co_return parse_configuration(configuration, std::move(manifest.layers), platform);
+    STEPPE_CO_TRY(Image image, parse_configuration(configuration, std::move(manifest.layers), platform));
+    image.digest = first_digest;
+    co_return image;
   }
   co_return Error(Code::kInvalid, "the image's indexes are nested more than 3 deep");
 }

@@ -20,6 +20,9 @@ struct Endpoint {
   std::string authority;  // PEM, trusted for this endpoint's own host
   bool skip_verify = false;
   bool credentials_sent = false;
+  std::string certificate;  // PEM, with `key`: the node's client certificate
+  Secret key;
+  bool mirror = false;
 };
 
 // The pull half of the OCI distribution specification. Errors: kDenied only for 401 and 403; kUnavailable when the
@@ -36,6 +39,9 @@ class RegistryClient {
 
   // `reference` is a tag or a digest.
   io::Task<Result<Image>> resolve(std::string reference);
+  // Whether `reference` still leads to `digest`. Asks with HEAD, which Docker Hub does not count as a pull. False also
+  // when the registry refuses or does not say: resolve() then tells.
+  io::Task<Result<bool>> is_unchanged(std::string reference, std::string digest);
   // Passes each byte of the blob once, in order, and goes on where a connection broke. Checks size and digest at the end.
   io::Task<Result<>> read_blob(Layer layer, std::function<Result<>(ByteView)> take);
 
@@ -44,12 +50,16 @@ class RegistryClient {
   io::Task<Result<>> get(Transfer& transfer);
   io::Task<Result<>> get_once(Transfer& transfer);
   io::Task<Result<std::string>> get_document(std::string path, std::string digest);
-  io::Task<Result<>> authenticate(Challenge challenge);
+  io::Task<Result<>> authenticate(const Transfer& transfer);
+  io::Task<Result<std::string>> fetch_token(client::HttpGetRequest request);
+  void prepare(client::HttpGetRequest& request);
 
   io::Loop& loop_;
   client::Connector& connector_;
   Endpoint& endpoint_;
   Patience patience_;
+  client::IdleConnections connections_;
+  client::Url moved_to_;  // a registry that this one redirects to, with an anonymous token for it
 };
 
 }  // namespace steppe::registry

@@ -8,6 +8,8 @@
 #include "agent/fetch/registry/image_store.h"
 #include "agent/fetch/registry/pull_order.h"
 #include "agent/fetch/registry/reference.h"
+#include "agent/fetch/resolving_connector.h"
+#include "agent/fetch/sparse_map.h"
 #include "init/base/assert.h"
 #include "init/base/or_default.h"
 
@@ -24,6 +26,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     (void)Stored::decode(Stored{.image = *image}.encode());
   }
   (void)parse_challenge(text);
+  STEPPE_ASSERT(!refusal_reason(text).contains('\n'));
+  (void)client::proxy_for({"http://proxy", "", {std::string(text)}}, {"http", "10.0.0.1", 80});
+
+  client::SparseMap sparse;
+  if (sparse.add_record("major", "1").ok() && sparse.add_record("realsize", "4096").ok() &&
+      sparse.add_block(text).ok()) {
+    (void)sparse.extents(size);
+  }
+
   (void)Stored::decode(text);
   (void)decode_pull_answer(text);
   (void)find_in_docker_config(text, "docker.io");

@@ -8,6 +8,7 @@
 #include <format>
 
 #include "agent/fetch/registry/credentials.h"
+#include "agent/fetch/registry/endpoints.h"
 #include "agent/fetch/registry/image_store.h"
 #include "agent/fetch/registry/layer_unpack.h"
 #include "agent/fetch/registry/reference.h"
@@ -73,6 +74,11 @@ TEST(Manifest, AnIndexIsReadByArchitectureAndVariant) {
       std::format(R"({{"manifests":[{},{},{}]}})", entry("arm", "v7"), entry("arm64", "v9"), entry("arm64", "v8"));
   EXPECT_EQ(or_default(parse_manifest(index, kArm)).next, digest_of("v8"));
   EXPECT_THAT(refusal(parse_manifest(index, {"amd64", "v1"})), HasSubstr("linux/arm/v7"));
+
+  const std::string narrow =
+      std::format(R"({{"manifests":[{},{},{}]}})", entry("arm", "v6"), entry("arm", "v7"), entry("386", ""));
+  EXPECT_EQ(or_default(parse_manifest(narrow, kArm)).next, digest_of("v7"));
+  EXPECT_EQ(or_default(parse_manifest(narrow, {"amd64", "v1"})).next, digest_of(""));
 }
 
 TEST(Manifest, LimitsAndWhatIsNoManifest) {
@@ -112,6 +118,50 @@ TEST(Manifest, ANullEntrypointIsNone) {
 TEST(Challenge, QuotedAndBare) {
   const Challenge found = parse_challenge(R"(Bearer scope="a:pull,push", Realm="https://example.org/t",service=reg)");
   EXPECT_EQ(found.scheme + " " + found.realm + " " + found.service, "bearer https://example.org/t reg");
+}
+
+TEST(Challenge, TheBearerIsFoundAmongOthers) {
+  SeededRng rng(40);
+  const std::vector<std::string> others = {R"(Basic realm="a, Bearer b", )", "Negotiate, ", "Other dG9rZW4=, ", ""};
+  for (int round = 0; round < 500; ++round) {
+    const std::string header =
+        random_text(rng, others, 3) + R"(Bearer realm="r",scope="s:pull,push", )" + random_text(rng, others, 3);
+    const Challenge found = parse_challenge(header);
+    ASSERT_EQ(found.scheme + " " + found.realm + " " + found.scope, "bearer r s:pull,push") << header;
+  }
+}
+
+TEST(Refusal, TheReasonIsOneLine) {
+  EXPECT_EQ(refusal_reason(R"({"errors":[{"code":"A","message":"a\nb","detail":[{}]},{"code":"DENIED"}]})"),
+            "a b; DENIED");
+  EXPECT_EQ(refusal_reason("<html>"), "");
+}
+
+TEST(Manifest, LowerCaseKeysAndForeignLabelsAreTaken) {
+  const Image image = parse_configuration(R"({"architecture":"amd64","config":{"user":"app"}})", {}, kArm).value();
+  EXPECT_EQ(image.process, (drivers::ImageProcess{.user = "app", .foreign_architecture = "amd64"}));
+  EXPECT_EQ(Stored::decode(Stored{.image = image}.encode())->image, image);
+  EXPECT_EQ(parse_configuration(R"({"architecture":"aarch64"})", {}, kArm)->process.foreign_architecture, "");
+}
+
+TEST(Endpoints, AMirrorsPathIsTriedOnBothSidesOfV2) {
+  std::vector<std::string> urls;
+  const drivers::RegistryOptions options{
+      .mirrors = {"https://a", "https://b/hub", "https://c/v2/hub", "https://v2/v2"}};
+  for (const Endpoint& one : list_endpoints(options, Reference::parse("x/y").value()))
+    urls.push_back(one.url + "/v2/" + one.repository);
+
+  EXPECT_THAT(urls,
+              testing::ElementsAre("https://a/v2/x/y", "https://b/hub/v2/x/y", "https://b/v2/hub/x/y",
+                                   "https://c/v2/hub/x/y", "https://v2/v2/x/y", "https://registry-1.docker.io/v2/x/y"));
+}
+
+TEST(Endpoints, ServerAddressesAsPeopleWriteThem) {
+  EXPECT_TRUE(names_registry("https://index.docker.io/v1/", "docker.io"));
+  EXPECT_TRUE(names_registry("hub.docker.com", "docker.io"));
+  EXPECT_TRUE(names_registry("example.org/team", "example.org:5000"));
+  EXPECT_FALSE(names_registry("example.org", "docker.io"));
+  EXPECT_FALSE(names_registry("example.org", "example.org.test"));
 }
 
 TEST(DockerConfig, CredentialsAndHelpersByHost) {
@@ -205,6 +255,14 @@ TEST_F(OnDisk, OnlyUnusedImagesAreCollectedAndOnlyWhenTheDiskIsShort) {
   EXPECT_EQ(store.collect(-1, later).value(), std::vector<std::string>{"unused"});
   EXPECT_TRUE(store.find("used", "default"));
   EXPECT_FALSE(store.has_layer(digest_of("two"), ""));
+}
+
+TEST(Stored, TheDigestAndAForeignLabelAreKept) {
+  const std::string text = kernel::read_host_file("tests/data/containers-1/image-with-digest.json").value();
+  const Stored stored = Stored::decode(text).value();
+  EXPECT_EQ(stored.image.digest, kSomeDigest);
+  EXPECT_EQ(stored.image.process.foreign_architecture, "s390x");
+  EXPECT_EQ(stored.encode(), text);
 }
 
 TEST(Stored, Version1Opens) {

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <format>
 #include <map>
+#include <set>
 
 #include "agent/fetch/archive.h"
 #include "agent/schema/codec.h"
@@ -73,9 +74,37 @@ Result<Image> read_docker_archive(const Contents& contents, const std::string& m
   return parse_configuration(configuration, std::move(layers), Platform::of_this_machine());
 }
 
-Result<Image> read_oci_archive(const Contents& contents) {
+// The digest that index.json lists under the name `wanted`. Empty: its entries are of one image.
+Result<std::string> find_named_manifest(const Contents& contents, const Reference& wanted) {
+  STEPPE_TRY(const std::string text, contents.read("index.json"));
+  schema::OciManifest index;
+  STEPPE_TRY_VOID(schema::read_json(text, &index).wrap("index.json"));
+
+  std::set<std::string> names;
+  std::string found;
+  for (const schema::OciDescriptor& entry : index.manifests()) {
+    std::string name;  // whole, or only a tag
+    for (const char* key : {"org.opencontainers.image.ref.name", "io.containerd.image.name"}) {
+      if (entry.annotations().contains(key)) name = entry.annotations().at(key);
+    }
+    if (name.empty()) continue;
+
+    names.insert(name);
+    const Result<Reference> whole = Reference::parse(name);
+    const bool named = name == wanted.tag || entry.digest() == wanted.digest || (whole.ok() && *whole == wanted);
+    const bool native = entry.platform().architecture() == Platform::of_this_machine().architecture;
+    if (named && is_digest(entry.digest()) && (found.empty() || native)) found = entry.digest();
+  }
+
+  if (names.size() <= 1) return std::string();
+  if (found.empty()) return {Code::kInvalid, "the archive holds several images, and none is " + wanted.text()};
+  return found;
+}
+
+Result<Image> read_oci_archive(const Contents& contents, const Reference& wanted) {
   const auto blob = [](const std::string& digest) { return "blobs/sha256/" + digest.substr(7); };
-  std::string name = "index.json";
+  STEPPE_TRY(const std::string named, find_named_manifest(contents, wanted));
+  std::string name = named.empty() ? "index.json" : blob(named);
   for (int depth = 0; depth < 4; ++depth) {
     STEPPE_TRY(const std::string text, contents.read(name));
     STEPPE_TRY(Manifest manifest, parse_manifest(text, Platform::of_this_machine()));
@@ -112,7 +141,7 @@ Result<Image> read_saved_image(const kernel::Fd& archive, const Reference& wante
   Contents contents(archive);
   STEPPE_TRY_VOID(client::read_tar(source, contents, {Bytes::gib(1024), 20'000}));
   const Result<std::string> manifest = contents.read("manifest.json");
-  return manifest.ok() ? read_docker_archive(contents, *manifest, wanted) : read_oci_archive(contents);
+  return manifest.ok() ? read_docker_archive(contents, *manifest, wanted) : read_oci_archive(contents, wanted);
 }
 
 }  // namespace steppe::registry
