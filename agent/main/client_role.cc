@@ -62,6 +62,13 @@ void set_collection(const Settings& settings, client::ClientConfig& config) {
   config.gc_interval = settings.gc_interval;
 }
 
+std::function<bool(schema::Node&)> network_refresher(const client::NodeConfig& about, const client::ContainerHost& containers) {
+  return [about, &containers, without_ipv4 = 0](schema::Node& known) mutable {
+    const bool moved = client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4);
+    return containers.note_firewall(known) || moved;
+  };
+}
+
 }  // namespace
 
 Result<> ClientRole::open_drivers(const Settings& settings, const Places& places) {
@@ -155,7 +162,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   volumes.catalog = role->services_->catalog_lookup();
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
   config.volumes = role->volumes_.get();
-  config.refresh_network = [about, without_ipv4 = 0](schema::Node& known) mutable { return client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4); };
+  config.refresh_network = network_refresher(about, *role->containers_);
   client::ArtifactSettings artifact = settings.artifact;
   artifact.alloc_dir = places.alloc_dir;
   artifact.catalog = role->services_->catalog_lookup();

@@ -412,6 +412,7 @@ void warn_group(const schema::Job& job, const schema::TaskGroup& group, Findings
     for (const auto& item : task.templates()) {
       if (item.vault_grace() != 0) inner.add("VaultGrace has been deprecated and has no effect");
     }
+    warn_of_container(task, &inner);
     out->nest(std::format("Task {} has warnings", go_quoted(task.name())), inner);
   }
 }

@@ -55,6 +55,7 @@ void validate_affinities(const google::protobuf::RepeatedPtrField<schema::Affini
 void validate_spreads(const google::protobuf::RepeatedPtrField<schema::Spread>& spreads, bool system, Findings* out);
 
 void validate_group(const schema::Job& job, const schema::TaskGroup& group, Findings* out);
+void warn_of_container(const schema::Task& task, Findings* out);
 void validate_task(const schema::Job& job, const schema::TaskGroup& group, const schema::Task& task, Findings* out);
 void validate_connect(const schema::TaskGroup& group, Findings* out);
 // `task` is null for the group's services.

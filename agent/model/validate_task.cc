@@ -230,10 +230,15 @@ drivers::ConfigValue written_value(const schema::Value& value, int depth) {
   return value.has_list() ? drivers::ConfigValue(std::move(list)) : drivers::ConfigValue(std::move(map));
 }
 
-void validate_container(const schema::Task& task, Findings* out) {
+// Its warnings.
+Result<std::vector<std::string>> judge_container(const schema::Task& task) {
   drivers::ConfigMap config;
   for (const auto& [key, value] : task.config()) config[key] = written_value(value, 16);
-  if (const Result<> good = drivers::ContainerConfig::validate_written(config, task.driver()); !good.ok()) out->add("{}", good.error().message());
+  return drivers::ContainerConfig::validate_written(config, task.driver());
+}
+
+void validate_container(const schema::Task& task, Findings* out) {
+  if (const auto good = judge_container(task); !good.ok()) out->add("{}", good.error().message());
 }
 
 // Keys that the driver does not have. Nomad tells when the task starts; nobody waits that long for a typing error. Values are
@@ -368,6 +373,14 @@ void validate_services(const schema::TaskGroup& group, const schema::Task* task,
       out->add("Service {} is duplicate", service.name());
     }
   }
+}
+
+void warn_of_container(const schema::Task& task, Findings* out) {
+  if (!drivers::is_container_driver(task.driver())) return;
+
+  const auto warnings = judge_container(task);
+  if (!warnings.ok()) return;
+  for (const std::string& warning : *warnings) out->add("{}", warning);
 }
 
 void validate_task(const schema::Job& job, const schema::TaskGroup& group, const schema::Task& task, Findings* out) {

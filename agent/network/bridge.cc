@@ -76,6 +76,10 @@ Result<IpPrefix> choose_subnet(const std::string& bridge, const IpPrefix& taken)
   return {Code::kUnsupported, "172.17.0.0 to 172.31.0.0 are all in use here: set bridge_subnet in plugin \"docker\""};
 }
 
+std::string veth_name(const Attachment& attachment) {
+  return std::format("vethst{:x}", attachment.cookie & 0xffffffff);
+}
+
 bool Bridge::exists() const { return link_index(settings_.name) != 0; }
 
 Result<> Bridge::bring_up(kernel::RouteSocket& host) {
@@ -120,8 +124,19 @@ Result<> Bridge::take_address(Attachment& attachment) {
   return {Code::kExhausted, std::format("all addresses of {} are in use", settings_.ipv4.text())};
 }
 
+Result<> Bridge::borrow_address(Attachment& attachment) {
+  for (uint32_t number = usable_addresses(settings_.ipv4); number > 1; --number) {
+    const IpAddress address = address_in(settings_.ipv4, number);
+    if (!used_.insert(address.bytes).second) continue;
+
+    attachment.ipv4 = address;
+    return {};
+  }
+  return {Code::kExhausted, std::format("all addresses of {} are in use", settings_.ipv4.text())};
+}
+
 Result<> Bridge::connect(kernel::RouteSocket& host, const Attachment& attachment) {
-  const std::string name = std::format("vethst{:x}", attachment.cookie & 0xffffffff);
+  const std::string name = veth_name(attachment);
   STEPPE_TRY_VOID(host.add_veth({.name = name,
                                  .master = link_index(settings_.name),
                                  .mtu = mtu_,

@@ -22,6 +22,9 @@ kernel::IpAddress address_in(const kernel::IpPrefix& subnet, uint32_t number);
 // nor a route of the host. Blocks.
 Result<kernel::IpPrefix> choose_subnet(const std::string& bridge, const kernel::IpPrefix& taken);
 
+// The name of the host's end of a namespace's link.
+std::string veth_name(const Attachment& attachment);
+
 // One Linux bridge and its addresses. Calls that take a socket block. One thread at a time.
 class Bridge {
  public:
@@ -34,6 +37,8 @@ class Bridge {
 
   // Addresses are given in turn, so that none is used again while the kernel still takes its last link down.
   Result<> take_address(Attachment& attachment);
+  // The highest free IPv4 address, out of turn.
+  Result<> borrow_address(Attachment& attachment);
   void note_address(const Attachment& attachment) { used_.insert(attachment.ipv4.bytes); }
   void free_address(const Attachment& attachment) { used_.erase(attachment.ipv4.bytes); }
 

@@ -7,6 +7,9 @@
 #include <algorithm>
 #include <format>
 
+#include "init/base/or_default.h"
+#include "init/sys/ports/host_port.h"
+
 namespace steppe::network {
 namespace {
 
@@ -19,6 +22,7 @@ using netfilter::Side;
 constexpr int32_t kBeforeTracking = -300, kDestinationNat = -100, kFilter = 0, kSourceNat = 100;
 constexpr kernel::IpPrefix kLoopback4{{4, {127}}, 8};
 constexpr kernel::IpPrefix kLoopback6{{16, {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}}, 128};
+constexpr const char* kRedirects = "redirects";
 
 PortTable port_table(uint8_t address_size, bool by_address) {
   return {std::format("{}{}", by_address ? "address_ports" : "ports", address_size == 4 ? 4 : 6), address_size,
@@ -44,10 +48,14 @@ void add_port_chains(Batch& batch) {
   // A neighbour can send a frame for 127.0.0.1. Untranslated, the kernel drops it.
   batch.add_base_chain("prerouting", "nat", NF_INET_PRE_ROUTING, kDestinationNat);
   batch.add_rule("prerouting", Rule().address(Side::kDestination, kLoopback4).accept());
+  const PortTable redirects{kRedirects, 4, true};
+  batch.add_port_table(redirects);
+  batch.add_rule("prerouting", Rule().translate_by(redirects));
   batch.add_rule("prerouting", Rule().to_this_host().jump("ports"));
   // Nothing from ::1 can leave the host: a client that is refused there tries 127.0.0.1, and one that is ignored waits.
   batch.add_base_chain("output", "nat", NF_INET_LOCAL_OUT, kDestinationNat);
   batch.add_rule("output", Rule().address(Side::kDestination, kLoopback6).accept());
+  batch.add_rule("output", Rule().address(Side::kDestination, {kLoopbackNameServer, 32}).accept());
   batch.add_rule("output", Rule().to_this_host().jump("ports"));
 }
 
@@ -112,6 +120,39 @@ void Firewall::note_ports(const Attachment& attachment) {
   changed_.clear();  // their flows go where they should
 }
 
+Result<> Firewall::redirect(const PortMap& port) {
+  const Key key{kRedirects, port.host.bytes, port.port};
+  Batch batch(NFPROTO_INET, table_);
+  if (const auto old = ports_.find(key); old != ports_.end()) {
+    if (old->second.entry.to_port == port.to) return {};
+    for_tcp_and_udp(batch, &Batch::remove_entry, kRedirects, old->second.entry);
+    ports_.erase(old);
+  }
+
+  if (port.to != 0) {
+    ports_[key].entry = {port.host, 0, port.port, port.host, port.to};
+    for_tcp_and_udp(batch, &Batch::add_entry, kRedirects, ports_[key].entry);
+  }
+  changed_.insert(port.port);
+  return commit_or_rewrite(std::move(batch));
+}
+
+void Firewall::adopt_redirects() {
+  for (const netfilter::PortEntry& entry : or_default(socket_.entries(NFPROTO_INET, table_, kRedirects))) {
+    if (entry.protocol != IPPROTO_UDP || kernel::find_listeners({entry.to, entry.to_port}).empty()) continue;
+    ports_[{kRedirects, entry.address.bytes, entry.port}].entry = entry;
+  }
+}
+
+Result<std::vector<uint64_t>> Firewall::read_handles() {
+  STEPPE_TRY(const uint64_t table, socket_.table_handle(NFPROTO_INET, table_));
+  STEPPE_TRY(const auto rules, socket_.rules(NFPROTO_INET, table_));
+
+  std::vector<uint64_t> handles = {table};
+  for (const netfilter::ListedRule& rule : rules) handles.push_back(rule.handle);
+  return handles;
+}
+
 Result<> Firewall::rewrite() {
   Batch batch(NFPROTO_INET, table_);
   batch.replace_table();
@@ -121,32 +162,27 @@ Result<> Firewall::rewrite() {
   batch.add_base_chain("postrouting", "nat", NF_INET_POST_ROUTING, kSourceNat);
   for (const BridgeSettings& bridge : bridges_) add_bridge_rules(batch, bridge, bridges_);
   for (const auto& [key, mapped] : ports_) for_tcp_and_udp(batch, &Batch::add_entry, std::get<0>(key), mapped.entry);
-  return socket_.commit(std::move(batch));
-}
+  STEPPE_TRY_VOID(socket_.commit(std::move(batch)));
 
-// dockerd and ufw set iptables' FORWARD policy to DROP, which no rule of another table overrides. These rules use only
-// what iptables can read back, or it would refuse to touch the chain.
-Result<> Firewall::pass_foreign_forward_chain(uint8_t family) {
-  if (!socket_.has_chain(family, "filter", "FORWARD")) return {};
-  STEPPE_TRY(const std::vector<std::string> comments, socket_.rule_comments(family, "filter", "FORWARD"));
-  Batch batch(family, "filter");
-  for (const BridgeSettings& bridge : bridges_) {
-    if (family == NFPROTO_IPV6 && bridge.ipv6.address.size == 0) continue;
-    for (const Side side : {Side::kSource, Side::kDestination}) {
-      const std::string comment = std::format("steppe: {} {}", side == Side::kSource ? "from" : "to", bridge.name);
-      if (std::ranges::contains(comments, comment)) continue;
-      batch.add_commented_rule("FORWARD", Rule().interface(side, Is::kEqual, bridge.name).accept(), comment);
-    }
-  }
-  return socket_.commit(std::move(batch));
+  STEPPE_TRY(handles_, read_handles());
+  return {};
 }
 
 Result<bool> Firewall::repair() {
-  const bool gone = !socket_.has_chain(NFPROTO_INET, table_, "guard");
-  if (gone) STEPPE_TRY_VOID(rewrite());
-  STEPPE_TRY_VOID(pass_foreign_forward_chain(NFPROTO_IPV4));
-  STEPPE_TRY_VOID(pass_foreign_forward_chain(NFPROTO_IPV6));
-  return gone;
+  STEPPE_TRY(const uint32_t generation, socket_.foreign_generation());
+  if (generation == repaired_generation_) return false;
+
+  STEPPE_TRY(const std::vector<uint64_t> handles, read_handles());
+  const bool replaced = handles != handles_ || handles.front() == 0;
+  if (replaced) {
+    STEPPE_TRY_VOID(rewrite());
+    // UDP flows that began meanwhile were translated wrongly, or not at all.
+    for (const auto& [key, mapped] : ports_) changed_.insert(mapped.entry.port);
+  }
+
+  STEPPE_TRY(host_rules_, open_host_rules(socket_, bridges_));
+  repaired_generation_ = generation;
+  return replaced;
 }
 
 Result<> Firewall::forget_stale_flows() {

@@ -1,9 +1,13 @@
 // The pure parts. tests/integration/container_networks.sh makes networks.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+// After the C library's address types.
+#include <linux/netfilter.h>
 
 #include "agent/network/bridge.h"
 #include "agent/network/cni.h"
+#include "agent/network/host_rules.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::network {
@@ -50,6 +54,32 @@ TEST(Attachment, Version1Opens) {
   EXPECT_EQ(attachment.spec.ports.at(0).to, 80);
   EXPECT_EQ(attachment.ipv4.text(), "172.26.64.2");
   EXPECT_EQ(attachment.encode(), text);
+}
+
+TEST(HostRules, TheCatchAllIsFoundThroughJumps) {
+  using enum netfilter::ListedRule::Action;
+  const std::vector<netfilter::ListedRule> rules = {
+      {.chain = "forward", .handle = 1, .conditional = true, .action = kRefuse},
+      {.chain = "forward", .handle = 2, .action = kJump, .target = "user"},
+      {.chain = "forward", .handle = 3, .action = kJump, .target = "zone"},
+      {.chain = "forward", .handle = 4, .action = kRefuse},
+      {.chain = "user", .handle = 5, .action = kReturn},
+      {.chain = "user", .handle = 6, .action = kRefuse},
+      {.chain = "zone", .handle = 7, .action = kRefuse}};
+
+  EXPECT_EQ(find_catch_all(rules, "forward"), 3U);
+  EXPECT_FALSE(find_catch_all(rules, "user"));
+}
+
+TEST(HostRules, AChainThatCannotBeChangedIsNamedFirst) {
+  const HostRules rules{.chains = {{{NFPROTO_IPV4, "filter", "FORWARD", NF_INET_FORWARD}, ""},
+                                   {{NFPROTO_INET, "own", "in", NF_INET_LOCAL_IN}, ""},
+                                   {{NFPROTO_INET, "firewalld", "filter_FORWARD", NF_INET_FORWARD}, "not permitted"}}};
+
+  EXPECT_THAT(explain_block(rules, "br0", Traffic::kOutgoing),
+              testing::ContainsRegex("--add-interface=br0.*iptables -t filter -I FORWARD -i br0 -j ACCEPT"));
+  EXPECT_THAT(explain_block(rules, "br0", Traffic::kDns),
+              HasSubstr("nft insert rule inet own in iifname br0 ct status dnat accept"));
 }
 
 }  // namespace

@@ -6,21 +6,29 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/network/bridge_probe.h"
 #include "agent/network/cni.h"
+#include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/network_namespace.h"
+#include "init/sys/netfilter/legacy_iptables.h"
 
 namespace steppe::network {
 namespace {
 
-constexpr Duration kRepairPeriod = std::chrono::seconds(5);
+constexpr Duration kRepairPeriod = std::chrono::seconds(4);
+// Not every change shows in a fingerprint: the policies of iptables-legacy and the contents of sets do not.
+constexpr Duration kRetestBlocked = std::chrono::minutes(1), kRetestOpen = std::chrono::hours(1);
 constexpr Duration kFlowDelay = std::chrono::milliseconds(50);  // a burst of starts shares one walk of the flows
 constexpr int kLoopbackIndex = 1;
 
 std::string owner_of(const std::string& id) { return id.substr(0, id.find('.')); }
+
+// What the firewall needs of an attachment.
+Attachment ports_of(const Attachment& whole) { return {.spec = whole.spec, .ipv4 = whole.ipv4, .ipv6 = whole.ipv6}; }
 
 // Paths of the network namespaces that processes are in, by inode.
 Result<std::multimap<uint64_t, std::string>> inhabited_namespaces() {
@@ -68,6 +76,7 @@ Networks::Networks(io::Loop& loop, log::Logger logger, Settings settings)
       changed_(loop),
       work_(loop),
       host_turn_(loop, 1),
+      probe_turn_(loop, 1),
       group_bridge_(settings_.group_bridge),
       container_bridge_(settings_.container_bridge) {
   if (const Result<> adopted = adopt(); !adopted.ok()) {
@@ -101,7 +110,7 @@ Result<> Networks::adopt() {
     if (attachment->space) {
       if (bridge != nullptr) {
         bridge->note_address(*attachment);
-        adopted_ports_.push_back({.spec = attachment->spec, .ipv4 = attachment->ipv4, .ipv6 = attachment->ipv6});
+        adopted_ports_.push_back(ports_of(*attachment));
       }
       attached_[entry.name] = std::move(attachment);
     } else if (attachment->spec.mode == Mode::kCni) {
@@ -136,6 +145,7 @@ Result<> Networks::open_host() {
   Firewall firewall(std::move(socket), name == "nomad" ? "steppe" : "steppe-" + name,
                     {settings_.group_bridge, settings_.container_bridge});
   for (const Attachment& attachment : adopted_ports_) firewall.note_ports(attachment);
+  firewall.adopt_redirects();
   STEPPE_TRY_VOID(firewall.rewrite());
   STEPPE_TRY_VOID(firewall.repair());
   firewall_ = std::move(firewall);
@@ -208,6 +218,7 @@ io::Task<void> Networks::remove(std::unique_ptr<Attachment> attachment) {
   };
   if (!attachment->cni_config.empty()) warn(co_await cni_delete(loop_, *processes_, settings_.cni_path, *attachment));
   warn(co_await alone([&] { return tear_down(*attachment); }));
+  suspended_.erase(attachment->spec.id);
   busy_.erase(attachment->spec.id);
   changed_.pulse();
   if (!attachment->spec.ports.empty()) work_.set();
@@ -215,7 +226,12 @@ io::Task<void> Networks::remove(std::unique_ptr<Attachment> attachment) {
 
 io::Task<Result<>> Networks::attach(Spec spec) {
   while (busy_.contains(spec.id)) STEPPE_CO_TRY_VOID(co_await changed_.wait());
-  if (attached_.contains(spec.id)) co_return Result<>();
+  if (const Attachment* existing = find(spec.id)) {
+    if (suspended_.erase(spec.id) == 0) co_return Result<>();
+    const Attachment ports = ports_of(*existing);
+    co_return co_await alone([&] { return firewall_ ? firewall_->map_ports(ports) : Result<>(); });
+  }
+
   auto attachment = std::make_unique<Attachment>(Attachment{.spec = spec, .boot_id = boot_id_});
   if (spec.mode == Mode::kCni) {
     const auto config = settings_.cni_configs.find(spec.cni_name);
@@ -238,6 +254,15 @@ io::Task<Result<>> Networks::attach(Spec spec) {
   changed_.pulse();
   work_.set();
   co_return Result<>();
+}
+
+io::Task<Result<>> Networks::suspend_ports(std::string id) {
+  const Attachment* existing = find(id);
+  if (existing == nullptr || !in_use_) co_return Result<>();
+
+  const Attachment ports = ports_of(*existing);
+  suspended_.insert(std::move(id));
+  co_return co_await alone([&] { return firewall_ ? firewall_->unmap_ports(ports) : Result<>(); });
 }
 
 const Attachment* Networks::find(std::string_view id) const {
@@ -278,10 +303,78 @@ std::vector<BridgeSettings> Networks::bridges() const {
 }
 
 io::Task<Result<>> Networks::redirect(PortMap port) {
-  const Attachment host{.spec = {.id = "host", .ports = {port}}, .ipv4 = port.host};
-  STEPPE_CO_TRY_VOID(co_await alone([&] { return firewall_ ? firewall_->map_ports(host) : Result<>(); }));
+  STEPPE_CO_TRY_VOID(co_await alone([&] { return firewall_ ? firewall_->redirect(port) : Result<>(); }));
   work_.set();
   co_return Result<>();
+}
+
+io::Task<Result<HostRules>> Networks::repair() {
+  bool replaced = false;
+  HostRules rules;
+  STEPPE_CO_TRY_VOID(co_await alone([&]() -> Result<> {
+    STEPPE_TRY_VOID(open_host());
+    STEPPE_TRY(replaced, firewall_->repair());
+    rules = firewall_->host_rules();
+    rules.legacy_size = netfilter::legacy_rules_size();
+    return {};
+  }));
+
+  if (replaced) logger_.warn("another program removed or changed the nftables table, and it is restored");
+  co_return rules;
+}
+
+io::Task<Result<std::vector<Traffic>>> Networks::probe(Bridge& bridge) {
+  BridgeProbe test(*host_, bridge, *firewall_);
+  const Result<> ready = co_await alone([&] { return test.set_up(); });
+  std::vector<Traffic> blocked;
+  if (ready.ok()) blocked = co_await io::run_blocking(loop_, [&] { return test.find_blocked(); });
+
+  STEPPE_CO_TRY_VOID(co_await alone([&] { return test.tear_down(); }));
+  STEPPE_CO_TRY_VOID(ready);
+  co_return blocked;
+}
+
+io::Task<void> Networks::test_bridge(Mode mode, HostRules rules) {
+  const auto turn = co_await probe_turn_.take();
+  Bridge& bridge = *bridge_of(mode);
+  Verdict& verdict = verdicts_[mode];
+  const size_t fingerprint = rules.fingerprint + rules.legacy_size;
+  if ((verdict.fingerprint == fingerprint && loop_.now() < verdict.expires) || !bridge.exists()) co_return;
+
+  Result<std::vector<Traffic>> blocked = std::vector<Traffic>();
+  if (!rules.chains.empty() || rules.legacy_size != 0) blocked = co_await probe(bridge);
+  if (!blocked.ok()) logger_.warn("a bridge could not be tested", {{"error", blocked.error()}});
+
+  Verdict next{fingerprint, loop_.now() + (blocked.ok() && blocked->empty() ? kRetestOpen : kRetestBlocked)};
+  for (const Traffic traffic : or_default(blocked)) {
+    next.blocked[traffic] = explain_block(rules, bridge.settings().name, traffic);
+    if (verdict.blocked.contains(traffic)) continue;
+    logger_.warn("the host's firewall blocks tasks", {{"problem", next.blocked[traffic]}});
+  }
+  verdict = std::move(next);
+
+  std::vector<std::string> lines;
+  for (const auto& [of, one] : verdicts_) {
+    for (const auto& [traffic, text] : one.blocked) lines.push_back(text);
+  }
+  const std::lock_guard lock(obstacles_mutex_);
+  obstacles_ = join(lines, "\n");
+}
+
+io::Task<std::string> Networks::dns_obstacle(Mode mode) {
+  if (bridge_of(mode) == nullptr) co_return "";
+
+  // maintain() logs a failure.
+  Result<HostRules> rules = co_await repair();
+  if (rules.ok()) co_await test_bridge(mode, *std::move(rules));
+
+  const std::map<Traffic, std::string>& blocked = verdicts_[mode].blocked;
+  co_return blocked.contains(Traffic::kDns) ? blocked.at(Traffic::kDns) : "";
+}
+
+std::string Networks::obstacles() const {
+  const std::lock_guard lock(obstacles_mutex_);
+  return obstacles_;
 }
 
 io::Task<void> Networks::maintain(std::stop_token stop) {
@@ -294,12 +387,14 @@ io::Task<void> Networks::maintain(std::stop_token stop) {
     (void)co_await io::sleep_for(loop_, kFlowDelay, stop);
     work_.reset();
     if (!in_use_) continue;
-    bool was_gone = false;
-    const Result<> done = co_await alone([&]() -> Result<> {
-      STEPPE_TRY(was_gone, firewall_->repair());
-      return firewall_->forget_stale_flows();
-    });
-    if (was_gone) logger_.warn("the nftables table was removed by somebody else, and is back");
+
+    const Result<HostRules> rules = co_await repair();
+    Result<> done = co_await alone([&] { return firewall_ ? firewall_->forget_stale_flows() : Result<>(); });
+    if (!rules.ok()) done = rules.error();
+    for (const Mode mode : {Mode::kGroupBridge, Mode::kContainerBridge}) {
+      if (rules.ok() && !stop.stop_requested()) co_await test_bridge(mode, *rules);
+    }
+
     if (!done.ok() && std::exchange(last_failure, done.error().message()) != done.error().message()) {
       logger_.warn("the firewall is not up to date", {{"error", done.error()}});
     }

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -36,6 +37,8 @@ class Networks {
 
   // Makes the namespace, unless there is one of that id.
   io::Task<Result<>> attach(Spec spec);
+  // Removes the port maps of a namespace, if there is one, until the next attach() of its id.
+  io::Task<Result<>> suspend_ports(std::string id);
   // Null when there is none. Valid until the caller next waits.
   const Attachment* find(std::string_view id) const;
   io::Task<void> release(std::string owner);
@@ -47,13 +50,28 @@ class Networks {
 
   // The bridges that exist and are this agent's.
   std::vector<BridgeSettings> bridges() const;
-  // Sends what comes for a port of one of the host's addresses to another port there, until the agent's next start.
+  // See Firewall::redirect(). It stays while the agent is down, and the next agent keeps it while its server runs.
   io::Task<Result<>> redirect(PortMap port);
 
-  // Forgets stale UDP flows, and repairs the table after a reload of the host's firewall.
+  // Why tasks on the bridge of `mode` cannot reach a redirected port; empty when they can. Tests the bridge if the
+  // host's firewall has changed.
+  io::Task<std::string> dns_obstacle(Mode mode);
+  // What the host's firewall was last found to block, one line each. Any thread.
+  std::string obstacles() const;
+
+  // Forgets stale UDP flows, and repairs the table and tests the bridges after a change of the host's firewall.
   io::Task<void> maintain(std::stop_token stop);
 
  private:
+  struct Verdict {
+    size_t fingerprint = 0;  // of the host's rules that were tested
+    MonoTime expires;
+    std::map<Traffic, std::string> blocked;
+  };
+
+  io::Task<Result<HostRules>> repair();
+  io::Task<Result<std::vector<Traffic>>> probe(Bridge& bridge);
+  io::Task<void> test_bridge(Mode mode, HostRules rules);
   Result<> adopt();
   Result<> open_host();
   Result<> raise(Bridge& bridge);
@@ -72,9 +90,12 @@ class Networks {
   std::map<std::string, std::unique_ptr<Attachment>, std::less<>> attached_;
   std::vector<std::unique_ptr<Attachment>>
       ended_;  // found without their namespaces, and CNI plugins have yet to be told
-  std::set<std::string> busy_;
+  std::set<std::string> busy_, suspended_;
   io::Event changed_, work_;
-  io::Permits host_turn_;
+  io::Permits host_turn_, probe_turn_;
+  std::map<Mode, Verdict> verdicts_;
+  mutable std::mutex obstacles_mutex_;
+  std::string obstacles_;  // guarded by obstacles_mutex_
   bool in_use_ = false, container_bridge_raised_ = false;
 
   // Used by alone() only.

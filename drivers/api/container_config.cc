@@ -3,9 +3,11 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <format>
 
 #include "drivers/api/config_block.h"
+#include "drivers/api/device_host.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/capabilities.h"
 #include "init/sys/kernel/ip_prefix.h"
@@ -16,8 +18,7 @@ namespace {
 constexpr size_t kMaxContainerMounts = 80;  // with the devices; each is a descriptor of the containment plan
 
 // "67108864", or podman's "64m".
-Bytes read_size(BlockReader& read, std::string_view key, Bytes otherwise) {
-  const std::string text = lower(read.scalar(key));
+Bytes size_of(BlockReader& read, std::string_view key, const std::string& text, Bytes otherwise) {
   if (text.empty() || text == "0") return otherwise;
   std::string_view digits = text;
   if (digits.ends_with('b')) digits.remove_suffix(1);
@@ -30,9 +31,34 @@ Bytes read_size(BlockReader& read, std::string_view key, Bytes otherwise) {
   return otherwise;
 }
 
+Bytes read_size(BlockReader& read, std::string_view key, Bytes otherwise) {
+  return size_of(read, key, lower(read.scalar(key)), otherwise);
+}
+
+void warn_if_given(BlockReader& read, std::string_view key, std::string_view why, ContainerConfig& out) {
+  read.ignore(key);
+  if (read.given(key)) out.warnings.push_back(std::format("{} has no effect: {}", key, why));
+}
+
+// TRANSPORT:PATH[:NAME] of containers-transports(5). In an OCI archive, NAME may be a bare tag.
+void read_archive_name(BlockReader& read, ContainerConfig& out) {
+  const bool oci = out.image.starts_with("oci-archive:");
+  if (!oci && !out.image.starts_with("docker-archive:")) return;
+
+  const std::string rest = out.image.substr(out.image.find(':') + 1);
+  const size_t colon = rest.find(':');
+  out.archive = rest.substr(0, colon);
+  if (out.archive.empty() || !out.load.empty()) read.reject("image", "an archive needs a path, and no load beside it");
+
+  const std::string name = colon == std::string::npos ? "" : rest.substr(colon + 1);
+  const bool whole = !name.empty() && (!oci || name.find_first_of("/:") != std::string::npos);
+  out.image = whole ? name : "localhost/archive:" + (name.empty() ? "latest" : name);
+}
+
 void read_image(BlockReader& read, ContainerConfig& out) {
   out.image = read.required_text("image");
   out.load = read.text("load");
+  read_archive_name(read, out);
   read.each("auth", [&](BlockReader& auth) {
     out.username = auth.text("username");
     out.password = Secret(auth.scalar("password"));
@@ -55,13 +81,14 @@ void read_process(BlockReader& read, ContainerConfig& out) {
   out.group_add = read.text_list("group_add");
   out.init = read.boolean("init", false);
   out.interactive = read.boolean("interactive", false);
-  read.refuse("init_path", "init = true uses the built-in init");
-  read.refuse("tty", "a task's output goes to pipes; `alloc exec -t` gives a command a terminal");
+  out.tty = read.boolean("tty", false);
+  warn_if_given(read, "init_path", "init = true uses the built-in init", out);
   (void)read.pairs("labels");  // they describe the task, and `job inspect` shows them
-  read.each("logging", [](BlockReader& logging) {
+  read.each("logging", [&](BlockReader& logging) {
     const std::string type = logging.text("type", logging.text("driver"));
     if (!type.empty() && type != "json-file" && type != "local" && type != "nomad" && type != "k8s-file") {
-      logging.reject("type", std::format("\"{}\" is not supported: output goes to the allocation's log files", type));
+      out.warnings.push_back(
+          std::format("logging type \"{}\" has no effect: output goes to the allocation's log files", type));
     }
     // They size the daemon's second copy of the logs. The task's `logs` block sizes the only copy here.
     (void)logging.pairs("config");
@@ -71,12 +98,20 @@ void read_process(BlockReader& read, ContainerConfig& out) {
   read.ignore("container_exists_attempts");  // retries against a daemon
   read.refuse("isolation", "it is for Windows containers");
   read.refuse("storage_opt", "the writable layer has no size of its own");
-  read.refuse("socket", "there is no podman service");
+  warn_if_given(read, "socket", "there is no podman service", out);
   out.runtime = read.text("runtime");
   if (out.runtime == "runc" || out.runtime == "crun") out.runtime.clear();
   if (!out.runtime.empty() && out.runtime != "nvidia") {
     read.reject("runtime", std::format("\"{}\" is not supported: containers run on the built-in runtime", out.runtime));
   }
+}
+
+void read_systemd(BlockReader& read, std::string_view driver, ContainerConfig& out) {
+  using enum ContainerConfig::Systemd;
+  const std::string mode = read.scalar("systemd");
+  if (mode == "always") out.systemd = kAlways;
+  else if (mode == "true" || (mode.empty() && driver == "podman")) out.systemd = kByCommand;
+  else if (!mode.empty() && mode != "false") read.reject("systemd", "must be true, false or \"always\"");
 }
 
 bool is_plain_word(std::string_view text) {
@@ -125,7 +160,7 @@ void read_network(BlockReader& read, ContainerConfig& out) {
        {"network_aliases", "ipv4_address", "ipv6_address", "mac_address", "static_ips", "static_macs"}) {
     read.refuse(key, "it needs a named network; use the group's network { mode = \"cni/NAME\" }");
   }
-  read.refuse("advertise_ipv6_address", "use address_mode = \"alloc_ipv6\" in the service");
+  out.advertise_ipv6 = read.boolean("advertise_ipv6_address", false);
   out.ports = read.text_list("ports");
   for (const auto& [label, text] : read.pairs("port_map")) {
     const uint64_t port = parse_uint(text).value_or(0);
@@ -157,11 +192,37 @@ ContainerMount read_volume(BlockReader& read, const std::string& text, bool name
   for (const std::string_view option : split(parts.size() == 3 ? parts[2] : "", ',')) {
     if (option == "ro") {
       out.read_only = true;
+    } else if (option == "U") {
+      out.chown = true;
     } else if (option == "nocopy") {
       out.no_copy = true;
     } else if (!std::ranges::contains(kInert, option) && !set_propagation(option, out)) {
       read.reject("volumes", std::format("\"{}\": the option \"{}\" is not supported", text, option));
     }
+  }
+  return out;
+}
+
+// podman's TARGET[:OPTIONS].
+ContainerMount read_tmpfs(BlockReader& read, std::string_view text) {
+  const size_t colon = std::min(text.find(':'), text.size());
+  ContainerMount out{.type = ContainerMount::Type::kTmpfs,
+                     .target = std::string(text.substr(0, colon)),
+                     .copy_up = true,
+                     .executable = true};
+
+  constexpr std::string_view kDefaults[] = {"", "rw", "exec", "nosuid", "nodev", "tmpcopyup", "private", "rprivate"};
+  for (const std::string_view option : split(text.substr(std::min(colon + 1, text.size())), ',')) {
+    const std::string value = lower(option.substr(option.find('=') + 1));
+    const bool octal = !value.empty() && value.size() <= 5 && value.find_first_not_of("01234567") == std::string::npos;
+    if (option == "ro") out.read_only = true;
+    else if (option == "noexec") out.executable = false;
+    else if (option == "notmpcopyup") out.copy_up = false;
+    else if (option == "U") out.chown = true;
+    else if (option.starts_with("size=")) out.size = size_of(read, "tmpfs", value, {});
+    else if (option.starts_with("mode=") && octal) out.mode = std::strtoul(value.c_str(), nullptr, 8) & 07777;
+    else if (!std::ranges::contains(kDefaults, option))
+      read.reject("tmpfs", std::format("\"{}\": the option \"{}\" is not supported", text, option));
   }
   return out;
 }
@@ -196,11 +257,16 @@ ContainerMount read_mount(BlockReader& read) {
 
 void read_devices(BlockReader& read, ContainerConfig& out) {
   const auto add = [&](std::string host, const std::string& inside, std::string_view permissions) {
-    if (!permissions.empty() && !(permissions.contains('r') && permissions.contains('w'))) {
-      read.reject("devices", std::format("{}: permissions without both r and w are not supported", host));
+    if (permissions.empty()) permissions = "rwm";
+    if (permissions.find_first_not_of("rwm") != std::string_view::npos) {
+      read.reject("devices", std::format("{}: permissions consist of the letters r, w and m", host));
     }
+    if (is_cdi_name(host) && !(permissions.contains('r') && permissions.contains('w'))) {
+      read.reject("devices", std::format("{}: a CDI device has the permissions of its specification", host));
+    }
+
     std::string path = inside.empty() ? host : inside;
-    out.devices.push_back({std::move(host), std::move(path)});
+    out.devices.push_back({std::move(host), std::move(path), permissions.contains('r'), permissions.contains('w')});
   };
   if (!read.holds_text_list("devices")) {
     return read.each("devices", [&](BlockReader& device) {
@@ -227,11 +293,7 @@ void read_storage(BlockReader& read, ContainerConfig& out) {
   for (const char* key : {"mount", "mounts"}) {
     read.each(key, [&](BlockReader& mount) { out.mounts.push_back(read_mount(mount)); });
   }
-  for (const std::string& path : read.text_list("tmpfs")) {
-    if (path.contains(':'))
-      read.reject("tmpfs", "options are not supported here: use a mount block with tmpfs_options");
-    out.mounts.push_back({.type = ContainerMount::Type::kTmpfs, .target = path});
-  }
+  for (const std::string& text : read.text_list("tmpfs")) out.mounts.push_back(read_tmpfs(read, text));
   for (const ContainerMount& mount : out.mounts) {
     if (mount.target.find_first_not_of("/.") == std::string::npos) {
       read.reject("volumes", std::format("the target \"{}\" must be a path below /", mount.target));
@@ -263,6 +325,14 @@ void read_user_namespace(BlockReader& read, ContainerConfig& out) {
   if (!uid.empty()) out.user = gid.empty() ? uid : uid + ":" + gid;
 }
 
+void read_selinux_label(std::string label, ContainerConfig& out) {
+  std::ranges::replace(label, '=', ':');
+  if (label == "disable") return;
+
+  out.warnings.push_back(std::format("the SELinux label \"{}\" has no effect: containers are not labelled", label));
+  if (label != "type:spc_t" && label != "type:unconfined_t") out.selinux_label = std::move(label);
+}
+
 void read_security(BlockReader& read, ContainerConfig& out) {
   for (const auto& [key, names] : {std::pair{"cap_add", &out.cap_add}, {"cap_drop", &out.cap_drop}}) {
     *names = read.text_list(key);
@@ -277,15 +347,15 @@ void read_security(BlockReader& read, ContainerConfig& out) {
       out.no_new_privileges = true;
     } else if (option == "seccomp=unconfined") {
       out.unconfined = true;
-    } else if (option != "no-new-privileges=false" && option != "apparmor=unconfined" && option != "label=disable") {
+    } else if (option.starts_with("label=")) {
+      read_selinux_label(option.substr(6), out);
+    } else if (option != "no-new-privileges=false" && option != "apparmor=unconfined") {
       read.reject("security_opt", std::format("\"{}\" is not supported", option));
     }
   }
-  // No AppArmor profile or SELinux label is applied, so only turning them off can be honoured.
+  // No AppArmor profile is applied, so only turning it off can be honoured.
   (void)read.choice("apparmor_profile", {"unconfined", ""}, "");
-  for (const std::string& option : read.text_list("selinux_opts")) {
-    if (option != "disable") read.reject("selinux_opts", "only \"disable\" is supported");
-  }
+  for (const std::string& option : read.text_list("selinux_opts")) read_selinux_label(option, out);
   out.host_pid = read.choice("pid_mode", {"host", "private", ""}, "") == "host";
   out.host_ipc = read.choice("ipc_mode", {"host", "private", "shareable", ""}, "") == "host";
   out.host_uts = read.choice("uts_mode", {"host", "private", ""}, "") == "host";
@@ -328,9 +398,9 @@ void read_resources(BlockReader& read, ContainerConfig& out) {
   if (out.cpuset.find_first_not_of("0123456789,-") != std::string::npos) {
     read.reject("cpuset_cpus", "expected a list such as \"0-2,5\"");
   }
-  read.refuse("memory_reservation", "use memory and memory_max of the resources block");
-  read.refuse("memory_swap", "containers do not swap");
-  read.refuse("memory_swappiness", "containers do not swap");
+  warn_if_given(read, "memory_reservation", "use memory and memory_max of the resources block", out);
+  warn_if_given(read, "memory_swap", "containers do not swap", out);
+  warn_if_given(read, "memory_swappiness", "containers do not swap", out);
 }
 
 bool holds_variable(const ConfigValue& value) {
@@ -347,6 +417,7 @@ Result<ContainerConfig> ContainerConfig::parse(const ConfigMap& config, std::str
   ContainerConfig out;
   read_image(read, out);
   read_process(read, out);
+  read_systemd(read, driver, out);
   read_network(read, out);
   read_storage(read, out);
   read_security(read, out);
@@ -355,14 +426,14 @@ Result<ContainerConfig> ContainerConfig::parse(const ConfigMap& config, std::str
   return out;
 }
 
-Result<> ContainerConfig::validate_written(const ConfigMap& config, std::string_view driver) {
+Result<std::vector<std::string>> ContainerConfig::validate_written(const ConfigMap& config, std::string_view driver) {
   ConfigMap known = config;
   for (auto& [key, value] : known) {
     // The key stays, so that an unknown one is still named.
     if (key != "image" && holds_variable(value)) value = {};
   }
-  STEPPE_TRY_VOID(parse(known, driver));
-  return {};
+  STEPPE_TRY(ContainerConfig parsed, parse(known, driver));
+  return std::move(parsed.warnings);
 }
 
 }  // namespace steppe::drivers

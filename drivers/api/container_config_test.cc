@@ -46,7 +46,10 @@ TEST(ContainerConfig, WhatCannotWorkIsRefusedByName) {
   const ConfigMap wrong = {{"mac_address", "02:00:00:00:00:01"},
                            {"network_mode", "backend"},
                            {"storage_opt", ConfigMap{{"size", "1G"}}},
-                           {"logging", ConfigMap{{"type", "fluentd"}}},
+                           {"apparmor_profile", "strict"},
+                           {"tmpfs", ConfigList{"/a:mode=9"}},
+                           {"systemd", "perhaps"},
+                           {"devices", ConfigList{"/dev/a:x"}},
                            {"security_opt", ConfigList{"seccomp=/a.json"}},
                            {"runtime", "runsc"},
                            {"extra_hosts", ConfigList{"a:1.2.3.4\n5.6.7.8 b"}},
@@ -64,6 +67,27 @@ TEST(ContainerConfig, WhatCannotWorkIsRefusedByName) {
   }
 }
 
+TEST(ContainerConfig, HarmlessSettingsWarn) {
+  const ConfigMap harmless = {{"logging", ConfigMap{{"type", "journald"}}},
+                              {"security_opt", ConfigList{"label=type:spc_t"}},
+                              {"socket", "default"},
+                              {"memory_swap", "1g"}};
+  const ContainerConfig config = with_image(harmless).value();
+  EXPECT_EQ(config.warnings.size(), harmless.size());
+  EXPECT_EQ(config.selinux_label, "");
+  EXPECT_EQ(with_image({{"selinux_opts", ConfigList{"level:s0:c1"}}})->selinux_label, "level:s0:c1");
+}
+
+TEST(ContainerConfig, AnArchiveHasAPathAndAName) {
+  const auto parts = [](const char* image) {
+    const ContainerConfig config = ContainerConfig::parse({{"image", image}}, "podman").value();
+    return config.archive + " " + config.image;
+  };
+  EXPECT_EQ(parts("oci-archive:local/a.tar"), "local/a.tar localhost/archive:latest");
+  EXPECT_EQ(parts("oci-archive:/a.tar:v2"), "/a.tar localhost/archive:v2");
+  EXPECT_EQ(parts("docker-archive:a.tar:app:1"), "a.tar app:1");
+}
+
 TEST(ContainerConfig, VariablesAreLeftForTheNode) {
   ConfigMap config = {{"image", "${meta.image}"}, {"dns_servers", ConfigList{"${attr.unique.network.ip-address}"}}};
   EXPECT_TRUE(ContainerConfig::validate_written(config, "docker").ok());
@@ -74,8 +98,8 @@ TEST(ContainerConfig, VariablesAreLeftForTheNode) {
 TEST(ContainerConfig, AnyValueOfAnyKeyIsTakenOrNamed) {
   const std::vector<std::string> keys = {"volumes", "mount", "devices",  "ulimit",      "sysctl",   "userns",
                                          "auth",    "tmpfs", "shm_size", "extra_hosts", "port_map", "network_mode"};
-  const std::vector<std::string> pieces = {"",   ":",        "/",     "a",  "1", ",", "=",
-                                           "ro", "keep-id:", "task:", "-1", "m", ".."};
+  const std::vector<std::string> pieces = {"",         ":",     "/",  "a", "1",  ",",     "=",    "ro",
+                                           "keep-id:", "task:", "-1", "m", "..", "size=", "mode="};
   SeededRng rng(27);
   for (int round = 0; round < 5000; ++round) {
     std::string text;

@@ -17,7 +17,7 @@ namespace {
 
 // A page in the run directory; version 1.
 constexpr uint16_t kProfileType = frame::kTaskProfile;
-enum ProfileTag : uint16_t { kIsolated = 1, kNamespaces, kUid, kGid, kGroups, kBounding, kAmbient, kFilter, kNoNewPrivileges, kChangeIdentity, kWorkDir, kEnvNames, kAddedEnv };
+enum ProfileTag : uint16_t { kIsolated = 1, kNamespaces, kUid, kGid, kGroups, kBounding, kAmbient, kFilter, kNoNewPrivileges, kChangeIdentity, kWorkDir, kEnvNames, kAddedEnv, kDeviceCgroup = 20 };
 
 Result<> make_run_dir(const std::string& path) {
   std::string done;
@@ -107,6 +107,7 @@ std::string Profile::encode() const {
   out.text(kWorkDir, work_dir);
   out.text(kEnvNames, join(env_names, "="));
   out.text(kAddedEnv, join(added_env, "\n"));  // passwd(5) has no line breaks in a field
+  if (!device_cgroup.empty()) out.text(kDeviceCgroup, device_cgroup);
   return out.finish();
 }
 
@@ -126,6 +127,7 @@ Result<Profile> Profile::decode(ByteView bytes) {
   out.no_new_privileges = in.integer(kNoNewPrivileges, 1) != 0;
   out.change_identity = in.integer(kChangeIdentity, 1) != 0;
   out.work_dir = in.text(kWorkDir);
+  out.device_cgroup = in.text(kDeviceCgroup);
   for (std::string_view name : split(in.text(kEnvNames), '=')) {
     if (!name.empty()) out.env_names.emplace_back(name);
   }

@@ -81,6 +81,7 @@ struct Profile {
   std::string work_dir;
   std::vector<std::string> env_names;   // of the variables that the task was given; values are not for a disk
   std::vector<std::string> added_env;   // "HOME=/var/www": what it has of neither the job nor the host
+  std::string device_cgroup = {};       // the directory of its device policy on cgroup v1; empty: none there
   void set_env(const std::vector<std::string>& whole, const drivers::TaskConfig& config);
   std::string encode() const;
   static Result<Profile> decode(ByteView bytes);
@@ -105,6 +106,13 @@ struct Launch {
   std::vector<std::string> warnings;
   Limits limits = Limits::kAll;
   bool oom_group = true;
+  std::vector<std::function<Result<>(const kernel::Cgroup&)>> prepare_cgroup = {};  // before the task is born into it
+
+  // The executor gets the descriptor, and keeps it open until the task has ended.
+  void hand_over(kernel::Fd fd) {
+    plan.inherit(fd.get());
+    keep.push_back(std::move(fd));
+  }
 };
 
 // Runs the plan under a new executor; see drivers::Driver::start for the promises.

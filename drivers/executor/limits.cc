@@ -109,6 +109,8 @@ drivers::TaskStats read_stats(const Host& host, const kernel::Cgroup* cgroup, in
     for (std::string_view line : split(procs.ok() ? *procs : "", '\n')) {
       if (auto pid = parse_int(line); pid.ok() && out.pids.size() < kMaxPids) out.pids.push_back(static_cast<int>(*pid));
     }
+    // systemd in a container keeps its processes in cgroups below.
+    if (out.pids.empty()) out.pids = descendants(task_pid);
     auto cpu = cgroup->read("cpu.stat");
     if (cpu.ok()) {
       auto keys = kernel::parse_flat_keyed(*cpu);

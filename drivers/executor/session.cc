@@ -57,13 +57,14 @@ Result<Ends> make_pipes() {
 Result<Fd> open_multiplexer(const Profile& profile, const kernel::Process& target) {
   if (!profile.isolated) return kernel::open_host("/dev/ptmx", O_RDWR | O_NOCTTY | O_NONBLOCK);
   STEPPE_TRY(kernel::Beneath root, kernel::Beneath::at(std::format("/proc/{}/root", target.pid())));
-  STEPPE_TRY(Fd fd, root.open("dev/pts/ptmx", O_RDWR | O_NONBLOCK));
+  // Checked before it is opened: the task's device policy does not hold for the agent.
+  STEPPE_TRY(Fd fd, root.open("dev/pts/ptmx", O_PATH));
   struct stat st;
   struct statfs fs;
   bool genuine = ::fstat(fd.get(), &st) == 0 && ::fstatfs(fd.get(), &fs) == 0 && S_ISCHR(st.st_mode) &&
                  st.st_rdev == makedev(5, 2) && fs.f_type == kDevptsMagic;
   if (!genuine) return {Code::kDenied, "the task's /dev/pts/ptmx is not a terminal multiplexer"};
-  return fd;
+  return kernel::open_host(std::format("/proc/self/fd/{}", fd.get()), O_RDWR | O_NONBLOCK);
 }
 
 Result<> set_size(int terminal, uint16_t rows, uint16_t columns) {
@@ -111,6 +112,10 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
   plan.step(Op::kParentDeathSignal, "tie the command to its executor").a = SIGKILL;
   plan.step(Op::kSetsid, "make a session");
   if (request.tty) plan.step(Op::kControllingTty, "take the terminal");
+  if (!profile.device_cgroup.empty()) {
+    const uint32_t path = plan.text(profile.device_cgroup + "/cgroup.procs");
+    plan.step(Op::kJoinCgroup, "join the task's device cgroup").text = path;
+  }
   if (host.spared_from_oom()) {
     // While /proc is still the host's: the task's could be anything.
     uint32_t path = plan.text("/proc/self/oom_score_adj"), zero = plan.text("0");

@@ -290,6 +290,7 @@ Result<> prepare_cgroup(const Host& host, Launch& launch, std::optional<Cgroup>&
   if (launch.limits == Limits::kAll) {
     if (!host.limits_missing().empty()) launch.warnings.push_back(host.limits_missing());
   }
+  for (const auto& prepare : launch.prepare_cgroup) STEPPE_TRY_VOID(prepare(*cgroup));
   launch.plan.head.cgroup_fd = cgroup->fd();
   launch.plan.inherit(cgroup->fd());
   return {};

@@ -184,6 +184,16 @@ long write_file(const Mapped& plan, const Step& s) {
   return written < 0 ? written : 0;
 }
 
+long join_cgroup(const Mapped& plan, const Step& s) {
+  const int directory = s.fd >= 0 ? s.fd : plan.head->cgroup_fd;
+  const long fd = syscall(__NR_openat, directory, pointer(plan.text(s.text)), O_WRONLY | O_CLOEXEC);
+  if (fd < 0) return fd;
+
+  const long written = syscall(__NR_write, fd, pointer("0"), 1);
+  syscall(__NR_close, fd);
+  return written;
+}
+
 // Looking costs a tenth of dropping, which makes new credentials each time, and the executor may have done it before.
 long drop_bounding(uint64_t keep) {
   for (int capability = 0; capability < 64; ++capability) {
@@ -301,6 +311,7 @@ long run_step(const Mapped& plan, const Step& s) {
     }
     case Op::kRlimit: return set_rlimit(s);
     case Op::kWriteFile: return write_file(plan, s);
+    case Op::kJoinCgroup: return join_cgroup(plan, s);
     case Op::kUmask: return syscall(__NR_umask, a) < 0 ? -EINVAL : 0;
     case Op::kControllingTty: return syscall(__NR_ioctl, 0, TIOCSCTTY, 0);
     case Op::kOwnPipes: return own_pipes(a);
@@ -353,6 +364,7 @@ bool renumber(const Mapped& plan, const int* received, uint32_t count) {
   };
   for (int32_t* fd : {&head->cgroup_fd, &head->listen_fd, &head->record_fd, &head->ended_fd, &head->log_dir_fd}) replace(*fd);
   for (int32_t& fd : head->stdio_fd) replace(fd);
+  replace(head->terminal_fd);
   auto* steps = reinterpret_cast<Step*>(plan.base + head->steps);
   for (uint32_t i = 0; i < head->step_count; ++i) {
     replace(steps[i].fd);

@@ -22,8 +22,8 @@ kernel::CapabilitySet default_capabilities() {
 }
 
 Result<kernel::CapabilitySet> task_capabilities(kernel::CapabilitySet allowed, const std::vector<std::string>& add,
-                                                const std::vector<std::string>& drop) {
-  kernel::CapabilitySet set = default_capabilities() & allowed;
+                                                const std::vector<std::string>& drop, kernel::CapabilitySet usual) {
+  kernel::CapabilitySet set = usual & allowed;
   // "all" in cap_drop with names in cap_add means "only those", so what is dropped goes first.
   for (const std::string& name : drop) {
     STEPPE_TRY(kernel::CapabilitySet bits, kernel::capability_from_name(name));

@@ -17,10 +17,10 @@ namespace steppe::isolate {
 // Nomad's default set for isolated tasks: Docker's without NET_RAW.
 kernel::CapabilitySet default_capabilities();
 
-// The bounding set of a task: the driver's allowed set, plus cap_add, minus cap_drop. kInvalid names an unknown
+// The bounding set of a task: what the driver allows of `usual`, plus cap_add, minus cap_drop. kInvalid names an unknown
 // capability, kDenied one that is added though the driver does not allow it.
 Result<kernel::CapabilitySet> task_capabilities(kernel::CapabilitySet allowed, const std::vector<std::string>& add,
-                                                const std::vector<std::string>& drop);
+                                                const std::vector<std::string>& drop, kernel::CapabilitySet usual = default_capabilities());
 
 // Only tests leave parts out, to prove that the golden listing notices.
 struct Mutations {

@@ -49,6 +49,7 @@ enum class Op : uint16_t {
   kSeccomp,           // a: instruction count, b: offset of sock_filter[]
   kCloseDescriptors,  // all but 0, 1 and 2: no step after it can name one, nor can a path through /proc/self/fd
   kOwnPipes,          // a: uid that gets those of 0, 1 and 2 that are pipes, so that it can open /dev/stdout
+  kJoinCgroup,        // text: a cgroup.procs under the directory fd; with fd -1, under the head's cgroup_fd
   kExec,              // argv, envp and candidates of the head; the last step
 };
 
@@ -96,6 +97,7 @@ struct PlanHead {
   uint32_t log_name[2] = {0, 0};  // "web.stdout.", "web.stderr."
   uint32_t log_index[2] = {0, 0}; // where to go on
   uint32_t log_max_files = 10;
+  int32_t terminal_fd = -1;       // the non-blocking master of the task's terminal, captured as its standard output
   uint64_t log_max_size = 10u << 20;
 
   uint32_t inherited = 0, inherited_count = 0;  // int32_t descriptors that the plan uses, ascending; all others close

@@ -2,6 +2,7 @@
 
 #include <seccomp.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -86,7 +87,8 @@ const std::vector<DeniedCalls>& denied_calls() {
       {"a kernel of its own", EPERM, {"kexec_load", "kexec_file_load", "reboot"}, kSysBoot},
       {"kernel code", EPERM, {"init_module", "finit_module", "delete_module", "create_module", "query_module", "get_kernel_syms"}, kSysModule},
       {"hardware ports", EPERM, {"iopl", "ioperm"}, kSysRawio},
-      {"the machine's clock", EPERM, {"settimeofday", "stime", "clock_settime", "clock_settime64", "adjtimex", "clock_adjtime", "clock_adjtime64"}, kSysTime},
+      // adjtimex and clock_adjtime also read, and the kernel asks for sys_time before they change anything.
+      {"the machine's clock", EPERM, {"settimeofday", "stime", "clock_settime", "clock_settime64"}, kSysTime},
       {"the machine's swap, accounting, quotas, names and log", EPERM, {"swapon", "swapoff", "acct", "quotactl", "quotactl_fd", "sethostname", "setdomainname", "nfsservctl"}, kSysAdmin | kSysPacct},
       {"the kernel's log", EPERM, {"syslog"}, kSyslog | kSysAdmin},
       {"handles reach files outside the root", EPERM, {"open_by_handle_at"}, kDacRead},
@@ -106,12 +108,24 @@ Result<std::vector<sock_filter>> build_system_filter(kernel::CapabilitySet bound
   (void)seccomp_attr_set(filter.get(), SCMP_FLTATR_CTL_OPTIMIZE, 2);
 #if defined(__x86_64__)
   if (int result = seccomp_arch_add(filter.get(), SCMP_ARCH_X86); result != 0) return failed(result, "add the 32-bit ABI");
+#elif defined(__aarch64__)
+  if (int result = seccomp_arch_add(filter.get(), SCMP_ARCH_ARM); result != 0) return failed(result, "add the 32-bit ABI");
 #endif
   for (const DeniedCalls& group : denied_calls()) {
     if ((group.unless & bounding) != 0) continue;
     for (const char* name : group.names) STEPPE_TRY_VOID(deny(filter, name, group.error));
   }
   STEPPE_TRY_VOID(deny_by_argument(filter, bounding));
+  return export_filter(filter);
+}
+
+Result<std::vector<sock_filter>> build_provided_node_filter(uint32_t device) {
+  Context filter(seccomp_init(SCMP_ACT_ALLOW));
+  if (!filter) return {Code::kExhausted, "seccomp: no memory for a filter"};
+  (void)seccomp_attr_set(filter.get(), SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ALLOW);
+
+  STEPPE_TRY_VOID(deny(filter, "mknod", 0, {SCMP_A1(SCMP_CMP_MASKED_EQ, S_IFMT, S_IFCHR), SCMP_A2(SCMP_CMP_EQ, device)}));
+  STEPPE_TRY_VOID(deny(filter, "mknodat", 0, {SCMP_A2(SCMP_CMP_MASKED_EQ, S_IFMT, S_IFCHR), SCMP_A3(SCMP_CMP_EQ, device)}));
   return export_filter(filter);
 }
 

@@ -26,4 +26,7 @@ const std::vector<DeniedCalls>& denied_calls();
 // x86 gets the same rules; any other ABI is ENOSYS. Built with libseccomp once and then loaded as it is.
 Result<std::vector<sock_filter>> build_system_filter(kernel::CapabilitySet bounding);
 
+// A second filter, for a task that was given the node of this character device: making one succeeds and does nothing.
+Result<std::vector<sock_filter>> build_provided_node_filter(uint32_t device);
+
 }  // namespace steppe::isolate

@@ -1,6 +1,7 @@
 #include "drivers/oci/container_plan.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/mount.h>
@@ -13,7 +14,9 @@
 #include "drivers/isolate/volume_mounts.h"
 #include "drivers/oci/device_files.h"
 #include "drivers/oci/file_systems.h"
+#include "drivers/oci/held_ports.h"
 #include "drivers/oci/image_user.h"
+#include "drivers/oci/terminal.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -50,6 +53,20 @@ Result<> add_sysctls(const Start& start, isolate::PlanBuilder& plan) {
   return {};
 }
 
+bool manages_cgroups(const Start& start) { return start.systemd && !start.config.host_cgroups; }
+
+// The container gets a cgroup below the task's, so that it cannot write to its own limits.
+void delegate_cgroup(executor::Launch& launch) {
+  launch.prepare_cgroup.emplace_back([](const kernel::Cgroup& cgroup) -> Result<> {
+    STEPPE_TRY_VOID(cgroup.make("container"));
+    STEPPE_TRY_VOID(cgroup.write("cgroup.max.depth", "16"));
+    return cgroup.write("cgroup.max.descendants", "1024");
+  });
+
+  const uint32_t file = launch.plan.text("container/cgroup.procs");
+  launch.plan.step(Op::kJoinCgroup, "enter the container's cgroup").text = file;
+}
+
 Result<> mount_kernel(const Start& start, const Runtime& runtime, MountTree& tree, isolate::PlanBuilder& plan) {
   const bool privileged = start.config.privileged;
   STEPPE_TRY_VOID(tree.mount_inside("proc", "proc", kKernelApi, "source=proc"));
@@ -61,7 +78,8 @@ Result<> mount_kernel(const Start& start, const Runtime& runtime, MountTree& tre
   const uint64_t sys = kKernelApi | (privileged ? 0 : MOUNT_ATTR_RDONLY);
   STEPPE_TRY_VOID(tree.mount_inside("sysfs", "sys", sys, "source=sysfs"));
   if (runtime.host.cgroup_parent() != nullptr)
-    STEPPE_TRY_VOID(tree.mount_inside("cgroup2", "sys/fs/cgroup", sys, "source=cgroup"));
+    STEPPE_TRY_VOID(
+        tree.mount_inside("cgroup2", "sys/fs/cgroup", manages_cgroups(start) ? kKernelApi : sys, "source=cgroup"));
   if (privileged) return {};
   for (const std::string& name : runtime.base.proc_covers()) tree.move_from_template("cover/" + name, "proc/" + name);
   if (runtime.base.has_sys() && kernel::open_host("/sys/firmware", O_PATH).ok()) {
@@ -79,12 +97,26 @@ Result<> mount_own_file(const Start& start, MountTree& tree, const std::string& 
   return tree.attach(std::move(mount), target);
 }
 
-// Before the volumes, so that a job can mount its own over them.
-Result<> mount_own_files(const Start& start, const Runtime& runtime, MountTree& tree) {
+// After the volumes, which would hide them. A job's mount of the file itself stays.
+Result<> mount_name_files(const Start& start, MountTree& tree) {
   const drivers::Container& container = *start.task.container;
-  STEPPE_TRY_VOID(mount_own_file(start, tree, "/etc/hostname", as_bytes(container.hostname + "\n"), 0644));
-  STEPPE_TRY_VOID(mount_own_file(start, tree, "/etc/hosts", as_bytes(container.hosts), 0644));
-  STEPPE_TRY_VOID(mount_own_file(start, tree, "/etc/resolv.conf", as_bytes(container.resolv_conf), 0644));
+  const std::pair<const char*, std::string> files[] = {{"/etc/hostname", container.hostname + "\n"},
+                                                       {"/etc/hosts", container.hosts},
+                                                       {"/etc/resolv.conf", container.resolv_conf}};
+
+  for (const auto& [path, content] : files) {
+    const auto place = tree.resolve(path, MountTree::Missing::kMakeFile);
+    if (!place.ok() && place.error().sys_errno() == EROFS) {
+      start.warnings.push_back(std::format("{} is missing: the read-only mount there has no such file", path));
+    } else if (!place.ok() || !tree.is_mount_point(*place)) {
+      STEPPE_TRY_VOID(mount_own_file(start, tree, path, as_bytes(content), 0644));
+    }
+  }
+  return {};
+}
+
+// Before the volumes, so that nothing is made in those.
+Result<> mount_own_files(const Start& start, const Runtime& runtime, MountTree& tree) {
   // Programs look for these two: one to know that they are in a container, the other to find their mounts.
   (void)tree.resolve("/.dockerenv", MountTree::Missing::kMakeFile);
   if (auto etc = tree.resolve("/etc", MountTree::Missing::kFail); etc.ok() && etc->fd) {
@@ -101,6 +133,9 @@ std::vector<std::string> container_environment(const Start& start, const isolate
   std::map<std::string, std::string> all = {{"PATH", std::format("PATH={}", isolate::kUsualPath)},
                                             {"HOSTNAME", "HOSTNAME=" + start.task.container->hostname},
                                             {"HOME", "HOME=" + account.home}};
+  if (start.config.tty) all["TERM"] = "TERM=xterm";
+  if (start.systemd) all["container"] = "container=podman";
+
   for (const auto* list : {&start.task.container->process.env, &start.task.env}) {
     for (const std::string& entry : *list) {
       if (entry.contains('=')) all[entry.substr(0, entry.find('='))] = entry;
@@ -157,6 +192,7 @@ Result<uint64_t> enter_namespaces(const Start& start, const Runtime& runtime, ex
     all |= CLONE_NEWNET;
   }
   if (cgroup && !config.host_cgroups) {
+    if (manages_cgroups(start)) delegate_cgroup(launch);
     plan.step(Op::kUnshare, "make a cgroup namespace").a = CLONE_NEWCGROUP;
     all |= CLONE_NEWCGROUP;
   }
@@ -172,8 +208,7 @@ Result<> keep_input_open(executor::Launch& launch) {
   STEPPE_TRY(const kernel::Pipe pipe, kernel::make_pipe());
   STEPPE_TRY(kernel::Fd both, kernel::open_host(std::format("/proc/self/fd/{}", pipe.read.get()), O_RDWR));
   launch.plan.head.stdio_fd[0] = both.get();
-  launch.plan.inherit(both.get());
-  launch.keep.push_back(std::move(both));
+  launch.hand_over(std::move(both));
   return {};
 }
 
@@ -210,36 +245,62 @@ std::vector<std::string> container_arguments(const drivers::ContainerConfig& con
   return out;
 }
 
+bool runs_systemd(const drivers::ContainerConfig& config, const drivers::ImageProcess& image) {
+  using enum drivers::ContainerConfig::Systemd;
+  if (config.systemd != kByCommand) return config.systemd == kAlways;
+
+  const std::vector<std::string> argv = container_arguments(config, image);
+  constexpr std::string_view kInits[] = {"systemd", "/sbin/init", "/usr/sbin/init", "/usr/local/sbin/init"};
+  return !argv.empty() && (std::ranges::contains(kInits, argv.front()) || argv.front().ends_with("/systemd"));
+}
+
 Result<> compose_container(const Start& start, const Runtime& runtime, executor::Launch& launch) {
   std::vector<std::string> argv = container_arguments(start.config, start.task.container->process);
   if (argv.empty()) return {Code::kInvalid, "neither the image nor the task's config has a command"};
   if (start.config.init) argv.insert(argv.begin(), {kInitPath, "--"});
+  STEPPE_TRY_VOID(hold_ports(start.task.container->host_ports, launch).wrap("ports"));
+
   isolate::PlanBuilder& plan = launch.plan;
   STEPPE_TRY(const uint64_t namespaces, enter_namespaces(start, runtime, launch));
-  STEPPE_TRY(kernel::DetachedMount root, make_overlay(start.task.container->layers, start.scratch));
+  STEPPE_TRY(kernel::DetachedMount root, make_overlay(start.task.container->layers, start.scratch, start.nodev));
   MountTree tree(plan, launch.keep, std::move(root));
   STEPPE_TRY_VOID(mount_kernel(start, runtime, tree, plan));
-  STEPPE_TRY_VOID(mount_devices(start, tree));
+
+  STEPPE_TRY(const std::vector<DeviceRule> devices, mount_devices(start, tree));
+  STEPPE_TRY_VOID(mount_terminals(start, tree, launch));
+  if (start.nodev != 0 && (runtime.bounding & kernel::capability_bit(CAP_NET_ADMIN)) != 0) {
+    STEPPE_TRY_VOID(provide_tunnel(start, tree, plan));
+  }
+
   STEPPE_TRY_VOID(mount_own_files(start, runtime, tree));
   // Before anything is mounted below a shared mount, whence it would reach the host.
   const auto privileged = start.config.privileged ? isolate::Privileged::kYes : isolate::Privileged::kNo;
   STEPPE_TRY_VOID(isolate::check_propagation(start.task.mounts, privileged));
-  STEPPE_TRY_VOID(mount_volumes(start, tree));
+  STEPPE_TRY(const std::vector<kernel::Fd> to_own, mount_volumes(start, tree));
+  STEPPE_TRY_VOID(mount_name_files(start, tree));
+
   STEPPE_TRY(const isolate::Identity identity, identify(start, runtime, tree));
   STEPPE_TRY_VOID(isolate::adopt_volumes(start.task.mounts, identity.account));
+  for (const kernel::Fd& volume : to_own) {
+    STEPPE_TRY_VOID(change_owners(volume, identity.account.uid, identity.account.gid).wrap("the volume option U"));
+  }
+
+  launch.profile = profile_of(identity, namespaces);
+  if (start.nodev == 0 && !start.config.privileged) STEPPE_TRY_VOID(runtime.devices.apply(devices, launch));
   if (start.config.read_only_root) {
     isolate::Step& seal = plan.step(Op::kRemountReadOnly, "make the root read-only");
     seal.fd = tree.root();
     seal.a = MOUNT_ATTR_RDONLY;
   }
   plan.step(Op::kPivot, "make the image the root").fd = tree.root();
-  if (start.config.interactive) STEPPE_TRY_VOID(keep_input_open(launch));
+
+  if (start.config.tty) STEPPE_TRY_VOID(give_terminal_to(identity.account.uid, launch));
+  else if (start.config.interactive) STEPPE_TRY_VOID(keep_input_open(launch));
   plan.step(Op::kOwnPipes, "hand the output pipes to the user").a = identity.account.uid;
   isolate::add_identity(plan, identity);
   plan.step(Op::kExec, "execute " + argv.front());
   const std::vector<std::string> env = container_environment(start, identity.account);
   plan.command(isolate::command_candidates(argv.front(), env), argv, env);
-  launch.profile = profile_of(identity, namespaces);
   launch.profile.set_env(env, start.task);
   return {};
 }

@@ -6,6 +6,7 @@
 
 #include "drivers/executor/host.h"
 #include "drivers/isolate/task_root.h"
+#include "drivers/oci/device_policy.h"
 #include "drivers/oci/volumes.h"
 
 namespace steppe::oci {
@@ -14,6 +15,7 @@ namespace steppe::oci {
 struct Runtime {
   const executor::Host& host;
   const isolate::TemplateRoot& base;
+  const DevicePolicy& devices;
   kernel::CapabilitySet bounding = 0;
   std::span<const sock_filter> filter;  // empty: none
 };
@@ -27,5 +29,8 @@ executor::Preparation usual_preparation(const isolate::TemplateRoot& base, kerne
 // The command line: a new entrypoint drops the image's Cmd, and `args` follow `command` or replace Cmd. Pure.
 std::vector<std::string> container_arguments(const drivers::ContainerConfig& config,
                                              const drivers::ImageProcess& image);
+
+// Whether podman's systemd mode applies. Pure.
+bool runs_systemd(const drivers::ContainerConfig& config, const drivers::ImageProcess& image);
 
 }  // namespace steppe::oci

@@ -6,10 +6,13 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <format>
 
 #include "drivers/api/device_host.h"
+#include "drivers/isolate/system_filter.h"
 #include "drivers/oci/file_systems.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -22,21 +25,57 @@ constexpr uint64_t kNoPrograms = MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC;
 
 bool is_device(FileType type) { return type == FileType::kCharDevice || type == FileType::kBlockDevice; }
 
-// Devices that give away the machine. The numbers are those of the kernel's Documentation/admin-guide/devices.txt.
-bool reaches_the_host(const kernel::Fd& node) {
-  struct stat st;
-  if (::fstat(node.get(), &st) != 0 || S_ISBLK(st.st_mode)) return true;
-  const unsigned number = minor(st.st_rdev);
-  switch (major(st.st_rdev)) {
-    case 1: return number != 3 && number != 5 && (number < 7 || number > 9);  // but null, zero, full and the randoms
-    case 4: return number < 64;                                               // consoles; serial ports follow them
-    case 5: return number == 1;                                               // the console
-    case 7:                                                                   // consoles' screens
-    case 21:                                                                  // SCSI generic
-    case 136:                                                                 // the host's terminals
-    case 202: return true;                                                    // processor registers
-    default: return false;
+struct HostDevice {
+  std::string path;
+  struct stat node = {};
+
+  DeviceRule rule(bool read = true, bool write = true) const {
+    return {S_ISBLK(node.st_mode) ? 'b' : 'c', static_cast<int>(major(node.st_rdev)),
+            static_cast<int>(minor(node.st_rdev)), read, write};
   }
+};
+
+Result<HostDevice> find_device(const std::string& path) {
+  HostDevice out{path};
+  if (::stat(path.c_str(), &out.node) != 0) return Error::from_errno(errno, "open " + path);
+  if (!S_ISCHR(out.node.st_mode) && !S_ISBLK(out.node.st_mode)) return {Code::kInvalid, path + " is not a device"};
+  return out;
+}
+
+std::string subsystem_of(const DeviceRule& device) {
+  std::error_code ignored;  // not every device is in sysfs
+  const std::string link = std::format("/sys/dev/char/{}:{}/subsystem", device.major_number, device.minor_number);
+  return std::filesystem::read_symlink(link, ignored).filename();
+}
+
+Result<> copy_node(const struct stat& node, const kernel::Beneath& directory, const std::string& path) {
+  if (::mknodat(directory.fd(), path.c_str(), node.st_mode, node.st_rdev) != 0 ||
+      ::fchownat(directory.fd(), path.c_str(), node.st_uid, node.st_gid, 0) != 0 ||
+      ::fchmodat(directory.fd(), path.c_str(), node.st_mode & 0777, 0) != 0) {
+    return Error::from_errno(errno, "make the device node " + path);
+  }
+  return {};
+}
+
+// A copy of the node as a mount of its own, which works also where the container's other mounts are nodev.
+Result<kernel::DetachedMount> mount_node(const Start& start, const HostDevice& device, uint64_t attributes = 0) {
+  const std::string name = std::format("device-{:x}-{:o}", device.node.st_rdev, device.node.st_mode);
+  const Result<> copied = copy_node(device.node, start.scratch, name);
+  if (!copied.ok() && copied.error().sys_errno() == EPERM) {
+    // An agent in a user namespace can make no node. Read-only keeps the container from changing the host's.
+    STEPPE_TRY(const kernel::Fd host, kernel::open_host(device.path, O_PATH));
+    struct stat now;
+    const bool same = ::fstat(host.get(), &now) == 0 && now.st_rdev == device.node.st_rdev &&
+                      (now.st_mode & S_IFMT) == (device.node.st_mode & S_IFMT);
+    if (same) return make_bind(host, kNoPrograms | MOUNT_ATTR_RDONLY);
+  }
+  if (!copied.ok() && copied.error().sys_errno() != EEXIST) return copied.error();
+
+  constexpr auto kOne = kernel::DetachedMount::Depth::kOne;
+  STEPPE_TRY(const kernel::Fd node, start.scratch.open(name, O_PATH));
+  STEPPE_TRY(kernel::DetachedMount mount, kernel::DetachedMount::clone(node.get(), device.path, kOne));
+  STEPPE_TRY_VOID(mount.set_attributes(kNoPrograms | attributes, MOUNT_ATTR_NODEV, kOne));
+  return mount;
 }
 
 Result<> copy_host_devices(const kernel::Beneath& host, const kernel::Beneath& dev, const std::string& directory) {
@@ -50,58 +89,66 @@ Result<> copy_host_devices(const kernel::Beneath& host, const kernel::Beneath& d
       STEPPE_TRY_VOID(dev.make_directories(path, 0755));
       STEPPE_TRY_VOID(copy_host_devices(host, dev, path));
     } else if (S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode)) {
-      if (::mknodat(dev.fd(), path.c_str(), st.st_mode, st.st_rdev) != 0 ||
-          ::fchownat(dev.fd(), path.c_str(), st.st_uid, st.st_gid, 0) != 0 ||
-          ::fchmodat(dev.fd(), path.c_str(), st.st_mode & 0777, 0) != 0) {
-        return Error::from_errno(errno, "make /dev/" + path);
-      }
+      STEPPE_TRY_VOID(copy_node(st, dev, path));
     }
   }
   return {};
 }
 
-// A read-only mount keeps the container from changing the host's node; the device can still be written to.
-Result<> bind_device(const Start& start, MountTree& tree, const std::string& host_path, const std::string& target) {
-  STEPPE_TRY(const kernel::Fd node, kernel::open_host(host_path, O_PATH));
-  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(node, host_path));
-  if (info.type == FileType::kDirectory && host_path.starts_with("/dev/")) {
-    STEPPE_TRY(const kernel::Beneath directory, kernel::Beneath::at(host_path));
+Result<> add_usual_devices(const Start& start, MountTree& tree, const kernel::Beneath& dev) {
+  for (const std::string name : {"null", "zero", "full", "random", "urandom", "tty"}) {
+    STEPPE_TRY(const HostDevice device, find_device("/dev/" + name));
+    if (start.nodev == 0 && copy_node(device.node, dev, name).ok()) continue;
+
+    STEPPE_TRY(kernel::DetachedMount mount, mount_node(start, device));
+    STEPPE_TRY_VOID(tree.attach(std::move(mount), device.path));
+  }
+  return {};
+}
+
+// An entry of the task's `devices`: a node, or a directory of them.
+Result<> add_configured_device(const Start& start, MountTree& tree, const drivers::ContainerConfig::Device& wanted,
+                               std::vector<DeviceRule>& rules) {
+  const std::string& path = wanted.host_path;
+  if (std::error_code ignored; path.starts_with("/dev/") && std::filesystem::is_directory(path, ignored)) {
+    STEPPE_TRY(const kernel::Beneath directory, kernel::Beneath::at(path));
     STEPPE_TRY(const auto entries, directory.list("", 64));
     for (const auto& [name, type] : entries) {
       if (!is_device(type) && type != FileType::kDirectory) continue;
-      STEPPE_TRY_VOID(
-          bind_device(start, tree, std::format("{}/{}", host_path, name), std::format("{}/{}", target, name)));
+      drivers::ContainerConfig::Device inner = wanted;
+      inner.host_path += "/" + name;
+      inner.container_path += "/" + name;
+      STEPPE_TRY_VOID(add_configured_device(start, tree, inner, rules));
     }
     return {};
   }
-  if (!is_device(info.type)) return {Code::kInvalid, host_path + " is not a device"};
-  if (reaches_the_host(node) && !start.options.allow_privileged) {
-    return {Code::kDenied,
-            host_path + ": disks, memory and consoles need allow_privileged = true in the node's plugin \"docker\""};
+
+  STEPPE_TRY(const HostDevice device, find_device(path));
+  const DeviceRule rule = device.rule(wanted.read, wanted.write);
+  if (!start.options.allow_privileged && gives_host_away(rule, subsystem_of(rule))) {
+    return {
+        Code::kDenied,
+        path + ": disks, memory, consoles and the TPM need allow_privileged = true in the node's plugin \"docker\""};
   }
-  STEPPE_TRY(kernel::DetachedMount mount, make_bind(node, kNoPrograms | MOUNT_ATTR_RDONLY));
-  return tree.attach(std::move(mount), target);
+  if (start.nodev != 0 && rule != device.rule() && !std::ranges::contains(default_device_rules(), device.rule())) {
+    return {Code::kUnsupported, path + ": this node has no cgroups to enforce permissions other than \"rw\""};
+  }
+
+  rules.push_back(rule);
+  STEPPE_TRY(kernel::DetachedMount mount, mount_node(start, device));
+  return tree.attach(std::move(mount), wanted.container_path);
 }
 
-// A device that the node has given the task, as a node of its own that every user of the container can open. The
-// host's is often for root alone. /dev is mounted nodev, so the node is made elsewhere and bound there.
-Result<> add_granted_device(const Start& start, MountTree& tree, const drivers::DeviceNode& device, size_t number) {
-  STEPPE_TRY(const kernel::Fd host, kernel::open_host(device.host_path, O_PATH));
-  struct stat st;
-  if (::fstat(host.get(), &st) != 0 || (!S_ISCHR(st.st_mode) && !S_ISBLK(st.st_mode)))
-    return {Code::kInvalid, device.host_path + " is not a device"};
-  STEPPE_TRY_VOID(start.scratch.make_directories("devices", 0700));
-  const std::string path = std::format("devices/{}", number);
-  const mode_t mode = (device.read ? 0444 : 0) | (device.write ? 0222 : 0);
-  if (::mknodat(start.scratch.fd(), path.c_str(), st.st_mode & S_IFMT, st.st_rdev) != 0 ||
-      ::fchmodat(start.scratch.fd(), path.c_str(), mode, 0) != 0) {
-    return Error::from_errno(errno, "make " + device.task_path);
-  }
-  STEPPE_TRY(const kernel::Fd node, start.scratch.open(path, O_PATH));
-  constexpr auto kOne = kernel::DetachedMount::Depth::kOne;
-  STEPPE_TRY(kernel::DetachedMount mount, kernel::DetachedMount::clone(node.get(), device.task_path, kOne));
-  STEPPE_TRY_VOID(mount.set_attributes(kNoPrograms | MOUNT_ATTR_RDONLY, MOUNT_ATTR_NODEV, kOne));
-  return tree.attach(std::move(mount), device.task_path);
+// A device that the node has given the task. Every user of the container can open it; the host's node is often root's alone.
+Result<DeviceRule> add_granted_device(const Start& start, MountTree& tree, const drivers::DeviceNode& granted) {
+  STEPPE_TRY(HostDevice device, find_device(granted.host_path));
+  device.node.st_mode = (device.node.st_mode & S_IFMT) | (granted.read ? 0444 : 0) | (granted.write ? 0222 : 0);
+
+  // Without a device policy, only the mode restricts access.
+  const bool sealed = start.nodev != 0 && !(granted.read && granted.write);
+  STEPPE_TRY(kernel::DetachedMount mount, mount_node(start, device, sealed ? MOUNT_ATTR_RDONLY : 0));
+  STEPPE_TRY_VOID(tree.attach(std::move(mount), granted.task_path));
+  return device.rule(granted.read, granted.write);
 }
 
 Result<kernel::DetachedMount> make_shared_memory(const drivers::ContainerConfig& config) {
@@ -116,11 +163,11 @@ Result<kernel::DetachedMount> make_shared_memory(const drivers::ContainerConfig&
 
 }  // namespace
 
-Result<> mount_devices(const Start& start, MountTree& tree) {
+Result<std::vector<DeviceRule>> mount_devices(const Start& start, MountTree& tree) {
   const bool privileged = start.config.privileged;
   STEPPE_TRY(kernel::DetachedMount mount,
              make_file_system("tmpfs", {{"source", "tmpfs"}, {"mode", "755"}, {"size", "65536k"}},
-                              MOUNT_ATTR_NOSUID | (privileged ? 0 : MOUNT_ATTR_NODEV)));
+                              MOUNT_ATTR_NOSUID | start.nodev));
   const kernel::Beneath dev(kernel::Fd(::openat(mount.fd(), ".", O_PATH | O_CLOEXEC)), "/dev");
   using Link = std::pair<const char*, const char*>;
   for (const auto& [name, target] : {Link{"fd", "/proc/self/fd"},
@@ -131,27 +178,54 @@ Result<> mount_devices(const Start& start, MountTree& tree) {
                                      {"core", "/proc/kcore"}}) {
     STEPPE_TRY_VOID(dev.symlink(target, name));
   }
+  if (start.config.tty) STEPPE_TRY_VOID(dev.symlink("pts/0", "console"));
   STEPPE_TRY_VOID(tree.attach(std::move(mount), "/dev"));
+
   if (privileged) {
     STEPPE_TRY(const kernel::Beneath host, kernel::Beneath::at("/dev"));
     STEPPE_TRY_VOID(copy_host_devices(host, dev, ""));
   } else {
-    for (const char* path : {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", "/dev/tty"}) {
-      STEPPE_TRY_VOID(bind_device(start, tree, path, path));
-    }
+    STEPPE_TRY_VOID(add_usual_devices(start, tree, dev));
   }
-  STEPPE_TRY_VOID(tree.mount_inside("devpts", "dev/pts", kNoPrograms, "source=devpts,ptmxmode=0666,mode=0620,gid=5"));
+
   STEPPE_TRY_VOID(tree.mount_inside("mqueue", "dev/mqueue", kNoPrograms | MOUNT_ATTR_NODEV, "source=mqueue"));
   STEPPE_TRY(kernel::DetachedMount shm, make_shared_memory(start.config));
   STEPPE_TRY_VOID(tree.attach(std::move(shm), "/dev/shm"));
+
+  std::vector<DeviceRule> rules;
   for (const auto& device : start.config.devices) {
     if (drivers::is_cdi_name(device.host_path)) continue;  // the client has resolved it
-    STEPPE_TRY_VOID(bind_device(start, tree, device.host_path, device.container_path).wrap("devices"));
+    STEPPE_TRY_VOID(add_configured_device(start, tree, device, rules).wrap("devices"));
   }
-  for (size_t i = 0; i < start.task.devices.size(); ++i) {
-    STEPPE_TRY_VOID(add_granted_device(start, tree, start.task.devices[i], i).wrap("device"));
+  for (const drivers::DeviceNode& device : start.task.devices) {
+    STEPPE_TRY(rules.emplace_back(), add_granted_device(start, tree, device).wrap("device"));
   }
+  return rules;
+}
+
+Result<> provide_tunnel(const Start& start, MountTree& tree, isolate::PlanBuilder& plan) {
+  const Result<HostDevice> tunnel = find_device("/dev/net/tun");
+  if (!tunnel.ok() || tree.resolve(tunnel->path, MountTree::Missing::kFail).ok()) return {};
+
+  STEPPE_TRY(kernel::DetachedMount mount, mount_node(start, *tunnel));
+  STEPPE_TRY_VOID(tree.attach(std::move(mount), tunnel->path));
+
+  // An entry script's mknod would now fail with EEXIST.
+  STEPPE_TRY(const auto filter, isolate::build_provided_node_filter(static_cast<uint32_t>(tunnel->node.st_rdev)));
+  const uint32_t program = plan.array(std::as_bytes(std::span(filter)));
+  isolate::Step& load = plan.step(isolate::Op::kSeccomp, "load the filter for /dev/net/tun");
+  load.a = filter.size();
+  load.b = program;
   return {};
+}
+
+Result<kernel::DetachedMount> mount_default_device(const Start& start, const std::string& host_path) {
+  // A multiplexer works only beside its own devpts.
+  if (!host_path.starts_with("/dev/") || host_path.ends_with("/ptmx")) return kernel::DetachedMount();
+
+  const Result<HostDevice> device = find_device(host_path);
+  if (!device.ok() || !std::ranges::contains(default_device_rules(), device->rule())) return kernel::DetachedMount();
+  return mount_node(start, *device);
 }
 
 }  // namespace steppe::oci

@@ -24,6 +24,7 @@ using kernel::DetachedMount;
 using kernel::Fd;
 
 constexpr int kMaxCopyDepth = 100;
+constexpr size_t kMaxOwnedEntries = 1'000'000;  // of one directory
 
 Error refused_by(const Fd& context, std::string what) {
   const int number = errno;
@@ -35,7 +36,8 @@ Error refused_by(const Fd& context, std::string what) {
 
 // Before Linux 6.8 all layers go into one option of at most 255 bytes. Their descriptors' numbers are the shortest
 // names, from a thread whose working directory is /proc/self/fd.
-Result<DetachedMount> make_overlay_by_numbers(const std::vector<std::string>& top_first, MountOptions options) {
+Result<DetachedMount> make_overlay_by_numbers(const std::vector<std::string>& top_first, MountOptions options,
+                                              uint64_t attributes) {
   std::vector<Fd> held;
   std::vector<std::string> numbers;
   for (const std::string& layer : top_first) {
@@ -50,7 +52,7 @@ Result<DetachedMount> make_overlay_by_numbers(const std::vector<std::string>& to
   std::thread([&] {
     if (::unshare(CLONE_FS) != 0 || ::chdir("/proc/self/fd") != 0)
       out = Error::from_errno(errno, "enter /proc/self/fd");
-    else out = make_file_system("overlay", options, MOUNT_ATTR_NODEV);
+    else out = make_file_system("overlay", options, attributes);
   }).join();
   return out;
 }
@@ -103,6 +105,29 @@ Result<> copy_entries(const kernel::Beneath& from, const kernel::Beneath& to, in
   return copy_attributes(st, to.fd(), ".");
 }
 
+// `wanted` has the owner, and the device of the top.
+Result<> change_owners_below(Fd entry, const kernel::FileInfo& wanted, int depth) {
+  if (depth > kMaxCopyDepth) return {Code::kInvalid, "directories are nested more than 100 deep"};
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(entry, "the volume"));
+  const bool is_directory = info.type == kernel::FileType::kDirectory;
+  if (is_directory && info.device != wanted.device) return {};
+
+  const bool owned = info.uid == wanted.uid && info.gid == wanted.gid;
+  if (!owned && ::fchownat(entry.get(), "", wanted.uid, wanted.gid, AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW) != 0) {
+    return Error::from_errno(errno, "change the owner");
+  }
+  if (!is_directory) return {};
+
+  const kernel::Beneath directory(std::move(entry), "the volume");
+  STEPPE_TRY(const auto entries, directory.list("", kMaxOwnedEntries));
+  for (const auto& [name, type] : entries) {
+    Result<Fd> below = directory.open(name, O_PATH | O_NOFOLLOW);
+    if (!below.ok() && below.error().code() != Code::kNotFound) return below.error();
+    if (below.ok()) STEPPE_TRY_VOID(change_owners_below(*std::move(below), wanted, depth + 1).wrap(to_utf8(name)));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<DetachedMount> make_file_system(const std::string& type, const MountOptions& options, uint64_t attributes) {
@@ -120,7 +145,8 @@ Result<DetachedMount> make_file_system(const std::string& type, const MountOptio
   return DetachedMount(std::move(mount));
 }
 
-Result<DetachedMount> make_overlay(const std::vector<std::string>& layers, const kernel::Beneath& scratch) {
+Result<DetachedMount> make_overlay(const std::vector<std::string>& layers, const kernel::Beneath& scratch,
+                                   uint64_t attributes) {
   STEPPE_TRY_VOID(scratch.make_directories("upper", 0755));
   STEPPE_TRY_VOID(scratch.make_directories("work", 0700));
   // The kernel refuses a layer that occurs twice. Its topmost place decides what is seen.
@@ -137,8 +163,8 @@ Result<DetachedMount> make_overlay(const std::vector<std::string>& layers, const
                                {"index", "off"},      {"redirect_dir", "on"},        {"volatile", ""}};
   MountOptions options = common;
   for (const std::string& layer : top_first) options.emplace_back("lowerdir+", layer);
-  Result<DetachedMount> made = make_file_system("overlay", options, MOUNT_ATTR_NODEV);
-  if (!made.ok() && made.error().sys_errno() == EINVAL) made = make_overlay_by_numbers(top_first, common);
+  Result<DetachedMount> made = make_file_system("overlay", options, attributes);
+  if (!made.ok() && made.error().sys_errno() == EINVAL) made = make_overlay_by_numbers(top_first, common, attributes);
   if (made.ok() || made.error().sys_errno() != EINVAL) return made;
   return std::move(made).wrap("the containers' data_root must be on a local file system, and not on an overlay");
 }
@@ -157,10 +183,20 @@ Result<DetachedMount> make_bind(const Fd& source, uint64_t attributes,
   return mount;
 }
 
+Result<Fd> open_in_mount(const DetachedMount& mount, std::string_view name, int flags) {
+  return kernel::open_host(std::format("/proc/self/fd/{}/{}", mount.fd(), name), flags);
+}
+
 Result<> copy_directory(const Fd& from, const Fd& to) {
   STEPPE_TRY(Fd source, from.duplicate());
   STEPPE_TRY(Fd target, to.duplicate());
   return copy_entries({std::move(source), "the image"}, {std::move(target), "the volume"}, 0);
+}
+
+Result<> change_owners(const Fd& top, uint32_t uid, uint32_t gid) {
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(top, "the volume"));
+  STEPPE_TRY(Fd again, top.duplicate());
+  return change_owners_below(std::move(again), {.uid = uid, .gid = gid, .device = info.device}, 0);
 }
 
 }  // namespace steppe::oci

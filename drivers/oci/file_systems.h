@@ -18,14 +18,21 @@ Result<kernel::DetachedMount> make_file_system(const std::string& type, const Mo
                                                uint64_t attributes);
 
 // An overlay of `layers` (lowest first), with its writable layer in `scratch`. Nothing of it is ever synced.
-Result<kernel::DetachedMount> make_overlay(const std::vector<std::string>& layers, const kernel::Beneath& scratch);
+Result<kernel::DetachedMount> make_overlay(const std::vector<std::string>& layers, const kernel::Beneath& scratch,
+                                           uint64_t attributes);
 
 // A view of a file or directory with all mounts below it.
 Result<kernel::DetachedMount> make_bind(const kernel::Fd& source, uint64_t attributes,
                                         drivers::ContainerMount::Propagation propagation = {});
 
+// Opens an entry of a file system that was just made, or with "." its top.
+Result<kernel::Fd> open_in_mount(const kernel::DetachedMount& mount, std::string_view name, int flags);
+
 // Copies what `from` holds into the empty directory `to`, with owners, modes, times and symbolic links, and gives `to`
 // the owner and mode of `from`.
 Result<> copy_directory(const kernel::Fd& from, const kernel::Fd& to);
+
+// Changes the owner of a file, or of a directory and all in it. Follows no link, and enters no other file system.
+Result<> change_owners(const kernel::Fd& top, uint32_t uid, uint32_t gid);
 
 }  // namespace steppe::oci

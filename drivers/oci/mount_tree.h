@@ -34,6 +34,7 @@ class MountTree {
     kernel::Fd fd;     // invalid below a mount_inside()
   };
   Result<Found> resolve(std::string_view path, Missing missing) const;
+  bool is_mount_point(const Found& place) const { return mounts_.contains(place.path); }
   // A regular file's content; "" when there is none.
   Result<std::string> read(std::string_view path) const;
 

@@ -1,5 +1,6 @@
 #include "drivers/oci/oci_driver.h"
 
+#include <linux/capability.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -14,6 +15,7 @@
 #include "drivers/isolate/system_filter.h"
 #include "drivers/oci/container_plan.h"
 #include "init/base/text.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::oci {
 namespace {
@@ -51,6 +53,7 @@ kernel::CapabilitySet own_capabilities() {
 }
 
 Result<> remove_root(const std::string& data_root, std::string_view id) {
+  DevicePolicy::remove(id);
   auto roots = Beneath::at(data_root + "/roots");
   if (roots.ok()) return roots->remove_tree(id);
   return roots.error().code() == Code::kNotFound ? Result<>() : roots.error();
@@ -98,6 +101,25 @@ void apply_limits(const drivers::ContainerConfig& config, const drivers::Contain
     resources.cpu_quota_percent = std::max<int64_t>(1, resources.cpu_mhz * 100 / task.container->mhz_per_core);
     resources.cpu_period_us = config.cpu_period_us;
   }
+}
+
+Result<> check_selinux(const drivers::ContainerConfig& config) {
+  if (config.selinux_label.empty() || kernel::read_host_file("/sys/fs/selinux/enforce").value_or("") != "1") return {};
+  return {Code::kUnsupported,
+          std::format("this node enforces SELinux, and cannot confine a container by the label \"{}\": "
+                      "remove it to run without",
+                      config.selinux_label)};
+}
+
+// Empty for an image that is labelled for this node.
+std::string architecture_warning(const drivers::ImageProcess& image) {
+#if defined(__aarch64__)
+  constexpr std::string_view kOwn = "arm64";
+#else
+  constexpr std::string_view kOwn = "amd64";
+#endif
+  if (image.foreign_architecture.empty()) return "";
+  return std::format("the image is labelled linux/{}, and this node is linux/{}", image.foreign_architecture, kOwn);
 }
 
 class OciDriver final : public drivers::Driver {
@@ -187,10 +209,15 @@ class OciDriver final : public drivers::Driver {
     return std::unique_ptr<Task>(std::make_unique<ContainerTask>(*std::move(inner), options_.data_root));
   }
 
+  // Docker's default set has net_raw, which nodes do not allow by default. podman's has not.
+  kernel::CapabilitySet usual_capabilities() const {
+    return isolate::default_capabilities() | (name_ == "docker" ? kernel::capability_bit(CAP_NET_RAW) : 0);
+  }
+
   Result<kernel::CapabilitySet> bounding_set(const drivers::ContainerConfig& config) const {
     if (config.privileged) return own_capabilities();
-    STEPPE_TRY(const auto wanted,
-               isolate::task_capabilities(options_.allowed_capabilities, config.cap_add, config.cap_drop));
+    STEPPE_TRY(const auto wanted, isolate::task_capabilities(options_.allowed_capabilities, config.cap_add,
+                                                             config.cap_drop, usual_capabilities()));
     return wanted & own_capabilities();
   }
 
@@ -203,8 +230,9 @@ class OciDriver final : public drivers::Driver {
     // Containers leave set-id programs in both, which no user of the host may reach.
     for (const char* name : {"roots", "volumes"}) STEPPE_TRY_VOID(data_root_->make_directories(name, 0700));
     STEPPE_TRY(base_, isolate::TemplateRoot::build({}));
+    devices_.emplace(*host_);
     standby_.emplace(host_->program(), host_->dev_null(),
-                     usual_preparation(*base_, isolate::default_capabilities() & options_.allowed_capabilities));
+                     usual_preparation(*base_, usual_capabilities() & options_.allowed_capabilities));
     return {};
   }
 
@@ -221,15 +249,21 @@ class OciDriver final : public drivers::Driver {
       STEPPE_TRY(task.container->config, parse_container(task.config));
     }
     const drivers::ContainerConfig& config = *task.container->config;
+    STEPPE_TRY_VOID(check_selinux(config));
     apply_limits(config, options_, task);
     task.host_env.clear();
     STEPPE_TRY_VOID(data_root_->remove_tree("roots/" + task.id));
     STEPPE_TRY_VOID(data_root_->make_directories("roots/" + task.id, 0700));
     STEPPE_TRY(const Beneath scratch, data_root_->sub("roots/" + task.id));
-    if (const std::string& signal = task.container->process.stop_signal; !signal.empty()) {
+
+    const drivers::ImageProcess& image = task.container->process;
+    const bool systemd = runs_systemd(config, image);
+    if (const std::string signal = systemd && image.stop_signal.empty() ? "SIGRTMIN+3" : image.stop_signal;
+        !signal.empty()) {
       STEPPE_TRY_VOID(scratch.write(kStopSignalFile, as_bytes(signal), 0600));
     }
-    Runtime runtime{*host_, *base_};
+
+    Runtime runtime{*host_, *base_, *devices_};
     STEPPE_TRY(runtime.bounding, bounding_set(config));
     std::vector<sock_filter> filter;
     if (!config.privileged && !config.unconfined) {
@@ -238,17 +272,26 @@ class OciDriver final : public drivers::Driver {
     runtime.filter = filter;
     // Docker lets the kernel end the process that takes too much, and the container goes on if that is not its first.
     executor::Launch launch{.driver = name_, .config = &task, .standby = &*standby_, .oom_group = false};
-    STEPPE_TRY_VOID(
-        compose_container({options_, task, config, *data_root_, scratch, launch.warnings}, runtime, launch));
-    return executor::start(host_, std::move(launch));
+    launch.warnings = config.warnings;
+    const std::string foreign = architecture_warning(image);
+    if (!foreign.empty()) launch.warnings.push_back(foreign);
+
+    const uint64_t nodev = config.privileged || devices_->available() ? 0 : MOUNT_ATTR_NODEV;
+    const Start start{options_, task, config, *data_root_, scratch, launch.warnings, nodev, systemd};
+    STEPPE_TRY_VOID(compose_container(start, runtime, launch));
+
+    auto started = executor::start(host_, std::move(launch));
+    if (started.ok() || foreign.empty()) return started;
+    return std::move(started).wrap(foreign);
   }
 
   const std::string name_;
   const std::shared_ptr<const executor::Host> host_;
   drivers::ContainerOptions options_;
-  std::mutex mutex_;  // for making the next three, once, and for the filters
+  std::mutex mutex_;  // for making the next four, once, and for the filters
   std::optional<Beneath> data_root_;
   std::optional<isolate::TemplateRoot> base_;
+  std::optional<DevicePolicy> devices_;
   std::optional<executor::StandbySlot> standby_;
   std::map<kernel::CapabilitySet, std::vector<sock_filter>> filters_;
 };

@@ -41,5 +41,25 @@ TEST(ContainerArguments, AsDockerComposesThem) {
   EXPECT_THAT(container_arguments({.command = "c", .entrypoint = {""}}, image), ElementsAre("c"));
 }
 
+TEST(SystemdMode, FollowsTheCommandUnlessItIsSet) {
+  using enum drivers::ContainerConfig::Systemd;
+  EXPECT_TRUE(runs_systemd({.systemd = kByCommand}, {.command = {"/lib/systemd/systemd"}}));
+  EXPECT_FALSE(runs_systemd({.systemd = kByCommand}, {.command = {"/init"}}));
+  EXPECT_FALSE(runs_systemd({}, {.command = {"/sbin/init"}}));
+  EXPECT_TRUE(runs_systemd({.systemd = kAlways}, {}));
+}
+
+TEST(Devices, MemoryDisksAndTheTpmGiveTheHostAway) {
+  EXPECT_TRUE(gives_host_away({'c', 1, 1}, "mem"));
+  EXPECT_TRUE(gives_host_away({'b', 8, 0}, ""));
+  EXPECT_TRUE(gives_host_away({'c', 10, 224}, ""));
+  EXPECT_TRUE(gives_host_away({'c', 253, 65536}, "tpmrm"));
+  EXPECT_TRUE(gives_host_away({'c', 241, 0}, "nvme"));
+
+  EXPECT_FALSE(gives_host_away({'c', 1, 3, true, false}, "mem"));
+  EXPECT_FALSE(gives_host_away({'c', 188, 0}, "tty"));
+  EXPECT_FALSE(gives_host_away({'c', 226, 128}, "drm"));
+}
+
 }  // namespace
 }  // namespace steppe::oci

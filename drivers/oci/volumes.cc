@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 
 #include <algorithm>
@@ -10,6 +11,7 @@
 #include <format>
 #include <mutex>
 
+#include "drivers/oci/device_files.h"
 #include "drivers/oci/file_systems.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
@@ -133,34 +135,67 @@ Result<kernel::DetachedMount> mount_by_options(const Start& start, const Contain
   return make_bind(source, attributes & ~uint64_t{MOUNT_ATTR_NOATIME});
 }
 
+Result<kernel::DetachedMount> make_tmpfs(const Start& start, const ContainerMount& mount, const MountTree& tree) {
+  const auto image = tree.resolve(mount.target, MountTree::Missing::kFail);
+  const bool copies = mount.copy_up && image.ok() && image->fd &&
+                      or_default(kernel::stat_fd(image->fd, "")).type == kernel::FileType::kDirectory;
+  // The copy is charged to the agent's memory, so the task's limit must bound it here.
+  const drivers::Resources& resources = start.task.resources;
+  const Bytes limit =
+      copies && !resources.memory_unlimited ? std::max(resources.memory, resources.memory_max) : Bytes{};
+  const Bytes size = limit.count != 0 && (mount.size.count == 0 || mount.size > limit) ? limit : mount.size;
+
+  MountOptions options = {{"source", "tmpfs"}, {"mode", std::format("{:o}", mount.mode.value_or(01777))}};
+  if (size.count != 0) options.emplace_back("size", std::to_string(size.count));
+  const uint64_t attributes = MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | (mount.executable ? 0 : MOUNT_ATTR_NOEXEC);
+  STEPPE_TRY(kernel::DetachedMount made, make_file_system("tmpfs", options, attributes));
+
+  if (copies) {
+    STEPPE_TRY(const kernel::Fd top, open_in_mount(made, ".", O_PATH));
+    STEPPE_TRY_VOID(copy_directory(image->fd, top).wrap("fill the tmpfs from the image"));
+    if (mount.mode && ::fchmodat(top.get(), ".", *mount.mode, 0) != 0) return Error::from_errno(errno, "set its mode");
+  }
+  if (mount.read_only) STEPPE_TRY_VOID(made.set_attributes(MOUNT_ATTR_RDONLY, 0, kernel::DetachedMount::Depth::kOne));
+  return made;
+}
+
 // A mount of the job, or a descriptor from the client.
 struct Wanted {
   ContainerMount mount;
   const kernel::Fd* source = nullptr;
 };
 
-Result<kernel::DetachedMount> make_mount(const Start& start, const Wanted& wanted, const MountTree& tree,
-                                         size_t number) {
+Result<kernel::DetachedMount> make_mount(const Start& start, const Wanted& wanted, const MountTree& tree, size_t number,
+                                         std::vector<kernel::Fd>& to_own) {
   const ContainerMount& mount = wanted.mount;
-  // Containers may make device nodes, and no cgroup keeps them from opening one.
-  const uint64_t attributes =
-      (start.config.privileged ? 0 : MOUNT_ATTR_NODEV) | (mount.read_only ? MOUNT_ATTR_RDONLY : 0);
+  const uint64_t attributes = start.nodev | (mount.read_only ? MOUNT_ATTR_RDONLY : 0);
   if (wanted.source != nullptr) return make_bind(*wanted.source, attributes, mount.propagation);
   if (mount.type == ContainerMount::Type::kTmpfs) {
-    MountOptions options = {{"source", "tmpfs"}, {"mode", std::format("{:o}", mount.mode)}};
-    if (mount.size.count != 0) options.emplace_back("size", std::to_string(mount.size.count));
-    return make_file_system("tmpfs", options, attributes | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC | MOUNT_ATTR_NODEV);
+    STEPPE_TRY(kernel::DetachedMount made, make_tmpfs(start, mount, tree));
+    if (mount.chown) {
+      STEPPE_TRY(to_own.emplace_back(), open_in_mount(made, ".", O_PATH));
+    }
+    return made;
   }
   if (!mount.options.empty()) return mount_by_options(start, mount, attributes);
+
   const bool bind = mount.type == ContainerMount::Type::kBind;
+  if (bind) {
+    STEPPE_TRY(kernel::DetachedMount device, mount_default_device(start, mount.source));
+    if (device.valid()) return device;
+  }
+
   STEPPE_TRY(const kernel::Fd source, bind ? open_bind_source(start, mount) : open_volume(start, mount, tree, number));
   if (!source) return kernel::DetachedMount();
+  if (mount.chown) {
+    STEPPE_TRY(to_own.emplace_back(), source.duplicate());
+  }
   return make_bind(source, attributes, mount.propagation);
 }
 
 }  // namespace
 
-Result<> mount_volumes(const Start& start, MountTree& tree) {
+Result<std::vector<kernel::Fd>> mount_volumes(const Start& start, MountTree& tree) {
   std::vector<Wanted> wanted = {{{.target = "/alloc"}, &start.task.alloc_dir},
                                 {{.target = "/local"}, &start.task.local_dir},
                                 {{.target = "/secrets"}, &start.task.secrets_dir}};
@@ -173,24 +208,35 @@ Result<> mount_volumes(const Start& start, MountTree& tree) {
     if (mount.propagation == Propagation::kBoth) propagation = ContainerMount::Propagation::kShared;
   }
   for (Wanted& one : wanted) one.mount.target = normal_path(one.mount.target);
-  for (const std::string& path : start.task.container->process.volumes) {
-    const std::string target = normal_path(path);
-    if (target == "/" || std::ranges::any_of(wanted, [&](const Wanted& one) { return one.mount.target == target; }))
-      continue;
-    wanted.push_back({{.type = ContainerMount::Type::kVolume, .target = target}});
+
+  const auto add_unless_mounted = [&](ContainerMount mount) {
+    const auto same = [&](const Wanted& one) { return one.mount.target == mount.target; };
+    if (mount.target != "/" && std::ranges::none_of(wanted, same)) wanted.push_back({std::move(mount)});
+  };
+  if (start.systemd) {
+    for (const char* target : {"/run", "/run/lock", "/tmp", "/var/log/journal"}) {
+      add_unless_mounted({.type = ContainerMount::Type::kTmpfs, .target = target, .copy_up = true, .executable = true});
+    }
   }
+  for (const std::string& path : start.task.container->process.volumes) {
+    // Images with systemd declare this one so that the host's is bound there.
+    if (start.systemd && normal_path(path) == "/sys/fs/cgroup") continue;
+    add_unless_mounted({.type = ContainerMount::Type::kVolume, .target = normal_path(path)});
+  }
+
+  std::vector<kernel::Fd> to_own;
   std::ranges::stable_sort(wanted, {}, [](const Wanted& one) { return std::ranges::count(one.mount.target, '/'); });
   for (size_t i = 0; i < wanted.size(); ++i) {
     const ContainerMount& mount = wanted[i].mount;
     const std::string what =
         std::format("mount {} at {}", mount.source.empty() ? "a volume" : mount.source, mount.target);
-    STEPPE_TRY(kernel::DetachedMount made, make_mount(start, wanted[i], tree, i).wrap(what));
+    STEPPE_TRY(kernel::DetachedMount made, make_mount(start, wanted[i], tree, i, to_own).wrap(what));
     if (made.valid()) STEPPE_TRY_VOID(tree.attach(std::move(made), mount.target));
     else
       start.warnings.push_back(
           std::format("{} is not mounted: this machine has no such file, and its time is UTC", mount.source));
   }
-  return {};
+  return to_own;
 }
 
 }  // namespace steppe::oci

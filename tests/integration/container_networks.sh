@@ -71,8 +71,10 @@ job intruder "$(script 'exec sleep 1001')"
 until_text "another container runs" '^running$' status_of intruder
 pid=$(for pid in $(pgrep -fx 'sleep 1001'); do grep -qsa "$(alloc_of intruder)" "/proc/$pid/environ" && echo "$pid"; done)
 exits "the bridge cannot reach the node's loopback listeners" $curl_timed_out nsenter --net="/proc/$pid/ns/net" sh "$work/to-loopback" 172.17.0.1 "http://$mirror/v2/"
+kill -STOP "$agent_pid"  # it would put the guard back
 nft flush chain inet steppe guard
 expect "it could without the guard" nsenter --net="/proc/$pid/ns/net" curl -s -m 5 "http://$mirror/v2/"
+kill -CONT "$agent_pid"
 exits "the neighbour cannot" $curl_timed_out outside sh "$work/to-loopback" $node_ip "http://$mirror/v2/"
 exits "not a mapped port there either" $curl_timed_out outside curl -s -m 1 http://127.0.0.1:8002/
 

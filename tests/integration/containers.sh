@@ -79,8 +79,6 @@ space=other job peek "$(script 'echo "files: [$(ls /notes)]"')
   $volume"
 space=other prints "but not from another namespace" peek '^files: \[\]$'
 
-job device "$(script 'mknod /dev/own c 1 5; mknod /own c 1 5; mknod /local/own c 1 5; cat /dev/own /own /local/own 2>&1 | grep -c denied')"
-prints "device nodes that a container makes cannot be opened" device '^3$'
 job escape "$(script true)
   volumes = [\"local/out:/out\"]" '' 'task "before" {
   driver = "docker"

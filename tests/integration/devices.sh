@@ -66,7 +66,7 @@ prints "a container gets its two cards and no other" two "^nodes $nvidia_common 
 prints "with the host's libraries" two "the host's libcuda"
 prints "where its loader looks" two '^/usr/local/nvidia/lib64$'
 prints "and nvidia-smi" two 'the smi of the host'
-expect_text "a node that it makes itself does not open" 'Permission denied' inside two sh -c 'mknod /tmp/other c 195 3; mknod /dev/other c 195 3; head -c 1 /tmp/other /dev/other'
+expect_text "a node that it makes itself does not open" 'Operation not permitted|Permission denied' inside two sh -c 'mknod /tmp/other c 195 3; mknod /dev/other c 195 3; head -c 1 /tmp/other /dev/other'
 exec_job large "$list; cat /nvidia/lib64/libcuda.so.1; sleep 600" "$(wants gpu 'constraint {
   attribute = "${device.attr.memory}"
   operator  = "="

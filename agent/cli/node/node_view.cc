@@ -99,6 +99,8 @@ class NodeView {
     }
     if (!short_) co_await fetch_stats();
     show_basics();
+    const auto blocked = node_.attributes().find("unique.firewall.blocked");
+    if (blocked != node_.attributes().end()) section("Host Firewall", blocked->second);
     if (!short_) {
       if (node_.has_drain_strategy()) co_await show_drain_waits();
       if (verbose_) show_parts();

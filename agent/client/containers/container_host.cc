@@ -6,14 +6,16 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/client/containers/name_files.h"
+#include "agent/client/containers/image_archive.h"
 #include "agent/client/containers/network_specs.h"
+#include "agent/client/containers/port_conflicts.h"
 #include "agent/client/context/task_group.h"
 #include "agent/fetch/registry/image_puller.h"
 #include "agent/network/cni.h"
 #include "agent/network/networks.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/schema/node.pb.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/scope.h"
@@ -56,16 +58,22 @@ Result<network::Networks::Settings> network_settings(const ContainerHost::Settin
 }
 
 // systemd-resolved's stub on 127.0.0.53 is out of a namespace's reach, and its second file has the real servers. Blocks.
-DnsSettings host_dns(bool own_namespace, bool ipv6, const std::string& first = "") {
+DnsSettings host_dns(bool own_namespace, bool ipv6, const NodeNameServer& node = {}) {
   DnsSettings out;
   for (const char* path : {"/run/systemd/resolve/resolv.conf", "/etc/resolv.conf"}) {
     DnsSettings found = parse_resolv_conf(kernel::read_host_file(path).value_or(""));
     if (own_namespace) keep_reachable_servers(found, ipv6);
     if (!found.servers.empty() || out.servers.empty()) out = std::move(found);
   }
-  // The host's servers stay behind the agent's, for the time that the agent is away.
-  if (!first.empty()) out.servers.insert(out.servers.begin(), first);
+
+  // musl asks all servers at once and believes the first answer, and the host's deny the names of services.
+  if (!node.address.empty() && (node.obstacle.empty() || out.servers.empty())) out.servers = {node.address};
   return out;
+}
+
+void report_obstacle(const NodeNetworks::Request& request, const NodeNameServer& node, const DnsSettings& wanted) {
+  if (node.obstacle.empty() || !wanted.servers.empty()) return;
+  request.emit_event("The task uses the host's name servers, and cannot resolve services. " + node.obstacle);
 }
 
 DnsSettings group_dns(const NodeNetworks::Request& request) {
@@ -158,14 +166,40 @@ bool ContainerHost::has_group_network(const schema::Allocation& alloc) const {
   return networks_->find(alloc.id()) != nullptr || !group_network_spec(alloc, settings_.network.any_address);
 }
 
-io::Task<std::string> ContainerHost::own_name_server(std::string network_id) {
-  if (!name_server) co_return "";
+bool ContainerHost::note_firewall(schema::Node& node) const {
+  const std::string name = "unique.firewall.blocked", blocked = networks_->obstacles();
+  auto& attributes = *node.mutable_attributes();
+  if (blocked.empty()) return attributes.erase(name) != 0;
+  return std::exchange(attributes[name], blocked) != blocked;
+}
+
+io::Task<NodeNameServer> ContainerHost::own_name_server(std::string network_id) {
+  NodeNameServer out;
+  if (!name_server) co_return out;
+
   const network::Attachment* attachment = networks_->find(network_id);
-  if (attachment == nullptr) co_return co_await name_server("");
-  for (const BridgeInfo& bridge : bridges()) {
-    if (bridge.subnet.contains(attachment->ipv4)) co_return co_await name_server(bridge.gateway);
+  if (attachment == nullptr) {
+    out.address = co_await name_server("");
+    co_return out;
   }
-  co_return "";
+
+  const network::Mode mode = attachment->spec.mode;
+  for (const BridgeInfo& bridge : bridges()) {
+    if (!bridge.subnet.contains(attachment->ipv4)) continue;
+    out.address = co_await name_server(bridge.gateway);
+    if (!out.address.empty()) out.obstacle = co_await networks_->dns_obstacle(mode);
+    break;
+  }
+  co_return out;
+}
+
+io::Task<void> ContainerHost::report_covered_listeners(const NodeNetworks::Request& request) {
+  const network::Attachment* group = networks_->find(request.alloc->id());
+  if (group == nullptr || group->spec.mode != network::Mode::kGroupBridge) co_return;
+
+  const std::vector<std::string> listeners = co_await covered_listeners(loop_, group->spec.ports);
+  if (listeners.empty()) co_return;
+  request.emit_event("The group's port maps take the connections of " + join(listeners, ", "));
 }
 
 Result<kernel::Fd> ContainerHost::network_namespace(const std::string& id) const {
@@ -176,7 +210,8 @@ Result<kernel::Fd> ContainerHost::network_namespace(const std::string& id) const
 
 // A task's own network_mode wins over its group's network.
 io::Task<Result<std::string>> ContainerHost::join_network(const NodeNetworks::Request& request,
-                                                          const drivers::ContainerConfig& config) {
+                                                          drivers::Container& container) {
+  const drivers::ContainerConfig& config = *container.config;
   const std::string& alloc_id = request.alloc->id();
   const bool grouped = networks_->find(alloc_id) != nullptr;
   // Jobs on any network use the bridge's address to reach the host.
@@ -195,6 +230,16 @@ io::Task<Result<std::string>> ContainerHost::join_network(const NodeNetworks::Re
         std::format("network_mode: no task \"{}\" of this group has started with a network of its own", task));
   }
   STEPPE_CO_TRY(const network::Spec spec, container_network_spec(*request.alloc, request.task, config));
+  if (const Result<> free = co_await require_free_ports(loop_, spec.ports); !free.ok()) {
+    // A program may have taken the port between two attempts of the task.
+    STEPPE_CO_TRY_VOID(co_await networks_->suspend_ports(spec.id));
+    co_return free.error();
+  }
+
+  container.host_ports.clear();
+  for (const network::PortMap& port : spec.ports) {
+    container.host_ports.push_back({port.host.size == 0 ? "" : port.host.text(), port.port});
+  }
   STEPPE_CO_TRY_VOID(co_await networks_->attach(spec));
   co_return spec.id;
 }
@@ -213,12 +258,13 @@ io::Task<Result<>> ContainerHost::add_names(const NodeNetworks::Request& request
   if (!config.dns_servers.empty()) wanted.servers = config.dns_servers;
   if (!config.dns_searches.empty()) wanted.searches = config.dns_searches;
   if (!config.dns_options.empty()) wanted.options = config.dns_options;
-  const std::string first = co_await own_name_server(prepared.network_id);
+  const NodeNameServer node = co_await own_name_server(prepared.network_id);
+  report_obstacle(request, node, wanted);
   const bool has_servers = co_await io::run_blocking(loop_, [&] {
     if (container.hostname.empty())
       container.hostname = trim(kernel::read_host_file("/proc/sys/kernel/hostname").value_or(""));
     if (!own) container.hosts = kernel::read_host_file("/etc/hosts", Bytes::mib(16)).value_or("");
-    const DnsSettings host = host_dns(own, !addresses.empty() && addresses.back().contains(':'), first);
+    const DnsSettings host = host_dns(own, !addresses.empty() && addresses.back().contains(':'), node);
     container.resolv_conf = resolv_conf_text(host, wanted);
     return !host.servers.empty() || !wanted.servers.empty();
   });
@@ -240,6 +286,11 @@ io::Task<Result<NodeImages::Image>> ContainerHost::pull(const NodeImages::Reques
     STEPPE_CO_TRY(const kernel::Beneath task_dir,
                   kernel::Beneath::at(request.task_dir, kernel::Beneath::Links::kFollow));
     STEPPE_CO_TRY(wanted.archive, task_dir.open_file("local/" + request.config.load).wrap("load"));
+  } else if (!request.config.archive.empty()) {
+    auto open_archive = [&] {
+      return open_image_archive(settings_.options, request.task_dir, request.config.archive).wrap("image");
+    };
+    STEPPE_CO_TRY(wanted.archive, co_await io::run_blocking(loop_, open_archive));
   }
 
   Result<registry::Image> image = co_await puller_->pull(wanted, std::move(stop));
@@ -256,8 +307,9 @@ io::Task<Result<NodeNetworks::Joined>> ContainerHost::join_container(const NodeN
                                                                      drivers::Container container) {
   const std::shared_ptr<const drivers::ContainerConfig> config = container.config;
   Joined out{.container = std::move(container)};
-  STEPPE_CO_TRY(out.network_id, co_await join_network(request, *config));
+  STEPPE_CO_TRY(out.network_id, co_await join_network(request, *out.container));
   STEPPE_CO_TRY_VOID(co_await add_names(request, *config, out));
+  co_await report_covered_listeners(request);
   co_return out;
 }
 
@@ -271,13 +323,16 @@ io::Task<Result<NodeNetworks::Joined>> ContainerHost::join_process(const NodeNet
   if (!driver.mounts && !wanted.empty())
     request.emit_event("The network's dns block does not apply: this driver uses the host's files");
   const bool own = !addresses_of(attachment).empty(), ipv6 = own && attachment->ipv6.size != 0;
-  std::string first = co_await own_name_server(out.network_id);
-  if (!settings_.exec_has_host_etc || mounts_own_resolv_conf(request)) first.clear();
-  if (!driver.mounts || (wanted.empty() && !own && first.empty())) co_return out;
+  NodeNameServer node = co_await own_name_server(out.network_id);
+  co_await report_covered_listeners(request);
+  if (!settings_.exec_has_host_etc || mounts_own_resolv_conf(request)) node = {};
+  if (!driver.mounts || (wanted.empty() && !own && node.address.empty())) co_return out;
+
+  report_obstacle(request, node, wanted);
   STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, [&]() -> Result<> {
     // Nothing can be mounted where the host's /etc has no entry.
-    if (struct stat st; ::lstat("/etc/resolv.conf", &st) != 0) first.clear();
-    const DnsSettings host = host_dns(own, ipv6, first);
+    if (struct stat st; ::lstat("/etc/resolv.conf", &st) != 0) node = {};
+    const DnsSettings host = host_dns(own, ipv6, node);
     // The task has the host's file already, and that follows the host's changes.
     if (wanted.empty() && host.servers == host_dns(false, ipv6).servers) return {};
     out.own_resolv_conf = true;

@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <string>
 
+#include "agent/client/containers/name_files.h"
 #include "agent/client/containers/node_images.h"
 #include "agent/client/containers/node_networks.h"
 #include "agent/resolver/resolver.h"
@@ -18,6 +19,9 @@
 #include "init/io/task.h"
 #include "init/sys/kernel/ip_prefix.h"
 
+namespace steppe::schema {
+class Node;
+}
 namespace steppe::network {
 class Networks;
 }
@@ -58,6 +62,8 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   // What the node says of itself: "bridge", "cni/NAME", and the container bridge's address ("" without one).
   const std::vector<std::string>& network_modes() const { return modes_; }
   const std::string& bridge_address() const { return gateway_; }
+  // Keeps what the host's firewall blocks in the attribute unique.firewall.blocked. True: it has changed. Any thread.
+  bool note_firewall(schema::Node& node) const;
 
   io::Task<Result<Image>> pull(const NodeImages::Request& request, std::stop_token stop) override;
   io::Task<void> release_images(std::string alloc_id) override;
@@ -80,7 +86,7 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
   };
   std::vector<BridgeInfo> bridges() const;
   io::Task<Result<>> redirect(std::string address, uint16_t port, uint16_t to);
-  // Asked before each start, with the task's gateway or "" on the host's network: a name server to put before the host's.
+  // Asked before each start, with the task's gateway or "" on the host's network: the task's name server, or "".
   std::function<io::Task<std::string>(std::string gateway)> name_server;
 
   // What belongs to allocations that nobody knows any more.
@@ -91,11 +97,11 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
 
  private:
   ContainerHost(io::Loop& loop, log::Logger logger, Settings settings);
-  io::Task<Result<std::string>> join_network(const NodeNetworks::Request& request,
-                                             const drivers::ContainerConfig& config);
+  io::Task<Result<std::string>> join_network(const NodeNetworks::Request& request, drivers::Container& container);
+  io::Task<void> report_covered_listeners(const NodeNetworks::Request& request);
   io::Task<Result<>> add_names(const NodeNetworks::Request& request, const drivers::ContainerConfig& config,
                                Joined& prepared);
-  io::Task<std::string> own_name_server(std::string network_id);
+  io::Task<NodeNameServer> own_name_server(std::string network_id);
   io::Task<void> release_images_of(std::function<bool(std::string_view)> over);
   io::Task<void> collect_images(double threshold);
 

@@ -12,6 +12,12 @@ struct DnsSettings {
   bool empty() const { return servers.empty() && searches.empty() && options.empty(); }
 };
 
+// The node's own name server, for one task.
+struct NodeNameServer {
+  std::string address;   // empty: there is none
+  std::string obstacle;  // why the task cannot reach it; empty: it can
+};
+
 // resolv.conf(5). Of several search or domain lines the last counts.
 DnsSettings parse_resolv_conf(std::string_view text);
 // Removes the servers that a network namespace cannot reach: loopback ones, and without IPv6 those that have it.

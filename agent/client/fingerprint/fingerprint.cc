@@ -101,6 +101,7 @@ const device::Interface* choose_interface(const NodeConfig& config, const Machin
   for (const device::Interface& one : machine.interfaces) {
     if (one.name == wanted && usable(one)) return &one;
     if (!usable(one) || std::ranges::contains(config.own_bridges, one.name)) continue;
+    if (one.name.starts_with("vethst")) continue;  // has an address while the agent tests a bridge
     if (fallback == nullptr || (fallback->loopback && !one.loopback)) fallback = &one;
   }
   return fallback;

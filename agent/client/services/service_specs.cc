@@ -40,16 +40,27 @@ std::vector<LabelledPort> labelled_ports(const schema::Allocation& alloc, const 
   return out;
 }
 
-int64_t mapped_by_driver(const ServicePlace& place, const std::string& label) {
+// The defaults for a task that is no container.
+drivers::ContainerConfig container_config_of(const ServicePlace& place) {
   const schema::TaskGroup* group = group_of(place.alloc);
   const auto task = std::ranges::find(group->tasks(), place.task, &schema::Task::name);
-  if (task == group->tasks().end() || !drivers::is_container_driver(task->driver())) return 0;
-  const auto config = drivers::ContainerConfig::parse(place.env.config(*task), task->driver());
-  return config.ok() && config->port_map.contains(label) ? config->port_map.at(label) : 0;
+  if (task == group->tasks().end() || !drivers::is_container_driver(task->driver())) return {};
+  auto config = drivers::ContainerConfig::parse(place.env.config(*task), task->driver());
+  return config.ok() ? *std::move(config) : drivers::ContainerConfig();
+}
+
+int64_t mapped_by_driver(const ServicePlace& place, const std::string& label) {
+  const drivers::ContainerConfig config = container_config_of(place);
+  return config.port_map.contains(label) ? config.port_map.at(label) : 0;
 }
 
 Result<Reached> reach(const ServicePlace& place, const std::string& mode, const std::string& custom,
                       const std::string& label) {
+  if (custom.empty() && (mode == "auto" || mode == "driver") && container_config_of(place).advertise_ipv6) {
+    if (!place.ipv6.empty()) return reach(place, "alloc_ipv6", custom, label);
+    return {Code::kInvalid, "advertise_ipv6_address needs a bridge with an IPv6 subnet, such as bridge_subnet_ipv6"};
+  }
+
   const bool inside = custom.empty() && (mode == "alloc" || mode == "alloc_ipv6" || mode == "driver");
   Reached out{inside ? (mode == "alloc_ipv6" ? place.ipv6 : place.ipv4) : custom};
   if (inside && out.address.empty() && (mode == "alloc_ipv6" || !place.ipv6.empty())) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <limits>
 
 #include "agent/model/quoted.h"
 #include "agent/schema/job.pb.h"
@@ -32,6 +33,37 @@ bool space_admits_pool(const schema::NamespacePools& pools, const std::string& p
   if (pools.has_allowed()) return std::ranges::any_of(pools.allowed().items(), names_it);
   // The pool "all" holds the nodes of the denied ones, too.
   return pools.denied().empty() || (pool != "all" && std::ranges::none_of(pools.denied(), names_it));
+}
+
+// A container's own keys can ask for a network and for memory, past the blocks that the namespace judges.
+void check_container_keys(const schema::NamespaceView& space, const schema::Task& task,
+                          std::vector<std::string>& errors) {
+  if (task.driver() != "docker" && task.driver() != "podman") return;
+  const auto key = [&](const char* name) {
+    return task.config().contains(name) ? task.config().at(name) : schema::Value();
+  };
+
+  const SpaceNames& enabled = space.capabilities().enabled_network_modes();
+  const SpaceNames& disabled = space.capabilities().disabled_network_modes();
+  const std::string mode = key("network_mode").text();
+  // The task whose network it joins is judged itself.
+  if (!mode.empty() && !mode.starts_with("container:") && !mode.starts_with("task:")) {
+    // Only the node knows what a variable stands for.
+    const bool admitted = mode.contains('{')
+                              ? enabled.empty() && disabled.empty()
+                              : space_admits(enabled, disabled, mode == "host" || mode == "none" ? mode : "bridge");
+    if (!admitted) errors.push_back(refusal_of_space("task network_mode", {mode}, space.name()));
+  }
+
+  const schema::Value limit = key("memory_hard_limit");
+  const double asked = limit.has_text() ? parse_double(limit.text()).value_or(std::numeric_limits<double>::max())
+                                        : limit.number() + static_cast<double>(limit.integer());
+  const auto counted = std::max<int64_t>(task.resources().memory_mb(), task.resources().memory_max_mb());
+  if (!space.quota().empty() && asked > static_cast<double>(counted)) {
+    errors.push_back(
+        std::format("task {}: memory_hard_limit is above what the quota of namespace \"{}\" counts: use memory_max",
+                    model::go_quoted(task.name()), space.name()));
+  }
 }
 
 }  // namespace
@@ -101,6 +133,7 @@ std::vector<std::string> check_in_namespace(const state::Snapshot& snapshot, con
   const auto space = find_namespace(snapshot, job.namespace_());
   if (!space) return {std::format("job \"{}\" is in nonexistent namespace \"{}\"", job.id(), job.namespace_())};
   const schema::NamespaceCapabilities& may = space->capabilities();
+  std::vector<std::string> errors;
   std::vector<std::string> drivers;
   std::vector<std::string> modes;
   const auto look_at_networks = [&](const auto& networks) {
@@ -113,11 +146,11 @@ std::vector<std::string> check_in_namespace(const state::Snapshot& snapshot, con
     look_at_networks(group.networks());
     for (const schema::Task& task : group.tasks()) {
       look_at_networks(task.resources().networks());
+      check_container_keys(*space, task, errors);
       if (!space_admits(may.enabled_task_drivers(), may.disabled_task_drivers(), task.driver()))
         drivers.push_back(task.driver());
     }
   }
-  std::vector<std::string> errors;
   if (!drivers.empty()) errors.push_back(refusal_of_space("task driver", std::move(drivers), space->name()));
   if (!modes.empty()) errors.push_back(refusal_of_space("group network mode", std::move(modes), space->name()));
   if (!space_admits_pool(space->node_pool_configuration(), job.node_pool()))

@@ -149,7 +149,12 @@ long start_task(const Mapped& plan, ChildArguments& arguments) {
 long open_output(const Mapped& plan, ChildArguments& arguments) {
   const PlanHead& head = *plan.head;
   for (int i = 0; i < 3; ++i) arguments.stdio[i] = head.stdio_fd[i] >= 0 ? head.stdio_fd[i] : head.null_fd;
+  g.pipes[0] = head.terminal_fd;  // read also without logs, or the task would block
   if (head.log_dir_fd < 0) return 0;
+  for (int i = 0; i < 2; ++i) {
+    const long opened = g.logs[i].open(head.log_dir_fd, plan.text(head.log_name[i]), head.log_index[i], head.log_max_files, head.log_max_size);
+    if (opened < 0) return opened;
+  }
   for (int i = 0; i < 2; ++i) {
     if (head.stdio_fd[i + 1] >= 0) continue;
     int ends[2];
@@ -159,8 +164,6 @@ long open_output(const Mapped& plan, ChildArguments& arguments) {
     syscall(__NR_fcntl, ends[0], F_SETFL, O_NONBLOCK);
     g.pipes[i] = ends[0];
     arguments.stdio[i + 1] = ends[1];
-    result = g.logs[i].open(head.log_dir_fd, plan.text(head.log_name[i]), head.log_index[i], head.log_max_files, head.log_max_size);
-    if (result < 0) return result;
   }
   return 0;
 }
@@ -181,7 +184,7 @@ void pump(int which) {
       g.pipes[which] = -1;
       return;
     }
-    g.logs[which].write(g_buffer, static_cast<size_t>(n));
+    if (g.plan.log_dir_fd >= 0) g.logs[which].write(g_buffer, static_cast<size_t>(n));
   }
 }
 

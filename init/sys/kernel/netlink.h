@@ -85,6 +85,7 @@ class Attributes {
     }
     return {};
   }
+  const auto& all() const { return entries_; }  // types and values, in order
   template <class Number = uint32_t>
   Number value(uint16_t type, Number otherwise = 0) const {
     const auto bytes = find(type);

@@ -1,12 +1,15 @@
 #include "init/sys/netfilter/nftables.h"
 
+#include <endian.h>
 #include <netinet/in.h>
 // The kernel's headers leave out the address types that the C library has defined by now.
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nf_tables_compat.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
+#include <linux/netfilter/xt_conntrack.h>
 
 #include <algorithm>
 #include <array>
@@ -21,6 +24,7 @@ using namespace kernel::netlink;
 constexpr uint32_t kFirst = NFT_REG32_00;
 // nft(8)'s numbers for types, by which it prints a map. The kernel only keeps them.
 constexpr uint32_t kTypeIpv4 = 7, kTypeIpv6 = 8, kTypeProtocol = 12, kTypePort = 13, kTypeBits = 6;
+constexpr size_t kMostListed = 1'000'000;
 constexpr uint8_t kCommentField = 0;  // of a rule's user data
 
 void big_endian(Message& message, uint16_t type, uint32_t value) { number(message, type, htonl(value)); }
@@ -47,6 +51,43 @@ void put_port(Message& bytes, uint16_t port) {
 }
 
 uint32_t address_offset(Side side, uint8_t size) { return (size == 4 ? 12 : 8) + (side == Side::kSource ? 0 : size); }
+
+Attributes attributes_of(ByteView body) { return {body.subspan(std::min(sizeof(nfgenmsg), body.size()))}; }
+
+void read_verdict(const Attributes& immediate, ListedRule& rule) {
+  const Attributes verdict(Attributes(immediate.find(NFTA_IMMEDIATE_DATA)).find(NFTA_DATA_VERDICT));
+  if (verdict.all().empty()) return;
+
+  const auto code = static_cast<int32_t>(ntohl(verdict.value(NFTA_VERDICT_CODE)));
+  if (code == NF_ACCEPT) rule.action = ListedRule::Action::kAccept;
+  if (code == NF_DROP) rule.action = ListedRule::Action::kRefuse;
+  if (code == NFT_RETURN) rule.action = ListedRule::Action::kReturn;
+  if (code == NFT_JUMP || code == NFT_GOTO) rule.action = ListedRule::Action::kJump;
+  rule.target = verdict.text(NFTA_VERDICT_CHAIN);
+}
+
+ListedRule read_rule(const Attributes& listed) {
+  ListedRule rule{.chain = listed.text(NFTA_RULE_CHAIN), .handle = be64toh(listed.value<uint64_t>(NFTA_RULE_HANDLE))};
+  const std::string_view field = as_text(listed.find(NFTA_RULE_USERDATA));
+  if (field.size() > 2 && field[0] == kCommentField) rule.comment = field.substr(2, field.find('\0', 2) - 2);
+
+  const Attributes expressions(listed.find(NFTA_RULE_EXPRESSIONS));
+  for (const auto& [type, bytes] : expressions.all()) {
+    const Attributes expression(bytes);
+    const Attributes data(expression.find(NFTA_EXPR_DATA));
+    const std::string name = expression.text(NFTA_EXPR_NAME);
+    if (name == "immediate") {
+      read_verdict(data, rule);
+    } else if (name == "reject" || (name == "target" && data.text(NFTA_TARGET_NAME) == "REJECT")) {
+      rule.action = ListedRule::Action::kRefuse;
+    } else if (name == "match" && data.text(NFTA_MATCH_NAME) == "comment") {
+      rule.comment = data.text(NFTA_MATCH_INFO);  // as iptables-restore writes it
+    } else if (name != "counter" && name != "log") {
+      rule.conditional = true;
+    }
+  }
+  return rule;
+}
 
 }  // namespace
 
@@ -141,6 +182,18 @@ Rule& Rule::connection_has(uint32_t key, uint32_t bits, Is is) {
 
 Rule& Rule::translated(Is is) { return connection_has(NFT_CT_STATUS, IPS_DST_NAT, is); }
 
+Rule& Rule::translated_for_iptables() {
+  const xt_conntrack_mtinfo3 info{.match_flags = XT_CONNTRACK_STATE, .state_mask = XT_CONNTRACK_STATE_DNAT};
+  std::array<std::byte, (sizeof info + 7) / 8 * 8> aligned{};
+  std::memcpy(aligned.data(), &info, sizeof info);
+
+  return add("match", [&](Message& m) {
+    text(m, NFTA_MATCH_NAME, "conntrack");
+    big_endian(m, NFTA_MATCH_REV, 3);
+    attribute(m, NFTA_MATCH_INFO, aligned.data(), aligned.size());
+  });
+}
+
 Rule& Rule::unrelated() {
   return connection_has(NFT_CT_STATE, NF_CT_STATE_BIT(IP_CT_ESTABLISHED) | NF_CT_STATE_BIT(IP_CT_RELATED),
                         Is::kNotEqual);
@@ -224,6 +277,21 @@ void Batch::add_commented_rule(const std::string& chain, const Rule& rule, const
   text(messages_.back(), NFTA_RULE_USERDATA, field);
 }
 
+void Batch::insert_rule(const std::string& chain, const Rule& rule, const std::string& comment, uint64_t next) {
+  add_commented_rule(chain, rule, comment);
+  if (next == 0) return;
+
+  Message& m = messages_.back();
+  reinterpret_cast<nlmsghdr*>(m.data())->nlmsg_flags &= ~NLM_F_APPEND;
+  number<uint64_t>(m, NFTA_RULE_POSITION, htobe64(next));
+}
+
+void Batch::remove_rule(const std::string& chain, uint64_t handle) {
+  Message& m = begin(NFT_MSG_DELRULE, 0);
+  text(m, NFTA_RULE_CHAIN, chain);
+  number<uint64_t>(m, NFTA_RULE_HANDLE, htobe64(handle));
+}
+
 void Batch::add_port_table(const PortTable& table) {
   const uint32_t address = table.address_size == 4 ? kTypeIpv4 : kTypeIpv6;
   Message& m = begin(NFT_MSG_NEWSET, NLM_F_CREATE);
@@ -269,7 +337,9 @@ Result<> Netfilter::commit(Batch batch) {
   all.insert(all.begin(), kernel::netlink::begin(NFNL_MSG_BATCH_BEGIN, 0, edge));
   all.push_back(kernel::netlink::begin(NFNL_MSG_BATCH_END, 0, edge));
   const size_t last_change = all.size() - 2;
-  return socket_.ask(std::move(all), last_change, "change nftables table " + batch.table_);
+  STEPPE_TRY_VOID(socket_.ask(std::move(all), last_change, "change nftables table " + batch.table_));
+  ++commits_;
+  return {};
 }
 
 bool Netfilter::has_chain(uint8_t family, const std::string& table, const std::string& chain) {
@@ -279,17 +349,77 @@ bool Netfilter::has_chain(uint8_t family, const std::string& table, const std::s
   return socket_.ask(std::move(m), "look for a chain").ok();
 }
 
-Result<std::vector<std::string>> Netfilter::rule_comments(uint8_t family, const std::string& table,
-                                                          const std::string& chain) {
+Result<std::vector<ListedChain>> Netfilter::chains() {
+  std::vector<ListedChain> out;
+  const auto note = [&](ByteView body) {
+    const Attributes listed = attributes_of(body);
+    ListedChain chain{static_cast<uint8_t>(body[0]), listed.text(NFTA_CHAIN_TABLE), listed.text(NFTA_CHAIN_NAME)};
+    if (listed.text(NFTA_CHAIN_TYPE) == "filter") {
+      chain.filter_hook = static_cast<int>(ntohl(Attributes(listed.find(NFTA_CHAIN_HOOK)).value(NFTA_HOOK_HOOKNUM)));
+      chain.drops_by_policy = ntohl(listed.value(NFTA_CHAIN_POLICY)) == NF_DROP;
+    }
+    out.push_back(std::move(chain));
+  };
+
+  Message m = request(NFNL_SUBSYS_NFTABLES, NFT_MSG_GETCHAIN, NLM_F_DUMP, NFPROTO_UNSPEC);
+  STEPPE_TRY_VOID(socket_.dump(std::move(m), "list the firewall's chains", note, kMostListed));
+  return out;
+}
+
+Result<std::vector<ListedRule>> Netfilter::rules(uint8_t family, const std::string& table) {
   Message m = request(NFNL_SUBSYS_NFTABLES, NFT_MSG_GETRULE, NLM_F_DUMP, family);
   text(m, NFTA_RULE_TABLE, table);
-  text(m, NFTA_RULE_CHAIN, chain);
-  std::vector<std::string> out;
-  STEPPE_TRY_VOID(socket_.dump(std::move(m), "list the rules of " + chain, [&](ByteView body) {
-    const std::string_view field = as_text(Attributes(body.subspan(sizeof(nfgenmsg))).find(NFTA_RULE_USERDATA));
-    if (field.size() > 2 && field[0] == kCommentField) out.emplace_back(field.substr(2, field.find('\0', 2) - 2));
-  }));
+
+  std::vector<ListedRule> out;
+  const auto note = [&](ByteView body) { out.push_back(read_rule(attributes_of(body))); };
+  STEPPE_TRY_VOID(socket_.dump(std::move(m), "list the rules of table " + table, note, kMostListed));
   return out;
+}
+
+Result<std::vector<PortEntry>> Netfilter::entries(uint8_t family, const std::string& table, const std::string& name) {
+  Message m = request(NFNL_SUBSYS_NFTABLES, NFT_MSG_GETSETELEM, NLM_F_DUMP, family);
+  text(m, NFTA_SET_ELEM_LIST_TABLE, table);
+  text(m, NFTA_SET_ELEM_LIST_SET, name);
+
+  std::vector<PortEntry> out;
+  const auto note = [&](ByteView body) {
+    const Attributes elements(attributes_of(body).find(NFTA_SET_ELEM_LIST_ELEMENTS));
+    for (const auto& [type, bytes] : elements.all()) {
+      const ByteView key = Attributes(Attributes(bytes).find(NFTA_SET_ELEM_KEY)).find(NFTA_DATA_VALUE);
+      const ByteView value = Attributes(Attributes(bytes).find(NFTA_SET_ELEM_DATA)).find(NFTA_DATA_VALUE);
+      if (key.size() != 12 || value.size() != 8) continue;
+
+      PortEntry entry{.address = {4}, .protocol = static_cast<uint8_t>(key[4]), .to = {4}};
+      std::memcpy(entry.address.bytes.data(), key.data(), 4);
+      std::memcpy(entry.to.bytes.data(), value.data(), 4);
+      entry.port = ntohs(load_le<uint16_t>(&key[8]));
+      entry.to_port = ntohs(load_le<uint16_t>(&value[4]));
+      out.push_back(entry);
+    }
+  };
+  STEPPE_TRY_VOID(socket_.dump(std::move(m), "list the map " + name, note));
+  return out;
+}
+
+Result<uint64_t> Netfilter::table_handle(uint8_t family, const std::string& table) {
+  uint64_t handle = 0;
+  const auto note = [&](ByteView body) {
+    const Attributes listed = attributes_of(body);
+    if (listed.text(NFTA_TABLE_NAME) == table) handle = be64toh(listed.value<uint64_t>(NFTA_TABLE_HANDLE));
+  };
+
+  Message m = request(NFNL_SUBSYS_NFTABLES, NFT_MSG_GETTABLE, NLM_F_DUMP, family);
+  STEPPE_TRY_VOID(socket_.dump(std::move(m), "list the firewall's tables", note));
+  return handle;
+}
+
+Result<uint32_t> Netfilter::foreign_generation() {
+  uint32_t generation = 0;
+  const auto note = [&](ByteView body) { generation = ntohl(attributes_of(body).value(NFTA_GEN_ID)); };
+
+  Message m = request(NFNL_SUBSYS_NFTABLES, NFT_MSG_GETGEN, NLM_F_ACK, NFPROTO_UNSPEC);
+  STEPPE_TRY_VOID(socket_.dump(std::move(m), "read the firewall's generation", note));
+  return generation - commits_;
 }
 
 Result<> Netfilter::forget_udp_flows(const std::vector<uint16_t>& ports) {

@@ -28,6 +28,25 @@ struct PortEntry {
   uint16_t to_port = 0;
 };
 
+// A chain as the kernel lists it.
+struct ListedChain {
+  uint8_t family = 0;
+  std::string table, name;
+  int filter_hook = -1;  // NF_INET_* of a base chain of type filter
+  bool drops_by_policy = false;
+};
+
+// A rule as the kernel lists it, whether nft or iptables wrote it.
+struct ListedRule {
+  enum class Action : uint8_t { kOther, kAccept, kRefuse, kReturn, kJump };
+  std::string chain;
+  uint64_t handle = 0;
+  std::string comment;
+  bool conditional = false;  // it matches only some packets
+  Action action = Action::kOther;
+  std::string target;  // of kJump, which also stands for goto
+};
+
 // Matches in the order of the calls, then one action.
 class Rule {
  public:
@@ -35,6 +54,7 @@ class Rule {
   Rule& address(Side side, const kernel::IpPrefix& prefix);
   Rule& to_this_host();
   Rule& translated(Is is);  // whether the connection's destination was
+  Rule& translated_for_iptables();  // the same as `-m conntrack --ctstate DNAT`, which iptables can read back
   Rule& unrelated();        // neither established nor related
 
   Rule& accept();
@@ -68,6 +88,9 @@ class Batch {
   void add_base_chain(const std::string& name, const std::string& type, uint32_t hook, int32_t priority);
   void add_rule(const std::string& chain, const Rule& rule);
   void add_commented_rule(const std::string& chain, const Rule& rule, const std::string& comment);
+  // Before the rule with the handle `next`; 0: at the chain's end.
+  void insert_rule(const std::string& chain, const Rule& rule, const std::string& comment, uint64_t next);
+  void remove_rule(const std::string& chain, uint64_t handle);
   void add_port_table(const PortTable& table);
   void add_entry(const std::string& table, const PortEntry& one);
   void remove_entry(const std::string& table, const PortEntry& one);
@@ -90,13 +113,21 @@ class Netfilter {
 
   Result<> commit(Batch batch);
   bool has_chain(uint8_t family, const std::string& table, const std::string& chain);
-  Result<std::vector<std::string>> rule_comments(uint8_t family, const std::string& table, const std::string& chain);
+  Result<std::vector<ListedChain>> chains();  // of all tables
+  Result<std::vector<ListedRule>> rules(uint8_t family, const std::string& table);  // in each chain's order
+  // The entries of an IPv4 table that is by address.
+  Result<std::vector<PortEntry>> entries(uint8_t family, const std::string& table, const std::string& name);
+  // A table that is made again gets another handle. 0: there is no such table.
+  Result<uint64_t> table_handle(uint8_t family, const std::string& table);
+  // A number that changes whenever anybody but this socket changes any table.
+  Result<uint32_t> foreign_generation();
   // Forgets the tracked UDP flows to these ports. A sender that never pauses would stay with its old translation.
   Result<> forget_udp_flows(const std::vector<uint16_t>& ports);
 
  private:
   explicit Netfilter(kernel::netlink::Socket socket) : socket_(std::move(socket)) {}
   kernel::netlink::Socket socket_;
+  uint32_t commits_ = 0;
 };
 
 }  // namespace steppe::netfilter
