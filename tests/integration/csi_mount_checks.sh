@@ -26,7 +26,7 @@ release_volume() {
 configure 'allow_privileged = true
     volumes { enabled = true }'
 start_node
-mkdir "$work/plugin"
+mkdir -p "$work/plugin"
 job plugin "$(script "$plugin_command")
   privileged   = true
   network_mode = \"none\"

@@ -211,6 +211,11 @@ def handler(name: str) -> Any:
         with open(ROOT / "calls", "a") as calls:
             print(NODE, name.split("/")[1], file=calls)
         try:
+            # A test names there a status with which the next such call fails.
+            if (fault := ROOT / f"fail-{name.split('/')[1]}").exists():
+                status = fault.read_text().strip()
+                fault.unlink()
+                raise Refusal(status, "not now")
             return METHODS[name](Message(data))
         except Refusal as refusal:
             return context.abort(getattr(grpc.StatusCode, refusal.args[0]), refusal.args[1])

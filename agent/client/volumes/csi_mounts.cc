@@ -141,7 +141,7 @@ io::Task<Result<drivers::Mount>> CsiMounts::mount(const schema::Allocation& allo
   const std::string name = record_name(alloc.id(), record.volume_id());
   STEPPE_CO_TRY(const auto turn,
                 co_await turns_.take(volumes::key_of({alloc.namespace_(), record.volume_id()}), {.stop = stop}));
-  if (const auto known = entries_.find(name); known != entries_.end() && known->second.published) {
+  if (const auto known = entries_.find(name); known != entries_.end() && known->second.record.published()) {
     const CSIMountRecord& had = known->second.record;
     STEPPE_CO_TRY(kernel::Fd source, co_await open_mounted(had.plugin_id(), target_path(had), stop));
     if (source) co_return drivers::Mount{.source = std::move(source), .read_only = !known->second.writes};
@@ -169,7 +169,12 @@ io::Task<Result<drivers::Mount>> CsiMounts::mount(const schema::Allocation& allo
                                 "The task would write to the node's own disk",
                                 plugin.id));
   }
-  entry.published = true;
+
+  entry.record.set_published(true);
+  auto note = [directory = node_.settings.csi_dir + "/records", name, bytes = entry.record.SerializeAsString()] {
+    return write_record(directory, name, bytes);
+  };
+  STEPPE_CO_TRY_VOID(co_await io::run_blocking(node_.loop, std::move(note)));
   co_return drivers::Mount{.source = std::move(source), .read_only = !entry.writes};
 }
 
@@ -190,7 +195,7 @@ io::Task<Result<>> CsiMounts::undo_path(const CsiPlugins::Plugin& plugin, std::s
 
 io::Task<Result<>> CsiMounts::undo(CSIMountRecord record, io::Deadline deadline) {
   const std::string name = record_name(record.alloc_id(), record.volume_id());
-  entries_.at(name).published = false;
+  entries_.at(name).record.set_published(false);
   STEPPE_CO_TRY(const CsiPlugins::Plugin plugin, plugins_.find(record.plugin_id(), volumes::kNodePlugin));
   STEPPE_CO_TRY_VOID(co_await undo_path(plugin, "NodeUnpublishVolume", record, target_path(record), deadline));
   const auto shares_staging = [&](const auto& other) {
@@ -243,7 +248,7 @@ io::Task<void> CsiMounts::run(std::stop_token stop) {
     if (!record.ParseFromString(bytes) || record.usage().empty())
       unreadable_ =
           std::format("a file in {}/records is damaged: unmount its volume and remove it", node_.settings.csi_dir);
-    else entries_[record_name(record.alloc_id(), record.volume_id())].record = record;
+    else entries_[record_name(record.alloc_id(), record.volume_id())] = {record, record.usage().starts_with("rw-")};
   }
   if (!unreadable_.empty()) node_.logger.error("no CSI volume is mounted or unmounted", {{"why", unreadable_}});
   if (!entries_.empty()) any_.set();

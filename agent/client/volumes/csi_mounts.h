@@ -21,6 +21,7 @@ class CsiMounts {
   io::Task<void> run(std::stop_token stop);
 
   // Claims, stages and publishes the volume of the group's block `label`. kUnavailable: not yet.
+  // One that is still mounted for the allocation needs neither servers nor plugin, also after a restart of the agent.
   io::Task<Result<drivers::Mount>> mount(const schema::Allocation& alloc, std::string label, std::stop_token stop);
   // Succeeds when the volume is not mounted for the allocation. kExists: the allocation still runs.
   io::Task<Result<>> unmount(std::string space, std::string volume, std::string alloc_id, io::Deadline deadline);
@@ -30,7 +31,6 @@ class CsiMounts {
  private:
   struct Entry {
     schema::CSIMountRecord record;
-    bool published = false;  // by this agent, under a claim that the leader has confirmed to it
     bool writes = false;
   };
 

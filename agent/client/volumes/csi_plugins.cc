@@ -28,6 +28,20 @@ constexpr Duration kCsiCallLimit = 2min, kProbeLimit = 10s, kProbePeriod = 10s;
 constexpr Duration kFirstProbePause = 50ms, kLongestProbePause = 2s, kUsualHealthTimeout = 30s;
 constexpr Duration kReportAgain = 1min;  // the servers may have been restored from a snapshot
 constexpr Duration kReportRetry = 1s, kReportLimit = 30s;
+constexpr io::Backoff::Steps kCsiCallBackoff{250ms, 4s};
+constexpr int kMostCsiTries = 6;
+
+// The "Recovery Behavior" of the CSI specification, whose calls are all idempotent. ABORTED says that an operation on
+// the volume is pending, but for a list that its token is bad. A volume that was just created or attached may be
+// NOT_FOUND or FAILED_PRECONDITION for a moment. Probes have a rhythm of their own.
+bool is_retryable(std::string_view method, const Error& error) {
+  if (method.starts_with("Identity/") || method.starts_with("Controller/List")) return false;
+
+  const Code code = error.code();
+  if (code == Code::kUnavailable || code == Code::kTimeout || code == Code::kExhausted) return true;
+  const bool mounts = method.ends_with("PublishVolume") || method.ends_with("StageVolume");
+  return mounts && (code == Code::kNotFound || code == Code::kIo);
+}
 
 const schema::Task& plugin_task(const TaskPlugins::Request& request) {
   return group_of(*request.alloc)->tasks(request.task);
@@ -90,17 +104,27 @@ io::Task<Result<std::string>> CsiPlugins::call(Plugin plugin, std::string method
                                                io::Deadline deadline) {
   const std::string what = std::format("CSI plugin {}: {}", plugin.id, method.substr(method.find('/') + 1));
   deadline.at = std::min(deadline.at, node_.loop.now() + kCsiCallLimit);
-  // By descriptor: the plugin writes to the directory, and a link there could name any socket of the host.
   STEPPE_CO_TRY(const kernel::Beneath tree, kernel::Beneath::at(node_.settings.csi_dir));
-  const Result<kernel::Fd> socket = tree.open(plugin.socket, O_PATH);
-  if (!socket.ok()) co_return Error(Code::kUnavailable, what + ": the task has made no csi.sock in its mount_dir");
-  const auto stream =
-      co_await network_->connect({.unix_path = std::format("/proc/self/fd/{}", socket->get())}, deadline);
-  if (!stream.ok()) co_return Error(Code::kUnavailable, what + ": nothing listens on its socket");
-  Result<std::string> reply = co_await grpc::call_unary(**stream, {"/csi.v1." + method}, std::move(request), deadline);
-  if (!reply.ok() && reply.error().code() == Code::kTimeout && node_.loop.now() >= deadline.at)
-    co_return Error(Code::kTimeout, what + ": no answer in time");
-  co_return std::move(reply).wrap(what);
+
+  io::Backoff backoff(node_.loop, node_.client->context.rng, kCsiCallBackoff);
+  while (true) {
+    // By descriptor: the plugin writes to the directory, and a link there could name any socket of the host.
+    const Result<kernel::Fd> socket = tree.open(plugin.socket, O_PATH);
+    if (!socket.ok()) co_return Error(Code::kUnavailable, what + ": the task has made no csi.sock in its mount_dir");
+    const auto stream =
+        co_await network_->connect({.unix_path = std::format("/proc/self/fd/{}", socket->get())}, deadline);
+    if (!stream.ok()) co_return Error(Code::kUnavailable, what + ": nothing listens on its socket");
+
+    Result<std::string> reply = co_await grpc::call_unary(**stream, {"/csi.v1." + method}, request, deadline);
+    if (reply.ok()) co_return reply;
+    if (reply.error().code() == Code::kTimeout && node_.loop.now() >= deadline.at)
+      co_return Error(Code::kTimeout, what + ": no answer in time");
+
+    const MonoTime next = node_.loop.now() + backoff.next();
+    if (!is_retryable(method, reply.error()) || backoff.failures() == kMostCsiTries || next >= deadline.at)
+      co_return std::move(reply).wrap(what);
+    STEPPE_CO_TRY_VOID(co_await io::sleep_until(node_.loop, next, deadline.stop));
+  }
 }
 
 io::Task<Result<>> CsiPlugins::call(const Plugin& plugin, std::string method, const endpoint::Message& request,

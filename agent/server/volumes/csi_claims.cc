@@ -79,26 +79,35 @@ Outcome<> CsiClaims::admit(CSIVolume& volume, const Place& place, const std::str
   CSIClaim* claim = claim_of(volume, alloc_id);
   if (claim != nullptr && (claim->writes() != use->writes || claim->access_mode() != use->access_mode))
     return Error(Code::kInvalid, "the group has two volume blocks that use it in different ways");
-  if (claim == nullptr) {
+  const bool is_new = claim == nullptr;
+  if (is_new) {
     if (volume.claims_size() >= kMostClaims)
       return Error(Code::kExhausted, std::format("a volume has at most {} claims", kMostClaims));
     const auto plugin = volumes::node_plugin(snapshot, volume.plugin_id(), place.node);
     if (!plugin || !plugin->healthy())
       return not_yet(std::format("CSI plugin {} is not healthy on the node", volume.plugin_id()));
     claim = volume.add_claims();
-    if (plugin->requires_controller_plugin() ||
-        !volumes::instances_of(snapshot, volume.plugin_id(), volumes::kController).empty()) {
-      STEPPE_TRY(const schema::CSIControllerInfo controller, context_.controller(volume.plugin_id()));
-      claim->set_attaches(controller.supports_attach_detach());
-    }
     claim->set_alloc_id(alloc_id);
     claim->set_node_id(place.node);
     claim->set_external_node_id(plugin->node_info().id());
     claim->set_writes(use->writes);
     claim->set_access_mode(use->access_mode);
     claim->set_attachment_mode(use->attachment_mode);
-    claim->set_state(claim->attaches() ? kAttaching : kHeld);
+    claim->set_state(kHeld);
   }
+
+  // A node plugin names the controller service whether or not one is deployed. So a volume waits for a controller only
+  // if there is one, or one has attached it before. One that comes late attaches it when the node asks again.
+  const Result<schema::CSIControllerInfo> controller = context_.controller(volume.plugin_id());
+  const bool expected = volume.controller_required() ||
+                        !volumes::instances_of(snapshot, volume.plugin_id(), volumes::kController).empty();
+  if (is_new && expected && !controller.ok()) return controller.error();
+  if (!claim->attaches() && controller.ok() && controller->supports_attach_detach()) {
+    claim->set_attaches(true);
+    claim->set_state(kAttaching);
+    volume.set_controller_required(true);
+  }
+
   claim->set_generation(volume.modify_index());
   claim->clear_waiting();
   return {};

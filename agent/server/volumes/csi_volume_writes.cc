@@ -202,6 +202,7 @@ io::Task<Outcome<>> VolumeEndpoint::store_csi(CSIVolume& volume) {
   while (true) {  // each further round follows somebody else's commit
     const auto old = volumes::find_csi_volume(core_.store.snapshot(), volume.namespace_(), volume.id());
     if (old) *volume.mutable_claims() = old->claims();
+    volume.set_controller_required(old && old->controller_required());
     CSIVolume row = volume;
     row.clear_secrets();
     if (!secrets.mount_flags().empty()) {

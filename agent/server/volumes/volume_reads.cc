@@ -74,7 +74,7 @@ schema::CSIPlugin plugin_of(const Snapshot& snapshot, const std::string& id) {
       healthy += instance.healthy() ? 1 : 0;
       if (!instance.provider().empty()) plugin.set_provider(instance.provider());
       if (!instance.provider_version().empty()) plugin.set_version(instance.provider_version());
-      if (controls || instance.requires_controller_plugin()) plugin.set_controller_required(true);
+      if (controls) plugin.set_controller_required(true);
       (*(controls ? plugin.mutable_controllers() : plugin.mutable_nodes()))[instance.node_id()] = instance;
     }
     controls ? plugin.set_controllers_healthy(healthy) : plugin.set_nodes_healthy(healthy);
@@ -143,13 +143,13 @@ void show_csi_volume(const Snapshot& snapshot, schema::CSIVolume& volume) {
   const schema::CSIPlugin plugin = plugin_of(snapshot, volume.plugin_id());
   volume.set_provider(plugin.provider());
   volume.set_provider_version(plugin.version());
-  volume.set_controller_required(plugin.controller_required());
+  volume.set_controller_required(volume.controller_required() || plugin.controller_required());
   volume.set_controllers_healthy(plugin.controllers_healthy());
   volume.set_controllers_expected(plugin.controllers_expected());
   volume.set_nodes_healthy(plugin.nodes_healthy());
   volume.set_nodes_expected(plugin.nodes_expected());
   volume.set_schedulable(!volume.deleting() && plugin.nodes_healthy() > 0 &&
-                         (!plugin.controller_required() || plugin.controllers_healthy() > 0));
+                         (!volume.controller_required() || plugin.controllers_healthy() > 0));
   for (schema::CSIClaim& claim : *volume.mutable_claims()) {
     (*(claim.writes() ? volume.mutable_write_allocs() : volume.mutable_read_allocs()))[claim.alloc_id()];
     volume.set_access_mode(claim.access_mode());
