@@ -197,6 +197,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "ui.label.",
     "vault.address",
     "vault.ca_file",
+    "vault.ca_path",
     "vault.cert_file",
     "vault.create_from_role",
     "vault.default_identity.aud",

@@ -210,7 +210,7 @@ struct Consul {
 struct Vault {
   bool enabled = false;
   std::string address = "https://vault.service.consul:8200", space, role, jwt_auth_backend_path = "jwt-nomad";
-  std::string ca_file, cert_file, key_file, tls_server_name;
+  std::string ca_file, ca_path, cert_file, key_file, tls_server_name;
   bool tls_skip_verify = false;
   TextList audience = {"vault.io"};  // these three are default_identity's
   Duration ttl = hours(1);

@@ -34,6 +34,7 @@ void describe_vault(Fields& f, Vault& vault) {
   f.text("create_from_role", vault.role);
   f.text("jwt_auth_backend_path", vault.jwt_auth_backend_path);
   f.text("ca_file", vault.ca_file);
+  f.text("ca_path", vault.ca_path);
   f.text("cert_file", vault.cert_file);
   f.text("key_file", vault.key_file);
   f.text("tls_server_name", vault.tls_server_name);
@@ -44,7 +45,7 @@ void describe_vault(Fields& f, Vault& vault) {
     in.map("extra_claims", vault.extra_claims);
     ignore_all(in, {"name", "env", "file", "filepath"});
   });
-  ignore_all(f, {"ca_path", "token", "allow_unauthenticated", "task_token_ttl"});
+  ignore_all(f, {"token", "allow_unauthenticated", "task_token_ttl"});
 }
 
 // A block with another name is a further cluster, which only Nomad Enterprise has. It changes nothing.

@@ -144,6 +144,11 @@ Function counted(std::string name, size_t least, size_t most, Function function)
   };
 }
 
+// Go refuses to compare these. Templates that were written for earlier versions of Steppe do it.
+bool meets_json_number(const Value& a, const Value& b) {
+  return (a.is_json_number() && b.is_number()) || (a.is_number() && b.is_json_number());
+}
+
 }  // namespace
 
 Result<Value> index_of(const Value& value, const Value& index) {
@@ -163,6 +168,7 @@ Result<Value> index_of(const Value& value, const Value& index) {
 }
 
 Result<bool> equal(const Value& a, const Value& b) {
+  if (meets_json_number(a, b)) return equal(a.as_number(), b.as_number());
   if (a.is_nil() || b.is_nil()) return a.is_nil() && b.is_nil();
   if (a.integer() != nullptr && b.natural() != nullptr)
     return *a.integer() >= 0 && static_cast<uint64_t>(*a.integer()) == *b.natural();
@@ -181,6 +187,7 @@ Result<bool> equal(const Value& a, const Value& b) {
 }
 
 Result<bool> less(const Value& a, const Value& b) {
+  if (meets_json_number(a, b)) return less(a.as_number(), b.as_number());
   if (a.integer() != nullptr && b.natural() != nullptr)
     return *a.integer() < 0 || static_cast<uint64_t>(*a.integer()) < *b.natural();
   if (a.natural() != nullptr && b.integer() != nullptr)

@@ -63,6 +63,8 @@ class Formatter {
   void print(const Value& value, const Spec& spec, int depth = 0) {
     if (depth > kMaxShownDepth || out.size() > (64u << 20)) return;
     if (spec.verb == 'T') return text(type_name(value), plain(spec, 's'));
+    if (value.is_json_number() && !std::u32string_view(U"vsq").contains(spec.verb))
+      return print(value.as_number(), spec, depth);
     switch (value.kind()) {
       case Value::Kind::kNil: return nil(spec, depth);
       case Value::Kind::kBool:
@@ -449,7 +451,7 @@ std::string type_name(const Value& value) {
     case Value::Kind::kInt: return "int";
     case Value::Kind::kUint: return "uint64";
     case Value::Kind::kFloat: return "float64";
-    case Value::Kind::kText: return "string";
+    case Value::Kind::kText: return value.is_json_number() ? "json.Number" : "string";
     case Value::Kind::kList: return "[]interface {}";
     case Value::Kind::kMap:
       return value.map()->zero.text() != nullptr ? "map[string]string" : "map[string]interface {}";

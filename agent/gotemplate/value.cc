@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "init/base/text.h"
+
 namespace steppe::gotemplate {
 
 Value::Value(List items) : data_(std::make_shared<const List>(std::move(items))) {}
@@ -23,6 +25,20 @@ Map* Value::editable_map() const { return map() == nullptr || map()->shared ? nu
 const Record* Value::record() const {
   const auto* found = std::get_if<std::shared_ptr<const Record>>(&data_);
   return found == nullptr ? nullptr : found->get();
+}
+
+Value Value::json_number(std::string_view digits) {
+  Value out(digits);
+  out.json_number_ = true;
+  return out;
+}
+
+Value Value::as_number() const {
+  if (!json_number_) return *this;
+  if (const Result<int64_t> whole = parse_int(*text()); whole.ok()) return *whole;
+
+  const Result<double> number = parse_double(*text());
+  return number.ok() ? Value(*number) : Value(*text());
 }
 
 bool Value::truth() const {

@@ -53,6 +53,12 @@ class Value {
   Value(Record fields);
   Value(std::shared_ptr<Object> object) : data_(std::move(object)) {}
 
+  // Go's json.Number: a text, as it was written, that is encoded without quotes.
+  static Value json_number(std::string_view digits);
+  bool is_json_number() const { return json_number_; }
+  // A json.Number as a number; any other value as it is.
+  Value as_number() const;
+
   Kind kind() const { return static_cast<Kind>(data_.index()); }
   bool is_nil() const { return kind() == Kind::kNil; }
   bool is_number() const { return kind() == Kind::kInt || kind() == Kind::kUint || kind() == Kind::kFloat; }
@@ -77,6 +83,7 @@ class Value {
   std::variant<std::monostate, bool, int64_t, uint64_t, double, std::string, std::shared_ptr<const List>,
                std::shared_ptr<const Map>, std::shared_ptr<const Record>, std::shared_ptr<Object>>
       data_;
+  bool json_number_ = false;
 };
 
 struct Map {

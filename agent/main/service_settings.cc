@@ -37,11 +37,36 @@ providers::PeerSettings consul_peer(const config::Consul& consul, std::vector<st
   return out;
 }
 
+// The PEM certificates in the files of a directory and of those below it.
+Result<std::string> certificates_below(const std::string& path, int depth = 0) {
+  constexpr int kDeepest = 4;  // links may lead in a circle
+  if (io::kind_of_path(path) == io::PathKind::kFile) {
+    STEPPE_TRY(const std::string text, io::read_path(path, Bytes::mib(1)));
+    return text.contains("-----BEGIN CERTIFICATE-----") ? text + "\n" : "";
+  }
+
+  std::string all;
+  if (depth > kDeepest || (depth > 0 && io::kind_of_path(path) != io::PathKind::kDirectory)) return all;
+  STEPPE_TRY(const std::vector<std::string> names, io::list_path(path));
+  for (const std::string& name : names) {
+    STEPPE_TRY(const std::string found, certificates_below(std::format("{}/{}", path, name), depth + 1));
+    all += found;
+  }
+  return all;
+}
+
 providers::VaultSettings vault_settings(const config::Vault& vault, std::vector<std::string>& ignored) {
   providers::VaultSettings out{
       {vault.address, tls_of_block(vault, "vault", ignored)}, vault.jwt_auth_backend_path, vault.role, vault.space};
   out.peer.tls.server_name = vault.tls_server_name;
   if (vault.tls_skip_verify) out.peer.tls.verify = tls::Verify::kNo;
+  if (vault.ca_path.empty() || !vault.ca_file.empty()) return out;
+
+  const Result<std::string> found = certificates_below(vault.ca_path);
+  if (found.ok() && !found->empty()) out.peer.tls.authority = *found;
+  else
+    ignored.push_back(
+        std::format("vault.ca_path ({})", found.ok() ? "it holds no PEM certificate" : found.error().message()));
   return out;
 }
 

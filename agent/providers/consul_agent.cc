@@ -56,7 +56,10 @@ io::Task<Result<std::string>> ConsulAgent::ask(std::string method, std::string p
   STEPPE_CO_TRY(http::Response response,
                 co_await peer_.call(std::move(request), io::Deadline::in(loop_, kConsulLimit, stop)));
   if (response.status == 200) co_return std::move(response.body);
-  co_return Error(Code::kInvalid,
+
+  // An agent without a leader answers 500, or 403 because it cannot resolve the token.
+  const bool passes = response.status >= 500 || response.status == 429 || response.status == 403;
+  co_return Error(passes ? Code::kUncertain : Code::kInvalid,
                   std::format("{}: {} {}", path, response.status, to_utf8(response.body.substr(0, 200))));
 }
 
@@ -74,11 +77,16 @@ io::Task<Result<>> ConsulAgent::compare(bool remove_strangers, std::stop_token s
   for (const auto& [id, json] : wanted_) {
     if (!present.contains(id)) unsent_.insert(id);
   }
+  // Older agents answer 500 when asked to remove a service that they do not have.
+  std::erase_if(unsent_, [&](const std::string& id) { return !wanted_.contains(id) && !present.contains(id); });
   co_return Result<>();
 }
 
-// One service that Consul refuses keeps no other out. The next comparison tries it again.
+// One service that Consul refuses keeps no other out. A comparison finds only those that are missing, not one whose
+// change was refused, so a refusal that may pass is repeated.
 io::Task<Result<>> ConsulAgent::send_changes(std::stop_token stop) {
+  Result<> result;
+  std::set<std::string> again;
   while (!unsent_.empty()) {
     const std::string id = unsent_.extract(unsent_.begin()).value();
     const bool wanted = wanted_.contains(id);
@@ -86,17 +94,23 @@ io::Task<Result<>> ConsulAgent::send_changes(std::stop_token stop) {
                                     : "/v1/agent/service/deregister/" + http::percent_encode(id);
     const auto sent = co_await ask("PUT", path, wanted ? wanted_.at(id) : "", stop);
     if (sent.ok()) continue;
-    if (sent.error().code() != Code::kInvalid) {
-      unsent_.insert(id);
-      co_return sent.error();
+    if (sent.error().code() == Code::kInvalid) {
+      if (wanted) logger_.warn("Consul refuses a service", {{"id", id}, {"error", sent.error()}});
+      continue;
     }
-    if (wanted) logger_.warn("Consul refuses a service", {{"id", id}, {"error", sent.error()}});
+
+    again.insert(id);
+    result = sent.error();
+    if (sent.error().code() != Code::kUncertain) break;
   }
+  unsent_.merge(again);
+  if (!result.ok() && result.error().code() != Code::kUncertain) co_return result;
+
   for (const auto& [id, json] : std::exchange(results_, {})) {
     (void)co_await ask("PUT", "/v1/agent/check/update/" + http::percent_encode(id), json,
                        stop);  // the next one follows
   }
-  co_return Result<>();
+  co_return result;
 }
 
 io::Task<void> ConsulAgent::run(std::stop_token stop) {

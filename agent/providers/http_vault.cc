@@ -11,6 +11,7 @@ namespace steppe::providers {
 namespace {
 
 constexpr Duration kVaultLimit = std::chrono::seconds(30);
+constexpr Duration kLongestHint = std::chrono::minutes(5);
 constexpr int64_t kLongestLeaseSeconds = int64_t{10} * 365 * 86400;
 constexpr size_t kLongestVaultComplaint = 300;
 
@@ -40,16 +41,22 @@ VaultLease lease_of_token(const schema::VaultAuth& auth) {
 VaultLease lease_of_secret(const schema::VaultResponse& response, WallTime now) {
   const auto& data = response.data().object().fields();
   const auto has_number = [&](const char* name) { return data.contains(name) && data.at(name).has_integer(); };
-  if (data.contains("last_vault_rotation") && has_number("ttl"))
-    return {.term = seconds_of(data.at("ttl").integer()) + std::chrono::seconds(2)};
+  const bool rotates =
+      data.contains("last_vault_rotation") || data.contains("rotation_period") || data.contains("rotation_schedule");
+  if (rotates && has_number("ttl")) return {.term = seconds_of(data.at("ttl").integer()) + std::chrono::seconds(2)};
   if (data.contains("certificate") && has_number("expiration"))
     return {.term = seconds_of(std::max<int64_t>(data.at("expiration").integer(), 0) - now.unix_ns / 1'000'000'000)};
 
   if (data.contains("secret_id") && has_number("secret_id_ttl"))
     return {.term = seconds_of(data.at("secret_id_ttl").integer())};
   if (response.auth().lease_duration() > 0) return lease_of_token(response.auth());
-  if (response.lease_id().empty()) return {};  // then a duration is only KV's hint
-  return {response.lease_id(), seconds_of(response.lease_duration()), response.renewable()};
+  if (response.has_wrap_info()) return {.term = seconds_of(response.wrap_info().ttl())};
+
+  const Duration term = seconds_of(response.lease_duration());
+  if (!response.lease_id().empty()) return {response.lease_id(), term, response.renewable()};
+
+  // KV 1 makes a secret's key `ttl` its duration, and otherwise says 32 days. A hint counts if it asks for more reads.
+  return {.term = term < kLongestHint ? term : Duration::zero()};
 }
 
 // Vault answers a doubled slash with a redirect or a 404, by its version.
@@ -109,7 +116,7 @@ class HttpVault final : public Vault {
     request.set_jwt(identity.reveal());
 
     Session session{.namespace_name = std::move(namespace_name)};
-    const std::string target = std::format("auth/{}/login", encode_path(settings_.auth_path));
+    const std::string target = without_empty_segments(std::format("auth/{}/login", encode_path(settings_.auth_path)));
     STEPPE_CO_TRY(const std::string text, co_await ask(session, target, schema::write_json(request), stop));
     STEPPE_CO_TRY(const schema::VaultAuth auth, parse_auth(text, target));
     if (auth.client_token().empty()) co_return Error(Code::kInvalid, "Vault's login gave no token");

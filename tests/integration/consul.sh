@@ -10,4 +10,10 @@ start_consul() {
 }
 
 . /src/tests/integration/consul_checks.sh
+web changed 'tags = ["old"]'
+until_text "a service is registered" '"old"' instances changed
+get -X PUT -d yes "$consul_api/v1/kv/fake/refuse-next-change" >/dev/null
+web changed 'tags = ["new"]'
+until_text "a change that Consul has refused with 500 is repeated" '"new"' instances changed
+expect_text "it was refused" '^404$' status_code "$consul_api/v1/kv/fake/refuse-next-change"
 no_match "the fake has understood every request" '^not implemented' "$work/consul.log"

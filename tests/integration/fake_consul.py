@@ -93,6 +93,9 @@ def remove_checks(service_id: str) -> None:
 
 def register(request: Request) -> None:
     asked = request.json()
+    if asked["ID"] in services and keys.pop("fake/refuse-next-change", None):
+        raise Refusal(500, "No cluster leader")
+
     service = {"Tags": [], "Address": "", "Meta": {}, "Weights": {"Passing": 1, "Warning": 1}, **asked}
     service["Service"] = service.pop("Name")
     services[service["ID"]] = service

@@ -2,6 +2,7 @@
 
 import json
 import re
+import ssl
 import threading
 import urllib.parse
 from collections.abc import Callable
@@ -45,7 +46,7 @@ def dispatch(routes: Routes, method: str, request: Request) -> Any:
     raise Refusal(501, f"the fake does not implement {asked}")
 
 
-def serve(port: int, routes: Routes, empty_status: int) -> None:
+def serve(port: int, routes: Routes, empty_status: int, certificate: str = "") -> None:
     """Never returns. A route that returns None is answered with `empty_status` and no body."""
 
     class Handler(BaseHTTPRequestHandler):
@@ -77,4 +78,9 @@ def serve(port: int, routes: Routes, empty_status: int) -> None:
         def log_message(self, *_: Any) -> None:
             pass
 
-    ThreadingHTTPServer(("127.0.0.1", port), Handler).serve_forever()
+    server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
+    if certificate:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate)
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+    server.serve_forever()

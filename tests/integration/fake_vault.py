@@ -1,6 +1,6 @@
 """As much of `vault server -dev` as vault_checks.sh needs. vault_real.sh runs the same checks against the real one.
 
-    fake_vault.py PORT
+    fake_vault.py PORT [PEM-FILE-WITH-KEY]
 
 The root token is "root". Mounts are fixed: JWT login at jwt-nomad/, KV 2 at secret/, KV 1 at old/ and leased
 credentials at rabbitmq/. Tokens and leases expire unless they are renewed. Every policy allows reading every secret.
@@ -133,7 +133,7 @@ def read(request: Request) -> Any:
         raise refusal(404)
     if request.path.startswith("secret/"):
         return {"lease_id": "", "lease_duration": 0, "data": {**written[request.path], "metadata": {"version": 1}}}
-    return {"lease_id": "", "lease_duration": 2764800, "data": written[request.path]}
+    return {"lease_id": "", "lease_duration": written[request.path].get("ttl", 2764800), "data": written[request.path]}
 
 
 def terms_of(name: str) -> dict[str, Any]:
@@ -187,4 +187,4 @@ ROUTES: Routes = {
 }
 
 if __name__ == "__main__":
-    serve(int(sys.argv[1]), ROUTES, empty_status=204)
+    serve(int(sys.argv[1]), ROUTES, empty_status=204, certificate="".join(sys.argv[2:]))

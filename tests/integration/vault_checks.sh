@@ -108,6 +108,12 @@ until_text "the task is stopped" '^complete$' status_of app
 STEPPE_TEST_TRIES=5 until_text "and its token is revoked" 'permission denied' token_state "$token"
 no_match "no token or secret is in the agent's log" -E 'hvs\.|sesame' "$work/agent.log"
 
+as_root old/brief '{"rate":1.50,"ttl":1}'
+vault_job brief '' "$(template '{{ with secret "old//brief" }}{{ .Data.rate }}{{ end }}')"
+until_text "a path may have a doubled slash" '^1\.5' rendered brief
+as_root old/brief '{"rate":12345678901234567890123}'
+until_text "a secret is read again after its ttl, and a number keeps its digits" '^12345678901234567890123$' rendered brief
+
 as_root sys/seal '{}'
 vault_job delayed ''
 until_text "a sealed Vault delays a start" 'Waiting: Vault answers 503.*sealed' events_of delayed

@@ -18,7 +18,11 @@ using gotemplate::Value;
 using Subject = CatalogQuery::Subject;
 using Words = std::vector<std::string>;
 
-Result<Value> read_answer(json::Reader& reader, json::Kind kind) {
+// Vault's client keeps the numbers in a secret's "data" as they are written. No other answer has that member.
+enum class Numbers : uint8_t { kParsed, kAsWritten };
+
+Result<Value> read_answer(json::Reader& reader, json::Kind kind, Numbers numbers = Numbers::kParsed) {
+  if (kind == json::Kind::kNumber && numbers == Numbers::kAsWritten) return Value::json_number(reader.text());
   if (kind == json::Kind::kString) return Value(reader.text());
   if (kind == json::Kind::kNumber) return reader.integer() ? Value(*reader.integer()) : Value(reader.number());
   if (kind == json::Kind::kTrue || kind == json::Kind::kFalse) return Value(kind == json::Kind::kTrue);
@@ -29,7 +33,9 @@ Result<Value> read_answer(json::Reader& reader, json::Kind kind) {
   for (json::Kind next = reader.next(); next != json::Kind::kArrayEnd && next != json::Kind::kObjectEnd;
        next = reader.next()) {
     Value& into = next == json::Kind::kKey ? members.entries[std::string(reader.text())] : items.emplace_back();
-    STEPPE_TRY(into, read_answer(reader, next == json::Kind::kKey ? reader.next() : next));
+    const bool of_secret = next == json::Kind::kKey && reader.depth() == 1 && reader.text() == "data";
+    STEPPE_TRY(into, read_answer(reader, next == json::Kind::kKey ? reader.next() : next,
+                                 of_secret ? Numbers::kAsWritten : numbers));
   }
   return kind == json::Kind::kArray ? Value(std::move(items)) : Value(std::move(members));
 }

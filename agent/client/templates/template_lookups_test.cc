@@ -64,6 +64,19 @@ TEST_F(TemplateLookups, SecretsKeepTheirTypesAndStayOutOfErrors) {
   EXPECT_TRUE(asked == Dependency(VaultRequest{"pki/issue/web", R"({"common_name":"a\",\"b"})"}));
 }
 
+TEST_F(TemplateLookups, NumbersInSecretsStayAsWritten) {
+  const auto of_data = [this](const std::string& text) {
+    return shown(R"({{ with secret "kv/db" }}{{ with .Data }})" + text + "{{ end }}{{ end }}",
+                 R"({"data":{"big":12345678901234567890123,"port":5432,"rate":1.50,"zero":0}})");
+  };
+
+  EXPECT_EQ(of_data("{{ .big }} {{ .rate }}"), "12345678901234567890123 1.50");
+  EXPECT_EQ(of_data("{{ toJSON . }}"), R"({"big":12345678901234567890123,"port":5432,"rate":1.50,"zero":0})");
+  EXPECT_EQ(of_data(R"({{ printf "%s" .port }} {{ eq .port "5432" }} {{ if .zero }}set{{ end }})"), "5432 true set");
+  EXPECT_EQ(of_data(R"({{ add .port 1 }} {{ eq .port 5432 }} {{ lt 600 .port }} {{ printf "%d" .port }})"),
+            "5433 true true 5432");
+}
+
 TEST_F(TemplateLookups, ServersKnowThemByName) {
   const KnownVariables known;
   const VariableScope scope{known, reads};

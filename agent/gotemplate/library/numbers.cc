@@ -53,6 +53,8 @@ int64_t to_whole(const Value& value) {
 // The second argument comes first: `10 | subtract 3` is 7.
 template <Operation kHow>
 Result<Value> calculate(Value b, Value a) {
+  a = a.as_number();
+  b = b.as_number();
   if (!a.is_number()) return unfit(a, "a number");
   if (!b.is_number()) return unfit(b, "a number");
   const bool fraction = a.real() != nullptr || b.real() != nullptr;

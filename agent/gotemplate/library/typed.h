@@ -30,7 +30,8 @@ Result<T> argument_as(const Value& value) {
     return value.boolean() != nullptr ? Result<T>(*value.boolean()) : Result<T>(unfit(value, "bool"));
   } else if constexpr (std::is_same_v<T, int64_t>) {
     if (value.natural() != nullptr && *value.natural() <= INT64_MAX) return static_cast<int64_t>(*value.natural());
-    return value.integer() != nullptr ? Result<T>(*value.integer()) : Result<T>(unfit(value, "int"));
+    const Value number = value.as_number();
+    return number.integer() != nullptr ? Result<T>(*number.integer()) : Result<T>(unfit(value, "int"));
   } else if constexpr (std::is_same_v<T, List>) {
     return value.list() != nullptr ? Result<T>(*value.list()) : Result<T>(unfit(value, "a list"));
   } else if constexpr (std::is_same_v<T, Map>) {

@@ -36,6 +36,10 @@ class JsonText {
   std::string out;
 
   void write(const Value& value, size_t depth) {
+    if (value.is_json_number()) {
+      out += *value.text();
+      return;
+    }
     switch (value.kind()) {
       case Value::Kind::kNil: out += "null"; return;
       case Value::Kind::kBool: out += *value.boolean() ? "true" : "false"; return;
@@ -140,7 +144,7 @@ class YamlText {
     if (value.list() != nullptr) out += "[]";
     else if (is_table(value)) out += "{}";
     else if (value.is_nil()) out += "null";
-    else if (value.text() != nullptr) text(*value.text(), column);
+    else if (value.text() != nullptr && !value.is_json_number()) text(*value.text(), column);
     else out += show(value);
   }
 
@@ -210,7 +214,7 @@ class TomlText {
   }
 
   static Result<std::string> scalar(const Value& value) {
-    if (value.text() != nullptr) return in_quotes(*value.text());
+    if (value.text() != nullptr && !value.is_json_number()) return in_quotes(*value.text());
     if (value.real() != nullptr) {
       if (!std::isfinite(*value.real())) return std::isnan(*value.real()) ? "nan" : *value.real() > 0 ? "inf" : "-inf";
       const std::string digits = format_float(*value.real(), std::fabs(*value.real()) < 1e21 ? 'f' : 'e', -1);
