@@ -93,7 +93,8 @@ TEST(TableTest, OpenRowsAreTheListedOnes) {
   const std::set<std::string_view> judged = {"Namespace.ListNamespaces", "Namespace.GetNamespace", "Variables.Read", "Variables.List",
                                              "Variables.Watch", "Variables.Apply", "Variables.Delete", "Search.PrefixSearch",
                                              "Search.FuzzySearch", "Event.Stream", "NodePool.List", "ServiceRegistration.List",
-                                             "ServiceRegistration.GetService", "Catalog.Read", "Connect.Sign", "KV.Read", "KV.Write"};
+                                             "ServiceRegistration.GetService", "Catalog.Read", "Connect.Sign", "KV.Read", "KV.Write",
+                                             "KV.Transact", "Session.Read", "Session.Apply"};
   const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;
 }

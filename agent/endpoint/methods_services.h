@@ -2,7 +2,7 @@
 
 // Rows of methods.h: services, checks, Connect and the key-value store. Services are read with read-job or by any workload, and
 // rights on keys go by path: those rows name no capability, and their handlers ask the Identity. Each route of Consul's
-// API is one of the last five rows.
+// API is one of the rows from Connect.Sign on.
 // clang-format off
 #define STEPPE_SERVICE_METHODS(X) \
   X(ServiceList, "ServiceRegistration.List", kRead, kFresh, ServiceRequest, ServiceListReply, kRequest, kClient, kSmall) \
@@ -21,5 +21,10 @@
   X(CatalogRead, "Catalog.Read", kRead, kHere, CatalogAccess, CatalogAccess, kNone, kClient, kBulk) \
   X(CatalogRegister, "Catalog.Register", kRead, kHere, CatalogAccess, CatalogAccess, kRequest, kClient, kSmall, kSubmitJob) \
   X(KvRead, "KV.Read", kRead, kFresh, KvReadRequest, KvReadReply, kNone, kClient, kSmall) \
-  X(KvWrite, "KV.Write", kWrite, kLeader, KvWriteRequest, KvWriteReply, kNone, kClient, kJob)
+  X(KvWrite, "KV.Write", kWrite, kLeader, KvWriteRequest, KvWriteReply, kNone, kClient, kJob) \
+  X(KvTransact, "KV.Transact", kWrite, kLeader, KvTransactRequest, KvTransactReply, kNone, kClient, kJob) \
+  X(SessionRead, "Session.Read", kRead, kFresh, SessionReadRequest, SessionReadReply, kNone, kClient, kSmall) \
+  X(SessionApply, "Session.Apply", kWrite, kLeader, SessionApplyRequest, SessionApplyReply, kNone, kClient, kSmall) \
+  X(CatalogProbe, "Catalog.Probe", kRead, kFresh, CatalogAccess, CatalogAccess, kRequest, kClient, kSmall, kSubmitJob) \
+  X(CatalogMaintain, "Catalog.Maintain", kRead, kHere, CatalogAccess, CatalogAccess, kNone, kClient, kSmall, kNodeWrite)
 // clang-format on

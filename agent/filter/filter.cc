@@ -338,6 +338,10 @@ Filter::~Filter() = default;
 
 Result<Filter> Filter::make(std::string_view text, const google::protobuf::Descriptor& type) {
   STEPPE_TRY(const Expression expression, parse(text));
+  return make(expression, type);
+}
+
+Result<Filter> Filter::make(const Expression& expression, const google::protobuf::Descriptor& type) {
   STEPPE_TRY(Node root, Binder(type).bind(expression));
   Filter filter;
   filter.root_ = std::make_unique<Node>(std::move(root));

@@ -12,6 +12,8 @@ class Message;
 
 namespace steppe::filter {
 
+struct Expression;
+
 // A filter over messages of one type of the field catalogue: its selectors are the names that the API's JSON has, and its
 // values are what stands there. Secret fields are empty, as they are in the JSON; hidden ones do not exist.
 //
@@ -23,6 +25,7 @@ class Filter {
   // kInvalid says what is wrong and, for the text, where: a name that the type does not have, a value that the field cannot
   // hold, an operator that does not suit it.
   static Result<Filter> make(std::string_view text, const google::protobuf::Descriptor& type);
+  static Result<Filter> make(const Expression& expression, const google::protobuf::Descriptor& type);
   Filter(Filter&&) noexcept;
   Filter& operator=(Filter&&) noexcept;
   ~Filter();

@@ -123,6 +123,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   own.newest_cluster_version = state::newest_cluster_version();
   own.as_needed = join.as_needed;
   own.zone = join.zone;
+  own.http_address = settings_.node.http_addr;
   server::Replica::Joining joining{
       .expects = join.bootstrap_expect, .others = join.servers, .as_needed = join.as_needed};
   joining.target = join.server_target;

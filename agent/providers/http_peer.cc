@@ -91,7 +91,7 @@ io::Task<Result<http::Response>> HttpPeer::call_following(http::Request request,
     HttpPeer peer(loop_, network_, rng_, next);
     STEPPE_CO_TRY(http::Response response, co_await peer.call(request, deadline, sink));
     const std::string* location = http::find_header(response.headers, "Location");
-    if (!is_redirect(response.status) || location == nullptr) co_return response;
+    if (rule == Redirects::kNone || !is_redirect(response.status) || location == nullptr) co_return response;
 
     STEPPE_CO_TRY_VOID(redirect(response.status, *location, rule, next, request));
   }

@@ -18,6 +18,7 @@ struct PeerSettings {
 };
 
 enum class Redirects : uint8_t {
+  kNone,
   kAsABrowser,        // 301 to 303 turn into GET; credentials stay with their host
   kWithinOneService,  // the same request each time, as to Vault's leader; never from HTTPS to HTTP
 };

@@ -25,6 +25,7 @@
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/services.pb.h"
+#include "agent/schema/sessions.pb.h"
 #include "agent/schema/stats.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/schema/value.pb.h"
@@ -45,6 +46,7 @@ std::vector<std::string> lines() {
                            NetbootRule::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            ServiceSet::descriptor()->file(),
+                           KvSession::descriptor()->file(),
                            ConnectAuthority::descriptor()->file(),
                            HostVolume::descriptor()->file(),
                            Variable::descriptor()->file(),

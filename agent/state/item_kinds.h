@@ -56,6 +56,10 @@ inline constexpr ItemKind kAll[] = {
     {"services", "ServiceRegistration"},
     {"intention", "Intention"},
     {"kv", "Key", kUserData, kSealed},
+    {"kv_fence", "KeyMetadata", kBookkeeping},
+    {"session", "Session"},
+    {"session_lock", "KeyMetadata", kBookkeeping},
+    {"lock_delay", "KeyMetadata", kBookkeeping},
     {"connect_ca", "ConnectAuthority", kBookkeeping, kSealed},
 
     {"host_volume", "HostVolume"},

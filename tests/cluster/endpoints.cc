@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 
 std::string find_stale_endpoint(const state::Snapshot& snapshot, const schema::CatalogWatchReply& listed) {
   for (const schema::ServiceSet& set : listed.sets()) {
-    if (set.services().empty()) continue;
+    if (set.services().empty() || set.of_agent()) continue;
     const auto alloc = snapshot.alloc(*AllocId::parse(set.id()));
     if (!alloc || alloc->terminal()) return std::format("the endpoint of {} outlives its allocation", set.id());
     const auto node = snapshot.node(alloc->node_id());
@@ -62,7 +62,7 @@ io::Task<void> Endpoints::judge(SimServer& server) {
                                 .deadline = io::Deadline::in(*door.loop, 1s)};
   const auto listed = co_await door.router->call<endpoint::Method::kCatalogWatch>(request, std::move(context));
   if (!listed.ok() || (*listed)->meta().index() != before.index()) co_return;
-  judged += std::ranges::count_if((*listed)->sets(), [](const auto& set) { return !set.services().empty(); });
+  judged += std::ranges::count_if((*listed)->sets(), [](const auto& set) { return !set.job_id().empty(); });
   if (const std::string stale = find_stale_endpoint(before, **listed); !stale.empty())
     world_.violate(std::format("on {}, {}", server.ip(), stale));
 }
@@ -92,7 +92,9 @@ std::string Endpoints::unrest() const {
     const catalog::Catalog* copy = follows && served->second.copy != nullptr ? served->second.copy->get() : nullptr;
     if (copy == nullptr) return node->ip() + " has no copy of the catalogue";
     std::set<std::string> listed;
-    copy->each_endpoint([&](const catalog::Endpoint& endpoint) { listed.insert(endpoint.set->id()); });
+    copy->each_endpoint([&](const catalog::Endpoint& endpoint) {
+      if (!endpoint.set->of_agent()) listed.insert(endpoint.set->id());
+    });
     if (listed != running)
       return std::format("{} knows {} endpoints, and {} allocations run", node->ip(), listed.size(), running.size());
   }

@@ -69,7 +69,7 @@ expect_text "a job's services" '"ServiceName":"native"' get "$STEPPE_ADDR/v1/job
 # ---- Consul's API
 expect_text "meta stays text" '^<a>"b$' jq -r '.[0].Service.Meta.team' <(get "$consul_api/v1/health/service/shop")
 expect_text "a filter" '^\[\]$' get -G "$consul_api/v1/health/service/shop" --data-urlencode 'filter="green" in Service.Tags'
-expect_text "another route is named" '/v1/session/create is not served' get -X PUT "$consul_api/v1/session/create"
+expect_text "another route is named" '/v1/query is not served' get "$consul_api/v1/query"
 expect_text "with 501" '^501$' status_code "$consul_api/v1/acl/tokens"
 expect_text "a foreign Host is refused" '^4' status_code -H 'Host: rebound.example.org' "$consul_api/v1/catalog/services"
 expect_text "a foreign Origin is refused" '^403$' status_code -X PUT -H 'Origin: http://example.org' -d x "$consul_api/v1/kv/x"
@@ -77,7 +77,6 @@ register() { get -w '%{http_code}\n' -X PUT -d "$1" "$consul_api/v1/agent/servic
 expect_text "a service from outside" '^200$' register '{"Name":"nas","Address":"10.99.0.9","Check":{"TTL":"1h","Status":"passing"}}'
 until_text "is in DNS" '^10.99.0.9$' dig +short nas.service.consul
 expect_text "never under a job's name" 'a job has a service named "SHOP".*403' register '{"Name":"SHOP"}'
-expect_text "and only with a TTL" 'TTL checks only' register '{"Name":"x","Check":{"HTTP":"http://10.99.0.2/","Interval":"1s"}}'
 register '{"Name":"brief","Check":{"TTL":"1s","Status":"passing"}}' >/dev/null
 until_text "a TTL ends" 'TTL expired' get "$consul_api/v1/health/checks/brief"
 

@@ -41,6 +41,27 @@ expect_text "only those" ' 403$' as "$app" -X PUT -d x "$consul_api/v1/kv/db/pas
 expect_text "and only what it names" ' 403$' as "$app" -X DELETE "$consul_api/v1/kv/app/word"
 as "$NOMAD_TOKEN" -X PUT -d hidden "$consul_api/v1/kv/db/password" >/dev/null
 expect_text "a list leaves the others out" '^\["app/word"\] 200' as "$app" "$consul_api/v1/kv/?keys"
+expect_text "a transaction needs each of its keys" ' 403$' as "$app" -X PUT "$consul_api/v1/txn" \
+  -d '[{"KV":{"Verb":"set","Key":"app/word"}},{"KV":{"Verb":"get","Key":"db/password"}}]'
+
+locker=$(token_for locker "${keys/kv:app\//session:}")
+expect_text "a policy grants sessions" '"ID".* 200' as "$locker" -X PUT "$consul_api/v1/session/create"
+session=$(cut -d'"' -f4 "$work/out")
+for route in create "renew/$session" "destroy/$session"; do
+  expect_text "session/${route%/*} needs that" ' 403$' as "$app" -X PUT "$consul_api/v1/session/$route"
+done
+expect_text "and so does a list" '^\[\] 200' as "$app" "$consul_api/v1/session/list"
+
+writer=$(token_for writer 'namespace "default" { policy = "write" }')
+checked='{"Name":"checked","Check":{"TCP":"127.0.0.1:8500","Interval":"1s"}}'
+expect_text "who may submit a job registers a check" '^ 200' as "$writer" -X PUT -d "$checked" "$consul_api/v1/agent/service/register"
+expect_text "but none of the node" ' 403$' as "$writer" -X PUT -d '{"Name":"n","TTL":"1s"}' "$consul_api/v1/agent/check/register"
+expect_text "nor its maintenance" ' 403$' as "$writer" -X PUT "$consul_api/v1/agent/maintenance?enable=true"
+steppe node pool apply - <<<'node_pool "far" {}' >/dev/null
+set_pools() { as '' -H "X-Nomad-Token: $NOMAD_TOKEN" -d "{\"Name\":\"default\",\"NodePoolConfiguration\":$1}" "$STEPPE_ADDR/v1/namespace" >/dev/null; }
+set_pools '{"Default":"far","Denied":["default"]}'
+expect_text "nor one on a node that its jobs cannot use" 'node pool "default".* 403$' as "$writer" -X PUT -d "$checked" "$consul_api/v1/agent/service/register"
+set_pools '{}'
 
 ask='ask() { wget -qO- --header "X-Consul-Token: $CONSUL_HTTP_TOKEN" http://consul.service.consul:8500/v1/$1 2>&1; echo; }'
 job tool "$(script "$ask; ask catalog/services; ask kv/app/word?raw")" 'consul {}'
@@ -52,7 +73,7 @@ job denied "$(script true)" "$(template '{{ key "app/word" }}')"
 fails "a template is told why it gets no key" denied 'kv.block\(app/word\): Permission denied'
 steppe acl policy apply -namespace default -job granted granted - <<<"$keys" >/dev/null
 job granted "$(script 'cat /local/out')" "$(template '{{ key "app/word" }} {{ range services }}{{ .Name }}{{ end }}')"
-prints "a job's policy gives it keys" granted '^granted shop'
+prints "a job's policy gives it keys" granted '^granted .*shop'
 
 stop_agent
 echo 'service_catalog { mode = "neither" }' >"$work/bad.hcl"

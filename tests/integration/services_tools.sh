@@ -17,7 +17,7 @@ printf 'scrape_configs:\n- job_name: all\n  consul_sd_configs:\n  - server: 127.
 prometheus --config.file "$work/prometheus.yml" --storage.tsdb.path "$work/tsdb" --web.listen-address 127.0.0.1:9090 >"$work/prometheus.log" 2>&1 &
 started+=($!)
 discovered() { get http://127.0.0.1:9090/api/v1/targets | jq -r '[.data.activeTargets[].discoveredLabels.__meta_consul_service] | sort | join(" ")'; }
-until_text "Prometheus finds the instances by consul_sd" '^shop shop shop shop-db$' discovered
+until_text "Prometheus finds the instances by consul_sd" '^consul nomad nomad nomad nomad-client shop shop shop shop-db$' discovered
 
 expect_text "consul kv put" Success consul kv put -flags 7 app/a/word 'two words'
 expect_text "consul kv get" '^Flags +7' consul kv get -detailed app/a/word

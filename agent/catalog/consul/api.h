@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <set>
+#include <span>
 #include <string>
 
 #include "agent/catalog/consul/outside_services.h"
@@ -21,14 +22,17 @@ class Api {
     std::function<schema::ConsulNode()> self;
     OutsideServices::Publish publish;
     std::function<io::Task<Result<>>(io::Deadline)> published;  // returns when the servers have all of it
+    std::function<io::Task<CheckResult>(const CheckDefinition&, io::Deadline)> probe;
   };
 
   Api(io::Loop& loop, endpoint::Caller& caller, catalog::NodeCopy& copy, Settings settings);
-  // Catalog.Read and Catalog.Register, by which it asks for rights.
+  // Catalog.Read, Catalog.Register and Catalog.Maintain, by which it asks for rights.
   void add_methods(endpoint::Dispatcher& dispatcher);
 
   io::Task<http::Response> answer(const http::Request& request, std::stop_token stop);
-  // Keeps the clocks of TTL checks.
+  // The names by which tasks reach it, for the check of the Host header.
+  std::vector<std::string> host_names() const;
+  // Runs the checks that were registered through it.
   io::Task<void> run(std::stop_token stop);
   void catalog_read_whole() { clocks_changed_.set(); }
 
@@ -40,6 +44,9 @@ class Api {
     std::string path;  // decoded
     uint64_t index = 0;
     Duration wait = kUsualWait;
+
+    // The rest of the path, unless it is empty or of another route.
+    std::optional<std::string> behind(std::string_view route) const;
   };
   // A certificate that was given out, as its answer.
   struct Leaf {
@@ -51,11 +58,38 @@ class Api {
   using Answer = io::Task<endpoint::Outcome<http::Response>>;
   Answer route(Exchange& exchange);
   Answer read_catalog(Exchange& exchange, const ReadRoute& route);
-  io::Task<endpoint::Outcome<std::set<std::string, std::less<>>>> readable_namespaces(Exchange& exchange);
+  io::Task<endpoint::Outcome<schema::CatalogAccess>> read_rights(Exchange& exchange);
+  io::Task<endpoint::Outcome<>> check_datacenter(const Exchange& exchange);
+  schema::QueryOptions query_of(const Exchange& exchange) const;
+  static endpoint::Outcome<uint64_t> number_in(const http::Query& query, std::string_view name);
+  static endpoint::Failure not_served(const Exchange& exchange);
+
+  // key_routes.cc
   Answer read_keys(Exchange& exchange, std::string key);
   Answer write_key(Exchange& exchange, std::string key);
+  Answer lock_key(Exchange& exchange, std::string key, uint64_t flags);
+  Answer transact(Exchange& exchange);
+
+  // session_routes.cc
+  Answer read_sessions(Exchange& exchange);
+  Answer change_session(Exchange& exchange);
+
+  // agent_routes.cc
+  using Changed = io::Task<endpoint::Outcome<std::string>>;  // the id of the service, or "" for the node
   Answer change_services(Exchange& exchange);
-  Result<> apply_change(const Exchange& exchange);
+  Changed apply_change(const Exchange& exchange);
+  Changed register_service(const Exchange& exchange);
+  Changed deregister_service(const Exchange& exchange, std::string id);
+  Changed register_check(const Exchange& exchange);
+  // Without a result, the check is deregistered.
+  Changed change_check(const Exchange& exchange, std::string id, std::optional<CheckResult> result);
+  Changed set_maintenance(const Exchange& exchange, std::string service_id);
+  io::Task<endpoint::Outcome<>> require_submit_job(const Exchange& exchange, std::string space);
+  io::Task<endpoint::Outcome<>> require_owner(const Exchange& exchange, std::string service_id);
+  io::Task<endpoint::Outcome<>> require_reach(const Exchange& exchange, std::span<CheckDefinition> checks);
+  bool follow_catalog();
+  io::Task<void> run_probe(OutsideServices::Probe probe, std::stop_token stop);
+
   // connect_routes.cc
   Answer route_connect(Exchange& exchange);
   Answer show_roots(Exchange& exchange);
@@ -71,6 +105,7 @@ class Api {
   catalog::NodeCopy& copy_;
   const Settings settings_;
   OutsideServices outside_;
+  bool follows_ = false;  // `outside_` has what an earlier agent has left
   std::map<std::string, Leaf> leaves_;  // by service
   io::Event clocks_changed_{loop_};
 };

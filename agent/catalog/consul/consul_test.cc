@@ -23,11 +23,30 @@ class ConsulViews : public testing::Test {
         {catalog, {}, may_read, http::Query::parse(query).value(), std::string(path.substr(route->path.size()))});
     return shown.ok() ? *shown : "error: " + shown.error().message();
   }
-  Result<> add(std::string_view json) { return outside.add(json, catalog, "n", {}); }
+  ConsulViews() {
+    node.set_id("node/n");
+    node.set_node_id("n");
+    node.set_node_name("one");
+    (*node.mutable_node_meta())["rack"] = "a";
+    catalog.put(node, 1);
+    outside.follow(catalog, "n", {});
+  }
+  Result<> add(std::string_view json, OutsideServices::OtherChecks others = OutsideServices::OtherChecks::kKeep) {
+    STEPPE_TRY(Registration registration, parse_registration(json));
+    return outside.add(std::move(registration), catalog, {}, others);
+  }
+  // Runs the one probe that is due then, and returns the status of "web".
+  std::string_view probe(Duration at, const std::string& result) {
+    outside.record(outside.advance(MonoTime{} + at).probes.at(0), {result, "output"}, MonoTime{} + at);
+    return catalog.named("web").at(0).status();
+  }
 
+  schema::ServiceSet node;
   catalog::Catalog catalog;
   bool readable = true;
   OutsideServices outside{[this](schema::ServiceSet set) {
+    set.set_node_id("n");
+    set.set_node_name("one");
     if (set.services().empty()) catalog.remove(set.id(), 2);
     else catalog.put(std::move(set), 1);
   }};
@@ -44,19 +63,20 @@ TEST_F(ConsulViews, ShowWhatWasRegisteredToWhoMayReadIt) {
   EXPECT_TRUE(get("/v1/health/service/nas", "filter=Nothing==1").starts_with("error: "));
   EXPECT_EQ(get("/v1/health/service/"), "no route");
   readable = false;
+  EXPECT_FALSE(get("/v1/health/state/any").contains("nas"));
   EXPECT_EQ(get("/v1/catalog/services"), "{}");
-  for (const char* path : {"/v1/health/state/any", "/v1/health/checks/nas", "/v1/catalog/service/nas"})
+  for (const char* path : {"/v1/health/service/nas", "/v1/health/checks/nas", "/v1/catalog/service/nas"})
     EXPECT_EQ(get(path), "[]");
 }
 
 TEST_F(ConsulViews, ATtlRunsFromTheLastUpdate) {
   ASSERT_TRUE(add(kNas).ok());
-  ASSERT_TRUE(outside.update_check("service:nas-1", "passing", "", MonoTime{} + 20s).ok());
-  (void)outside.expire(MonoTime{} + 49s);
+  ASSERT_TRUE(outside.update_check("service:nas-1", {"passing", ""}, MonoTime{} + 20s).ok());
+  (void)outside.advance(MonoTime{} + 49s);
   EXPECT_NE(get("/v1/health/service/nas", "passing"), "[]");
-  (void)outside.expire(MonoTime{} + 50s);
+  (void)outside.advance(MonoTime{} + 50s);
   EXPECT_EQ(get("/v1/health/service/nas", "passing"), "[]");
-  EXPECT_EQ(outside.update_check("other", "passing", "", {}).error().code(), Code::kNotFound);
+  EXPECT_EQ(outside.update_check("other", {"passing", ""}, {}).error().code(), Code::kNotFound);
   ASSERT_TRUE(outside.remove("nas-1").ok());
   EXPECT_EQ(get("/v1/catalog/services"), "{}");
 }
@@ -68,20 +88,84 @@ TEST_F(ConsulViews, RegisteringAgainKeepsChecksAndTheirStatus) {
 
   constexpr std::string_view kBare = R"({"Name":"nas","ID":"nas-1"})";
   ASSERT_TRUE(add(kBare).ok());
-  (void)outside.expire(MonoTime{} + 30s);
+  (void)outside.advance(MonoTime{} + 30s);
   EXPECT_EQ(get("/v1/health/service/nas", "passing"), "[]");
 
-  ASSERT_TRUE(outside.add(kBare, catalog, "n", {}, OutsideServices::OtherChecks::kRemove).ok());
+  ASSERT_TRUE(add(kBare, OutsideServices::OtherChecks::kRemove).ok());
   EXPECT_NE(get("/v1/health/service/nas", "passing"), "[]");
 }
 
+TEST_F(ConsulViews, NodesAndChecksSelectInstances) {
+  ASSERT_TRUE(add(R"({"Name":"nas","Check":{"TTL":"30s"}})").ok());
+  for (const char* query : {"node-meta=rack:a", "filter=Node.Meta.rack==a", "filter=Checks.Status==critical",
+                            "filter=Checks.Status!=critical"})
+    EXPECT_TRUE(get("/v1/health/service/nas", query).contains(R"("Meta":{"rack":"a"})")) << query;
+  for (const char* query :
+       {"node-meta=rack:b", "node-meta=rack:a&node-meta=row:1", "filter=not+Checks.Status==critical"})
+    EXPECT_EQ(get("/v1/health/service/nas", query), "[]") << query;
+
+  EXPECT_TRUE(get("/v1/catalog/service/nas", "filter=Node==one").contains(R"("NodeMeta":{"rack":"a"})"));
+  EXPECT_EQ(get("/v1/catalog/service/nas", "filter=Node==two"), "[]");
+}
+
+TEST_F(ConsulViews, TaggedAddressesHaveTheirOwnPorts) {
+  ASSERT_TRUE(
+      add(R"({"Name":"a","Address":"10.0.0.1","Port":1,"TaggedAddresses":{"wan":{"Address":"b","Port":2}}})").ok());
+  EXPECT_TRUE(get("/v1/catalog/service/a")
+                  .contains(R"("lan_ipv4":{"Address":"10.0.0.1","Port":1},"wan":{"Address":"b","Port":2})"));
+}
+
+TEST_F(ConsulViews, ProbesCountInARowAndEndTheService) {
+  ASSERT_TRUE(add(R"({"Name":"web","Check":{"TCP":":80","Interval":"10s","SuccessBeforePassing":2,
+      "FailuresBeforeWarning":1,"FailuresBeforeCritical":2,"DeregisterCriticalServiceAfter":"1s"}})")
+                  .ok());
+  EXPECT_EQ(probe(0s, "passing"), "critical");
+  EXPECT_TRUE(outside.advance(MonoTime{} + 9s).probes.empty());
+  EXPECT_EQ(probe(10s, "passing"), "passing");
+  EXPECT_EQ(probe(20s, "critical"), "warning");
+  EXPECT_EQ(probe(30s, "critical"), "critical");
+  EXPECT_EQ(probe(89s, "critical"), "critical");
+
+  (void)outside.advance(MonoTime{} + 90s);
+  EXPECT_TRUE(catalog.named("web").empty());
+}
+
+TEST_F(ConsulViews, TheResultOfAReplacedCheckDoesNotCount) {
+  ASSERT_TRUE(add(R"({"Name":"web","Check":{"TCP":":80","Interval":"10s"}})").ok());
+  const OutsideServices::Probe old = outside.advance({}).probes.at(0);
+  ASSERT_TRUE(add(R"({"Name":"web","Check":{"TCP":":81","Interval":"10s"}})").ok());
+
+  outside.record(old, {"passing", ""}, {});
+  EXPECT_EQ(catalog.named("web").at(0).status(), "critical");
+}
+
+TEST_F(ConsulViews, TheNextAgentRunsTheChecks) {
+  ASSERT_TRUE(add(R"({"Name":"web","Check":{"HTTP":"https://u:p@[::1]/up?a=b#c","Interval":"10s"}})").ok());
+  OutsideServices next([](const schema::ServiceSet&) {});
+  ASSERT_TRUE(next.follow(catalog, "n", {}));
+  EXPECT_TRUE(next.is_current("web", catalog));
+
+  const CheckDefinition check = next.advance({}).probes.at(0).definition;
+  EXPECT_EQ(check.host, "::1");
+  EXPECT_EQ(check.port, 443);
+  EXPECT_EQ(check.path, "/up?a=b");
+  EXPECT_EQ(check.given.header().at("Authorization").items(0), "Basic dTpw");
+}
+
+TEST_F(ConsulViews, ACheckIsNotTakenFromItsOwner) {
+  ASSERT_TRUE(add(kNas).ok());
+  for (const std::string id : {"service:nas-1", "serfHealth", "_node_maintenance"})
+    EXPECT_EQ(add(R"({"Name":"b","Check":{"TTL":"1s","CheckID":")" + id + "\"}}").error().code(), Code::kInvalid);
+}
+
 TEST_F(ConsulViews, ARegistrationIsRefusedWithItsReason) {
-  for (const auto& [json, why] : {std::pair{"{", "decode failed"},
-                                  {"{}", "Missing service name"},
-                                  {R"({"Name":"a","Port":70000})", "port"},
-                                  {R"({"Name":"a","Kind":"connect-proxy"})", "proxies"},
-                                  {R"({"Name":"a","Check":{"Args":["/bin/true"],"Interval":"1s"}})", "TTL checks only"},
-                                  {R"({"Name":"a","Check":{"TTL":"soon"}})", "TTL must be"}}) {
+  for (const auto& [json, why] :
+       {std::pair{"{", "decode failed"},
+        {"{}", "Missing service name"},
+        {R"({"Name":"a","Port":70000})", "port"},
+        {R"({"Name":"a","Kind":"connect-proxy"})", "proxies"},
+        {R"({"Name":"a","Check":{"Args":["/bin/true"],"Interval":"1s"}})", "Scripts are disabled"},
+        {R"({"Name":"a","Check":{"TTL":"soon"}})", "TTL must be"}}) {
     const Result<> added = add(json);
     EXPECT_TRUE(!added.ok() && added.error().message().contains(why)) << json;
   }

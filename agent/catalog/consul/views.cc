@@ -4,7 +4,9 @@
 #include <format>
 
 #include "agent/catalog/connect.h"
-#include "agent/filter/filter.h"
+#include "agent/catalog/consul/filters.h"
+#include "agent/catalog/consul/objects.h"
+#include "agent/catalog/node_checks.h"
 #include "agent/schema/codec.h"
 #include "init/base/text.h"
 
@@ -13,64 +15,27 @@ namespace {
 
 using catalog::Endpoint;
 
-schema::ConsulNode node_of(const schema::ServiceSet& set) {
-  schema::ConsulNode out;
-  out.set_id(set.node_id());
-  out.set_node(set.node_name());
-  out.set_address(set.node_address());
-  out.set_datacenter(set.datacenter());
-  for (const char* kind : {"lan", "wan"}) (*out.mutable_tagged_addresses())[kind] = set.node_address();
-  out.set_create_index(set.create_index());
-  out.set_modify_index(set.modify_index());
+// A server that is no client has no set of a node.
+const schema::ServiceSet& node_set_of(const View& view, const schema::ServiceSet& set) {
+  const schema::ServiceSet* node = view.catalog.find(catalog::node_set_id(set.node_id()));
+  return node == nullptr ? set : *node;
+}
+
+schema::ConsulNode shown_node(const View& view, const schema::ServiceSet& set) {
+  schema::ConsulNode out = node_of(set);
+  if (view.reads_node_meta) *out.mutable_meta() = node_set_of(view, set).node_meta();
   return out;
 }
 
-// Only nodes that are alive are in the catalogue.
-schema::ConsulCheck node_check(const schema::ServiceSet& set) {
-  schema::ConsulCheck out;
-  out.set_node(set.node_name());
-  out.set_check_id("serfHealth");
-  out.set_name("Serf Health Status");
-  out.set_status(std::string(catalog::kPassing));
-  out.set_output("The node is ready");
-  return out;
-}
-
-void add_checks(const Endpoint& endpoint, std::vector<schema::ConsulCheck>& into) {
-  for (const schema::CheckState& check : endpoint.service->checks()) {
-    schema::ConsulCheck& out = into.emplace_back();
-    out.set_node(endpoint.set->node_name());
-    out.set_check_id(check.id());
-    out.set_name(check.name());
-    out.set_status(check.status());
-    out.set_notes(check.notes());
-    out.set_output(check.output());
-    out.set_service_id(endpoint.service->id());
-    out.set_service_name(endpoint.service->name());
-    *out.mutable_service_tags() = endpoint.service->tags();
-    out.set_type(check.type());
-    out.set_create_index(endpoint.set->create_index());
-    out.set_modify_index(endpoint.set->modify_index());
-  }
-}
-
-schema::ConsulCatalogEntry catalog_entry(const Endpoint& endpoint) {
-  const schema::ConsulService service = service_of(endpoint);
-  schema::ConsulCatalogEntry out;
-  *out.mutable_node() = node_of(*endpoint.set);
-  out.set_service_id(service.id());
-  out.set_service_name(service.service());
-  *out.mutable_service_tags() = service.tags();
-  out.set_service_address(service.address());
-  *out.mutable_service_tagged_addresses() = service.tagged_addresses();
-  *out.mutable_service_weights() = service.weights();
-  *out.mutable_service_meta() = service.meta();
-  out.set_service_port(service.port());
-  out.set_service_enable_tag_override(service.enable_tag_override());
-  out.set_service_kind(service.kind());
-  if (service.has_proxy()) *out.mutable_service_proxy() = service.proxy();
-  if (service.has_connect()) *out.mutable_service_connect() = service.connect();
-  return out;
+// ?node-meta=KEY:VALUE, any number of times.
+bool has_node_meta(const View& view, const schema::ServiceSet& set) {
+  return std::ranges::all_of(view.query.all("node-meta"), [&](const std::string& pair) {
+    const size_t colon = pair.find(':');
+    const auto& meta = node_set_of(view, set).node_meta();
+    const auto found = meta.find(pair.substr(0, colon));
+    return view.reads_node_meta && found != meta.end() &&
+           found->second == (colon == std::string::npos ? "" : pair.substr(colon + 1));
+  });
 }
 
 // A region is one datacenter to Consul's users, however its nodes name theirs. Another name selects its nodes.
@@ -84,10 +49,9 @@ bool is_shown(const View& view, const Endpoint& endpoint) {
     return std::ranges::any_of(endpoint.service->tags(),
                                [&](const auto& tag) { return equals_ignoring_case(tag, wanted); });
   };
-  // Nodes have no metadata here, so a query by it matches none.
   return endpoint.service->provider() == "consul" && view.may_read(endpoint.set->namespace_()) &&
          in_datacenter(view, *endpoint.set) && std::ranges::all_of(view.query.all("tag"), has_tag) &&
-         !view.query.has("node-meta");
+         has_node_meta(view, *endpoint.set);
 }
 
 enum class Reach : uint8_t { kPlain, kConnect };
@@ -112,8 +76,7 @@ std::vector<Endpoint> of_node(const View& view, std::string_view name) {
 template <class Item>
 Result<> apply_filter(const View& view, std::vector<Item>& items) {
   if (view.query.value("filter").empty()) return {};
-  STEPPE_TRY(filter::Filter filter,
-             filter::Filter::make(view.query.value("filter"), *Item::descriptor()).wrap("filter"));
+  STEPPE_TRY(filter::Filter filter, make_filter(view.query.value("filter"), *Item::descriptor()).wrap("filter"));
   std::vector<Item> kept;
   for (Item& item : items) {
     STEPPE_TRY(const bool matches, filter.matches(item));
@@ -146,10 +109,15 @@ auto each_as(const std::vector<Endpoint>& endpoints, Make make) {
   return out;
 }
 
-std::vector<schema::ConsulCheck> checks_of(const std::vector<Endpoint>& endpoints) {
+std::vector<schema::ConsulCheck> checks_of(const View& view, const std::vector<Endpoint>& endpoints) {
   std::vector<schema::ConsulCheck> out;
-  for (const Endpoint& endpoint : endpoints) add_checks(endpoint, out);
+  for (const Endpoint& endpoint : endpoints)
+    std::ranges::move(checks_of_service(endpoint, node_set_of(view, *endpoint.set)), std::back_inserter(out));
   return out;
+}
+
+std::vector<schema::ConsulCatalogEntry> entries_of(const View& view, const std::vector<Endpoint>& endpoints) {
+  return each_as(endpoints, [&](const Endpoint& one) { return catalog_entry_of(one, shown_node(view, *one.set)); });
 }
 
 std::string texts_json(const std::set<std::string>& texts) {
@@ -162,7 +130,7 @@ std::string texts_json(const std::set<std::string>& texts) {
 }
 
 Result<std::string> catalog_services(const View& view) {
-  std::vector<schema::ConsulCatalogEntry> entries = each_as(of_node(view, ""), catalog_entry);
+  std::vector<schema::ConsulCatalogEntry> entries = entries_of(view, of_node(view, ""));
   STEPPE_TRY_VOID(apply_filter(view, entries));
   std::map<std::string, std::set<std::string>> tags;
   for (const auto& entry : entries)
@@ -181,7 +149,7 @@ Result<std::string> catalog_services(const View& view) {
 Result<std::string> catalog_nodes(const View& view) {
   std::vector<schema::ConsulNode> nodes;
   for (const schema::ServiceSet* node : view.catalog.nodes()) {
-    if (in_datacenter(view, *node) && !view.query.has("node-meta")) nodes.push_back(node_of(*node));
+    if (in_datacenter(view, *node) && has_node_meta(view, *node)) nodes.push_back(shown_node(view, *node));
   }
   return show(view, std::move(nodes));
 }
@@ -192,7 +160,7 @@ Result<std::string> catalog_node(const View& view) {
   if (node == nullptr) return std::string("null");
   STEPPE_TRY(const std::string services, show(view, each_as(of_node(view, view.argument), service_of),
                                               kById ? &schema::ConsulService::id : nullptr));
-  return std::format(R"({{"Node":{},"Services":{}}})", schema::write_json(node_of(*node)), services);
+  return std::format(R"({{"Node":{},"Services":{}}})", schema::write_json(shown_node(view, *node)), services);
 }
 
 Result<std::string> datacenters(const View& view) {
@@ -209,18 +177,20 @@ Result<std::string> health_service(const View& view) {
   for (const Endpoint& endpoint : of_service(view, kReach)) {
     if (passing && endpoint.status() != catalog::kPassing) continue;
     schema::ConsulHealthEntry& entry = entries.emplace_back();
-    *entry.mutable_node() = node_of(*endpoint.set);
+    *entry.mutable_node() = shown_node(view, *endpoint.set);
     *entry.mutable_service() = service_of(endpoint);
-    *entry.add_checks() = node_check(*endpoint.set);
-    for (schema::ConsulCheck& check : checks_of({endpoint})) *entry.add_checks() = std::move(check);
+    for (schema::ConsulCheck& check : checks_of_node(node_set_of(view, *endpoint.set)))
+      *entry.add_checks() = std::move(check);
+    for (schema::ConsulCheck& check : checks_of(view, {endpoint})) *entry.add_checks() = std::move(check);
   }
   return show(view, std::move(entries));
 }
 
 std::vector<schema::ConsulCheck> checks_on(const View& view, std::string_view name) {
-  std::vector<schema::ConsulCheck> checks = checks_of(of_node(view, name));
+  std::vector<schema::ConsulCheck> checks = checks_of(view, of_node(view, name));
   for (const schema::ServiceSet* node : view.catalog.nodes()) {
-    if (name.empty() || equals_ignoring_case(node->node_name(), name)) checks.push_back(node_check(*node));
+    if ((name.empty() || equals_ignoring_case(node->node_name(), name)) && has_node_meta(view, *node))
+      std::ranges::move(checks_of_node(*node), std::back_inserter(checks));
   }
   return checks;
 }
@@ -237,12 +207,95 @@ Result<std::string> agent_self(const View& view) {
     json::append_quoted(&out, text);
     return out;
   };
+  const schema::ServiceSet* own = view.catalog.find(catalog::node_set_id(view.self.id()));
+  const schema::ConsulNode node = own == nullptr ? view.self : shown_node(view, *own);
+
   return std::format(
       R"({{"Config":{{"Datacenter":{0},"PrimaryDatacenter":{0},"NodeName":{1},"NodeID":{2},"Server":false,)"
-      R"("Version":"{4}","Revision":"steppe"}},"DebugConfig":{{}},"Meta":{{}},"Stats":{{}},)"
+      R"("Version":"{4}","Revision":"steppe"}},"DebugConfig":{{}},"Meta":{5},"Stats":{{}},)"
       R"("Member":{{"Name":{1},"Addr":{3},"Status":1,"Tags":{{"dc":{0},"role":"node"}}}}}})",
       quoted(view.self.datacenter()), quoted(view.self.node()), quoted(view.self.id()), quoted(view.self.address()),
-      kVersion);
+      kVersion, schema::write_field_json(node, *node.GetDescriptor()->FindFieldByName("meta")));
+}
+
+// As in Consul, what the servers keep about an agent is not among its own services and checks.
+Result<std::string> agent_services(const View& view) {
+  std::vector<Endpoint> own = of_node(view, view.self.node());
+  std::erase_if(own, [](const Endpoint& one) { return one.set->of_agent() && one.service->name() == "consul"; });
+  return show(view, each_as(own, service_of), &schema::ConsulService::id);
+}
+
+Result<std::string> agent_checks(const View& view) {
+  std::vector<schema::ConsulCheck> checks = checks_on(view, view.self.node());
+  std::erase_if(checks, [](const schema::ConsulCheck& check) { return check.check_id() == catalog::kNodeHealthCheck; });
+  return show(view, std::move(checks), &schema::ConsulCheck::check_id);
+}
+
+// An agent that is both comes once, as a server: its set as a client sorts first.
+Result<std::string> agent_members(const View& view) {
+  const bool wan = view.query.has("wan");
+  std::map<std::string, schema::ConsulMember> by_id;
+  for (const auto& [id, set] : view.catalog.sets()) {
+    if (!set.of_agent() || set.services().empty()) continue;
+    const schema::ServiceInstance& last = *set.services().rbegin();
+    const bool server = last.name() == "consul";
+    if (wan && !server) continue;
+
+    schema::ConsulMember& member = by_id[set.node_id()];
+    member.set_name(wan ? set.node_name() + "." + set.datacenter() : set.node_name());
+    member.set_address(Endpoint{&set, &last}.address());
+    member.set_port(last.port());
+    member.set_status(1);
+
+    auto& tags = *member.mutable_tags();
+    tags["role"] = server ? "consul" : "node";
+    tags["dc"] = set.datacenter();
+    tags["id"] = set.node_id();
+    tags["build"] = std::format("{}:steppe", kVersion);
+    tags["vsn"] = "2";
+    if (server) tags["port"] = std::to_string(last.port());
+  }
+
+  std::vector<schema::ConsulMember> members;
+  members.reserve(by_id.size());
+  for (auto& [id, member] : by_id) members.push_back(std::move(member));
+  return show(view, std::move(members));
+}
+
+schema::ConsulServiceHealth health_of(const View& view, const Endpoint& endpoint) {
+  schema::ConsulServiceHealth out;
+  *out.mutable_service() = service_of(endpoint);
+  for (schema::ConsulCheck& check : checks_of(view, {endpoint})) *out.add_checks() = std::move(check);
+  for (schema::ConsulCheck& check : checks_of_node(node_set_of(view, *endpoint.set))) {
+    if (check.check_id() != catalog::kNodeHealthCheck) *out.add_checks() = std::move(check);
+  }
+
+  const bool maintained =
+      std::ranges::contains(out.checks(), std::string_view("maintenance"), &schema::ConsulCheck::type);
+  out.set_aggregated_status(std::string(maintained ? "maintenance" : endpoint.status()));
+  return out;
+}
+
+// `argument` is "id/ID" or "name/NAME".
+std::vector<Endpoint> of_agent_health(const View& view) {
+  std::vector<Endpoint> own = of_node(view, view.self.node());
+  std::erase_if(own, [&](const Endpoint& one) {
+    return view.argument != "id/" + one.service->id() && view.argument != "name/" + one.service->name();
+  });
+  return own;
+}
+
+int agent_health_code(const View& view) {
+  const std::vector<Endpoint> own = of_agent_health(view);
+  if (std::ranges::contains(own, catalog::kCritical, &Endpoint::status)) return 503;
+  return std::ranges::contains(own, catalog::kWarning, &Endpoint::status) ? 429 : 200;
+}
+
+Result<std::string> agent_health(const View& view) {
+  auto found = each_as(of_agent_health(view), [&](const Endpoint& one) { return health_of(view, one); });
+  if (found.empty()) return {Code::kNotFound, "this node has no service with the " + view.argument};
+  if (view.argument.starts_with("id/")) return schema::write_json(found.front());
+  return show(view, std::move(found));
 }
 
 Result<std::string> agent_service(const View& view) {
@@ -267,7 +320,7 @@ Result<std::string> peers(const View& view) {
 
 constexpr ReadRoute kReadRoutes[] = {
     {"/v1/catalog/services", false, catalog_services},
-    {"/v1/catalog/service/", true, [](const View& v) { return show(v, each_as(of_service(v), catalog_entry)); }},
+    {"/v1/catalog/service/", true, [](const View& v) { return show(v, entries_of(v, of_service(v))); }},
     {"/v1/catalog/nodes", false, catalog_nodes},
     {"/v1/catalog/node/", false, catalog_node<true>},
     {"/v1/catalog/node-services/", false, catalog_node<false>},
@@ -275,48 +328,21 @@ constexpr ReadRoute kReadRoutes[] = {
     {"/v1/health/service/", true, health_service<Reach::kPlain>},
     {"/v1/health/connect/", false, health_service<Reach::kConnect>},
     {"/v1/catalog/connect/", false,
-     [](const View& v) { return show(v, each_as(of_service(v, Reach::kConnect), catalog_entry)); }},
-    {"/v1/health/checks/", true, [](const View& v) { return show(v, checks_of(of_service(v))); }},
+     [](const View& v) { return show(v, entries_of(v, of_service(v, Reach::kConnect))); }},
+    {"/v1/health/checks/", true, [](const View& v) { return show(v, checks_of(v, of_service(v))); }},
     {"/v1/health/node/", false, [](const View& v) { return show(v, checks_on(v, v.argument)); }},
     {"/v1/health/state/", false, health_state},
     {"/v1/agent/self", false, agent_self},
-    {"/v1/agent/services", false,
-     [](const View& v) { return show(v, each_as(of_node(v, v.self.node()), service_of), &schema::ConsulService::id); }},
+    {"/v1/agent/services", false, agent_services},
     {"/v1/agent/service/", false, agent_service},
-    {"/v1/agent/checks", false,
-     [](const View& v) { return show(v, checks_of(of_node(v, v.self.node())), &schema::ConsulCheck::check_id); }},
+    {"/v1/agent/checks", false, agent_checks},
+    {"/v1/agent/members", false, agent_members},
+    {"/v1/agent/health/service/", false, agent_health, agent_health_code},
     {"/v1/status/leader", false, leader},
     {"/v1/status/peers", false, peers},
 };
 
 }  // namespace
-
-schema::ConsulService service_of(const Endpoint& endpoint) {
-  const schema::ServiceInstance& service = *endpoint.service;
-  schema::ConsulService out;
-  out.set_id(service.id());
-  out.set_service(service.name());
-  *out.mutable_tags() = service.tags();
-  out.set_address(service.address());
-  for (const auto& [tag, address] : service.tagged_addresses()) {
-    (*out.mutable_tagged_addresses())[tag].set_address(address);
-    (*out.mutable_tagged_addresses())[tag].set_port(service.port());
-  }
-  *out.mutable_meta() = service.meta();
-  out.set_port(service.port());
-  out.mutable_weights()->set_passing(service.passing_weight());
-  out.mutable_weights()->set_warning(service.warning_weight());
-  out.set_enable_tag_override(service.enable_tag_override());
-  if (service.connect_service() == service.name()) {
-    out.mutable_connect()->set_native(true);
-  } else if (!service.connect_service().empty()) {
-    out.set_kind("connect-proxy");
-    out.mutable_proxy()->set_destination_service_name(service.connect_service());
-  }
-  out.set_create_index(endpoint.set->create_index());
-  out.set_modify_index(endpoint.set->modify_index());
-  return out;
-}
 
 Result<std::string> show_service_health(const View& view) { return health_service<Reach::kPlain>(view); }
 Result<std::string> show_services(const View& view) { return catalog_services(view); }

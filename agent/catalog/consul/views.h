@@ -17,14 +17,16 @@ struct View {
   const catalog::Catalog& catalog;
   const schema::ConsulNode& self;
   std::function<bool(std::string_view space)> may_read;
-  const http::Query& query;  // filter, tag, passing, dc
+  const http::Query& query;  // filter, tag, passing, dc, node-meta
   std::string argument;  // the rest of the path
+  bool reads_node_meta = true;
 };
 
 struct ReadRoute {
   std::string_view path;  // one that ends in a slash has an argument
   bool by_service;  // which is a service's name: other services' changes do not concern it
   Result<std::string> (*show)(const View& view);
+  int (*http_status)(const View& view) = nullptr;  // null: 200
 };
 // Null when there is none.
 const ReadRoute* find_read_route(std::string_view path);
@@ -35,7 +37,5 @@ Result<std::string> show_services(const View& view);
 Result<std::string> show_node(const View& view);
 Result<std::string> show_nodes(const View& view);
 Result<std::string> show_datacenters(const View& view);
-
-schema::ConsulService service_of(const catalog::Endpoint& endpoint);
 
 }  // namespace steppe::consul

@@ -68,7 +68,9 @@ bool matches(const catalog::Endpoint& endpoint, const Asked& asked) {
 
 std::vector<Target> find_service(const Zone& zone, const Asked& asked) {
   std::vector<Target> out;
-  const std::vector<catalog::Endpoint> endpoints = zone.catalog.named(asked.name);
+  std::vector<catalog::Endpoint> endpoints = zone.catalog.named(asked.name);
+  // Servers do not serve Consul's API: this node does.
+  if (asked.name == "consul") std::erase_if(endpoints, [](const auto& one) { return one.set->of_agent(); });
   for (const catalog::Endpoint& endpoint : endpoints) {
     if (!matches(endpoint, asked)) continue;
     const schema::ServiceInstance& service = *endpoint.service;

@@ -115,8 +115,7 @@ io::Task<void> Listeners::serve_http(std::unique_ptr<io::Listener> listener, std
       .limits = {.body = Bytes::kib(513)}, .bodies = Bytes::mib(32), .connections_per_address = 2000};
   options.extra_headers = {{"X-Steppe-Catalog", "built-in"}};
   options.host_names = parts_.settings.host_names;
-  options.host_names.insert(options.host_names.end(),
-                            {"consul.service.consul", "consul.service.nomad", "host.docker.internal"});
+  std::ranges::move(parts_.api.host_names(), std::back_inserter(options.host_names));
   options.other_names = strangers ? http::OtherNames::kPrivate : http::OtherNames::kNone;
   http::Server server(parts_.loop, parts_.rng, logger_, std::move(options),
                       [this, strangers](http::Request& request, http::ResponseWriter& writer) {

@@ -42,8 +42,8 @@ io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io:
       std::format("HTTP {} {}{}", request.method, url, request.path.substr(0, request.path.find('?')));
   bool answered = false;
   http::BodySink sink = [&answered](std::string_view) { return stop_reading(answered); };
-  auto response = co_await peer.call_following(std::move(request), providers::Redirects::kAsABrowser,
-                                               std::move(deadline), std::move(sink));
+  const auto redirects = spec.follows_redirects ? providers::Redirects::kAsABrowser : providers::Redirects::kNone;
+  auto response = co_await peer.call_following(std::move(request), redirects, std::move(deadline), std::move(sink));
   if (!response.ok() && !answered) co_return std::move(response).error().wrap(asked);
   const int code = answered ? 200 : response->status;
   const CheckStatus status = code < (spec.passes_on_3xx ? 400 : 300) ? CheckStatus::kPassing

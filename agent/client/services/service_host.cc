@@ -6,6 +6,7 @@
 #include "agent/catalog/dns/zone.h"
 #include "agent/client/services/catalog_readers.h"
 #include "agent/client/services/listeners.h"
+#include "agent/client/services/outside_probe.h"
 #include "agent/client/services/reporter.h"
 #include "agent/client/services/sidecar_routes.h"
 #include "agent/providers/consul_agent.h"
@@ -87,7 +88,8 @@ struct ServiceHost::Parts {
             host.settings_.certificates,
             self,
             publish,
-            [this](io::Deadline deadline) { return reporter.flush(std::move(deadline)); }};
+            [this](io::Deadline deadline) { return reporter.flush(std::move(deadline)); },
+            std::bind_front(probe_outside, std::ref(host))};
   }
 
   Reporter reporter;

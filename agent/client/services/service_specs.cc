@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/catalog/consul/objects.h"
 #include "agent/client/context/task_group.h"
 #include "agent/schema/alloc.pb.h"
 #include "drivers/api/container_config.h"
@@ -196,10 +197,8 @@ schema::ConsulRegistration consul_registration(const ServiceSpec& spec) {
   out.set_address(instance.address());
   out.set_port(instance.port());
   *out.mutable_meta() = instance.meta();
-  for (const auto& [tag, address] : instance.tagged_addresses()) {
-    (*out.mutable_tagged_addresses())[tag].set_address(address);
-    (*out.mutable_tagged_addresses())[tag].set_port(instance.port());
-  }
+  for (const auto& [tag, address] : instance.tagged_addresses())
+    (*out.mutable_tagged_addresses())[tag] = consul::tagged_address_of(instance, tag);
   out.mutable_weights()->set_passing(instance.passing_weight());
   out.mutable_weights()->set_warning(instance.warning_weight());
   out.set_enable_tag_override(instance.enable_tag_override());

@@ -19,6 +19,7 @@ struct CheckSpec {
   std::string host;
   uint16_t port = 0;
   bool passes_on_3xx = false;  // with the nomad provider
+  bool follows_redirects = true;
 };
 
 struct ServiceSpec {

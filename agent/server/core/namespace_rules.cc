@@ -129,6 +129,12 @@ void take_pool_of_namespace(const state::Snapshot& snapshot, schema::Job* job) {
   if (space) job->set_node_pool(space->node_pool_configuration().default_pool());
 }
 
+bool namespace_admits_pool(const state::Snapshot& snapshot, std::string_view name, const std::string& pool) {
+  const auto space = find_namespace(snapshot, name);
+  return space && (space_admits_pool(space->node_pool_configuration(), pool) ||
+                   space_admits_pool(space->node_pool_configuration(), "all"));
+}
+
 std::vector<std::string> check_in_namespace(const state::Snapshot& snapshot, const schema::Job& job) {
   const auto space = find_namespace(snapshot, job.namespace_());
   if (!space) return {std::format("job \"{}\" is in nonexistent namespace \"{}\"", job.id(), job.namespace_())};

@@ -29,6 +29,8 @@ std::vector<std::string> check_namespace(const schema::NamespaceView& space);
 
 // A job that names no node pool gets its namespace's.
 void take_pool_of_namespace(const state::Snapshot& snapshot, schema::Job* job);
+// Whether a job of that namespace may run on the nodes of that pool.
+bool namespace_admits_pool(const state::Snapshot& snapshot, std::string_view name, const std::string& pool);
 // What its namespace has against a canonical job: there is none, or it forbids a driver, a network mode or the pool.
 std::vector<std::string> check_in_namespace(const state::Snapshot& snapshot, const schema::Job& job);
 

@@ -24,7 +24,8 @@ ServerInfo server_info(const schema::ServerRecord& record) {
           .version = record.version(),
           .newest_cluster_version = record.newest_cluster_version(),
           .as_needed = record.as_needed(),
-          .zone = record.zone()};
+          .zone = record.zone(),
+          .http_address = record.http_address()};
 }
 
 void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
@@ -39,6 +40,7 @@ void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
   record.set_newest_cluster_version(server.newest_cluster_version);
   record.set_as_needed(server.as_needed);
   record.set_zone(server.zone);
+  record.set_http_address(server.http_address);
 }
 
 std::vector<ServerInfo> stored_servers(const state::Snapshot& snapshot) {

@@ -31,6 +31,7 @@ struct ServerInfo {
   uint32_t newest_cluster_version = 0;
   bool as_needed = false;  // a server only while the cluster has too few
   std::string zone;  // servers of one may fail together; empty: not known
+  std::string http_address;  // empty: not known
   friend bool operator==(const ServerInfo&, const ServerInfo&) = default;
 };
 

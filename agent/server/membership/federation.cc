@@ -116,6 +116,7 @@ io::Task<Result<>> Federation::describe() {
   schema::ServerRecord tags;
   fill_record(own, tags);
   tags.clear_id();  // the member's name
+  tags.clear_http_address();  // tags are small, and other regions do not need it
   STEPPE_CO_TRY_VOID(pool_->describe(found.front(), tags.SerializeAsString())
                          .wrap("name, region, datacenter, zone and address together"));
   described_ = own;

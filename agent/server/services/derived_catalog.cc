@@ -5,9 +5,11 @@
 #include <format>
 #include <ranges>
 
+#include "agent/catalog/node_checks.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/services/agent_services.h"
 #include "agent/server/services/service_rows.h"
 #include "init/base/text.h"
 
@@ -16,7 +18,30 @@ namespace {
 
 constexpr size_t kChangesKept = 20'000;
 
-std::string set_of_node(std::string_view node_id) { return std::format("{}{}", catalog::kNodePrefix, node_id); }
+// Consul's limits. Every node has a copy of the metadata of all.
+constexpr size_t kMostNodeMeta = 64, kLongestMetaKey = 128, kLongestMetaValue = 512;
+
+schema::ServiceSet set_of_node(const state::Snapshot& snapshot, const state::NodeView& view, const schema::Node& node) {
+  schema::ServiceSet set;
+  set.set_node_id(view.id().text());
+  set.set_id(catalog::node_set_id(set.node_id()));
+  set.set_node_name(node.name());
+  set.set_datacenter(node.datacenter());
+  const auto address = node.attributes().find("unique.network.ip-address");
+  if (address != node.attributes().end()) set.set_node_address(address->second);
+  set.set_create_index(view.create_index());
+  set.set_modify_index(view.create_index());
+
+  // In order, so that all servers keep the same ones.
+  for (const auto& [key, value] : std::map<std::string, std::string>(node.meta().begin(), node.meta().end())) {
+    if (set.node_meta().size() < kMostNodeMeta && key.size() <= kLongestMetaKey && value.size() <= kLongestMetaValue)
+      (*set.mutable_node_meta())[key] = value;
+  }
+
+  const auto checks = stored_services(snapshot, catalog::node_checks_id(set.node_id()));
+  if (checks && !checks->services().empty()) *set.mutable_node_checks() = checks->services(0).checks();
+  return set;
+}
 
 // Whether it is an allocation whose group says `disconnect { replace = false }`.
 bool outlasts_disconnect(const state::Snapshot& snapshot, const std::string& id) {
@@ -34,7 +59,10 @@ bool outlasts_disconnect(const state::Snapshot& snapshot, const std::string& id)
 
 bool DerivedCatalog::replace(const std::string& id, std::optional<schema::ServiceSet> set, uint64_t index) {
   const schema::ServiceSet* old = catalog_.find(id);
-  if (old == nullptr ? !set : set && google::protobuf::util::MessageDifferencer::Equals(*old, *set)) return false;
+  if (old == nullptr && !set) return false;
+  const bool same = old != nullptr && set && google::protobuf::util::MessageDifferencer::Equals(*old, *set);
+  if (same && set->node_id() != changed_node_) return false;
+
   touched_.emplace_back();
   for (const schema::ServiceSet* one : {old, set ? static_cast<const schema::ServiceSet*>(&*set) : nullptr}) {
     if (one == nullptr) continue;
@@ -52,43 +80,68 @@ bool DerivedCatalog::replace(const std::string& id, std::optional<schema::Servic
 
 void DerivedCatalog::derive_services(const state::Snapshot& snapshot, const std::string& id) {
   std::optional<schema::ServiceSet> set = stored_services(snapshot, id);
-  const schema::ServiceSet* node = set ? catalog_.find(set_of_node(set->node_id())) : nullptr;
+  if (set && id == catalog::node_checks_id(set->node_id())) return;
+
+  const schema::ServiceSet* node = set ? catalog_.find(catalog::node_set_id(set->node_id())) : nullptr;
   const bool cut_off = node != nullptr && disconnected_.contains(node->node_id());
   if (node == nullptr || !has_owner(snapshot, id) || (cut_off && !outlasts_disconnect(snapshot, id))) {
     set.reset();
   } else {
     set->set_node_name(node->node_name());
     set->set_node_address(node->node_address());
+    catalog::inherit_checks(*node, *set);
   }
   replace(id, std::move(set), snapshot.index());
 }
 
 void DerivedCatalog::derive_node(const state::Snapshot& snapshot, const NodeId& id) {
-  const std::string own = set_of_node(id.text());
-  std::optional<schema::ServiceSet> set;
-  // A node that registers again is `initializing` for a moment, and its tasks run on.
+  const std::string own = catalog::node_set_id(id.text());
   const auto node = snapshot.node(id);
+  const bool cut_off = node && node->status() == state::NodeStatus::kDisconnected;
+
+  // A node that registers again is `initializing` for a moment, and its tasks run on.
+  std::optional<schema::ServiceSet> set, agent;
   if (node && node->status() != state::NodeStatus::kDown) {
     const schema::Node whole = node->decode();
-    const auto address = whole.attributes().find("unique.network.ip-address");
-    set.emplace().set_id(own);
-    set->set_node_id(id.text());
-    set->set_node_name(whole.name());
-    set->set_datacenter(whole.datacenter());
-    if (address != whole.attributes().end()) set->set_node_address(address->second);
-    set->set_create_index(node->create_index());
-    set->set_modify_index(node->create_index());
+    set = set_of_node(snapshot, *node, whole);
+    if (!cut_off && !whole.http_addr().empty()) agent = services_of_client(*set, whole.http_addr());
   }
 
-  const bool cut_off = node && node->status() == state::NodeStatus::kDisconnected;
   const bool link_changed = cut_off ? disconnected_.insert(id.text()).second : disconnected_.erase(id.text()) != 0;
-  if (!replace(own, std::move(set), snapshot.index()) && !link_changed) return;
+  const bool changed = replace(own, std::move(set), snapshot.index());
+  if (changed) changed_node_ = id.text();
+  replace(std::string(kAgentSetPrefix) + id.text(), std::move(agent), snapshot.index());
+  if (!changed && !link_changed) return;
 
   for (const state::AllocView& alloc : snapshot.allocs_by_node(id)) derive_services(snapshot, alloc.id().text());
   snapshot.each_item(kServiceItems, own, state::Order::kForward, [&](const state::ItemView& item) {
     if (item.id().starts_with(own)) derive_services(snapshot, std::string(item.id()));
     return item.id().starts_with(own);
   });
+  derive_servers(snapshot.index());
+  changed_node_.clear();
+}
+
+void DerivedCatalog::derive_servers(uint64_t index) {
+  for (const ServerInfo& server : servers_) {
+    const schema::ServiceSet set = services_of_server(server, catalog_.node_named(server.name));
+    replace(set.id(), set, index);
+  }
+}
+
+void DerivedCatalog::read_servers(const state::Snapshot& snapshot) {
+  for (const ServerInfo& old : std::exchange(servers_, stored_servers(snapshot))) {
+    if (find_server(servers_, old.id) == nullptr)
+      replace(std::string(kServerSetPrefix) + old.id, std::nullopt, snapshot.index());
+  }
+  derive_servers(snapshot.index());
+}
+
+void DerivedCatalog::derive_report(const state::Snapshot& snapshot, const std::string& id) {
+  const std::vector<std::string_view> parts = split(id, '/');
+  const Result<NodeId> node = NodeId::parse(parts.size() > 1 ? parts[1] : "");
+  if (node.ok() && id == catalog::node_checks_id(node->text())) derive_node(snapshot, *node);
+  else derive_services(snapshot, id);
 }
 
 DerivedCatalog::Sources DerivedCatalog::sources_of(const state::Snapshot& snapshot) {
@@ -103,11 +156,13 @@ const catalog::Catalog& DerivedCatalog::at(const state::Snapshot& snapshot) {
   if (sources_ == sources_of(snapshot)) return catalog_;
   catalog_ = {};
   disconnected_.clear();
+  servers_.clear();
   catalog_.raise_index(snapshot.index());
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
     derive_node(snapshot, node.id());
     return true;
   });
+  read_servers(snapshot);
   changes_.clear();
   touched_.clear();
   known_since_ = snapshot.index();
@@ -138,7 +193,8 @@ std::vector<std::string> DerivedCatalog::applied(const state::Snapshot& before, 
     if (change.table != state::Table::kItems) continue;
     const std::string_view kind = state::kind_of_item(change.key);
     const std::string id = change.key.substr(kind.size() + 1);
-    if (kind == kServiceItems && !id.empty()) derive_services(after, id);
+    if (kind == kServiceItems && !id.empty()) derive_report(after, id);
+    if (kind == state::kServerItems) read_servers(after);
     if (kind == state::kClusterItems) sources_.reset();
     if (kind == state::kServerItems || kind == state::kClusterItems || kind == kIntentionItems) {
       catalog_.raise_index(after.index());

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/catalog/catalog.h"
+#include "agent/server/core/servers.h"
 #include "agent/state/store.h"
 
 namespace steppe::server {
@@ -30,10 +31,16 @@ class DerivedCatalog {
  private:
   void derive_node(const state::Snapshot& snapshot, const NodeId& id);
   void derive_services(const state::Snapshot& snapshot, const std::string& id);
+  void derive_report(const state::Snapshot& snapshot, const std::string& id);  // of services, or of a node's checks
+  void read_servers(const state::Snapshot& snapshot);
+  void derive_servers(uint64_t index);
   bool replace(const std::string& id, std::optional<schema::ServiceSet> set, uint64_t index);
 
   catalog::Catalog catalog_;
   std::set<std::string> disconnected_;  // ids of nodes
+  std::vector<ServerInfo> servers_;
+  // While a node's sets are derived again: they all count as changed, since answers show an instance with its node.
+  std::string changed_node_;
   // The indexes of all that it is derived from. A refused entry changes none; a snapshot that is installed may.
   using Sources = std::array<uint64_t, 7>;
   static Sources sources_of(const state::Snapshot& snapshot);

@@ -1,13 +1,14 @@
 #include "agent/server/services/kv_endpoint.h"
 
-#include <format>
+#include <algorithm>
 
+#include "agent/catalog/key_names.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
-#include "agent/server/keyring/keyring.h"
+#include "agent/server/services/key_operations.h"
 
 namespace steppe::server {
 namespace {
@@ -16,42 +17,16 @@ using endpoint::Method;
 using endpoint::Outcome;
 using endpoint::VariableAccess;
 
-constexpr size_t kLongestKey = 1024, kLargestValue = 512 << 10, kLargestKvReply = 16 << 20;
-constexpr int kMostKeysErased = 2000;  // by one log entry
 constexpr Duration kKeyringPause = std::chrono::milliseconds(100);
-
-bool allows_key(const endpoint::Call& call, VariableAccess access, std::string_view key) {
-  return call.identity().allows_variable(access, "default", std::format("kv:{}", key));
-}
-
-void each_key(const state::Snapshot& snapshot, const std::string& prefix,
-              const std::function<bool(const state::ItemView&)>& visit) {
-  snapshot.each_item(kKvItems, prefix, state::Order::kForward,
-                     [&](const state::ItemView& item) { return item.id().starts_with(prefix) && visit(item); });
-}
+constexpr size_t kKeysErasedAtOnce = 1000;
 
 Result<> show_pair(Keyring& keyring, const state::ItemView& item, bool keys_only, schema::KvPair& out) {
-  out.set_key(std::string(item.id()));
-  out.set_create_index(item.create_index());
-  out.set_modify_index(item.modify_index());
-  if (keys_only) return {};
-  const auto opened = keyring.open_item(kKvItems, item);
-  schema::KvRecord record;
-  if (!opened.ok() || !record.ParseFromString(opened->shown)) {
-    return {Code::kUnavailable,
-            std::format("key \"{}\" cannot be decrypted: this server lacks its root key", item.id())};
+  if (keys_only) {
+    out.set_key(std::string(item.id()));
+    return {};
   }
-  out.set_flags(record.flags());
-  out.set_value(opened->secret.reveal());
+  STEPPE_TRY(out, open_key(keyring, item));
   return {};
-}
-
-schema::ItemWrite erasure_of(std::string_view key) {
-  schema::ItemWrite write;
-  write.set_kind(std::string(kKvItems));
-  write.set_id(std::string(key));
-  write.set_erase(true);
-  return write;
 }
 
 }  // namespace
@@ -77,16 +52,19 @@ uint64_t KvEndpoint::index_of(const state::Snapshot& snapshot, const schema::KvR
   }
 
   uint64_t index = std::max<uint64_t>(erased_.last_below(request.key()), 1);
-  each_key(snapshot, request.key(), [&](const state::ItemView& item) {
+  each_item_below(snapshot, kKvItems, request.key(), [&](const state::ItemView& item) {
     index = std::max(index, item.modify_index());
     return true;
   });
   return index;
 }
 
-io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& request, const endpoint::Call& call,
+io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& asked, const endpoint::Call& call,
                                      schema::KvReadReply& reply) {
-  if (!request.recurse() && !allows_key(call, VariableAccess::kRead, request.key()))
+  schema::KvReadRequest request = asked;
+  request.set_key(
+      key_of_url(core_.store.snapshot(), asked.key(), asked.recurse() ? KeyMatch::kPrefix : KeyMatch::kExact));
+  if (!request.recurse() && !allows_key(call.identity(), VariableAccess::kRead, request.key()))
     co_return endpoint::permission_denied();
 
   std::pair<uint64_t, uint64_t> shown_at;  // the index of the reply, and of the last restore
@@ -104,8 +82,8 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& request, const
     }
     Result<> shown;
     size_t bytes = 0;
-    each_key(snapshot, request.key(), [&](const state::ItemView& item) {
-      if (!allows_key(call, request.keys_only() ? VariableAccess::kList : VariableAccess::kRead, item.id()))
+    each_item_below(snapshot, kKvItems, request.key(), [&](const state::ItemView& item) {
+      if (!allows_key(call.identity(), request.keys_only() ? VariableAccess::kList : VariableAccess::kRead, item.id()))
         return true;
       shown = show_pair(*core_.keyring, item, request.keys_only(), *reply.add_pairs());
       return shown.ok() && (bytes += reply.pairs().rbegin()->ByteSizeLong()) <= kLargestKvReply;
@@ -120,50 +98,75 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& request, const
 
 io::Task<Outcome<>> KvEndpoint::erase_tree(const schema::KvWriteRequest& request, const endpoint::Call& call,
                                            schema::KvWriteReply& reply) {
-  std::vector<schema::LogItems> commands;
-  bool allowed = allows_key(call, VariableAccess::kDestroy, request.key());
-  each_key(core_.store.snapshot(), request.key(), [&](const state::ItemView& item) {
-    if (commands.empty() || commands.back().writes_size() == kMostKeysErased) commands.emplace_back();
-    *commands.back().add_writes() = erasure_of(item.id());
-    return allowed = allowed && allows_key(call, VariableAccess::kDestroy, item.id());
+  std::vector<std::string> keys;
+  each_item_below(core_.store.snapshot(), kKvItems, request.key(), [&](const state::ItemView& item) {
+    keys.emplace_back(item.id());
+    return true;
   });
-  if (!allowed) co_return endpoint::permission_denied();
-  for (const schema::LogItems& command : commands) {
-    STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-    reply.mutable_meta()->set_index(done.index);
+  const auto allowed = [&](const std::string& key) {
+    return allows_key(call.identity(), VariableAccess::kDestroy, key);
+  };
+  if (!allowed(request.key()) || !std::ranges::all_of(keys, allowed)) co_return endpoint::permission_denied();
+
+  for (size_t first = 0; first < keys.size(); first += kKeysErasedAtOnce) {
+    const auto erase = [&](KeyDraft& draft) {
+      for (size_t i = first; i < std::min(keys.size(), first + kKeysErasedAtOnce); ++i) draft.erase(keys[i]);
+      return Outcome<>();
+    };
+    STEPPE_CO_TRY(const uint64_t index, co_await commits_.commit(erase, call.deadline()));
+    reply.mutable_meta()->set_index(index);
   }
-  reply.set_done(true);
+
+  // "app/$NAME/" with an empty variable must not erase all of "app/".
+  reply.set_done(!keys.empty() || catalog::clean_key(request.key()) == request.key());
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> KvEndpoint::transact(const schema::KvTransactRequest& asked, const endpoint::Call& call,
+                                         schema::KvTransactReply& reply) {
+  // A new cluster makes its keys in its first moments.
+  for (int tries = 0; tries < 50 && !core_.keyring->active(); ++tries) {
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kKeyringPause, call.deadline().stop));
+  }
+
+  schema::KvTransactRequest request = asked;
+  for (schema::KvOperation& operation : *request.mutable_operations()) {
+    if (request.from_url()) operation.set_key(key_of_url(core_.store.snapshot(), operation.key(), KeyMatch::kExact));
+  }
+
+  const auto in_lock_delay = [this](const std::string& key) { return clocks_.in_lock_delay(key); };
+  const auto run = [&](KeyDraft& draft) {
+    return run_operations(request, {call.identity(), in_lock_delay}, draft, reply);
+  };
+  STEPPE_CO_TRY(const uint64_t index, co_await commits_.commit(run, call.deadline()));
+
+  reply.mutable_meta()->set_index(index);
+  for (schema::TxnResult& result : *reply.mutable_results()) {
+    schema::KvPair& pair = *result.mutable_kv();
+    if (pair.create_index() == KeyDraft::kPendingIndex) pair.set_create_index(index);
+    if (pair.modify_index() == KeyDraft::kPendingIndex) pair.set_modify_index(index);
+  }
   co_return Outcome<>();
 }
 
 io::Task<Outcome<>> KvEndpoint::write(const schema::KvWriteRequest& request, const endpoint::Call& call,
                                       schema::KvWriteReply& reply) {
-  const std::string& key = request.key();
   if (request.erase() && request.recurse()) co_return co_await erase_tree(request, call, reply);
-  if (!allows_key(call, request.erase() ? VariableAccess::kDestroy : VariableAccess::kWrite, key)) {
-    co_return endpoint::permission_denied();
-  }
-  if (key.empty()) co_return endpoint::bad_request("Missing key name");
-  if (key.size() > kLongestKey || key.contains('\0'))
-    co_return endpoint::bad_request("a key has at most 1024 bytes, and no zero byte");
-  if (request.value().size() > kLargestValue) co_return endpoint::too_large("Value exceeds 524288 byte limit");
-  // A new cluster makes its keys in its first moments.
-  for (int tries = 0; tries < 50 && !core_.keyring->active(); ++tries) {
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kKeyringPause, call.deadline().stop));
-  }
-  schema::LogItems command;
-  schema::ItemWrite& change = *command.add_writes() = erasure_of(key);
-  if (!request.erase()) {
-    schema::KvRecord record;
-    record.set_flags(request.flags());
-    STEPPE_CO_TRY(change, core_.keyring->seal_item(kKvItems, key, record.SerializeAsString(), request.value()));
-  }
-  if (request.has_cas()) change.set_expected_index(request.cas());
-  const Outcome<state::Outcome> done = co_await core_.commands.request(schema::LOG_ITEMS, command);
-  const bool lost_race = !done.ok() && done.error().code() == Code::kExists;
-  if (!done.ok() && !lost_race) co_return done.error();
-  reply.set_done(done.ok());
-  if (done.ok()) reply.mutable_meta()->set_index(done->index);
+
+  schema::KvTransactRequest transaction;
+  transaction.set_from_url(true);
+  schema::KvOperation& operation = *transaction.add_operations();
+  if (request.erase()) operation.set_verb(request.has_cas() ? "delete-cas" : "delete");
+  else operation.set_verb(request.has_cas() ? "cas" : "set");
+  operation.set_key(request.key());
+  operation.set_value(request.value());
+  operation.set_flags(request.flags());
+  operation.set_index(request.cas());
+
+  schema::KvTransactReply result;
+  STEPPE_CO_TRY_VOID(co_await transact(transaction, call, result));
+  *reply.mutable_meta() = result.meta();
+  reply.set_done(result.errors().empty());
   co_return Outcome<>();
 }
 
@@ -175,6 +178,7 @@ void KvEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   };
   add.operator()<Method::kKvRead>(&KvEndpoint::read);
   add.operator()<Method::kKvWrite>(&KvEndpoint::write);
+  add.operator()<Method::kKvTransact>(&KvEndpoint::transact);
 }
 
 }  // namespace steppe::server

@@ -4,9 +4,12 @@
 
 #include <format>
 
+#include "agent/catalog/node_checks.h"
 #include "agent/schema/log.pb.h"
+#include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/led.h"
+#include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/query.h"
 #include "agent/server/services/service_rows.h"
 
@@ -50,6 +53,21 @@ std::optional<schema::ServiceSet> as_stored(const state::Snapshot& snapshot, con
 
 }  // namespace
 
+// The row has asked for submit-job.
+io::Task<Outcome<>> Services::allow_probe(const schema::CatalogAccess& request, const Call& call,
+                                          schema::CatalogAccess&) {
+  STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.probing_node()));
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto node = snapshot.node(NodeId(node_id));
+  if (!node) co_return endpoint::not_found("node");
+
+  const std::string pool = node->decode().node_pool();
+  if (namespace_admits_pool(snapshot, call.space(), pool)) co_return Outcome<>();
+  co_return Error(Code::kDenied, std::format("Permission denied: jobs of the namespace \"{}\" cannot run in the node "
+                                             "pool \"{}\", so this node takes only TTL checks",
+                                             call.space(), pool));
+}
+
 io::Task<Outcome<>> Services::report(const schema::CatalogReportRequest& request, const Call&,
                                      schema::GenericReply& reply) {
   STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.node_id()));
@@ -80,7 +98,10 @@ io::Task<Outcome<>> Services::remove(const schema::ServiceDeleteRequest& request
   schema::LogItems command;
   for (const catalog::Endpoint& endpoint : catalog_.at(core_.store.snapshot()).named(request.name())) {
     if (endpoint.service->id() != request.id() || endpoint.set->namespace_() != call.space()) continue;
+    if (endpoint.set->of_agent()) co_return endpoint::bad_request("an agent's own service ends with that agent");
+
     schema::ServiceSet rest = *endpoint.set;
+    catalog::drop_inherited_checks(rest);
     rest.clear_node_name();
     rest.clear_node_address();
     auto& services = *rest.mutable_services();
@@ -105,6 +126,7 @@ void Services::find_garbage(const state::Snapshot& snapshot, std::string_view pr
 
 void Services::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
   keys_.applied(before, after, outcome);
+  if (core_.leader) session_clocks_.applied(after, outcome);
 
   std::vector<state::WatchKey> keys;
   for (const std::string& name : catalog_.applied(before, after, outcome)) keys.push_back(catalog_watch(name));
@@ -145,6 +167,9 @@ void Services::lead() {
   find_garbage(core_.store.snapshot(), "");
   office_ = std::stop_source();
   duties_.spawn(erase_garbage(office_.get_token()));
+
+  session_clocks_.start();
+  duties_.spawn(session_clocks_.run(office_.get_token()));
 }
 
 io::Task<void> Services::stop() {
@@ -165,7 +190,9 @@ void Services::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kAllocServices>(&Services::of_alloc);
   add.operator()<Method::kCatalogReport>(&Services::report);
   add.operator()<Method::kCatalogWatch>(&Services::watch);
+  add.operator()<Method::kCatalogProbe>(&Services::allow_probe);
   keys_.add_methods(dispatcher);
+  sessions_.add_methods(dispatcher);
   connect_.add_methods(dispatcher);
 }
 

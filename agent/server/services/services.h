@@ -8,14 +8,14 @@
 #include "agent/server/services/connect_endpoint.h"
 #include "agent/server/services/derived_catalog.h"
 #include "agent/server/services/kv_endpoint.h"
+#include "agent/server/services/session_endpoint.h"
 
 namespace steppe::server {
 
 // The methods of the catalogue, and the leader's duty to erase the rows whose owners are gone.
 class Services {
  public:
-  explicit Services(Core& core)
-      : core_(core), keys_(core), connect_(core), duties_(core.loop), garbage_found_(core.loop) {}
+  explicit Services(Core& core) : core_(core), connect_(core), duties_(core.loop), garbage_found_(core.loop) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
@@ -34,6 +34,7 @@ class Services {
   Done of_alloc(const schema::AllocSpecificRequest& request, const Call& call, Registrations& reply);
   Done watch(const schema::CatalogWatchRequest& request, const Call& call, schema::CatalogWatchReply& reply);
 
+  Done allow_probe(const schema::CatalogAccess& request, const Call& call, schema::CatalogAccess& reply);
   Done report(const schema::CatalogReportRequest& request, const Call& call, schema::GenericReply& reply);
   Done remove(const schema::ServiceDeleteRequest& request, const Call& call, schema::GenericReply& reply);
   void find_garbage(const state::Snapshot& snapshot, std::string_view prefix);
@@ -41,7 +42,10 @@ class Services {
 
   Core& core_;
   DerivedCatalog catalog_;
-  KvEndpoint keys_;
+  KeyCommits key_commits_{core_};
+  SessionClocks session_clocks_{core_, catalog_, key_commits_};
+  SessionEndpoint sessions_{core_, catalog_, key_commits_, session_clocks_};
+  KvEndpoint keys_{core_, key_commits_, session_clocks_};
   ConnectEndpoint connect_;
   io::Scope duties_;
   std::stop_source office_;

@@ -1,0 +1,12 @@
+#pragma once
+
+#include "agent/catalog/consul/outside_check.h"
+#include "agent/client/services/service_registry.h"
+
+namespace steppe::client {
+
+// Runs a check that was registered through Consul's API, as that of a job is run.
+io::Task<consul::CheckResult> probe_outside(ServiceRegistry& registry, const consul::CheckDefinition& definition,
+                                            io::Deadline deadline);
+
+}  // namespace steppe::client

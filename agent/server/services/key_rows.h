@@ -1,0 +1,41 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "agent/schema/sessions.pb.h"
+#include "agent/server/keyring/keyring.h"
+
+// The rows of the key-value store beside the keys themselves (kKvItems).
+namespace steppe::server {
+
+inline constexpr std::string_view kSessionItems = state::declared_kind("session");  // KvSession
+// Empty, by "SESSION/KEY": finds the keys that a session holds.
+inline constexpr std::string_view kLockItems = state::declared_kind("session_lock");
+inline constexpr std::string_view kLockDelayItems = state::declared_kind("lock_delay");  // LockDelay
+// One empty row, which every change of keys or sessions writes (key_commits.h).
+inline constexpr std::string_view kKvFenceItems = state::declared_kind("kv_fence");
+
+inline constexpr size_t kLargestKvReply = 16 << 20;
+
+// Until `visit` returns false.
+void each_item_below(const state::Snapshot& snapshot, std::string_view kind, std::string_view prefix,
+                     const std::function<bool(const state::ItemView&)>& visit);
+
+// A key without its value, which needs no root key.
+schema::KvPair describe_key(const state::ItemView& item);
+// kUnavailable while this server lacks the root key.
+Result<schema::KvPair> open_key(Keyring& keyring, const state::ItemView& item);
+
+// What a name in a URL means: itself if something is stored under it, and otherwise the name without its leading and
+// doubled slashes.
+enum class KeyMatch : uint8_t { kExact, kPrefix };
+std::string key_of_url(const state::Snapshot& snapshot, const std::string& name, KeyMatch match);
+
+std::optional<schema::KvSession> stored_session(const state::Snapshot& snapshot, std::string_view id);
+// Absent also for one that has ended.
+std::optional<schema::KvSession> live_session(const state::Snapshot& snapshot, std::string_view id);
+
+}  // namespace steppe::server

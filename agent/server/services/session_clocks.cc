@@ -1,0 +1,140 @@
+#include "agent/server/services/session_clocks.h"
+
+#include "agent/server/services/service_rows.h"
+#include "agent/server/services/session_rules.h"
+
+namespace steppe::server {
+namespace {
+
+// Each round looks at all sessions, so a busy cluster must not cause one for each entry.
+constexpr Duration kBetweenSessionRounds = std::chrono::milliseconds(100);
+
+}  // namespace
+
+MonoTime SessionClocks::end_of(const schema::KvSession& session) const {
+  if (session.ended()) return core_.loop.now();
+
+  const Duration ttl = ttl_of_session(session);
+  return ttl == Duration::zero() ? io::Deadline().at : core_.loop.now() + 2 * ttl;
+}
+
+void SessionClocks::follow(const state::Snapshot& snapshot, std::string_view kind, const std::string& id) {
+  changed_.set();
+  if (kind == kSessionItems) {
+    if (const auto session = stored_session(snapshot, id)) sessions_[id] = {*session, end_of(*session)};
+    else sessions_.erase(id);
+    return;
+  }
+
+  const auto item = snapshot.item(kLockDelayItems, id);
+  schema::LockDelay delay;
+  if (item && delay.ParseFromString(item->value())) lock_delays_[id] = core_.loop.now() + Duration(delay.delay_ns());
+  else lock_delays_.erase(id);
+}
+
+void SessionClocks::start() {
+  sessions_.clear();
+  lock_delays_.clear();
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  for (const std::string_view kind : {kSessionItems, kLockDelayItems}) {
+    each_item_below(snapshot, kind, "", [&](const state::ItemView& item) {
+      follow(snapshot, kind, std::string(item.id()));
+      return true;
+    });
+  }
+}
+
+void SessionClocks::applied(const state::Snapshot& after, const state::Outcome& outcome) {
+  if (outcome.log_type == schema::LOG_RESTORE) return start();
+
+  for (const state::Change& change : outcome.changes) {
+    const std::string_view kind = change.table == state::Table::kItems ? state::kind_of_item(change.key) : "";
+    if ((kind == kSessionItems || kind == kLockDelayItems) && change.key.size() > kind.size() + 1)
+      follow(after, kind, change.key.substr(kind.size() + 1));
+
+    // The row of an allocation's services is erased when it ends.
+    if (!sessions_.empty() && (change.table == state::Table::kNodes || kind == kServiceItems)) changed_.set();
+  }
+}
+
+bool SessionClocks::renew(const std::string& id) {
+  const auto found = sessions_.find(id);
+  if (found == sessions_.end() || found->second.end <= core_.loop.now()) return false;
+
+  found->second.end = end_of(found->second.session);
+  return true;
+}
+
+bool SessionClocks::in_lock_delay(const std::string& key) const {
+  const auto found = lock_delays_.find(key);
+  return found != lock_delays_.end() && found->second > core_.loop.now();
+}
+
+void SessionClocks::find_unhealthy() {
+  if (sessions_.empty()) return;
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const catalog::Catalog& catalog = catalog_.at(snapshot);
+  const MonoTime now = core_.loop.now();
+  for (auto& [id, timed] : sessions_) {
+    if (timed.end <= now) continue;
+    const Result<> health = check_session_health(timed.session, snapshot, catalog);
+    if (health.ok()) continue;
+
+    core_.log.info("a session is unhealthy", {{"session", id}, {"why", health.error()}});
+    timed.end = now;
+  }
+}
+
+io::Task<void> SessionClocks::end_sessions(std::stop_token stop) {
+  std::vector<std::string> due;
+  for (const auto& [id, timed] : sessions_) {
+    if (timed.end <= core_.loop.now()) due.push_back(id);
+  }
+
+  for (const std::string& id : due) {
+    if (stop.stop_requested()) co_return;
+    const auto end = [&](KeyDraft& draft) -> endpoint::Outcome<> {
+      // A restored snapshot may have started its clock anew.
+      const auto found = sessions_.find(id);
+      if (found != sessions_.end() && found->second.end <= core_.loop.now()) STEPPE_TRY_VOID(end_session(id, draft));
+      return {};
+    };
+    const auto done = co_await commits_.commit(end, {.stop = stop});
+    if (!done.ok()) core_.log.debug("a session is not ended yet", {{"session", id}, {"error", done.error()}});
+    else if (!sessions_.contains(id)) core_.log.info("a session has expired", {{"session", id}});
+  }
+}
+
+io::Task<void> SessionClocks::end_lock_delays(std::stop_token stop) {
+  const auto erase = [this](KeyDraft& draft) -> endpoint::Outcome<> {
+    size_t erased = 0;
+    for (const auto& [key, end] : lock_delays_) {
+      if (end > core_.loop.now() || !draft.rows().item(kLockDelayItems, key)) continue;
+      draft.erase_row(kLockDelayItems, key);
+      if (++erased == KeyDraft::kMostKeys) break;
+    }
+    return {};
+  };
+  const auto done = co_await commits_.commit(erase, {.stop = std::move(stop)});
+  if (!done.ok()) core_.log.debug("lock delays are not erased yet", {{"error", done.error()}});
+}
+
+io::Task<void> SessionClocks::run(std::stop_token stop) {
+  while (true) {
+    io::Deadline next{.stop = stop};
+    for (const auto& [id, timed] : sessions_) next.at = std::min(next.at, timed.end);
+    for (const auto& [key, end] : lock_delays_) next.at = std::min(next.at, end);
+    (void)co_await changed_.wait(next);
+    if (stop.stop_requested()) co_return;
+
+    changed_.reset();
+    find_unhealthy();
+    co_await end_sessions(stop);
+    co_await end_lock_delays(stop);
+    (void)co_await io::sleep_for(core_.loop, kBetweenSessionRounds, stop);
+  }
+}
+
+}  // namespace steppe::server
