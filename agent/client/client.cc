@@ -83,7 +83,8 @@ io::Task<Result<>> Client::open() {
                        .workloads = servers_.workloads(),
                        .containers = config_.containers,
                        .services = config_.services,
-                       .devices = config_.devices});
+                       .devices = config_.devices,
+                       .docker_sockets = config_.docker_sockets});
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
   context_->hold_to_disk = config_.hold_to_disk;

@@ -10,6 +10,10 @@ class DeviceHost;
 
 namespace steppe::client {
 
+namespace docker {
+class NodeContainers;
+}
+
 class ArtifactFetcher;
 class ContainerHost;
 class ServiceHost;
@@ -29,6 +33,7 @@ struct NodeFeatures {
   ContainerHost* containers = nullptr;
   ServiceHost* services = nullptr;
   drivers::DeviceHost* devices = nullptr;
+  docker::NodeContainers* docker_sockets = nullptr;
 };
 
 // The hooks of each allocation and each task, in their order.

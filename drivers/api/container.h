@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "init/sys/kernel/fd.h"
+
 namespace steppe::drivers {
 
 struct ContainerConfig;
@@ -31,6 +33,8 @@ struct Container {
     uint16_t number = 0;
   };
   std::vector<Port> host_ports = {};  // mapped to it: the driver keeps other programs from them while it runs
+
+  std::shared_ptr<const kernel::Fd> held_socket = {};  // stays open while the task runs: see Task::held_socket()
 };
 
 }  // namespace steppe::drivers

@@ -44,6 +44,13 @@ RegistryOptions read_registry(BlockReader& read) {
   return out;
 }
 
+SocketGrant read_socket_grant(BlockReader& read) {
+  return {.space = read.text("namespace", "default"),
+          .job = read.required_text("job"),
+          .namespaces = read.words("other_namespaces"),
+          .logs = read.boolean("logs", false)};
+}
+
 void read_pulling(BlockReader& read, ContainerOptions& out) {
   read.each("registry", [&](BlockReader& registry) {
     RegistryOptions one = read_registry(registry);
@@ -89,6 +96,7 @@ Result<ContainerOptions> ContainerOptions::parse(const ConfigMap& config) {
   out.host_path_root = read_absolute(read, "host_path_root");
   out.data_root = read_absolute(read, "data_root");
   read_pulling(read, out);
+  read.each("allow_socket_reads", [&](BlockReader& grant) { out.socket_grants.push_back(read_socket_grant(grant)); });
   out.bridge_name = read.text("bridge_name", out.bridge_name);
   out.bridge_subnet = read_subnet(read, "bridge_subnet", 4);
   out.bridge_subnet_ipv6 = read_subnet(read, "bridge_subnet_ipv6", 16);

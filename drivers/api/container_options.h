@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "drivers/api/container_config.h"
+#include "drivers/api/socket_grant.h"
 #include "init/sys/kernel/capabilities.h"
 
 namespace steppe::drivers {
@@ -34,6 +35,8 @@ struct ContainerOptions {
 
   std::string bridge_name = "steppe0";
   std::string bridge_subnet, bridge_subnet_ipv6;  // empty: the first free 172.x.0.0/16; no IPv6
+
+  std::vector<SocketGrant> socket_grants;
 
   std::vector<std::string> not_acted_on;  // keys that are known and have no effect here
 

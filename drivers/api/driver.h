@@ -144,6 +144,14 @@ struct ExecRequest {
   uint16_t rows = 24, columns = 80;  // with tty
   // "KEY=value" that the task was given as far as the client knows: stands in for what the task has written over.
   std::vector<std::string> known_env;
+
+  std::string user = {};  // by the task's own /etc, as TaskConfig::user; empty: the task's user
+  // For containers: the unpacked layers of an image that becomes the command's root. It has the task's root at /task.
+  std::optional<std::vector<std::string>> tool_layers = {};
+  std::vector<std::string> tool_env = {};            // of that image
+  std::shared_ptr<const kernel::Fd> tool_root = {};  // the detached mount that the driver makes of the layers
+  // For isolated tasks: `argv` names a program of the host, which begins with enter_task() (task_entry.h).
+  bool host_program = false;
 };
 
 // One command inside a running task. Without a tty the three descriptors are pipes; with one, `terminal` is the master
@@ -187,6 +195,8 @@ class Task {
 
   virtual Result<TaskStats> stats() = 0;                                     // (blocks)
   virtual Result<std::unique_ptr<ExecSession>> exec(ExecRequest request) = 0;  // (blocks)
+  // Container::held_socket, also after recover(). kNotFound: the task has none, or has ended.
+  virtual Result<kernel::Fd> held_socket() { return {Code::kNotFound, "the task has no socket"}; }  // (blocks)
 
   // Kills what is left and removes what the driver made: executor, cgroup, run directory. Never the alloc's files.
   // After it the handle recovers to kNotFound. May be repeated.

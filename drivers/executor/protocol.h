@@ -16,6 +16,7 @@ enum class Verb : int64_t {
   kKill = 4,    // kill everything now
   kLaunch = 5,  // to an executor on standby, once: descriptors are the plan and what it inherits (SCM_RIGHTS)
   kFork = 6,    // to the zygote: one more executor on standby, whose control connection comes with it. The reply: its pidfd
+  kHeld = 7,    // the reply carries PlanHead::held_fd; ENOENT without one
 };
 
 enum RequestTag : uint16_t { kVerb = 1, kSignalNumber = 2, kGraceMs = 3 };

@@ -140,6 +140,17 @@ class ExecutorTask : public Task {
     return open_session(host_, profile, task_, cgroup_ ? &*cgroup_ : nullptr, std::move(request));
   }
 
+  Result<Fd> held_socket() override {
+    STEPPE_TRY(bool gone, is_gone());
+    if (gone) return has_ended();
+
+    std::lock_guard lock(calling_);
+    STEPPE_TRY(Reply reply, ask(Verb::kHeld, 0, 0));
+    if (reply.error != 0) return Task::held_socket();  // ENOSYS from the executor of an earlier release
+    if (reply.fds.size() != 1) return {Code::kExhausted, "the agent has no descriptor left"};
+    return std::move(reply.fds[0]);
+  }
+
   Result<> destroy() override {
     if (executor_.valid()) {
       const bool heard = kill().ok();
@@ -316,6 +327,10 @@ Result<std::unique_ptr<Task>> start_in(const std::shared_ptr<const Host>& host, 
   head.record_fd = record.get();
   head.sync_record = host->options().sync_records ? 1 : 0;
   for (int fd : {host->dev_null(), listener.get(), record.get()}) launch.plan.inherit(fd);
+  if (config.container && config.container->held_socket) {
+    head.held_fd = config.container->held_socket->get();
+    launch.plan.inherit(head.held_fd);
+  }
   std::string title = std::format("steppe-executor: {} {}", config.alloc_id.substr(0, 8), config.task);
   bool standby = launch.standby != nullptr && launch.preparation == launch.standby->preparation();
   if (launch.preparation && !standby) launch.preparation->add_to(launch.plan);

@@ -104,6 +104,7 @@ struct PlanHead {
   uint32_t sync_record = 1;                     // fsync the exit record
   uint32_t standby = 0;  // 1: no command. Executors are forked on request; each gets a plan with one over its own control_fd
   uint32_t shared = 0;   // with standby: so many of the prelude's steps are run once, before any fork; the others by each
+  int32_t held_fd = -1;  // kept open for the agents, which ask for it; -1: none
 };
 
 }  // namespace steppe::isolate

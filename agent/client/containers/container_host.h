@@ -67,6 +67,9 @@ class ContainerHost final : public NodeImages, public NodeNetworks {
 
   io::Task<Result<Image>> pull(const NodeImages::Request& request, std::stop_token stop) override;
   io::Task<void> release_images(std::string alloc_id) override;
+  registry::ImageStore& image_store() { return *store_; }
+  registry::ImagePuller& image_puller() { return *puller_; }
+  const std::string& data_root() const { return settings_.options.data_root; }
   // For the names of registries. Set before the first pull.
   void resolve_by(resolver::CatalogLookup catalog);
 

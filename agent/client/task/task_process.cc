@@ -89,6 +89,10 @@ io::Task<Result<drivers::TaskStats>> TaskProcess::stats() {
   return ask(readings_, [](drivers::Task& task) { return task.stats(); });
 }
 
+io::Task<Result<kernel::Fd>> TaskProcess::held_socket() {
+  return ask(signals_, [](drivers::Task& task) { return task.held_socket(); });
+}
+
 io::Task<Result<std::unique_ptr<drivers::ExecSession>>> TaskProcess::exec(drivers::ExecRequest request) {
   return ask(commands_,
              [request = std::move(request)](drivers::Task& task) mutable { return task.exec(std::move(request)); });

@@ -39,6 +39,7 @@ class TaskProcess {
   io::Task<Result<>> kill();
   io::Task<Result<>> signal(int number);
   io::Task<Result<drivers::TaskStats>> stats();
+  io::Task<Result<kernel::Fd>> held_socket();
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request);
 
   // Lets go of the attempt, for destroy().

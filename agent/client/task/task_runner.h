@@ -39,6 +39,7 @@ class TaskRunner final : private TaskActions {
   bool ever_started() const { return snapshot().started_at.unix_ns != 0; }
   MonoTime begun() const { return begun_; }  // its first attempt; 0: there was none
   bool isolated() const { return driver_.isolation != drivers::Isolation::kNone; }
+  TaskInput input() const override { return hooks_.input(); }
   TaskEnv environment() const { return hooks_.input().env(); }
 
   // Takes over what a former agent left, before any other call. A guessed record was not in the store, so the driver is
@@ -60,6 +61,7 @@ class TaskRunner final : private TaskActions {
   // kUnavailable when the task does not run.
   io::Task<Result<>> signal(int number, std::string name, std::string reason = "User requested");
   io::Task<Result<drivers::TaskStats>> stats();
+  io::Task<Result<kernel::Fd>> held_socket() { return process_.held_socket(); }
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request) override;
 
   // Lets go of the driver's task without ending it: the agent leaves.
@@ -71,7 +73,6 @@ class TaskRunner final : private TaskActions {
   io::Task<void> release();
 
  private:
-  TaskInput input() const override { return hooks_.input(); }
   void restart_listed(std::string reason) override;
   void fail(TaskEvent why, TaskMachine::KillMode mode) override;
   io::Task<void> signal(std::string name, std::string reason) override;

@@ -64,4 +64,8 @@ int run_container_init(char** command, char** environment) {
   }
 }
 
+void pause_container() {
+  for (;;) syscall(__NR_ppoll, 0, 0, 0, 0, 0);
+}
+
 }  // namespace steppe::executor

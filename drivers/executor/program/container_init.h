@@ -6,4 +6,7 @@ namespace steppe::executor {
 // code, or 128 plus the signal that ended it.
 int run_container_init(char** command, char** environment);
 
+// `PROGRAM --pause` keeps a container alive until it is killed, for commands that enter it.
+[[noreturn]] void pause_container();
+
 }  // namespace steppe::executor

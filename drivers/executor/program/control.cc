@@ -161,6 +161,10 @@ bool Control::serve_one(int fd, long (*handler)(const Request&), State state) {
     reply(fd, -EINVAL, state, Pidfds::kNone);
     return true;
   }
+  if (request.verb == Verb::kHeld && held_ >= 0) {
+    reply(fd, 0, state, Pidfds::kHeld);
+    return true;
+  }
   reply(fd, handler(request), state, request.verb == Verb::kStatus ? Pidfds::kBoth : Pidfds::kNone);
   return true;
 }
@@ -173,6 +177,7 @@ void Control::reply(int fd, long error, State state, Pidfds which) {
   out.add_integer(kState, static_cast<int64_t>(state));
   out.add_integer(kExecutorPid, self);
   out.add_integer(kTaskPid, task_pid_);
+  if (which == Pidfds::kHeld) return send(fd, out.finish(), std::span<const int>(&held_, 1));
   if (which != Pidfds::kBoth) {
     send(fd, out.finish(), which == Pidfds::kTask ? std::span<const int>(&task_pidfd_, 1) : std::span<const int>());
     return;

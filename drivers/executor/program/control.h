@@ -40,6 +40,7 @@ class Control {
   static constexpr size_t kMaxConnections = 6;
 
   void begin(int connection, int listener);
+  void hold(int fd) { held_ = fd; }  // for Verb::kHeld
   // True while somebody is connected.
   bool connected() const;
 
@@ -56,10 +57,11 @@ class Control {
   void accept();
   // False when the connection has ended.
   bool serve_one(int fd, long (*handler)(const Request&), State state);
-  enum class Pidfds : unsigned char { kNone, kTask, kBoth };  // what goes with a reply: of the task, or ours and the task's
+  // What goes with a reply: the task's pidfd, ours and the task's, or the held descriptor instead.
+  enum class Pidfds : unsigned char { kNone, kTask, kBoth, kHeld };
   void reply(int fd, long error, State state, Pidfds which);
 
-  int listener_ = -1;
+  int listener_ = -1, held_ = -1;
   int connections_[kMaxConnections] = {-1, -1, -1, -1, -1, -1};
   size_t next_ = 0;
   int task_pid_ = 0, task_pidfd_ = -1;

@@ -29,6 +29,7 @@ extern "C" {
   auto** argv = reinterpret_cast<char**>(stack + 1);
   // A copy of this program is a container's init, as `PROGRAM -- COMMAND...`.
   if (stack[0] > 2 && argv[1][0] == '-') steppe::executor::sys_exit(steppe::executor::run_container_init(argv + 2, argv + stack[0] + 1));
+  if (stack[0] == 2 && argv[1][0] == '-' && argv[1][1] == '-') steppe::executor::pause_container();
   steppe::executor::sys_exit(steppe::executor::supervise(static_cast<int>(stack[0]), argv));
 }
 

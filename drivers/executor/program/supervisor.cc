@@ -307,6 +307,7 @@ long serve(const Request& request) {
       g.kill_asked = true;
       kill_everything();
       return 0;
+    case Verb::kHeld: return -ENOENT;  // Control answers where there is one
     case Verb::kLaunch:
     case Verb::kFork: return -EEXIST;
   }
@@ -495,6 +496,7 @@ int supervise(int argc, char** argv) {
   close_output(arguments);
   unmap_plan(plan);
   g.control.report_started(g.task_pid, g.task_pidfd);
+  g.control.hold(g.plan.held_fd);
   run_until_ended();
   g.oom = oom_in_cgroup();
   write_record();
