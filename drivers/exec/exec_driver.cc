@@ -296,6 +296,8 @@ class ExecDriver : public drivers::Driver {
     std::vector<std::string> candidates = isolate::command_candidates(parsed.command, config.env);
     if (!parsed.command.starts_with('/')) {
       candidates.insert(candidates.begin(), {std::format("/local/{}", parsed.command), std::format("/{}", parsed.command)});
+    } else if (options_.name == "exec") {  // a job must not replace the program of a driver that builds on this one
+      candidates.insert(candidates.begin(), "/local" + parsed.command);
     }
     STEPPE_TRY_VOID(isolate::make_executable(config, candidates, isolate::PathsOf::kTask));
     std::vector<std::string> argv = parsed.args;

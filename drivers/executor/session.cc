@@ -80,6 +80,10 @@ Result<Ends> make_terminal(const Profile& profile, const kernel::Process& target
   if (::ioctl(ends.ours[0].get(), TIOCSPTLCK, &unlock) != 0) return Error::from_errno(errno, "unlock a terminal");
   ends.theirs[0] = Fd(::ioctl(ends.ours[0].get(), TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC));
   if (!ends.theirs[0]) return Error::from_errno(errno, "open a terminal");
+  // Programs open it again, as /dev/stderr or by its name.
+  if (profile.change_identity && ::fchown(ends.theirs[0].get(), profile.uid, static_cast<gid_t>(-1)) != 0) {
+    return Error::from_errno(errno, "hand the terminal to the user");
+  }
   STEPPE_TRY_VOID(set_size(ends.ours[0].get(), request.rows, request.columns));
   return ends;
 }

@@ -225,9 +225,11 @@ class Assembly {
       if (!made.ok() && request_.writable == RootRequest::Writable::kRequired) return std::move(made).error();
       if (!made.ok()) {
         writable_ = false;
+        views_.clear();
         read_only = std::format("the task cannot write below /: {}", made.error().message());
       }
     }
+    for (const TemplateRoot::Entry& entry : request_.base->entries()) STEPPE_TRY_VOID(add_mount_points(entry));
     STEPPE_TRY_VOID(root());
     STEPPE_TRY_VOID(host_view());
     STEPPE_TRY_VOID(dev());
@@ -276,7 +278,7 @@ class Assembly {
         continue;
       }
       STEPPE_TRY_VOID(touch(tree_, entry.destination, entry.is_file));
-      const auto view = writable_ ? views_.find(entry.destination) : views_.end();
+      const auto view = views_.find(entry.destination);
       if (view == views_.end()) {
         move(entry.slot, entry.destination);
         continue;
@@ -285,8 +287,55 @@ class Assembly {
       attach(hold(view->second.release()), entry.destination);
       for (const std::string& path : entry.below) move(std::format("{}/{}", entry.slot, path), std::format("{}/{}", entry.destination, path));
     }
-    if (writable_) return cover_layers();
+    if (writable_ || !views_.empty()) return cover_layers();
     return {};
+  }
+
+  // Relative to the root, and past a link such as /lib -> usr/lib.
+  std::string target_of(const drivers::Mount& mount) const {
+    std::string to = relative(mount.destination);
+    for (const TemplateRoot::Entry& entry : request_.base->entries()) {
+      if (entry.link.empty() || entry.destination.contains('/') || !to.starts_with(entry.destination + "/")) continue;
+      return relative(entry.link) + to.substr(entry.destination.size());
+    }
+    return to;
+  }
+
+  bool exists_in(const TemplateRoot::Entry& entry, const std::string& path) const {
+    struct stat st;
+    if (!entry.source.empty()) return ::lstat((entry.source + "/" + path).c_str(), &st) == 0;
+
+    const auto look = [&]() -> Result<> {
+      if (::unshare(CLONE_FS) != 0 || ::setns(request_.base->namespace_fd(), CLONE_NEWNS) != 0) return failed("enter", "the template's namespace");
+      return ::lstat((entry.slot + "/" + path).c_str(), &st) == 0 ? Result<>() : failed("stat", path);
+    };
+    return on_own_thread(look).ok();
+  }
+
+  // A shared directory must not change, so the mount points that it lacks are made in an overlay of the task's own.
+  Result<> add_mount_points(const TemplateRoot::Entry& entry) {
+    if (!entry.link.empty() || entry.is_file) return {};
+
+    for (const drivers::Mount& mount : config_.mounts) {
+      const std::string to = target_of(mount);
+      if (!to.starts_with(entry.destination + "/")) continue;
+      const std::string path = to.substr(entry.destination.size() + 1);
+      if (!exists_in(entry, path)) STEPPE_TRY_VOID(add_mount_point(entry, path, mount).wrap("make the mount point /" + to));
+    }
+
+    if (writable_ || !views_.contains(entry.destination)) return {};
+    return views_.at(entry.destination).set_attributes(kHostView, 0, DetachedMount::Depth::kOne);
+  }
+
+  Result<> add_mount_point(const TemplateRoot::Entry& entry, const std::string& path, const drivers::Mount& mount) {
+    if (!views_.contains(entry.destination)) {
+      STEPPE_TRY_VOID(entry.source.empty() ? on_own_thread([&] { return add_views_of_image({&entry}); }) : add_writable_view(entry));
+    }
+
+    Fd top(::openat(views_.at(entry.destination).fd(), ".", O_PATH | O_DIRECTORY | O_CLOEXEC));
+    if (!top) return failed("open", entry.destination);
+    STEPPE_TRY(const kernel::FileInfo source, kernel::stat_fd(mount.source, mount.destination));
+    return touch(Beneath(std::move(top), entry.destination), path, source.type != kernel::FileType::kDirectory);
   }
 
   // All before the first step: one that cannot be had decides for all.
@@ -408,7 +457,7 @@ class Assembly {
     STEPPE_TRY_VOID(own_directory(config_.tmp_dir, "tmp", 01777));
     if (config_.alloc_dir.valid()) STEPPE_TRY_VOID(bind(config_.alloc_dir.get(), "alloc", "alloc", kData, false));
     for (const drivers::Mount& mount : config_.mounts) {
-      std::string to = relative(mount.destination);
+      std::string to = target_of(mount);
       if (!mount.destination.starts_with('/') || to.empty()) {
         return {Code::kInvalid, std::format("volume destination \"{}\" is not an absolute path below /", mount.destination)};
       }

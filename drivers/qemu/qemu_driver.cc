@@ -123,6 +123,16 @@ Result<kernel::Beneath> tree_of(const kernel::Fd& directory, std::string name) {
   return kernel::Beneath(std::move(copy), std::move(name));
 }
 
+// The task's directory is its root, which is read-only, so an image there gets a mount of its own.
+Result<> offer_own_file(const std::string& image, TaskConfig& task) {
+  STEPPE_TRY(const kernel::Beneath tree, tree_of(task.task_dir, "the task's directory"));
+  STEPPE_TRY(kernel::Fd file, tree.open_file(image.substr(1)));
+  STEPPE_TRY_VOID(kernel::change_mode(tree, image.substr(1), 0666));
+
+  task.mounts.push_back({std::move(file), image});
+  return {};
+}
+
 // Lets the emulator write to the image. An artifact is root's; one in image_paths keeps the rights that it has.
 Result<> offer_image(const std::string& image, const Words& image_paths, TaskConfig& task) {
   for (const auto& [top, directory] :
@@ -136,6 +146,7 @@ Result<> offer_image(const std::string& image, const Words& image_paths, TaskCon
   };
   if (std::ranges::any_of(task.mounts, holds_it, &drivers::Mount::destination)) return {};
   const auto allowed = std::ranges::find_if(image_paths, holds_it);
+  if (allowed == image_paths.end() && offer_own_file(image, task).ok()) return {};
   if (allowed == image_paths.end()) {
     return {Code::kDenied, std::format("driver qemu: image_path {} is not in local/, alloc/, a volume_mount, or the "
                                        "image_paths of this node's plugin \"qemu\"",

@@ -155,7 +155,8 @@ class RawExecDriver : public drivers::Driver {
     profile.bounding = ~0ull;
   }
 
-  // A bare name is looked for in the task's directories first, as Nomad does.
+  // A job's command is looked for in the task's directories first, as Nomad does. A driver that builds on this one names a
+  // program of the host, which the job must not replace.
   Result<> set_command(executor::Launch& launch, const TaskConfig& config, const Config& parsed, const isolate::Account* account) const {
     std::vector<std::string> denied = options_.denied_envvars;
     denied.insert(denied.end(), parsed.denied_envvars.begin(), parsed.denied_envvars.end());
@@ -164,9 +165,10 @@ class RawExecDriver : public drivers::Driver {
       if (!env_denied(entry, denied)) env.push_back(entry);
     }
     std::vector<std::string> candidates = isolate::command_candidates(parsed.command, env);
-    if (!parsed.command.starts_with('/')) {
-      candidates.insert(candidates.begin(), {std::format("{}/local/{}", config.task_dir_path, parsed.command),
-                                             std::format("{}/{}", config.task_dir_path, parsed.command)});
+    if (!parsed.command.starts_with('/') || name_ == "raw_exec") {
+      const std::string relative = parsed.command.substr(parsed.command.starts_with('/') ? 1 : 0);
+      candidates.insert(candidates.begin(), {std::format("{}/local/{}", config.task_dir_path, relative),
+                                             std::format("{}/{}", config.task_dir_path, relative)});
     }
     STEPPE_TRY_VOID(isolate::make_executable(config, candidates, isolate::PathsOf::kHost));
     std::vector<std::string> argv = parsed.args;

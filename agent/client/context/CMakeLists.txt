@@ -1,3 +1,4 @@
 # What all allocations of a node share: settings, directories, the task environment.
 steppe_room(agent/client/context
-  ROOMS agent/client/store agent/model agent/schema drivers/api init/base init/io init/sys/kernel)
+  ROOMS agent/client/store agent/model agent/schema drivers/api init/base init/io init/sys/kernel
+        agent/jobspec init/hcl)

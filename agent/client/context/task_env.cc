@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/context/config_expressions.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/interpolate.h"
 #include "agent/schema/alloc.pb.h"
@@ -35,22 +36,22 @@ std::string upper(std::string_view text) {
   return out;
 }
 
-drivers::ConfigValue convert_value(const TaskEnv& env, const schema::Value& value, int depth) {
+drivers::ConfigValue convert_value(ConfigExpressions& strings, const schema::Value& value, int depth) {
   using Kind = schema::Value::KindCase;
   if (depth > kMaxConfigDepth) return {};
   switch (value.kind_case()) {
     case Kind::kBoolean: return value.boolean();
     case Kind::kInteger: return static_cast<int64_t>(value.integer());
     case Kind::kNumber: return value.number();
-    case Kind::kText: return env.replace(value.text());
+    case Kind::kText: return strings.expand(value.text());
     case Kind::kList: {
       drivers::ConfigList list;
-      for (const schema::Value& item : value.list().items()) list.push_back(convert_value(env, item, depth + 1));
+      for (const schema::Value& item : value.list().items()) list.push_back(convert_value(strings, item, depth + 1));
       return list;
     }
     case Kind::kObject: {
       drivers::ConfigMap map;
-      for (const auto& [key, item] : value.object().fields()) map[key] = convert_value(env, item, depth + 1);
+      for (const auto& [key, item] : value.object().fields()) map[key] = convert_value(strings, item, depth + 1);
       return map;
     }
     case Kind::kNull:
@@ -77,9 +78,9 @@ std::string cpuset_text(std::vector<uint64_t> cores) {
 TaskEnv::TaskEnv(const EnvSources& sources) : secrets_(sources.secrets), node_(sources.node), region_(sources.region) {
   add_identity(sources);
   add_resources(sources);
-  add_meta(sources);
   add_ports(sources);
   add_upstreams(sources);
+  add_meta(sources);
   for (const auto& [key, value] : sources.host) {
     if (variables_.try_emplace(key, value).second) of_host_.insert(key);
   }
@@ -153,10 +154,14 @@ void TaskEnv::add_port(std::string_view label, std::string_view ip, int64_t port
   v["NOMAD_IP_" + name] = ip;
   v["NOMAD_PORT_" + name] = std::to_string(inside);
   v["NOMAD_ADDR_" + name] = join_host_port(ip, port);
-  v["NOMAD_HOST_IP_" + name] = ip;
   v["NOMAD_HOST_PORT_" + name] = std::to_string(port);
-  v["NOMAD_HOST_ADDR_" + name] = join_host_port(ip, port);
-  v["NOMAD_ALLOC_PORT_" + name] = std::to_string(inside);
+
+  // Nomad keeps a dash in these names, which a shell cannot read.
+  for (const std::string& spelling : {name, std::string(label)}) {
+    v["NOMAD_HOST_IP_" + spelling] = ip;
+    v["NOMAD_HOST_ADDR_" + spelling] = join_host_port(ip, port);
+    v["NOMAD_ALLOC_PORT_" + spelling] = std::to_string(inside);
+  }
 }
 
 void TaskEnv::add_ports(const EnvSources& s) {
@@ -226,6 +231,10 @@ std::vector<std::string> TaskEnv::host_list() const {
 std::optional<std::string> TaskEnv::lookup(std::string_view key) const {
   if (auto found = variables_.find(key); found != variables_.end()) return found->second;
   if (auto found = secrets_.find(key); found != secrets_.end()) return found->second;
+  // Jobs name a port or a meta key as it is written.
+  if (key.starts_with("NOMAD_")) {
+    if (auto found = variables_.find(model::clean_env_name(key)); found != variables_.end()) return found->second;
+  }
   if (key == "node.region") return region_;
   if (!key.starts_with("node.") && !key.starts_with("attr.") && !key.starts_with("meta.")) return std::nullopt;
   auto value = model::resolve_target(*node_, std::format("${{{}}}", key));
@@ -237,11 +246,20 @@ std::string TaskEnv::replace(std::string_view text) const {
   return model::replace_tokens(text, [this](std::string_view key) { return lookup(key); });
 }
 
-drivers::ConfigValue TaskEnv::convert(const schema::Value& value) const { return convert_value(*this, value, 0); }
+EnvMap TaskEnv::all_names() const {
+  EnvMap out = variables_;
+  out.insert(secrets_.begin(), secrets_.end());
+  for (const auto& [key, value] : node_->attributes()) out.emplace("attr." + key, value);
+  for (const auto& [key, value] : node_->meta()) out.emplace("meta." + key, value);
+  for (const char* key : {"node.unique.id", "node.unique.name", "node.datacenter", "node.class", "node.pool", "node.region"})
+    out.emplace(key, lookup(key).value_or(""));
+  return out;
+}
 
 drivers::ConfigMap TaskEnv::config(const schema::Task& task) const {
+  ConfigExpressions strings([this](std::string_view key) { return lookup(key); }, [this] { return all_names(); });
   drivers::ConfigMap out;
-  for (const auto& [key, value] : task.config()) out[key] = convert(value);
+  for (const auto& [key, value] : task.config()) out[key] = convert_value(strings, value, 0);
   return out;
 }
 

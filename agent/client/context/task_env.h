@@ -50,14 +50,14 @@ class TaskEnv {
 
   // Replaces ${NAME} of the environment, ${node...}, ${attr...}, ${meta...}; what is unknown stays as it is.
   std::string replace(std::string_view text) const;
-  // Every string of a driver's config, keys included as they stand.
+  // A driver's config with every string evaluated (config_expressions.h), and its keys as they stand.
   drivers::ConfigMap config(const schema::Task& task) const;
-  drivers::ConfigValue convert(const schema::Value& value) const;
 
   // What {{ env "K" }} of a template sees.
   std::optional<std::string> lookup(std::string_view key) const;
 
  private:
+  EnvMap all_names() const;
   void add_identity(const EnvSources& sources);
   void add_resources(const EnvSources& sources);
   void add_meta(const EnvSources& sources);

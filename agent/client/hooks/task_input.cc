@@ -1,6 +1,7 @@
 #include "agent/client/hooks/task_input.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "agent/schema/job.pb.h"
 
@@ -25,6 +26,17 @@ TaskEnv env_with_paths(const TaskInput& input, TaskPaths paths) {
 
 }  // namespace
 
+TaskFile without_dots(TaskFile file) {
+  if (!file.path.contains("..")) return file;
+
+  const std::string path = std::filesystem::path(file.directory + "/" + file.path).lexically_normal();
+  if (path == ".." || path.starts_with("../")) return file;
+
+  const size_t slash = path.find('/');
+  if (slash == std::string::npos) return {".", path};
+  return {path.substr(0, slash), path.substr(slash + 1)};
+}
+
 const std::string& TaskInput::name() const { return task->name(); }
 
 bool TaskInput::is_container() const { return driver.isolation == drivers::Isolation::kImage; }
@@ -45,6 +57,12 @@ TaskFile TaskInput::locate(std::string_view destination) const {
   else if (file.path.starts_with(own)) file.path.erase(0, own.size());
 
   file.path.erase(0, std::min(file.path.find_first_not_of('/'), file.path.size()));
+  file = without_dots(std::move(file));
+
+  // Such a task has the shared directory mounted in its own.
+  constexpr std::string_view kMounted = "alloc/";
+  if (driver.isolation == drivers::Isolation::kChroot && file.directory == name() && file.path.starts_with(kMounted))
+    return {"alloc", file.path.substr(kMounted.size())};
   return file;
 }
 

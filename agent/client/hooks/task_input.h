@@ -17,6 +17,9 @@ struct TaskFile {
   std::string path;       // beneath it
 };
 
+// The same file without "..". One that lies outside the allocation stays as it is, and cannot be opened.
+TaskFile without_dots(TaskFile file);
+
 // What a hook adds to the environment.
 struct HookEnv {
   EnvMap variables = {};  // over the job's `env` block and the hooks before

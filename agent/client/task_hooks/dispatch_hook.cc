@@ -11,7 +11,7 @@ class DispatchHook final : public TaskHook {
   explicit DispatchHook(const TaskHookContext& context) : context_(context) {}
 
   io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token) override {
-    TaskFile file{input.name() + "/local", input.env().replace(input.task->dispatch_payload().file())};
+    TaskFile file = without_dots({input.name() + "/local", input.env().replace(input.task->dispatch_payload().file())});
     const Result<bool> written = co_await context_.files.write(std::move(file), Secret(input.alloc->job().payload()));
     if (!written.ok()) co_return written.error().wrap("dispatch_payload");
     co_return HookOutput();

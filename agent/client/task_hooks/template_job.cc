@@ -55,7 +55,7 @@ Result<std::string> TemplateFiles::read_own(std::string_view path) const {
   }
 
   path.remove_prefix(std::min(path.find_first_not_of('/'), path.size()));
-  return read(TaskFile{std::string(directory), std::string(path)});
+  return read(without_dots({std::string(directory), std::string(path)}));
 }
 
 Result<std::string> TemplateFiles::read(const std::string& path) const {

@@ -162,7 +162,7 @@ Value by_key(const List& pairs) {
     Record renamed{"KeyPair", {{"Key", Value(rest)}, {"Value", member(pair, "Value")}}};
     groups[path.substr(0, slash)].entries[rest] = Value(std::move(renamed));
   }
-  Map out;
+  Map out{.zero = Map()};
   for (auto& [name, group] : groups) out.entries[name] = Value(std::move(group));
   return out;
 }
@@ -174,7 +174,7 @@ Value by_tag(const List& services) {
     if (tags.list() == nullptr) continue;
     for (const Value& tag : *tags.list()) groups[show(tag)].push_back(service);
   }
-  Map out;
+  Map out{.zero = List()};
   for (auto& [tag, group] : groups) out.entries[tag] = Value(std::move(group));
   return out;
 }
@@ -182,7 +182,7 @@ Value by_tag(const List& services) {
 Value by_port(const List& services) {
   std::map<std::string, List> groups;
   for (const Value& service : services) groups[show(member(service, "Port"))].push_back(service);
-  Map out;
+  Map out{.zero = List()};
   for (auto& [port, group] : groups) out.entries[port] = Value(std::move(group));
   return out;
 }
@@ -205,7 +205,7 @@ Result<Value> by_meta(const std::string& keys, const List& services) {
     }
     groups[join(parts, "_")].push_back(service);
   }
-  Map out;
+  Map out{.zero = List()};
   for (auto& [name, group] : groups) out.entries[name] = Value(std::move(group));
   return Value(std::move(out));
 }
