@@ -5,6 +5,7 @@
 #include "agent/cli/acl/commands.h"
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/cluster/commands.h"
+#include "agent/cli/container/commands.h"
 #include "agent/cli/files/commands.h"
 #include "agent/cli/intention/commands.h"
 #include "agent/cli/job/commands.h"
@@ -29,6 +30,7 @@ std::vector<Command> make_commands() {
   add_acl_commands(all);
   add_alloc_commands(all);
   add_cluster_commands(all);
+  add_container_commands(all);
   add_files_commands(all);
   add_intention_commands(all);
   add_job_commands(all);

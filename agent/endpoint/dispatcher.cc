@@ -138,7 +138,7 @@ Outcome<> Call::authorise(std::string_view space) const {
 
 Outcome<> Call::judge_anew(std::shared_ptr<const Identity> identity) {
   const auto runs_on_node = [this](const Identity& who) { return who.allows(Capability::kAllocNodeExec, object_space_); };
-  const bool lost_node = row_.method == Method::kAllocationsExec && runs_on_node(*identity_) && !runs_on_node(*identity);
+  const bool lost_node = row_.any_of.has(Capability::kAllocExec) && runs_on_node(*identity_) && !runs_on_node(*identity);
   if (lost_node || !authorised(row_, *identity, object_space_.empty() ? space_ : object_space_)) return permission_denied();
   identity_ = std::move(identity);
   return {};

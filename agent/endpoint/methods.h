@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/methods_acl.h"
+#include "agent/endpoint/methods_containers.h"
 #include "agent/endpoint/methods_netboot.h"
 #include "agent/endpoint/methods_nodes.h"
 #include "agent/endpoint/methods_rollout.h"
@@ -171,6 +172,7 @@
   STEPPE_ACL_METHODS(X) \
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \
+  STEPPE_CONTAINERS_METHODS(X) \
   STEPPE_VOLUME_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \
   STEPPE_NETBOOT_METHODS(X) \

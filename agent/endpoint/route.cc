@@ -177,6 +177,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_tenancy.inc"
 #include "agent/endpoint/routes_services.inc"
 #include "agent/endpoint/routes_nodes.inc"
+#include "agent/endpoint/routes_containers.inc"
 #include "agent/endpoint/routes_volumes.inc"
 #include "agent/endpoint/routes_rollout.inc"
 #include "agent/endpoint/routes_netboot.inc"

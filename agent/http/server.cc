@@ -191,7 +191,9 @@ class Server::Connection final : public ResponseWriter {
  private:
   io::Deadline deadline(Duration duration) const { return io::Deadline::in(server_.loop_, duration, stop()); }
   // A stopping server still finishes its answers.
-  io::Deadline write_deadline() const { return io::Deadline::in(server_.loop_, server_.options_.write_deadline); }
+  io::Deadline write_deadline() const {
+    return io::Deadline::in(server_.loop_, server_.options_.write_deadline, server_.options_.stop_cuts_writes ? stop() : std::stop_token());
+  }
 
   // Whether there is a request for the handler; any other has got its refusal. Not part of run(), whose frame lives
   // while a query waits.

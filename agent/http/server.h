@@ -59,6 +59,7 @@ struct ServerOptions {
   Duration header_deadline = std::chrono::seconds(10);
   Duration body_deadline = std::chrono::minutes(2);
   Duration write_deadline = std::chrono::seconds(40);
+  bool stop_cuts_writes = false;       // stop() does not wait for readers that have stalled
   Headers extra_headers;               // set on every response
   // Values of Host (without port) that are answered beside IP literals and localhost: an attacker's
   // page must not reach the API by rebinding its name.

@@ -10,6 +10,7 @@ steppe_room(agent/main
         agent/ui agent/server/metrics agent/client/containers agent/fetch/registry drivers/oci
         agent/client/devices drivers/devices drivers/raw_exec drivers/exec drivers/mock
         drivers/java drivers/launcher drivers/qemu agent/client/volumes
+        agent/container_tools agent/client/docker_socket agent/copy
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)

@@ -7,6 +7,8 @@
 #include <format>
 
 #include "agent/client/api/node_sampler.h"
+#include "agent/container_tools/container_tools.h"
+#include "agent/client/docker_socket/node_containers.h"
 #include "agent/routes/metrics_endpoint.h"
 #include "agent/client/identity_endpoint.h"
 #include "agent/routes/task_api.h"
@@ -118,6 +120,32 @@ void ClientRole::open_devices(const Settings& settings, const Places& places, sc
   };
 }
 
+client::docker::NodeContainers* ClientRole::open_docker_sockets(const Settings& settings, const Places& places) {
+  const auto find_task = [this](const std::string& alloc_id, const std::string& task) {
+    const client::AllocRunner* alloc = client_->find(alloc_id);
+    return alloc == nullptr ? nullptr : alloc->task(task);
+  };
+  const auto recovering = [this] { return client::is_recovering(*client_); };
+
+  using client::docker::NodeContainers;
+  docker_sockets_ = std::make_unique<NodeContainers>(
+      *loop_, NodeContainers::Settings{settings.docker_plugin, settings.podman_plugin, places.alloc_dir, find_task, recovering});
+  return docker_sockets_.get();
+}
+
+void ClientRole::open_endpoints(const Settings& settings) {
+  api_ = std::make_unique<client::ClientApi>(*client_, *loop_);
+  sampler_ = std::make_unique<client::NodeSampler>(*client_, sampler_options(settings.telemetry, settings.name));
+  api_->remote_exec = settings.remote_exec;
+  region_ = settings.region;
+  meta_ = std::make_unique<client::NodeMeta>(*client_);
+  disks_ = std::make_unique<client::DiskGiver>(*client_, server::disk_token);
+
+  const client::UserRules users{settings.options.denied_users, settings.options.checked_drivers};
+  container_tools_ = std::make_unique<client::ContainerTools>(
+      client::ContainerTools{*client_, *containers_, settings.program, users, settings.remote_exec, settings.gc_interval});
+}
+
 Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings, const Places& places, client::EnvMap host_env, log::Logger logger, endpoint::Caller& servers) {
   auto role = std::unique_ptr<ClientRole>(new ClientRole());
   role->logger_ = std::move(logger);
@@ -153,6 +181,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.hold_to_disk = settings.options.hold_to_disk;
   set_collection(settings, config);
   config.containers = role->containers_.get();
+  config.docker_sockets = role->open_docker_sockets(settings, places);
   client::ServiceSettings services = settings.services;
   services.state_dir = config.state_dir;
   role->services_ = std::make_unique<client::ServiceHost>(*role->loop_, io::system_rng(), role->logger_, servers, *role->containers_, std::move(services));
@@ -181,12 +210,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->task_api_->node_secret = [client = role->client_.get()] { return Secret(client->node().secret_id()); };
   role->task_api_->acls = settings.acl.enabled;
   role->link_->open_task_api = std::bind_front(&TaskApi::open, role->task_api_.get());
-  role->api_ = std::make_unique<client::ClientApi>(*role->client_, *role->loop_);
-  role->sampler_ = std::make_unique<client::NodeSampler>(*role->client_, sampler_options(settings.telemetry, settings.name));
-  role->api_->remote_exec = settings.remote_exec;
-  role->region_ = settings.region;
-  role->meta_ = std::make_unique<client::NodeMeta>(*role->client_);
-  role->disks_ = std::make_unique<client::DiskGiver>(*role->client_, server::disk_token);
+  role->open_endpoints(settings);
   return role;
 }
 
@@ -202,6 +226,7 @@ ClientRole::~ClientRole() {
 void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   client::serve_identity(dispatcher, *client_, region_);
   api_->serve(dispatcher);
+  container_tools_->serve(dispatcher);
   services_->add_methods(dispatcher);
   meta_->serve(dispatcher);
   client::serve_history(dispatcher, *client_);
@@ -257,6 +282,7 @@ io::Task<void> ClientRole::life(client::Client::Leave leave, std::function<void(
   scope.spawn(watch_health(scope.token()));
   scope.spawn(sampler_->run(scope.token()));
   scope.spawn(containers_->run(scope.token()));
+  scope.spawn(container_tools_->sweep(scope.token()));
   scope.spawn(follow_profiles_(scope.token()));
   static constexpr auto kStopLimit = std::chrono::seconds(35);  // a kill_timeout may be 30 s; PID 1 gives the agent 40, and the servers are told after it
   const Result<> ended = co_await client_->run(stop_.get_token(), leave, kStopLimit);

@@ -19,6 +19,7 @@
 #include "init/io/epoll_loop.h"
 
 namespace steppe::client {
+struct ContainerTools;
 class NodeSampler;
 class VolumeHost;
 }
@@ -76,6 +77,8 @@ class ClientRole {
  private:
   Result<> open_drivers(const Settings& settings, const Places& places);
   void open_devices(const Settings& settings, const Places& places, schema::Node& node, endpoint::Caller& servers);
+  client::docker::NodeContainers* open_docker_sockets(const Settings& settings, const Places& places);
+  void open_endpoints(const Settings& settings);
   ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
   io::Task<void> watch_health(std::stop_token stop);
@@ -94,8 +97,10 @@ class ClientRole {
   std::unique_ptr<client::EndpointLink> link_;
   std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::VolumeHost> volumes_;
+  std::unique_ptr<client::docker::NodeContainers> docker_sockets_;
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::ClientApi> api_;
+  std::unique_ptr<client::ContainerTools> container_tools_;
   std::unique_ptr<client::NodeMeta> meta_;
   std::unique_ptr<client::DiskGiver> disks_;
   std::unique_ptr<client::NodeSampler> sampler_;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "agent/cli/core/command.h"
+#include "agent/copy/copy_command.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/fetch/document_child.h"
 #include "agent/client/store/state_recovery.h"
@@ -128,6 +129,7 @@ int main(int argc, char** argv) {
   if (!words.empty() && words[0] == steppe::client::kDocumentCommand) return steppe::client::run_document_command(words);
   if (!words.empty() && words[0] == steppe::maintenance::kMaintenanceCommand) return steppe::maintenance::run_maintenance_command(words);
   if (!words.empty() && words[0] == steppe::netboot::kAskCommand) return steppe::netboot::run_ask_command(words);
+  if (!words.empty() && words[0] == steppe::copy::kCopyCommand) steppe::copy::run_copy_command(words);
   const Environment environment = environment_of(environ);
   // A core would hold tokens, keys and variables. Unlike RLIMIT_CORE this holds where cores go to a pipe, and no task inherits it.
   // The children above do it as they confine themselves.

@@ -12,6 +12,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/connect.pb.h"
+#include "agent/schema/containers.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/keyring.pb.h"
@@ -44,6 +45,7 @@ std::vector<std::string> lines() {
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
                            NetbootRule::descriptor()->file(),
+                           ContainerImage::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            ServiceSet::descriptor()->file(),
                            KvSession::descriptor()->file(),

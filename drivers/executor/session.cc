@@ -7,17 +7,21 @@
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <termios.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <format>
 #include <map>
 
+#include "drivers/api/task_entry.h"
+#include "drivers/executor/tool_root.h"
 #include "drivers/isolate/system_filter.h"
 #include "init/base/text.h"
 #include "init/frame/frame.h"
@@ -112,7 +116,77 @@ std::vector<std::string> task_environment(const Profile& profile, const kernel::
   return out;
 }
 
-Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& profile, const kernel::Process& target, const ExecRequest& request) {
+void set_variable(std::vector<std::string>& env, const std::string& entry) {
+  const std::string prefix = entry.substr(0, entry.find('=')) + "=";
+  std::erase_if(env, [&](const std::string& old) { return old.starts_with(prefix); });
+  env.push_back(entry);
+}
+
+// The task may have put a device there, which the agent must not open.
+Result<std::string> read_task_file(const kernel::Beneath& root, const std::string& path) {
+  STEPPE_TRY(const Fd file, root.open(path, O_PATH));
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(file, path));
+  if (info.type != kernel::FileType::kFile) return {Code::kInvalid, path + " is not a regular file"};
+  return kernel::read_host_file(std::format("/proc/self/fd/{}", file.get()), Bytes::mib(4));
+}
+
+Result<> change_user(const kernel::Process& target, Profile& profile, ExecRequest& request) {
+  if (!profile.isolated) return {Code::kUnsupported, "a task without isolation keeps its user"};
+
+  STEPPE_TRY(const kernel::Beneath root, kernel::Beneath::at(std::format("/proc/{}/root", target.pid())));
+  STEPPE_TRY(const isolate::Account account,
+             isolate::resolve_account(read_task_file(root, "etc/passwd").value_or(""), read_task_file(root, "etc/group").value_or(""), request.user));
+
+  profile.uid = account.uid;
+  profile.gid = account.gid;
+  profile.groups = account.groups;
+  set_variable(request.env, "HOME=" + (account.home.empty() ? "/" : account.home));
+  return {};
+}
+
+// Returns the mount namespace that the command enters.
+Result<Fd> use_tool_root(const kernel::Process& target, Profile& profile, ExecRequest& request) {
+  // The task's set-id programs would run on the libraries and the /etc of an image that the caller chose.
+  profile.no_new_privileges = true;
+  profile.work_dir = "/task";
+
+  std::erase_if(request.env, [](const std::string& entry) { return entry.starts_with("LD_"); });
+  set_variable(request.env, std::format("PATH={}", isolate::kUsualPath));
+  for (const std::string& entry : request.tool_env) set_variable(request.env, entry);
+  return make_tool_namespace(target, *request.tool_root);
+}
+
+// It starts as root on the host, so it gets nothing of the task's environment.
+Result<> add_host_program(isolate::PlanBuilder& plan, const Profile& profile, const kernel::Process& target, std::vector<std::string> argv) {
+  if (!profile.isolated) return {Code::kUnsupported, "the task has no root of its own"};
+
+  STEPPE_TRY(const uint64_t mounts, drivers::mount_namespace_of(target.pid()));
+  if (target.ended().value_or(true)) return {Code::kNotFound, "the task has ended"};
+  const uint64_t capabilities = profile.uid == 0 ? profile.bounding : profile.ambient;
+  argv.push_back(drivers::TaskEntry{target.pid(), mounts, profile.namespaces, profile.uid, profile.gid, capabilities, profile.groups}.encode());
+
+  plan.step(Op::kExec, std::format("execute {}", argv.front()));
+  plan.command({argv.front()}, argv, {});
+  return {};
+}
+
+// The limits of the task's first process, which has the job's `ulimit`. prlimit(2) would need CAP_SYS_RESOURCE.
+Result<std::vector<drivers::RlimitSetting>> limits_of(const kernel::Process& target) {
+  constexpr size_t kSoftColumn = 26, kHardColumn = 47, kWidth = 20;
+  STEPPE_TRY(const std::string table, kernel::read_host_file(std::format("/proc/{}/limits", target.pid())));
+
+  // The rows are in the order of the resources' numbers.
+  std::vector<drivers::RlimitSetting> out;
+  for (const std::string_view row : split(table, '\n')) {
+    if (!row.starts_with("Max ") || row.size() <= kHardColumn) continue;
+    const auto value = [&](size_t column) { return parse_uint(trim(row.substr(column, kWidth))).value_or(RLIM_INFINITY); };
+    out.push_back({static_cast<int>(out.size()), value(kSoftColumn), value(kHardColumn)});
+  }
+  return out;
+}
+
+Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& profile, const kernel::Process& target, const ExecRequest& request,
+                 const Fd& tool_namespace) {
   plan.step(Op::kParentDeathSignal, "tie the command to its executor").a = SIGKILL;
   plan.step(Op::kSetsid, "make a session");
   if (request.tty) plan.step(Op::kControllingTty, "take the terminal");
@@ -127,6 +201,7 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
     write.text = path;
     write.text2 = zero;
   }
+  if (request.host_program) return add_host_program(plan, profile, target, request.argv);
   if (profile.isolated) {
     plan.inherit(target.fd());
     uint64_t pid_namespace = profile.namespaces & CLONE_NEWPID;
@@ -140,6 +215,12 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
     enter.fd = target.fd();
     enter.a = profile.namespaces & ~static_cast<uint64_t>(CLONE_NEWPID);
   }
+  if (tool_namespace) {
+    plan.inherit(tool_namespace.get());
+    isolate::Step& enter = plan.step(Op::kSetNamespace, "enter the debug image");
+    enter.fd = tool_namespace.get();
+    enter.a = CLONE_NEWNS;
+  }
   if (profile.change_identity) {
     isolate::Identity identity;
     identity.account.uid = profile.uid;
@@ -149,6 +230,9 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
     identity.ambient = profile.ambient;
     identity.no_new_privileges = profile.no_new_privileges;
     identity.work_dir = profile.work_dir;
+    if (request.tool_root || !request.user.empty()) {
+      STEPPE_TRY(identity.rlimits, limits_of(target));
+    }
     std::vector<sock_filter> filter;
     if (profile.filter) {
       STEPPE_TRY(filter, isolate::build_system_filter(profile.bounding));
@@ -161,7 +245,7 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
     plan.step(Op::kChdir, "enter the task's directory").text = path;
   }
   plan.step(Op::kExec, std::format("execute {}", request.argv.front()));
-  std::vector<std::string> env = request.env.empty() ? task_environment(profile, target, request.known_env) : request.env;
+  std::vector<std::string> env = request.env;
   if (request.tty) env.emplace_back("TERM=xterm");
   plan.command(isolate::command_candidates(request.argv.front(), env), request.argv, env);
   return {};
@@ -169,8 +253,8 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
 
 class Session : public drivers::ExecSession {
  public:
-  Session(Started started, Ends ends, bool tty, Fd record)
-      : started_(std::move(started)), ends_(std::move(ends)), tty_(tty), record_(std::move(record)) {}
+  Session(Started started, Ends ends, const ExecRequest& request, Fd record)
+      : started_(std::move(started)), ends_(std::move(ends)), tty_(request.tty), record_(std::move(record)), tool_root_(request.tool_root) {}
   ~Session() override {
     // Closing the connection ends the command; the executor is our child and must be reaped.
     if (reaped_) return;
@@ -218,6 +302,7 @@ class Session : public drivers::ExecSession {
   Ends ends_;
   bool tty_;
   Fd record_;
+  std::shared_ptr<const Fd> tool_root_;  // its files stay while the command runs
   bool reaped_ = false;
 };
 
@@ -239,15 +324,19 @@ Result<ExitResult> read_exit_record(const Fd& record) {
   return decode_exit_record(as_bytes(bytes));
 }
 
-Result<std::unique_ptr<drivers::ExecSession>> open_session(std::shared_ptr<const Host> host, const Profile& profile,
+Result<std::unique_ptr<drivers::ExecSession>> open_session(std::shared_ptr<const Host> host, Profile profile,
                                                            const kernel::Process& target, const kernel::Cgroup* cgroup,
                                                            ExecRequest request) {
   if (request.argv.empty() || request.argv.front().empty()) return {Code::kInvalid, "exec: no command given"};
+  if (request.env.empty()) request.env = task_environment(profile, target, request.known_env);
+  if (!request.user.empty()) STEPPE_TRY_VOID(change_user(target, profile, request));
+  STEPPE_TRY(const Fd tool_namespace, request.tool_root ? use_tool_root(target, profile, request) : Fd());
+
   STEPPE_TRY(Ends ends, request.tty ? make_terminal(profile, target, request) : make_pipes());
   Fd record(::memfd_create("steppe-exit", MFD_CLOEXEC));
   if (!record) return Error::from_errno(errno, "make an exit record");
   isolate::PlanBuilder plan;
-  STEPPE_TRY_VOID(compose(plan, *host, profile, target, request));
+  STEPPE_TRY_VOID(compose(plan, *host, profile, target, request, tool_namespace));
   plan.head.null_fd = host->dev_null();
   plan.head.record_fd = record.get();
   plan.head.sync_record = 0;
@@ -265,7 +354,7 @@ Result<std::unique_ptr<drivers::ExecSession>> open_session(std::shared_ptr<const
   plan.inherit(record.get());
   STEPPE_TRY(Started started, spawn_executor(host->program(), plan, "steppe-executor: exec", kSessionStartLimit));
   for (Fd& end : ends.theirs) end.reset();
-  return std::unique_ptr<drivers::ExecSession>(new Session(std::move(started), std::move(ends), request.tty, std::move(record)));
+  return std::unique_ptr<drivers::ExecSession>(new Session(std::move(started), std::move(ends), request, std::move(record)));
 }
 
 }  // namespace steppe::executor

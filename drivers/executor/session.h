@@ -9,7 +9,7 @@ namespace steppe::executor {
 
 // Starts `request` inside the running task `target` as the stored profile says: an executor of its own whose plan enters
 // the task's namespaces. The session ends with the returned object, or with the agent.
-Result<std::unique_ptr<drivers::ExecSession>> open_session(std::shared_ptr<const Host> host, const Profile& profile,
+Result<std::unique_ptr<drivers::ExecSession>> open_session(std::shared_ptr<const Host> host, Profile profile,
                                                            const kernel::Process& target, const kernel::Cgroup* cgroup,
                                                            drivers::ExecRequest request);
 

@@ -81,6 +81,8 @@ Result<Account> resolve_account(const kernel::Beneath& etc, std::string_view use
   return resolve_in(passwd.ok() ? *passwd : "", group.ok() ? *group : "", user);
 }
 
+Result<Account> resolve_account(std::string_view passwd, std::string_view group, std::string_view user) { return resolve_in(passwd, group, user); }
+
 Result<Account> resolve_account(std::string_view user) { return resolve_in("", "", user); }
 
 std::optional<AccountCache::Seen> AccountCache::look(const kernel::Beneath& etc, std::string_view file) {

@@ -24,6 +24,8 @@ struct Account {
 // see). A numeric id needs no entry. kInvalid names what is unknown. Ids above 2^31-2 are refused: they wrap to root in
 // programs that hold them in an int (CVE-2024-40635). Files past 4 MiB are refused.
 Result<Account> resolve_account(const kernel::Beneath& etc, std::string_view user);
+// The same by the text of the two files.
+Result<Account> resolve_account(std::string_view passwd, std::string_view group, std::string_view user);
 // Where there is no such `etc`: only ids, and nobody.
 Result<Account> resolve_account(std::string_view user);
 

@@ -7,13 +7,16 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <filesystem>
 #include <format>
 #include <map>
 #include <mutex>
 
+#include "drivers/api/failed_layers.h"
 #include "drivers/isolate/system_filter.h"
 #include "drivers/oci/container_plan.h"
+#include "drivers/oci/tool_image.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -70,6 +73,7 @@ class ContainerTask final : public Task {
   int wait_fd() const override { return inner_->wait_fd(); }
   Result<drivers::ExitResult> reap() override { return inner_->reap(); }
   Result<> stop(int signal, Duration grace) override {
+    stopped_ = true;
     if (signal != drivers::kImageStopSignal) return inner_->stop(signal, grace);
     const auto root = Beneath::at(std::format("{}/roots/{}", data_root_, handle().id));
     return inner_->stop(stop_signal_number(root.ok() ? root->read(kStopSignalFile, Bytes{64}).value_or("") : ""),
@@ -79,16 +83,25 @@ class ContainerTask final : public Task {
   Result<> signal(int number) override { return inner_->signal(number); }
   Result<drivers::TaskStats> stats() override { return inner_->stats(); }
   Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest request) override {
+    if (request.tool_layers) {
+      STEPPE_TRY(request.tool_root, mount_tool_image(*request.tool_layers, data_root_ + "/roots/" + handle().id));
+    }
     return inner_->exec(std::move(request));
   }
+  Result<kernel::Fd> held_socket() override { return inner_->held_socket(); }
   Result<> destroy() override {
+    const Result<drivers::ExitResult> exit = inner_->reap();
     STEPPE_TRY_VOID(inner_->destroy());
+
+    // A layer that cannot be kept is removed with the rest.
+    if (exit.ok() && !exit->success() && !stopped_) (void)drivers::keep_failed_layer(data_root_, handle().id);
     return remove_root(data_root_, handle().id);
   }
 
  private:
   std::unique_ptr<Task> inner_;
   std::string data_root_;
+  std::atomic<bool> stopped_ = false;
 };
 
 void apply_limits(const drivers::ContainerConfig& config, const drivers::ContainerOptions& options,

@@ -141,5 +141,5 @@ job memory "$(script true)
   volumes = [\"/opt/data:/data\"]"
 fails "a host path is never mapped into memory" memory 'is in memory, so the data would not survive'
 job socket "$(script true)
-  volumes = [\"/var/run/docker.sock:/var/run/docker.sock\"]"
+  volumes = [\"/var/run/dbus:/var/run/dbus\"]"
 fails "one that cannot persist is refused with the reason" socket 'keeps nothing there across a reboot'

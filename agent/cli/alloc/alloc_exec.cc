@@ -30,14 +30,6 @@ std::string json_array(const std::vector<std::string>& words, size_t from) {
   return text;
 }
 
-// One frame of the exec protocol as the server sends it.
-struct ExecFrame {
-  std::string out;
-  std::string err;
-  bool exited = false;
-  int64_t exit_code = 0;
-};
-
 // {"stdout":{"data":b64}} and its like: the object behind `key`.
 void read_channel(json::Reader& reader, std::string* into) {
   if (reader.next() != json::Kind::kObject) return;
@@ -47,7 +39,9 @@ void read_channel(json::Reader& reader, std::string* into) {
   }
 }
 
-Result<ExecFrame> parse_frame(std::string_view text) {
+}  // namespace
+
+Result<ExecFrame> parse_exec_frame(std::string_view text) {
   ExecFrame frame;
   json::Reader reader(text);
   if (reader.next() != json::Kind::kObject) return reader.error_here("expected an object");
@@ -74,6 +68,13 @@ Result<ExecFrame> parse_frame(std::string_view text) {
   return frame;
 }
 
+std::string input_frame(std::string_view bytes) {
+  if (bytes.empty()) return R"({"stdin":{"close":true}})";
+  return std::format(R"({{"stdin":{{"data":"{}"}}}})", base64(as_bytes(bytes)));
+}
+
+namespace {
+
 std::string resize_frame(TerminalSize size) { return std::format("{{\"tty_size\":{{\"height\":{},\"width\":{}}}}}", size.height, size.width); }
 
 io::Task<void> send_input(Context& context, http::WebSocket& socket, std::stop_token stop) {
@@ -82,8 +83,7 @@ io::Task<void> send_input(Context& context, http::WebSocket& socket, std::stop_t
   while (true) {
     Result<size_t> count = co_await read_input(context.loop(), STDIN_FILENO, std::as_writable_bytes(std::span(buffer)), deadline);
     if (!count.ok()) co_return;
-    std::string frame = "{\"stdin\":{\"close\":true}}";
-    if (*count > 0) frame = std::format("{{\"stdin\":{{\"data\":\"{}\"}}}}", base64(as_bytes(std::string_view(buffer).substr(0, *count))));
+    std::string frame = input_frame(std::string_view(buffer).substr(0, *count));
     if (!(co_await socket.send_text(std::move(frame), deadline)).ok() || *count == 0) co_return;
   }
 }
@@ -123,7 +123,7 @@ io::Task<int> converse(Context& context, http::WebSocket& socket, bool interacti
       if (message->code != 1000) context.ui().error(std::format("failed to exec into task: {}", message->text));
       break;
     }
-    Result<ExecFrame> frame = parse_frame(message->text);
+    Result<ExecFrame> frame = parse_exec_frame(message->text);
     if (!frame.ok()) continue;
     context.ui().raw(frame->out);
     context.ui().raw_error(frame->err);
@@ -167,6 +167,30 @@ io::Task<int> run_session(Context& context, const Flags& flags, std::string path
   co_return co_await converse(context, **socket, interactive, tty);
 }
 
+io::Task<Result<http::Query>> session_query(Context& context, const Flags& flags, std::string alloc_id) {
+  schema::Allocation alloc;
+  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/allocation/" + alloc_id, {}, &alloc));
+  STEPPE_CO_TRY(std::string task, task_of(alloc, flags.text("task")));
+
+  http::Query query;
+  query.add("task", std::move(task));
+  if (flags.given("user")) query.add("user", flags.text("user"));
+  co_return query;
+}
+
+io::Task<int> alloc_debug(Context& context, const Flags& flags) {
+  if (flags.words().empty()) co_return misused(context, flags.on("job") ? "A job ID is required" : "An allocation ID is required");
+  const Result<std::string> id = co_await alloc_of(context, flags);
+  if (!id.ok()) co_return usage(context, id.error().message());
+  Result<http::Query> query = co_await session_query(context, flags, *id);
+  if (!query.ok()) co_return fail(context, "finding the task", query.error());
+
+  query->add("command", flags.words().size() > 1 ? json_array(flags.words(), 1) : json_array({"sh"}, 0));
+  query->add("image", flags.text("image", "busybox:stable"));
+  query->add("failed", show_flag(flags.on("failed")));
+  co_return co_await run_session(context, flags, std::format("/v1/client/allocation/{}/debug", *id), *std::move(query));
+}
+
 io::Task<int> alloc_exec(Context& context, const Flags& flags) {
   if (flags.words().empty()) co_return misused(context, flags.on("job") ? "A job ID is required" : "An allocation ID is required");
   if (!flags.on("job") && flags.words()[0].size() == 1) co_return usage(context, "Alloc ID must contain at least two characters");
@@ -181,7 +205,9 @@ io::Task<int> alloc_exec(Context& context, const Flags& flags) {
   http::Query query;
   query.add("task", *task);
   query.add("command", json_array(flags.words(), 1));
-  co_return co_await run_session(context, flags, std::format("/v1/client/allocation/{}/exec", *id), std::move(query));
+  if (flags.given("user")) query.add("user", flags.text("user"));
+  const char* route = flags.given("user") ? "exec-as" : "exec";
+  co_return co_await run_session(context, flags, std::format("/v1/client/allocation/{}/{}", *id, route), std::move(query));
 }
 
 }  // namespace steppe::cli

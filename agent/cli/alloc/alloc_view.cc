@@ -9,6 +9,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
+#include "agent/schema/containers.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -75,6 +76,7 @@ class AllocView {
       ui_.line();
       ui_.error(std::format("Couldn't retrieve stats: {}", got.error().message()));
     }
+    if (got.ok()) co_await read_images();
     for (const std::string& name : tasks()) show_task(name, alloc_.task_states().at(name));
     if (verbose_) ui_.line("\n" + ui_.bold("Placement Metrics") + "\n" + show_metric(alloc_.metrics(), true, "  "));
     co_return 0;
@@ -189,10 +191,28 @@ class AllocView {
     ui_.line("\nNomad Service Checks:\n" + table(rows));
   }
 
+  // Nomad and older nodes do not have the route.
+  io::Task<void> read_images() {
+    const auto has_image = [](const schema::Task& task) { return task.config().contains("image"); };
+    if (group_ == nullptr || std::ranges::none_of(group_->tasks(), has_image)) co_return;
+
+    const std::string path = std::format("/v1/client/allocation/{}/images", alloc_.id());
+    (void)co_await context_.get_into(path, in_space(alloc_.namespace_()), &images_);
+  }
+
+  void show_image(const std::string& name) {
+    if (!images_.tasks().contains(name)) return;
+
+    const schema::ContainerImage& image = images_.tasks().at(name);
+    const Row identity = image.digest().empty() ? Row{"Image ID", image.id()} : Row{"Digest", image.digest()};
+    ui_.line(key_values({{"Image", image.name().substr(0, image.name().find('@'))}, identity}) + "\n");
+  }
+
   void show_task(const std::string& name, const schema::TaskState& state) {
     const std::string stage = stage_of(name);
     ui_.line("\n" + ui_.bold(std::format("Task \"{}\"{} is \"{}\"", name,
                                          stage == "main" ? "" : std::format(" ({})", stage), state.state())));
+    show_image(name);
     show_resources(name);
     ui_.line();
     show_volumes(name);
@@ -283,6 +303,7 @@ class AllocView {
   const schema::TaskGroup* const group_;
   const bool verbose_, stats_wanted_;
   schema::AllocResourceUsage usage_;
+  schema::AllocImagesReply images_;
 };
 
 }  // namespace

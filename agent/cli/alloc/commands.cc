@@ -24,15 +24,18 @@ std::vector<Command> alloc_view_rows() {
 }
 
 std::vector<Command> alloc_exec_rows() {
+  const std::vector<Spec> task{
+      kJob, kTask, kGroup, {"user", kText, "in a container: user[:group] instead of the task's"}};
+  const std::vector<Spec> session = with(task, {{"i", kSwitch, "pass standard input (default true)"},
+                                                {"t", kSwitch, "use a terminal (default: when there is one)"}});
   return {
       {"alloc exec", "<allocation> <command> [args...]", "run a command inside a task",
-       with({kJob,
-             kTask,
-             kGroup,
-             {"i", kSwitch, "pass standard input (default true)"},
-             {"t", kSwitch, "use a terminal (default: when there is one)"},
-             {"e", kText, "escape character, kept for compatibility"}}),
-       alloc_exec, "exec"},
+       with(session, {{"e", kText, "escape character, kept for compatibility"}}), alloc_exec, "exec"},
+      {"alloc debug", "<allocation> [command] [args...]", "run a shell from another image beside a container",
+       with(session, {{"image", kText, "the image with the tools (default busybox:stable)"},
+                      {"failed", kSwitch, "on the files of the last failed attempt, though the task runs again"}}),
+       alloc_debug},
+      {"alloc cp", "<source> <destination>", "copy files to or from <allocation>:<path> in a task", task, alloc_copy},
   };
 }
 

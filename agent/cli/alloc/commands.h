@@ -13,6 +13,8 @@ io::Task<int> alloc_status(Context& context, const Flags& flags);
 io::Task<int> alloc_logs(Context& context, const Flags& flags);
 io::Task<int> alloc_fs(Context& context, const Flags& flags);
 io::Task<int> alloc_exec(Context& context, const Flags& flags);
+io::Task<int> alloc_debug(Context& context, const Flags& flags);
+io::Task<int> alloc_copy(Context& context, const Flags& flags);
 io::Task<int> alloc_restart(Context& context, const Flags& flags);
 io::Task<int> alloc_signal(Context& context, const Flags& flags);
 io::Task<int> alloc_stop(Context& context, const Flags& flags);

@@ -17,6 +17,7 @@ io::Task<int> job_stop(Context& context, const Flags& flags);
 io::Task<int> job_history(Context& context, const Flags& flags);
 io::Task<int> job_inspect(Context& context, const Flags& flags);
 io::Task<int> job_revert(Context& context, const Flags& flags);
+io::Task<int> job_redeploy(Context& context, const Flags& flags);
 io::Task<int> job_init(Context& context, const Flags& flags);
 io::Task<int> job_allocs(Context& context, const Flags& flags);
 io::Task<int> job_deployments(Context& context, const Flags& flags);

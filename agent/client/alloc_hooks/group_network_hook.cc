@@ -16,9 +16,9 @@ EnvMap port_variables(const schema::Allocation& alloc, const NodeNetworks::Addre
   EnvMap env;
   for (const schema::AllocatedPortMapping& port : alloc.allocated_resources().shared().ports()) {
     for (const std::string& label : {port.label(), model::clean_env_name(port.label())}) {
-    env["NOMAD_ALLOC_INTERFACE_" + label] = addresses.interface;
-    env["NOMAD_ALLOC_IP_" + label] = ip;
-    env["NOMAD_ALLOC_ADDR_" + label] = std::format("{}:{}", host, port.to() > 0 ? port.to() : port.value());
+      env["NOMAD_ALLOC_INTERFACE_" + label] = addresses.interface;
+      env["NOMAD_ALLOC_IP_" + label] = ip;
+      env["NOMAD_ALLOC_ADDR_" + label] = std::format("{}:{}", host, port.to() > 0 ? port.to() : port.value());
     }
   }
   return env;

@@ -2,3 +2,4 @@
 steppe_room(agent/client/context
   ROOMS agent/client/store agent/model agent/schema drivers/api init/base init/io init/sys/kernel
         agent/jobspec init/hcl)
+steppe_fuzz(fuzz_config_expressions SOURCES config_expressions_fuzz.cc ROOMS agent/client/context)

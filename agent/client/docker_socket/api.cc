@@ -36,6 +36,7 @@ http::ServerOptions Api::server_options() {
   options.limits = {.header_bytes = 16 << 10, .body = Bytes::kib(64)};
   options.connections = 512;  // a log shipper has one for each container
   options.bodies = Bytes::mib(4);
+  options.stop_cuts_writes = true;
   options.extra_headers = {{"Api-Version", kApiVersion}, {"Ostype", "linux"}, {"Docker-Experimental", "false"}};
   return options;
 }
@@ -150,9 +151,10 @@ io::Task<Result<>> Api::follow_logs(const Request& request, const Container& con
 io::Task<Result<>> Api::send_logs(const Request& request, http::ResponseWriter& writer) {
   STEPPE_CO_TRY(const ContainerRef container, containers_.list().find(reader_, request.container));
   if (!reader_.reads_logs(*container)) {
-    co_return Error(Code::kDenied, std::format("the logs of job \"{}\" need allow_socket_reads {{ logs = true }} in the "
-                                               "node's plugin \"docker\"",
-                                               container->job_id));
+    co_return Error(Code::kDenied,
+                    std::format("the logs of job \"{}\" need allow_socket_reads {{ logs = true }} in the "
+                                "node's plugin \"docker\"",
+                                container->job_id));
   }
 
   // No link is followed: a task could put one to its secrets into the log directory.

@@ -50,7 +50,8 @@ std::string network_id(const std::string& name) { return registry::digest_of(nam
 
 std::string rough_duration(Duration duration) {
   const int64_t seconds = std::max<int64_t>(0, duration.count() / kSecondNs);
-  for (const auto& [length, unit] : {std::pair<int64_t, const char*>{86400, "days"}, {3600, "hours"}, {60, "minutes"}}) {
+  for (const auto& [length, unit] :
+       {std::pair<int64_t, const char*>{86400, "days"}, {3600, "hours"}, {60, "minutes"}}) {
     if (seconds >= 2 * length) return std::format("{} {}", seconds / length, unit);
   }
   return seconds == 1 ? "1 second" : std::format("{} seconds", seconds);

@@ -23,12 +23,15 @@ using Network = drivers::ContainerConfig::Network;
 // All that Nomad's `extra_labels` offers. They replace the job's own, so that no job passes for another.
 void add_nomad_labels(const TaskInput& input, Container& out) {
   const schema::Allocation& alloc = *input.alloc;
-  const std::pair<std::string, std::string> labels[] = {
-      {"alloc_id", alloc.id()},          {"job_id", alloc.job_id()},
-      {"job_name", alloc.job().name()},  {"task_group_name", alloc.task_group()},
-      {"task_name", input.name()},       {"namespace", alloc.namespace_()},
-      {"node_id", input.node->id()},     {"node_name", input.node->name()},
-      {"parent_job_id", alloc.job().parent_id()}};
+  const std::pair<std::string, std::string> labels[] = {{"alloc_id", alloc.id()},
+                                                        {"job_id", alloc.job_id()},
+                                                        {"job_name", alloc.job().name()},
+                                                        {"task_group_name", alloc.task_group()},
+                                                        {"task_name", input.name()},
+                                                        {"namespace", alloc.namespace_()},
+                                                        {"node_id", input.node->id()},
+                                                        {"node_name", input.node->name()},
+                                                        {"parent_job_id", alloc.job().parent_id()}};
 
   for (const auto& [name, value] : labels) {
     const std::string key = "com.hashicorp.nomad." + name;
@@ -145,7 +148,8 @@ class ListingHook final : public TaskHook {
 
   void show_exited(Container container) {
     if (const TaskRunner* task = containers_.settings().find_task(container.alloc_id, container.task)) {
-      const bool agent_leaves = task->snapshot().state() == "running" && task->snapshot().started_at == container.started;
+      const bool agent_leaves =
+          task->snapshot().state() == "running" && task->snapshot().started_at == container.started;
       if (agent_leaves) return;
       note_exit(task->snapshot(), container);
     }

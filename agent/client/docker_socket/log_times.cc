@@ -38,7 +38,8 @@ LogMark last_of(const LogMarks& marks, uint64_t stream) {
 
 std::string encode_marks(const LogMarks& marks) {
   std::string out(kHeader);
-  for (const LogMark& mark : marks) out += std::format("{} {} {} {}\n", mark.stream, mark.file, mark.end, mark.at.unix_ns);
+  for (const LogMark& mark : marks)
+    out += std::format("{} {} {} {}\n", mark.stream, mark.file, mark.end, mark.at.unix_ns);
   return out;
 }
 

@@ -1,14 +1,9 @@
 #include "agent/client/docker_socket/socket_hook.h"
 
 #include <fcntl.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <filesystem>
-#include <format>
 
 #include "agent/client/docker_socket/api.h"
 #include "agent/client/task/task_runner.h"
@@ -18,6 +13,7 @@
 #include "init/base/text.h"
 #include "init/io/adopted_listener.h"
 #include "init/io/backoff.h"
+#include "init/sys/kernel/unix_socket.h"
 
 namespace steppe::client::docker {
 namespace {
@@ -26,22 +22,6 @@ using drivers::ContainerMount;
 
 constexpr const char* kSocketName = "docker.sock";  // in the task's private/
 constexpr io::Backoff::Steps kRetrySteps{std::chrono::milliseconds(200), std::chrono::seconds(10)};
-
-Result<kernel::Fd> listen_in(const kernel::Beneath& directory) {
-  STEPPE_TRY_VOID(directory.remove_tree(kSocketName));
-
-  // By descriptor: the directory's name is longer than a socket's may be.
-  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
-  std::format("/proc/self/fd/{}/{}", directory.fd(), kSocketName).copy(address.sun_path, sizeof address.sun_path - 1);
-
-  kernel::Fd listener(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  if (!listener || ::bind(listener.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
-      ::listen(listener.get(), SOMAXCONN) != 0 ||
-      ::fchmodat(directory.fd(), kSocketName, 0666, AT_SYMLINK_NOFOLLOW) != 0) {
-    return Error::from_errno(errno, "make the task's Docker socket");
-  }
-  return listener;
-}
 
 // Blocks.
 Result<HookOutput> replace_binds(const TaskInput& input, const drivers::ContainerOptions& options) {
@@ -56,7 +36,8 @@ Result<HookOutput> replace_binds(const TaskInput& input, const drivers::Containe
   if (replaced.empty()) return HookOutput();
 
   STEPPE_TRY(const kernel::Beneath directory, input.directory->root().sub(input.name() + "/private"));
-  STEPPE_TRY(kernel::Fd listener, listen_in(directory));
+  STEPPE_TRY_VOID(directory.remove_tree(kSocketName));
+  STEPPE_TRY(kernel::Fd listener, kernel::listen_stream(directory.fd(), kSocketName));
 
   HookOutput output{.container = input.container};
   output.container->config = std::make_shared<const drivers::ContainerConfig>(std::move(config));
@@ -69,7 +50,9 @@ Result<HookOutput> replace_binds(const TaskInput& input, const drivers::Containe
 }
 
 NodeFacts facts_of(const schema::Node& node) {
-  const auto attribute = [&](const char* key) { return node.attributes().contains(key) ? node.attributes().at(key) : ""; };
+  const auto attribute = [&](const char* key) {
+    return node.attributes().contains(key) ? node.attributes().at(key) : "";
+  };
   return {.id = node.id(),
           .name = node.name(),
           .kernel = attribute("kernel.version"),
@@ -119,7 +102,8 @@ class SocketHook final : public TaskHook {
       if (held.ok() || held.error().code() == Code::kNotFound) co_return held;
 
       STEPPE_CO_TRY_VOID(co_await backoff.wait(stop));
-      if (backoff.worth_logging()) context_.logger.warn("the Docker socket is not served yet", {{"error", held.error()}});
+      if (backoff.worth_logging())
+        context_.logger.warn("the Docker socket is not served yet", {{"error", held.error()}});
     }
   }
 

@@ -18,8 +18,9 @@ Error no_answer(const Error& error) {
 
 }  // namespace
 
+// The guard is a copy because the task may be collected while a reader of its statistics waits.
 template <class F, class R>
-io::Task<R> TaskProcess::ask(io::HangGuard& guard, F call) {
+io::Task<R> TaskProcess::ask(io::HangGuard guard, F call) {
   if (!task_) co_return Error(Code::kUnavailable, "the task is not running");
 
   auto work = [task = task_, call = std::move(call)]() mutable { return call(*task); };

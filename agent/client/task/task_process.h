@@ -52,7 +52,7 @@ class TaskProcess {
  private:
   // Runs `call` with the attempt.
   template <class F, class R = std::invoke_result_t<F&, drivers::Task&>>
-  io::Task<R> ask(io::HangGuard& guard, F call);
+  io::Task<R> ask(io::HangGuard guard, F call);
 
   io::Loop& loop_;
   drivers::Driver* driver_;

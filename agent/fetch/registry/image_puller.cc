@@ -306,7 +306,7 @@ io::Task<Result<Image>> ImagePuller::from_registry(Pull& pull) {
     if (last == Code::kDenied) anonymous = !with_credentials;
   }
   const std::string why = join(failures, "; ");
-  if (code == Code::kUnavailable && pull.copy) {
+  if (code == Code::kUnavailable && pull.copy && !pull.request.registry_required) {
     pull.request.tell("The registry cannot be reached, so the node's copy of the image is used: " + why);
     co_return co_await complete(pull, *pull.copy);
   }
@@ -335,7 +335,8 @@ io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
     co_return co_await from_archive(pull, {.step = Step::kReadArchive}, {.name = name, .scope = request.space});
   }
   // Another task has just done it.
-  if (pull.copy && resolved_.contains(key) && resolved_[key] > asked) co_return co_await complete(pull, *pull.copy);
+  if (pull.copy && !request.registry_required && resolved_.contains(key) && resolved_[key] > asked)
+    co_return co_await complete(pull, *pull.copy);
   const std::string& socket = settings_.options.docker_socket;
   if (!socket.empty() && ::access(socket.c_str(), F_OK) == 0 && !request.config.force_pull) {
     PullOrder order{.step = Step::kAskDocker, .endpoint = {.url = socket}, .local_builds_only = ask_again};

@@ -29,6 +29,7 @@ class ImagePuller {
     std::string space, alloc_id, task;
     kernel::Fd archive;                     // of `load`
     std::function<void(std::string)> tell;  // a task event
+    bool registry_required = false;         // the node's copy does not stand in for a registry that is down
   };
 
   // `store` outlives it.

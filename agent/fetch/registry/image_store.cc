@@ -24,6 +24,9 @@ using kernel::Beneath;
 std::string record_path(const std::string& name, const std::string& scope) {
   return "images/" + digest_of(scope + "\n" + name).substr(7);
 }
+std::string use_name(std::string_view alloc_id, std::string_view task) {
+  return std::format("{}.{}", alloc_id, digest_of(task).substr(7, 16));
+}
 std::string layer_directory(const std::string& diff_id) { return "layers/" + diff_id.substr(7); }
 std::string grant_name(const std::string& scope) { return scope.empty() ? "for" : "for-" + scope; }
 
@@ -127,7 +130,7 @@ void ImageStore::forget(const std::string& name, const std::string& scope) {
 Result<std::vector<Layer>> ImageStore::use(const Stored& stored, std::string_view alloc_id, std::string_view task) {
   STEPPE_TRY(const Beneath root, open_for_writing());
   const std::lock_guard lock(mutex_);
-  const std::string path = std::format("uses/{}.{}", alloc_id, digest_of(task).substr(7, 16));
+  const std::string path = "uses/" + use_name(alloc_id, task);
   STEPPE_TRY_VOID(root.write(path, as_bytes(stored.encode()), 0600));
   note_use(root, stored);
   std::vector<Layer> missing;
@@ -145,9 +148,49 @@ Result<> ImageStore::release(const std::function<bool(std::string_view alloc_id)
     // A name with a dot in front is a record that is being written.
     if (entry.name.starts_with('.') || !over(entry.name.substr(0, entry.name.find('.')))) continue;
     if (const auto stored = read_stored(*root, "uses/" + entry.name); stored.ok()) note_use(*root, *stored);
+    // On a full disk the record is only removed.
+    if (root->make_directories("ended", 0700).ok())
+      (void)root->move("uses/" + entry.name, *root, "ended/" + entry.name);
     STEPPE_TRY_VOID(root->remove_tree("uses/" + entry.name));
   }
   return {};
+}
+
+Result<Stored> ImageStore::image_of(std::string_view alloc_id, std::string_view task) const {
+  STEPPE_TRY(const Beneath root, Beneath::at(path_));
+  Result<Stored> used = read_stored(root, "uses/" + use_name(alloc_id, task));
+  return used.ok() ? used : read_stored(root, "ended/" + use_name(alloc_id, task));
+}
+
+Result<> ImageStore::forget_ended(const std::function<bool(std::string_view alloc_id)>& known) {
+  const auto ended = Beneath::at(path_ + "/ended");
+  if (!ended.ok()) return {};
+
+  STEPPE_TRY(const auto entries, ended->list(""));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    if (!known(entry.name.substr(0, entry.name.find('.')))) STEPPE_TRY_VOID(ended->remove_tree(entry.name));
+  }
+  return {};
+}
+
+Result<std::vector<ImageStore::Listed>> ImageStore::list() const {
+  std::vector<Listed> out;
+  const auto root = Beneath::at(path_);
+  if (!root.ok() || !root->stat("uses").ok()) return out;
+
+  std::map<std::tuple<std::string, std::string, std::string>, Listed> found;
+  for (const std::string directory : {"images", "uses"}) {
+    STEPPE_TRY(const auto records, read_all_stored(*root, directory));
+    for (const auto& [path, stored] : records) {
+      Listed& image = found.try_emplace({stored.name, stored.scope, stored.image.id}, Listed{stored, {}}).first->second;
+      image.last_used = std::max(image.last_used, WallTime{or_default(root->stat(path)).modified_ns});
+      if (directory == "uses") ++image.tasks;
+    }
+  }
+
+  out.reserve(found.size());
+  for (auto& [key, image] : found) out.push_back(std::move(image));
+  return out;
 }
 
 bool ImageStore::has_layer(const std::string& diff_id, const std::string& scope) const {

@@ -30,6 +30,7 @@ struct Stored {
 //   layers/DIFF_ID/for[-NAME]  who has shown that they can get the layer: all, or one namespace
 //   images/HASH                a Stored, by the hash of scope and name; its time is that of its last use
 //   uses/ALLOC.HASH            a Stored that a task runs or is pulling, whose layers therefore stay
+//   ended/ALLOC.HASH           the same after its allocation has ended; it keeps no layers
 //   tmp/                       what is being unpacked or removed; emptied by the next agent
 //
 // Nothing is made on disk before the first pull. All calls block. Thread-safe.
@@ -47,6 +48,18 @@ class ImageStore {
   Result<std::vector<Layer>> use(const Stored& stored, std::string_view alloc_id, std::string_view task);
   // Of each allocation for which `over` is true.
   Result<> release(const std::function<bool(std::string_view alloc_id)>& over);
+
+  // What a task runs, or ran last. kNotFound after forget_ended() of its allocation.
+  Result<Stored> image_of(std::string_view alloc_id, std::string_view task) const;
+  Result<> forget_ended(const std::function<bool(std::string_view alloc_id)>& known);
+
+  // By name. It includes an image that tasks still run though its tag has moved.
+  struct Listed {
+    Stored stored;
+    WallTime last_used;
+    uint64_t tasks = 0;
+  };
+  Result<std::vector<Listed>> list() const;
 
   bool has_layer(const std::string& diff_id, const std::string& scope) const;
   std::string layer_path(const std::string& diff_id) const;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "agent/model/pinned_image.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
@@ -46,6 +47,7 @@ io::Task<Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id,
       if (chosen.job != nullptr) {
         failed.reverted_to = chosen.job->version();
         *command.mutable_job() = *chosen.job;
+        model::pin_former_images(job->decode(), *command.mutable_job());
         command.mutable_job()->set_stable(false);
         command.mutable_job()->clear_version_tag();
         command.mutable_job()->set_submit_time(core.loop.wall().unix_ns);

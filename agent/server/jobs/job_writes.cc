@@ -7,6 +7,7 @@
 #include "agent/model/connect.h"
 #include "agent/model/group_index.h"
 #include "agent/model/implied_constraints.h"
+#include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
 #include "agent/model/validate.h"
 #include "agent/schema/job.pb.h"
@@ -351,6 +352,7 @@ io::Task<Outcome<>> JobEndpoint::revert(const schema::JobRevertRequest& request,
       co_return rpc_error(std::format("job \"{}\" in namespace \"{}\" at version {} not found", request.job_id(), call.space(), request.job_version()));
     }
     job = *std::move(old);
+    model::pin_former_images(current->decode(), job);
     job.clear_version_tag();
     job.set_stable(false);
     job.set_stop(false);

@@ -46,6 +46,17 @@ Result<std::pair<Fd, Fd>> packet_pair() {
   return out;
 }
 
+Result<Fd> listen_stream(int directory, const std::string& name) {
+  STEPPE_TRY(const sockaddr_un where, address(directory, name));
+
+  Fd listener(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!listener || ::bind(listener.get(), reinterpret_cast<const sockaddr*>(&where), sizeof where) != 0 ||
+      ::listen(listener.get(), SOMAXCONN) != 0 || ::fchmodat(directory, name.c_str(), 0666, AT_SYMLINK_NOFOLLOW) != 0) {
+    return Error::from_errno(errno, "listen at " + name);
+  }
+  return listener;
+}
+
 Result<Fd> listen_packets(int directory, const std::string& name) {
   STEPPE_TRY(sockaddr_un where, address(directory, name));
   Fd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));

@@ -23,6 +23,9 @@ Result<Fd> listen_packets(int directory, const std::string& name);
 // kNotFound: no such socket.
 Result<Fd> connect_packets(int directory, const std::string& name);
 
+// A non-blocking SOCK_STREAM listener under a new name, for every user who can reach it.
+Result<Fd> listen_stream(int directory, const std::string& name);
+
 struct Packet {
   std::string data;
   std::vector<Fd> fds;

@@ -100,6 +100,12 @@ export interface Deployment {
     UnhealthyAllocs: number;
   }>;
 }
+export interface ContainerImage {
+  Name: string;
+  Digest: string;
+  ID: string;
+}
+
 export interface TaskEvent {
   Type: string;
   Time: number;

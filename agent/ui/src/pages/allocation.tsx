@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { api, put } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
-import type { Allocation, History } from "../api/types";
+import type { Allocation, ContainerImage, History } from "../api/types";
 import { shortId } from "../format";
 import { allocationStatus, isLive } from "../model/status";
 import { Action, valuesOf } from "../parts/action";
@@ -65,11 +65,25 @@ function Shell({ alloc }: { alloc: Allocation }) {
   );
 }
 
+function ImageFacts({ image }: { image: ContainerImage }) {
+  const digest = image.Digest || image.ID;
+  const shown = (
+    <span class="id" title={digest}>
+      {digest.slice(0, "sha256:".length + 12)}
+    </span>
+  );
+  return <Facts of={{ Image: image.Name.split("@")[0], [image.Digest ? "Digest" : "Image ID"]: shown }} />;
+}
+
 function Summary({ alloc }: { alloc: Allocation }) {
   const history = useLive<Record<string, History>>(
     isLive(alloc) ? api`/v1/client/allocation/${alloc.ID}/stats/history` : null,
     { poll: 5000 },
   ).data;
+  const images = useLive<{ Tasks: Record<string, ContainerImage> }>(
+    alloc.ClientStatus === "running" ? api`/v1/client/allocation/${alloc.ID}/images` : null,
+    { poll: 15000 },
+  ).data?.Tasks;
   const other = (id?: string) =>
     id && (
       <a class="id" href={allocationLink(id)}>
@@ -96,8 +110,10 @@ function Summary({ alloc }: { alloc: Allocation }) {
       </Card>
       {Object.entries(alloc.TaskStates ?? {}).map(([name, state]) => {
         const reserved = alloc.AllocatedResources?.Tasks?.[name];
+        const image = images?.[name];
         return (
           <Card key={name} title={`Task ${name}`} actions={<Status of={state.Failed ? "failed" : state.State} />}>
+            {image && <ImageFacts image={image} />}
             {state.State === "running" && (
               <Usage
                 history={history?.[name]}

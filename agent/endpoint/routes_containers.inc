@@ -1,0 +1,11 @@
+// Rows of route.cc: a node's container images and named volumes, and the commands that enter a container.
+{kGet, "/v1/client/containers/images", kContainersImages, kNone, kReply, "", "", "node_id"},
+{kWrites, "/v1/client/containers/images/pull", kContainersPull, kJson, kReply, "", "", "node_id"},
+{kWrites, "/v1/client/containers/images/prune", kContainersPrune, kOptional, kReply, "", "", "node_id"},
+{kGet, "/v1/client/containers/volumes", kContainersVolumes, kNone, kReply, "", "", "node_id"},
+{kDelete, "/v1/client/containers/volume/:name", kContainersRemoveVolume, kNone, kEmpty, "", "", "node_id"},
+{kGet, "/v1/client/allocation/:alloc_id/images", kAllocationsImages, kNone},
+{kWrites, "/v1/client/allocation/:alloc_id/pull-tag", kAllocationsPullTag, kJson},
+{kGet, "/v1/client/allocation/:alloc_id/exec-as", kAllocationsExecAs, kNone, kWebSocket, "", "", "task command=cmd tty user"},
+{kGet, "/v1/client/allocation/:alloc_id/debug", kAllocationsDebug, kNone, kWebSocket, "", "", "task command=cmd tty user image failed"},
+{kGet, "/v1/client/allocation/:alloc_id/copy", kAllocationsCopy, kNone, kWebSocket, "", "", "task user direction path name"},

@@ -1,0 +1,61 @@
+#include "agent/model/pinned_image.h"
+
+#include <algorithm>
+
+#include "agent/model/update_kind.h"
+#include "agent/schema/job.pb.h"
+
+namespace steppe::model {
+
+std::string image_of(const schema::Task& task) {
+  const bool container = task.driver() == "docker" || task.driver() == "podman";
+  if (!container || !task.config().contains("image") || task.config().contains("load")) return {};
+
+  const std::string& image = task.config().at("image").text();
+  return image.starts_with("oci-archive:") || image.starts_with("docker-archive:") ? "" : image;
+}
+
+std::string without_digest(std::string_view image) { return std::string(image.substr(0, image.find('@'))); }
+
+bool has_tag(std::string_view image) {
+  const std::string name = without_digest(image);
+  if (name.size() == image.size()) return !name.empty();
+  return name.find_first_of(":$", name.rfind('/') + 1) != std::string::npos;
+}
+
+namespace {
+
+// With ":latest" spelled out, which a digest would otherwise hide.
+std::string tagged_name(const schema::Task& task) {
+  const std::string name = without_digest(image_of(task));
+  return has_tag(name + "@") ? name : name + ":latest";
+}
+
+}  // namespace
+
+void pin_image(schema::Task& task, const std::string& digest, const std::string& running) {
+  if (!image_of(task).contains('@') && !running.empty()) (*task.mutable_meta())[kUnpinnedDigestKey] = running;
+
+  const std::string pinned = tagged_name(task) + "@" + digest;
+  (*task.mutable_config())["image"].set_text(pinned);
+}
+
+void pin_former_images(const schema::Job& current, schema::Job& earlier) {
+  for (schema::TaskGroup& group : *earlier.mutable_task_groups()) {
+    const schema::TaskGroup* group_now = find_group(current, group.name());
+    if (group_now == nullptr) continue;
+
+    for (schema::Task& task : *group.mutable_tasks()) {
+      const auto now = std::ranges::find(group_now->tasks(), task.name(), &schema::Task::name);
+      if (now == group_now->tasks().end() || !now->meta().contains(kUnpinnedDigestKey)) continue;
+
+      const std::string image = image_of(task);
+      if (image.empty() || image.contains('@') || tagged_name(task) != tagged_name(*now)) continue;
+
+      const std::string& former = now->meta().at(kUnpinnedDigestKey);
+      pin_image(task, former, former);
+    }
+  }
+}
+
+}  // namespace steppe::model
