@@ -163,6 +163,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   STEPPE_TRY_VOID(client::check_node(about, machine));
   auto node = client::fingerprint_node(about, machine, role->table_, io::system_clock().wall());
   role->node_name_ = node->name();
+  (*node->mutable_attributes())["nomad.bridge.hairpin_mode"] = settings.network.hairpin ? "true" : "false";
   role->open_devices(settings, places, *node, servers);
   client::ClientConfig config;
   config.devices = role->devices_.get();

@@ -13,6 +13,10 @@ site_at() { printf 'volume_mount {\nvolume = "site"\ndestination = "%s"\n}\n' "$
 
 job words 'image = "busybox:1"
   args = ["echo", "$${NOMAD_ALLOC_INDEX + 1}", "$${upper(node.datacenter)}", "$$${HOME}", "${LISTEN}"]' '
+  constraint {
+    attribute = "${attr.nomad.bridge.hairpin_mode}"
+    value     = "false"
+  }
   meta { my-port = "${NOMAD_PORT_admin-ui}" }
   env { LISTEN = "${NOMAD_ADDR_admin-ui},${NOMAD_META_my-port}" }' 'network {
     port "admin-ui" { static = 8081 }
