@@ -60,8 +60,13 @@ kill_agent
 start_node
 until_text "the next agent removes its container" '^2$' containers
 until_text "and still has the failed task's files" '^evidence$' debug -job crash cat core
-steppe job stop -purge -detach crash >/dev/null; steppe operator api -X PUT /v1/client/gc </dev/null >/dev/null
-until_text "they go with the allocation" failed find "$data/containers/failed" -maxdepth 0 -empty
+debug -job crash sh -c 'echo again; sleep 600' >session 2>&1 &
+until_text "another session is open" '^again' cat session
+expect "it does not keep the agent from stopping" stop_agent
+start_node
+until_text "and is removed too" '^2$' containers
+collect() { curl -s -X PUT "$STEPPE_ADDR/v1/client/gc"; find "$data/containers/failed" -maxdepth 0 -empty; }
+until_text "the failed task's files go with its allocation" '/failed$' collect
 
 # ---- A tag that moves ----
 steppe job run - >/dev/null <<HCL

@@ -89,6 +89,13 @@ steppe job stop -detach guest >/dev/null; steppe job stop -detach jar >/dev/null
 prints "stopping presses the guest's power button" guest 'guest shuts down'
 until_text "and it powers off by itself" 'Terminated: Exit Code: 0' events_of guest
 prints "the JVM runs its shutdown hooks" jar '^goodbye$'
+driver=qemu job top 'image_path = "tiny.img"
+  accelerator = "tcg"' "artifact {
+    source      = \"$files/tiny.img\"
+    destination = \".\"
+  }"
+prints "an image may lie at the top of the task's directory" top 'guest is up'
+steppe job stop -detach top >/dev/null
 driver=qemu job outside 'image_path = "/var/lib/images/a.img"'
 fails "an image of the host needs image_paths" outside 'is not in local/'
 driver=qemu job args 'image_path = "local/a"
