@@ -115,9 +115,9 @@ until_text "git is served" HEAD git -C "$repo" ls-remote git://127.0.0.1/site >/
 show clone git://127.0.0.1/site
 prints "a repository is cloned" clone '^got .git docs$'
 show tag "git::$files/site.git//docs" 'options { ref = "v1" }'
-prints "a directory of a tag, over HTTP" tag '^got page one$'
+prints "a directory of a tag, over HTTP" tag '^got .steppe-files page one$'
 show shallow 'git::git://127.0.0.1/site//docs?depth=1&ref=main'
-prints "a shallow clone" shallow '^got page two$'
+prints "a shallow clone" shallow '^got .steppe-files page two$'
 show lost git://127.0.0.1/site 'options { ref = "v9" }'
 fails "a ref that is not there is named" lost 'git checkout failed: .*v9'
 
