@@ -8,7 +8,7 @@
 //   are another cluster, and tasks run here         run on until rejoin()           are kept
 //
 // Servers that know one of this node's allocs have its history, whatever their cluster id: a snapshot was restored into a new
-// cluster.
+// cluster. So do servers that name this node's cluster as one that they replace.
 #include <algorithm>
 #include <format>
 

@@ -26,9 +26,14 @@ std::string id_list(const std::vector<PeerId>& ids) {
 }
 
 constexpr Duration kSpaceRetry = std::chrono::seconds(1);
+constexpr Duration kStalledAfter = std::chrono::seconds(3);
 constexpr Duration kSnapshotRetry = std::chrono::minutes(1);  // kSpaceRetry, when a follower waits for one
 // Followers that lose their leader at the same moment campaign one after the other, so that their votes do not split.
 constexpr Duration kFirstCampaign = std::chrono::milliseconds(10), kNextCampaign = std::chrono::milliseconds(60);
+// The engine holds the log since the last snapshot in memory, so a small state is saved long before the limits of its settings.
+constexpr Bytes kSmallLog = Bytes::kib(512);
+constexpr uint64_t kLogToState = 2;
+constexpr Duration kBetweenEarlySnapshots = std::chrono::seconds(10);
 constexpr const char* kSnapshotPart = "snapshot.part";
 
 }  // namespace
@@ -70,6 +75,7 @@ io::Task<Result<>> Node::start() {
   log_ = std::move(opened->log);
   if (parts_.wrap_log) log_ = parts_.wrap_log(std::move(log_));
   state_ = State::kRunning;
+  snapshot_at_ = parts_.loop.now();
   note_state();
   const ConfState members = engine_->conf_state();
   if (members.voters == std::vector<PeerId>{settings_.id} && members.voters_outgoing.empty()) (void)engine_->campaign();
@@ -117,7 +123,7 @@ io::Task<void> Node::run() {
       continue;
     }
     if (std::exchange(mark_due_, false)) {
-      Result<> marked = co_await log_->mark();
+      Result<> marked = co_await on_disk(log_->mark());
       if (!marked.ok() && !scope_.token().stop_requested()) fail(std::move(marked).error());
       continue;
     }
@@ -130,7 +136,9 @@ io::Task<void> Node::tick_loop() {
     (void)co_await io::sleep_for(parts_.loop, settings_.tick, scope_.token());
     if (scope_.token().stop_requested() || failed_) break;
     if (!diverged_) engine_->tick();
-    if (starved_) note_state();  // run() waits for space, while the others may have elected another leader
+    if (on_disk_since_ && parts_.loop.now() - *on_disk_since_ > kStalledAfter && !std::exchange(stalled_, true))
+      parts_.logger.error("the disk of the raft log does not answer: writes wait for it, or for another leader");
+    if (starved_ || stalled_) note_state();  // run() waits for the disk, while the others may have elected another leader
     mark_due_ = true;
     kick();
   }
@@ -182,6 +190,9 @@ bool Node::snapshot_due() const {
   if (snapshotting_) return false;
   const bool wanted = engine_->status().snapshot_wanted;
   if (snapshot_failed_ && parts_.loop.now() < *snapshot_failed_ + (wanted ? kSpaceRetry : kSnapshotRetry)) return false;
+
+  const bool outweighs_state = bytes_since_snapshot_ >= std::max(kSmallLog.count, kLogToState * snapshot_size_);
+  if (outweighs_state && parts_.loop.now() >= snapshot_at_ + kBetweenEarlySnapshots) return true;
   return wanted || applied_ - snapshot_index_ >= settings_.snapshot_entries || bytes_since_snapshot_ >= settings_.snapshot_bytes.count ||
          log_->counters().live_segments * settings_.segment.count > settings_.snapshot_bytes.count;
 }
@@ -201,9 +212,18 @@ io::Task<Result<>> Node::persist(Ready& ready, io::Meanwhile meanwhile) {
   co_return co_await write_log(std::move(batch));
 }
 
+io::Task<Result<>> Node::on_disk(io::Task<Result<>> operation) {
+  on_disk_since_ = parts_.loop.now();
+  Result<> done = co_await std::move(operation);
+
+  on_disk_since_.reset();
+  if (std::exchange(stalled_, false)) parts_.logger.info("the disk of the raft log answers again");
+  co_return done;
+}
+
 io::Task<Result<>> Node::write_log(LogBatch batch) {
   while (!batch.empty()) {
-    const Result<> written = co_await log_->write(batch);
+    const Result<> written = co_await on_disk(log_->write(batch));
     if (written.ok()) break;
     if (written.error().code() != Code::kExhausted) co_return Error(written.error());
     starve(written.error());
@@ -454,9 +474,11 @@ io::Task<Result<>> Node::save_snapshot(SnapshotPoint point) {
   const uint64_t bytes = bytes_since_snapshot_;
   auto created = co_await SnapshotWriter::create(parts_.directory, kSnapshotPart, point);
   if (!created.ok()) co_return std::move(created).error();
+  snapshot_size_ = 0;
   while (!scope_.token().stop_requested()) {
     STEPPE_CO_TRY(std::string chunk, co_await image->next());
     if (chunk.empty()) break;
+    snapshot_size_ += chunk.size();
     STEPPE_CO_TRY_VOID(co_await (*created)->write(std::move(chunk)));
   }
   if (scope_.token().stop_requested()) co_return Error(Code::kCancelled, "shutting down");
@@ -466,6 +488,7 @@ io::Task<Result<>> Node::save_snapshot(SnapshotPoint point) {
   snapshot_index_ = point.index;
   bytes_since_snapshot_ -= std::min(bytes, bytes_since_snapshot_);
   ++snapshots_taken_;
+  snapshot_at_ = parts_.loop.now();
   const Index first = engine_->status().first_index;
   const Index keep_from = spare_for_peers(point.index - std::min(point.index, settings_.keep_entries), bytes);
   if (keep_from >= first) STEPPE_CO_TRY_VOID(engine_->compact(keep_from));

@@ -139,6 +139,8 @@ class Node {
   bool failed() const { return failed_.has_value(); }
   // Why the log cannot grow now.
   const std::optional<Error>& starved() const { return starved_; }
+  // A write to the log has not returned for some seconds. Writes still wait for it.
+  bool stalled() const { return stalled_; }
   // On a leader: how long the peer's answer to a heartbeat is overdue. nullopt: it has never answered.
   std::optional<Duration> overdue(PeerId peer) const;
   // On a follower: how long ago it heard of a committed entry that it has still not applied.
@@ -173,6 +175,7 @@ class Node {
   io::Task<Result<Index>> wait_for(Result<Index> index, io::Deadline deadline, OnFullDisk full);
   void starve(const Error& error);
   void refuse_starved();
+  io::Task<Result<>> on_disk(io::Task<Result<>> operation);
   bool snapshot_due() const;
   io::Task<Result<>> save_snapshot(SnapshotPoint point);
   io::Task<void> snapshot_in_background();
@@ -193,6 +196,8 @@ class Node {
   io::Event work_;
   std::optional<Error> failed_;
   std::optional<Error> starved_;  // why the log cannot grow now
+  std::optional<MonoTime> on_disk_since_;
+  bool stalled_ = false;
   bool patient_ = true;           // OnFullDisk::kWait is heeded
   Leadership leadership_;
   std::optional<std::pair<Term, Role>> drawn_;  // for which the election timeout was drawn
@@ -212,6 +217,8 @@ class Node {
   bool diverged_ = false;
   Index snapshot_index_ = 0;
   uint64_t bytes_since_snapshot_ = 0;
+  uint64_t snapshot_size_ = 0;  // of the last one that this process has taken
+  MonoTime snapshot_at_;
   bool snapshotting_ = false;
   std::optional<MonoTime> snapshot_failed_;  // when the last one did
   bool restoring_ = false;

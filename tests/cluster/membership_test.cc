@@ -232,6 +232,24 @@ TEST(FullDisk, ALeaderThatCannotWriteLearnsOfItsSuccessor) {
   EXPECT_EQ(failure_tolerance(next->replica().member_health(), 3), 0);
 }
 
+TEST(HungDisk, ALeaderGivesWayAndSaysWhy) {
+  SimServers servers(42, 3);
+  servers.start_all({});
+  SimServer& hung = *servers.wait_for_leader();
+  servers.loop.run_for(2s);
+
+  hung.raft_disk().hangs = true;
+  (void)hung.call<Method::kJobRegister>(small_job("uncertain"));
+  servers.loop.run_for(5s);
+  EXPECT_NE(servers.wait_for_leader(), &hung);
+  EXPECT_TRUE(hung.replica().trouble().contains("does not answer"));
+  EXPECT_TRUE(hung.call<Method::kJobRegister>(small_job("passed-on")).ok());
+
+  hung.raft_disk().hangs = false;
+  servers.loop.run_for(10s);
+  EXPECT_EQ(hung.replica().trouble(), "");
+}
+
 // In simulated time: the election timeout is 1 s at least.
 TEST(Failover, DoesNotWaitForTheTimeoutWhenTheLeadersConnectionsClose) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {

@@ -150,6 +150,7 @@ io::Task<Result<>> SimDisk::begin(uint64_t life, uint64_t error_per_million) {
   if (on_operation) on_operation();
   const Duration delay = std::chrono::microseconds(1 + rng_.below(rng_.chance(1, 50) ? 20000 : 300));
   (void)co_await io::sleep_for(loop_, delay, {});
+  while (hangs && life == life_) (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(100), {});
   if (life != life_) co_return off();
   if (on_operation) on_operation();
   if (life != life_) co_return off();

@@ -50,6 +50,7 @@ class SimDisk {
   void kill() { ++life_; }
   DiskFaults faults;
   DiskLies lies;
+  bool hangs = false;  // operations wait until it is cleared
   // Called at the start of every operation: where a test may crash the machine.
   std::function<void()> on_operation;
 

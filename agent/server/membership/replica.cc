@@ -395,6 +395,7 @@ struct HowFar {
 io::Task<Result<>> Replica::catch_up(io::Deadline deadline) {
   if (node_ == nullptr || leader() == nullptr) co_return Error(Code::kUnavailable, "no leader is known");
   if (node_->starved()) co_return Error(*node_->starved());
+  if (node_->stalled()) co_return Error(Code::kUnavailable, trouble());
   if (next_question_ == nullptr) next_question_ = std::make_shared<HowFar>(parts_.loop);
   const std::shared_ptr<HowFar> question = next_question_;
   if (!std::exchange(asking_, true)) scope_.spawn(ask_how_far(question));

@@ -6,6 +6,7 @@
 #include "agent/server/core/core.h"
 #include "agent/server/core/query.h"
 #include "agent/server/membership/replica.h"
+#include "agent/server/membership/restored_clusters.h"
 
 namespace steppe::server {
 namespace {
@@ -26,6 +27,7 @@ std::optional<Duration> streak_of(std::optional<MonoTime>& since, bool holds, Mo
 
 std::string Replica::trouble() const {
   if (node_ != nullptr && node_->starved()) return node_->starved()->message();
+  if (node_ != nullptr && node_->stalled()) return "the disk of the data directory does not answer";
   const ServerInfo* leader = this->leader();
   const bool own = leader != nullptr && leader->id == own_.id;
   if (leader == nullptr || yielding_ || (own ? !wanted_ : !reaches(*leader)))
@@ -67,7 +69,7 @@ std::vector<MemberHealth> Replica::member_health() {
     bool follows = false;
     if (server.id == own_.id) {
       member.last_index = raft.engine.last_index;
-      follows = !node_->starved();
+      follows = !node_->starved() && !node_->stalled();
     } else if (const auto peer = std::ranges::find(raft.peers, server.raft_id, &raft::PeerProgress::peer);
                peer != raft.peers.end()) {
       const std::optional<Duration> overdue = node_->overdue(server.raft_id);
@@ -93,6 +95,7 @@ io::Task<endpoint::Outcome<>> Replica::answer_history(const schema::NodeHistoryR
   if (!node || !node->proves(request.secret_id())) co_return endpoint::Failure(500, Code::kNotFound, "node not found");
   reply.set_cluster_id(identity_.cluster_id);
   for (std::string& cluster : replaced_clusters()) reply.add_replaces(std::move(cluster));
+  for (std::string& cluster : restored_clusters(state)) reply.add_replaces(std::move(cluster));
   reply.set_restored_index(state.restored_index());
   for (const std::string& text : request.alloc_ids()) {
     if (const auto alloc = AllocId::parse(text); alloc.ok() && state.alloc(*alloc)) reply.add_known(text);

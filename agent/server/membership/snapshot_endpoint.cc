@@ -7,6 +7,7 @@
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/led.h"
+#include "agent/server/membership/restored_clusters.h"
 #include "agent/server/membership/snapshot_file.h"
 #include "agent/state/packed.h"
 #include "agent/state/writer.h"
@@ -142,6 +143,7 @@ io::Task<Outcome<>> SnapshotEndpoint::restore(const schema::SnapshotRestoreReque
       core_.log.warn(
           "the state was replaced by a saved one",
           {{"saved_index", head.index()}, {"saved_by", head.cluster_id()}, {"index", replica_.snapshot().index()}});
+      if (head.cluster_id() != replica_.identity().cluster_id) co_await note_restored_cluster(core_, head.cluster_id());
     }
   }
   if (!done.ok()) co_await replica_.forget_slices();
