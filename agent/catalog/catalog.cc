@@ -51,6 +51,10 @@ void Catalog::put(schema::ServiceSet set, uint64_t index) {
     Name& name = names_[lower(service.name())];
     name.sets.insert(&stored);
     name.index = index;
+
+    if (service.connect_service().empty()) continue;
+    ++mesh_services_[lower(service.connect_service())];
+    mesh_index_ = index;
   }
 }
 
@@ -63,6 +67,11 @@ void Catalog::remove(std::string_view id, uint64_t index) {
     at = at->second == &set ? nodes_.erase(at) : std::next(at);
   }
   for (const schema::ServiceInstance& service : set.services()) {
+    if (const auto meshed = mesh_services_.find(lower(service.connect_service())); meshed != mesh_services_.end()) {
+      if (--meshed->second == 0) mesh_services_.erase(meshed);
+      mesh_index_ = index;
+    }
+
     const auto name = names_.find(lower(service.name()));
     if (name == names_.end()) continue;
     name->second.sets.erase(&set);
@@ -72,6 +81,17 @@ void Catalog::remove(std::string_view id, uint64_t index) {
     emptied_index_ = index;
   }
   sets_.erase(found);
+}
+
+void Catalog::mark_all_changed(uint64_t index) {
+  index_ = emptied_index_ = mesh_index_ = intentions_index_ = index;
+  for (auto& [name, entry] : names_) entry.index = index;
+}
+
+void Catalog::set_intentions(schema::IntentionSet set, uint64_t index) {
+  intentions = std::move(set);
+  intentions_index_ = index;
+  raise_index(index);
 }
 
 const schema::ServiceSet* Catalog::find(std::string_view id) const {

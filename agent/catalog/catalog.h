@@ -48,6 +48,13 @@ class Catalog {
   uint64_t index() const { return index_; }
   uint64_t index_of(std::string_view name) const;
   void raise_index(uint64_t index) { index_ = emptied_index_ = std::max(index_, index); }
+  void mark_all_changed(uint64_t index);
+
+  // Connect: the services that have a sidecar or a native instance, in lower case, with the number of those.
+  const std::map<std::string, size_t>& mesh_services() const { return mesh_services_; }
+  uint64_t mesh_index() const { return mesh_index_; }  // of the last change to any of them
+  void set_intentions(schema::IntentionSet set, uint64_t index);
+  uint64_t intentions_index() const { return std::max(intentions_index_, intentions.index()); }
 
   std::vector<schema::CatalogServer> servers;
   schema::IntentionSet intentions;  // in a node's copy
@@ -62,7 +69,8 @@ class Catalog {
   Sets sets_;
   std::map<std::string, Name, std::less<>> names_;                      // in lower case
   std::multimap<std::string, const schema::ServiceSet*, std::less<>> nodes_;  // by name, in lower case
-  uint64_t index_ = 0, emptied_index_ = 0;
+  std::map<std::string, size_t> mesh_services_;
+  uint64_t index_ = 0, emptied_index_ = 0, mesh_index_ = 0, intentions_index_ = 0;
 };
 
 // Nomad's `choose`: the `count` instances that `key` ranks first. A key keeps its choice when others come and go.

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/model/connect.h"
+#include "init/base/bytes.h"
 #include "init/base/text.h"
 
 namespace steppe::catalog {
@@ -24,6 +25,12 @@ std::vector<Endpoint> connect_endpoints(const Catalog& catalog, std::string_view
 
 uint64_t connect_index(const Catalog& catalog, std::string_view service) {
   return std::max(catalog.index_of(service), catalog.index_of(sidecar_name(service)));
+}
+
+std::string virtual_address(std::string_view service) {
+  constexpr uint32_t kFirst = 0xf0000001, kCount = 0x0ffffffd;  // without the network's own and the broadcast address
+  const uint32_t address = kFirst + crc32c(as_bytes(lower(service))) % kCount;
+  return std::format("{}.{}.{}.{}", address >> 24, address >> 16 & 0xff, address >> 8 & 0xff, address & 0xff);
 }
 
 const schema::Intention* deciding_intention(const schema::IntentionSet& set, std::string_view source,

@@ -11,7 +11,9 @@ namespace {
 
 constexpr const char* kCopyFile = "catalog-copy";
 constexpr Bytes kLargestCopy = Bytes::mib(1024);
-constexpr size_t kCopyBytesEachSecond = 16 << 10;  // an SD card may hold it
+constexpr int64_t kCopyBytesEachSecond = 1 << 10;
+constexpr int64_t kWriteOverhead = 8 << 10;  // the last block's rest, and the directory
+constexpr Duration kWriteCredit = std::chrono::seconds(256), kShortestWritePause = std::chrono::seconds(1);
 
 std::string header_of(std::string_view body) { return std::format("steppe-catalog 1 {}\n", crc32c(as_bytes(body))); }
 
@@ -44,19 +46,26 @@ Result<Catalog> decode_copy(std::string_view bytes) {
   return catalog;
 }
 
-io::Task<void> CopyFile::load() {
+Duration WriteBudget::spend(size_t bytes, MonoTime now) {
+  const std::chrono::seconds cost((static_cast<int64_t>(bytes) + kWriteOverhead) / kCopyBytesEachSecond);
+  repaid_at_ = std::max(repaid_at_, now) + cost;
+  return std::max<Duration>(kShortestWritePause, repaid_at_ - now - kWriteCredit);
+}
+
+io::Task<std::optional<Catalog>> CopyFile::load() {
   const std::string path = std::format("{}/{}", directory_, kCopyFile);
   const Result<std::string> bytes =
       co_await io::run_blocking(loop_, [&path] { return kernel::read_host_file(path, kLargestCopy); });
-  if (!bytes.ok() && bytes.error().code() == Code::kNotFound) co_return;
+  if (!bytes.ok() && bytes.error().code() == Code::kNotFound) co_return std::nullopt;
 
   Result<Catalog> kept = bytes.ok() ? decode_copy(*bytes) : bytes.error();
-  if (kept.ok()) recalled_ = *std::move(kept);
-  else logger_.warn("the kept copy of the catalogue is not used", {{"path", path}, {"error", kept.error()}});
+  if (kept.ok()) co_return *std::move(kept);
+
+  logger_.warn("the kept copy of the catalogue is not used", {{"path", path}, {"error", kept.error()}});
+  co_return std::nullopt;
 }
 
 void CopyFile::changed(const Catalog& catalog) {
-  recalled_.reset();
   current_ = &catalog;
   unwritten_.set();
 }
@@ -73,12 +82,13 @@ io::Task<size_t> CopyFile::write() {
 }
 
 io::Task<void> CopyFile::run(std::stop_token stop) {
+  WriteBudget budget;
   while (!stop.stop_requested()) {
     const Result<> wanted = co_await unwritten_.wait({.stop = stop});
     if (!wanted.ok()) break;
 
     const size_t bytes = co_await write();
-    (void)co_await io::sleep_for(loop_, std::chrono::seconds(1 + bytes / kCopyBytesEachSecond), stop);
+    (void)co_await io::sleep_for(loop_, budget.spend(bytes, loop_.now()), stop);
   }
   if (unwritten_.is_set()) co_await write();
 }

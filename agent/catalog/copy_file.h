@@ -13,16 +13,24 @@ namespace steppe::catalog {
 std::string encode_copy(const Catalog& catalog);
 Result<Catalog> decode_copy(std::string_view bytes);
 
-// Keeps a node's copy of the catalogue on disk, for the next agent. It is written after a change only, and less often
-// the larger it is. Loop thread only.
+// Spares an SD card: after a first burst, writes are spaced so that they stay below 1 MiB in ten minutes. Pure.
+class WriteBudget {
+ public:
+  // Counts a write, and returns the pause before the next.
+  Duration spend(size_t bytes, MonoTime now);
+
+ private:
+  MonoTime repaid_at_;
+};
+
+// Keeps a node's copy of the catalogue on disk, for the next agent. It is written after a change only, within a
+// WriteBudget. Loop thread only.
 class CopyFile {
  public:
   CopyFile(io::Loop& loop, log::Logger logger, std::string directory)
       : loop_(loop), logger_(std::move(logger)), directory_(std::move(directory)) {}
 
-  io::Task<void> load();
-  // What the agent before this one knew; null once the servers have answered. It may be out of date.
-  const Catalog* recalled() const { return recalled_ ? &*recalled_ : nullptr; }
+  io::Task<std::optional<Catalog>> load();
 
   // `catalog` lives until run() has returned.
   void changed(const Catalog& catalog);
@@ -35,7 +43,6 @@ class CopyFile {
   io::Loop& loop_;
   log::Logger logger_;
   const std::string directory_;
-  std::optional<Catalog> recalled_;
   const Catalog* current_ = nullptr;
   io::Event unwritten_{loop_};
 };

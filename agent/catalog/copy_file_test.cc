@@ -36,5 +36,16 @@ TEST(CopyFile, OneThatIsCutOrChangedIsRefused) {
   }
 }
 
+TEST(WriteBudget, ACopyThatChangesAllTheTimeStaysBelowAMebibyteInTenMinutes) {
+  for (const size_t size : {size_t{500}, size_t{20'000}, size_t{150'000}}) {
+    WriteBudget budget;
+    size_t written = 0;
+    for (MonoTime now; now < MonoTime() + std::chrono::minutes(10); now = now + budget.spend(size, now))
+      written += size;
+    EXPECT_LE(written, size_t{1} << 20) << size;
+    EXPECT_GE(written, 5 * size);
+  }
+}
+
 }  // namespace
 }  // namespace steppe::catalog

@@ -8,6 +8,7 @@
 #include "agent/cli/container/commands.h"
 #include "agent/cli/files/commands.h"
 #include "agent/cli/intention/commands.h"
+#include "agent/cli/intention/connect_commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/node/commands.h"
@@ -33,6 +34,7 @@ std::vector<Command> make_commands() {
   add_container_commands(all);
   add_files_commands(all);
   add_intention_commands(all);
+  add_connect_commands(all);
   add_job_commands(all);
   add_machine_commands(all);
   add_node_commands(all);

@@ -82,6 +82,7 @@ io::Task<Result<>> Client::open() {
                        .plugins = config_.volumes != nullptr ? &config_.volumes->plugins() : nullptr,
                        .workloads = servers_.workloads(),
                        .containers = config_.containers,
+                       .networks = config_.networks != nullptr ? config_.networks : config_.containers,
                        .services = config_.services,
                        .devices = config_.devices,
                        .docker_sockets = config_.docker_sockets});

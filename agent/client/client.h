@@ -39,6 +39,7 @@ struct ClientConfig {
   TemplateRules templates;
   ContainerHost* containers = nullptr;  // outlives the client
   drivers::DeviceHost* devices = nullptr;  // likewise; null: the node has none
+  NodeNetworks* networks = nullptr;  // null: those of `containers`
   ServiceHost* services = nullptr;  // outlives the client
   NodeVolumes* volumes = nullptr;  // likewise
   docker::NodeContainers* docker_sockets = nullptr;  // likewise

@@ -30,8 +30,8 @@ namespace {
 AllocHooks alloc_hooks(const NodeFeatures& node, const AllocHookContext& context, const AllocInput& input) {
   AllocHooks hooks;
   hooks.push_back(make_image_use_hook(input, node.containers));
-  hooks.push_back(make_group_network_hook(input, node.containers));
-  hooks.push_back(make_services_hook(context, input, node.services, node.containers));
+  hooks.push_back(make_group_network_hook(input, node.networks));
+  hooks.push_back(make_services_hook(context, input, node.services, node.networks));
 
   std::erase(hooks, nullptr);
   return hooks;
@@ -64,7 +64,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, c
   hooks.push_back(make_volume_hook(context, input, node.volumes));
   hooks.push_back(make_sidecar_hook(context, input, node.services));
   hooks.push_back(make_image_hook(context, input, node.containers));
-  hooks.push_back(make_network_hook(context, node.containers));
+  hooks.push_back(make_network_hook(context, node.networks));
   hooks.push_back(make_device_grant_hook(input, node.devices));
 
   std::erase(hooks, nullptr);

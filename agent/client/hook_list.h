@@ -16,6 +16,7 @@ class NodeContainers;
 
 class ArtifactFetcher;
 class ContainerHost;
+class NodeNetworks;
 class ServiceHost;
 class TaskPlugins;
 class TaskVolumes;
@@ -31,6 +32,7 @@ struct NodeFeatures {
   TaskPlugins* plugins = nullptr;
   WorkloadLink* workloads = nullptr;
   ContainerHost* containers = nullptr;
+  NodeNetworks* networks = nullptr;
   ServiceHost* services = nullptr;
   drivers::DeviceHost* devices = nullptr;
   docker::NodeContainers* docker_sockets = nullptr;

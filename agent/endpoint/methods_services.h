@@ -16,6 +16,9 @@
   X(IntentionList, "Intention.List", kRead, kFresh, IntentionListRequest, IntentionListReply, kNone, kClient, kSmall, kOperatorRead) \
   X(IntentionApply, "Intention.Apply", kWrite, kLeader, IntentionWriteRequest, GenericReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(IntentionDelete, "Intention.Delete", kWrite, kLeader, IntentionWriteRequest, GenericReply, kNone, kClient, kSmall, kOperatorWrite) \
+  X(ConnectStatus, "Connect.Status", kRead, kFresh, ConnectStatusRequest, ConnectStatusReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(ConnectChangeAuthority, "Connect.ChangeAuthority", kWrite, kLeader, ConnectAuthorityRequest, GenericReply, kNone, kClient, kSmall, kOperatorWrite) \
+  X(ConnectBind, "Connect.Bind", kWrite, kLeader, ConnectBindRequest, GenericReply, kNone, kClient, kSmall, kOperatorWrite) \
   X(ConnectSignSidecar, "Connect.SignSidecar", kWrite, kLeader, ConnectSignRequest, ConnectSignReply, kNone, kClient, kSmall, kNodeSelf) \
   X(ConnectSign, "Connect.Sign", kWrite, kLeader, ConnectSignRequest, ConnectSignReply, kNone, kClient, kSmall) \
   X(CatalogRead, "Catalog.Read", kRead, kHere, CatalogAccess, CatalogAccess, kNone, kClient, kBulk) \

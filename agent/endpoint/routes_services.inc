@@ -9,3 +9,6 @@
     {kGet, "/v1/connect/intentions", kIntentionList},
     {kWrites, "/v1/connect/intentions", kIntentionApply, kJson, kEmpty},
     {kDelete, "/v1/connect/intentions", kIntentionDelete, kNone, kEmpty, "", "", "source destination"},
+    {kGet, "/v1/connect/status", kConnectStatus},
+    {kWrites, "/v1/connect/ca", kConnectChangeAuthority, kJson, kEmpty},
+    {kWrites, "/v1/connect/names", kConnectBind, kJson, kEmpty},

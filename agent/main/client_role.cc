@@ -185,7 +185,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.docker_sockets = role->open_docker_sockets(settings, places);
   client::ServiceSettings services = settings.services;
   services.state_dir = config.state_dir;
-  role->services_ = std::make_unique<client::ServiceHost>(*role->loop_, io::system_rng(), role->logger_, servers, *role->containers_, std::move(services));
+  role->services_ = std::make_unique<client::ServiceHost>(*role->loop_, io::system_rng(), role->logger_, servers, role->containers_.get(), std::move(services));
   config.services = role->services_.get();
   config.host_volumes = settings.node.host_volumes;
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);

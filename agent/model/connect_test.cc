@@ -45,7 +45,10 @@ TEST(Connect, ASidecarIsAddedOnce) {
 
 TEST(Connect, WhatOnlyEnvoyDoesIsRefusedByName) {
   for (const auto& [connect, named] :
-       {std::pair{R"({"SidecarService":{"Proxy":{"TransparentProxy":{}}}})", "transparent_proxy is not supported"},
+       {std::pair{R"({"SidecarService":{"Proxy":{"TransparentProxy":{"UID":"envoy"}}}})", "numeric user ids"},
+        {R"({"SidecarService":{"Proxy":{"TransparentProxy":{"ExcludeInboundPorts":["x"]}}}})", "has no port \"x\""},
+        {R"({"SidecarService":{"Proxy":{"TransparentProxy":{"ExcludeOutboundCIDRs":["a/8"]}}}})", "not an IP address"},
+        {R"({"SidecarService":{"Proxy":{"TransparentProxy":{"ExcludeOutboundPorts":[0]}}}})", "from 1 to 65535"},
         {R"({"SidecarService":{"Proxy":{"Config":{"envoy_tracing_json":"{}"}}}})",
          "proxy > config > envoy_tracing_json is not"},
         {R"({"SidecarService":{},"SidecarTask":{"Config":{"image":"envoy"}}})", "sidecar_task > config is not"},

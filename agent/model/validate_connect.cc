@@ -7,6 +7,7 @@
 #include "agent/model/validate_parts.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::model::parts {
 namespace {
@@ -55,6 +56,38 @@ void validate_upstream(const schema::ConsulUpstream& upstream, std::set<std::pai
   }
 }
 
+bool has_port_label(const schema::TaskGroup& group, const std::string& label) {
+  return std::ranges::any_of(group.networks(), [&](const schema::NetworkResource& network) {
+    return std::ranges::contains(network.dynamic_ports(), label, &schema::Port::label) ||
+           std::ranges::contains(network.reserved_ports(), label, &schema::Port::label);
+  });
+}
+
+void validate_transparent(const schema::TaskGroup& group, const schema::ConsulTransparentProxy& proxy, Findings* out) {
+  const auto is_port = [](int64_t port) { return port >= 1 && port <= kLastPort; };
+  const auto is_user = [](const std::string& text) { return parse_uint(text).value_or(UINT64_MAX) < UINT32_MAX; };
+
+  out->require(std::ranges::count_if(group.services(), &schema::Service::has_connect) == 1,
+               "A group with transparent_proxy can have only one service with a connect block");
+  out->require(proxy.no_dns() ||
+                   std::ranges::all_of(group.networks(), [](const auto& one) { return one.dns().servers().empty(); }),
+               "transparent_proxy needs the node's name server: remove network > dns > servers, or set no_dns = true");
+  out->require((proxy.outbound_port() == 0 || is_port(proxy.outbound_port())) &&
+                   std::ranges::all_of(proxy.exclude_outbound_ports(), is_port),
+               "transparent_proxy: outbound_port and exclude_outbound_ports must be from 1 to 65535");
+  out->require((proxy.uid().empty() || is_user(proxy.uid())) && std::ranges::all_of(proxy.exclude_uids(), is_user),
+               "transparent_proxy: uid and exclude_uids must be numeric user ids");
+
+  for (const std::string& port : proxy.exclude_inbound_ports()) {
+    if (!is_port(parse_int(port).value_or(0)) && !has_port_label(group, port))
+      out->add("transparent_proxy > exclude_inbound_ports: the group has no port {}", go_quoted(port));
+  }
+  for (const std::string& network : proxy.exclude_outbound_cidrs()) {
+    if (const auto parsed = kernel::IpPrefix::parse(network); !parsed.ok())
+      out->add("transparent_proxy > exclude_outbound_cidrs: {}", parsed.error().message());
+  }
+}
+
 void validate_exposed(const schema::TaskGroup& group, const schema::Service& service, Findings* out) {
   for (const schema::ServiceCheck& check : service.checks()) {
     if (check.expose() && (lower(check.type()) != "http" || check.protocol() == "https"))
@@ -63,11 +96,7 @@ void validate_exposed(const schema::TaskGroup& group, const schema::Service& ser
   for (const schema::ConsulExposePath& path : service.connect().sidecar_service().proxy().expose().paths()) {
     refuse_if(!path.protocol().empty() && path.protocol() != "http",
               "expose > path > protocol = " + go_quoted(path.protocol()), out);
-    const auto has_port = [&](const schema::NetworkResource& network) {
-      return std::ranges::contains(network.dynamic_ports(), path.listener_port(), &schema::Port::label) ||
-             std::ranges::contains(network.reserved_ports(), path.listener_port(), &schema::Port::label);
-    };
-    if (std::ranges::none_of(group.networks(), has_port))
+    if (!has_port_label(group, path.listener_port()))
       out->add("Exposed path {}: the group has no port {}", go_quoted(path.path()), go_quoted(path.listener_port()));
   }
 }
@@ -79,7 +108,7 @@ void validate_sidecar(const schema::TaskGroup& group, const schema::Service& ser
   const schema::ConsulProxy& proxy = service.connect().sidecar_service().proxy();
   out->require(proxy.local_service_port() >= 0 && proxy.local_service_port() <= kLastPort,
                "local_service_port must be from 1 to 65535");
-  refuse_if(proxy.has_transparent_proxy(), "transparent_proxy", out);
+  if (proxy.has_transparent_proxy()) validate_transparent(group, proxy.transparent_proxy(), out);
   validate_proxy_config(proxy.config(), "proxy", out);
   validate_exposed(group, service, out);
   const schema::SidecarTask& task = service.connect().sidecar_task();

@@ -6,6 +6,7 @@
 #include "agent/proxy/exposed_request.h"
 #include "agent/proxy/relay.h"
 #include "init/base/text.h"
+#include "init/io/posix_sockets.h"
 #include "init/json/writer.h"
 
 namespace steppe::proxy {
@@ -63,6 +64,7 @@ Result<> Sidecar::open_ports(const schema::SidecarRoutes& routes) {
     };
     if (std::ranges::none_of(ports_, same)) STEPPE_TRY_VOID(add(Port::Kind::kExposed, exposed.listen()));
   }
+  if (!routes.outbound().empty()) STEPPE_TRY_VOID(add(Port::Kind::kOutbound, routes.outbound()));
   return routes.metrics().empty() ? Result<>() : add(Port::Kind::kMetrics, routes.metrics());
 }
 
@@ -72,9 +74,24 @@ Result<> Sidecar::set_identity(const schema::SidecarIdentity& identity) {
   return {};
 }
 
+// Those that stay keep their counts. Open connections keep theirs alive.
+void Sidecar::set_virtual_upstreams(const schema::SidecarRoutes& routes) {
+  auto before = std::exchange(virtual_, {});
+  for (const schema::SidecarUpstream& listed : routes.virtual_upstreams()) {
+    const std::pair key(listed.listen(), listed.service());
+    std::shared_ptr<Upstream>& upstream = virtual_[key] = std::move(before[key]);
+    if (!upstream) upstream = std::make_shared<Upstream>(listed.service());
+
+    upstream->denied = listed.denied();
+    upstream->balancer.replace(listed);
+  }
+}
+
 void Sidecar::set_routes(const schema::SidecarRoutes& routes) {
   routes_ = routes;
   routes_.clear_upstreams();
+  routes_.clear_virtual_upstreams();
+  set_virtual_upstreams(routes);
   for (int i = 0; i < routes.upstreams_size() && std::cmp_less(i, upstreams_.size()); ++i)
     upstreams_[static_cast<size_t>(i)].balancer.replace(routes.upstreams(i));
   for (const Caller& caller : callers_) {
@@ -169,6 +186,41 @@ io::Task<Result<>> Sidecar::serve_upstream(Upstream& upstream, Stream stream, io
   co_return Result<>();
 }
 
+Result<std::shared_ptr<Sidecar::Upstream>> Sidecar::find_virtual(const std::string& address) const {
+  std::shared_ptr<Upstream> found;
+  for (auto at = virtual_.lower_bound({address, ""}); at != virtual_.end() && at->first.first == address; ++at) {
+    if (found && !found->denied && !at->second->denied) {
+      return {Code::kInvalid,
+              std::format("The services \"{}\" and \"{}\" have the same virtual address: rename one, or "
+                          "call them by upstreams blocks",
+                          found->service, at->second->service)};
+    }
+    if (!found || found->denied) found = at->second;
+  }
+
+  if (!found) return {Code::kNotFound, std::format("No service with a connect block has the address {}", address)};
+  if (!found->denied) return found;
+  return {Code::kDenied, std::format("Intentions do not allow \"{0}\" to connect to \"{1}\": see `steppe intention "
+                                     "check {0} {1}`",
+                                     routes_.service(), found->service)};
+}
+
+// DNS may know a new service a moment before this sidecar does.
+io::Task<Result<>> Sidecar::serve_outbound(Stream stream, io::Scope& connection) {
+  STEPPE_CO_TRY(const io::Address dialled, io::original_destination(*stream));
+
+  const io::Deadline patience = io::Deadline::in(loop_, kInstanceWait, connection.token());
+  Result<std::shared_ptr<Upstream>> upstream = find_virtual(dialled.ip);
+  while (!upstream.ok() && upstream.error().code() == Code::kNotFound) {
+    const Result<> changed = co_await routes_changed_.wait(patience);
+    if (!changed.ok()) break;
+    upstream = find_virtual(dialled.ip);
+  }
+
+  if (!upstream.ok()) co_return upstream.error();
+  co_return co_await serve_upstream(**upstream, std::move(stream), connection);
+}
+
 // By the names that Envoy has for the same counts, so that a job's scrape settings and dashboards stay.
 std::string Sidecar::metrics() const {
   std::string out;
@@ -181,6 +233,9 @@ std::string Sidecar::metrics() const {
         std::format("# TYPE envoy_cluster_upstream_cx_{} {}\n", name, count == &Counts::active ? "gauge" : "counter");
     std::map<std::string, uint64_t> by_cluster = {{"local_app", local_.*count}};
     for (const Upstream& upstream : upstreams_) by_cluster[upstream.service] += upstream.counts.*count;
+    for (const auto& [key, upstream] : virtual_) {
+      if (!upstream->denied) by_cluster[upstream->service] += upstream->counts.*count;
+    }
     for (const auto& [cluster, value] : by_cluster) {
       out += std::format("envoy_cluster_upstream_cx_{}{{local_cluster={},envoy_cluster_name={}}} {}\n", name,
                          label_value(routes_.service()), label_value(cluster), value);
@@ -219,6 +274,7 @@ io::Task<void> Sidecar::serve(const Port& port, Stream stream, std::stop_token s
   if (connections_ > kMostConnections)
     served = Error(Code::kExhausted, std::format("Refused a connection: {} are open", kMostConnections));
   else if (port.kind == Port::Kind::kPublic) served = co_await serve_public(std::move(stream), connection);
+  else if (port.kind == Port::Kind::kOutbound) served = co_await serve_outbound(std::move(stream), connection);
   else if (port.kind == Port::Kind::kUpstream)
     served = co_await serve_upstream(upstreams_[port.upstream], std::move(stream), connection);
   else served = co_await serve_http(port, std::move(stream), stop);

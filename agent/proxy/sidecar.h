@@ -18,6 +18,7 @@ namespace steppe::proxy {
 //
 //   its public port     takes mutual TLS from the services that intentions allow, and passes it to the local service
 //   an upstream's port  takes plain TCP from the group, and passes it by mutual TLS to a healthy instance
+//   the outbound port   takes what the firewall redirects, and passes it to the service whose virtual address was dialled
 //   an exposed port     takes plain HTTP from anybody, and passes requests for the listed paths to the local service
 class Sidecar {
  public:
@@ -45,9 +46,10 @@ class Sidecar {
     std::string service;
     Balancer balancer;
     Counts counts;
+    bool denied = false;  // of a virtual one
   };
   struct Port {
-    enum class Kind : uint8_t { kPublic, kUpstream, kExposed, kMetrics } kind;
+    enum class Kind : uint8_t { kPublic, kUpstream, kOutbound, kExposed, kMetrics } kind;
     std::unique_ptr<io::Listener> listener;
     std::string address;
     size_t upstream = 0;
@@ -63,6 +65,9 @@ class Sidecar {
   io::Task<void> serve(const Port& port, Stream stream, std::stop_token stop);
   io::Task<Result<>> serve_public(Stream stream, io::Scope& connection);
   io::Task<Result<>> serve_upstream(Upstream& upstream, Stream stream, io::Scope& connection);
+  io::Task<Result<>> serve_outbound(Stream stream, io::Scope& connection);
+  Result<std::shared_ptr<Upstream>> find_virtual(const std::string& address) const;
+  void set_virtual_upstreams(const schema::SidecarRoutes& routes);
   io::Task<Result<>> serve_http(const Port& port, Stream stream, std::stop_token stop);
   io::Task<Result<Link>> dial(const Upstream& upstream, std::string address, std::stop_token stop);
   io::Task<Result<Stream>> dial_local(std::string address, std::stop_token stop);
@@ -77,6 +82,7 @@ class Sidecar {
   schema::SidecarRoutes routes_;
   std::vector<Port> ports_;
   std::deque<Upstream> upstreams_;
+  std::map<std::pair<std::string, std::string>, std::shared_ptr<Upstream>> virtual_;  // by address and name
   Counts local_;
   std::list<Caller> callers_;
   size_t connections_ = 0;

@@ -61,6 +61,7 @@ inline constexpr ItemKind kAll[] = {
     {"session_lock", "KeyMetadata", kBookkeeping},
     {"lock_delay", "KeyMetadata", kBookkeeping},
     {"connect_ca", "ConnectAuthority", kBookkeeping, kSealed},
+    {"connect_name", "ConnectName"},
 
     {"host_volume", "HostVolume"},
     {"host_volume_claim", "HostVolumeClaim"},

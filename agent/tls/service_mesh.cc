@@ -116,6 +116,26 @@ class ServiceLink final : public MeshLink {
   std::string service_;
 };
 
+Order root_order(const std::string& trust_domain, const std::string& subject_suffix) {
+  return {.subject = "Steppe Connect authority" + subject_suffix,
+          .names = {std::format("{}{}", kSpiffe, uri_segment(trust_domain))},
+          .kind = Order::Kind::kAuthority};
+}
+
+Result<MeshAuthority> self_signed_root(const std::string& trust_domain, const Key& key, const Order& order) {
+  STEPPE_TRY(const Certificate certificate, make_certificate(key.get(), order));
+  STEPPE_TRY(std::string text, write_pem(certificate.get()));
+  STEPPE_TRY(std::string key_text, write_private_pem(key.get()));
+  return MeshAuthority{trust_domain, std::move(text), Secret(std::move(key_text))};
+}
+
+Result<std::string> signed_by(const MeshAuthority& authority, const Key& key, const Order& order) {
+  STEPPE_TRY(const std::vector<Certificate> issuer, read_certificates(authority.certificate, "the authority"));
+  STEPPE_TRY(const Key issuer_key, read_private_key(authority.key.reveal()));
+  STEPPE_TRY(const Certificate certificate, make_certificate(key.get(), order, issuer.front().get(), issuer_key.get()));
+  return write_pem(certificate.get());
+}
+
 }  // namespace
 
 Result<KeyPair> make_key_pair() {
@@ -127,13 +147,19 @@ Result<KeyPair> make_key_pair() {
 
 Result<MeshAuthority> make_mesh_authority(const std::string& trust_domain) {
   STEPPE_TRY(const Key key, make_key());
-  const Order order{.subject = "Steppe Connect authority",
-                    .names = {std::format("{}{}", kSpiffe, uri_segment(trust_domain))},
-                    .kind = Order::Kind::kAuthority};
-  STEPPE_TRY(const Certificate certificate, make_certificate(key.get(), order));
-  STEPPE_TRY(std::string text, write_pem(certificate.get()));
-  STEPPE_TRY(std::string key_text, write_private_pem(key.get()));
-  return MeshAuthority{trust_domain, std::move(text), Secret(std::move(key_text))};
+  return self_signed_root(trust_domain, key, root_order(trust_domain, ""));
+}
+
+// Issuers are looked up by their subject, so each root has its own.
+Result<Successor> make_successor(const MeshAuthority& current) {
+  STEPPE_TRY(const Key key, make_key());
+  STEPPE_TRY(const std::string public_key, write_public_pem(key.get()));
+  const Order order = root_order(current.trust_domain, std::format(" {:08x}", crc32c(as_bytes(public_key))));
+
+  Successor next;
+  STEPPE_TRY(next.authority, self_signed_root(current.trust_domain, key, order));
+  STEPPE_TRY(next.cross_certificate, signed_by(current, key, order));
+  return next;
 }
 
 std::string service_uri(std::string_view trust_domain, std::string_view datacenter, std::string_view service) {
@@ -150,11 +176,7 @@ std::string service_in_uri(std::string_view uri) {
 Result<std::string> sign_service(const MeshAuthority& authority, std::string_view public_key, const std::string& uri,
                                  Validity validity) {
   STEPPE_TRY(const Key key, read_public_key(public_key));
-  STEPPE_TRY(const std::vector<Certificate> issuer, read_certificates(authority.certificate, "the authority"));
-  STEPPE_TRY(const Key issuer_key, read_private_key(authority.key.reveal()));
-  const Order order{service_in_uri(uri), {uri}, Order::Kind::kEnd, validity.from, validity.until};
-  STEPPE_TRY(const Certificate signed_one, make_certificate(key.get(), order, issuer.front().get(), issuer_key.get()));
-  return write_pem(signed_one.get());
+  return signed_by(authority, key, {service_in_uri(uri), {uri}, Order::Kind::kEnd, validity.from, validity.until});
 }
 
 Result<MeshCredentials> MeshCredentials::from_pem(std::string_view certificate, std::string_view key,

@@ -26,6 +26,13 @@ struct MeshAuthority {
 };
 Result<MeshAuthority> make_mesh_authority(const std::string& trust_domain);
 
+// A new root for the same trust domain. The cross certificate makes it valid for those who trust only the current one.
+struct Successor {
+  MeshAuthority authority;
+  std::string cross_certificate;
+};
+Result<Successor> make_successor(const MeshAuthority& current);
+
 std::string service_uri(std::string_view trust_domain, std::string_view datacenter, std::string_view service);
 // Empty when the URI names no service.
 std::string service_in_uri(std::string_view uri);

@@ -1,6 +1,6 @@
 #include "init/frame/frame.h"
 
-#include <format>
+#include "init/base/concat.h"
 
 namespace steppe::frame {
 
@@ -55,12 +55,15 @@ std::string_view status_text(Status status) {
 Result<Message> decode(ByteView bytes, uint16_t type, uint16_t newest, uint32_t max_payload) {
   View view;
   Status status = parse(bytes, max_payload, view, [](ByteView b, uint32_t seed) { return crc32c(b, seed); });
-  if (status == Status::kShort) return {Code::kUnavailable, std::format("frame: {}", status_text(status))};
-  if (status != Status::kOk) return {Code::kCorrupt, std::format("frame: {}", status_text(status))};
-  if (view.type != type) return {Code::kCorrupt, std::format("frame: type {} where {} belongs", view.type, type)};
+  if (status == Status::kShort) return {Code::kUnavailable, concat({"frame: ", status_text(status)})};
+  if (status != Status::kOk) return {Code::kCorrupt, concat({"frame: ", status_text(status)})};
+  if (view.type != type) {
+    return {Code::kCorrupt,
+            concat({"frame: type ", std::to_string(view.type), " where ", std::to_string(type), " belongs"})};
+  }
   if (view.version == 0 || view.version > newest) {
-    return {Code::kUnsupported, std::format("frame: version {} of type {}; this program knows up to {}",
-                                            view.version, type, newest)};
+    return {Code::kUnsupported, concat({"frame: version ", std::to_string(view.version), " of type ",
+                                        std::to_string(type), "; this program knows up to ", std::to_string(newest)})};
   }
   Message message;
   message.type_ = view.type;
@@ -69,7 +72,7 @@ Result<Message> decode(ByteView bytes, uint16_t type, uint16_t newest, uint32_t 
   Fields fields(view.payload);
   for (Field field; fields.next(field);) {
     if (!message.fields_.emplace(field.tag, field.value).second) {
-      return {Code::kCorrupt, std::format("frame: field {} is there twice", field.tag)};
+      return {Code::kCorrupt, concat({"frame: field ", std::to_string(field.tag), " is there twice"})};
     }
   }
   if (fields.damaged()) return {Code::kCorrupt, "frame: a field reaches past the end"};

@@ -32,6 +32,8 @@ enum Type : uint16_t {
   kSnapshotSlice = 72,
   kSnapshotEnd = 73,
   kKeyring = 74,
+  kDnsControl = 90,
+  kTemplateValue = 91,
 };
 
 }  // namespace steppe::frame

@@ -16,9 +16,11 @@
 #include <format>
 #include <utility>
 
+#include "init/base/concat.h"
 #include "init/base/text.h"
 #include "init/io/adopted_listener.h"
 #include "init/io/links.h"
+#include "init/io/posix_sockets.h"
 
 namespace steppe::io {
 
@@ -47,7 +49,7 @@ Result<Address> Address::parse(std::string_view text) {
 
 std::string Address::text() const {
   if (!unix_path.empty()) return "unix:" + unix_path;
-  return ip.find(':') != std::string::npos ? std::format("[{}]:{}", ip, port) : std::format("{}:{}", ip, port);
+  return concat({ip.contains(':') ? concat({"[", ip, "]"}) : ip, ":", std::to_string(port)});
 }
 
 namespace {
@@ -63,7 +65,8 @@ Result<SocketAddress> to_kernel(const Address& address) {
   if (!address.unix_path.empty()) {
     auto& un = reinterpret_cast<sockaddr_un&>(out.storage);
     if (address.unix_path.size() >= sizeof un.sun_path) {
-      return Error(Code::kInvalid, std::format("socket path longer than {} bytes: {}", sizeof un.sun_path - 1, address.unix_path));
+      return Error(Code::kInvalid, concat({"socket path longer than ", std::to_string(sizeof un.sun_path - 1),
+                                           " bytes: ", address.unix_path}));
     }
     un.sun_family = AF_UNIX;
     std::memcpy(un.sun_path, address.unix_path.c_str(), address.unix_path.size() + 1);
@@ -79,7 +82,7 @@ Result<SocketAddress> to_kernel(const Address& address) {
   }
   auto& v6 = reinterpret_cast<sockaddr_in6&>(out.storage);
   if (inet_pton(AF_INET6, address.ip.c_str(), &v6.sin6_addr) != 1) {
-    return Error(Code::kInvalid, std::format("not an IP address: \"{}\"", address.ip));
+    return Error(Code::kInvalid, concat({"not an IP address: \"", address.ip, "\""}));
   }
   v6.sin6_family = AF_INET6;
   v6.sin6_port = htons(address.port);
@@ -172,6 +175,7 @@ class FdStream final : public Stream {
     return {};
   }
   Address peer() const override { return peer_; }
+  int fd() const { return fd_; }
 
  private:
   Loop& loop_;
@@ -313,6 +317,19 @@ class PosixNetwork final : public Network {
   Loop& loop_;
 };
 
+Result<int> bind_descriptor(const Address& at, int type) {
+  SocketAddress kernel;
+  STEPPE_TRY(const int fd, open_socket(at, kernel, type));
+
+  const int on = 1;
+  if (type == SOCK_STREAM) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  if (bind(fd, kernel.get(), kernel.size) == 0 && (type != SOCK_STREAM || listen(fd, 1024) == 0)) return fd;
+
+  const int number = errno;
+  close(fd);
+  return Error::from_errno(number, "bind " + at.text());
+}
+
 class PosixLinks final : public Links {
  public:
   explicit PosixLinks(Loop& loop) : loop_(loop) {}
@@ -359,6 +376,38 @@ std::unique_ptr<Links> make_posix_links(Loop& loop) { return std::make_unique<Po
 std::unique_ptr<Listener> adopt_listener(Loop& loop, int fd) { return std::make_unique<FdListener>(loop, fd); }
 
 std::unique_ptr<Network> make_posix_network(Loop& loop) { return std::make_unique<PosixNetwork>(loop); }
+
+Result<BoundPair> bind_tcp_and_udp(const Address& at) {
+  constexpr int kMostTries = 10;
+  for (int tries = 1;; ++tries) {
+    STEPPE_TRY(const int listener, bind_descriptor(at, SOCK_STREAM));
+    const Address bound = own_name(listener);
+    const Result<int> datagram = bind_descriptor(bound, SOCK_DGRAM);
+    if (datagram.ok()) return BoundPair{listener, *datagram, bound.port};
+
+    close(listener);
+    if (at.port != 0 || tries == kMostTries) return datagram.error();
+  }
+}
+
+std::unique_ptr<Listener> adopt_listener(Loop& loop, int fd) { return std::make_unique<FdListener>(loop, fd); }
+
+std::unique_ptr<DatagramSocket> adopt_datagram(Loop& loop, int fd) { return std::make_unique<FdDatagram>(loop, fd); }
+
+Result<int> accept_descriptor(int listener) {
+  const int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+  if (fd >= 0) return fd;
+  return errno == EAGAIN ? Error(Code::kUnavailable, "no connection is waiting") : Error::from_errno(errno, "accept");
+}
+
+Result<Address> original_destination(const Stream& stream) {
+  constexpr int kOriginalDestination = 80;  // SO_ORIGINAL_DST of linux/netfilter_ipv4.h
+  SocketAddress dialled{.size = sizeof(sockaddr_in)};
+  const int fd = static_cast<const FdStream&>(stream).fd();
+  if (getsockopt(fd, SOL_IP, kOriginalDestination, dialled.get(), &dialled.size) != 0)
+    return Error::from_errno(errno, "find a connection's original destination");
+  return from_kernel(dialled);
+}
 
 Task<Result<>> read_exactly(Stream& stream, ByteSpan into, Deadline deadline) {
   while (!into.empty()) {

@@ -1,6 +1,6 @@
 # Whole clusters on simulated disks and a simulated network.
 steppe_room(tests/cluster
-  ROOMS agent/catalog agent/client/services
+  ROOMS agent/catalog agent/client/containers agent/client/services agent/proxy init/sys/kernel
         init/base init/io agent/schema agent/model agent/state agent/scheduler agent/raft agent/endpoint agent/tls
         agent/connections agent/acl agent/server agent/server/access agent/server/core agent/server/keyring
         agent/server/membership agent/rollout agent/client agent/client/link agent/telemetry drivers/api tests/sim)

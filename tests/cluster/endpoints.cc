@@ -16,7 +16,7 @@ std::string find_stale_endpoint(const state::Snapshot& snapshot, const schema::C
     const auto alloc = snapshot.alloc(*AllocId::parse(set.id()));
     if (!alloc || alloc->terminal()) return std::format("the endpoint of {} outlives its allocation", set.id());
     const auto node = snapshot.node(alloc->node_id());
-    if (!node || node->status() != state::NodeStatus::kReady)
+    if (!node || node->status() == state::NodeStatus::kDown)
       return std::format("the endpoint of {} outlives its node", set.id());
   }
   return {};

@@ -105,6 +105,7 @@ void Faults::arm_power_cut() {
 
 void Faults::end_some(End how) {
   const size_t at = world_.rng.below(world_.servers.size() + world_.nodes.size());
+  if (at >= world_.servers.size() && world_.options_.steady) how = End::kKilled;  // which ends no task
   const char* what = how == End::kKilled ? "is killed" : "loses its power";
   if (at < world_.servers.size()) {
     world_.tell(std::format("{} {}", world_.servers[at]->ip(), what));

@@ -46,6 +46,9 @@ enum class Mutant : uint8_t {
   kDeadServersStayVoters,
   kClientKeepsItsIndex,  // whatever history the servers have
   kClientStaysWithItsServer,
+  // Services (steady.h)
+  kRegisteringWithdrawsServices,
+  kWholeCopyLacksIntentions,
   // Clients
   kClientForgetsAnAlloc,  // when it restarts
   kClientForgetsWhatIsOver,

@@ -98,7 +98,7 @@ void SimNode::boot(const std::vector<std::string>& servers, bool trace) {
   held->conn_pool->hold_one(std::move(addresses));
   program_ = held;
   if (whole_ != nullptr) {
-    held->scope.spawn(whole_->run(*held->link, *node(), machine_log(ip_, own_loop_, trace), held->scope.token()));
+    held->scope.spawn(whole_->run(*held->link, asks, *node(), machine_log(ip_, own_loop_, trace), held->scope.token()));
     return;
   }
   restore(held);

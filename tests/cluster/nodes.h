@@ -47,7 +47,7 @@ class Ground {
   std::function<bool(const std::string& alloc)> wanted;
 
  private:
-  std::map<std::string, Process> running_;  // by alloc
+  std::map<std::string, Process> running_;  // by alloc; a sidecar by "ALLOC/sidecar"
   std::set<std::string> over_;
   std::string violation_;
   uint64_t begun_ = 0;
@@ -73,7 +73,9 @@ class SimNode {
   client::Client* client();  // null: the model, or no program runs
   sim::MachineLoop& loop() { return own_loop_; }
   MonoTime last_beat() const;  // the last heartbeat that a server answered was sent then
+  WholeClient* whole_client() { return whole_.get(); }
   bool tasks_fail = true;
+  bool has_services = false;  // and Connect
 
  private:
   using Held = std::shared_ptr<Program>;

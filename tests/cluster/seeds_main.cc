@@ -5,6 +5,8 @@
 
 #include "init/base/text.h"
 #include "tests/cluster/seed_run.h"
+#include "tests/cluster/service_mutants.h"
+#include "tests/cluster/steady.h"
 
 namespace steppe::cluster {
 namespace {
@@ -14,13 +16,24 @@ constexpr uint64_t kMostForMutant = 400;  // when the command line says nothing 
 
 uint64_t number(const char* text) { return parse_uint(text).value_or(0); }
 
+// A seed is two clusters: one whose users change jobs, and one whose services must stay as they are.
+SeedReport run_both(const World::Options& options) {
+  if (is_service_mutant(options.mutant)) return run_steady_seed(options);
+
+  SeedReport changing = run_seed(options);
+  if (!changing.violation.empty() || options.mutant != Mutant::kNone) return changing;
+
+  const SeedReport steady = run_steady_seed(options);
+  return steady.violation.empty() ? changing : steady;
+}
+
 // "FAILED SEED: why", and what led to it; or "ok SEED".
 int run_seeds(uint64_t from, uint64_t to, uint64_t step) {
   int failed = 0;
   for (uint64_t seed = from; seed <= to; seed += step) {
     std::printf("begin %lu\n", seed);
     std::fflush(stdout);
-    const SeedReport report = run_seed({.seed = seed});
+    const SeedReport report = run_both({.seed = seed});
     if (report.violation.empty()) {
       std::printf("ok %lu: %lu answers, %lu uncertain, %lu faults, %lu tasks, %lu s, trace %016lx\n", seed,
                   report.answered, report.uncertain, report.faults, report.tasks, report.seconds, report.trace);
@@ -37,7 +50,7 @@ int find_mutant(uint64_t number, uint64_t most) {
   const auto mutant = static_cast<Mutant>(number);
   const std::string_view name = mutant_name(mutant);
   for (uint64_t seed = 1; seed <= most; ++seed) {
-    const SeedReport report = run_seed({.seed = seed, .mutant = mutant});
+    const SeedReport report = run_both({.seed = seed, .mutant = mutant});
     if (report.violation.empty()) continue;
     const std::string why = report.violation.substr(0, report.violation.find('\n'));
     std::printf("ok mutant %lu \"%.*s\": found by seed %lu: %s\n", number, static_cast<int>(name.size()), name.data(),
@@ -60,7 +73,7 @@ int main_of(int count, char** words) {
   }
   if (what == "trace" && count >= 3) {
     const auto mutant = static_cast<Mutant>(count > 3 ? number(words[3]) : 0);
-    const SeedReport report = run_seed({.seed = number(words[2]), .mutant = mutant, .trace = true});
+    const SeedReport report = run_both({.seed = number(words[2]), .mutant = mutant, .trace = true});
     std::printf("trace %016lx\n%s%s", report.trace, report.violation.c_str(), report.violation.empty() ? "" : "\n");
     return report.violation.empty() ? 0 : 1;
   }

@@ -64,15 +64,15 @@ class SimTasks::Handle final : public drivers::Task {
 class SimTasks::Driver final : public drivers::Driver {
  public:
   using Held = Result<std::unique_ptr<drivers::Task>>;
-  explicit Driver(SimTasks& tasks) : tasks_(tasks), life_(tasks.life_) {}
+  Driver(SimTasks& tasks, std::string name) : name_(std::move(name)), tasks_(tasks), life_(tasks.life_) {}
 
-  std::string_view name() const override { return "mock"; }
+  std::string_view name() const override { return name_; }
   drivers::Capabilities capabilities() const override { return {}; }
   drivers::Fingerprint fingerprint() override { return {drivers::Health::kHealthy, "Healthy", {}}; }
   Result<> validate(const drivers::ConfigMap&) const override { return {}; }
   Held start(drivers::TaskConfig config) override {
     if (life_ != tasks_.life_) return program_is_gone();
-    return std::make_unique<Handle>(tasks_, tasks_.begin(config));
+    return std::make_unique<Handle>(tasks_, tasks_.begin(name_, config));
   }
   Held recover(const drivers::TaskHandle& handle) override { return recover_attempt(handle.id); }
   Held recover_attempt(std::string_view id) override {
@@ -88,23 +88,28 @@ class SimTasks::Driver final : public drivers::Driver {
   }
 
  private:
+  const std::string name_;
   SimTasks& tasks_;
   const uint64_t life_;
 };
 
-std::unique_ptr<drivers::Driver> SimTasks::driver() { return std::make_unique<Driver>(*this); }
+std::unique_ptr<drivers::Driver> SimTasks::driver(std::string name) {
+  return std::make_unique<Driver>(*this, std::move(name));
+}
 
-std::shared_ptr<SimTasks::Process> SimTasks::begin(const drivers::TaskConfig& config) {
+std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, const drivers::TaskConfig& config) {
+  const bool is_sidecar = driver != "mock";
+  const std::string key = config.alloc_id + (is_sidecar ? "/sidecar" : "");
   Ground::Process seen{.node = machine_.ip(), .job = config.job_id};
   for (const std::string& entry : config.env) {
-    if (entry.starts_with("NOMAD_HOST_PORT_"))
+    if (!is_sidecar && entry.starts_with("NOMAD_HOST_PORT_"))
       seen.ports.push_back(static_cast<int64_t>(*parse_uint(entry.substr(entry.find('=') + 1))));
   }
   STEPPE_ASSERT(config.group != "group" || seen.ports.size() == 1);  // simulated_job()
-  ground_.begins(config.alloc_id, std::move(seen));
+  ground_.begins(key, std::move(seen));
   auto process =
-      std::make_shared<Process>(Process{.handle = {.driver = "mock", .id = config.id, .run_dir = "/run/" + config.id},
-                                        .alloc = config.alloc_id,
+      std::make_shared<Process>(Process{.handle = {.driver = driver, .id = config.id, .run_dir = "/run/" + config.id},
+                                        .alloc = key,
                                         .fd = machine_.loop().new_descriptor()});
   processes_[config.id] = process;
   // Nobody places a failed instance of a system job anew before something else changes.

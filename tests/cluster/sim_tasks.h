@@ -16,8 +16,8 @@ class SimTasks {
   // All outlive it.
   SimTasks(SimNode& machine, Rng& rng, Ground& ground) : machine_(machine), rng_(rng), ground_(ground) {}
 
-  // The driver "mock" of the program that runs now. After end() it touches no task.
-  std::unique_ptr<drivers::Driver> driver();
+  // The driver of that name for the program that runs now. After end() it touches no task.
+  std::unique_ptr<drivers::Driver> driver(std::string name);
   void end(End how);
 
  private:
@@ -25,7 +25,7 @@ class SimTasks {
   class Handle;
   struct Process;
 
-  std::shared_ptr<Process> begin(const drivers::TaskConfig& config);
+  std::shared_ptr<Process> begin(const std::string& driver, const drivers::TaskConfig& config);
   void exit_after(const std::shared_ptr<Process>& process, Duration time, drivers::ExitResult how);
   void exit_now(Process& process, drivers::ExitResult how);
 

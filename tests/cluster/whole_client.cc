@@ -3,9 +3,12 @@
 #include <cstdlib>
 #include <fstream>
 
+#include "agent/client/services/service_host.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/assert.h"
 #include "init/io/child.h"
+#include "init/sys/kernel/host_file.h"
+#include "tests/cluster/sim_networks.h"
 
 namespace steppe::cluster {
 namespace {
@@ -36,9 +39,11 @@ std::unique_ptr<io::Processes> start_nothing(io::Loop&) asm("__wrap__ZN6steppe2i
 std::unique_ptr<io::Processes> start_nothing(io::Loop&) { return std::make_unique<NoProcesses>(); }
 
 struct WholeClient::Program {
-  std::unique_ptr<drivers::Driver> driver;
+  std::unique_ptr<drivers::Driver> driver, sidecar_driver;
   client::DriverTable drivers;
   NoArtifacts artifacts;
+  std::unique_ptr<client::NodeNetworks> networks;
+  std::unique_ptr<client::ServiceHost> services;
   std::unique_ptr<client::Client> client;
 };
 
@@ -57,18 +62,45 @@ WholeClient::~WholeClient() {
   fs::remove_all(base_, ignored);
 }
 
-io::Task<void> WholeClient::run(client::ServerLink& servers, const schema::Node& node, log::Logger logger,
-                                std::stop_token stop) {
+void WholeClient::add_services(Program& program, endpoint::Caller& caller, const log::Logger& logger,
+                               schema::Node& node) {
+  program.sidecar_driver = tasks_.driver("connect");
+  program.drivers["connect"] = program.sidecar_driver.get();
+  const schema::DriverInfo healthy = node.drivers().at("mock");
+  (*node.mutable_drivers())["connect"] = healthy;
+  (*node.mutable_attributes())["unique.network.ip-address"] = machine_.ip();
+  node.mutable_node_resources()->add_node_networks()->set_mode("bridge");
+  node.mutable_node_resources()->add_networks()->set_mode("bridge");
+
+  const client::ServiceSettings settings{
+      .catalog = client::ServiceSettings::Catalog::kBuiltIn, .region = "global", .state_dir = folder() / "state"};
+  program.networks = make_group_networks();
+  program.services = std::make_unique<client::ServiceHost>(machine_.loop(), rng_, logger, caller, nullptr, settings,
+                                                           make_answering_network(machine_.loop(), rng_));
+}
+
+std::string WholeClient::alloc_file(const std::string& path) const {
+  return kernel::read_host_file(folder() / "alloc" / path).value_or("");
+}
+
+io::Task<void> WholeClient::run(client::ServerLink& servers, endpoint::Caller& caller, const schema::Node& node,
+                                log::Logger logger, std::stop_token stop) {
   auto program = std::make_unique<Program>();
-  program->driver = tasks_.driver();
+  program->driver = tasks_.driver("mock");
   program->drivers = {{"mock", program->driver.get()}};
   client::ClientConfig config{.state_dir = folder() / "state", .alloc_dir = folder() / "alloc", .gc_max_allocs = 8};
   config.disk_usage = [](const kernel::Fd&) {
     return kernel::FileSystemUsage{.total = Bytes::gib(100).count, .available = Bytes::gib(100).count};
   };
+
+  auto described = std::make_unique<schema::Node>(node);
+  if (machine_.has_services) add_services(*program, caller, logger, *described);
+  config.networks = program->networks.get();
+  config.services = services_ = program->services.get();
+
   program->client =
       std::make_unique<client::Client>(machine_.loop(), rng_, std::move(logger), std::move(config), servers,
-                                       program->drivers, program->artifacts, std::make_unique<schema::Node>(node));
+                                       program->drivers, program->artifacts, std::move(described));
   client_ = program->client.get();
   return live(std::move(program), std::move(stop));
 }
@@ -85,6 +117,7 @@ MonoTime WholeClient::last_beat() const {
 void WholeClient::end(End how) {
   last_beat_ = last_beat();
   client_ = nullptr;
+  services_ = nullptr;
   tasks_.end(how);
   const fs::path left = folder();
   ++life_;

@@ -18,14 +18,18 @@ class WholeClient {
   ~WholeClient();
 
   // One program, until `stop`.
-  io::Task<void> run(client::ServerLink& servers, const schema::Node& node, log::Logger logger, std::stop_token stop);
+  io::Task<void> run(client::ServerLink& servers, endpoint::Caller& caller, const schema::Node& node,
+                     log::Logger logger, std::stop_token stop);
   // What is left of that program reaches no file of the next one's, and no task.
   void end(End how);
   client::Client* client() { return client_; }  // null: no program runs
+  client::ServiceHost* services() { return services_; }  // null also on a machine without services
+  std::string alloc_file(const std::string& path) const;  // empty: there is none
   MonoTime last_beat() const;  // the last heartbeat that a server answered was sent then
 
  private:
   struct Program;
+  void add_services(Program& program, endpoint::Caller& caller, const log::Logger& logger, schema::Node& node);
   io::Task<void> live(std::unique_ptr<Program> program, std::stop_token stop);
   std::filesystem::path folder() const { return base_ / std::to_string(life_); }
 
@@ -35,6 +39,7 @@ class WholeClient {
   std::filesystem::path base_;
   uint64_t life_ = 0;
   client::Client* client_ = nullptr;
+  client::ServiceHost* services_ = nullptr;
   MonoTime last_beat_{};  // of the programs before
 };
 

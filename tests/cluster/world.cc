@@ -28,6 +28,7 @@ World::World(const Options& options) : options_(options), rng(options.seed), loo
   const size_t clients = 2 + rng.below(3);
   for (size_t i = 1; i <= clients; ++i) {
     nodes.push_back(std::make_unique<SimNode>(loop, rng, network, ground, std::format("10.0.1.{}", i), options.mutant));
+    nodes.back()->has_services = options.steady;
   }
 }
 

@@ -25,6 +25,7 @@ class World {
     Mutant mutant = Mutant::kNone;
     bool trace = false;
     bool services = false;  // endpoints.h
+    bool steady = false;    // steady.h
   };
   explicit World(const Options& options);
   ~World();

@@ -52,7 +52,7 @@ class Api {
   struct Leaf {
     std::string authority, json;
     uint64_t index = 0;
-    MonoTime renewal;
+    WallTime renewal;
   };
   static http::Response with_index(http::Response response, uint64_t index, bool known_leader);
   using Answer = io::Task<endpoint::Outcome<http::Response>>;

@@ -11,14 +11,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::string question(std::string_view name, Type type) {
-  std::string out("\x12\x34\x01\0\0\x01\0\0\0\0\0\0", 12);
-  out += wire_name(name);
-  append_u16(out, static_cast<uint16_t>(type));
-  append_u16(out, 1);
-  return out;
-}
-
 // "STATUS ANSWERS AUTHORITIES ADDITIONALS", and "truncated".
 std::string counts(const std::string& reply) {
   if (reply.size() < 12) return "none";
@@ -28,37 +20,36 @@ std::string counts(const std::string& reply) {
 
 class Dns : public testing::Test {
  protected:
-  schema::ServiceSet& add(const std::string& name, const std::string& address, const std::string& status = "passing") {
-    schema::ServiceSet& set = sets.emplace_back();
-    set.set_id(std::to_string(sets.size()));
-    set.set_job_id("job");
-    set.set_namespace_("default");
-    set.set_datacenter("dc1");
-    schema::ServiceInstance& service = *set.add_services();
-    service.set_name(name);
-    service.set_provider("consul");
-    service.set_address(address);
-    service.set_port(static_cast<int64_t>(8000 + sets.size()));
-    service.add_tags("v1.2");
-    service.add_checks()->set_status(status);
-    return set;
+  void add(const std::string& name, const std::string& address, Record record = {}) {
+    record.name = name;
+    record.address = address;
+    record.port = ++count;
+    record.datacenter = "dc1";
+    record.tags = "v1.2\n";
+    if (record.space.empty()) record.space = "default";
+    table.put(std::to_string(count), {record});
+  }
+  std::string reply_to(std::string_view name, Type type, size_t limit = kPlainDatagram) {
+    const std::string packet = make_query(name, type);
+    const Query query = or_default(Query::parse(packet));
+    return is_in_zone(query) ? answer({table, "127.0.0.1", 8500}, query, limit, rng, hosts)
+                             : answer_reverse(table, query, limit);
   }
   std::string ask(std::string_view name, Type type = Type::kA, size_t limit = kPlainDatagram) {
-    for (const schema::ServiceSet& set : sets) catalog.put(set, 1);
-    const std::string packet = question(name, type);
-    return counts(answer({catalog, "127.0.0.1", 8500}, or_default(Query::parse(packet)), limit, rng));
+    return counts(reply_to(name, type, limit));
   }
 
-  std::vector<schema::ServiceSet> sets;
-  catalog::Catalog catalog;
+  Table table;
+  OutsideHosts hosts;
+  uint16_t count = 0;
   SeededRng rng{1};
 };
 
 TEST_F(Dns, AnswersWithTheInstancesThatAreNotCritical) {
   add("web", "10.0.0.1");
   add("web", "10.0.0.1");
-  add("web", "10.0.0.2", "warning");
-  add("web", "10.0.0.3", "critical");
+  add("web", "10.0.0.2");
+  add("web", "10.0.0.3", {.healthy = false});
   add("web", "fd00::4");
   add("alias", "db.example.org");
   for (const char* name : {"web.service.consul", "WEB.service.nomad", "v1.2.web.service.dc1.consul",
@@ -75,11 +66,56 @@ TEST_F(Dns, AnswersWithTheInstancesThatAreNotCritical) {
 }
 
 TEST_F(Dns, TheNomadProvidersNamesBelongToTheirNamespace) {
-  schema::ServiceSet& set = add("web", "10.0.0.1");
-  set.set_namespace_("team");
-  set.mutable_services(0)->set_provider("nomad");
+  add("web", "10.0.0.1", {.needs_namespace = true, .space = "team"});
   EXPECT_EQ(ask("web.service.nomad"), "3 0 1 0");
   EXPECT_EQ(ask("web.service.team.ns.nomad"), "0 1 0 0");
+}
+
+TEST_F(Dns, AJobHidesAServiceFromOutsideEvenWhileItIsCritical) {
+  add("web", "10.0.0.1", {.origin = Record::Origin::kApi});
+  add("web", "10.0.0.2", {.healthy = false});
+  EXPECT_EQ(ask("web.service.consul"), "3 0 1 0");
+
+  table.put("2", {});
+  EXPECT_EQ(ask("web.service.consul"), "0 1 0 0");
+}
+
+TEST_F(Dns, AnAliasComesWithItsAddresses) {
+  add("n1", "10.0.0.1", {.kind = Record::Kind::kNode});
+  add("near", "n1.node.consul");
+  add("loop", "loop.service.consul");
+  EXPECT_EQ(ask("near.service.consul"), "0 2 0 0");
+  EXPECT_EQ(ask("near.service.consul", Type::kSrv), "0 1 0 1");
+  EXPECT_EQ(ask("loop.service.consul"), "0 1 0 0");
+  EXPECT_TRUE(hosts.empty());
+
+  add("far", "db.example.org");
+  EXPECT_EQ(ask("far.service.consul"), "0 1 0 0");
+  hosts.at("db.example.org") = {"\1\2\3\4"};
+  EXPECT_EQ(addresses_in(reply_to("far.service.consul", Type::kA)), std::vector<std::string>{"\1\2\3\4"});
+}
+
+TEST_F(Dns, AnAddressLeadsBackToItsNodeOrElseItsService) {
+  add("web", "10.0.0.1");
+  add("n1", "10.0.0.1", {.kind = Record::Kind::kNode});
+  add("db", "fd00::4");
+  EXPECT_TRUE(reply_to("1.0.0.10.in-addr.arpa", Type::kPtr).ends_with(wire_name("n1.node.dc1.consul")));
+  EXPECT_TRUE(reply_to("4.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.d.f.ip6.arpa", Type::kPtr)
+                  .ends_with(wire_name("db.service.consul")));
+  EXPECT_EQ(ask("2.0.0.10.in-addr.arpa", Type::kPtr), "none");
+}
+
+TEST_F(Dns, ACutReplyGivesOnlyAddressesThatItHadWhole) {
+  for (int i = 1; i <= 5; ++i) add("web", std::format("10.0.0.{}", i), {.other_address = std::format("fd00::{}", i)});
+  const std::string reply = reply_to("web.service.consul", Type::kAny);
+  const std::vector<std::string> all = addresses_in(reply);
+  ASSERT_EQ(all.size(), 10U);
+
+  for (size_t size = 0; size < reply.size(); ++size) {
+    const std::vector<std::string> some = addresses_in(reply.substr(0, size));
+    ASSERT_LT(some.size(), all.size());
+    ASSERT_TRUE(std::equal(some.begin(), some.end(), all.begin()));
+  }
 }
 
 TEST_F(Dns, WhatDoesNotFitIsMarked) {
@@ -93,12 +129,12 @@ TEST_F(Dns, ADamagedQueryGetsABoundedReplyOrNone) {
   ASSERT_EQ(ask("web.service.consul"), "0 1 0 0");
   int answered = 0;
   for (int round = 0; round < 20'000; ++round) {
-    std::string packet = question("v1.2.web.service.dc1.consul", round % 2 == 0 ? Type::kA : Type::kSrv);
+    std::string packet = make_query("v1.2.web.service.dc1.consul", round % 2 == 0 ? Type::kA : Type::kSrv);
     for (uint64_t n = rng.below(4); n > 0; --n) packet[rng.below(packet.size())] = static_cast<char>(rng.next());
     if (rng.below(4) == 0) packet.resize(rng.below(packet.size()));
     const std::optional<Query> query = Query::parse(packet);
     if (!query) continue;
-    const std::string reply = is_in_zone(*query) ? answer({catalog, "127.0.0.1"}, *query, kPlainDatagram, rng)
+    const std::string reply = is_in_zone(*query) ? answer({table, "127.0.0.1"}, *query, kPlainDatagram, rng, hosts)
                                                  : Reply(*query, Status::kRefused, kPlainDatagram).finish();
     ASSERT_LE(reply.size(), is_in_zone(*query) ? kPlainDatagram : packet.size());
     ASSERT_EQ(reply.substr(0, 2), packet.substr(0, 2));
@@ -117,23 +153,23 @@ io::Task<void> exchange(io::Loop& loop, io::DatagramSocket& socket, std::string 
 }
 
 TEST_F(Dns, StrangersGetNoReplyUnlessConfiguredAndNeverRecursion) {
-  add("web", "10.0.0.1");
-  ASSERT_EQ(ask("web.service.consul"), "0 1 0 0");
   for (const bool strangers : {false, true}) {
     sim::SimLoop loop(rng);
     sim::SimNetwork network(loop);
     const auto own = network.host("10.0.0.1"), other = network.host("10.0.0.2");
-    const Server::Sources sources{.catalog = [this] { return &catalog; },
-                                  .is_local = [](const std::string&) { return false; },
-                                  .answers_strangers = strangers};
-    const auto server = Server::open(loop, *own, rng, {.ip = "10.0.0.1", .port = 53}, sources);
+    Sources sources{io::Event(loop)};
+    sources.table.put("a", {{.name = "web", .address = "10.0.0.1"}});
+    sources.has_table.set();
+    if (!strangers) sources.settings.task_subnets = {*kernel::IpPrefix::parse("10.0.0.1/32")};
+
+    const io::Address at{.ip = "10.0.0.1", .port = 53};
+    Server server(loop, *own, rng, sources, *own->listen(at), *own->bind_datagram(at));
     const auto socket = other->bind_datagram({.ip = "10.0.0.2", .port = 1053});
-    ASSERT_TRUE(server.ok() && socket.ok());
     const std::stop_source stop;
-    io::start_root(loop, (*server)->run(stop.get_token()), [] {});
+    io::start_root(loop, server.run(stop.get_token(), {}), [] {});
     const auto reply_to = [&](std::string_view name) {
       std::string reply;
-      io::start_root(loop, exchange(loop, **socket, question(name, Type::kA), reply), [] {});
+      io::start_root(loop, exchange(loop, **socket, make_query(name, Type::kA), reply), [] {});
       loop.run_for(11s);
       return counts(reply);
     };

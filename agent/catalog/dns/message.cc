@@ -19,6 +19,16 @@ void count_one(std::string& bytes, Section section) {
   bytes[at + 1] = static_cast<char>(count);
 }
 
+// The position behind the name at `at`; past the end if it is cut off.
+size_t skip_name(std::string_view packet, size_t at) {
+  while (at < packet.size() && packet[at] != 0) {
+    const size_t length = static_cast<uint8_t>(packet[at]);
+    if (length > kLongestLabel) return at + 2;  // a pointer ends a name
+    at += 1 + length;
+  }
+  return at + 1;
+}
+
 }  // namespace
 
 void append_u16(std::string& out, uint16_t value) {
@@ -60,6 +70,36 @@ std::string wire_name(std::string_view dotted) {
     out += label;
   }
   return out.size() < kLongestName ? out + '\0' : "";
+}
+
+std::string make_query(std::string_view dotted, Type type) {
+  std::string out(kHeader, '\0');
+  out[2] = kRecursionDesired;
+  out[kCounts + 1] = 1;
+
+  out += wire_name(dotted);
+  append_u16(out, static_cast<uint16_t>(type));
+  append_u16(out, kInternet);
+  return out;
+}
+
+std::vector<std::string> addresses_in(std::string_view reply) {
+  constexpr size_t kTypeAndClass = 4, kBeforeData = 10;
+  std::vector<std::string> addresses;
+  if (reply.size() < kHeader || u16_at(reply, kCounts) != 1) return addresses;
+
+  size_t at = skip_name(reply, kHeader) + kTypeAndClass;
+  for (int left = u16_at(reply, kCounts + 2); left > 0; --left) {
+    at = skip_name(reply, at) + kBeforeData;
+    if (at > reply.size()) break;
+
+    const auto type = static_cast<Type>(u16_at(reply, at - kBeforeData));
+    const std::string_view data = reply.substr(at, u16_at(reply, at - 2));
+    if ((type == Type::kA && data.size() == 4) || (type == Type::kAaaa && data.size() == 16))
+      addresses.emplace_back(data);
+    at += data.size();
+  }
+  return addresses;
 }
 
 Reply::Reply(const Query& query, Status status, size_t limit)

@@ -9,7 +9,7 @@
 // The part of DNS messages (RFC 1035, with the sizes of RFC 6891) that a server of a few record types needs. Pure.
 namespace steppe::dns {
 
-enum class Type : uint16_t { kA = 1, kCname = 5, kSoa = 6, kAaaa = 28, kSrv = 33, kOpt = 41, kAny = 255 };
+enum class Type : uint16_t { kA = 1, kCname = 5, kSoa = 6, kPtr = 12, kAaaa = 28, kSrv = 33, kOpt = 41, kAny = 255 };
 enum class Status : uint8_t {
   kOk = 0,
   kFormatError = 1,
@@ -20,6 +20,7 @@ enum class Status : uint8_t {
 };
 enum class Section : uint8_t { kAnswer, kAuthority, kAdditional };
 
+inline constexpr uint16_t kDnsPort = 53;
 inline constexpr size_t kPlainDatagram = 512, kLargestDatagram = 4096, kLargestMessage = 65'535;
 
 struct Query {
@@ -50,6 +51,11 @@ class Reply {
   size_t limit_;
   bool edns_;
 };
+
+// A query that asks for recursion, with the id 0. Requires a name.
+std::string make_query(std::string_view dotted, Type type);
+// The data of the A and AAAA records in a reply's answer section, as far as that is well-formed.
+std::vector<std::string> addresses_in(std::string_view reply);
 
 void append_u16(std::string& out, uint16_t value);
 inline uint16_t u16_at(std::string_view bytes, size_t at) {

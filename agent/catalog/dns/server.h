@@ -1,45 +1,42 @@
 #pragma once
 
-#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "agent/catalog/dns/control.h"
 #include "agent/catalog/dns/zone.h"
 #include "init/io/scope.h"
 #include "init/io/stream.h"
 
 namespace steppe::dns {
 
-// Answers on one address, by UDP and TCP. Loop thread only.
+// What all servers of a process answer from.
+struct Sources {
+  io::Event has_table;  // until it is set, a query for the zone waits for a moment and then fails
+  Table table = {};
+  Settings settings = {};
+};
+
+// Answers on one address, by UDP and TCP. Only the node and its tasks have names outside the zone resolved. Other hosts
+// are answered only on an address that is neither loopback nor a bridge's. Loop thread only.
 class Server {
  public:
-  // Everything that these refer to outlives the server.
-  struct Sources {
-    // Null while the node has no copy yet; wait_for_catalog() then waits for one, for a moment.
-    std::function<const catalog::Catalog*()> catalog;
-    std::function<io::Task<void>(std::stop_token)> wait_for_catalog;
-    std::function<std::vector<io::Address>()> upstreams;
-    // Whether that address is a task's or the node's own. Only those have other names resolved.
-    std::function<bool(const std::string& ip)> is_local;
-    bool answers_strangers = false;
-    std::string own_address;
-    uint16_t http_port = 0;
-  };
+  // All references outlive it.
+  Server(io::Loop& loop, io::Network& network, Rng& rng, Sources& sources, std::unique_ptr<io::Listener> listener,
+         std::unique_ptr<io::DatagramSocket> datagrams);
 
-  // Port 0 is any that is free for both protocols.
-  static Result<std::unique_ptr<Server>> open(io::Loop& loop, io::Network& network, Rng& rng, const io::Address& at,
-                                              Sources sources);
-  uint16_t port() const { return listener_->local().port; }
-  // The sockets close with the server.
-  io::Task<void> run(std::stop_token stop);
+  // After `drain` it takes no new query, and returns when it has answered the others. After `abort` it drops them.
+  io::Task<void> run(std::stop_token drain, std::stop_token abort);
 
  private:
-  Server(io::Loop& loop, io::Network& network, Rng& rng, Sources sources)
-      : loop_(loop), network_(network), rng_(rng), sources_(std::move(sources)), scope_(loop) {}
   // Absent: it takes waiting. Empty: no reply.
   std::optional<std::string> answer_at_once(std::string_view packet, const std::string& from, bool stream);
-  io::Task<std::string> answer_later(std::string packet, std::string from, bool stream);
+  io::Task<std::string> answer_later(std::string packet, bool stream);
+  std::string answer_from_table(const Query& query, bool stream, OutsideHosts& hosts);
+  io::Task<void> look_up(const std::string& host, Type type, std::vector<std::string>& addresses);
+  io::Task<std::string> forward(const std::string& packet, bool stream);  // empty: no name server has answered
   io::Task<Result<std::string>> ask(io::Address upstream, const std::string& packet, bool stream);
   io::Task<void> serve_datagrams();
   io::Task<void> reply_later(std::string packet, io::Address to);
@@ -50,10 +47,12 @@ class Server {
   io::Network& network_;
   Rng& rng_;
   SeededRng order_{rng_.next()};
-  const Sources sources_;
-  std::unique_ptr<io::Listener> listener_;
-  std::unique_ptr<io::DatagramSocket> socket_;
-  io::Scope scope_;
+  Sources& sources_;
+  const std::unique_ptr<io::Listener> listener_;
+  const std::unique_ptr<io::DatagramSocket> socket_;
+  const std::string own_ip_;
+  std::stop_source intake_;
+  io::Scope scope_{loop_};
   io::Permits sending_{loop_, 1};
   size_t waiting_ = 0, streams_ = 0;
 };

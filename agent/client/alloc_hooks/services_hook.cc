@@ -87,6 +87,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   ~ServicesHook() override { registry_.enroll(id_, nullptr); }
 
   void recover(const AllocInput& input) override {
+    finished_ = input.phase == AllocInput::Phase::kFinished;
     if (input.phase != AllocInput::Phase::kRunning) return;
 
     const bool changed = update_offers(input);
@@ -130,6 +131,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   };
 
   const schema::Allocation& alloc() const override { return *alloc_; }
+  bool finished() const override { return finished_; }
 
   void show_checks(schema::AllocChecksReply& reply) const override {
     for (const auto& [id, check] : checks_) {
@@ -190,8 +192,8 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     if (group == nullptr) return false;
     if (std::exchange(alloc_, input.alloc) != input.alloc) ++version_;  // also when a canary was promoted
 
-    const bool finished = input.phase == AllocInput::Phase::kFinished;
-    registry_.reserve(id_, finished ? std::vector<uint16_t>() : ports_bound_on_host(*alloc_));
+    finished_ = input.phase == AllocInput::Phase::kFinished;
+    registry_.reserve(id_, finished_ ? std::vector<uint16_t>() : ports_bound_on_host(*alloc_));
 
     const bool lives = input.phase == AllocInput::Phase::kRunning;
     waits_for_network_ = lives && !group->services().empty() && !networks_.has_group_network(*alloc_);
@@ -317,7 +319,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   std::map<std::string, Offer> offers_;                          // by task; "": the group's
   std::map<std::string, std::shared_ptr<RunningCheck>> checks_;  // by id
   std::string not_listed_;                                       // why
-  bool waits_for_network_ = false, published_ = false;
+  bool waits_for_network_ = false, published_ = false, finished_ = false;
 };
 
 }  // namespace

@@ -1,5 +1,8 @@
 #include "agent/client/hooks/task_files.h"
 
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
 namespace steppe::client {
 namespace {
 
@@ -36,6 +39,15 @@ io::Task<Result<WallTime>> TaskFiles::modified(TaskFile file) const {
   return io::run_blocking(loop_, [this, file = std::move(file)]() -> Result<WallTime> {
     STEPPE_TRY(const kernel::FileInfo info, directory_->root().stat(file.directory + "/" + file.path));
     return WallTime{info.modified_ns};
+  });
+}
+
+io::Task<uint64_t> TaskFiles::room_in_memory(TaskFile directory) const {
+  return io::run_blocking(loop_, [this, directory = std::move(directory)]() -> uint64_t {
+    const Result<kernel::Fd> opened = directory_->root().open_directory(directory.directory + "/" + directory.path);
+    struct statfs space{};
+    if (!opened.ok() || ::fstatfs(opened->get(), &space) != 0 || space.f_type != TMPFS_MAGIC) return 0;
+    return space.f_bavail * static_cast<uint64_t>(space.f_bsize);
   });
 }
 

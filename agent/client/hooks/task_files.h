@@ -26,6 +26,8 @@ class TaskFiles {
 
   io::Task<Result<std::string>> read(TaskFile file, Bytes limit) const;
   io::Task<Result<WallTime>> modified(TaskFile file) const;
+  // The bytes that a directory can still take. 0 unless it is in memory.
+  io::Task<uint64_t> room_in_memory(TaskFile directory) const;
 
  private:
   io::Loop& loop_;

@@ -60,20 +60,22 @@ class CopyReader : public CatalogReader {
 
   io::Task<Result<CatalogAnswer>> read_services(NomadServiceQuery query, uint64_t seen, std::stop_token stop) override {
     STEPPE_CO_TRY(const uint64_t index, co_await await_copy(query.name, seen, std::move(stop)));
-    co_return CatalogAnswer{nomad_services_json(*parts_.copy.get(), query), index};
+    co_return CatalogAnswer{nomad_services_json(*parts_.copy.last_known(), query), index, recalled()};
   }
 
  protected:
   // Waits for a change that may concern `service`, or with "" for any. Returns the index of the last one.
   io::Task<Result<uint64_t>> await_copy(std::string service, uint64_t seen, std::stop_token stop) {
-    STEPPE_CO_TRY_VOID(co_await parts_.copy.wait_ready(io::Deadline::in(parts_.loop, kFirstCopyLimit, stop)));
+    STEPPE_CO_TRY_VOID(co_await parts_.copy.wait_known(io::Deadline::in(parts_.loop, kFirstCopyLimit, stop)));
 
     const auto index_of = [&](const catalog::Catalog& now) {
       return std::max<uint64_t>(1, service.empty() ? now.index() : now.index_of(service));
     };
     co_await parts_.copy.wait_past(seen, index_of, io::Deadline::in(parts_.loop, kTemplateWait, stop));
-    co_return index_of(*parts_.copy.get());
+    co_return index_of(*parts_.copy.last_known());
   }
+
+  bool recalled() const { return parts_.copy.get() == nullptr; }
 
   const CatalogReaderParts parts_;
 };
@@ -121,10 +123,11 @@ class BuiltInReader final : public CopyReader {
 
     const schema::ConsulNode self = parts_.self();
     const http::Query selection = selection_of(query);
-    const consul::View view{*parts_.copy.get(), self, [](std::string_view) { return true; }, selection, query.name};
+    const consul::View view{*parts_.copy.last_known(), self, [](std::string_view) { return true; }, selection,
+                            query.name};
     Result<std::string> json = show_subject(query.subject, view);
     if (!json.ok() && json.error().code() != Code::kNotFound) co_return json.error();
-    co_return CatalogAnswer{json.ok() ? *std::move(json) : "null", index};
+    co_return CatalogAnswer{json.ok() ? *std::move(json) : "null", index, recalled()};
   }
 };
 

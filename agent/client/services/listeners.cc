@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <array>
 
-#include "agent/catalog/dns/server.h"
+#include "agent/catalog/dns/message.h"
 #include "agent/client/containers/name_files.h"
 #include "agent/http/server.h"
 #include "init/base/or_default.h"
@@ -16,17 +16,9 @@
 namespace steppe::client {
 namespace {
 
-constexpr const char* kHostNameServer = "127.0.0.86";
-constexpr uint16_t kDnsPort = 53;
-constexpr Duration kListenAgain = std::chrono::seconds(5), kCatalogPatience = std::chrono::seconds(2);
+using dns::kDnsPort;
 
-io::Task<void> serve_dns(std::unique_ptr<dns::Server> server, std::stop_token stop) {
-  co_await server->run(std::move(stop));
-}
-
-io::Task<void> wait_for_copy(io::Loop& loop, catalog::NodeCopy& copy, std::stop_token stop) {
-  (void)co_await copy.wait_ready(io::Deadline::in(loop, kCatalogPatience, std::move(stop)));
-}
+constexpr Duration kListenAgain = std::chrono::seconds(5);
 
 // A watch would otherwise keep its place for as long as it waits.
 io::Task<void> stop_at_hang_up(http::ResponseWriter& writer, io::Scope& exchange) {
@@ -63,33 +55,31 @@ void Listeners::reserve(const std::string& alloc_id, std::vector<uint16_t> ports
     changed_.set();
 }
 
-bool Listeners::is_local(const std::string& ip) const {
-  if (ip.starts_with("127.") || ip == "::1" || ip.starts_with("::ffff:127.")) return true;
-  const kernel::IpAddress address = or_default(kernel::IpAddress::parse(ip.starts_with("::ffff:") ? ip.substr(7) : ip));
-  return std::ranges::any_of(bridges_, [&](const auto& bridge) { return bridge.subnet.contains(address); });
+bool Listeners::is_local(const std::string& ip) const { return dns::is_local(dns_settings_.task_subnets, ip); }
+
+bool Listeners::is_reserved(uint16_t port) const {
+  return std::ranges::any_of(reserved_,
+                             [port](const auto& entry) { return std::ranges::contains(entry.second, port); });
 }
 
-std::set<Listeners::Place> Listeners::wanted() const {
-  const ServiceSettings& settings = parts_.settings;
-  std::set<std::string> addresses = {settings.bind_address, "127.0.0.1"};
-  std::set<Place> out;
-  for (const ContainerHost::BridgeInfo& bridge : bridges_) {
-    addresses.insert(bridge.gateway);
-    if (settings.resolves_for_tasks) out.emplace(Kind::kTaskDns, bridge.gateway, 0);
-  }
-  if (settings.resolves_for_tasks && ::geteuid() == 0) out.emplace(Kind::kTaskDns, kHostNameServer, kDnsPort);
+std::set<Listeners::Place> Listeners::places_of(uint16_t port) const {
+  if (port == 0 || is_reserved(port)) return {};
+
+  std::set<Place> places = {{"127.0.0.1", port}};
   // A datagram from a wildcard socket may leave by another address than its query came to.
-  if (is_wildcard(settings.bind_address)) addresses.erase(settings.bind_address);
-  addresses.insert(host_addresses_.begin(), host_addresses_.end());
-  for (const std::string& address : addresses) {
-    if (settings.dns_port != 0) out.emplace(Kind::kDns, address, settings.dns_port);
-    if (settings.http_port != 0) out.emplace(Kind::kHttp, address, settings.http_port);
-  }
-  std::erase_if(out, [&](const Place& place) {
-    const auto has_it = [&](const auto& entry) { return std::ranges::contains(entry.second, std::get<2>(place)); };
-    return stopped_ || std::ranges::any_of(reserved_, has_it);
-  });
-  return out;
+  if (!is_wildcard(parts_.settings.bind_address)) places.emplace(parts_.settings.bind_address, port);
+  for (const std::string& address : host_addresses_) places.emplace(address, port);
+  for (const ContainerHost::BridgeInfo& bridge : bridges_) places.emplace(bridge.gateway, port);
+  return places;
+}
+
+std::set<Listeners::Place> Listeners::dns_places() const {
+  std::set<Place> places = places_of(parts_.settings.dns_port);
+  if (!parts_.settings.resolves_for_tasks) return places;
+
+  for (const ContainerHost::BridgeInfo& bridge : bridges_) places.emplace(bridge.gateway, 0);
+  if (::geteuid() == 0 && !is_reserved(kDnsPort)) places.emplace(std::string(dns::kHostNetworkAddress), kDnsPort);
+  return places;
 }
 
 io::Task<void> Listeners::answer_http(http::Request& request, http::ResponseWriter& writer, bool strangers) {
@@ -127,97 +117,139 @@ io::Task<void> Listeners::serve_http(std::unique_ptr<io::Listener> listener, std
   co_await server.stop();
 }
 
-Result<> Listeners::open(const Place& place, Open& into) {
-  const auto& [kind, ip, port] = place;
-  const io::Address at{.ip = ip, .port = port};
-  if (kind == Kind::kHttp) {
-    STEPPE_TRY(auto listener, parts_.network.listen(at));
-    into.scope = std::make_unique<io::Scope>(parts_.loop);
-    into.scope->spawn(serve_http(std::move(listener), into.stop.get_token()));
-    return {};
+void Listeners::note_taken(const Place& place, const Error& error) {
+  taken_.insert(place);
+  if (!warned_.insert(place).second) return;
+  logger_.warn("a port of the service catalogue is taken; service_catalog can move it or turn it off",
+               {{"error", error}});
+}
+
+io::Task<void> Listeners::settle_http() {
+  const std::set<Place> places = stopped_ ? std::set<Place>() : places_of(parts_.settings.http_port);
+  for (const auto& [place, scope] : http_) {
+    if (places.contains(place)) continue;
+    scope->request_stop();
+    co_await scope->join();
   }
-  dns::Server::Sources sources{
-      .catalog = [this] { return parts_.copy.get() != nullptr ? parts_.copy.get() : parts_.copy_file.recalled(); },
-      .wait_for_catalog =
-          [this](std::stop_token stop) { return wait_for_copy(parts_.loop, parts_.copy, std::move(stop)); },
-      .upstreams = [this] { return upstreams_; },
-      .is_local = [this](const std::string& from) { return is_local(from); },
-      .answers_strangers = !is_local(ip),
-      .own_address = ip == kHostNameServer ? "127.0.0.1" : ip,
-      .http_port = parts_.settings.http_port};
-  STEPPE_TRY(auto server, dns::Server::open(parts_.loop, parts_.network, parts_.rng, at, std::move(sources)));
-  into.port = server->port();
-  into.scope = std::make_unique<io::Scope>(parts_.loop);
-  into.scope->spawn(serve_dns(std::move(server), into.stop.get_token()));
-  return {};
+  std::erase_if(http_, [&](const auto& entry) { return !places.contains(entry.first); });
+
+  for (const Place& place : places) {
+    if (http_.contains(place) || taken_.contains(place)) continue;
+    auto listener = parts_.network.listen({.ip = place.ip, .port = place.port});
+    if (!listener.ok()) {
+      note_taken(place, listener.error());
+      continue;
+    }
+
+    const auto& scope = http_[place] = std::make_unique<io::Scope>(parts_.loop);
+    scope->spawn(serve_http(*std::move(listener), scope->token()));
+  }
+}
+
+io::Task<void> Listeners::settle_dns() {
+  DnsProcess& process = parts_.dns;
+  const std::set<Place> places = dns_places();
+  for (auto at = process.ports().begin(); at != process.ports().end();) {
+    const Place place = (at++)->first;
+    if (!places.contains(place)) process.close(place);
+  }
+  std::erase_if(redirected_, [&](const Place& place) { return !places.contains(place); });
+
+  for (const Place& place : places) {
+    if (process.ports().contains(place) || taken_.contains(place)) continue;
+    if (const Result<> opened = process.open(place); !opened.ok()) note_taken(place, opened.error());
+  }
+
+  // A name server that runs as a job may forward to this one, so it is never asked.
+  const Workload workload = parts_.workload();
+  if (workload.has_port_53) dns_settings_.bridge_servers.clear();
+  dns_settings_.outlives_agent = workload.any || (!stopped_ && parts_.loop.now() < allocs_known_at_);
+  process.configure(dns_settings_);
+  co_await process.flush();
 }
 
 // A port map of a job on all addresses is looked up after these.
 io::Task<void> Listeners::redirect() {
-  for (const auto& [place, one] : open_) {
-    if (std::get<0>(place) != Kind::kTaskDns || std::get<2>(place) != 0 || !one.scope) continue;
-    const Result<> done = co_await parts_.containers.redirect(std::get<1>(place), kDnsPort, one.port);
-    if (!done.ok()) logger_.warn("tasks on a bridge cannot resolve services", {{"error", done.error()}});
+  for (const auto& [place, port] : parts_.dns.ports()) {
+    if (place.port != 0 || redirected_.contains(place) || taken_.contains(place)) continue;
+
+    const Result<> done = co_await parts_.containers.redirect(place.ip, kDnsPort, port.number);
+    (done.ok() ? redirected_ : taken_).insert(place);
+    if (!done.ok() && warned_.insert(place).second)
+      logger_.warn("tasks on a bridge cannot resolve services", {{"error", done.error()}});
   }
 }
 
 io::Task<void> Listeners::settle() {
   const auto turn = co_await settling_.take();
-  bridges_ = parts_.containers.bridges();
-  const std::set<Place> places = wanted();
-  bool changed = false;
-  for (auto at = open_.begin(); at != open_.end();) {
-    if (places.contains(at->first)) {
-      ++at;
-      continue;
-    }
-    at->second.stop.request_stop();
-    if (at->second.scope) co_await at->second.scope->join();
-    at = open_.erase(at);
-    changed = true;
-  }
-  for (const Place& place : places) {
-    if (open_.contains(place)) continue;
-    const Result<> opened = open(place, open_[place]);
-    changed = changed || opened.ok();
-    if (opened.ok() || !warned_.insert(place).second) continue;
-    logger_.warn("a port of the service catalogue is taken; service_catalog can move it or turn it off",
-                 {{"error", opened.error()}});
-  }
-  if (changed && !bridges_.empty() && !stopped_) co_await redirect();
+  const bool first_work = !dns_settings_.outlives_agent && parts_.workload().any;
+  if (first_work || parts_.containers.bridges().size() != bridges_.size()) co_await look_at_host();
+
+  co_await settle_http();
+  co_await settle_dns();
+  if (!stopped_) co_await redirect();
 }
 
 std::string Listeners::name_server(const std::string& gateway) const {
-  const auto found = open_.find(gateway.empty() ? Place{Kind::kTaskDns, kHostNameServer, kDnsPort}
-                                                : Place{Kind::kTaskDns, gateway, 0});
-  return found != open_.end() && found->second.scope ? std::get<1>(found->first) : "";
+  if (parts_.dns.failing()) return "";
+  if (!gateway.empty()) return redirected_.contains({gateway, 0}) ? gateway : "";
+
+  const Place on_host{std::string(dns::kHostNetworkAddress), kDnsPort};
+  return parts_.dns.ports().contains(on_host) ? on_host.ip : "";
 }
 
 io::Task<void> Listeners::look_at_host() {
+  bridges_ = parts_.containers.bridges();
+  dns::Settings found{.http_port = parts_.settings.http_port, .outlives_agent = dns_settings_.outlives_agent};
+  std::vector<std::string> gateways;
+  for (const ContainerHost::BridgeInfo& bridge : bridges_) {
+    found.task_subnets.push_back(bridge.subnet);
+    gateways.push_back(bridge.gateway);
+  }
+
+  // With dns_port = 53 the server on a bridge is this one.
+  const Workload workload = parts_.workload();
+  const bool in_use = workload.any || parts_.dns.adopted();
+  if (in_use && !workload.has_port_53 && parts_.settings.dns_port != kDnsPort)
+    found.bridge_servers = co_await bridge_servers_.find(gateways);
+
   const auto text = co_await io::run_blocking(parts_.loop, [] { return kernel::read_host_file("/etc/resolv.conf"); });
+  for (const std::string& server : parse_resolv_conf(text.value_or("")).servers) {
+    const bool own = server == dns::kHostNetworkAddress || parts_.dns.ports().contains({server, kDnsPort}) ||
+                     (std::ranges::contains(gateways, server) && !std::ranges::contains(found.bridge_servers, server));
+    if (!own && kernel::IpAddress::parse(server).ok()) found.upstreams.push_back(server);
+  }
+  dns_settings_ = std::move(found);
+
   if (const std::string& bound = parts_.settings.bind_address; is_wildcard(bound))
     host_addresses_ = co_await io::run_blocking(parts_.loop, [&bound] { return addresses_of_host(bound == "::"); });
-  upstreams_.clear();
-  for (const std::string& server : parse_resolv_conf(text.value_or("")).servers) {
-    const bool own =
-        server == kHostNameServer || std::ranges::contains(bridges_, server, &ContainerHost::BridgeInfo::gateway);
-    if (!own && kernel::IpAddress::parse(server).ok()) upstreams_.push_back({.ip = server, .port = kDnsPort});
-  }
+}
+
+io::Task<void> Listeners::start() {
+  co_await parts_.dns.adopt();
+  if (parts_.dns.adopted()) allocs_known_at_ = parts_.loop.now() + kListenAgain;
+  co_await look_at_host();
 }
 
 io::Task<void> Listeners::run(std::stop_token stop) {
-  while (!stop.stop_requested()) {
-    co_await look_at_host();
-    {
-      const auto turn = co_await settling_.take();
-      std::erase_if(open_, [](const auto& entry) { return !entry.second.scope; });
-    }
+  io::Scope serving(parts_.loop);
+  serving.spawn(parts_.dns.run(serving.token()));
+
+  while (true) {
     changed_.reset();
     co_await settle();
     (void)co_await changed_.wait(io::Deadline::in(parts_.loop, kListenAgain, stop));
+    if (stop.stop_requested()) break;
+
+    const auto turn = co_await settling_.take();
+    taken_.clear();
+    co_await look_at_host();
   }
+
   stopped_ = true;
   co_await settle();
+  serving.request_stop();
+  co_await serving.join();
 }
 
 }  // namespace steppe::client

@@ -3,7 +3,8 @@
 #include <format>
 
 #include "agent/catalog/copy_file.h"
-#include "agent/catalog/dns/zone.h"
+#include "agent/catalog/dns/message.h"
+#include "agent/client/dns/records.h"
 #include "agent/client/services/catalog_readers.h"
 #include "agent/client/services/listeners.h"
 #include "agent/client/services/outside_probe.h"
@@ -58,6 +59,18 @@ io::Task<endpoint::Outcome<>> show_checks(const std::map<std::string, const Allo
   co_return endpoint::Outcome<>();
 }
 
+Listeners::Workload workload_of(const std::map<std::string, const AllocChecks*, std::less<>>& allocs) {
+  Listeners::Workload workload;
+  for (const auto& [id, entry] : allocs) {
+    if (entry->finished()) continue;
+
+    workload.any = true;
+    for (const auto& port : entry->alloc().allocated_resources().shared().ports())
+      workload.has_port_53 = workload.has_port_53 || port.value() == dns::kDnsPort;
+  }
+  return workload;
+}
+
 }  // namespace
 
 struct ServiceHost::Parts {
@@ -69,13 +82,24 @@ struct ServiceHost::Parts {
                 reporter.repeat_all();
                 api.catalog_read_whole();
               },
-              [&host] { return host.vouch_for_servers(); }, [this] { copy_file.changed(*copy.get()); }}),
+              [&host] { return host.vouch_for_servers(); }, std::bind_front(&Parts::copy_changed, this)}),
         copy_file(host.loop_, host.logger_, host.settings_.state_dir),
         api(host.loop_, caller, copy, api_settings(host)),
-        listeners({host.loop_, *host.network_, host.rng_, host.settings_, copy, copy_file, api, host.containers_},
-                  host.logger_),
+        dns(host.loop_, host.rng_, host.logger_, copy, host.settings_.state_dir),
         consul(host.loop_, *host.network_, host.rng_, host.settings_.consul),
-        consul_agent(host.loop_, consul, host.logger_, "_nomad-task-") {}
+        consul_agent(host.loop_, consul, host.logger_, "_nomad-task-") {
+    if (host.containers_ == nullptr) return;
+
+    const auto workload = [&host] { return workload_of(host.allocs_); };
+    listeners.emplace(
+        Listeners::Parts{host.loop_, *host.network_, host.rng_, host.settings_, dns, api, *host.containers_, workload},
+        host.logger_);
+  }
+
+  void copy_changed(const catalog::NodeCopy::Change& change) {
+    copy_file.changed(*copy.last_known());
+    dns.catalog_changed(change);
+  }
 
   consul::Api::Settings api_settings(ServiceHost& host) {
     const auto self = [&host] { return host.consul_node(); };
@@ -96,23 +120,26 @@ struct ServiceHost::Parts {
   catalog::NodeCopy copy;
   catalog::CopyFile copy_file;
   consul::Api api;
-  Listeners listeners;
+  DnsProcess dns;
+  std::optional<Listeners> listeners;
   providers::HttpPeer consul;
   providers::ConsulAgent consul_agent;
 };
 
 ServiceHost::ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint::Caller& caller,
-                         ContainerHost& containers, ServiceSettings settings)
+                         ContainerHost* containers, ServiceSettings settings, std::unique_ptr<io::Network> network)
     : loop_(loop),
       rng_(rng),
       logger_(std::move(logger)),
       caller_(caller),
       containers_(containers),
       settings_(std::move(settings)),
-      network_(io::make_posix_network(loop)),
+      network_(network ? std::move(network) : io::make_posix_network(loop)),
       parts_(std::make_unique<Parts>(*this, caller)) {
-  containers_.name_server = [this](std::string gateway) { return name_server(std::move(gateway)); };
-  containers_.resolve_by(catalog_lookup());
+  if (containers_ != nullptr) {
+    containers_->name_server = [this](std::string gateway) { return name_server(std::move(gateway)); };
+    containers_->resolve_by(catalog_lookup());
+  }
   if (!settings_.vault) return;
 
   providers::VaultSettings vault = *settings_.vault;
@@ -208,8 +235,12 @@ io::Task<void> ServiceHost::start(std::function<const schema::Node&()> node, io:
   reader_ =
       built_in_ ? make_built_in_reader(std::move(reading)) : make_consul_reader(std::move(reading), parts_->consul);
 
-  if (built_in_) co_await parts_->copy_file.load();
-  if (built_in_) scope.spawn(parts_->copy_file.run(stop));
+  std::optional<catalog::Catalog> kept = co_await parts_->copy_file.load();
+  if (kept) parts_->copy.recall(*std::move(kept));
+  if (!built_in_) co_await parts_->dns.dismiss();
+  else if (parts_->listeners) co_await parts_->listeners->start();
+
+  scope.spawn(parts_->copy_file.run(stop));
   scope.spawn(parts_->reporter.run(node_, stop));
   scope.spawn(parts_->copy.run(stop));
   if (!built_in_ || vault_) scope.spawn(watch_providers(stop));
@@ -217,19 +248,23 @@ io::Task<void> ServiceHost::start(std::function<const schema::Node&()> node, io:
   // Their TTLs must run, whether anybody asks or not.
   if (kernel::read_host_file(settings_.state_dir + "/" + kOutsideFile).ok()) (void)parts_->copy.get();
   scope.spawn(parts_->api.run(stop));
-  scope.spawn(parts_->listeners.run(stop));
+  if (parts_->listeners) scope.spawn(parts_->listeners->run(stop));
 }
 
 void ServiceHost::enroll(const std::string& alloc_id, const AllocChecks* checks) {
-  if (checks == nullptr) allocs_.erase(alloc_id);
-  else allocs_[alloc_id] = checks;
+  if (checks == nullptr) {
+    allocs_.erase(alloc_id);
+    parts_->copy.forget_own(alloc_id);
+    return;
+  }
+  allocs_[alloc_id] = checks;
 
   // A node with work has the catalogue before it is first asked, which may be after it has lost the servers.
-  if (checks != nullptr && built_in_) (void)parts_->copy.get();
+  if (built_in_) (void)parts_->copy.get();
 }
 
 void ServiceHost::reserve(const std::string& alloc_id, std::vector<uint16_t> ports) {
-  parts_->listeners.reserve(alloc_id, std::move(ports));
+  if (parts_->listeners) parts_->listeners->reserve(alloc_id, std::move(ports));
 }
 
 Result<> ServiceHost::publish(const std::string& alloc_id, std::vector<ServiceSpec> services) {
@@ -244,8 +279,21 @@ Result<> ServiceHost::publish(const std::string& alloc_id, std::vector<ServiceSp
   if (!set.services().empty()) (void)parts_->copy.get();  // by which a restore of the servers is noticed
 
   const Result<> fits = fit_to_limit(set);
+  offer_to_copy(set);
   parts_->reporter.set(std::move(set));
   return fits;
+}
+
+// With what the servers would add to it.
+void ServiceHost::offer_to_copy(schema::ServiceSet set) {
+  const schema::Allocation& alloc = allocs_.at(set.id())->alloc();
+  set.set_namespace_(alloc.namespace_());
+  set.set_job_id(alloc.job_id());
+  set.set_node_id(node_().id());
+  set.set_datacenter(node_().datacenter());
+  set.set_node_name(node_().name());
+  set.set_node_address(node_address());
+  parts_->copy.offer_own(std::move(set));
 }
 
 void ServiceHost::script_has_run(const std::string& check_id, std::string_view status, const std::string& output) {
@@ -256,16 +304,16 @@ io::Task<ProbeResult> ServiceHost::probe(const CheckSpec& spec, io::Deadline dea
   return probe_network({loop_, *network_, rng_, catalog_lookup()}, spec, std::move(deadline));
 }
 
+const catalog::Catalog* ServiceHost::last_known_catalog() { return parts_->copy.last_known(); }
+
 resolver::CatalogLookup ServiceHost::catalog_lookup() { return std::bind_front(&ServiceHost::address_of, this); }
 
 io::Task<std::string> ServiceHost::address_of(std::string host, io::Deadline deadline) {
   if (!reader_ || !built_in_) co_return "";
 
   deadline.at = std::min(deadline.at, loop_.now() + kCatalogNameLimit);
-  const Result<> ready = co_await parts_->copy.wait_ready(std::move(deadline));
-  const catalog::Catalog* known = ready.ok() ? parts_->copy.get() : parts_->copy_file.recalled();
-  if (host.ends_with('.')) host.pop_back();
-  co_return known == nullptr ? "" : dns::address_of(*known, host, rng_);
+  const Result<> known = co_await parts_->copy.wait_known(std::move(deadline));
+  co_return known.ok() ? catalog_address(*last_known_catalog(), host, rng_) : "";
 }
 
 schema::ConsulNode ServiceHost::consul_node() const {
@@ -284,8 +332,8 @@ std::string ServiceHost::node_address() const {
 
 io::Task<std::string> ServiceHost::name_server(std::string gateway) {
   if (!built_in_) co_return "";
-  co_await parts_->listeners.settle();
-  co_return parts_->listeners.name_server(gateway);
+  co_await parts_->listeners->settle();
+  co_return parts_->listeners->name_server(gateway);
 }
 
 io::Task<Result<schema::SidecarIdentity>> ServiceHost::sign_sidecar(std::string alloc_id, std::string service,
@@ -310,6 +358,7 @@ io::Task<Result<schema::SidecarIdentity>> ServiceHost::sign_sidecar(std::string 
   identity.set_certificate((*reply)->certificate());
   identity.set_key(key.private_key.reveal());
   identity.set_authority((*reply)->authority().certificate());
+  identity.set_authority_id((*reply)->authority_id());
   co_return identity;
 }
 
@@ -321,6 +370,13 @@ io::Task<Result<uint64_t>> ServiceHost::route_sidecar(schema::SidecarRoutes& rou
   co_await parts_->copy.wait_past(seen, moved, deadline);
   add_catalog(*parts_->copy.get(), node_().datacenter(), routes);
   co_return routes_index(*parts_->copy.get(), routes);
+}
+
+io::Task<Result<>> ServiceHost::intercept(std::string alloc_id, network::Interception rules) {
+  if (containers_ == nullptr) co_return Error(Code::kUnsupported, "this node has no network namespaces");
+
+  STEPPE_CO_TRY(const kernel::Fd space, containers_->network_namespace(alloc_id));
+  co_return co_await io::run_blocking(loop_, [&] { return network::intercept(space, rules); });
 }
 
 }  // namespace steppe::client

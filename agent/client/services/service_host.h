@@ -13,6 +13,9 @@
 #include "init/base/log.h"
 #include "init/io/scope.h"
 
+namespace steppe::catalog {
+class Catalog;
+}
 namespace steppe::endpoint {
 class Caller;
 class Dispatcher;
@@ -29,9 +32,10 @@ class ContainerHost;
 // A node's part in the service catalogue, and its way to a real Consul and a real Vault. Loop thread only.
 class ServiceHost final : public ServiceRegistry, public ServiceMesh {
  public:
-  // All references outlive it.
-  ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint::Caller& caller, ContainerHost& containers,
-              ServiceSettings settings);
+  // All references outlive it, and so does `containers`. Without that, as in a simulation, it opens no port. A null
+  // `network` is the machine's own.
+  ServiceHost(io::Loop& loop, Rng& rng, log::Logger logger, endpoint::Caller& caller, ContainerHost* containers,
+              ServiceSettings settings, std::unique_ptr<io::Network> network = nullptr);
   ~ServiceHost() override;
   void add_methods(endpoint::Dispatcher& dispatcher);
 
@@ -58,6 +62,7 @@ class ServiceHost final : public ServiceRegistry, public ServiceMesh {
   // or with "" on the host's network; empty when there is none.
   io::Task<std::string> name_server(std::string gateway);
   CatalogReader& catalog() const { return *reader_; }  // after start()
+  const catalog::Catalog* last_known_catalog();  // null: none yet
   providers::Vault* vault() const { return vault_.get(); }  // null: none is configured
   // For the agent's own requests. It knows nothing before start(), and on a node that uses a real Consul.
   resolver::CatalogLookup catalog_lookup();
@@ -66,6 +71,7 @@ class ServiceHost final : public ServiceRegistry, public ServiceMesh {
                                                          std::stop_token stop) override;
   io::Task<Result<uint64_t>> route_sidecar(schema::SidecarRoutes& routes, uint64_t seen,
                                            io::Deadline deadline) override;
+  io::Task<Result<>> intercept(std::string alloc_id, network::Interception rules) override;
 
  private:
   struct Parts;
@@ -74,13 +80,14 @@ class ServiceHost final : public ServiceRegistry, public ServiceMesh {
   io::Task<bool> look_at_providers(std::stop_token stop);
   io::Task<std::string> address_of(std::string host, io::Deadline deadline);
   schema::ConsulNode consul_node() const;
+  void offer_to_copy(schema::ServiceSet set);
   void remember(const char* file, std::string_view text);
 
   io::Loop& loop_;
   Rng& rng_;
   log::Logger logger_;
   endpoint::Caller& caller_;
-  ContainerHost& containers_;
+  ContainerHost* containers_;
   const ServiceSettings settings_;
   std::unique_ptr<io::Network> network_;
   std::function<const schema::Node&()> node_;

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "agent/network/transparent_proxy.h"
 #include "agent/schema/connect.pb.h"
 #include "init/io/wait.h"
 
@@ -18,6 +19,8 @@ class ServiceMesh {
   // Adds what the catalogue says to `routes`, once its index has passed `seen` or at the deadline. Returns that index.
   virtual io::Task<Result<uint64_t>> route_sidecar(schema::SidecarRoutes& routes, uint64_t seen,
                                                    io::Deadline deadline) = 0;
+  // In the network namespace of that allocation's group.
+  virtual io::Task<Result<>> intercept(std::string alloc_id, network::Interception rules) = 0;
 };
 
 }  // namespace steppe::client

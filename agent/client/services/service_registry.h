@@ -13,6 +13,7 @@ class AllocChecks {
  public:
   virtual ~AllocChecks() = default;
   virtual const schema::Allocation& alloc() const = 0;
+  virtual bool finished() const = 0;
   virtual void show_checks(schema::AllocChecksReply& reply) const = 0;
 };
 

@@ -4,9 +4,11 @@
 #include <format>
 
 #include "agent/catalog/connect.h"
+#include "agent/client/context/task_group.h"
 #include "agent/model/connect.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
+#include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/stream.h"
 
@@ -14,6 +16,7 @@ namespace steppe::client {
 namespace {
 
 constexpr Duration kSidecarCheckInterval = std::chrono::seconds(10);
+constexpr int64_t kUsualOutboundPort = 15001;
 
 // Inside the group's network namespace.
 Result<int64_t> inner_port(const schema::Allocation& alloc, const std::string& label) {
@@ -39,6 +42,31 @@ Result<std::string> outer_listener(const schema::Allocation& alloc, const std::s
   const bool ipv6 =
       std::ranges::any_of(ports, [&](const auto& one) { return one.label() == label && one.host_ip().contains(':'); });
   return std::format("{}:{}", ipv6 ? "[::]" : "0.0.0.0", port);
+}
+
+// As in Consul's API, the node's own datacenter stands for the region.
+void add_instances(const catalog::Catalog& catalog, const std::string& datacenter, schema::SidecarUpstream& upstream) {
+  const bool anywhere = upstream.datacenter().empty() || upstream.datacenter() == datacenter;
+  for (const catalog::Endpoint& endpoint : catalog::connect_endpoints(catalog, upstream.service())) {
+    const std::string_view status = endpoint.status();
+    if (status == catalog::kCritical || (!anywhere && endpoint.set->datacenter() != upstream.datacenter())) continue;
+
+    const schema::ServiceInstance& instance = *endpoint.service;
+    schema::SidecarEndpoint& out = *upstream.add_endpoints();
+    out.set_address(io::Address{.ip = endpoint.address(), .port = static_cast<uint16_t>(instance.port())}.text());
+    out.set_weight(status == catalog::kPassing ? instance.passing_weight() : instance.warning_weight());
+  }
+}
+
+// A denied one is listed so that the sidecar can name it.
+void add_virtual_upstreams(const catalog::Catalog& catalog, schema::SidecarRoutes& routes) {
+  for (const auto& [service, instances] : catalog.mesh_services()) {
+    schema::SidecarUpstream& upstream = *routes.add_virtual_upstreams();
+    upstream.set_service(service);
+    upstream.set_listen(catalog::virtual_address(service));
+    upstream.set_denied(!catalog::allows_connection(catalog.intentions, routes.service(), service));
+    if (!upstream.denied()) add_instances(catalog, "", upstream);
+  }
 }
 
 }  // namespace
@@ -75,23 +103,47 @@ Result<schema::SidecarRoutes> sidecar_ports(const schema::Allocation& alloc, con
     STEPPE_TRY(const io::Address at, io::Address::parse(env.replace(given->second.text())).wrap(given->first));
     out.set_metrics(at.text());
   }
+  if (const int64_t given = proxy.transparent_proxy().outbound_port(); proxy.has_transparent_proxy())
+    out.set_outbound(std::format("127.0.0.1:{}", given == 0 ? kUsualOutboundPort : given));
   return out;
 }
 
-void add_catalog(const catalog::Catalog& catalog, const std::string& datacenter, schema::SidecarRoutes& routes) {
-  for (schema::SidecarUpstream& upstream : *routes.mutable_upstreams()) {
-    // As in Consul's API: the node's own datacenter stands for the region.
-    const bool anywhere = upstream.datacenter().empty() || upstream.datacenter() == datacenter;
-    for (const catalog::Endpoint& endpoint : catalog::connect_endpoints(catalog, upstream.service())) {
-      const std::string_view status = endpoint.status();
-      if (status == catalog::kCritical || (!anywhere && endpoint.set->datacenter() != upstream.datacenter())) continue;
-      schema::SidecarEndpoint& out = *upstream.add_endpoints();
-      out.set_address(
-          io::Address{.ip = endpoint.address(), .port = static_cast<uint16_t>(endpoint.service->port())}.text());
-      out.set_weight(status == catalog::kPassing ? endpoint.service->passing_weight()
-                                                 : endpoint.service->warning_weight());
-    }
+Result<network::Interception> sidecar_interception(const schema::Allocation& alloc, const schema::Service& service,
+                                                   const schema::SidecarRoutes& routes) {
+  const schema::ConsulTransparentProxy& wanted = service.connect().sidecar_service().proxy().transparent_proxy();
+  const auto port_of = [](const std::string& listener) { return or_default(io::Address::parse(listener)).port; };
+  network::Interception rules{.inbound_port = port_of(routes.listen()), .outbound_port = port_of(routes.outbound())};
+  STEPPE_TRY(rules.destinations, kernel::IpPrefix::parse(catalog::kVirtualNetwork));
+
+  // As in Nomad, a static port is meant for callers outside the mesh.
+  std::vector<std::string> open(wanted.exclude_inbound_ports().begin(), wanted.exclude_inbound_ports().end());
+  for (const schema::NetworkResource& network : group_of(alloc)->networks())
+    std::ranges::transform(network.reserved_ports(), std::back_inserter(open), &schema::Port::label);
+  for (const std::string& label : open) {
+    STEPPE_TRY(rules.open_ports.emplace_back(), inner_port(alloc, label));
   }
+  for (const schema::SidecarExposedPath& exposed : routes.exposed())
+    rules.open_ports.push_back(port_of(exposed.listen()));
+  if (!routes.metrics().empty()) rules.open_ports.push_back(port_of(routes.metrics()));
+
+  rules.excluded_ports.assign(wanted.exclude_outbound_ports().begin(), wanted.exclude_outbound_ports().end());
+  for (const std::string& network : wanted.exclude_outbound_cidrs()) {
+    STEPPE_TRY(rules.excluded_networks.emplace_back(), kernel::IpPrefix::parse(network));
+  }
+
+  std::vector<std::string> users(wanted.exclude_uids().begin(), wanted.exclude_uids().end());
+  if (!wanted.uid().empty()) users.push_back(wanted.uid());
+  for (const std::string& user : users) {
+    STEPPE_TRY(rules.excluded_users.emplace_back(), parse_uint(user));
+  }
+  return rules;
+}
+
+void add_catalog(const catalog::Catalog& catalog, const std::string& datacenter, schema::SidecarRoutes& routes) {
+  for (schema::SidecarUpstream& upstream : *routes.mutable_upstreams()) add_instances(catalog, datacenter, upstream);
+  if (!routes.outbound().empty()) add_virtual_upstreams(catalog, routes);
+
+  routes.set_authority_id(catalog.intentions.authority_id());
   for (const auto& [source, allowed] : catalog::sources_of(catalog.intentions, routes.service())) {
     if (source == "*") routes.set_other_sources(allowed);
     else (*routes.mutable_sources())[source] = allowed;
@@ -99,7 +151,8 @@ void add_catalog(const catalog::Catalog& catalog, const std::string& datacenter,
 }
 
 uint64_t routes_index(const catalog::Catalog& catalog, const schema::SidecarRoutes& routes) {
-  uint64_t index = std::max<uint64_t>(catalog.intentions.index(), 1);
+  uint64_t index = std::max<uint64_t>(catalog.intentions_index(), 1);
+  if (!routes.outbound().empty()) index = std::max(index, catalog.mesh_index());
   for (const schema::SidecarUpstream& upstream : routes.upstreams())
     index = std::max(index, catalog::connect_index(catalog, upstream.service()));
   return index;

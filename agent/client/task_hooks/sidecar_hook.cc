@@ -16,7 +16,7 @@ namespace steppe::client {
 namespace {
 
 constexpr FileOwner kSidecarOwner{proxy::kSidecarUser, proxy::kSidecarUser};
-constexpr Duration kSidecarRenewal = std::chrono::hours(24);  // a third of a certificate's life
+constexpr Duration kCertificateLife = std::chrono::hours(72), kSidecarRenewal = kCertificateLife / 3;
 constexpr Duration kFirstRoutesLimit = std::chrono::seconds(10), kRoutesWait = std::chrono::minutes(5);
 constexpr Duration kProblemLook = std::chrono::seconds(2);
 constexpr Bytes kLongestProblem = Bytes::kib(1);
@@ -31,7 +31,10 @@ class SidecarHook final : public TaskHook {
  public:
   SidecarHook(const TaskHookContext& context, ServiceMesh& mesh) : context_(context), mesh_(mesh) {}
 
-  io::Task<Result<HookOutput>> prepare(const TaskInput&, std::stop_token stop) override {
+  io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
+    const Result<> intercepted = co_await intercept(input);
+    if (!intercepted.ok()) co_return from_outside(intercepted.error()).wrap("Connect");
+
     io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
     while (true) {
       const Result<> done = co_await write_both(stop);
@@ -39,6 +42,14 @@ class SidecarHook final : public TaskHook {
 
       const Error error = from_outside(done.error()).wrap("Connect");
       if (!worth_retrying(error)) co_return error;
+
+      const bool restarts = co_await has_usable_files(input);
+      if (restarts) {
+        context_.task.emit_event(setup_message("The sidecar starts with its last certificate: " + error.message()));
+        renewal_ = {};
+        co_return HookOutput();
+      }
+
       if (backoff.failures() == 2) context_.task.emit_event(setup_message("Waiting for " + error.message()));
       STEPPE_CO_TRY_VOID(co_await pause_for_servers(context_, backoff, error, stop));
     }
@@ -59,9 +70,30 @@ class SidecarHook final : public TaskHook {
   }
 
  private:
+  io::Task<Result<>> intercept(const TaskInput& input) {
+    STEPPE_CO_TRY(const schema::SidecarRoutes routes, own_ports(input));
+    if (routes.outbound().empty()) co_return Result<>();
+
+    const schema::Service& service = *model::service_of_sidecar(*group_of(*input.alloc), *input.task);
+    STEPPE_CO_TRY(network::Interception rules, sidecar_interception(*input.alloc, service, routes));
+    co_return co_await mesh_.intercept(input.alloc->id(), std::move(rules));
+  }
+
+  // Those of an earlier attempt, with a certificate that has not expired.
+  io::Task<bool> has_usable_files(const TaskInput& input) {
+    const TaskFile identity{input.name(), proxy::kIdentityFile}, routes{input.name(), proxy::kRoutesFile};
+    const Result<WallTime> signed_at = co_await context_.files.modified(identity);
+    const Result<WallTime> routed_at = co_await context_.files.modified(routes);
+    co_return signed_at.ok() && routed_at.ok() && context_.loop.wall() - *signed_at < kCertificateLife;
+  }
+
+  // The node's copy may be behind the servers that sign, so each id that it announces causes at most one renewal.
+  bool authority_changed() const { return announced_authority_ != renewed_for_ && announced_authority_ != authority_; }
+
   io::Task<Result<>> write_identity(std::stop_token stop) {
     const TaskInput input = context_.task.input();
     STEPPE_CO_TRY(const schema::SidecarRoutes routes, own_ports(input));
+    const std::string announced = announced_authority_;
     STEPPE_CO_TRY(const schema::SidecarIdentity identity,
                   co_await mesh_.sign_sidecar(input.alloc->id(), routes.service(), std::move(stop)));
 
@@ -69,6 +101,8 @@ class SidecarHook final : public TaskHook {
     STEPPE_CO_TRY_VOID(
         co_await context_.files.write({input.name(), proxy::kIdentityFile}, std::move(text), {0600, kSidecarOwner}));
     renewal_ = DueTime::in(context_.loop, kSidecarRenewal);
+    authority_ = identity.authority_id();
+    renewed_for_ = announced;
     co_return Result<>();
   }
 
@@ -78,6 +112,10 @@ class SidecarHook final : public TaskHook {
     STEPPE_CO_TRY(schema::SidecarRoutes routes, own_ports(input));
     STEPPE_CO_TRY(const uint64_t index, co_await mesh_.route_sidecar(routes, seen, deadline));
     if (deadline.stop.stop_requested()) co_return Error(Code::kCancelled, "the sidecar has ended");
+
+    announced_authority_ = routes.authority_id();
+    if (authority_changed()) until_renewal_.request_stop();
+    else renewed_for_ = announced_authority_;
 
     Secret text(schema::write_json(routes));
     STEPPE_CO_TRY_VOID(
@@ -93,8 +131,15 @@ class SidecarHook final : public TaskHook {
 
   io::Task<void> renew_identity(std::stop_token stop) {
     io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
-    while ((co_await sleep_until_due(context_.loop, renewal_, stop)).ok()) {
+    while (true) {
+      until_renewal_ = {};
+      const std::stop_callback relay(stop, [source = until_renewal_]() mutable { source.request_stop(); });
+      if (!authority_changed()) (void)co_await sleep_until_due(context_.loop, renewal_, until_renewal_.get_token());
+      if (stop.stop_requested()) co_return;
+
       const Result<> done = co_await write_identity(stop);
+      if (!done.ok() && done.error().code() == Code::kInvalid && backoff.failures() == 0)
+        context_.task.emit_event(setup_message("The certificate is not renewed: " + done.error().message()));
       if (done.ok()) backoff.reset();
       else (void)co_await pause_for_servers(context_, backoff, done.error(), stop);
     }
@@ -135,6 +180,8 @@ class SidecarHook final : public TaskHook {
   const TaskHookContext context_;
   ServiceMesh& mesh_;
   DueTime renewal_;  // of the certificate
+  std::stop_source until_renewal_;
+  std::string authority_, announced_authority_, renewed_for_;  // ids: the first is that of the certificate
 };
 
 }  // namespace

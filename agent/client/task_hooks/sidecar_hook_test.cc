@@ -22,6 +22,7 @@ class FakeMesh final : public ServiceMesh {
     if (!answer.ok()) co_return answer.error();
     schema::SidecarIdentity identity;
     identity.set_certificate(service + "-" + std::to_string(++signed_count));
+    identity.set_authority_id(authority);
     co_return identity;
   }
 
@@ -30,9 +31,17 @@ class FakeMesh final : public ServiceMesh {
     if (seen > sources_.size()) (void)co_await changed_.wait(deadline);
     if (!answer.ok()) co_return answer.error();
     for (const std::string& source : sources_) (*routes.mutable_sources())[source] = true;
+    routes.set_authority_id(authority);
     co_return uint64_t{sources_.size() + 1};
   }
 
+  io::Task<Result<>> intercept(std::string, network::Interception rules) override {
+    intercepted = std::move(rules);
+    co_return Result<>();
+  }
+
+  network::Interception intercepted;
+  std::string authority = "first";
   Result<> answer;
   int signed_count = 0;
 
@@ -101,6 +110,30 @@ TEST_F(SidecarHookTest, AfterAKillTheFilesStayUntilTheServersAnswer) {
   mesh_.answer = {};
   loop_.run_for(1min);
   EXPECT_THAT(read(proxy::kIdentityFile), testing::HasSubstr("api-2"));
+}
+
+TEST_F(SidecarHookTest, AnotherAuthorityRenewsTheCertificateOnce) {
+  start();
+  for (const char* authority : {"second", "first"}) {
+    const int before = mesh_.signed_count;
+    mesh_.authority = authority;
+    mesh_.allow("billing");
+    loop_.run_for(1h);
+    EXPECT_EQ(mesh_.signed_count, before + 1);
+  }
+}
+
+TEST_F(SidecarHookTest, ATransparentProxyLeavesStaticAndExcludedPortsOpen) {
+  merge(group(), R"(networks { reserved_ports { label: "admin" value: 81 } })");
+  merge(*alloc_.mutable_allocated_resources(), R"(shared { ports { label: "admin" value: 81 to: 8081 } })");
+  merge(*group().mutable_services(0)->mutable_connect(),
+        R"(sidecar_service { proxy { transparent_proxy { exclude_inbound_ports: "22" exclude_uids: "7" } } })");
+  start();
+
+  EXPECT_EQ(mesh_.intercepted.inbound_port, 21000);
+  EXPECT_EQ(mesh_.intercepted.outbound_port, 15001);
+  EXPECT_THAT(mesh_.intercepted.open_ports, testing::ElementsAre(22, 8081));
+  EXPECT_THAT(mesh_.intercepted.excluded_users, testing::ElementsAre(7));
 }
 
 TEST_F(SidecarHookTest, NothingIsWrittenAfterRelease) {

@@ -63,6 +63,7 @@ class TemplateHook final : public TaskHook {
   io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
     env_.clear();
     recovered_ = false;
+    unverified_.clear();
     // While no server answers, a task that ran before restarts on what it knew.
     if (reads_outside()) (void)co_await sources_->fetch(Wait::kNo, stop);
 
@@ -81,6 +82,8 @@ class TemplateHook final : public TaskHook {
   // What the agent before had rendered into the environment is in the files.
   io::Task<HookEnv> recover(const TaskInput& input) override {
     recovered_ = true;
+    for (size_t i = 0; i < reads_.size(); ++i) unverified_.insert(i);
+
     for (const schema::Template& entry : input.task->templates()) {
       if (!entry.envvars()) continue;
 
@@ -154,13 +157,17 @@ class TemplateHook final : public TaskHook {
     for (int round = 0; round < kMaxRenderRounds; ++round) {
       TaskInput input = context_.task.input();
       TemplateFiles files(input, rules_);
-      TemplateJob job{entry, std::move(input), rules_, std::move(files), sources_->known(), context_.loop.wall()};
+      const std::shared_ptr<const KnownVariables> known = sources_->known();
+      TemplateJob job{entry, std::move(input), rules_, std::move(files), known, context_.loop.wall()};
       auto work = [job = std::move(job)] { return Result<Rendered>(job.run()); };
       Result<Rendered> out =
           co_await reading_.run(std::move(work), io::Deadline::in(context_.loop, kRenderLimit, stop));
       if (stop.stop_requested()) co_return Error(Code::kCancelled, "the task needs it no more");
       if (!out.ok()) co_return Error(Code::kTimeout, "a file that it reads does not answer");
 
+      out->reads.recalled = std::ranges::any_of(known->by_key, [&](const auto& value) {
+        return value.second.recalled && out->reads.versions.contains(value.first);
+      });
       note_reads(position, out->reads);
       if (!out->reads.unknown()) co_return out;
       STEPPE_CO_TRY_VOID(co_await sources_->fetch_patiently(Wait::kNo, stop));
@@ -197,10 +204,24 @@ class TemplateHook final : public TaskHook {
     }
   }
 
+  // What the agent before this one kept may be older than the file that it rendered. It counts once it gives that file.
+  io::Task<bool> may_be_stale(size_t position, const schema::Template& entry, const Rendered& rendered) {
+    if (!unverified_.contains(position) || !rendered.reads.recalled) co_return false;
+
+    const TaskFile file = context_.task.input().locate(entry.dest_path());
+    const Result<std::string> text = co_await context_.files.read(file, kLargestTemplate);
+    if (text.ok() && rendered.text.ok() && *text == *rendered.text) unverified_.erase(position);
+    co_return true;
+  }
+
   io::Task<void> render_again(size_t position, const schema::Template& entry, TemplateChanges& changes,
                               std::stop_token stop) {
     const Result<Rendered> out = co_await render(position, entry, stop);
     if (stop.stop_requested() || !reads_[position].any()) co_return;
+    if (out.ok()) {
+      const bool stale = co_await may_be_stale(position, entry, *out);
+      if (stale) co_return;
+    }
     if (out.ok() && !out->reads.missing.empty()) co_return context_.task.emit_event(missing_event(out->reads));
 
     Result<bool> changed = out.ok() ? Result<bool>(false) : out.error();
@@ -278,6 +299,7 @@ class TemplateHook final : public TaskHook {
   const TemplateRules& rules_;
   io::HangGuard reading_{context_.loop};
   std::vector<VariableReads> reads_;  // of each template; a change of the templates replaces the allocation
+  std::set<size_t> unverified_;  // templates whose files are those of the agent before
   EnvMap env_;
   bool recovered_ = false;
 };

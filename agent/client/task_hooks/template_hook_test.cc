@@ -2,6 +2,7 @@
 
 #include "agent/client/context/template_rules.h"
 #include "agent/client/task_sources/sources_test_world.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::client::test {
 namespace {
@@ -115,6 +116,60 @@ TEST_F(TemplateHookTest, AChangeDuringAKillIsRenderedOnceTheEnvironmentIsWhole) 
   loop_.run_for(1min);
   EXPECT_EQ(read("local/conf"), "PORT=81");
   EXPECT_EQ(restarts_.size(), 1u);
+}
+
+TEST_F(TemplateHookTest, AKeptValueThatIsOlderThanTheFileChangesNothing) {
+  add("local/a", kVariable);
+  servers_.put("app", "80");
+  start();
+  const std::string older = read(KeptValues::kFile);
+  if (older.empty()) GTEST_SKIP() << "secrets/ is not in memory here";
+  servers_.put("app", "81");
+  loop_.run_for(1min);
+  restarts_.clear();
+
+  write(KeptValues::kFile, older);
+  servers_.answer = away_;
+  recover();
+  loop_.run_for(5min);
+  EXPECT_EQ(read("local/a"), "PORT=81");
+  EXPECT_TRUE(restarts_.empty());
+
+  servers_.answer = {};
+  servers_.put("app", "82");
+  loop_.run_for(5min);
+  EXPECT_EQ(read("local/a"), "PORT=82");
+}
+
+TEST_F(TemplateHookTest, AfterAKillATaskRestartsWithoutServersOnItsKeptValues) {
+  catalog_.acls = true;  // so keys need the servers too
+  add("local/a", std::string(kVariable) + R"( {{ key "port" }})");
+  servers_.put("app", "80");
+  catalog_.put("1");
+  start();
+  if (read(KeptValues::kFile).empty()) GTEST_SKIP() << "secrets/ is not in memory here";
+
+  servers_.answer = away_;
+  recover();
+  loop_.run_for(1min);
+  write("local/a", "");
+  ASSERT_TRUE(prepare().ok());
+  EXPECT_EQ(read("local/a"), "PORT=80 1");
+}
+
+TEST(KeptValues, VersionOneOpensAndADamagedFileGivesNothing) {
+  const std::string first = kernel::read_host_file("tests/data/template-values-1").value();
+  const ValuesByKey values = decode_values(first).value();
+  EXPECT_TRUE(values.at(KeyRead{"word"}).recalled);
+  EXPECT_THAT(values.at(VariableRead{"default", "nomad/jobs/app"}).encoded.reveal(), testing::HasSubstr("sesame"));
+  EXPECT_EQ(encode_values(values), first);
+
+  SeededRng rng(1);
+  for (int i = 0; i < 300; ++i) {
+    std::string changed = first;
+    changed[rng.below(changed.size())] ^= static_cast<char>(1 + rng.below(255));
+    EXPECT_FALSE(decode_values(changed).ok());
+  }
 }
 
 TEST_F(TemplateHookTest, ReleaseEndsItsQueries) {

@@ -21,6 +21,7 @@ Lookups::Lookups(const TaskHookContext& context, CatalogReader* catalog, TaskIde
 
 void Lookups::begin(const Dependency& dependency) {
   const auto followed = std::make_shared<Followed>();
+  followed->is_key = std::holds_alternative<KeyRead>(dependency);
   followed_[dependency] = followed;
   context_.scope.spawn(follow(dependency, followed));
 }
@@ -45,13 +46,15 @@ void Lookups::read_vault_again() {
   }
 }
 
-Result<> Lookups::take_answer(Followed& followed, std::string_view json, std::string refusal) {
-  KnownVariable next{.version = std::format("{:x} {}", std::hash<std::string_view>()(json), refusal),
-                     .error = std::move(refusal)};
+Result<> Lookups::take_answer(Followed& followed, std::string_view json, std::string refusal, bool recalled) {
+  KnownVariable next{.version = std::format("{:x} {} {}", std::hash<std::string_view>()(json), refusal, recalled),
+                     .error = std::move(refusal),
+                     .recalled = recalled};
   followed.trouble.clear();
   if (next.version == followed.last.version) return {};
 
   STEPPE_TRY(next.value, value_of_answer(json.empty() ? "{}" : json));
+  if (followed.is_key) next.encoded = Secret(std::string(json));
   followed.last = std::move(next);
   changed_.pulse();
   return {};
@@ -83,7 +86,7 @@ io::Task<Result<>> Lookups::ask_catalog(const Dependency& dependency, Followed& 
     co_return error;
   }
 
-  STEPPE_CO_TRY_VOID(take_answer(followed, answer->json));
+  STEPPE_CO_TRY_VOID(take_answer(followed, answer->json, "", answer->recalled));
   const Duration pause = answer->index == 0 ? kWithoutIndex : kBetweenLookups;
   co_return co_await io::sleep_for(context_.loop, pause, followed.stop.get_token());
 }

@@ -32,6 +32,7 @@ class Lookups {
     KnownVariable last;  // without a version until there is an answer
     std::string trouble;
     uint64_t index = 0;
+    bool is_key = false;
     std::stop_source stop;
   };
   void begin(const Dependency& dependency);
@@ -40,7 +41,7 @@ class Lookups {
   io::Task<Result<CatalogAnswer>> read_catalog(const Dependency& dependency, const Followed& followed);
   io::Task<Result<>> ask_catalog(const Dependency& dependency, Followed& followed);
   io::Task<Result<>> ask_vault(const VaultRequest& request, Followed& followed);
-  Result<> take_answer(Followed& followed, std::string_view json, std::string refusal = "");
+  Result<> take_answer(Followed& followed, std::string_view json, std::string refusal = "", bool recalled = false);
 
   const TaskHookContext context_;
   CatalogReader* catalog_;

@@ -19,7 +19,8 @@ TaskSources::TaskSources(const TaskHookContext& context, Providers providers)
       servers_(providers.servers),
       identities_(context, providers.servers),
       vault_(context, providers.vault),
-      lookups_(context, providers.catalog, identities_, vault_) {}
+      lookups_(context, providers.catalog, identities_, vault_),
+      kept_(context) {}
 
 void TaskSources::want(Reader reader, std::set<Dependency> dependencies) {
   wanted_[static_cast<size_t>(reader)] = std::move(dependencies);
@@ -59,6 +60,8 @@ io::Task<Result<>> TaskSources::await_lookups(std::stop_token stop) {
 }
 
 io::Task<Result<>> TaskSources::fetch(Wait wait, std::stop_token stop) {
+  co_await kept_.load();
+
   io::Scope waiting(context_.loop);
   const std::stop_callback relay(stop, [&waiting] { waiting.request_stop(); });
   if (wait == Wait::kChange && has_lookups_) waiting.spawn(stop_at_change(lookups_, known_, waiting));
@@ -79,8 +82,14 @@ io::Task<Result<>> TaskSources::fetch(Wait wait, std::stop_token stop) {
   // The catalogue's changes are taken also while the servers do not answer for variables.
   KnownVariables next = found.ok() ? *std::move(found) : *known_;
   lookups_.copy_to(next);
+
+  std::set<Dependency> wanted = wanted_[0];
+  wanted.insert(wanted_[1].begin(), wanted_[1].end());
+  const bool complete_again = kept_.fill_in(next, wanted);
   known_ = std::make_shared<const KnownVariables>(std::move(next));
-  co_return done;
+
+  co_await kept_.save(known_, std::move(wanted));
+  co_return complete_again&& wait == Wait::kNo ? Result<>() : done;
 }
 
 io::Task<Result<>> TaskSources::fetch_patiently(Wait wait, std::stop_token stop) {

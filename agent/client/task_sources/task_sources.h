@@ -4,6 +4,7 @@
 #include <memory>
 #include <set>
 
+#include "agent/client/task_sources/kept_values.h"
 #include "agent/client/task_sources/lookups.h"
 
 namespace steppe::client {
@@ -46,6 +47,7 @@ class TaskSources {
   TaskIdentities identities_;
   VaultSecrets vault_;
   Lookups lookups_;
+  KeptValues kept_;
 
   std::array<std::set<Dependency>, 2> wanted_;  // by Reader
   std::vector<VariableRead> variables_;

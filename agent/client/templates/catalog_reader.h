@@ -13,6 +13,7 @@ namespace steppe::client {
 struct CatalogAnswer {
   std::string json;    // as Consul's or Nomad's API has it; "null": there is no such thing
   uint64_t index = 0;  // 0: the source cannot wait for a change
+  bool recalled = false;  // from the copy of the agent before this one
 };
 
 // The node's service catalogue and its keys, as templates and tasks use them. Loop thread only.

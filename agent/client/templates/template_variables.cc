@@ -137,6 +137,7 @@ Result<gotemplate::Value> read_variable(const VariableScope& scope, std::span<co
 
 KnownVariable KnownVariable::of(const VariableRead& key, const schema::VariablesFound& found) {
   KnownVariable out{.denied = found.denied(), .version = found.denied() ? "denied" : "found"};
+  out.encoded = Secret(found.SerializeAsString());
   gotemplate::List listed;
   for (const schema::Variable& variable : found.variables()) {
     out.version += std::format(" {} {}", variable.path(), variable.modify_time());

@@ -8,6 +8,7 @@
 
 #include "agent/client/templates/dependency.h"
 #include "agent/gotemplate/value.h"
+#include "init/base/secret.h"
 
 namespace steppe::schema {
 class VariablesFound;
@@ -22,6 +23,8 @@ struct KnownVariable {
   bool denied = false;
   std::string version;  // differs when the above do; never empty
   std::string error;    // why a source other than the variables refuses it
+  Secret encoded;       // of a key or a variable: the answer that it was made from
+  bool recalled = false;  // an earlier agent knew it, and no server has confirmed it since
 
   static KnownVariable of(const VariableRead& key, const schema::VariablesFound& found);
 };
@@ -37,6 +40,7 @@ struct VariableReads {
   std::vector<std::string> missing;             // what it waits for: "nomad.var.block(path@default.global)"
   std::map<std::string, size_t> files;          // read by `file`: a hash of the content, or of the error
   bool files_changed = false;                   // set by whoever looked at them again
+  bool recalled = false;                        // one of its values was
 
   bool any() const { return !versions.empty() || !files.empty(); }
   bool unknown() const;

@@ -7,10 +7,13 @@
 #include "agent/model/quoted.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/server/services/connect_authority.h"
+#include "agent/server/services/connect_names.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/tls/service_mesh.h"
 #include "init/base/text.h"
@@ -23,17 +26,10 @@ using endpoint::Outcome;
 
 constexpr std::string_view kAuthorityId = "root";
 // A certificate holds from before it is signed, as clocks differ.
-constexpr Duration kLeafLife = std::chrono::hours(72), kLeafBackdated = std::chrono::hours(1);
+constexpr Duration kLeafBackdated = std::chrono::hours(1);
 constexpr Duration kKeysPause = std::chrono::milliseconds(100);
-constexpr size_t kLongestServiceName = 63, kLongestDescription = 256;
+constexpr size_t kLongestDescription = 256;
 constexpr int kMostIntentions = 5000;
-
-bool is_connect_name(std::string_view name) {
-  return !name.empty() && name.size() <= kLongestServiceName && std::ranges::all_of(name, [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_' ||
-           c == '.';
-  });
-}
 
 Outcome<schema::ItemWrite> intention_row(const schema::IntentionWriteRequest& request) {
   for (const std::string& name : {request.source(), request.destination()}) {
@@ -67,10 +63,55 @@ std::optional<state::AllocView> alloc_offering(const state::Snapshot& snapshot, 
   return group != job.task_groups().end() && model::offers_by_connect(*group, service) ? alloc : std::nullopt;
 }
 
+// Needs no key of the keyring.
+std::optional<schema::ConnectAuthority> shown_authority(const state::Snapshot& snapshot) {
+  const auto item = snapshot.item(kConnectAuthorityItems, kAuthorityId);
+  schema::SealedItem sealed;
+  schema::ConnectAuthority shown;
+  if (!item || !sealed.ParseFromString(item->value()) || !shown.ParseFromString(sealed.shown())) return std::nullopt;
+  return shown;
+}
+
+struct StoredAuthority {
+  SigningAuthority authority;
+  uint64_t index = 0;
+};
+
+Outcome<StoredAuthority> open_authority(Core& core) {
+  const state::Snapshot snapshot = core.store.snapshot();
+  const auto item = snapshot.item(kConnectAuthorityItems, kAuthorityId);
+  if (!item) return endpoint::no_cluster_leader();
+
+  STEPPE_TRY(const Keyring::Opened opened, core.keyring->open_item(kConnectAuthorityItems, *item));
+  StoredAuthority stored{{.key = opened.secret}, item->modify_index()};
+  if (!stored.authority.shown.ParseFromString(opened.shown))
+    return endpoint::rpc_error("Connect's authority cannot be read");
+  return stored;
+}
+
+// Of two that replace the row of that index at once, the first wins.
+io::Task<Outcome<state::Outcome>> store_authority(Core& core, const StoredAuthority& stored) {
+  const auto& [shown, key] = stored.authority;
+  schema::LogItems command;
+  STEPPE_CO_TRY(*command.add_writes(),
+                core.keyring->seal_item(kConnectAuthorityItems, kAuthorityId, shown.SerializeAsString(), key.reveal()));
+  command.mutable_writes(0)->set_expected_index(stored.index);
+  co_return co_await core.commands.request(schema::LOG_ITEMS, command);
+}
+
+// Whoever may submit a job could name a service as it likes, unless names are bound.
+bool may_name(const endpoint::Identity& who, const state::Snapshot& snapshot, const std::string& service) {
+  using endpoint::Capability;
+  if (!binds_names(snapshot)) return who.allows_somewhere(Capability::kSubmitJob);
+
+  const std::optional<std::string> owner = namespace_of_name(snapshot, service);
+  return owner ? who.allows(Capability::kSubmitJob, *owner) : who.allows(Capability::kManagement, {});
+}
+
 }  // namespace
 
 uint64_t intentions_index(const state::Snapshot& snapshot) {
-  return std::max<uint64_t>(snapshot.item_index(kIntentionItems), 1);
+  return std::max<uint64_t>({snapshot.item_index(kIntentionItems), snapshot.item_index(kConnectAuthorityItems), 1});
 }
 
 schema::IntentionSet ConnectEndpoint::intentions(const state::Snapshot& snapshot) const {
@@ -79,6 +120,7 @@ schema::IntentionSet ConnectEndpoint::intentions(const state::Snapshot& snapshot
   for (schema::Intention& one : *out.mutable_intentions()) one.clear_description();
   out.set_allows_by_default(!core_.settings.acl.enabled);
   out.set_index(intentions_index(snapshot));
+  if (const auto authority = shown_authority(snapshot)) out.set_authority_id(authority_id(*authority));
   return out;
 }
 
@@ -128,19 +170,16 @@ io::Task<Outcome<>> ConnectEndpoint::remove(const schema::IntentionWriteRequest&
 }
 
 io::Task<Outcome<>> ConnectEndpoint::found_authority(const Call& call) {
+  if (core_.store.snapshot().item(kConnectAuthorityItems, kAuthorityId)) co_return Outcome<>();
+
   // A new cluster makes its keys in its first moments.
   for (int tries = 0; tries < 50 && !core_.keyring->active(); ++tries) {
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kKeysPause, call.deadline().stop));
   }
-  STEPPE_CO_TRY(const tls::MeshAuthority made, tls::make_mesh_authority(Uuid::random(core_.rng).text() + ".consul"));
-  schema::ConnectAuthority shown;
-  shown.set_certificate(made.certificate);
-  shown.set_trust_domain(made.trust_domain);
-  schema::LogItems command;
-  STEPPE_CO_TRY(*command.add_writes(), core_.keyring->seal_item(kConnectAuthorityItems, kAuthorityId,
-                                                                shown.SerializeAsString(), made.key.reveal()));
-  command.mutable_writes(0)->set_expected_index(0);  // of two that ask at once, the first wins
-  const Outcome<state::Outcome> done = co_await core_.commands.request(schema::LOG_ITEMS, command);
+
+  StoredAuthority first;
+  STEPPE_CO_TRY(first.authority, first_authority(Uuid::random(core_.rng).text() + ".consul"));
+  const Outcome<state::Outcome> done = co_await store_authority(core_, first);
   if (!done.ok() && !core_.store.snapshot().item(kConnectAuthorityItems, kAuthorityId)) co_return done.error();
   co_return Outcome<>();
 }
@@ -149,51 +188,114 @@ io::Task<Outcome<>> ConnectEndpoint::sign(const schema::ConnectSignRequest& requ
                                           schema::ConnectSignReply& reply) {
   if (!request.service().empty() && !is_connect_name(request.service()))
     co_return endpoint::bad_request(std::format("{} is no name for a service", model::go_quoted(request.service())));
-  if (!core_.store.snapshot().item(kConnectAuthorityItems, kAuthorityId))
-    STEPPE_CO_TRY_VOID(co_await found_authority(call));
-  const state::Snapshot snapshot = core_.store.snapshot();
-  const auto item = snapshot.item(kConnectAuthorityItems, kAuthorityId);
-  if (!item) co_return endpoint::no_cluster_leader();
-  STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(kConnectAuthorityItems, *item));
-  if (!reply.mutable_authority()->ParseFromString(opened.shown))
-    co_return endpoint::rpc_error("Connect's authority cannot be read");
-  reply.mutable_meta()->set_index(item->create_index());
+
+  STEPPE_CO_TRY_VOID(co_await found_authority(call));
+  STEPPE_CO_TRY(const StoredAuthority stored, open_authority(core_));
+  reply.mutable_meta()->set_index(stored.index);
+  reply.set_authority_id(authority_id(stored.authority.shown));
+  *reply.mutable_authority() = stored.authority.shown;
+  drop_expired_roots(*reply.mutable_authority(), core_.loop.wall());
   if (request.service().empty() || request.public_key().empty()) co_return Outcome<>();
-  const tls::MeshAuthority authority{reply.authority().trust_domain(), reply.authority().certificate(), opened.secret};
+
+  const tls::MeshAuthority authority{reply.authority().trust_domain(), reply.authority().certificate(),
+                                     stored.authority.key};
   const int64_t now = core_.loop.wall().unix_ns;
   reply.set_uri(tls::service_uri(authority.trust_domain, request.datacenter(), request.service()));
   reply.set_valid_after_ns(now - kLeafBackdated.count());
   reply.set_valid_before_ns(now + kLeafLife.count());
   STEPPE_CO_TRY(*reply.mutable_certificate(), tls::sign_service(authority, request.public_key(), reply.uri(),
                                                                 {{reply.valid_after_ns()}, {reply.valid_before_ns()}}));
+  *reply.mutable_certificate() += cross_chain(reply.authority());
+  co_return Outcome<>();
+}
+
+// After a lost race the name has its owner, who may be this namespace.
+io::Task<Outcome<>> ConnectEndpoint::claim(const std::string& service, std::string space) {
+  STEPPE_CO_TRY(schema::LogItems command, claim_name(core_.store.snapshot(), service, space));
+  if (command.writes().empty()) co_return Outcome<>();
+
+  const Outcome<state::Outcome> done = co_await core_.commands.request(schema::LOG_ITEMS, command);
+  STEPPE_CO_TRY(command, claim_name(core_.store.snapshot(), service, space));
+  if (!done.ok() && !command.writes().empty()) co_return done.error();
   co_return Outcome<>();
 }
 
 io::Task<Outcome<>> ConnectEndpoint::sign_for_node(const schema::ConnectSignRequest& request, const Call& call,
                                                    schema::ConnectSignReply& reply) {
   STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.node_id()));
+  std::string space;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     const auto node = snapshot.node(NodeId(node_id));
     if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
     const auto alloc = alloc_offering(snapshot, request.alloc_id(), request.service());
     if (!alloc || alloc->node_id() != node->id()) co_return endpoint::permission_denied();
+    space = alloc->ns();
   }
-  co_return co_await sign(request, call, reply);
+
+  STEPPE_CO_TRY_VOID(co_await claim(request.service(), std::move(space)));
+  STEPPE_CO_TRY_VOID(co_await sign(request, call, reply));
+  reply.mutable_authority()->set_certificate(trusted_roots(reply.authority()));
+  co_return Outcome<>();
 }
 
-// A workload gets the certificates of its own group. Whoever may submit a job could name a service as it likes.
+// A workload gets the certificates of its own group.
 io::Task<Outcome<>> ConnectEndpoint::sign_for_token(const schema::ConnectSignRequest& request, const Call& call,
                                                     schema::ConnectSignReply& reply) {
   const endpoint::Identity& who = call.identity();
   const endpoint::Workload* workload = who.workload();
-  const bool allowed =
-      request.service().empty()
-          ? workload != nullptr || who.allows_somewhere(endpoint::Capability::kReadJob)
-          : who.allows_somewhere(endpoint::Capability::kSubmitJob) ||
-                (workload != nullptr && alloc_offering(core_.store.snapshot(), workload->alloc_id, request.service()));
-  if (!allowed) co_return endpoint::permission_denied();
+  if (request.service().empty()) {
+    if (workload == nullptr && !who.allows_somewhere(endpoint::Capability::kReadJob))
+      co_return endpoint::permission_denied();
+  } else if (workload != nullptr && alloc_offering(core_.store.snapshot(), workload->alloc_id, request.service())) {
+    STEPPE_CO_TRY_VOID(co_await claim(request.service(), workload->space));
+  } else if (!may_name(who, core_.store.snapshot(), request.service())) {
+    co_return endpoint::permission_denied();
+  }
   co_return co_await sign(request, call, reply);
+}
+
+io::Task<Outcome<>> ConnectEndpoint::status(const schema::ConnectStatusRequest& request, const Call& call,
+                                            schema::ConnectStatusReply& reply) {
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {state::WatchKey::item(kConnectAuthorityItems, ""), state::WatchKey::item(kConnectNameItems, "")};
+    reply.clear_names();
+    list_bindings(snapshot, reply);
+
+    if (std::optional<schema::ConnectAuthority> authority = shown_authority(snapshot)) {
+      drop_expired_roots(*authority, core_.loop.wall());
+      *reply.mutable_authority() = *std::move(authority);
+    }
+    return std::max<uint64_t>({snapshot.item_index(kConnectAuthorityItems), snapshot.item_index(kConnectNameItems), 1});
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> ConnectEndpoint::change_authority(const schema::ConnectAuthorityRequest& request, const Call& call,
+                                                      schema::GenericReply& reply) {
+  if (request.action() != "rotate" && request.action() != "retire")
+    co_return endpoint::bad_request("the Action is \"rotate\" or \"retire\"");
+
+  STEPPE_CO_TRY_VOID(co_await found_authority(call));
+  STEPPE_CO_TRY(StoredAuthority stored, open_authority(core_));
+  if (request.action() == "retire") {
+    stored.authority.shown.clear_former();
+  } else {
+    STEPPE_CO_TRY(stored.authority, rotated(stored.authority, core_.loop.wall()));
+  }
+
+  STEPPE_CO_TRY(const state::Outcome done, co_await store_authority(core_, stored));
+  core_.log.info("Connect's authority was changed", {{"action", request.action()}});
+  reply.mutable_meta()->set_index(done.index);
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> ConnectEndpoint::bind_name(const schema::ConnectBindRequest& request, const Call&,
+                                               schema::GenericReply& reply) {
+  STEPPE_CO_TRY(const schema::LogItems command, change_bindings(core_.store.snapshot(), request));
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  reply.mutable_meta()->set_index(done.index);
+  co_return Outcome<>();
 }
 
 void ConnectEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
@@ -205,6 +307,9 @@ void ConnectEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kIntentionList>(&ConnectEndpoint::list);
   add.operator()<Method::kIntentionApply>(&ConnectEndpoint::apply);
   add.operator()<Method::kIntentionDelete>(&ConnectEndpoint::remove);
+  add.operator()<Method::kConnectStatus>(&ConnectEndpoint::status);
+  add.operator()<Method::kConnectChangeAuthority>(&ConnectEndpoint::change_authority);
+  add.operator()<Method::kConnectBind>(&ConnectEndpoint::bind_name);
   add.operator()<Method::kConnectSignSidecar>(&ConnectEndpoint::sign_for_node);
   add.operator()<Method::kConnectSign>(&ConnectEndpoint::sign_for_token);
 }

@@ -6,7 +6,7 @@
 
 namespace steppe::server {
 
-// Connect's authority, which is made at its first use and sealed like a variable, and the intentions.
+// Connect's authority, which is made at its first use and sealed like a variable, the intentions, and the names.
 class ConnectEndpoint {
  public:
   explicit ConnectEndpoint(Core& core) : core_(core) {}
@@ -26,10 +26,14 @@ class ConnectEndpoint {
   Done sign_for_token(const schema::ConnectSignRequest& request, const Call& call, schema::ConnectSignReply& reply);
   Done sign(const schema::ConnectSignRequest& request, const Call& call, schema::ConnectSignReply& reply);
   Done found_authority(const Call& call);
+  Done claim(const std::string& service, std::string space);
+  Done status(const schema::ConnectStatusRequest& request, const Call& call, schema::ConnectStatusReply& reply);
+  Done change_authority(const schema::ConnectAuthorityRequest& request, const Call& call, schema::GenericReply& reply);
+  Done bind_name(const schema::ConnectBindRequest& request, const Call& call, schema::GenericReply& reply);
 
   Core& core_;
 };
 
-uint64_t intentions_index(const state::Snapshot& snapshot);  // never 0
+uint64_t intentions_index(const state::Snapshot& snapshot);  // of all that an IntentionSet holds; never 0
 
 }  // namespace steppe::server

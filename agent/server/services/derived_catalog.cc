@@ -9,6 +9,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/keyring/keyring.h"
 #include "agent/server/services/agent_services.h"
 #include "agent/server/services/service_rows.h"
 #include "init/base/text.h"
@@ -104,6 +105,7 @@ void DerivedCatalog::derive_node(const state::Snapshot& snapshot, const NodeId& 
   if (node && node->status() != state::NodeStatus::kDown) {
     const schema::Node whole = node->decode();
     set = set_of_node(snapshot, *node, whole);
+    set->set_disconnected(cut_off);
     if (!cut_off && !whole.http_addr().empty()) agent = services_of_client(*set, whole.http_addr());
   }
 
@@ -196,7 +198,8 @@ std::vector<std::string> DerivedCatalog::applied(const state::Snapshot& before, 
     if (kind == kServiceItems && !id.empty()) derive_report(after, id);
     if (kind == state::kServerItems) read_servers(after);
     if (kind == state::kClusterItems) sources_.reset();
-    if (kind == state::kServerItems || kind == state::kClusterItems || kind == kIntentionItems) {
+    if (kind == state::kServerItems || kind == state::kClusterItems || kind == kIntentionItems ||
+        kind == kConnectAuthorityItems) {
       catalog_.raise_index(after.index());
       touched_.emplace_back();
     }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <format>
 
+#include "init/base/concat.h"
 #include "init/base/text.h"
 
 namespace steppe::kernel {
@@ -15,7 +16,7 @@ Result<IpAddress> IpAddress::parse(std::string_view text) {
   out.size = six ? 16 : 4;
   const bool whole = text.size() < INET6_ADDRSTRLEN && !text.contains('\0');  // the call below reads to the first NUL
   if (!whole || ::inet_pton(six ? AF_INET6 : AF_INET, std::string(text).c_str(), out.bytes.data()) != 1) {
-    return Error(Code::kInvalid, std::format("\"{}\" is not an IP address", text.substr(0, 64)));
+    return Error(Code::kInvalid, concat({"\"", text.substr(0, 64), "\" is not an IP address"}));
   }
   return out;
 }
@@ -35,7 +36,8 @@ Result<IpPrefix> IpPrefix::parse(std::string_view text) {
   const std::string_view digits = text.substr(slash + 1);
   auto length = parse_uint(digits);
   if (!length.ok() || *length > out.address.size * 8u) {
-    return Error(Code::kInvalid, std::format("\"{}\": the network's length is a number from 0 to {}", text.substr(0, 64), out.address.size * 8));
+    return Error(Code::kInvalid, concat({"\"", text.substr(0, 64), "\": the network's length is a number from 0 to ",
+                                         std::to_string(out.address.size * 8)}));
   }
   out.length = static_cast<uint8_t>(*length);
   return out;

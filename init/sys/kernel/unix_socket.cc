@@ -81,7 +81,7 @@ Result<Fd> connect_packets(int directory, const std::string& name) {
 
 Result<> send_packet(const Fd& socket, ByteView data, Duration limit, std::span<const int> fds) {
   constexpr size_t kMostFds = 253;  // SCM_MAX_FD
-  if (fds.size() > kMostFds) return {Code::kInvalid, std::format("a packet carries at most {} descriptors, not {}", kMostFds, fds.size())};
+  if (fds.size() > kMostFds) return {Code::kInvalid, "a packet carries at most 253 descriptors, not " + std::to_string(fds.size())};
   iovec vector = {const_cast<std::byte*>(data.data()), data.size()};
   alignas(cmsghdr) char control[CMSG_SPACE(kMostFds * sizeof(int))];
   msghdr message = {};
@@ -136,7 +136,7 @@ Result<Packet> receive_packet(const Fd& socket, size_t max, Duration limit) {
       packet.fds.emplace_back(fd);
     }
   }
-  if ((message.msg_flags & (MSG_TRUNC | MSG_CTRUNC)) != 0) return {Code::kCorrupt, std::format("a packet is longer than {} bytes", max)};
+  if ((message.msg_flags & (MSG_TRUNC | MSG_CTRUNC)) != 0) return {Code::kCorrupt, "a packet is longer than " + std::to_string(max) + " bytes"};
   return packet;
 }
 

@@ -147,6 +147,23 @@ Rule& Rule::interface(Side side, Is is, std::string_view name) {
   return compare(is, terminated.c_str(), terminated.size() + 1);
 }
 
+Rule& Rule::tcp() {
+  const uint8_t protocol = IPPROTO_TCP;
+  load_meta(NFT_META_L4PROTO, kFirst);
+  return compare(Is::kEqual, &protocol, sizeof protocol);
+}
+
+Rule& Rule::to_port(uint16_t port) {
+  const uint16_t wire = htons(port);
+  load_header(NFT_PAYLOAD_TRANSPORT_HEADER, 2, sizeof wire, kFirst);
+  return compare(Is::kEqual, &wire, sizeof wire);
+}
+
+Rule& Rule::sent_by(uint32_t user) {
+  load_meta(NFT_META_SKUID, kFirst);
+  return compare(Is::kEqual, &user, sizeof user);
+}
+
 Rule& Rule::address(Side side, const kernel::IpPrefix& prefix) {
   const uint8_t size = prefix.address.size;
   std::array<uint8_t, 16> bits{}, network{};
@@ -216,6 +233,15 @@ Rule& Rule::drop() { return verdict(NF_DROP, ""); }
 Rule& Rule::jump(const std::string& chain) { return verdict(NFT_JUMP, chain); }
 Rule& Rule::masquerade() {
   return add("masq", [](Message&) {});
+}
+
+Rule& Rule::redirect(uint16_t port) {
+  const uint16_t wire = htons(port);
+  add("immediate", [&](Message& m) {
+    big_endian(m, NFTA_IMMEDIATE_DREG, kFirst);
+    data_value(m, NFTA_IMMEDIATE_DATA, &wire, sizeof wire);
+  });
+  return add("redir", [](Message& m) { big_endian(m, NFTA_REDIR_REG_PROTO_MIN, kFirst); });
 }
 
 Rule& Rule::translate_by(const PortTable& table) {

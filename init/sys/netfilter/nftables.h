@@ -51,6 +51,9 @@ struct ListedRule {
 class Rule {
  public:
   Rule& interface(Side side, Is is, std::string_view name);
+  Rule& tcp();
+  Rule& to_port(uint16_t port);  // after tcp()
+  Rule& sent_by(uint32_t user);
   Rule& address(Side side, const kernel::IpPrefix& prefix);
   Rule& to_this_host();
   Rule& translated(Is is);  // whether the connection's destination was
@@ -61,6 +64,7 @@ class Rule {
   Rule& drop();
   Rule& jump(const std::string& chain);
   Rule& masquerade();
+  Rule& redirect(uint16_t port);  // to this host
   Rule& translate_by(const PortTable& table);
 
  private:

@@ -1,0 +1,107 @@
+#include "agent/client/dns/records.h"
+
+#include "agent/catalog/connect.h"
+#include "agent/catalog/dns/message.h"
+#include "agent/catalog/dns/zone.h"
+#include "init/base/or_default.h"
+#include "init/base/text.h"
+#include "init/io/stream.h"
+
+namespace steppe::client {
+namespace {
+
+using dns::Record;
+
+// Consul answers with the tagged address of the family that is asked for.
+std::string address_of_other_family(const catalog::Endpoint& endpoint) {
+  const auto& tagged = endpoint.service->tagged_addresses();
+  const auto found = tagged.find(endpoint.address().contains(':') ? "lan_ipv4" : "lan_ipv6");
+  if (found == tagged.end()) return "";
+
+  const Result<io::Address> with_port = io::Address::parse(found->second);
+  const bool has_port = with_port.ok() && with_port->text() == found->second;
+  return has_port ? with_port->ip : found->second;
+}
+
+Record::Origin origin_of(const catalog::Endpoint& endpoint) {
+  if (endpoint.set->of_agent()) return Record::Origin::kAgent;
+  return endpoint.from_outside() ? Record::Origin::kApi : Record::Origin::kJob;
+}
+
+// Consul's services share one space of names. Those of the nomad provider are their namespace's own.
+Record record_of(const catalog::Endpoint& endpoint) {
+  const schema::ServiceInstance& service = *endpoint.service;
+  const std::string_view status = endpoint.status();
+  const int64_t weight = status == catalog::kWarning ? service.warning_weight() : service.passing_weight();
+
+  Record record{.origin = origin_of(endpoint),
+                .healthy = status != catalog::kCritical,
+                .needs_namespace = service.provider() == "nomad" && endpoint.set->namespace_() != "default",
+                .port = static_cast<uint16_t>(service.port()),
+                .weight = static_cast<uint16_t>(weight),
+                .name = lower(service.name()),
+                .address = lower(endpoint.address()),
+                .other_address = address_of_other_family(endpoint),
+                .space = lower(endpoint.set->namespace_()),
+                .datacenter = lower(endpoint.set->datacenter())};
+  for (const std::string& tag : service.tags()) {
+    if (!dns::wire_name(tag).empty() && !tag.contains('\n')) record.tags += lower(tag) + '\n';
+  }
+  return record;
+}
+
+}  // namespace
+
+std::vector<Record> dns_records(const schema::ServiceSet& set) {
+  if (set.services().empty()) {
+    return {{.kind = Record::Kind::kNode,
+             .name = lower(set.node_name()),
+             .address = set.node_address(),
+             .datacenter = lower(set.datacenter())}};
+  }
+
+  std::vector<Record> records;
+  for (const schema::ServiceInstance& service : set.services()) {
+    records.push_back(record_of({&set, &service}));
+    if (service.connect_service().empty()) continue;
+
+    records.push_back({.kind = Record::Kind::kVirtual,
+                       .name = lower(service.connect_service()),
+                       .address = catalog::virtual_address(service.connect_service())});
+  }
+  return records;
+}
+
+// Servers know each other by their RPC addresses alone. By default the three ports follow each other.
+std::vector<Record> dns_records_of_servers(const catalog::Catalog& catalog) {
+  std::vector<Record> records;
+  for (const schema::CatalogServer& server : catalog.servers) {
+    const io::Address at = or_default(io::Address::parse(server.rpc_address()));
+    if (at.ip.empty()) continue;
+
+    for (const auto& [tags, offset] : {std::pair{"http\n", -1}, {"rpc\n", 0}, {"serf\n", 1}}) {
+      records.push_back({.origin = Record::Origin::kServerList,
+                         .port = static_cast<uint16_t>(at.port + offset),
+                         .name = "nomad",
+                         .address = at.ip,
+                         .tags = tags});
+    }
+  }
+  return records;
+}
+
+// The table gets only the sets that a part of the name may mean.
+std::string catalog_address(const catalog::Catalog& catalog, std::string_view name, Rng& rng) {
+  dns::Table table;
+  table.put(kServerListSet, dns_records_of_servers(catalog));
+  for (const std::string_view label : split(name, '.')) {
+    for (const catalog::Endpoint& endpoint : catalog.named(label.starts_with('_') ? label.substr(1) : label))
+      table.put(endpoint.set->id(), dns_records(*endpoint.set));
+  }
+  if (const schema::ServiceSet* node = catalog.node_named(name.substr(0, lower(name).rfind(".node."))))
+    table.put(node->id(), dns_records(*node));
+
+  return dns::address_of(table, name, rng);
+}
+
+}  // namespace steppe::client

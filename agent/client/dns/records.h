@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/catalog/catalog.h"
+#include "agent/catalog/dns/table.h"
+#include "init/base/rng.h"
+
+// The catalogue as DNS records. Pure.
+namespace steppe::client {
+
+std::vector<dns::Record> dns_records(const schema::ServiceSet& set);
+
+// The service `nomad`, for clusters whose servers are too old to list it themselves.
+inline constexpr const char* kServerListSet = "server-list";
+std::vector<dns::Record> dns_records_of_servers(const catalog::Catalog& catalog);
+
+// For the agent's own requests: one address of that name. Empty: it has none, or is not in the zone.
+std::string catalog_address(const catalog::Catalog& catalog, std::string_view name, Rng& rng);
+
+}  // namespace steppe::client

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "agent/endpoint/failure.h"
+#include "agent/schema/connect.pb.h"
+#include "agent/schema/log.pb.h"
+#include "agent/state/item_kinds.h"
+#include "agent/state/snapshot.h"
+
+// Binds the names of Connect services to namespaces. While that is on, only a name's namespace gets its certificate, and
+// the first namespace that runs a free name gets the name. A row has the name in lower case as its id, and the namespace
+// as its value. The row "*" exists while binding is on. Pure.
+namespace steppe::server {
+
+inline constexpr std::string_view kConnectNameItems = state::declared_kind("connect_name");
+
+bool is_connect_name(std::string_view name);
+
+bool binds_names(const state::Snapshot& snapshot);
+std::optional<std::string> namespace_of_name(const state::Snapshot& snapshot, std::string_view service);
+void list_bindings(const state::Snapshot& snapshot, schema::ConnectStatusReply& reply);
+
+// What must be committed before a workload in `space` gets that certificate. Refuses the name of another namespace.
+endpoint::Outcome<schema::LogItems> claim_name(const state::Snapshot& snapshot, std::string_view service,
+                                               std::string_view space);
+// What an operator's request writes. Turning binding on also binds the names that run.
+endpoint::Outcome<schema::LogItems> change_bindings(const state::Snapshot& snapshot,
+                                                    const schema::ConnectBindRequest& request);
+
+}  // namespace steppe::server

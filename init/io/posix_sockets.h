@@ -1,0 +1,29 @@
+#pragma once
+
+#include <memory>
+
+#include "init/io/loop.h"
+#include "init/io/stream.h"
+
+// Sockets by their descriptors, for those that are handed from one process to another. Defined in posix_net.cc.
+namespace steppe::io {
+
+// A listening TCP socket and a UDP socket on one address, both non-blocking. The caller closes them.
+struct BoundPair {
+  int listener = -1, datagram = -1;
+  uint16_t port = 0;
+};
+// Port 0 is any that is free for both protocols.
+Result<BoundPair> bind_tcp_and_udp(const Address& at);
+
+// Each takes over the non-blocking descriptor. `loop` outlives the result.
+std::unique_ptr<Listener> adopt_listener(Loop& loop, int fd);
+std::unique_ptr<DatagramSocket> adopt_datagram(Loop& loop, int fd);
+
+// The next connection of a listening socket, non-blocking. The caller closes it. kUnavailable: none is waiting.
+Result<int> accept_descriptor(int listener);
+
+// The IPv4 address that the peer dialled before netfilter redirected it. Requires a stream of make_posix_network().
+Result<Address> original_destination(const Stream& stream);
+
+}  // namespace steppe::io

@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# The DNS process: aliases, PTR, a dnsmasq on the bridge, a node's own services without servers, and when it ends.
+. "$(dirname "$0")/service_lib.sh"
+configure
+dns_pids() { ps -o pid=,stat= -p "$(pgrep -d, --ns $$ --nslist net -x steppe-dns)" 2>/dev/null | awk '$2 !~ /Z/ {print $1}'; }
+dns_count() { dns_pids | wc -l; }
+dnsmasq=(dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --bind-interfaces)
+
+"$bin/steppe" agent -server -bootstrap-expect 1 -bind 127.0.0.2 -data-dir "$work/server" >>"$work/agent.log" 2>&1 &
+server=$!; started+=($!)
+client=(-client -servers 127.0.0.2 -data-dir "$data" -bind 127.0.0.1 -config "$work/agent.hcl")
+start_agent "${client[@]}"
+expect_text "an idle node has no DNS process" '^0$' dns_count
+until_text "a query starts one" "^$node_ip\$" dig +short node.node.consul
+expect_text "it is not root" '^ *65534$' ps -o uid= -p "$(dns_pids)"
+expect_text "an address leads back to its node" '^node.node.dc1.consul.$' dig +short -x $node_ip
+
+nsenter --net="/proc/$neighbour/ns/net" "${dnsmasq[@]}" --host-record=nas.example.org,10.99.0.7 2>/dev/null &
+started+=($!)
+web shop '' 'service {
+      name    = "nas"
+      address = "nas.example.org"
+    }'
+until_text "a service resolves" "^$node_ip\$" dig +short shop.service.consul
+until_text "an alias comes with its host's address" '^10.99.0.7$' dig +short nas.service.consul
+expect_text "also for SRV" '^nas.example.org.*A.*10.99.0.7$' dig nas.service.consul SRV
+
+gateway=$(inside shop awk '/^nameserver/ {print $2; exit}' /etc/resolv.conf)
+"${dnsmasq[@]}" --listen-address="$gateway" --host-record=printer.lan,10.99.0.8 2>/dev/null &
+started+=($!)
+until_text "the host's dnsmasq on the bridge answers for its zone" '10.99.0.8' inside shop nslookup -type=a printer.lan
+expect_text "beside services" "$node_ip" inside shop nslookup -type=a shop.service.consul
+
+first=$(dns_pids)
+kill_agent
+expect_text "names resolve without an agent" "^$node_ip\$" dig +tcp +short shop.service.consul
+expect_text "and are forwarded" '^10.99.0.7$' dig +short nas.example.org
+start_agent "${client[@]}"
+replaced() { [ "$(dns_count)" = 1 ] && [ "$(dns_pids)" != "$first" ] && echo yes; }
+until_text "the next agent replaces the process" yes replaced
+
+health_file=$data/alloc/$(alloc_of shop)/t/local/ok
+kill -KILL $server; wait $server 2>/dev/null
+kill_agent
+"$bin/steppe" agent -http-port "$port" "${client[@]}" >>"$work/agent.log" 2>&1 &
+agent_pid=$!
+until_text "a restarted node lists services without servers" '^1$' healthy_instances shop
+rm "$health_file"
+until_text "it drops its own failing instance" NXDOMAIN dig shop.service.consul
+touch "$health_file"
+until_text "and lists it again" "^$node_ip\$" dig +short shop.service.consul
+
+kill_agent
+find "$data" -name dns.sock -delete
+until_text "the process ends with its socket's file" '^0$' dns_count
