@@ -105,7 +105,7 @@ std::vector<std::string> Api::host_names() const {
 
 io::Task<Outcome<schema::CatalogAccess>> Api::read_rights(Exchange& exchange) {
   std::set<std::string, std::less<>> spaces;
-  for (const auto& [id, set] : copy_.get()->sets()) spaces.insert(set.namespace_());
+  for (const auto& [id, set] : copy_.last_known()->sets()) spaces.insert(set.namespace_());
   schema::CatalogAccess asked;
   asked.mutable_namespaces()->Add(spaces.begin(), spaces.end());
   STEPPE_CO_TRY(const auto reply, co_await caller_.call<Method::kCatalogRead>(asked, context(exchange, kCallLimit)));
@@ -116,17 +116,17 @@ Api::Answer Api::read_catalog(Exchange& exchange, const ReadRoute& route) {
   const bool judged = settings_.acls && !route.path.starts_with("/v1/status/");
   const schema::CatalogAccess anywhere;
   if (judged) STEPPE_CO_TRY_VOID(co_await caller_.call<Method::kCatalogRead>(anywhere, context(exchange, kCallLimit)));
-  STEPPE_CO_TRY_VOID(co_await copy_.wait_ready(io::Deadline::in(loop_, kCallLimit, exchange.stop)));
+  STEPPE_CO_TRY_VOID(co_await copy_.wait_known(io::Deadline::in(loop_, kCallLimit, exchange.stop)));
   const std::string argument = exchange.path.substr(route.path.size());
   const auto index_of = [&](const catalog::Catalog& now) {
     return route.by_service ? now.index_of(argument) : now.index();
   };
   // An index from the future waits too, or its client would ask again without a pause. The next change ends the wait.
-  const uint64_t seen = std::min(exchange.index, copy_.get()->index());
+  const uint64_t seen = std::min(exchange.index, copy_.last_known()->index());
   co_await copy_.wait_past(seen, index_of, io::Deadline::in(loop_, exchange.wait, exchange.stop));
 
   // A namespace that appears while the rights are asked for is missing from this answer, and so is its index.
-  const uint64_t index = index_of(*copy_.get());
+  const uint64_t index = index_of(*copy_.last_known());
   schema::CatalogAccess rights;
   if (judged) {
     STEPPE_CO_TRY(rights, co_await read_rights(exchange));
@@ -135,7 +135,7 @@ Api::Answer Api::read_catalog(Exchange& exchange, const ReadRoute& route) {
   const auto may_read = [&](std::string_view space) { return !judged || readable.contains(space); };
 
   const schema::ConsulNode self = settings_.self();
-  const View view{*copy_.get(), self, may_read, exchange.request.query, argument, !judged || rights.node_meta()};
+  const View view{*copy_.last_known(), self, may_read, exchange.request.query, argument, !judged || rights.node_meta()};
   STEPPE_CO_TRY(std::string body, route.show(view));
   http::Response response = http::Response::json(std::move(body));
   if (route.http_status != nullptr) response.status = route.http_status(view);
@@ -148,8 +148,9 @@ io::Task<Outcome<>> Api::check_datacenter(const Exchange& exchange) {
   if (wanted.empty() || wanted == settings_.self().datacenter() || exchange.path.starts_with("/v1/agent/"))
     co_return Outcome<>();
 
-  STEPPE_CO_TRY_VOID(co_await copy_.wait_ready(io::Deadline::in(loop_, kCallLimit, exchange.stop)));
-  if (std::ranges::contains(copy_.get()->nodes(), wanted, &schema::ServiceSet::datacenter)) co_return Outcome<>();
+  STEPPE_CO_TRY_VOID(co_await copy_.wait_known(io::Deadline::in(loop_, kCallLimit, exchange.stop)));
+  if (std::ranges::contains(copy_.last_known()->nodes(), wanted, &schema::ServiceSet::datacenter))
+    co_return Outcome<>();
   co_return endpoint::rpc_error("No path to datacenter");
 }
 
