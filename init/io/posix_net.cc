@@ -18,7 +18,6 @@
 
 #include "init/base/concat.h"
 #include "init/base/text.h"
-#include "init/io/adopted_listener.h"
 #include "init/io/links.h"
 #include "init/io/posix_sockets.h"
 
@@ -372,8 +371,6 @@ class PosixLinks final : public Links {
 }  // namespace
 
 std::unique_ptr<Links> make_posix_links(Loop& loop) { return std::make_unique<PosixLinks>(loop); }
-
-std::unique_ptr<Listener> adopt_listener(Loop& loop, int fd) { return std::make_unique<FdListener>(loop, fd); }
 
 std::unique_ptr<Network> make_posix_network(Loop& loop) { return std::make_unique<PosixNetwork>(loop); }
 

@@ -11,8 +11,8 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/text.h"
-#include "init/io/adopted_listener.h"
 #include "init/io/backoff.h"
+#include "init/io/posix_sockets.h"
 #include "init/sys/kernel/unix_socket.h"
 
 namespace steppe::client::docker {
