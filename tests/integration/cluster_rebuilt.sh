@@ -61,6 +61,18 @@ expect_text "and listed" "$old" on 4 steppe node orphans -self
 expect_text "until it is deleted" 'Deleted: 1' on 4 steppe node orphans -self -delete
 expect "for good" test ! -e "client4/alloc/$old"
 
+expect "the job is purged" steppe job stop -purge -detach new
+collected() { steppe system gc; steppe operator api /v1/allocations; }
+until_text "with its allocation" '^\[\]' collected
+expect "a snapshot without allocations is saved" steppe operator snapshot save night.snap
+run_job newer
+end KILL server1
+rm -r server1
+start server1
+until_text "the node waits in the next cluster" '^initializing' node
+expect "the snapshot is restored there" steppe operator snapshot restore night.snap
+run_job new
+
 steppe tls ca create >/dev/null
 steppe tls cert create -server >/dev/null
 steppe tls cert create -client >/dev/null

@@ -5,6 +5,9 @@ servers=(s1 s2 s3)
 clients=(one two)
 declare -A pid_of=() ip_of=([s1]=10.99.0.11 [s2]=10.99.0.12 [s3]=10.99.0.13 [one]=$node_ip [two]=10.99.0.2)
 export STEPPE_ADDR=http://$node_ip:4646
+mirror=$node_ip:5000  # which both nodes reach
+start_registry "$mirror"
+others=("${started[@]}")
 right_page='hello sesame 1 1 row row'
 
 write_configurations() {
@@ -32,7 +35,7 @@ start() {
       > >(sed -u "s/^/$name: /" >>"$work/agent.log") 2>&1 &
     pid_of[$name]=$!
   done
-  started=("$neighbour" "$registry_pid" ${probe_pid:+"$probe_pid"} "${pid_of[@]}")
+  started=("${others[@]}" ${probe_pid:+"$probe_pid"} "${pid_of[@]}")
 }
 # end SIGNAL NAME...
 end() {
@@ -104,6 +107,8 @@ start_stack() {
   expect "app may read it" steppe acl policy apply -namespace default -job app word "$work/policy.hcl"
   expect "app has a variable" steppe var put nomad/jobs/app password=sesame
   expect "app may call db" steppe intention create app db
+  session=$(consul session/create -X PUT | jq -r .ID)
+  expect_text "a session holds a lock" '^true$' consul "kv/lock?acquire=$session" -X PUT
   expect "db has a volume" create_volume data one
 
   local name
@@ -145,5 +150,6 @@ undisturbed() {
   expect "$1: no request has failed" diff /dev/null "$work/failed"
   expect "$1: no template has changed" diff "$work/rendered" <(rendered_files)
   until_text "$1: no task has restarted" '^same$' tasks_as_before
+  until_text "$1: the lock is still held" "$session" consul kv/lock
   [ "$failures" = 0 ] || { events_of app; events_of proxy; exit; }
 }

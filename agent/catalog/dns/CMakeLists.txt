@@ -3,10 +3,15 @@
 steppe_room(agent/catalog/dns HOT ROOMS init/base init/frame init/io init/sys/kernel TEST_ROOMS tests/sim)
 steppe_fuzz(fuzz_dns SOURCES dns_fuzz.cc ROOMS agent/catalog/dns)
 
-steppe_program(steppe-dns SOURCES dns_main.cc ROOMS agent/catalog/dns)
-set_target_properties(steppe-dns PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-if(STEPPE_TREE STREQUAL "release")
-  # -nostdlib++ and the library by name, since -static-libstdc++ asks for shared libraries after it.
-  target_link_options(steppe-dns PRIVATE -static-pie -nostdlib++ -s -Wno-unused-command-line-argument)
-  target_link_libraries(steppe-dns PRIVATE stdc++)
-endif()
+# The portable agent carries the static one. The others share their C library with it, which is half of its memory.
+foreach(kind shared static)
+  steppe_program(steppe-dns-${kind} SOURCES dns_main.cc ROOMS agent/catalog/dns)
+  set_target_properties(steppe-dns-${kind} PROPERTIES EXCLUDE_FROM_ALL ON OUTPUT_NAME steppe-dns
+                        RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/${kind})
+  if(STEPPE_TREE STREQUAL "release")
+    target_link_options(steppe-dns-${kind} PRIVATE -s -Wl,--as-needed)
+  endif()
+endforeach()
+# -nostdlib++ and the library by name, since -static-libstdc++ asks for shared libraries after it.
+target_link_options(steppe-dns-static PRIVATE -static-pie -nostdlib++ -Wno-unused-command-line-argument)
+target_link_libraries(steppe-dns-static PRIVATE stdc++)
