@@ -35,6 +35,7 @@
 #include "agent/tls/server_identity.h"
 #include "agent/tls/certificate.h"
 #include "init/base/version.h"
+#include "init/io/free_memory.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_child.h"
 #include "init/io/posix_disk.h"
@@ -456,6 +457,7 @@ io::Task<void> Agent::life(int& exit_code) {
     leases.spawn(follow_leases(leases.token()));
   }
   scope.spawn(watch_failure());
+  scope.spawn(io::return_free_memory(*loop_, scope.token()));
   co_await wait_for_the_end();
   leases.request_stop();
   co_await leases.join();

@@ -125,6 +125,7 @@ io::Task<void> Node::run() {
     if (std::exchange(mark_due_, false)) {
       Result<> marked = co_await on_disk(log_->mark());
       if (!marked.ok() && !scope_.token().stop_requested()) fail(std::move(marked).error());
+      if (snapshot_due()) scope_.spawn(snapshot_in_background());  // a lone server that is idle gets no Ready
       continue;
     }
     (void)co_await work_.wait({.stop = scope_.token()});
@@ -490,7 +491,8 @@ io::Task<Result<>> Node::save_snapshot(SnapshotPoint point) {
   ++snapshots_taken_;
   snapshot_at_ = parts_.loop.now();
   const Index first = engine_->status().first_index;
-  const Index keep_from = spare_for_peers(point.index - std::min(point.index, settings_.keep_entries), bytes);
+  const bool alone = point.conf.voters.size() + point.conf.voters_outgoing.size() + point.conf.learners.size() == 1;
+  const Index keep_from = spare_for_peers(point.index - std::min(point.index, alone ? 0 : settings_.keep_entries), bytes);
   if (keep_from >= first) STEPPE_CO_TRY_VOID(engine_->compact(keep_from));
   // On disk nothing behind the snapshot is ever read again.
   STEPPE_CO_TRY_VOID(co_await log_->compact(point.index));

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/catalog/catalog.h"
 #include "agent/client/services/service_host.h"
 #include "agent/proxy/sidecar_command.h"
 #include "agent/schema/codec.h"

@@ -10,7 +10,8 @@ expect "a variable is written" steppe var put nomad/jobs word=hello
 unfinished() { get "$STEPPE_ADDR/v1/jobs" | jq 'map(select(.Status != "dead")) | length'; }
 completed() { get "$STEPPE_ADDR/v1/jobs" | jq '[.[].JobSummary.Summary.g.Complete] | add'; }
 left_over() { steppe system gc; find "$data/alloc" -mindepth 1 -maxdepth 1 | wc -l; }
-memory_kib() { awk '/^RssAnon/ {print $2}' "/proc/$agent_pid/status"; }
+# An agent saves its state and returns its free pages within half a minute of quiet.
+memory_kib() { sleep 35; awk '/^RssAnon/ {print $2}' "/proc/$agent_pid/status"; }
 
 # 500 allocations in ten jobs, each with a port, a service and a template.
 round() {
@@ -28,11 +29,10 @@ round() {
   done
   expect_text "round $1 has run" '^500$' completed
   until_text "and is collected" '^0$' left_over || exit
-  sleep 2
-  echo "after $(($1 * 500)) allocations: $(memory_kib) KiB"
 }
 
 for n in $(seq 4); do round "$n"; done
 early=$(memory_kib)
 for n in $(seq 5 20); do round "$n"; done
-expect "the agent has grown by at most 10 %" test "$(memory_kib)" -le $((early * 11 / 10))
+late=$(memory_kib)
+expect "from $early KiB to $late KiB, the agent has grown by at most 10 %" test "$late" -le $((early * 11 / 10))

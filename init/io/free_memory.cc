@@ -1,0 +1,36 @@
+#include "init/io/free_memory.h"
+
+#include <malloc.h>
+
+#include <ctime>
+
+namespace steppe::io {
+namespace {
+
+constexpr Duration kBetweenLooksAtLoad = std::chrono::seconds(10);
+// Processor time: the most of a quiet interval, and the least between two trims.
+constexpr Duration kQuietLoad = std::chrono::milliseconds(500), kWorkBeforeTrim = std::chrono::milliseconds(500);
+
+Duration processor_time() {
+  timespec used{};
+  ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used);
+  return std::chrono::seconds(used.tv_sec) + Duration(used.tv_nsec);
+}
+
+}  // namespace
+
+Task<void> return_free_memory(Loop& loop, std::stop_token stop) {
+  for (Duration trimmed_at{};;) {
+    const Duration before = processor_time();
+    const Result<> slept = co_await sleep_for(loop, kBetweenLooksAtLoad, stop);
+    if (!slept.ok()) co_return;
+
+    const Duration now = processor_time();
+    if (now - before > kQuietLoad || now - trimmed_at < kWorkBeforeTrim) continue;
+
+    co_await run_blocking(loop, [] { return ::malloc_trim(0); });
+    trimmed_at = processor_time();
+  }
+}
+
+}  // namespace steppe::io
