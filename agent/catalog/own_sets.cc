@@ -4,12 +4,17 @@
 
 #include <algorithm>
 
+#include "agent/catalog/node_checks.h"
+
 namespace steppe::catalog {
 namespace {
 
 bool same_services(const schema::ServiceSet& own, const schema::ServiceSet* other) {
   if (other == nullptr) return own.services().empty();
-  return std::ranges::equal(own.services(), other->services(), google::protobuf::util::MessageDifferencer::Equals);
+
+  schema::ServiceSet reported = *other;
+  drop_inherited_checks(reported);
+  return std::ranges::equal(own.services(), reported.services(), google::protobuf::util::MessageDifferencer::Equals);
 }
 
 // Returns whether the copy has changed.
@@ -17,6 +22,7 @@ bool impose(schema::ServiceSet own, Catalog& copy, uint64_t index) {
   const schema::ServiceSet* listed = copy.find(own.id());
   if (same_services(own, listed)) return false;
 
+  if (const schema::ServiceSet* node = copy.find(node_set_id(own.node_id()))) inherit_checks(*node, own);
   own.set_create_index(listed == nullptr ? index : listed->create_index());
   own.set_modify_index(index);
   if (own.services().empty()) copy.remove(own.id(), index);

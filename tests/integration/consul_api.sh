@@ -66,6 +66,7 @@ expect_text "a node's maintenance concerns all its services" '^0$' healthy_insta
 kill_agent
 start_node
 until_text "after a restart the node is still in maintenance" '^critical$' show agent/checks ._node_maintenance.Status
+expect_text "with its job's service" '^0$' healthy_instances shop
 expect_text "which can be ended" '^ 200' put 'agent/maintenance?enable=false'
 until_text "so that its services are back" '^1$' healthy_instances shop
 expect_text "a session is renewed" '"TTL":"5m".* 200' put "session/renew/$second"
