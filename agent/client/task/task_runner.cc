@@ -306,7 +306,9 @@ io::Task<void> TaskRunner::restore(StoredTask stored, Record record) {
   // A time in the future was counted before the machine's last boot; the task begins anew, too.
   if (stored.begun <= context_.loop.now()) begun_ = stored.begun;
 
-  if (has_driver_ && (may_run(stored.snapshot.phase) || stored.handle)) co_await find_attempt(stored);
+  // The record loses its handle before the driver has cleared the attempt away.
+  const bool has_run = stored.handle || stored.snapshot.started_at.unix_ns != 0;
+  if (has_driver_ && (may_run(stored.snapshot.phase) || has_run)) co_await find_attempt(stored);
   if (process_.exists() && !detached_) co_await hooks_.recover();
   if (detached_) co_return;  // the record stands as it was: the next agent asks again
 
