@@ -55,6 +55,7 @@ void add_port_chains(Batch& batch) {
   // Nothing from ::1 can leave the host: a client that is refused there tries 127.0.0.1, and one that is ignored waits.
   batch.add_base_chain("output", "nat", NF_INET_LOCAL_OUT, kDestinationNat);
   batch.add_rule("output", Rule().address(Side::kDestination, kLoopback6).accept());
+  batch.add_rule("output", Rule().address(Side::kDestination, {kLoopbackNameServer, 32}).translate_by(redirects));
   batch.add_rule("output", Rule().address(Side::kDestination, {kLoopbackNameServer, 32}).accept());
   batch.add_rule("output", Rule().to_this_host().jump("ports"));
 }

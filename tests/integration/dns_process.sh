@@ -31,6 +31,14 @@ started+=($!)
 until_text "the host's dnsmasq on the bridge answers for its zone" '10.99.0.8' inside shop nslookup -type=a printer.lan
 expect_text "beside services" "$node_ip" inside shop nslookup -type=a shop.service.consul
 
+job own-dns "$(script 'sleep 1000')
+  network_mode = \"host\"" '' 'network {
+  port "dns" { static = 53 }
+}'
+until_text "a job on the host's network takes port 53" '^running$' status_of own-dns
+no_match "the port is free for it" '127.0.0.86:53 ' <(ss -lnu)
+expect_text "tasks that ran before keep their name server" "^$node_ip\$" command dig +short @127.0.0.86 shop.service.consul
+
 first=$(dns_pids)
 kill_agent
 expect_text "names resolve without an agent" "^$node_ip\$" dig +tcp +short shop.service.consul

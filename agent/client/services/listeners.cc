@@ -78,7 +78,12 @@ std::set<Listeners::Place> Listeners::dns_places() const {
   if (!parts_.settings.resolves_for_tasks) return places;
 
   for (const ContainerHost::BridgeInfo& bridge : bridges_) places.emplace(bridge.gateway, 0);
-  if (::geteuid() == 0 && !is_reserved(kDnsPort)) places.emplace(std::string(dns::kHostNetworkAddress), kDnsPort);
+  if (::geteuid() != 0) return places;
+
+  // Running tasks have no other name server, so a job that takes port 53 gets it only with a redirect in its place.
+  const Place redirected{std::string(dns::kHostNetworkAddress), 0};
+  if (is_reserved(kDnsPort) || parts_.dns.ports().contains(redirected)) places.insert(redirected);
+  if (!is_reserved(kDnsPort)) places.emplace(redirected.ip, kDnsPort);
   return places;
 }
 

@@ -191,7 +191,15 @@ Result<Fd> Beneath::open(std::string_view path, int flags, mode_t mode) const {
 }
 
 Result<Fd> Beneath::open_file(std::string_view path) const {
-  // O_NONBLOCK: opening a FIFO would wait for its other end.
+  // A container can make a device node, and opening one is enough to arm a watchdog or reset a serial board.
+  STEPPE_TRY(const Fd found, open(path, O_PATH));
+  STEPPE_TRY(const FileInfo info, stat_fd(found, path));
+  if (info.type != FileType::kFile) return {Code::kDenied, concat({"open ", describe(path), ": not a regular file"})};
+
+  Fd same(::open(concat({"/proc/thread-self/fd/", std::to_string(found.get())}).c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  if (same) return same;
+
+  // Without /proc the name is resolved again. O_NONBLOCK: opening a FIFO would wait for its other end.
   auto opened = open(path, O_RDONLY | O_NONBLOCK);
   if (!opened.ok()) {
     if (opened.error().sys_errno() == ENXIO) return {Code::kDenied, concat({"open ", describe(path), ": not a regular file"})};
