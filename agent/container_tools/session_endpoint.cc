@@ -74,7 +74,7 @@ class TaskSession {
 
   io::Task<Outcome<>> relay(Started started) {
     STEPPE_CO_TRY(std::unique_ptr<drivers::ExecSession> session, std::move(started));
-    const Outcome<> done = co_await run_exec(loop_, *session, command_.tty, stream_, call_.deadline());
+    Outcome<> done = co_await run_exec(loop_, *session, command_.tty, stream_, call_.deadline());
 
     // A command that is left running is killed and waited for.
     co_return co_await io::run_blocking(loop_, [&] {

@@ -19,6 +19,7 @@ using netfilter::PortTable;
 using netfilter::Rule;
 using netfilter::Side;
 
+constexpr uint32_t kDnsProcessUser = 65533;  // as in agent/catalog/dns/dns_main.cc
 constexpr int32_t kBeforeTracking = -300, kDestinationNat = -100, kFilter = 0, kSourceNat = 100;
 constexpr kernel::IpPrefix kLoopback4{{4, {127}}, 8};
 constexpr kernel::IpPrefix kLoopback6{{16, {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}}, 128};
@@ -55,7 +56,12 @@ void add_port_chains(Batch& batch) {
   // Nothing from ::1 can leave the host: a client that is refused there tries 127.0.0.1, and one that is ignored waits.
   batch.add_base_chain("output", "nat", NF_INET_LOCAL_OUT, kDestinationNat);
   batch.add_rule("output", Rule().address(Side::kDestination, kLoopback6).accept());
-  batch.add_rule("output", Rule().address(Side::kDestination, {kLoopbackNameServer, 32}).translate_by(redirects));
+  // The DNS process and the agent's probe must reach a name server that the host runs behind a redirect.
+  batch.add_chain("own_queries");
+  batch.add_rule("own_queries", Rule().sent_by(kDnsProcessUser).leave());
+  batch.add_rule("own_queries", Rule().address(Side::kSource, {kLoopbackNameServer, 32}).leave());
+  batch.add_rule("own_queries", Rule().translate_by(redirects));
+  batch.add_rule("output", Rule().jump("own_queries"));
   batch.add_rule("output", Rule().address(Side::kDestination, {kLoopbackNameServer, 32}).accept());
   batch.add_rule("output", Rule().to_this_host().jump("ports"));
 }

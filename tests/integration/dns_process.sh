@@ -12,7 +12,7 @@ client=(-client -servers 127.0.0.2 -data-dir "$data" -bind 127.0.0.1 -config "$w
 start_agent "${client[@]}"
 expect_text "an idle node has no DNS process" '^0$' dns_count
 until_text "a query starts one" "^$node_ip\$" dig +short node.node.consul
-expect_text "it is not root" '^ *65534$' ps -o uid= -p "$(dns_pids)"
+expect_text "it is not root" '^ *65533$' ps -o uid= -p "$(dns_pids)"
 expect_text "an address leads back to its node" '^node.node.dc1.consul.$' dig +short -x $node_ip
 
 nsenter --net="/proc/$neighbour/ns/net" "${dnsmasq[@]}" --host-record=nas.example.org,10.99.0.7 2>/dev/null &
@@ -30,6 +30,9 @@ gateway=$(inside shop awk '/^nameserver/ {print $2; exit}' /etc/resolv.conf)
 started+=($!)
 until_text "the host's dnsmasq on the bridge answers for its zone" '10.99.0.8' inside shop nslookup -type=a printer.lan
 expect_text "beside services" "$node_ip" inside shop nslookup -type=a shop.service.consul
+
+expect_text "the host resolves services on the bridge's address" "^$node_ip\$" command dig +short "@$gateway" shop.service.consul
+expect_text "and dnsmasq's zone, also by TCP" '^10.99.0.8$' command dig +tcp +short "@$gateway" printer.lan
 
 job own-dns "$(script 'sleep 1000')
   network_mode = \"host\"" '' 'network {

@@ -18,7 +18,7 @@ constexpr Duration kShortestInterval = std::chrono::seconds(1), kShortestDeregis
 
 // Zero if it is not given.
 Result<Duration> duration_of_check(std::string_view key, const std::string& text) {
-  const Result<Duration> duration = parse_duration(text.empty() ? "0" : text);
+  Result<Duration> duration = parse_duration(text.empty() ? "0" : text);
   if (duration.ok() && duration->count() >= 0 && *duration <= kLongestCheckDuration) return duration;
   return {Code::kInvalid, std::format("Invalid check: {} must be a duration such as \"30s\"", key)};
 }

@@ -24,10 +24,6 @@ TEST(DnsControl, VersionOneIsReadAndWrittenAlike) {
                       "dc1",
                       "blue\n"};
   const std::string written = encode(settings) + encode(Verb::kBegin) + encode_set("id", {record}) + encode(Verb::kEnd);
-  if (FILE* f = fopen("tests/data/dns-control-1", "wx")) {
-    fwrite(written.data(), 1, written.size(), f);
-    fclose(f);
-  }  // ONCE
   const std::string first = kernel::read_host_file("tests/data/dns-control-1").value();
   EXPECT_EQ(written, first);
 

@@ -18,7 +18,8 @@
 namespace steppe::dns {
 namespace {
 
-constexpr uid_t kNobody = 65534;
+// No account has it, so the firewall can tell this process's queries from those of tasks.
+constexpr uid_t kDnsUser = 65533;
 constexpr uint64_t kMostOpenFiles = 8192;
 
 // Whoever reads the agent's output, or waits for one of its locks, must not wait for this process.
@@ -40,8 +41,8 @@ Result<> detach(int first_kept, int last_kept) {
 
 // A user namespace may have no user but root. The process then has neither capabilities nor files all the same.
 Result<> give_up_rights() {
-  const bool has_other_users = ::geteuid() == 0 && ::setgroups(0, nullptr) == 0 && ::setgid(kNobody) == 0;
-  if (has_other_users && ::setuid(kNobody) != 0) return Error::from_errno(errno, "give up root");
+  const bool has_other_users = ::geteuid() == 0 && ::setgroups(0, nullptr) == 0 && ::setgid(kDnsUser) == 0;
+  if (has_other_users && ::setuid(kDnsUser) != 0) return Error::from_errno(errno, "give up root");
 
   STEPPE_TRY_VOID(kernel::confine_self({.max_open_files = kMostOpenFiles}));
   return {};

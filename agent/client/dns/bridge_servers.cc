@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/catalog/dns/control.h"
 #include "agent/catalog/dns/message.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
@@ -45,9 +46,10 @@ std::string dns_socket_at(std::string_view socket_table, std::string_view addres
 // Any reply counts. A server answers for "localhost" without asking another (RFC 6761).
 io::Task<Result<>> BridgeServers::probe(std::string address) {
   const io::Deadline deadline = io::Deadline::in(loop_, kBridgeServerLimit);
-  const io::Address server{.ip = address, .port = dns::kDnsPort};
+  const io::Address server{.ip = std::move(address), .port = dns::kDnsPort};
   const std::string query = dns::make_query("localhost", dns::Type::kA);
-  STEPPE_CO_TRY(const auto asking, network_.bind_datagram({.ip = std::move(address)}));
+  // The firewall does not redirect what comes from this address.
+  STEPPE_CO_TRY(const auto asking, network_.bind_datagram({.ip = std::string(dns::kHostNetworkAddress)}));
   STEPPE_CO_TRY_VOID(co_await asking->send(as_bytes(query), server, deadline));
 
   std::string reply(dns::kPlainDatagram, '\0');

@@ -164,7 +164,7 @@ io::Task<Result<>> Api::send_logs(const Request& request, http::ResponseWriter& 
   if (!alloc.ok()) co_return Error(alloc.error().code(), "the logs of " + container->name + " are not available");
 
   STEPPE_CO_TRY_VOID(co_await writer.start(200, content_type("application/vnd.docker.multiplexed-stream")));
-  const Result<> sent = co_await follow_logs(request, *container, *alloc, *times, writer);
+  Result<> sent = co_await follow_logs(request, *container, *alloc, *times, writer);
   co_return co_await run_in_turn(loop_, readings_, [&] {
     times->save(*alloc);
     return sent;

@@ -61,7 +61,7 @@ Result<Value> calculate(Value b, Value a) {
   return fraction ? real(kHow, to_real(a), to_real(b)) : whole(kHow, to_whole(a), to_whole(b));
 }
 
-Result<Value> parse_bool(std::string text) {
+Result<Value> parse_bool(const std::string& text) {
   static constexpr std::string_view kTrue[] = {"1", "t", "T", "true", "TRUE", "True"},
                                     kFalse[] = {"", "0", "f", "F", "false", "FALSE", "False"};
   const bool yes = std::ranges::contains(kTrue, std::string_view(text));
@@ -102,12 +102,13 @@ void add_number_functions(Functions& out) {
   out["minimum"] = typed(+calculate<Operation::kMinimum>);
   out["maximum"] = typed(+calculate<Operation::kMaximum>);
   out["parseBool"] = typed(+parse_bool);
-  out["parseInt"] = typed(+[](std::string text) {
+  out["parseInt"] = typed(+[](const std::string& text) {
     return text.empty() ? Result<int64_t>(0) : parse_int(text.starts_with('+') ? text.substr(1) : text);
   });
   out["parseUint"] =
-      typed(+[](std::string text) { return text.empty() ? Result<uint64_t>(uint64_t{0}) : parse_uint(text); });
-  out["parseFloat"] = typed(+[](std::string text) { return text.empty() ? Result<double>(0.0) : parse_double(text); });
+      typed(+[](const std::string& text) { return text.empty() ? Result<uint64_t>(uint64_t{0}) : parse_uint(text); });
+  out["parseFloat"] =
+      typed(+[](const std::string& text) { return text.empty() ? Result<double>(0.0) : parse_double(text); });
   out["loop"] = loop;
 }
 

@@ -230,6 +230,7 @@ Rule& Rule::verdict(int32_t code, const std::string& chain) {
 
 Rule& Rule::accept() { return verdict(NF_ACCEPT, ""); }
 Rule& Rule::drop() { return verdict(NF_DROP, ""); }
+Rule& Rule::leave() { return verdict(NFT_RETURN, ""); }
 Rule& Rule::jump(const std::string& chain) { return verdict(NFT_JUMP, chain); }
 Rule& Rule::masquerade() {
   return add("masq", [](Message&) {});

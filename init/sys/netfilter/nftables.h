@@ -62,6 +62,7 @@ class Rule {
 
   Rule& accept();
   Rule& drop();
+  Rule& leave();  // returns to the chain that jumped here
   Rule& jump(const std::string& chain);
   Rule& masquerade();
   Rule& redirect(uint16_t port);  // to this host
