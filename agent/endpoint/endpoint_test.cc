@@ -438,7 +438,8 @@ TEST(RouteTest, RoutesNameRealFields) {
     const bool internal = at.any_of.has(Capability::kNodeSelf) || at.place == Place::kPeer || at.name.starts_with("Server.") ||
                           at.method == Method::kAllocationsDiskPiece || at.method == Method::kVariablesWatch ||
                           at.name.starts_with("Client") ||
-                          at.name.starts_with("Catalog.") || at.name.starts_with("KV.") || at.name.starts_with("Connect.Sign");  // routes of port 8500
+                          at.name.starts_with("Catalog.") || at.name.starts_with("KV.") || at.name.starts_with("Session.") ||
+                          at.name.starts_with("Connect.Sign");  // routes of port 8500
     EXPECT_TRUE(internal || served.contains(at.name)) << at.name;
   }
 }

@@ -22,12 +22,12 @@ TEST_F(DispatchHookTest, PrepareWritesThePayloadBeneathLocal) {
   EXPECT_EQ(read("local/in/web"), "order 7");
 }
 
-TEST_F(DispatchHookTest, APathThatLeavesLocalIsRefused) {
-  task().mutable_dispatch_payload()->set_file("../secrets/x");
+TEST_F(DispatchHookTest, APathThatLeavesTheAllocationIsRefused) {
+  task().mutable_dispatch_payload()->set_file("../../../x");
   const Result<HookOutput> output = prepare();
   ASSERT_FALSE(output.ok());
   EXPECT_THAT(output.error().message(), testing::StartsWith("dispatch_payload"));
-  EXPECT_FALSE(std::filesystem::exists(path_of("secrets/x")));
+  EXPECT_FALSE(std::filesystem::exists(path_of("../../x")));
 }
 
 TEST_F(DispatchHookTest, RecoveryAndReleaseLeaveTheTasksFileAlone) {

@@ -17,7 +17,7 @@
 namespace steppe::server {
 namespace {
 
-constexpr size_t kChangesKept = 20'000;
+constexpr size_t kFewestChangesKept = 1000, kMostChangesKept = 20'000;
 
 // Consul's limits. Every node has a copy of the metadata of all.
 constexpr size_t kMostNodeMeta = 64, kLongestMetaKey = 128, kLongestMetaValue = 512;
@@ -72,7 +72,9 @@ bool DerivedCatalog::replace(const std::string& id, std::optional<schema::Servic
   if (set) catalog_.put(*std::move(set), index);
   else catalog_.remove(id, index);
   changes_.emplace_back(index, id);
-  if (changes_.size() > kChangesKept) {
+
+  // A node that is further behind reads the whole catalogue, which costs it no more.
+  while (changes_.size() > std::clamp(2 * catalog_.sets().size(), kFewestChangesKept, kMostChangesKept)) {
     known_since_ = changes_.front().first;
     changes_.pop_front();
   }
