@@ -39,15 +39,19 @@ io::Task<Outcome<>> list_images(ContainerTools& tools, const schema::ContainerLi
   co_return Outcome<>();
 }
 
+// Whether the node's other jobs get the new image when they next start from that tag.
+enum class LocalTag : uint8_t { kMoves, kStays };
+
 io::Task<Outcome<>> pull_from_registry(ContainerTools& tools, drivers::ContainerConfig config, std::string space,
-                                       const Call& call, schema::ContainerImageReply& reply) {
+                                       LocalTag tag, const Call& call, schema::ContainerImageReply& reply) {
   config.force_pull = true;
   const std::string holder = tools.new_holder();
   const registry::ImagePuller::Request request{.config = config,
                                                .space = std::move(space),
                                                .alloc_id = holder,
                                                .tell = [](const std::string&) {},
-                                               .registry_required = true};
+                                               .registry_required = true,
+                                               .keeps_tag = tag == LocalTag::kStays};
   const Result<registry::Image> pulled = co_await tools.host.image_puller().pull(request, call.deadline().stop);
 
   const auto read_back = [&] { return tools.host.image_store().image_of(holder, ""); };
@@ -69,7 +73,7 @@ io::Task<Outcome<>> pull_image(ContainerTools& tools, const schema::ContainerPul
 
   drivers::ContainerConfig config;
   config.image = request.image();
-  co_return co_await pull_from_registry(tools, std::move(config), std::move(space), call, reply);
+  co_return co_await pull_from_registry(tools, std::move(config), std::move(space), LocalTag::kMoves, call, reply);
 }
 
 io::Task<Outcome<>> pull_tag(ContainerTools& tools, const schema::AllocPullTagRequest& request, const Call& call,
@@ -84,7 +88,8 @@ io::Task<Outcome<>> pull_tag(ContainerTools& tools, const schema::AllocPullTagRe
 
   STEPPE_CO_TRY(auto config, drivers::ContainerConfig::parse(env.config(*input.task), input.task->driver()));
   config.image = model::without_digest(config.image);
-  co_return co_await pull_from_registry(tools, std::move(config), input.alloc->namespace_(), call, reply);
+  co_return co_await pull_from_registry(tools, std::move(config), input.alloc->namespace_(), LocalTag::kStays, call,
+                                        reply);
 }
 
 io::Task<Outcome<>> prune_images(ContainerTools& tools, const schema::ContainerPruneRequest& request, const Call&,

@@ -167,6 +167,8 @@ Result<> Firewall::rewrite() {
   batch.add_base_chain("guard", "filter", NF_INET_PRE_ROUTING, kBeforeTracking);
   batch.add_base_chain("forward", "filter", NF_INET_FORWARD, kFilter);
   batch.add_base_chain("postrouting", "nat", NF_INET_POST_ROUTING, kSourceNat);
+  // A redirected query of the host keeps its source, by which the DNS process knows it as local.
+  batch.add_rule("postrouting", Rule().interface(Side::kDestination, Is::kEqual, "lo").accept());
   for (const BridgeSettings& bridge : bridges_) add_bridge_rules(batch, bridge, bridges_);
   for (const auto& [key, mapped] : ports_) for_tcp_and_udp(batch, &Batch::add_entry, std::get<0>(key), mapped.entry);
   STEPPE_TRY_VOID(socket_.commit(std::move(batch)));

@@ -31,7 +31,7 @@ class Firewall {
   void note_ports(const Attachment& attachment);
 
   // Sends what arrives for a port of one of the host's IPv4 addresses to another port there; with `to` 0, no longer. It
-  // wins over port maps, and does not apply to the host's own packets.
+  // wins over port maps, and does not apply to the DNS process's own packets.
   Result<> redirect(const PortMap& port);
   // Before the first rewrite(): keeps an earlier agent's redirects whose server still runs.
   void adopt_redirects();

@@ -10,6 +10,7 @@ namespace {
 constexpr Duration kBetweenLooksAtLoad = std::chrono::seconds(10);
 // Processor time: the most of a quiet interval, and the least between two trims.
 constexpr Duration kQuietLoad = std::chrono::milliseconds(500), kWorkBeforeTrim = std::chrono::milliseconds(500);
+constexpr int kKeptAtTop = 256 << 10, kSmallestMapped = 1 << 20;
 
 Duration processor_time() {
   timespec used{};
@@ -20,6 +21,10 @@ Duration processor_time() {
 }  // namespace
 
 Task<void> return_free_memory(Loop& loop, std::stop_token stop) {
+  // malloc_trim() skips the tops of other threads' heaps, and left alone the threshold for those grows to 64 MiB.
+  ::mallopt(M_TRIM_THRESHOLD, kKeptAtTop);
+  ::mallopt(M_MMAP_THRESHOLD, kSmallestMapped);
+
   for (Duration trimmed_at{};;) {
     const Duration before = processor_time();
     const Result<> slept = co_await sleep_for(loop, kBetweenLooksAtLoad, stop);

@@ -110,6 +110,7 @@ until_text "and succeeds" '^2 successful' deployment '"\(.JobVersion) \(.Status)
 
 expect "a redeployment succeeds" steppe job redeploy app
 expect_text "with the new image everywhere" '^twotwo$' versions
+expect_text "while other jobs keep the node's copy of the tag" "app:latest +${first:0:15}" steppe container image list
 expect "a revert to the version with the tag" steppe job revert app 0
 expect_text "runs the former image" '^oneone$' versions
 
@@ -117,7 +118,7 @@ expect_text "runs the former image" '^oneone$' versions
 expect_text "images are listed with their tasks" 'library/bare:1 +sha256:.* 1 +now' steppe container image list
 expect_text "pull" 'Pulled docker.io/library/busybox:latest: sha256:' steppe container image pull busybox
 expect_text "prune spares recent images" 'No unused' steppe container image prune -unused-for 1h
-until_text "and removes unused ones" 'Removed .*app:latest' steppe container image prune
+until_text "and removes unused ones" "Removed .*app@$(digest)" steppe container image prune
 expect_text "but none in use" '^oneone$' versions
 kill "$registry_pid"
 refused "a pull needs the registry, though the node has a copy" 'Failed to pull' steppe container image pull bare:1

@@ -141,6 +141,8 @@ io::Task<int> alloc_copy(Context& context, const Flags& flags) {
   const std::vector<std::string>& words = flags.words();
   if (words.size() != 2 || is_remote(words[0]) == is_remote(words[1]) || words[0].empty() || words[1].empty())
     co_return misused(context, "This command takes a source and a destination, one of them as <allocation>:<path>");
+  if (words[0] == "-" || words[1] == "-")
+    co_return misused(context, "Standard input and output are not supported: name a file, or ./- for one called -");
 
   const Result<> copied = co_await copy_files(context, flags);
   co_return copied.ok() ? 0

@@ -219,6 +219,7 @@ std::string info_document(const NodeFacts& node, std::span<const ContainerRef> c
   out.text("ServerVersion", kEngineVersion);
   out.text("Driver", "overlayfs");
   out.text("LoggingDriver", "local");
+  out.flag("IPv4Forwarding", true);  // the agent turns it on with its bridges
   out.literal("Swarm", R"({"LocalNodeState":"inactive"})");
 
   out.text("OSType", "linux");

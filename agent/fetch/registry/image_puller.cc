@@ -278,6 +278,10 @@ io::Task<Result<Image>> ImagePuller::from_endpoint(Pull& pull, Endpoint endpoint
   Stored stored{.name = pull.name.text(),
                 .scope = answer->credentials_sent ? pull.request.space : "",
                 .image = std::move(answer->image)};
+  if (pull.request.keeps_tag) {
+    STEPPE_CO_TRY(const Reference pinned, Reference::parse(stored.name + "@" + stored.image.digest));
+    stored.name = pinned.text();
+  }
   if (stored.scope.empty()) pull.endpoint.username = {}, pull.endpoint.password = {};
   co_return co_await complete(pull, std::move(stored));
 }
@@ -347,7 +351,7 @@ io::Task<Result<Image>> ImagePuller::obtain(Pull& pull) {
   if (pull.copy && !ask_again) co_return co_await complete(pull, *pull.copy);
   STEPPE_CO_TRY(Image image, co_await from_registry(pull));
   if (resolved_.size() > 1000) resolved_.clear();
-  resolved_[key] = loop_.now();
+  if (!request.keeps_tag) resolved_[key] = loop_.now();
   co_return image;
 }
 

@@ -30,6 +30,7 @@ class ImagePuller {
     kernel::Fd archive;                     // of `load`
     std::function<void(std::string)> tell;  // a task event
     bool registry_required = false;         // the node's copy does not stand in for a registry that is down
+    bool keeps_tag = false;  // the image is stored by its digest, and the node's copy of the tag stays
   };
 
   // `store` outlives it.
