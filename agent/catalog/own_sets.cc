@@ -47,7 +47,13 @@ bool OwnSets::takes(const std::string& id, const schema::ServiceSet* theirs, Lin
 
   Own& own = found->second;
   own.acknowledged = same_services(own.set, theirs) || (own.acknowledged && link == Link::kConnected);
-  return own.acknowledged;
+  if (!own.acknowledged) return false;
+
+  // A deregistration holds until the node next offers the set.
+  if (theirs == nullptr) own.set.clear_services();
+  else own.set = *theirs;
+  drop_inherited_checks(own.set);
+  return true;
 }
 
 void OwnSets::lay_over(Catalog& whole) {

@@ -6,8 +6,11 @@ dns_pids() { ps -o pid=,stat= -p "$(pgrep -d, --ns $$ --nslist net -x steppe-dns
 dns_count() { dns_pids | wc -l; }
 dnsmasq=(dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --bind-interfaces)
 
-"$bin/steppe" agent -server -bootstrap-expect 1 -bind 127.0.0.2 -data-dir "$work/server" >>"$work/agent.log" 2>&1 &
-server=$!; started+=($!)
+start_server() {
+  "$bin/steppe" agent -server -bootstrap-expect 1 -bind 127.0.0.2 -data-dir "$work/server" >>"$work/agent.log" 2>&1 &
+  server=$!; started+=($!)
+}
+start_server
 client=(-client -servers 127.0.0.2 -data-dir "$data" -bind 127.0.0.1 -config "$work/agent.hcl")
 start_agent "${client[@]}"
 expect_text "an idle node has no DNS process" '^0$' dns_count
@@ -41,6 +44,14 @@ job own-dns "$(script 'sleep 1000')
 until_text "a job on the host's network takes port 53" '^running$' status_of own-dns
 no_match "the port is free for it" '127.0.0.86:53 ' <(ss -lnu)
 expect_text "tasks that ran before keep their name server" "^$node_ip\$" command dig +short @127.0.0.86 shop.service.consul
+
+expect "an instance is deleted" steppe service delete nas "$(get "$consul_api/v1/catalog/service/nas" | jq -r '.[0].ServiceID')"
+until_text "also on its own node" NXDOMAIN dig nas.service.consul
+kill $server; wait $server
+start_server
+until_text "the server is back" '^200$' status_code -X PUT -d '{"Name": "later"}' "$consul_api/v1/agent/service/register"
+until_text "and the node follows it again" NOERROR dig later.service.consul
+expect_text "the instance stays deleted" NXDOMAIN dig nas.service.consul
 
 first=$(dns_pids)
 kill_agent

@@ -21,6 +21,11 @@ void Reporter::set(schema::ServiceSet set) {
   changed_.set();
 }
 
+void Reporter::amend(schema::ServiceSet set) {
+  const auto reported = sets_.find(set.id());
+  if (reported != sets_.end() && !sending_ && !unsent_.contains(set.id())) reported->second = std::move(set);
+}
+
 void Reporter::repeat_all() {
   for (const auto& [id, set] : sets_) unsent_.insert(id);
   changed_.set();

@@ -23,6 +23,8 @@ class Reporter {
       : loop_(loop), rng_(rng), servers_(servers), logger_(std::move(logger)), region_(std::move(region)) {}
 
   void set(schema::ServiceSet set);
+  // Replaces a set that has been reported, without reporting it: the servers have changed it so.
+  void amend(schema::ServiceSet set);
   void repeat_all();
   // Returns when the servers have all that was set.
   io::Task<Result<>> flush(io::Deadline deadline);

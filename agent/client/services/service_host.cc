@@ -4,6 +4,7 @@
 
 #include "agent/catalog/copy_file.h"
 #include "agent/catalog/dns/message.h"
+#include "agent/catalog/node_checks.h"
 #include "agent/client/dns/records.h"
 #include "agent/client/services/catalog_readers.h"
 #include "agent/client/services/listeners.h"
@@ -82,7 +83,8 @@ struct ServiceHost::Parts {
                 reporter.repeat_all();
                 api.catalog_read_whole();
               },
-              [&host] { return host.vouch_for_servers(); }, std::bind_front(&Parts::copy_changed, this)}),
+              [&host] { return host.vouch_for_servers(); },
+              std::bind_front(&Parts::copy_changed, this, std::cref(host))}),
         copy_file(host.loop_, host.logger_, host.settings_.state_dir),
         api(host.loop_, caller, copy, api_settings(host)),
         dns(host.loop_, host.rng_, host.logger_, copy, host.settings_.state_dir),
@@ -96,9 +98,19 @@ struct ServiceHost::Parts {
         host.logger_);
   }
 
-  void copy_changed(const catalog::NodeCopy::Change& change) {
+  void copy_changed(const ServiceHost& host, const catalog::NodeCopy::Change& change) {
     copy_file.changed(*copy.last_known());
     dns.catalog_changed(change);
+    for (const std::string& id : change.sets) {
+      if (!host.allocs_.contains(id)) continue;
+
+      // An instance that an operator has deleted is not reported again when a server restarts.
+      const schema::ServiceSet* listed = copy.last_known()->find(id);
+      schema::ServiceSet rest = listed == nullptr ? schema::ServiceSet() : *listed;
+      rest.set_id(id);
+      catalog::drop_inherited_checks(rest);
+      reporter.amend(std::move(rest));
+    }
   }
 
   consul::Api::Settings api_settings(ServiceHost& host) {

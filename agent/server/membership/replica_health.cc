@@ -65,6 +65,8 @@ std::vector<MemberHealth> Replica::member_health() {
   for (const ServerInfo& server : rows) {
     MemberHealth& member = out.emplace_back();
     member.server = server;
+    // One that has moved may be replaced at its new address before its row has that.
+    if (const ServerInfo* met = find_server(servers(), server.id)) member.server.rpc_address = met->rpc_address;
     member.voter = std::ranges::contains(conf.voters, server.raft_id);
     bool follows = false;
     if (server.id == own_.id) {

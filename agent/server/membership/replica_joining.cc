@@ -36,6 +36,29 @@ io::Task<Outcome<std::unique_ptr<typename endpoint::Messages<M>::Reply>>> ask(
   co_return reply;
 }
 
+// The addresses that the connected servers of `cluster_id` have for members, where they differ from those in `known`.
+// After two servers have moved, only a third knows where both are.
+io::Task<std::vector<connections::ServerAddress>> addresses_by_hearsay(io::Loop& loop, connections::Pool& conn_pool,
+                                                                       std::string cluster_id,
+                                                                       std::vector<ServerInfo> known,
+                                                                       std::stop_token stop) {
+  std::vector<connections::ServerAddress> out;
+  const schema::ServerLookRequest request;
+  for (const connections::ConnectionPtr& other : conn_pool.servers()) {
+    const io::Deadline soon = io::Deadline::in(loop, kAnswer, stop);
+    const auto reply = co_await other->caller->call<Method::kServerLook>(request, {.home = &loop, .deadline = soon});
+    if (!reply.ok() || (*reply)->cluster_id() != cluster_id) continue;
+
+    for (const schema::ServerRecord& member : (*reply)->known()) {
+      const bool is_news = member.id() != conn_pool.card().server_id &&
+                           !std::ranges::contains(known, member.rpc_address(), &ServerInfo::rpc_address);
+      const auto address = connections::ServerAddress::parse(member.rpc_address(), 4647);
+      if (is_news && address.ok() && !std::ranges::contains(out, *address)) out.push_back(*address);
+    }
+  }
+  co_return out;
+}
+
 std::string why_bound(const Promise& promise, const std::vector<SeenServer>& seen) {
   const ServerInfo& leader = promise.leader();
   if (std::ranges::any_of(seen, [&](const SeenServer& one) { return one.info.id == leader.id; }))
@@ -366,7 +389,12 @@ io::Task<void> Replica::watch_membership() {
     if (scope_.token().stop_requested() || leaving_) co_return;
     if (co_await yields()) co_return;
     without_leader = leader() == nullptr ? without_leader + 1 : 0;
-    if (without_leader % 15 == 3) elsewhere_ = co_await places();
+    if (without_leader % 15 == 3) {
+      elsewhere_ = co_await places();
+      const auto heard =
+          co_await addresses_by_hearsay(parts_.loop, parts_.conn_pool, identity_.cluster_id, servers(), scope_.token());
+      elsewhere_.insert(elsewhere_.end(), heard.begin(), heard.end());
+    }
     if (without_leader % 15 == 3 || !met_.empty()) learn_servers();
     if (co_await gives_up_alone()) co_return;
     const bool removed = co_await was_removed();
