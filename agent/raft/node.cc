@@ -31,10 +31,21 @@ constexpr Duration kSnapshotRetry = std::chrono::minutes(1);  // kSpaceRetry, wh
 // Followers that lose their leader at the same moment campaign one after the other, so that their votes do not split.
 constexpr Duration kFirstCampaign = std::chrono::milliseconds(10), kNextCampaign = std::chrono::milliseconds(60);
 // The engine holds the log since the last snapshot in memory, so a small state is saved long before the limits of its settings.
-constexpr Bytes kSmallLog = Bytes::kib(512);
+constexpr Bytes kSmallLog = Bytes::kib(512), kSmallState = Bytes::mib(4);
 constexpr uint64_t kLogToState = 2;
 constexpr Duration kBetweenEarlySnapshots = std::chrono::seconds(10);
 constexpr const char* kSnapshotPart = "snapshot.part";
+
+// Counts no further than just past `limit`.
+io::Task<Result<uint64_t>> size_up_to(std::unique_ptr<SnapshotSource> image, Bytes limit) {
+  uint64_t size = 0;
+  while (size <= limit.count) {
+    STEPPE_CO_TRY(const std::string chunk, co_await image->next());
+    if (chunk.empty()) break;
+    size += chunk.size();
+  }
+  co_return size;
+}
 
 }  // namespace
 
@@ -193,7 +204,7 @@ bool Node::snapshot_due() const {
   if (snapshot_failed_ && parts_.loop.now() < *snapshot_failed_ + (wanted ? kSpaceRetry : kSnapshotRetry)) return false;
 
   const bool outweighs_state = bytes_since_snapshot_ >= std::max(kSmallLog.count, kLogToState * snapshot_size_);
-  if (outweighs_state && parts_.loop.now() >= snapshot_at_ + kBetweenEarlySnapshots) return true;
+  if (outweighs_state && snapshot_size_ <= kSmallState.count && parts_.loop.now() >= snapshot_at_ + kBetweenEarlySnapshots) return true;
   return wanted || applied_ - snapshot_index_ >= settings_.snapshot_entries || bytes_since_snapshot_ >= settings_.snapshot_bytes.count ||
          log_->counters().live_segments * settings_.segment.count > settings_.snapshot_bytes.count;
 }
@@ -452,6 +463,15 @@ io::Task<void> Node::prepare_segment() {
 }
 
 io::Task<void> Node::snapshot_in_background() {
+  if (snapshotting_ || restoring_) co_return;
+
+  // One that is no longer due now is an early one. A large state would take the disk space that the log needs.
+  snapshot_at_ = parts_.loop.now();
+  if (!snapshot_due()) {
+    snapshot_size_ = (co_await size_up_to(parts_.machine.capture(), kSmallState)).value_or(0);
+    if (snapshot_size_ > kSmallState.count) co_return;
+  }
+
   const Result<> taken = co_await take_snapshot();
   snapshot_failed_.reset();
   if (taken.ok() || scope_.token().stop_requested()) co_return;

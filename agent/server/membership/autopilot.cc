@@ -45,7 +45,9 @@ std::optional<AutopilotStep> remove_dead(const std::vector<MemberHealth>& member
     return member.voter && unreachable(member, std::max(rules.server_stabilization_time, kShortestDeath));
   };
   const auto voters = static_cast<size_t>(std::ranges::count_if(members, &MemberHealth::voter));
-  const size_t removable = std::min(spare, static_cast<size_t>(std::ranges::count_if(members, is_dead_voter)));
+  const auto dead = static_cast<size_t>(std::ranges::count_if(members, is_dead_voter));
+  // Without a living quorum, a removal would commit only when a dead server is back.
+  const size_t removable = voters - dead < quorum_of(voters) ? 0 : std::min(spare, dead);
   for (const MemberHealth& member : members) {
     if (!member.voter && unreachable(member, kDeadNonVoter)) return removal(member, "it is dead and has no vote");
     if (!is_dead_voter(member) || removable == 0) continue;

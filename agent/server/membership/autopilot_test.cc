@@ -38,9 +38,10 @@ std::string step_of(const std::vector<MemberHealth>& members, const AutopilotRul
 
 TEST(Autopilot, TakesOneStep) {
   const std::pair<std::string_view, std::string_view> cases[] = {
-      {"VVV", ""},           {"VVl", "promote 3"},  {"VVVl", ""},         {"VVVL", "promote 4"}, {"VVd", ""},
-      {"VVD", ""},           {"VVdL", "promote 4"}, {"VVdV", "remove 3"}, {"VVbV", ""},          {"VVVVd", ""},
-      {"VVVVD", "remove 5"}, {"VVVdd", "remove 4"}, {"VVVx", "remove 4"}};
+      {"VVV", ""},          {"VVl", "promote 3"}, {"VVVl", ""},          {"VVVL", "promote 4"},
+      {"VVd", ""},          {"VVD", ""},          {"VVdL", "promote 4"}, {"VVdV", "remove 3"},
+      {"VVbV", ""},         {"VVVVd", ""},        {"VVVVD", "remove 5"}, {"VVVdd", "remove 4"},
+      {"VVVx", "remove 4"}, {"Vd", ""},           {"VVdd", ""}};
   for (const auto& [letters, wanted] : cases) EXPECT_EQ(step_of(members_of(letters)), wanted) << letters;
 }
 
