@@ -50,7 +50,8 @@ std::string origin(const state::Snapshot& snapshot, const state::AllocView& allo
 Judge::Judge(World& world) : world_(world) {
   world_.ground.given_up = [this](const std::string& id) {
     const auto alloc = newest_ ? newest_.alloc(*AllocId::parse(id)) : std::nullopt;
-    return alloc && was_lost(*alloc);
+    // A lost allocation of a purged job is deleted before its node is back.
+    return alloc ? was_lost(*alloc) : ran_on_down_node_.contains(id);
   };
   world_.ground.wanted = [this](const std::string& id) {
     const auto alloc = newest_ ? newest_.alloc(*AllocId::parse(id)) : std::nullopt;
@@ -108,6 +109,10 @@ void Judge::look_at_nodes(const state::Snapshot& snapshot) {
       if (silent < 9s) world_.violate(std::format("{} was heard {} ms ago and is down", node->ip(), silent / 1ms));
     }
     was_down = is_down;
+
+    for (const auto& [alloc, process] : world_.ground.running()) {
+      if (is_down && process.node == node->ip()) ran_on_down_node_.insert(alloc);
+    }
   }
 }
 

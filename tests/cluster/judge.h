@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "agent/state/snapshot.h"
@@ -38,6 +39,7 @@ class Judge {
   std::map<uint64_t, std::string> leaders_;  // by term
   std::map<uint64_t, uint64_t> digests_;  // of the state, by index
   std::map<std::string, bool> down_;  // nodes, as last seen
+  std::set<std::string> ran_on_down_node_;  // allocs
   std::string cluster_id_;
   state::Snapshot newest_;
 };
