@@ -30,6 +30,50 @@ variable "wifi" {
 variable "nvidia" {
   default = "none" # NVIDIA's driver, as an extension: "signed" for firmware that has the image's key, "waived" for any other
 }
+variable "board" {
+  default = "any" # "pi5", for arm64: the kernel of Debian's backports, which also runs a Raspberry Pi 5
+}
+variable "overlays" {
+  default = "none" # "i2c", "spi" or "i2c,spi": the buses on a Raspberry Pi's pins
+}
+
+# More extensions, each with "true".
+variable "tools" {
+  default = "false" # bash, GNU coreutils, curl, git, jq, Python and more, for exec and raw_exec tasks and git artifacts
+}
+variable "java" {
+  default = "false" # OpenJDK, for the java driver
+}
+variable "qemu" {
+  default = "false" # QEMU and KVM, for the qemu driver
+}
+variable "kvm" {
+  default = "false" # /dev/kvm alone, for containers that bring their own QEMU
+}
+variable "raid" {
+  default = "false" # software RAID
+}
+variable "zram" {
+  default = "false" # compressed block devices in memory
+}
+variable "binfmt" {
+  default = "false" # binfmt_misc
+}
+variable "ceph" {
+  default = "false" # Ceph's rbd and file system, nbd and NVMe over TCP
+}
+variable "filesystems" {
+  default = "false" # exFAT and NTFS
+}
+variable "bluetooth" {
+  default = "false" # Bluetooth adapters on USB
+}
+variable "video" {
+  default = "false" # USB cameras and capture sticks
+}
+variable "guest_agent" {
+  default = "false" # QEMU's guest agent
+}
 
 image {
   name             = "steppe"
@@ -41,18 +85,22 @@ image {
 
 kernel {
   package = "linux-image-${var.arch}"
+  backports = { any = false, pi5 = true }[var.board]
   classes = var.arch == "arm64" ? [
     "virtio", "storage", "net-common", "usb", "fs", "watchdog-arm", "container", "machine-arm", "crypto-arm", "boards",
+    "xfs", "btrfs", var.board == "pi5" ? "pi5" : "boards",
   ] : {
     minimal = ["virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto"]
     full = [
       "virtio", "storage", "net-common", "usb", "fs", "watchdog", "container", "machine", "crypto", "storage-server", "storage-old", "net-more",
+      "xfs", "btrfs",
     ]
   }[var.drivers]
   modules = var.arch == "amd64" && var.drivers == "full" ? ["bnx2x", "bnxt_en", "i40e", "ice", "mlx4_en", "mlx5_core"] : []
   initrd  = ["loop", "squashfs"]
   # panic: a machine that cannot go on starts again, so that a trial of a new image ends.
-  arguments = ["console=tty0", var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200", "quiet", "panic=30"]
+  # hid: the generic driver also takes keyboards that have a driver of their own, which the image lacks.
+  arguments = ["console=tty0", var.board == "pi5" ? "console=ttyAMA10,115200" : var.arch == "arm64" ? "console=ttyAMA0,115200" : "console=ttyS0,115200", "hid.ignore_special_drivers=1", "quiet", "panic=30"]
 }
 
 boot {
@@ -62,6 +110,7 @@ boot {
   bios    = var.arch == "amd64"
 
   raspberry_pi = var.arch == "arm64"
+  overlays     = { none = [], i2c = ["i2c"], spi = ["spi"], "i2c,spi" = ["i2c", "spi"], "spi,i2c" = ["i2c", "spi"] }[var.overlays]
   microcode "amd64-microcode" {
     enabled = var.arch == "amd64" && var.drivers == "full"
     files   = ["/usr/lib/firmware/amd-ucode/*.bin"]
@@ -201,6 +250,25 @@ root {
   link "/sbin/reboot" {
     target = "../proc/1/exe"
   }
+  # The first is for the kernel, the second for raw_exec tasks.
+  link "/sbin/modprobe" {
+    target = "../proc/1/exe"
+  }
+  link "/usr/bin/modprobe" {
+    target = "../../proc/1/exe"
+  }
+  package "tzdata" {
+    files = ["/usr/share/zoneinfo/*"]
+  }
+  link "/etc/hosts" {
+    target = "../run/steppe/network/resolv.conf.d/hosts"
+  }
+  link "/etc/hostname" {
+    target = "../run/steppe/network/resolv.conf.d/hostname"
+  }
+  link "/etc/machine-id" {
+    target = "../run/steppe/network/resolv.conf.d/machine-id"
+  }
   bundle "/etc/ssl/certs/ca-certificates.crt" {
     package = "ca-certificates"
     files   = ["/usr/share/ca-certificates/mozilla/*.crt"]
@@ -212,7 +280,7 @@ root {
     target = "../run/steppe/network/resolv.conf.d/resolv.conf"
   }
   file "/etc/group" {
-    content = "root:x:0:\nnogroup:x:65534:\n"
+    content = "root:x:0:\ntty:x:5:\ndisk:x:6:\nlp:x:7:\ndialout:x:20:\ncdrom:x:24:\naudio:x:29:\nvideo:x:44:\nrender:x:992:\nkvm:x:993:\ninput:x:996:\nnogroup:x:65534:\n"
   }
   file "/etc/nsswitch.conf" {
     content = "passwd: files\ngroup: files\nhosts: files dns\n"
@@ -222,7 +290,7 @@ root {
 # What tasks of the exec driver see. Debian's sort and digests would bring two megabytes of libcrypto, its who half of one of libsystemd, its expr
 # and factor as much of libgmp: busybox has them, and ps, ip and more that would not fit otherwise.
 task_root {
-  packages = ["dash", "coreutils", "sed", "grep", "mawk", "tar", "gzip", "findutils", "diffutils", "hostname", "netbase", "busybox"]
+  packages = ["dash", "coreutils", "sed", "grep", "mawk", "tar", "gzip", "findutils", "diffutils", "hostname", "netbase", "busybox", "tzdata"]
   without  = ["gcc-14-base", "libssl3t64", "libsystemd0", "libzstd1", "zlib1g", "openssl-provider-legacy", "debconf", "init-system-helpers", "libgmp10"]
   remove = [
     "/usr/share/doc*", "/usr/share/man*", "/usr/share/locale*", "/usr/share/info*", "/usr/share/lintian*", "/usr/share/bug*",
@@ -238,6 +306,7 @@ task_root {
   links = {
     "/etc/resolv.conf" = "../run/resolv.conf.d/resolv.conf" # a directory of the machine's, mounted for tasks
     "/etc/ssl/certs/ca-certificates.crt" = "../../../run/trust/ca-certificates.crt" # the same way: whom the machine trusts
+    "/etc/hosts"         = "../run/resolv.conf.d/hosts"
     "/bin"               = "usr/bin"
     "/sbin"              = "usr/bin"
     "/usr/sbin"          = "bin" # what lies there is for a machine, not for a task
@@ -317,7 +386,7 @@ extension "wifi" {
     intel    = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "iwlwifi", "iwlmvm", "iwldvm"]
     realtek  = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "rtw88_*", "rtw89_*", "rtl8xxxu", "rtl8188ee", "rtl8192*", "rtl8723*"]
     atheros  = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci", "qrtr", "qrtr_mhi", "michael_mic"]
-    mediatek = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "rt2800usb"]
+    mediatek = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb"]
     broadcom = ["brcmfmac*"]
   }[var.wifi]
   package "wpasupplicant" {
@@ -373,6 +442,106 @@ extension "wifi" {
     enabled = var.wifi == "broadcom"
     files   = ["/usr/lib/firmware/*"]
   }
+  package "raspi-firmware" {
+    enabled = var.wifi == "broadcom"
+    files   = ["/usr/lib/firmware/brcm/brcmfmac43456-*"] # of the Pi 400
+  }
+}
+
+extension "tools" {
+  enabled = { "false" = false, "true" = true }[var.tools]
+  programs {
+    packages = [
+      "bash", "coreutils", "curl", "wget", "git", "jq", "python3", "openssl", "rsync", "unzip", "xz-utils", "zstd", "bzip2", "procps",
+      "iproute2", "iputils-ping", "util-linux", "mount", "ncurses-base",
+    ]
+    without = ["debconf", "dpkg", "init-system-helpers"]
+    links   = { "/usr/bin/python" = "python3", "/usr/bin/which" = "which.debianutils" }
+  }
+}
+
+extension "java" {
+  enabled = { "false" = false, "true" = true }[var.java]
+  programs {
+    packages = ["openjdk-21-jre-headless"]
+    without  = ["debconf", "ca-certificates", "ca-certificates-java", "openssl"]
+    links = {
+      "/usr/bin/java"               = "../lib/jvm/java-21-openjdk-${var.arch}/bin/java"
+      "/etc/ssl/certs/java/cacerts" = "../../../../run/trust/java/cacerts"
+    }
+  }
+}
+
+extension "qemu" {
+  enabled = { "false" = false, "true" = true }[var.qemu]
+  modules = var.arch == "amd64" ? ["kvm_intel", "kvm_amd", "vhost_net", "vhost_vsock"] : ["vhost_net", "vhost_vsock"]
+  programs {
+    packages = [var.arch == "amd64" ? "qemu-system-x86" : "qemu-system-arm", "qemu-utils"]
+    without  = ["debconf", "adduser", "passwd"]
+  }
+}
+
+extension "kvm" {
+  enabled = { "false" = false, "true" = true }[var.kvm]
+  modules = var.arch == "amd64" ? ["kvm_intel", "kvm_amd", "vhost_net", "vhost_vsock"] : ["vhost_net", "vhost_vsock"]
+}
+
+extension "raid" {
+  enabled = { "false" = false, "true" = true }[var.raid]
+  modules = ["md_mod", "raid0", "raid1", "raid10", "raid456"]
+  programs {
+    packages = ["mdadm"]
+    without  = ["debconf", "udev", "systemd", "libsystemd-shared", "mount"]
+  }
+}
+
+extension "zram" {
+  enabled = { "false" = false, "true" = true }[var.zram]
+  modules = ["zram"]
+}
+
+extension "binfmt" {
+  enabled = { "false" = false, "true" = true }[var.binfmt]
+  modules = ["binfmt_misc"]
+}
+
+extension "ceph" {
+  enabled = { "false" = false, "true" = true }[var.ceph]
+  modules = ["rbd", "ceph", "cbc", "nbd", "nvme_tcp"]
+}
+
+extension "filesystems" {
+  enabled = { "false" = false, "true" = true }[var.filesystems]
+  modules = ["exfat", "ntfs3"]
+}
+
+extension "video" {
+  enabled = { "false" = false, "true" = true }[var.video]
+  modules = ["uvcvideo"]
+}
+
+extension "bluetooth" {
+  enabled = { "false" = false, "true" = true }[var.bluetooth]
+  modules = ["btusb", "rfcomm", "bnep", "cmac", "ecb", "algif_hash", "algif_skcipher"]
+  package "firmware-realtek" {
+    files = ["/usr/lib/firmware/rtl_bt/*"]
+  }
+  package "firmware-iwlwifi" {
+    files = ["/usr/lib/firmware/intel/ibt-*"]
+  }
+}
+
+extension "guest-agent" {
+  enabled = { "false" = false, "true" = true }[var.guest_agent]
+  programs {
+    packages = ["qemu-guest-agent"]
+    without  = ["init-system-helpers"]
+  }
+  # The guest agent runs this. PID 1 reboots on SIGINT and powers off on SIGPWR.
+  file "/tasks/usr/bin/shutdown" {
+    content = "#!/bin/sh\ncase \" $* \" in *' -r '*) kill -INT 1 ;; *) kill -PWR 1 ;; esac\n"
+    mode    = "0755"
+  }
 }
 
 extension "nvidia" {
@@ -401,6 +570,40 @@ extension "nvidia" {
   package "nvidia-opencl-icd" {
     files = ["/usr/lib/*/nvidia/current/*"]
   }
+  package "libnvidia-pkcs11-openssl3" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "libnvidia-cfg1" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "libnvidia-allocator1" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "libcudadebugger1" {
+    files = ["/usr/lib/*.so*"]
+  }
+  # Vulkan.
+  package "libglx-nvidia0" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "libegl-nvidia0" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "libnvidia-glcore" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "libnvidia-eglcore" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "libnvidia-glvkspirv" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "libnvidia-gpucomp" {
+    files = ["/usr/lib/*.so*"]
+  }
+  package "nvidia-vulkan-common" {
+    files = ["/usr/share/vulkan/icd.d/*"]
+  }
   package "libnvcuvid1" {
     files = ["/usr/lib/*/nvidia/current/*"]
   }
@@ -421,6 +624,6 @@ hardening {
 }
 
 limits {
-  image     = var.arch == "arm64" ? "64MiB" : var.drivers == "minimal" ? "38MiB" : "48MiB" # Debian does not compress the kernel of arm64
+  image     = var.board == "pi5" ? "96MiB" : var.arch == "arm64" ? "64MiB" : var.drivers == "minimal" ? "38MiB" : "48MiB" # Debian does not compress the kernel of arm64
   task_root = "8MiB"
 }

@@ -57,6 +57,45 @@ sleep 30
 reset
 )";
 
+// Changes of the device tree that the firmware has loaded. Nodes are found by their labels, as their paths differ between boards.
+// A Pi 5 has the controllers of its pins in the RP1.
+constexpr std::string_view kOpenDeviceTree = "fdt addr ${fdt_addr}\nfdt resize 1000\n";
+constexpr std::string_view kI2cOverlay = R"(if fdt get value bus /__symbols__ rp1_i2c1; then
+fdt get value pins /__symbols__ rp1_gpio
+fdt mknode ${pins} i2c1-state
+fdt set ${pins}/i2c1-state function i2c1
+fdt set ${pins}/i2c1-state pins gpio2 gpio3
+fdt set ${pins}/i2c1-state phandle <0x7000>
+fdt set ${bus} pinctrl-names default
+fdt set ${bus} pinctrl-0 <0x7000>
+else fdt get value bus /__symbols__ i2c1
+fi
+fdt set ${bus} status okay
+)";
+// The driver spidev refuses to be named as hardware, so the nodes name a chip of its list.
+constexpr std::string_view kSpiOverlay = R"(if fdt get value pins /__symbols__ spi0_gpio7; then
+fdt get value bus /__symbols__ spi
+fdt get value handle ${pins} phandle
+fdt set ${bus} status okay
+fdt set ${bus} pinctrl-names default
+fdt set ${bus} pinctrl-0 <${handle}>
+for chip in 0 1; do
+fdt mknode ${bus} spidev@${chip}
+fdt set ${bus}/spidev@${chip} compatible rohm,dh2228fv
+fdt set ${bus}/spidev@${chip} reg <${chip}>
+fdt set ${bus}/spidev@${chip} spi-max-frequency <125000000>
+done
+else echo "steppe: this board's device tree has no SPI controller for the pins"
+fi
+)";
+
+std::string card_script(const spec::TextList& overlays) {
+  std::string script(overlays.empty() ? "" : kOpenDeviceTree);
+  if (std::ranges::contains(overlays, "i2c")) script += kI2cOverlay;
+  if (std::ranges::contains(overlays, "spi")) script += kSpiOverlay;
+  return script.append(kCardScript);
+}
+
 struct CardPartition {
   std::string_view label;
   uint64_t mib = 0;
@@ -111,7 +150,8 @@ Result<std::map<std::string, std::string_view>> board_files(Packages& packages) 
   std::map<std::string, std::string_view> files;
   STEPPE_TRY(const fs::Tree* kernel, packages.kernel());
   for (const auto& [path, node] : kernel->nodes()) {
-    const bool wanted = glob_match("*/bcm2837-rpi-*.dtb", path) || glob_match("*/bcm2711-rpi-*.dtb", path);
+    const bool wanted = glob_match("*/bcm2837-rpi-*.dtb", path) || glob_match("*/bcm2711-rpi-*.dtb", path) ||
+                        glob_match("*/bcm2712-*rpi-5*.dtb", path);
     if (wanted && node.kind == fs::NodeKind::kFile) files[path.substr(path.rfind('/') + 1)] = node.bytes();
   }
   if (files.empty()) return Error(Code::kNotFound, "the kernel's package has no device tree of a Raspberry Pi 3 or 4");
@@ -186,7 +226,7 @@ Result<> make_pi_card(const spec::Spec& spec, const CardContent& content, Packag
   side[std::string(tryboot::kUnpacked[1])] = content.initrd;
   side[std::string(tryboot::kUnpacked[2])] = arguments;
   const std::string autoboot = tryboot::format_autoboot({.always = tryboot::kSides[0], .once = tryboot::kSides[1]});
-  const std::string script = script_image(std::string(kCardScript));
+  const std::string script = script_image(card_script(spec.boot.overlays));
   first[std::string(tryboot::kAutoboot)] = autoboot;
   first["boot.scr"] = script;
   STEPPE_TRY(first["bootcode.bin"],

@@ -129,6 +129,50 @@ Result<> add_files(const std::vector<spec::File>& files, const std::vector<spec:
   return {};
 }
 
+Result<fs::Tree> unpack_for_tasks(const std::vector<const fs::Tree*>& trees, const spec::TaskRoot& wanted) {
+  fs::Tree out;
+  for (const fs::Tree* tree : trees) {
+    for (const auto& [path, node] : tree->nodes()) {
+      if (std::ranges::any_of(wanted.remove,
+                              [&](const std::string& pattern) { return matches(pattern, path); }))
+        continue;
+      if (node.kind == fs::NodeKind::kOther) continue;
+      fs::Node copy = node;
+      copy.uid = copy.gid = 0;
+      copy.mode &= 01777;  // no task gains anything by running a file
+      copy.attributes.clear();
+      STEPPE_TRY_VOID(out.add(path, std::move(copy)).wrap("task root"));
+    }
+  }
+  for (const auto& [path, target] : wanted.links) {
+    fs::Node link{.kind = fs::NodeKind::kSymlink, .mode = 0777, .target = target};
+    STEPPE_TRY_VOID(out.replace(path, std::move(link)).wrap("task root"));
+  }
+  return out;
+}
+
+// An extension's layer over the task root (init/sys/kernel/program_view.h).
+Result<> add_programs(const spec::Extension& extension, Packages& packages, fs::Tree& root) {
+  if (extension.programs.packages.empty()) return {};
+  STEPPE_TRY(const auto trees, packages.all(spec::Role::kPrograms, extension.name));
+  STEPPE_TRY(fs::Tree layer, unpack_for_tasks(trees, extension.programs));
+
+  for (const char* path : {"usr/share/man", "usr/share/info", "usr/share/locale", "usr/share/lintian"}) layer.remove(path);
+  for (const std::string& path : paths_like(layer, "usr/share/doc/*")) {
+    if (!path.ends_with("/copyright")) layer.remove(path);
+  }
+
+  // In the task root /usr/sbin is a link to /usr/bin, which a directory here would hide.
+  const fs::Tree administration = layer.below("usr/sbin");
+  for (const auto& [name, node] : administration.nodes()) {
+    if (layer.find("usr/bin/" + name) == nullptr) STEPPE_TRY_VOID(layer.add("usr/bin/" + name, node));
+  }
+  layer.remove("usr/sbin");
+
+  STEPPE_TRY_VOID(root.add_tree("tasks/usr", layer.below("usr")));
+  return root.add_tree("tasks/etc", layer.below("etc"));
+}
+
 // What `steppe-image rotate` made, for init/upgrade/esp/firmware_update.h; the next key's certificate is one of the machine's.
 Result<> add_rotation(const std::string& directory, spec::Architecture architecture, fs::Tree& root) {
   STEPPE_TRY(const std::vector<std::string> names, io::list_path(directory));
@@ -160,16 +204,29 @@ Result<const fs::Tree*> Packages::open(spec::Role role, const std::string& name)
 }
 
 Result<const fs::Tree*> Packages::kernel() {
-  for (const spec::LockedPackage& one : lock_.packages) {
-    if (one.role == spec::Role::kKernel) return open(one);
+  constexpr const char* kJoined = "kernel";  // no digest
+  if (const auto known = opened_.find(kJoined); known != opened_.end()) return &known->second;
+  STEPPE_TRY(const auto parts, all(spec::Role::kKernel));
+  if (parts.empty()) return Error(Code::kNotFound, "the lock names no kernel; run steppe-image lock");
+  if (parts.size() == 1) return parts.front();
+
+  // Installing them would copy the program and its configuration from usr/lib/modules/RELEASE to /boot.
+  fs::Tree joined;
+  for (const fs::Tree* part : parts) {
+    for (const auto& [path, node] : part->nodes()) {
+      STEPPE_TRY_VOID(joined.add(path, node));
+      const auto names = split(path, '/');
+      if (names.size() == 5 && names[2] == "modules" && (names[4] == "vmlinuz" || names[4] == "config"))
+        STEPPE_TRY_VOID(joined.replace(std::format("boot/{}-{}", names[4], names[3]), node));
+    }
   }
-  return Error(Code::kNotFound, "the lock names no kernel; run steppe-image lock");
+  return &opened_.emplace(kJoined, std::move(joined)).first->second;
 }
 
-Result<std::vector<const fs::Tree*>> Packages::all(spec::Role role) {
+Result<std::vector<const fs::Tree*>> Packages::all(spec::Role role, std::string_view extension) {
   std::vector<const fs::Tree*> out;
   for (const spec::LockedPackage& one : lock_.packages) {
-    if (one.role != role) continue;
+    if (one.role != role || one.extension != extension) continue;
     STEPPE_TRY(const fs::Tree* tree, open(one));
     out.push_back(tree);
   }
@@ -221,25 +278,8 @@ Result<Kernel> take_kernel(const spec::Spec& spec, Packages& packages) {
 }
 
 Result<fs::Tree> task_root(const spec::Spec& spec, Packages& packages) {
-  fs::Tree out;
   STEPPE_TRY(const auto trees, packages.all(spec::Role::kTask));
-  for (const fs::Tree* tree : trees) {
-    for (const auto& [path, node] : tree->nodes()) {
-      if (std::ranges::any_of(spec.task_root.remove,
-                              [&](const std::string& pattern) { return matches(pattern, path); }))
-        continue;
-      if (node.kind == fs::NodeKind::kOther) continue;
-      fs::Node copy = node;
-      copy.uid = copy.gid = 0;
-      copy.mode &= 01777;  // no task gains anything by running a file
-      copy.attributes.clear();
-      STEPPE_TRY_VOID(out.add(path, std::move(copy)).wrap("task root"));
-    }
-  }
-  for (const auto& [path, target] : spec.task_root.links) {
-    fs::Node link{.kind = fs::NodeKind::kSymlink, .mode = 0777, .target = target};
-    STEPPE_TRY_VOID(out.replace(path, std::move(link)).wrap("task root"));
-  }
+  STEPPE_TRY(fs::Tree out, unpack_for_tasks(trees, spec.task_root));
   for (const char* path : {"dev", "proc", "sys", "run", "tmp", "var", "etc", "root", "alloc", "local", "secrets"}) {
     if (out.find(path) == nullptr)
       STEPPE_TRY_VOID(out.add_directory(path, std::string_view(path) == "tmp" ? 01777 : 0755));
@@ -304,6 +344,7 @@ Result<BootPrograms> take_boot_programs(const spec::Spec& spec, Packages& packag
 Result<fs::Tree> extension_root(const spec::Extension& extension, const Kernel& kernel, Packages& packages, const Shop& shop) {
   fs::Tree root;
   STEPPE_TRY_VOID(copy_package_files(extension.packages, spec::Role::kExtension, packages, root));
+  STEPPE_TRY_VOID(add_programs(extension, packages, root));
   STEPPE_TRY_VOID(add_files(extension.files, extension.links, shop, root));
   if (const auto modules = kernel.extensions.find(extension.name); modules != kernel.extensions.end())
     STEPPE_TRY_VOID(add_modules(kernel.release, modules->second, root));
@@ -335,6 +376,9 @@ Result<fs::Tree> host_root(const spec::Spec& spec, const Kernel& kernel, const h
   STEPPE_TRY_VOID(root.add_file(hardening::kSettingsFile, hardening::settings_file(table)));
   for (const spec::Directory& one : spec.directories) STEPPE_TRY_VOID(root.add_directory(one.path, one.mode));
   STEPPE_TRY_VOID(add_files(spec.files, spec.links, shop, root));
+  // The `file` blocks of the machine's configuration.
+  if (root.below("etc/steppe").nodes().empty())
+    STEPPE_TRY_VOID(root.replace("etc/steppe", {.kind = fs::NodeKind::kSymlink, .mode = 0777, .target = "../run/steppe/files"}));
   for (size_t i = 0; i < spec.signing.also_trusted.size(); ++i) {
     const std::string& path = spec.signing.also_trusted[i];
     STEPPE_TRY(const std::string pem, io::read_path(path, Bytes::mib(1)).wrap("sign.also_trusted"));

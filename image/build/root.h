@@ -20,7 +20,7 @@ class Packages {
   Result<const fs::Tree*> open(spec::Role role, const std::string& name);
   // The one package of the kernel.
   Result<const fs::Tree*> kernel();
-  Result<std::vector<const fs::Tree*>> all(spec::Role role);
+  Result<std::vector<const fs::Tree*>> all(spec::Role role, std::string_view extension = {});
   // One of the lock's; the tree stays until the end.
   Result<const fs::Tree*> open(const spec::LockedPackage& package);
   const spec::Lock& lock() const { return lock_; }

@@ -37,6 +37,10 @@ Result<std::string> more_sources(std::string_view text, const spec::Archive& arc
   for (const Source& one : sources) {
     if (!components.empty()) out += std::format("deb {}{} {} {}\n", one.options, one.uri, one.release, components);
   }
+  const auto is_backports = [](const Source& one) { return one.release.ends_with("-backports"); };
+  const auto stable = std::ranges::find_if(sources, [](const Source& one) { return !one.release.contains('-'); });
+  if (archive.backports && stable != sources.end() && std::ranges::none_of(sources, is_backports))
+    out += std::format("deb {}{} {}-backports main\n", stable->options, stable->uri, stable->release);
   const bool has_security = std::ranges::any_of(sources, [](const Source& one) { return one.release.ends_with("-security"); });
   if (archive.security ? archive.security->empty() : has_security) return out;
   auto debian = std::ranges::find_if(sources, [](const Source& one) { return !one.release.contains('-') && one.uri.ends_with("/debian"); });

@@ -120,7 +120,10 @@ Result<std::vector<spec::LockedPackage>> Store::ask(spec::Role role, const std::
 }
 
 Result<std::vector<std::string>> Store::dependencies(const std::string& package) {
-  STEPPE_TRY(const std::string answer, apt("apt-cache", {"show", "--no-all-versions", package}));
+  // Only kernels are asked about. Backports are no candidates unless they are the target release.
+  std::vector<std::string> words{"show", "--no-all-versions", package};
+  if (archive_.backports) words.insert(words.end(), {"-o", "APT::Default-Release=*-backports"});
+  STEPPE_TRY(const std::string answer, apt("apt-cache", std::move(words)));
   std::vector<std::string> names;
   for (const std::string_view line : split(answer, '\n')) {
     if (!line.starts_with("Depends: ")) continue;
@@ -156,7 +159,27 @@ Result<std::vector<std::string>> Store::packages_for(spec::Role role, const std:
   if (role == spec::Role::kHeaders) return kernel_headers(name);
   if (role != spec::Role::kKernel) return std::vector{name};
   STEPPE_TRY(std::string kernel, newest_kernel(name));
-  return std::vector{std::move(kernel)};
+
+  // Newer kernels come in three packages: the program, the modules, and the configuration with the device trees.
+  STEPPE_TRY(std::vector<std::string> parts, dependencies(kernel));
+  std::erase_if(parts, [](const std::string& part) {
+    return !part.starts_with("linux-binary-") && !part.starts_with("linux-modules-") && !part.starts_with("linux-base-");
+  });
+  return parts.empty() ? std::vector{std::move(kernel)} : parts;
+}
+
+Result<> Store::resolve_programs(const spec::Spec& spec, spec::Lock& lock) {
+  for (const auto& [extension, layer] : spec::program_layers(spec)) {
+    std::vector<std::string> words = {"install", "-y", "-q", "--print-uris", "--no-install-recommends"};
+    words.insert(words.end(), layer.packages.begin(), layer.packages.end());
+    STEPPE_TRY(auto found, ask(spec::Role::kPrograms, "apt-get", std::move(words)).wrap("extension " + extension));
+
+    for (spec::LockedPackage& package : found) {
+      package.extension = extension;
+      if (!std::ranges::contains(layer.without, package.name)) lock.packages.push_back(std::move(package));
+    }
+  }
+  return {};
 }
 
 Result<std::string> Store::download(const spec::LockedPackage& package, Turn turn) {
@@ -176,13 +199,36 @@ Result<std::string> Store::download(const spec::LockedPackage& package, Turn tur
     };
   }
   if (const auto done = workbench_.run(command); !done.ok()) return done.error().wrap(std::format("{} {}", package.name, package.version));
+  return take_incoming(file_name(package));
+}
+
+Result<std::string> Store::take_incoming(const std::string& name) {
   STEPPE_TRY(const kernel::Beneath store, open_directory(directory_));
-  const std::string name = file_name(package);
   STEPPE_TRY(const std::string bytes, store.read("apt/incoming/" + name, kMaxPackage));
   const std::string digest = sign::sha256_hex(as_bytes(bytes));
   STEPPE_TRY_VOID(store.remove_tree("debs/" + digest + ".deb"));
   STEPPE_TRY_VOID(store.move("apt/incoming/" + name, store, "debs/" + digest + ".deb"));
   return digest;
+}
+
+// In one run of apt, which takes a second to start.
+Result<> Store::download_all(spec::Lock& lock) {
+  std::vector<std::string> words = apt_options();
+  words.insert(words.begin(), {"--chdir=" + directory_ + "/apt/incoming", "apt-get"});
+  words.insert(words.end(), {"-q", "download"});
+  std::map<std::string, std::string> digests;  // by file name
+  for (const spec::LockedPackage& package : lock.packages) {
+    if (digests.emplace(file_name(package), "").second) words.push_back(package.name + "=" + package.version);
+  }
+  if (digests.empty()) return {};
+
+  report_.step(std::format("fetching {} packages", digests.size()));
+  STEPPE_TRY_VOID(workbench_.run({.program = "env", .arguments = std::move(words)}));
+  for (auto& [name, digest] : digests) {
+    STEPPE_TRY(digest, take_incoming(name));
+  }
+  for (spec::LockedPackage& package : lock.packages) package.digest = digests.at(file_name(package));
+  return {};
 }
 
 Result<spec::Lock> Store::resolve(const spec::Spec& spec) {
@@ -192,6 +238,7 @@ Result<spec::Lock> Store::resolve(const spec::Spec& spec) {
   std::vector<std::string> tasks = {"install", "-y", "-q", "--print-uris", "--no-install-recommends"};
   bool task_root = false;
   for (const auto& [role, name] : lock.asked) {
+    if (role == spec::Role::kPrograms) continue;
     if (role == spec::Role::kTask) {
       tasks.push_back(name);
       task_root = true;
@@ -218,9 +265,8 @@ Result<spec::Lock> Store::resolve(const spec::Spec& spec) {
     lock.packages.insert(lock.packages.end(), found->begin(), found->end());
     spec::leave_out(spec.task_root, lock);
   }
-  for (size_t i = 0; i < lock.packages.size(); ++i) {
-    STEPPE_TRY(lock.packages[i].digest, download(lock.packages[i], {i, lock.packages.size()}));
-  }
+  STEPPE_TRY_VOID(resolve_programs(spec, lock));
+  STEPPE_TRY_VOID(download_all(lock));
   std::ranges::sort(lock.packages);
   return lock;
 }

@@ -57,10 +57,13 @@ class Store {
   Result<std::vector<std::string>> kernel_headers(const std::string& package);
   // The packages that one line "asked ROLE NAME" stands for; not for kTask.
   Result<std::vector<std::string>> packages_for(spec::Role role, const std::string& name);
+  Result<> resolve_programs(const spec::Spec& spec, spec::Lock& lock);
   struct Turn {
     size_t index = 0, count = 1;  // of the packages that are fetched
   };
   Result<std::string> download(const spec::LockedPackage& package, Turn turn);  // its digest
+  Result<> download_all(spec::Lock& lock);                                        // sets the digests
+  Result<std::string> take_incoming(const std::string& name);                     // moves a download into the store; its digest
   bool is_listed(const spec::LockedPackage& package);                                // whether the archive has it in this version
   Result<std::string> unpack(const spec::LockedPackage& package);  // a tar archive
   Result<std::string> unpack_once(const spec::LockedPackage& package);

@@ -17,10 +17,10 @@ bool plain(std::string_view text) {
 }
 
 Result<Role> parse_role(std::string_view text) {
-  for (const Role role : {Role::kKernel, Role::kRoot, Role::kTask, Role::kExtension, Role::kBoot, Role::kHeaders}) {
+  for (const Role role : {Role::kKernel, Role::kRoot, Role::kTask, Role::kExtension, Role::kBoot, Role::kHeaders, Role::kPrograms}) {
     if (role_name(role) == text) return role;
   }
-  return Error(Code::kInvalid, std::format("expected kernel, root, task, extension, boot or headers, found \"{}\"", text));
+  return Error(Code::kInvalid, std::format("expected kernel, root, task, extension, boot, headers or programs, found \"{}\"", text));
 }
 
 Result<> parse_line(std::string_view line, Lock& lock) {
@@ -40,6 +40,12 @@ Result<> parse_line(std::string_view line, Lock& lock) {
   if (!digest.ok() || digest->size() != 32)
     return Error(Code::kInvalid, "expected the 64 hexadecimal digits of a SHA-256 at the end");
   lock.packages.push_back({role, std::string(words[2]), std::string(words[3]), std::string(words[4]), lower(words[5])});
+  if (role != Role::kPrograms) return {};
+
+  const auto names = split(words[2], ':');
+  if (names.size() != 2) return Error(Code::kInvalid, "expected EXTENSION:NAME");
+  lock.packages.back().extension = names[0];
+  lock.packages.back().name = names[1];
   return {};
 }
 
@@ -53,6 +59,7 @@ std::string_view role_name(Role role) {
     case Role::kExtension: return "extension";
     case Role::kBoot: return "boot";
     case Role::kHeaders: return "headers";
+    case Role::kPrograms: return "programs";
   }
   return "";
 }
@@ -61,8 +68,8 @@ std::string write_lock(const Lock& lock) {
   std::string out = std::string(kVersionLine) + "\n";
   for (const auto& [role, name] : lock.asked) out += std::format("asked {} {}\n", role_name(role), name);
   for (const LockedPackage& one : lock.packages)
-    out += std::format("package {} {} {} {} {}\n", role_name(one.role), one.name, one.version, one.architecture,
-                       one.digest);
+    out += std::format("package {} {} {} {} {}\n", role_name(one.role), one.extension.empty() ? one.name : one.extension + ":" + one.name,
+                       one.version, one.architecture, one.digest);
   return out;
 }
 
@@ -122,9 +129,18 @@ std::vector<std::pair<Role, std::string>> used_packages(const Spec& spec) {
 void leave_out_disabled(const Spec& spec, Lock& lock) {
   const auto used = used_packages(spec);
   std::erase_if(lock.packages, [&](const LockedPackage& one) {
+    if (one.role == Role::kPrograms) return spec.disabled.programs.contains(one.extension);
     if (one.role == Role::kHeaders) return !std::ranges::contains(used, std::pair(one.role, spec.kernel.package));
     return one.role != Role::kKernel && one.role != Role::kTask && !std::ranges::contains(used, std::pair(one.role, one.name));
   });
+}
+
+std::map<std::string, TaskRoot> program_layers(const Spec& spec) {
+  std::map<std::string, TaskRoot> out = spec.disabled.programs;
+  for (const Extension& extension : spec.extensions) {
+    if (!extension.programs.packages.empty()) out[extension.name] = extension.programs;
+  }
+  return out;
 }
 
 std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec) {
@@ -133,6 +149,9 @@ std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec) {
   for (const PackageFiles& one : spec.disabled.extensions) out.emplace_back(Role::kExtension, one.package);
   for (const PackageFiles& one : spec.disabled.microcode) out.emplace_back(Role::kBoot, one.package);
   for (const NvidiaDriver& one : spec.disabled.nvidia_drivers) add_driver_packages(spec, one, out);
+  for (const auto& [extension, layer] : program_layers(spec)) {
+    for (const std::string& name : layer.packages) out.emplace_back(Role::kPrograms, std::format("{}:{}", extension, name));
+  }
   std::ranges::sort(out);
   out.erase(std::ranges::unique(out).begin(), out.end());
   return out;
@@ -161,8 +180,9 @@ void leave_out(const TaskRoot& task_root, Lock& lock) {
 std::string lock_path(const Spec& spec) {
   std::string_view stem = spec.file;
   if (stem.ends_with(".hcl")) stem.remove_suffix(4);
-  if (spec.image.architecture == Architecture::kAmd64) return std::format("{}.lock", stem);
-  return std::format("{}.{}.lock", stem, architecture_name(spec.image.architecture));
+  const std::string_view ending = spec.archive.backports ? "backports.lock" : "lock";
+  if (spec.image.architecture == Architecture::kAmd64) return std::format("{}.{}", stem, ending);
+  return std::format("{}.{}.{}", stem, architecture_name(spec.image.architecture), ending);
 }
 
 }  // namespace steppe::spec

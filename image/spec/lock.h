@@ -10,13 +10,14 @@
 namespace steppe::spec {
 
 // What a package is fetched for. kHeaders is asked for by the kernel's name, and gives all that compiling a module for
-// the locked kernel takes.
-enum class Role : uint8_t { kKernel, kRoot, kTask, kExtension, kBoot, kHeaders };
+// the locked kernel takes. kPrograms is asked for as EXTENSION:PACKAGE, and gives that with its dependencies.
+enum class Role : uint8_t { kKernel, kRoot, kTask, kExtension, kBoot, kHeaders, kPrograms };
 std::string_view role_name(Role role);
 
 struct LockedPackage {
   Role role = Role::kKernel;
   std::string name, version, architecture, digest;  // SHA-256 of the package file, hexadecimal
+  std::string extension = {};                       // of kPrograms; in the file the name is EXTENSION:NAME
   friend auto operator<=>(const LockedPackage&, const LockedPackage&) = default;
 };
 
@@ -33,6 +34,8 @@ std::string write_lock(const Lock& lock);
 // kInvalid names the line; kUnsupported is a newer version of the format.
 Result<Lock> parse_lock(std::string_view text, const std::string& file);
 
+// The `programs` blocks of all extensions, enabled or not, by extension.
+std::map<std::string, TaskRoot> program_layers(const Spec& spec);
 // What the spec wants from Debian, sorted: compared with Lock::asked.
 std::vector<std::pair<Role, std::string>> wanted_packages(const Spec& spec);
 // kInvalid, with the difference and what to do, when the lock was made for other wishes.
@@ -43,7 +46,7 @@ void leave_out(const TaskRoot& task_root, Lock& lock);
 void leave_out_disabled(const Spec& spec, Lock& lock);
 
 // "image/steppe.hcl" -> "image/steppe.lock", for other architectures than amd64 "image/steppe.arm64.lock": one spec may be
-// for several.
+// for several. With a kernel from backports "image/steppe.arm64.backports.lock".
 std::string lock_path(const Spec& spec);
 
 }  // namespace steppe::spec

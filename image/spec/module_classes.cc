@@ -48,8 +48,19 @@ constexpr Patterns kContainer = {"bridge",       "br_netfilter", "veth",       "
                                  "nft_hash",     "nft_limit",    "nft_log",    "nft_masq",       "nft_meta_bridge",
                                  "nft_nat",      "nft_numgen",   "nft_quota",  "nft_redir",      "nft_reject*",
                                  "nft_socket",   "nft_tproxy",
+                                 // iptables, over nftables and with its own tables.
                                  "x_tables",     "xt_addrtype",  "xt_comment", "xt_conntrack",   "xt_MASQUERADE",
-                                 "xt_mark",      "xt_multiport", "xt_nat",     "xt_tcpudp",      "sch_fq",
+                                 "xt_mark",      "xt_multiport", "xt_nat",     "xt_tcpudp",      "xt_connmark",
+                                 "xt_REDIRECT",  "xt_TCPMSS",    "xt_tcpmss",  "xt_owner",       "xt_state",
+                                 "xt_limit",     "xt_hashlimit", "xt_recent",  "xt_connlimit",   "xt_iprange",
+                                 "xt_LOG",       "xt_NFLOG",     "xt_NFQUEUE", "xt_NETMAP",      "xt_CT",
+                                 "xt_TPROXY",    "xt_socket",    "xt_policy",  "xt_physdev",     "xt_pkttype",
+                                 "xt_mac",       "xt_length",    "xt_hl",      "xt_statistic",   "xt_CHECKSUM",
+                                 "xt_DSCP",      "xt_set",       "ip_set",     "ip_set_hash_ip", "ip_set_hash_net",
+                                 "ip_set_hash_ipport", "ip_set_bitmap_port",   "ip_set_list_set", "nf_log_syslog",
+                                 "nfnetlink_log", "nfnetlink_queue", "ip_tables", "ip6_tables",  "iptable_*",
+                                 "ip6table_*",   "ipt_REJECT",   "ip6t_REJECT", "ipt_rpfilter",  "ip6t_rpfilter",
+                                 "tcp_bbr",      "sch_fq",
                                  "sch_fq_codel", "sch_htb",      "sch_tbf",    "sch_ingress",    "cls_u32",
                                  "cls_bpf",      "cls_matchall", "act_mirred", "vsock",          "vsock_loopback",
                                  "tcp_diag",     "udp_diag",     "inet_diag",  "unix_diag"};
@@ -57,8 +68,9 @@ constexpr Patterns kMachine = {"efi_pstore", "dmi_sysfs",         "tpm_tis",    
                                "k10temp",    "cpufreq_*",         "intel_rapl_*", "button",   "acpi_cpufreq",
                                "hwmon",      "rtc_cmos",          "evdev",        "vmgenid",  "i2c_i801",
                                "i2c_piix4",  "jitterentropy_rng", "drbg",         "hv_utils",
-                               "hyperv_keyboard"};
+                               "hyperv_keyboard", "i2c_dev",      "drivetemp"};
 constexpr Patterns kXfs = {"xfs"};
+constexpr Patterns kBtrfs = {"btrfs"};
 constexpr Patterns kDisplay = {"virtio_gpu",     "simpledrm",        "bochs", "drm",
                                "drm_kms_helper", "drm_shmem_helper", "ast",   "mgag200"};
 constexpr Patterns kCrypto = {"aesni_intel",      "sha256_ssse3", "sha512_ssse3", "ghash_clmulni_intel",
@@ -67,14 +79,16 @@ constexpr Patterns kCrypto = {"aesni_intel",      "sha256_ssse3", "sha512_ssse3"
 
 // Of arm64. What is built into that kernel (TPM, buttons, most clocks, the PCI bridge of a Raspberry Pi) is not named.
 constexpr Patterns kWatchdogArm = {"sbsa_gwdt", "arm_smc_wdt", "sp805_wdt", "dw_wdt", "bcm2835_wdt", "wdat_wdt", "i6300esb", "softdog"};
-constexpr Patterns kMachineArm = {"efi_pstore", "arm_smccc_trng", "cppc_cpufreq", "cpufreq_*", "evdev", "gpio_keys", "hv_utils"};
+constexpr Patterns kMachineArm = {"efi_pstore", "arm_smccc_trng", "cppc_cpufreq", "cpufreq_*", "evdev", "gpio_keys", "hv_utils", "i2c_dev", "drivetemp"};
 constexpr Patterns kCryptoArm = {"aes_ce_cipher", "aes_ce_blk",  "aes_ce_ccm",   "aes_neon_blk", "sha1_ce",      "sha2_ce",    "sha256_arm64",
                                  "sha512_ce",     "ghash_ce",    "crct10dif_ce", "polyval_ce",   "xts",          "gf128mul"};
 constexpr Patterns kBoards = {"sdhci_iproc",     "bcm2835",          "genet",           "mdio_bcm_unimac", "bcm7xxx",      "broadcom",
                               "smsc95xx",        "lan78xx",          "dwc2",            "xhci_plat_hcd",   "phy_generic",  "reset_raspberrypi",
                               "bcm2711_thermal", "bcm2835_thermal",  "bcm2835_rng",     "iproc_rng200",    "i2c_bcm2835",  "raspberrypi_cpufreq",
                               "nvmem_rmem",      "fixed",            "gpio_regulator",  "microchip",       "smsc",         "spi_bcm2835",
-                              "pwm_bcm2835"};
+                              "pwm_bcm2835",     "spidev"};
+constexpr Patterns kPi5 = {"sdhci_brcmstb", "gpio_brcmstb", "pinctrl_brcmstb_bcm2712", "irq_bcm2712_mip", "rp1_pci",
+                           "clk_rp1",       "pinctrl_rp1",  "macb",                    "dwc3",            "i2c_designware_platform"};
 
 constexpr ModuleClass kClasses[] = {
     {"virtio", "devices of virtual machines", kVirtio},
@@ -87,6 +101,7 @@ constexpr ModuleClass kClasses[] = {
     {"usb", "controllers, sticks, keyboards, serial adapters", kUsb},
     {"fs", "file systems, with loop and verity", kFs},
     {"xfs", "one more file system, five megabytes of it", kXfs},
+    {"btrfs", "one more file system", kBtrfs},
     {"watchdog", "hardware watchdogs, and softdog for machines without one", kWatchdog},
     {"container", "bridges, tunnels, packet filter, traffic control", kContainer},
     {"machine", "firmware, sensors, TPM, clock, requests of Hyper-V", kMachine},
@@ -96,6 +111,7 @@ constexpr ModuleClass kClasses[] = {
     {"machine-arm", "firmware, chance, clock speed and buttons of arm64, requests of Hyper-V", kMachineArm},
     {"crypto-arm", "instructions of arm64 for ciphers and digests", kCryptoArm},
     {"boards", "Raspberry Pi: cards, network, USB, sensors", kBoards},
+    {"pi5", "Raspberry Pi 5: its SD controller and the RP1 with network and USB", kPi5},
 };
 
 }  // namespace

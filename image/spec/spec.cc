@@ -120,6 +120,11 @@ void read_boot(Body& body, const Place& place, Spec& spec) {
   if (spec.boot.bios && !x86) body.bad("bios", "only amd64 machines have a BIOS");
   body.flag("raspberry_pi", spec.boot.raspberry_pi);
   if (spec.boot.raspberry_pi && x86) body.bad("raspberry_pi", "a Raspberry Pi needs an arm64 image");
+  body.texts("overlays", spec.boot.overlays);
+  for (const std::string& name : spec.boot.overlays) {
+    if (name != "i2c" && name != "spi") body.bad("overlays", std::format("no overlay is named \"{}\"; there are i2c and spi", name));
+  }
+  if (!spec.boot.overlays.empty() && !spec.boot.raspberry_pi) body.bad("overlays", "they are for a Raspberry Pi");
   body.labelled("microcode", [&](Body& inner, const std::string& name) {
     std::vector<PackageFiles> of_other_processors;
     const bool enabled = read_enabled(inner);
@@ -159,6 +164,13 @@ void read_nvidia_driver(Body& body, const Place& place, const Spec& spec, Nvidia
     body.bad("package", "the modules are compiled with the headers of kernel.package; kernel.directory has none");
 }
 
+void read_task_root(Body& body, TaskRoot& root) {
+  body.texts("packages", root.packages);
+  body.texts("without", root.without);
+  body.texts("remove", root.remove);
+  body.links("links", root.links);
+}
+
 void add_extension(Body& body, Extension extension, Spec& spec) {
   const bool enabled = read_enabled(body);
   if (extension.nvidia_driver && spec.image.architecture != Architecture::kAmd64) {
@@ -168,6 +180,7 @@ void add_extension(Body& body, Extension extension, Spec& spec) {
   if (enabled) return spec.extensions.push_back(std::move(extension));
   Spec::Disabled& disabled = spec.disabled;
   disabled.extensions.insert(disabled.extensions.end(), extension.packages.begin(), extension.packages.end());
+  if (!extension.programs.packages.empty()) disabled.programs[extension.name] = extension.programs;
   if (extension.nvidia_driver) disabled.nvidia_drivers.push_back(*extension.nvidia_driver);
 }
 
@@ -190,8 +203,9 @@ void read_extension(Body& body, const Place& place, const std::string& name, Spe
   body.labelled("link", [&](Body& inner, const std::string& label) { read_link(inner, label, extension.links); });
   body.block("nvidia_driver",
              [&](Body& inner) { read_nvidia_driver(inner, place, spec, extension.nvidia_driver.emplace()); });
-  const bool holds =
-      !extension.modules.empty() || !extension.packages.empty() || !extension.files.empty() || extension.nvidia_driver;
+  body.block("programs", [&](Body& inner) { read_task_root(inner, extension.programs); });
+  const bool holds = !extension.modules.empty() || !extension.packages.empty() || !extension.files.empty() ||
+                     extension.nvidia_driver || !extension.programs.packages.empty();
   const int ways = (holds ? 1 : 0) + (extension.file.empty() ? 0 : 1) + (elsewhere ? 1 : 0);
   if (ways != 1) body.missing("path", "one of: what it holds (modules, package, file), the path of one made elsewhere, or sha256 and size of one");
   if (!is_name(name)) body.bad("version", std::format("the name \"{}\" is not at most 32 of a-z, 0-9 and '-'", name));
@@ -233,18 +247,14 @@ void read_all(Body& body, const Place& place, Spec& spec) {
   body.block("kernel", [&](Body& inner) {
     kernel = true;
     read_kernel(inner, place, spec.kernel);
+    inner.flag("backports", spec.archive.backports);
   });
   body.block("boot", [&](Body& inner) {
     boot = true;
     read_boot(inner, place, spec);
   });
   body.block("root", [&](Body& inner) { read_root(inner, place, spec); });
-  body.block("task_root", [&](Body& inner) {
-    inner.texts("packages", spec.task_root.packages);
-    inner.texts("without", spec.task_root.without);
-    inner.texts("remove", spec.task_root.remove);
-    inner.links("links", spec.task_root.links);
-  });
+  body.block("task_root", [&](Body& inner) { read_task_root(inner, spec.task_root); });
   body.labelled("extension", [&](Body& inner, const std::string& name) { read_extension(inner, place, name, spec); });
   body.block("archive", [&](Body& inner) {
     inner.texts("components", spec.archive.components);

@@ -58,6 +58,7 @@ struct Boot {
   std::string stub, loader;  // systemd's, for the image's architecture unless said
   bool bios = false;         // disks and discs also start under a legacy BIOS
   bool raspberry_pi = false;  // a card for one can be made
+  TextList overlays;          // of that card: "i2c", "spi"
   std::vector<PackageFiles> microcode;
 };
 
@@ -106,6 +107,7 @@ struct Extension {
   std::vector<File> files;
   std::vector<Link> links;
   std::optional<NvidiaDriver> nvidia_driver;
+  TaskRoot programs;  // a layer over the task root
   bool made_here() const { return file.empty() && digest.empty(); }
 };
 
@@ -133,6 +135,7 @@ struct Compression {
 struct Archive {  // Debian's, where packages come from: as the build host's apt has it, and
   TextList components;                  // beside those of the build host: "non-free-firmware"
   std::optional<std::string> security;  // where its security updates are; empty for none; unsaid: beside it
+  bool backports = false;               // the kernel comes from Debian's backports
 };
 
 struct Waiver {  // of one row of the hardening table, for this image
@@ -156,6 +159,7 @@ struct Spec {
   struct Disabled {
     std::vector<PackageFiles> root, extensions, microcode;
     std::vector<NvidiaDriver> nvidia_drivers;
+    std::map<std::string, TaskRoot> programs;  // by extension
   } disabled;
   std::vector<Waiver> waivers;
   Signing signing;
