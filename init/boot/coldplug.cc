@@ -24,6 +24,7 @@
 #include "init/boot/module_roots.h"
 #include "init/boot/parent_notice.h"
 #include "init/boot/power_button.h"
+#include "init/boot/probe_patience.h"
 #include "init/sys/kernel/fd.h"
 
 namespace steppe::boot {
@@ -174,17 +175,6 @@ void keep_only_module_loading() {
   (void)::syscall(SYS_capset, &head, data);
 }
 
-Result<kernel::Fd> open_uevents() {
-  kernel::Fd socket(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_KOBJECT_UEVENT));
-  if (!socket.valid()) return Error::from_errno(errno, "open the kernel's uevents");
-  (void)::setsockopt(socket.get(), SOL_SOCKET, SO_RCVBUFFORCE, &kSocketBuffer, sizeof kSocketBuffer);
-  sockaddr_nl address = {};
-  address.nl_family = AF_NETLINK;
-  address.nl_groups = 1;  // the kernel's own; udev repeats them on group 2
-  if (::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) return Error::from_errno(errno, "listen to the kernel's uevents");
-  return socket;
-}
-
 // Reads what is there. False when messages were lost and everything must be looked at again.
 bool drain_uevents(const kernel::Fd& socket, Drivers& drivers) {
   char message[kMaxMessage];
@@ -216,6 +206,17 @@ kernel::Fd watch_arrivals() {
 
 }  // namespace
 
+Result<kernel::Fd> open_uevents() {
+  kernel::Fd socket(::socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_KOBJECT_UEVENT));
+  if (!socket.valid()) return Error::from_errno(errno, "open the kernel's uevents");
+  (void)::setsockopt(socket.get(), SOL_SOCKET, SO_RCVBUFFORCE, &kSocketBuffer, sizeof kSocketBuffer);
+  sockaddr_nl address = {};
+  address.nl_family = AF_NETLINK;
+  address.nl_groups = 1;  // the kernel's own; udev repeats them on group 2
+  if (::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) return Error::from_errno(errno, "listen to the kernel's uevents");
+  return socket;
+}
+
 void need_watchdog(const std::string& watchdogs, const std::function<bool(std::string_view)>& request) {
   bool found = false;
   if (DIR* listing = ::opendir(watchdogs.c_str()); listing != nullptr) {
@@ -238,11 +239,13 @@ int run_devices() {
   }
   kernel::Fd arrivals = watch_arrivals();
   keep_only_module_loading();
+  std::optional<ProbePatience> patience(std::in_place, tell_parent);
   drivers.add_extensions();
   // Listening began before the walk, so a device that comes meanwhile is met by one of the two; the same for an extension.
   drivers.walk(devices.get());
   if (!drain_uevents(*uevents, drivers)) drivers.walk(devices.get());
   need_watchdog("/sys/class/watchdog", [&](std::string_view name) { return drivers.request(name); });
+  patience.reset();
   PowerButtons buttons;
   buttons.look();
   tell_parent("READY=1\nSTATUS=" + drivers.summary());
@@ -271,6 +274,28 @@ int run_module_request(std::string_view name) {
   drivers.add_extensions();
   keep_only_module_loading();
   return drivers.request(name) ? 0 : 1;
+}
+
+int run_modprobe(int argc, char** argv) {
+  bool quiet = false;
+  for (const std::string_view word : std::span(argv + 1, argv + argc)) {
+    quiet = quiet || word == "-q";
+    if (word == "-q" || word == "-a" || word == "-s" || word == "-v" || word == "--") continue;
+
+    const bool is_name = !word.starts_with('-') && !word.contains('=');
+    if (is_name && run_module_request(word) == 0) continue;
+
+    std::string built_in = "/sys/module/" + std::string(word);
+    std::ranges::replace(built_in, '-', '_');
+    if (is_name && ::access(built_in.c_str(), F_OK) == 0) continue;
+
+    const std::string text = "modprobe: " + std::string(word) +
+                             (is_name ? ": neither the image nor an extension has this module\n"
+                                      : ": only names are taken; set parameters in kernel { module } of steppe.hcl\n");
+    if (!quiet) (void)!::write(2, text.data(), text.size());
+    return 1;
+  }
+  return 0;
 }
 
 }  // namespace steppe::boot

@@ -7,6 +7,7 @@
 
 #include "init/base/bytes.h"
 #include "init/boot/module_index.h"
+#include "init/sys/kernel/fd.h"
 
 namespace steppe::boot {
 
@@ -56,5 +57,10 @@ int run_devices();
 
 // What the kernel runs to have a module (`/proc/sys/kernel/modprobe -q -- NAME`). Returns an exit status.
 int run_module_request(std::string_view name);
+// The same by modprobe(8)'s command line, for the kernel and for scripts: `modprobe [-q] [-a] [--] NAME...`.
+int run_modprobe(int argc, char** argv);
+
+// A non-blocking socket with the kernel's uevents.
+Result<kernel::Fd> open_uevents();
 
 }  // namespace steppe::boot

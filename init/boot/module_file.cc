@@ -5,6 +5,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "init/sys/kernel/fd.h"
@@ -31,6 +32,19 @@ std::string why_rejected(int directory, const std::string& module) {
          ": enroll it, or build with -var nvidia=waived";
 }
 
+std::string parameters_of(std::string_view path) {
+  std::string name(path.substr(path.rfind('/') + 1));
+  name.resize(std::min(name.rfind(".ko"), name.size()));
+  std::ranges::replace(name, '-', '_');
+
+  const kernel::Fd file(::open((std::string(kModuleParameters) + "/" + name).c_str(), O_RDONLY | O_CLOEXEC));
+  char text[4096];
+  const ssize_t size = file.valid() ? ::read(file.get(), text, sizeof text) : 0;
+
+  // Otherwise bonding brings a bond0 of its own, in its default mode, which keeps the one that is asked for from being made.
+  return (name == "bonding" ? "max_bonds=0 " : "") + std::string(text, static_cast<size_t>(std::max<ssize_t>(size, 0)));
+}
+
 }  // namespace
 
 bool plain_file_name(std::string_view name) {
@@ -45,9 +59,7 @@ Result<> load_module_file(int directory, std::string_view path) {
   std::string name(path);
   const kernel::Fd file = open_below(directory, name);
   if (!file.valid()) return Error::from_errno(errno, "open module " + name);
-  // Otherwise this one brings a bond0 of its own, in its default mode, which keeps the one that is asked for from being made.
-  const char* parameters = path.ends_with("/bonding.ko") ? "max_bonds=0" : "";
-  if (::syscall(SYS_finit_module, file.get(), parameters, 0) == 0 || errno == EEXIST) return {};
+  if (::syscall(SYS_finit_module, file.get(), parameters_of(path).c_str(), 0) == 0 || errno == EEXIST) return {};
   if (errno == EKEYREJECTED || errno == ENOKEY || errno == EBADMSG) {
     return {Code::kDenied, "load module " + name + ": " + why_rejected(directory, name)};
   }

@@ -25,4 +25,7 @@ bool plain_file_name(std::string_view name);
 // first such error is returned after the last line.
 Result<> load_modules_in_order(int directory);
 
+// One file for each module that the machine's configuration has parameters for, by the module's name with '_' for '-'.
+inline constexpr std::string_view kModuleParameters = "/run/steppe/module-parameters";
+
 }  // namespace steppe::boot

@@ -101,7 +101,9 @@ Address from_kernel(const SocketAddress& from) {
     }
     case AF_INET6: {
       const auto& v6 = reinterpret_cast<const sockaddr_in6&>(from.storage);
-      address.ip = inet_ntop(AF_INET6, &v6.sin6_addr, text, sizeof text);
+      // A socket of both families knows an IPv4 peer as ::ffff:192.0.2.1.
+      const bool mapped = IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr);
+      address.ip = inet_ntop(mapped ? AF_INET : AF_INET6, v6.sin6_addr.s6_addr + (mapped ? 12 : 0), text, sizeof text);
       address.port = ntohs(v6.sin6_port);
       break;
     }
@@ -249,6 +251,8 @@ Result<int> open_socket(const Address& address, SocketAddress& kernel, int type)
   STEPPE_TRY(kernel, to_kernel(address));
   const int fd = socket(kernel.storage.ss_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return Error::from_errno(errno, "socket " + address.text());
+  const int off = 0;  // whatever net.ipv6.bindv6only says
+  if (address.ip == "::") setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
   return fd;
 }
 

@@ -35,13 +35,13 @@ std::vector<AppliedPlace> applied_places(const std::string& root) {
   return out;
 }
 
-Result<AppliedDocument> keep_applied(const std::vector<AppliedPlace>& places, const std::string& text) {
+Result<AppliedDocument> keep_applied(const std::vector<AppliedPlace>& places, const std::string& text, std::string_view name) {
   Error last(Code::kUnavailable, "there is no place to keep it: neither /state/config nor /run/steppe/applied can be written");
   for (size_t i = 0; i < places.size(); ++i) {
     const AppliedPlace& place = places[i];
-    Result<> written = place.directory.write(kAppliedName, as_bytes(text), 0600, kernel::Beneath::Sync::kYes);
+    Result<> written = place.directory.write(name, as_bytes(text), 0600, kernel::Beneath::Sync::kYes);
     // One that a full partition sent to the memory would be read before this one.
-    for (size_t worse = i + 1; written.ok() && worse < places.size(); ++worse) written = places[worse].directory.remove_tree(kAppliedName);
+    for (size_t worse = i + 1; written.ok() && worse < places.size(); ++worse) written = places[worse].directory.remove_tree(name);
     if (written.ok()) return AppliedDocument{place.shown, text, place.stays};
     last = written.error();
   }

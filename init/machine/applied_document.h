@@ -28,8 +28,8 @@ struct AppliedDocument {
   std::string shown, text;
   bool stays = false;
 };
-// Durable before it returns, in the first of the places that takes it.
-Result<AppliedDocument> keep_applied(const std::vector<AppliedPlace>& places, const std::string& text);
+// Durable before it returns, in the first of the places that takes it. Another `name` is for a file that belongs to the document.
+Result<AppliedDocument> keep_applied(const std::vector<AppliedPlace>& places, const std::string& text, std::string_view name = kAppliedName);
 // What is kept; nullopt when nothing was applied.
 Result<std::optional<AppliedDocument>> read_applied(const std::string& root);
 

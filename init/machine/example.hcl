@@ -20,6 +20,8 @@ network {
   dns            = ["10.0.0.1", "fd00::1"] # asked before those of DHCP; 8 at most
   search         = ["example.org"]         # 8 at most
   dhcp_on_others = true                    # true: DHCP on the cards that no block names
+  names = { lan = "02:00:5e:10:00:03" }    # none; names for cards, by their addresses
+  hosts = { "nas.lan" = "10.0.0.9" }       # none; lines of /etc/hosts
 
   # A network card. The label is for people; `name`, `mac`, or both say which one is meant.
   link "uplink" {
@@ -46,6 +48,13 @@ network {
   bond "bond0" {
     members = ["eth2", "02:00:5e:10:00:02"] # required: names, patterns or hardware addresses
     mode    = "lacp"                        # "active-backup"; round-robin, xor, broadcast, lacp, tlb, alb
+
+    hash_policy = "layer3+4" # "layer2"; layer2+3
+  }
+
+  # A switch inside the machine. The label becomes its name. `dhcp` and all below it as in `link`.
+  bridge "br0" {
+    members = ["lan"] # none; cards as in `bond`, or bonds and VLANs by name
   }
 
   # A wireless network; the label is its name. It needs the extension `wifi` (docs/wifi.md).
@@ -75,6 +84,20 @@ join {
 
 time {
   servers = ["ntp.example.org"] # without: those of DHCP, else 2.pool.ntp.org
+}
+
+kernel {
+  sysctl = { "vm.overcommit_memory" = 1 } # none
+  # Loaded at the start. It must be in the image or an extension.
+  module "nf_conntrack" {
+    parameters = { hashsize = 65536 } # none
+  }
+}
+
+# A file for the agent, such as a certificate or a registry's credentials. The label is its path, below /etc/steppe.
+file "/etc/steppe/registry.json" {
+  content = "{}" # required
+  secret  = true # true: for root alone, and `machine config get` does not show it
 }
 
 # Where state and data lie. A disk is found by all that is said of it.

@@ -121,6 +121,42 @@ void read_addresses(BodyReader& reader, network::LinkSettings& link) {
   });
 }
 
+std::vector<network::Match> read_members(BodyReader& reader) {
+  std::vector<std::string> members;
+  reader.texts("members", members, [](std::string_view text) {
+    return check_mac(text).ok() || check_link_pattern(text).ok() ? Result<>() : Result<>(unfit(text, "a link's name or hardware address"));
+  });
+  std::vector<network::Match> out;
+  for (const std::string& member : members)
+    out.push_back(check_mac(member).ok() ? network::Match{.address = lower(member)} : network::Match{.name = member});
+  return out;
+}
+
+void read_names(BodyReader& reader, network::Settings& settings) {
+  const auto report = [&](std::string_view key, const Result<>& checked) {
+    if (!checked.ok()) reader.error(key, "an entry " + checked.error().message());
+  };
+  std::set<std::string> taken;
+  for (const network::LinkSettings& link : settings.links) {
+    if (link.made() && !taken.insert(link.name).second) reader.error("name", "two links are called " + link.name);
+  }
+
+  reader.map("names", settings.names);
+  for (auto& [name, address] : settings.names) {
+    report("names", check_link_name(name));
+    report("names", check_mac(address));
+    address = lower(address);
+    if (name == "lo" || !taken.insert(name).second) reader.error("names", "two links are called " + name);
+    if (!taken.insert(address).second) reader.error("names", address + " has two names");
+  }
+
+  reader.map("hosts", settings.hosts);
+  for (const auto& [name, address] : settings.hosts) {
+    report("hosts", check_hostname(name));
+    report("hosts", check_address(address));
+  }
+}
+
 void read_bond(BodyReader& reader, network::Bond& bond) {
   static constexpr std::string_view kModes[] = {"round-robin", "active-backup", "xor", "broadcast", "lacp", "tlb", "alb"};
   std::string mode = "active-backup";
@@ -130,13 +166,14 @@ void read_bond(BodyReader& reader, network::Bond& bond) {
                : Result<>(unfit(text, "round-robin, active-backup, xor, broadcast, lacp, tlb or alb"));
   });
   bond.mode = static_cast<kernel::BondMode>(std::ranges::find(kModes, mode) - std::begin(kModes));
-  std::vector<std::string> members;
-  reader.texts("members", members, [](std::string_view text) {
-    return check_mac(text).ok() || check_link_pattern(text).ok() ? Result<>() : Result<>(unfit(text, "a link's name or hardware address"));
+  static constexpr std::string_view kHashes[] = {"layer2", "layer3+4", "layer2+3"};
+  std::string hash = "layer2";
+  reader.text("hash_policy", hash, [](std::string_view text) {
+    return std::ranges::contains(kHashes, text) ? Result<>() : Result<>(unfit(text, "layer2, layer2+3 or layer3+4"));
   });
-  for (const std::string& member : members)
-    bond.members.push_back(check_mac(member).ok() ? network::Match{.address = lower(member)} : network::Match{.name = member});
-  if (members.empty()) reader.error("members", "a bond needs at least one");
+  bond.hash = static_cast<kernel::BondHash>(std::ranges::find(kHashes, hash) - std::begin(kHashes));
+  bond.members = read_members(reader);
+  if (bond.members.empty()) reader.error("members", "a bond needs at least one");
 }
 
 void read_network(BodyReader& reader, network::Settings& settings) {
@@ -171,6 +208,13 @@ void read_network(BodyReader& reader, network::Settings& settings) {
     read_addresses(inner, link);
     settings.links.push_back(std::move(link));
   });
+  reader.blocks("bridge", check_link_name, [&](BodyReader& inner, const std::string& name) {
+    network::LinkSettings link{.name = name, .bridge = network::Bridge{read_members(inner)}};
+    link.dhcp = !link.bridge->members.empty();
+    read_addresses(inner, link);
+    settings.links.push_back(std::move(link));
+  });
+  read_names(reader, settings);
   if (settings.links.size() > network::kMaxLinks) reader.error("link", "at most " + std::to_string(network::kMaxLinks) + " links");
 }
 
@@ -252,7 +296,7 @@ void read_rest(BodyReader& reader, MachineConfig& config, const std::function<vo
 }  // namespace
 
 std::string_view section_name(Section section) {
-  static constexpr std::string_view kNames[] = {"identity", "network", "join", "time", "disks", "keys", "ca", "proxy", "security", "agent"};
+  static constexpr std::string_view kNames[] = {"identity", "network", "join", "time", "disks", "keys", "ca", "proxy", "security", "agent", "kernel", "file"};
   return kNames[static_cast<size_t>(section)];
 }
 
@@ -274,6 +318,8 @@ std::set<Section> changed_sections(const MachineConfig& a, const MachineConfig& 
   compare(Section::kProxy, a.proxy == b.proxy);
   compare(Section::kSecurity, a.security == b.security);
   compare(Section::kAgent, a.agent == b.agent);
+  compare(Section::kKernel, a.kernel == b.kernel);
+  compare(Section::kFiles, a.files == b.files);
   return out;
 }
 
@@ -400,6 +446,9 @@ MachineConfig read_machine_config(std::string name, std::string text, hcl::Diagn
   given(Section::kIdentity, reader.block("identity", [&](BodyReader& inner) { read_identity(inner, config.identity); }));
   given(Section::kNetwork, reader.block("network", [&](BodyReader& inner) { read_network(inner, config.network); }));
   read_rest(reader, config, given);
+  given(Section::kKernel, reader.block("kernel", [&](BodyReader& inner) { read_kernel_settings(inner, config.kernel); }));
+  read_files(reader, config.files);
+  if (!config.files.empty()) config.given.insert(Section::kFiles);
   if (const hcl::Block* agent = reader.raw_block("agent")) {
     given(Section::kAgent, agent);
     config.agent = source.slice(agent->body.range);

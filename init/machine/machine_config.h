@@ -10,6 +10,7 @@
 
 #include "init/base/result.h"
 #include "init/hcl/diagnostic.h"
+#include "init/machine/host_config.h"
 #include "init/machine/network/settings.h"
 
 namespace steppe::machine {
@@ -19,9 +20,9 @@ inline constexpr size_t kMaxConfigBytes = 1u << 20;  // of one document
 inline constexpr size_t kMaxItems = 64;              // of any list
 
 // The parts of the document. Each comes whole from one source.
-enum class Section : uint8_t { kIdentity, kNetwork, kJoin, kTime, kDisks, kKeys, kCa, kProxy, kSecurity, kAgent };
+enum class Section : uint8_t { kIdentity, kNetwork, kJoin, kTime, kDisks, kKeys, kCa, kProxy, kSecurity, kAgent, kKernel, kFiles };
 inline constexpr Section kSections[] = {Section::kIdentity, Section::kNetwork, Section::kJoin,     Section::kTime, Section::kDisks, Section::kKeys,
-                                        Section::kCa,       Section::kProxy,   Section::kSecurity, Section::kAgent};
+                                        Section::kCa,       Section::kProxy,   Section::kSecurity, Section::kAgent, Section::kKernel, Section::kFiles};
 std::string_view section_name(Section section);  // "identity", as the block is called
 
 struct Identity {
@@ -87,6 +88,8 @@ struct MachineConfig {
   Security security;
   std::string agent;           // what stands between the braces
   uint32_t agent_line = 0;     // where that begins, for messages; 0 without one
+  KernelSettings kernel;
+  Files files;
   std::set<Section> given;     // the blocks that the document has
 };
 

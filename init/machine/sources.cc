@@ -114,6 +114,8 @@ void take_section(Section section, const MachineConfig& from, MachineConfig& int
     case Section::kCa: into.ca = from.ca; break;
     case Section::kProxy: into.proxy = from.proxy; break;
     case Section::kSecurity: into.security = from.security; break;
+    case Section::kKernel: into.kernel = from.kernel; break;
+    case Section::kFiles: into.files = from.files; break;
     case Section::kAgent:
       into.agent = from.agent;
       into.agent_line = from.agent_line;
@@ -161,6 +163,8 @@ bool may_set(Trust trust, Section section) {
     case Section::kTime:
     case Section::kProxy:
     case Section::kAgent:
+    case Section::kKernel:
+    case Section::kFiles:
     case Section::kDisks: return trust != Trust::kRemote;
     case Section::kKeys:
     case Section::kCa:

@@ -79,7 +79,16 @@ void set_kernel(const char* file, std::string_view value) {
 
 void configure_kernel() {
   // The kernel asks for modules by running this very program (`-q -- NAME`): it lies in no directory that anybody can write.
-  set_kernel("/proc/sys/kernel/modprobe", "/proc/1/exe");
+  // Programs in containers run that path too, so it is the usual one, a link to here, where the image has it.
+  set_kernel("/proc/sys/kernel/modprobe", ::access("/sbin/modprobe", X_OK) == 0 ? "/sbin/modprobe" : "/proc/1/exe");
+  // Limits that all containers share, and that databases, search engines and file watchers exceed at the kernel's defaults.
+  set_kernel("/proc/sys/vm/max_map_count", "1048576");
+  set_kernel("/proc/sys/fs/inotify/max_user_instances", "8192");
+  set_kernel("/proc/sys/fs/inotify/max_user_watches", "524288");
+  set_kernel("/proc/sys/fs/aio-max-nr", "1048576");
+  set_kernel("/proc/sys/kernel/pid_max", "4194304");
+  set_kernel("/proc/sys/net/core/rmem_max", "7500000");  // what QUIC servers ask for
+  set_kernel("/proc/sys/net/core/wmem_max", "7500000");
   // And it has the machine end in order that way: a processor that is too hot, the hypervisors of Xen and Hyper-V.
   set_kernel("/proc/sys/kernel/poweroff_cmd", "/proc/1/exe poweroff");
   set_kernel("/proc/sys/kernel/core_pattern", "");
@@ -283,6 +292,7 @@ constexpr std::string_view kKernelsReboot = "/sbin/reboot";
 int be_child(int argc, char** argv) {
   if (argc == 1 && argv[0] == kKernelsReboot) return ::kill(1, SIGINT) == 0 ? 0 : 1;
   std::string_view verb = argc > 1 ? argv[1] : "";
+  if (argc > 0 && std::string_view(argv[0]).ends_with("modprobe")) return boot::run_modprobe(argc, argv);
   if (verb == "devices") return boot::run_devices();
   if (verb == "log") return supervise::run_service_log();
   if (verb == "record") return supervise::run_record(argc, argv);

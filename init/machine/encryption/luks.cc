@@ -28,7 +28,7 @@ Result<> Luks::format(const std::string& partition) {
 }
 
 Result<> Luks::open(const std::string& partition) {
-  return run_with_key({"open", "--type=luks2", partition, mapper_name(partition)});
+  return run_with_key({"open", "--type=luks2", "--allow-discards", partition, mapper_name(partition)});
 }
 
 Result<> Luks::close(const std::string& partition) { return run({"close", mapper_name(partition)}); }

@@ -42,4 +42,17 @@ io::Task<Result<std::string>> other_holder(io::Loop& loop, Observed observed, ke
   co_return std::string();
 }
 
+io::Task<bool> gateway_answers(io::Loop& loop, std::stop_token stop) {
+  Result<kernel::RouteSocket> kernel = kernel::RouteSocket::open();
+  if (!kernel.ok()) co_return false;
+
+  const std::vector<kernel::Route> routes = kernel->routes().value_or(std::vector<kernel::Route>());
+  for (const kernel::Route& route : routes) {
+    if (route.destination.length != 0 || route.gateway.size != 4) continue;
+    const Result<std::string> card = co_await other_holder(loop, {}, {route.link, {route.gateway, 32}}, stop);
+    if (card.ok() && !card->empty()) co_return true;
+  }
+  co_return false;
+}
+
 }  // namespace steppe::network

@@ -14,4 +14,7 @@ namespace steppe::network {
 io::Task<Result<std::string>> other_holder(io::Loop& loop, Observed observed, kernel::LinkAddress address,
                                            std::stop_token stop);
 
+// Whether a default gateway of IPv4 answers ARP. Takes 0.6 s for each.
+io::Task<bool> gateway_answers(io::Loop& loop, std::stop_token stop);
+
 }  // namespace steppe::network

@@ -32,7 +32,7 @@ std::string dhcp_config(const std::vector<std::string>& links, std::string_view 
       "timeout 0\n"                     // it never gives up: cables are plugged in later
       "slaac hwaddr\n"
       "require dhcp_server_identifier\n"
-      "option domain_name_servers, domain_name, domain_search, classless_static_routes, interface_mtu, ntp_servers\n"
+      "option domain_name_servers, domain_name, domain_search, classless_static_routes, interface_mtu, ntp_servers, host_name\n"
       "option dhcp6_name_servers, dhcp6_domain_search, dhcp6_sntp_servers, dhcp6_ntp_server, dhcp6_fqdn\n";
   return out + (probing == Probing::kYes ? "noipv4ll\n" : "noarp\n");  // an address of nobody's network helps nobody
 }

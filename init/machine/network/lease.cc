@@ -39,6 +39,7 @@ void take(Lease& lease, std::string_view key, std::string_view value) {
   if (key == "protocol") lease.protocol = value;
   if (key == "domain_name_servers" || key == "dhcp6_name_servers" || key == "nd1_rdnss1_servers") take_addresses(value, lease.dns);
   if (key == "domain_search" || key == "domain_name" || key == "dhcp6_domain_search" || key == "nd1_dnssl1_search") take_domains(value, lease.search);
+  if (key == "host_name" && is_host_name(value) && value.size() <= 64 && value != "localhost") lease.host_name = value;
   if (names_address(key)) take_addresses(value, lease.addresses);
   // Option 56 of DHCPv6 (RFC 5908) took the place of 31, and may have names.
   if (key == "ntp_servers" || key == "dhcp6_sntp_servers" || key == "dhcp6_ntp_server_addr") take_addresses(value, lease.ntp);

@@ -18,6 +18,7 @@ struct Lease {
   std::vector<kernel::IpAddress> ntp;
   std::vector<kernel::IpAddress> addresses = {};  // that the link has by it
   std::vector<std::string> ntp_names = {};        // time servers that DHCPv6 gives by name
+  std::string host_name = {};                     // option 12, of a reservation
   bool operator==(const Lease&) const = default;
 };
 

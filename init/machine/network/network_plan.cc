@@ -29,21 +29,39 @@ bool same_route(const kernel::Route& a, const kernel::Route& b) {
   return a.link == b.link && a.destination == b.destination && a.gateway == b.gateway && metric_of(a) == metric_of(b);
 }
 
+bool is_member(const Settings& settings, const LinkSettings& master, const NetworkLink& link) {
+  if (!master.bond && !master.bridge) return false;
+  return std::ranges::any_of(master.bond ? master.bond->members : master.bridge->members, [&](const Match& member) {
+    return matches(settings, member, link) || (master.bridge && member.name == link.name);
+  });
+}
+
+// A device that has a wanted name by the kernel's choice steps aside first.
+std::vector<Action> renamings(const Settings& settings, const Observed& observed) {
+  for (const auto& [name, address] : settings.names) {
+    const auto card = std::ranges::find_if(observed.links, [&](const NetworkLink& link) { return matches(settings, {.address = address}, link); });
+    if (card == observed.links.end() || card->name == name) continue;
+
+    const auto holder = std::ranges::find(observed.links, name, &NetworkLink::name);
+    if (holder == observed.links.end()) return {Rename{card->index, name}};
+    if (is_device(settings, *holder)) return {Rename{holder->index, "renamed" + std::to_string(holder->index)}, Rename{card->index, name}};
+  }
+  return {};
+}
+
 class Planner {
  public:
   Planner(const Settings& settings, const Observed& observed) : settings_(settings), observed_(observed) {
     // A member belongs to its bond and has no settings of its own; else the first settings that match count.
     for (const LinkSettings& wanted : settings.links) {
-      if (!wanted.bond) continue;
       for (const NetworkLink& link : observed.links) {
-        if (std::ranges::any_of(wanted.bond->members, [&](const Match& member) { return matches(settings, member, link); })) member_of_.try_emplace(link.index, wanted.name);
+        if (is_member(settings, wanted, link)) member_of_.try_emplace(link.index, wanted.name);
       }
     }
     for (const NetworkLink& link : observed.links) {
       if (member_of_.contains(link.index)) continue;
       for (const LinkSettings& wanted : settings.links) {
-        const bool made = wanted.vlan || wanted.bond;
-        if (made ? wanted.name == link.name && !link.kind.empty() : matches(settings, wanted.match, link)) {
+        if (wanted.made() ? wanted.name == link.name && !link.kind.empty() : matches(settings, wanted.match, link)) {
           settings_of_.emplace(link.index, &wanted);
           break;
         }
@@ -57,6 +75,8 @@ class Planner {
   }
 
   std::vector<Action> actions() {
+    // Settings find devices by their new names.
+    if (std::vector<Action> first = renamings(settings_, observed_); !first.empty()) return first;
     make();
     give_up_addresses();
     for (const NetworkLink& link : observed_.links) {
@@ -86,8 +106,8 @@ class Planner {
     }
     // The last made first: a VLAN goes with what it is on.
     for (const NetworkLink& link : std::views::reverse(observed_.links)) {
-      const LinkSettings* was = before.of(link);
-      if (was != nullptr && (was->vlan || was->bond) && !makes(*was)) out.push_back(RemoveLink{link.index});
+      const auto was = std::ranges::find(before.settings_.links, link.name, &LinkSettings::name);
+      if (was != before.settings_.links.end() && !link.kind.empty() && was->made() && !makes(*was)) out.push_back(RemoveLink{link.index});
     }
     return out;
   }
@@ -131,7 +151,8 @@ class Planner {
   // Whether the link that `one` makes is made here in the same way. Members come and go without it.
   bool makes(const LinkSettings& one) const {
     return std::ranges::any_of(settings_.links, [&](const LinkSettings& wanted) {
-      return wanted.name == one.name && wanted.vlan == one.vlan && wanted.bond.has_value() == one.bond.has_value() && (!one.bond || wanted.bond->mode == one.bond->mode);
+      return wanted.name == one.name && wanted.vlan == one.vlan && wanted.bond.has_value() == one.bond.has_value() &&
+             (!one.bond || (wanted.bond->mode == one.bond->mode && wanted.bond->hash == one.bond->hash));
     });
   }
 
@@ -149,9 +170,27 @@ class Planner {
     }
   }
 
+  // It takes the lowest address of its members, so that a DHCP server knows the machine as before.
+  void make_bridge(const LinkSettings& wanted) {
+    std::string lowest;
+    for (const NetworkLink& link : observed_.links) {
+      // A bond's address is random until it has a member.
+      const bool settled = link.kind != "bond" || std::ranges::contains(observed_.links, link.index, &NetworkLink::master);
+      if (settled && bond_of(link) == wanted.name && (lowest.empty() || link.address < lowest)) lowest = link.address;
+    }
+    if (lowest.empty() && !wanted.bridge->members.empty()) return;
+
+    std::erase(lowest, ':');
+    MakeBridge action{wanted.name, {0x02}};
+    store_le(reinterpret_cast<char*>(action.address.data()) + 2, crc32c(as_bytes(wanted.name)));
+    if (const std::string bytes = unhex(lowest).value_or(""); bytes.size() == action.address.size()) std::ranges::copy(bytes, action.address.begin());
+    out_.emplace_back(std::move(action));
+  }
+
   void make() {
     for (const LinkSettings& wanted : settings_.links) {
-      if (wanted.bond && named(wanted.name) == nullptr) out_.push_back(MakeBond{wanted.name, wanted.bond->mode});
+      if (wanted.bond && named(wanted.name) == nullptr) out_.push_back(MakeBond{wanted.name, wanted.bond->mode, wanted.bond->hash});
+      if (wanted.bridge && named(wanted.name) == nullptr) make_bridge(wanted);
       if (!wanted.vlan || named(wanted.name) != nullptr) continue;
       if (const NetworkLink* parent = named(wanted.vlan->parent)) out_.push_back(MakeVlan{wanted.name, parent->index, wanted.vlan->id});
     }
@@ -170,8 +209,12 @@ class Planner {
   // A bond takes members that are down only, and sets them up itself.
   void join(const NetworkLink& link, const std::string& bond) {
     const NetworkLink* master = named(bond);
-    if (master == nullptr || link.master == master->index) return;
-    if (link.up) out_.push_back(SetUp{link.index, false});
+    if (master == nullptr) return;
+    const bool bridge = master->kind == "bridge";
+    if (bridge && !link.up) out_.push_back(SetUp{link.index, true});
+    if (const LinkSettings* wanted = of(*master); bridge && wanted != nullptr && wanted->mtu > link.mtu) out_.push_back(SetMtu{link.index, wanted->mtu});
+    if (link.master == master->index) return;
+    if (link.up && !bridge) out_.push_back(SetUp{link.index, false});
     out_.push_back(SetMaster{link.index, master->index});
   }
 

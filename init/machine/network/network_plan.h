@@ -18,7 +18,18 @@ struct Observed {
 struct MakeBond {
   std::string name;
   kernel::BondMode mode;
+  kernel::BondHash hash = {};
   bool operator==(const MakeBond&) const = default;
+};
+struct MakeBridge {
+  std::string name;
+  kernel::HardwareAddress address;
+  bool operator==(const MakeBridge&) const = default;
+};
+struct Rename {
+  int link;
+  std::string name;
+  bool operator==(const Rename&) const = default;
 };
 struct MakeVlan {
   std::string name;
@@ -62,7 +73,7 @@ struct RemoveLink {
   int link;
   bool operator==(const RemoveLink&) const = default;
 };
-using Action = std::variant<MakeBond, MakeVlan, SetUp, SetMaster, SetMtu, AddAddress, AddRoute, RemoveAddress, RemoveRoute, RemoveLink>;
+using Action = std::variant<MakeBond, MakeVlan, SetUp, SetMaster, SetMtu, AddAddress, AddRoute, RemoveAddress, RemoveRoute, RemoveLink, MakeBridge, Rename>;
 
 // What is to be done next, in order, to bring `observed` nearer to `settings`. Nothing when all that can be done is: a device
 // that is not there yet is waited for, and none of the actions is repeated once it shows in `observed`. Addresses and routes
@@ -77,7 +88,7 @@ std::vector<Action> next_actions(const Settings& settings, const Observed& obser
 std::vector<Action> leftovers(const Settings& before, const Settings& settings, const Observed& observed);
 
 // The names of the links on which addresses are asked for by DHCP, sorted: real devices and what was made, without loopback,
-// without members of a bond.
+// without members of a bond or bridge.
 std::vector<std::string> dhcp_links(const Settings& settings, const Observed& observed);
 
 }  // namespace steppe::network

@@ -37,7 +37,9 @@ struct Cases : Each... {
 };
 
 Result<> carry_out(kernel::RouteSocket& kernel, const Action& action) {
-  return std::visit(Cases{[&](const MakeBond& a) { return kernel.add_bond(a.name, a.mode); },
+  return std::visit(Cases{[&](const MakeBond& a) { return kernel.add_bond(a.name, a.mode, a.hash); },
+                          [&](const MakeBridge& a) { return kernel.add_bridge(a.name, a.address); },
+                          [&](const Rename& a) { return kernel.set_name(a.link, a.name); },
                           [&](const MakeVlan& a) { return kernel.add_vlan(a.name, a.parent, a.id); },
                           [&](const SetUp& a) { return kernel.set_up(a.link, a.up); },
                           [&](const SetMaster& a) { return kernel.set_master(a.link, a.master); },
@@ -48,6 +50,14 @@ Result<> carry_out(kernel::RouteSocket& kernel, const Action& action) {
                           [&](const RemoveRoute& a) { return kernel.remove_route(a.route); },
                           [&](const RemoveLink& a) { return kernel.remove_link(a.link); }},
                     action);
+}
+
+// The bridges, pairs and tunnels of tasks are not the machine's network.
+Observed without_task_links(const Settings& settings, Observed observed) {
+  std::erase_if(observed.links, [&](const kernel::NetworkLink& link) {
+    return !link.kind.empty() && link.kind != settings.device_kind && !std::ranges::contains(settings.links, link.name, &LinkSettings::name);
+  });
+  return observed;
 }
 
 }  // namespace
@@ -62,7 +72,7 @@ Status status_of(const Observed& observed) {
     if (link.loopback) continue;
     Status::Link seen{link.name, link.carrier, {}};
     const auto master = std::ranges::find(observed.links, link.master, &kernel::NetworkLink::index);
-    if (master != observed.links.end() && master->kind == "bond") seen.bond = master->name;
+    if (master != observed.links.end() && (master->kind == "bond" || master->kind == "bridge")) seen.bond = master->name;
     for (const kernel::LinkAddress& have : observed.addresses) {
       if (have.link == link.index && !have.tentative && !is_link_local(have.prefix.address)) seen.addresses.push_back(have.prefix.text());
     }
@@ -255,7 +265,7 @@ io::Task<Result<>> NetworkService::run(Settings settings, std::stop_token stop) 
     if (Result<> served = co_await serve_dhcp(links); !served.ok()) logger_.error("DHCP is not asked", {{"error", served.error()}});
     co_await refresh_leases(*observed, links, stop);
     check_addresses(*observed);
-    if (Status now = status_of(*observed); now != status_) {
+    if (Status now = status_of(without_task_links(settings_, *observed)); now != status_) {
       status_ = std::move(now);
       if (options_.changed) options_.changed(status_);
     }

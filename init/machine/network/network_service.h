@@ -17,7 +17,7 @@
 
 namespace steppe::network {
 
-// A directory with nothing but resolv.conf in it, so that it can be shown to tasks: a file that is replaced could not be.
+// A directory with resolv.conf, hosts and the machine's name, so that it can be shown to tasks: a file that is replaced could not be.
 inline constexpr std::string_view kResolvDirectory = "resolv.conf.d";
 
 // What there is to see of a machine's network.
@@ -26,7 +26,7 @@ struct Status {
     std::string name;
     bool carrier = false;
     std::vector<std::string> addresses;  // "10.0.0.7/24", without link-local ones
-    std::string bond = {};               // that it is a member of
+    std::string bond = {};               // or bridge, that it is a member of
     bool operator==(const Link&) const = default;
   };
   std::vector<Link> links;         // without loopback

@@ -53,6 +53,12 @@ class ModelKernel {
 
  private:
   bool act(const MakeBond& a) { return link(a.name) == nullptr && plug(a.name, "02:00:00:00:00:ff", "bond") != 0; }
+  bool act(const MakeBridge& a) { return link(a.name) == nullptr && plug(a.name, hex(std::as_bytes(std::span(a.address))), "bridge") != 0; }
+  bool act(const Rename& a) {
+    if (link(a.name) != nullptr) return false;
+    link(a.link)->name = a.name;
+    return true;
+  }
   bool act(const MakeVlan& a) {
     if (link(a.parent) == nullptr || link(a.name) != nullptr) return false;
     vlans.emplace(plug(a.name, link(a.parent)->address, "vlan"), a);
@@ -65,6 +71,7 @@ class ModelKernel {
   }
   bool act(const SetMaster& a) {
     if (a.master == 0) return release(a.link);
+    if (link(a.master) != nullptr && link(a.master)->kind == "bridge") return (link(a.link)->master = a.master) != 0;
     if (link(a.link) == nullptr || link(a.master) == nullptr || link(a.link)->up) return false;
     link(a.link)->master = a.master;
     link(a.link)->up = true;
@@ -444,6 +451,30 @@ TEST(NetworkStatus, ShowsWhatServes) {
   seen.links[1].master = 3;
   seen.links.push_back({.index = 3, .name = "bond0", .kind = "bond"});
   EXPECT_EQ(status_of(seen).links.at(0).bond, "bond0");
+}
+
+TEST(NetworkPlan, cards_swap_their_names_and_one_joins_a_bridge) {
+  ModelKernel kernel;
+  const int first = kernel.plug("eth0", "02:00:00:00:00:01"), second = kernel.plug("eth1", "02:00:00:00:00:02");
+  Settings settings;
+  settings.names = {{"eth0", "02:00:00:00:00:02"}, {"eth1", "02:00:00:00:00:01"}};
+  settings.links.push_back({.name = "br0", .bridge = Bridge{{{.name = "eth0"}}}});
+  for (int round = 0; round < 8; ++round) {
+    for (const Action& action : next_actions(settings, kernel.state)) ASSERT_TRUE(kernel.apply(action));
+  }
+
+  EXPECT_TRUE(next_actions(settings, kernel.state).empty());
+  EXPECT_EQ(kernel.link(first)->name, "eth1");
+  EXPECT_EQ(kernel.link("br0")->address, "020000000002");
+  EXPECT_EQ(kernel.link(second)->master, kernel.link("br0")->index);
+  EXPECT_TRUE(kernel.link(second)->up);
+  EXPECT_EQ(dhcp_links(settings, kernel.state), (std::vector<std::string>{"br0", "eth1"}));
+  EXPECT_EQ(leftovers(settings, {}, kernel.state), (std::vector<Action>{SetMaster{second, 0}, RemoveLink{kernel.link("br0")->index}}));
+}
+
+TEST(Lease, has_the_host_name_of_a_reservation) {
+  EXPECT_EQ(read_leases("interface=eth0\nhost_name=rig-7\n")->at(0).host_name, "rig-7");
+  EXPECT_EQ(read_leases("interface=eth0\nhost_name=rig 7\n")->at(0).host_name, "");
 }
 
 }  // namespace

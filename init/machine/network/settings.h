@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -30,7 +31,13 @@ struct Vlan {
 struct Bond {
   kernel::BondMode mode = kernel::BondMode::kActiveBackup;
   std::vector<Match> members;
+  kernel::BondHash hash = {};
   bool operator==(const Bond&) const = default;
+};
+
+struct Bridge {
+  std::vector<Match> members;  // devices, or bonds and VLANs by their whole names
+  bool operator==(const Bridge&) const = default;
 };
 
 struct RouteSettings {
@@ -40,7 +47,7 @@ struct RouteSettings {
   bool operator==(const RouteSettings&) const = default;
 };
 
-// What one link shall be. Exactly one of: found by `match`, made as `vlan`, made as `bond`.
+// What one link shall be. Exactly one of: found by `match`, made as `vlan`, `bond` or `bridge`.
 struct LinkSettings {
   Match match;
   std::string name;  // of what is made; at most 15 bytes
@@ -50,6 +57,8 @@ struct LinkSettings {
   std::vector<kernel::IpPrefix> addresses;
   std::vector<RouteSettings> routes;
   uint32_t mtu = 0;  // 0: as it is
+  std::optional<Bridge> bridge = {};
+  bool made() const { return vlan || bond || bridge; }
   bool operator==(const LinkSettings&) const = default;
 };
 
@@ -80,6 +89,8 @@ struct Settings {
   // A device is a link that nothing made (kernel::NetworkLink::kind is empty), or one of this kind: in a network namespace all
   // that there is may be "veth".
   std::string device_kind;
+  std::map<std::string, std::string, std::less<>> names = {};  // a device's name -> its hardware address, lower case
+  std::map<std::string, std::string, std::less<>> hosts = {};  // for /etc/hosts: a name -> its IP address
   bool operator==(const Settings&) const = default;
 };
 

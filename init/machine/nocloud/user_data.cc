@@ -30,21 +30,21 @@ Result<std::string> unpacked(std::string packed, Bytes most) {
   return out;
 }
 
-Result<std::string> read_file(fat::Device& volume, Bytes most) {
-  Result<std::string> of_disc = read_iso_file(volume, kName, most);
+}  // namespace
+
+Result<std::string> read_volume_file(fat::Device& volume, std::string_view name, Bytes most) {
+  Result<std::string> of_disc = read_iso_file(volume, name, most);
   if (of_disc.ok() || of_disc.error().code() != Code::kNotFound) return of_disc;
   Result<fat::Volume> files = fat::Volume::open(volume);
   if (!files.ok()) return of_disc;
   STEPPE_TRY(const std::vector<fat::VolumeName> names, files->list(""));
-  const auto found = std::ranges::find_if(names, [](const fat::VolumeName& each) { return !each.directory && equals_ignoring_case(each.name, kName); });
-  if (found == names.end()) return Error(Code::kNotFound, "no file " + std::string(kName));
+  const auto found = std::ranges::find_if(names, [&](const fat::VolumeName& each) { return !each.directory && equals_ignoring_case(each.name, name); });
+  if (found == names.end()) return Error(Code::kNotFound, "no file " + std::string(name));
   return files->read(*found, most);
 }
 
-}  // namespace
-
 Result<std::string> read_user_data(fat::Device& volume, Bytes most) {
-  STEPPE_TRY(std::string text, read_file(volume, most));
+  STEPPE_TRY(std::string text, read_volume_file(volume, kName, most));
   return text.starts_with(kGzip) ? unpacked(std::move(text), most) : Result<std::string>(std::move(text));
 }
 

@@ -14,4 +14,7 @@ inline constexpr Bytes kMaxUserData = Bytes::kib(128);
 // is none; kExhausted: more than `most`, packed or not. Any bytes are safe to read.
 Result<std::string> read_user_data(fat::Device& volume, Bytes most = kMaxUserData);
 
+// Another file there, as it is.
+Result<std::string> read_volume_file(fat::Device& volume, std::string_view name, Bytes most = kMaxUserData);
+
 }  // namespace steppe::nocloud

@@ -127,6 +127,8 @@ RawSources read_sources(const std::string& root, std::vector<std::string>& probl
   document(Origin::kCloudMetadata, "run/steppe/metadata/user-data");
   for (const std::string_view name : {machine::kAdmittedMachine, machine::kAdmittedShared})
     document(Origin::kBootServer, std::format("run/steppe/{}/{}", machine::kAdmittedDirectory, name));
+  // Last: a hypervisor writes one whether or not its owner means it.
+  document(Origin::kBootServer, "run/steppe/metadata/network-config");
   if (auto missing = read_optional(root + std::string(kMissingDisk), 4096, problems)) problems.push_back(std::move(*missing));
   out.keys = esp::read_keys({root + "usr/share/steppe/keys"}, problems);
   return out;

@@ -50,6 +50,10 @@ std::string last_error(std::string_view log, std::string_view boot) {
   return of_agent.empty() ? any : of_agent.substr(4);
 }
 
+std::string last_error_of_boot(const std::string& root, std::string_view boot) {
+  return last_error(read(root + "state/log/services.log.1", kMaxLog) + read(root + "state/log/services.log", kMaxLog), boot);
+}
+
 bool is_told(const std::string& root) { return !read(root + kTriedNow, kMaxTried).empty(); }
 
 Result<> keep_told(const std::string& root, std::string_view told) {
@@ -69,7 +73,7 @@ GivenUp read_given_up(const std::string& root, std::string_view told) {
   if (!end.ok() || end->number != static_cast<unsigned>(supervise::Reason::kNotReady)) return {};
   const std::string log = root + "state/log/";
   return {.times = count_last(read(log + "ends", storage::kMaxEnds), supervise::reason_text(supervise::Reason::kNotReady)),
-          .said = last_error(read(log + "services.log.1", kMaxLog) + read(log + "services.log", kMaxLog), end->boot)};
+          .said = last_error_of_boot(root, end->boot)};
 }
 
 }  // namespace steppe::node

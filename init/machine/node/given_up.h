@@ -29,4 +29,7 @@ Duration pause_after(int times);
 // state partition (supervise/kept_log.h), oldest first. Pure.
 std::string last_error(std::string_view log, std::string_view boot);
 
+// The same from the log below `root`. Blocks.
+std::string last_error_of_boot(const std::string& root, std::string_view boot);
+
 }  // namespace steppe::node

@@ -12,6 +12,7 @@
 #include "init/machine/applied_document.h"
 #include "init/machine/encryption/disk_key.h"
 #include "init/machine/encryption/luks.h"
+#include "init/machine/install/boot_entry.h"
 #include "init/machine/install/install.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/layout.h"
@@ -163,6 +164,30 @@ Result<std::string> prepare_encryption(const upgrade::Manifest& running, const u
   return encryption::seal_key(encryption::open_machine_tpm, key);
 }
 
+Result<std::string> write_boot_entry(storage::Hardware& hardware, const std::string& disk, const std::string& efivars, std::string_view loader) {
+  STEPPE_TRY(const auto blocks, hardware.open(disk, storage::Hardware::Access::kRead));
+  STEPPE_TRY(const machine::Gpt table, machine::read_gpt(*blocks));
+  const auto esp = std::ranges::find(table.partitions, *machine::parse_guid(machine::kTypeEsp), &machine::Partition::type);
+  if (esp == table.partitions.end()) return Error(Code::kNotFound, disk + " has no ESP");
+  STEPPE_TRY(const kernel::Beneath variables, kernel::Beneath::at(efivars));
+
+  constexpr unsigned long kFlags = MS_REMOUNT | MS_NOSUID | MS_NODEV | MS_NOEXEC;
+  if (::mount(nullptr, efivars.c_str(), nullptr, kFlags, nullptr) != 0) return Error::from_errno(errno, "make the firmware's variables writable");
+  Result<std::string> entry = install::add_boot_entry(variables, install::load_option(*esp, loader));
+  (void)::mount(nullptr, efivars.c_str(), nullptr, kFlags | MS_RDONLY, nullptr);
+  return entry;
+}
+
+// The end of the summary. A stick is for some other machine, and firmware starts one without an entry.
+std::string tell_firmware(storage::Hardware& hardware, const std::string& disk, const std::string& efivars, std::string_view loader) {
+  const auto is_stick = [&](const device::Disk& one) { return one.removable && (one.path == disk || std::ranges::contains(one.links, disk)); };
+  if (::access(efivars.c_str(), F_OK) != 0 || std::ranges::any_of(hardware.disks().value_or(std::vector<device::Disk>()), is_stick)) return "";
+
+  const Result<std::string> entry = write_boot_entry(hardware, disk, efivars, loader);
+  if (entry.ok()) return std::format("; the firmware tries it first ({})", *entry);
+  return std::format("; choose it in the firmware's boot menu, as no entry was written: {}", entry.error().message());
+}
+
 // `key`: of an encrypted installation.
 Result<std::string> run_install(const Asked& asked, const Secret& key) {
   const esp::Places places;
@@ -220,7 +245,8 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
   if (const Result<kernel::BlockDevice> disk = kernel::BlockDevice::open(asked.disk, kernel::BlockDevice::Access::kRead); disk.ok()) disk->read_table_again();
   return std::format("{} is installed on {}{}{}: it can be started from there{}", upgrade::slot_file_name({.version = image.manifest.version, .counter = {}}), asked.disk,
                      request.configuration || request.applied ? " with its configuration" : "", asked.encrypt ? ", encrypted" : "",
-                     request.bios_loader.empty() && ::access("/sys/firmware/efi", F_OK) != 0 ? ", but under UEFI only: this medium has no boot loader for a BIOS" : "");
+                     request.bios_loader.empty() && ::access("/sys/firmware/efi", F_OK) != 0 ? ", but under UEFI only: this medium has no boot loader for a BIOS" : "") +
+         tell_firmware(*hardware, asked.disk, places.efivars, standard);
 }
 
 }  // namespace

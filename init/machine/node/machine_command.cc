@@ -75,7 +75,7 @@ Result<int> run(const MachinePaths& paths) {
   STEPPE_TRY_VOID(root.make_directories(paths.run.substr(1), 0711));
   STEPPE_TRY_VOID(root.make_directories("var/lib/dhcpcd", 0700));  // dhcpcd's own, which it does not make
   STEPPE_TRY(kernel::Beneath directory, kernel::Beneath::at(paths.run));
-  STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(1));
+  STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(2));
   auto processes = io::make_posix_processes(*loop);
   const log::Logger logger(std::make_shared<StderrSink>(), &io::system_clock(), log::Level::kInfo);
   MachineFlow flow(paths, *loop, *processes, directory, logger);

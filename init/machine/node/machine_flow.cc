@@ -11,6 +11,8 @@
 #include "init/base/text.h"
 #include "init/control/ask.h"
 #include "init/machine/applied_document.h"
+#include "init/machine/host/system_files.h"
+#include "init/machine/network/address_check.h"
 #include "init/machine/network/program_output.h"
 #include "init/machine/network/wifi.h"
 #include "init/machine/node/admission.h"
@@ -18,6 +20,7 @@
 #include "init/machine/node/image_rules.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/program_view.h"
 #include "init/upgrade/manifest.h"
 
 namespace steppe::node {
@@ -32,6 +35,7 @@ constexpr Duration kFirstPause = 1s, kLongestPause = 15s;
 constexpr Duration kAskAgain = 1min;       // while the machine waits
 constexpr Duration kMaintenancePause = 2s; // before what answers in maintenance mode is started again
 constexpr Duration kAskLimit = 5s;         // for PID 1, which answers at once
+constexpr const char* kLeasedName = "state/dhcp-hostname";
 constexpr size_t kMaxBundle = 4 << 20;
 constexpr const char* kOnlyWithin = "only its own tasks reach its API; for others add agent { bind_addr = \"0.0.0.0\" } to steppe.hcl on the ESP";
 
@@ -53,7 +57,49 @@ std::string all_of(const RawSources& sources) {
 }  // namespace
 
 MachineFlow::MachineFlow(const MachinePaths& paths, io::EpollLoop& loop, io::Processes& processes, const kernel::Beneath& run, log::Logger logger)
-    : paths_(paths), loop_(loop), processes_(processes), run_(run), logger_(std::move(logger)), scope_(loop), parent_(loop), online_(loop), news_(loop), network_over_(loop) {}
+    : paths_(paths), loop_(loop), processes_(processes), run_(run), logger_(std::move(logger)), scope_(loop), parent_(loop), online_(loop), news_(loop), network_over_(loop) {
+  judge_.emplace(loop, logger_, ConfigJudge::Machine{.root = paths.root,
+                                                     .hears_network = std::bind_front(&MachineFlow::hears_network, this),
+                                                     .show = [this](const std::string& line) { parent_.show(line); },
+                                                     .read_again = [this] { look_again(); },
+                                                     .reboot = [this] { reboot("the configuration was reverted"); }});
+  Result<kernel::Beneath> dev = kernel::Beneath::at("/dev");
+  if (dev.ok() && kernel::machine_programs()) host_.emplace(loop, processes, run, *std::move(dev), logger_);
+  leased_name_ = kernel::read_host_file(paths.root + kLeasedName).value_or("");
+}
+
+void MachineFlow::reboot(std::string_view why) {
+  const control::Request request{.verb = control::Verb::kEnd, .ending = control::Ending::kReboot, .reason = why};
+  if (const Result<control::Reply> told = control::ask(request, kAskLimit); !told.ok()) logger_.error("the machine does not reboot", {{"error", told.error()}});
+}
+
+io::Task<bool> MachineFlow::hears_network(std::stop_token stop) {
+  if (std::ranges::any_of(leases_, [](const network::Lease& lease) { return !lease.addresses.empty(); })) co_return true;
+  co_return co_await network::gateway_answers(loop_, std::move(stop));
+}
+
+void MachineFlow::name_machine() {
+  const std::string& name = named_ || leased_name_.empty() ? host_name_ : leased_name_;
+  if (!name.empty() && ::sethostname(name.data(), name.size()) != 0) logger_.error("the host name is not set", {{"error", Error::from_errno(errno, name)}});
+
+  const machine::MachineFacts facts = read_facts(paths_.root);
+  if (const Result<> written = host::write_name_files(run_, name, told_network_.hosts, facts.uuid + facts.card); !written.ok())
+    logger_.error("/etc/hosts is not written", {{"error", written.error()}});
+}
+
+// A running agent keeps its name. The name is remembered, as the next lease may come after the agent has started.
+void MachineFlow::take_leased_name() {
+  const auto lease = std::ranges::find_if(leases_, [](const network::Lease& one) { return !one.host_name.empty(); });
+  if (named_ || lease == leases_.end()) return;
+
+  const std::string name = lease->host_name == host_name_ ? "" : lease->host_name;  // a server repeats what it was sent
+  const Result<kernel::Beneath> top = kernel::Beneath::at(paths_.root, kernel::Beneath::Links::kFollow);
+  if (top.ok() && top->read(kLeasedName, Bytes(256)).value_or("") != name) (void)top->write(kLeasedName, as_bytes(name), 0644, kernel::Beneath::Sync::kYes);
+  if ((ready_ && configured_) || name == leased_name_) return;
+
+  leased_name_ = name;
+  name_machine();
+}
 
 void MachineFlow::say_ready() {
   if (!ready_) ParentLines::tell("READY=1");
@@ -85,6 +131,7 @@ void MachineFlow::network_changed(const network::Status& status) {
 
 void MachineFlow::want_network(network::Settings settings) {
   settings.device_kind = paths_.device_kind;
+  settings.hosts.clear();  // no reason to ask for addresses anew
   if (typed_) settings = with_typed(std::move(settings), *typed_);
   if (settings == wanted_network_) return;
   wanted_network_ = std::move(settings);
@@ -106,6 +153,7 @@ io::Task<Result<>> MachineFlow::keep_network(std::stop_token stop) {
     options.changed = [this](const network::Status& status) { network_changed(status); };
     options.leased = [this](const std::vector<network::Lease>& leases) {
       leases_ = leases;
+      take_leased_name();
       keep_time_servers();
     };
     network::NetworkService service(loop_, processes_, directory, paths_.run + "/network", std::move(options), logger_);
@@ -168,7 +216,7 @@ void MachineFlow::use(const Configuration& found) {
   // Its own one stays once it has it: a card that comes later does not make it another machine.
   if (const std::string& given = found.config.identity.hostname; !given.empty()) host_name_ = given;
   else if (host_name_.empty()) host_name_ = own_name(read_facts(paths_.root));
-  if (!host_name_.empty() && ::sethostname(host_name_.data(), host_name_.size()) != 0) logger_.error("the host name is not set", {{"error", Error::from_errno(errno, host_name_)}});
+  named_ = !found.config.identity.hostname.empty();
   time_ = found.config.time;
   keep_time_servers();
   environment_ = agent_environment(found.config, paths_.run);
@@ -186,6 +234,8 @@ void MachineFlow::use(const Configuration& found) {
   // An address that was typed helps out until somebody says anything else of the network.
   if (found.config.network != told_network_) typed_.reset();
   told_network_ = found.config.network;
+  name_machine();
+  if (host_) host_->configure(found.config.kernel);
   want_network(found.config.network);
 }
 
@@ -194,7 +244,13 @@ Result<> MachineFlow::write_agent_files(const machine::MachineConfig& config, bo
   STEPPE_TRY_VOID(run_.remove_tree("agent.new"));
   STEPPE_TRY_VOID(run_.make_directories("agent.new", 0700));
   for (const auto& [name, text] : agent_files(config, paths_.run, agent_ok)) STEPPE_TRY_VOID(run_.write("agent.new/" + name, as_bytes(text), 0600));
+  const Bytes memory(static_cast<uint64_t>(::sysconf(_SC_PHYS_PAGES) * ::sysconf(_SC_PAGESIZE)));
+  const std::string reserved = std::format("client {{\n  reserved {{\n    memory = {}\n  }}\n}}\n", host::reserved_memory_mib(memory));
+  if (host_) STEPPE_TRY_VOID(run_.write("agent.new/12-reserved.hcl", as_bytes(reserved), 0600));
   // Not anew when this service is started again beside an agent that runs.
+  if (!is_told(paths_.root)) STEPPE_TRY_VOID(host::write_config_files(run_, config.files));
+  if (host_ && !config.files.empty() && ::access(config.files.begin()->first.c_str(), F_OK) != 0)
+    say_once("the image has files of its own in /etc/steppe, so those of the configuration are in /run/steppe/files");
   if (!is_told(paths_.root)) STEPPE_TRY_VOID(applied_ ? run_.write(machine::kStartedName, as_bytes(*applied_), 0600) : run_.remove_tree(machine::kStartedName));
   STEPPE_TRY_VOID(run_.remove_tree("agent.d"));
   return run_.move("agent.new", run_, "agent.d");
@@ -420,8 +476,7 @@ io::Task<void> MachineFlow::wait_for_configuration(std::stop_token stop) {
     show_maintenance();
     if (loop_.now() < reboot_at) continue;
     reboot_at = loop_.now() + pause_after(1);
-    const control::Request reboot{.verb = control::Verb::kEnd, .ending = control::Ending::kReboot, .reason = std::string_view("the disk that was booted from has not come")};
-    if (const Result<control::Reply> told = control::ask(reboot, kAskLimit); !told.ok()) logger_.error("the machine does not reboot", {{"error", told.error()}});
+    reboot("the disk that was booted from has not come");
   }
   waiting_ = false;
   beside.request_stop();
@@ -430,6 +485,7 @@ io::Task<void> MachineFlow::wait_for_configuration(std::stop_token stop) {
 }
 
 void MachineFlow::look_again() {
+  judge_->document_applied();
   if (waiting_) news_.set();
   if (!configured_) return;  // it has not looked yet
   logger_.info("the configuration is read again", {});
@@ -443,8 +499,10 @@ io::Task<Result<>> MachineFlow::run(std::stop_token asked) {
   ParentLines::tell("X_STEPPE_HOLD=1");
   scope_.spawn(tell_lines());
   scope_.spawn(be_ready_anyway());
+  judge_->count_start();
   Configuration first = read_all(true);
   use(first);
+  if (host_) scope_.spawn(host_->run(scope_.token()));
   settings_ = first.settings;
   scope_.spawn(network_root(stop));
   for (std::string& path : console_devices(paths_.root)) {
@@ -461,6 +519,7 @@ io::Task<Result<>> MachineFlow::run(std::stop_token asked) {
     co_await ask_links(until, stop);
   }
   if (!stop.stop_requested()) complete = co_await look();
+  scope_.spawn(judge_->run(scope_.token()));
   if (complete) heed_last_end();
   if ((!complete || failed_) && !stop.stop_requested()) co_await wait_for_configuration(stop);
   configured_ = true;

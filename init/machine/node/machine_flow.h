@@ -10,7 +10,9 @@
 #include "init/io/child.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/scope.h"
+#include "init/machine/host/host_service.h"
 #include "init/machine/network/network_service.h"
+#include "init/machine/node/config_judge.h"
 #include "init/machine/node/configure.h"
 #include "init/machine/node/console_line.h"
 #include "init/machine/node/given_up.h"
@@ -78,6 +80,10 @@ class MachineFlow {
   void say_once(const std::string& fault);
   Result<> write_agent_files(const machine::MachineConfig& config, bool agent_ok);
   void say_ready();
+  void name_machine();
+  void take_leased_name();
+  void reboot(std::string_view why);
+  io::Task<bool> hears_network(std::stop_token stop);
 
   const MachinePaths& paths_;
   io::EpollLoop& loop_;
@@ -111,6 +117,10 @@ class MachineFlow {
   std::vector<std::string> environment_;  // of what fetches documents
   std::string pin_, code_, servers_, host_name_;
   std::optional<std::string> trust_;  // the bundle as it was written
+  std::string leased_name_;           // by DHCP, when the agent started
+  bool named_ = false;                // by its configuration
+  std::optional<host::HostService> host_;  // on a real machine
+  std::optional<ConfigJudge> judge_;
   bool ready_ = false, waiting_ = false, configured_ = false;
 };
 

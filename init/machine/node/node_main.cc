@@ -7,6 +7,7 @@
 #include "init/machine/node/hardening_command.h"
 #include "init/machine/node/install_command.h"
 #include "init/machine/node/machine_command.h"
+#include "init/machine/node/run_command.h"
 #include "init/machine/node/storage_command.h"
 #include "init/machine/node/time_command.h"
 #include "init/machine/node/user_data_command.h"
@@ -21,12 +22,14 @@ int main(int argc, char** argv) {
   if (command == "time") return steppe::node::time_command(words);
   if (command == "ask-time") return steppe::node::ask_time_command(words);
   if (command == "user-data") return steppe::node::user_data_command(words);
+  if (command == "network-config") return steppe::node::network_config_command(words);
+  if (command == "run") return steppe::node::run_program_command(words);
   if (command == "agent") return steppe::node::agent_command(words);
   if (command == "extensions") return steppe::extensions::extensions_command(words);
   if (command == "install") return steppe::node::install_command(words);
   if (command == "reset") return steppe::node::reset_command(words);
   if (command == "slots") return steppe::esp::slots_command(words);
   if (command == "hardening") return steppe::node::hardening_command(words);
-  std::fprintf(stderr, "steppe-node: \"%s\" is no command of it; there are: storage, extensions, machine, time, agent (PID 1 runs them), ask-time, user-data, slots, hardening, install, reset.\n", command.c_str());
+  std::fprintf(stderr, "steppe-node: \"%s\" is no command of it; there are: storage, extensions, machine, time, agent (PID 1 runs them), ask-time, user-data, network-config, run, slots, hardening, install, reset.\n", command.c_str());
   return 2;
 }

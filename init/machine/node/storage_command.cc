@@ -14,6 +14,7 @@
 #include "init/io/epoll_loop.h"
 #include "init/machine/encryption/luks.h"
 #include "init/machine/encryption/unlock.h"
+#include "init/machine/host/kernel_tuning.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/node/configure.h"
 #include "init/machine/node/console.h"
@@ -73,6 +74,8 @@ Result<> keep_user_data(storage::Hardware& hardware, const kernel::Beneath& run,
   const std::optional<std::string> text = storage::find_user_data(hardware, promised ? storage::kMetadataLimit : Duration(0), speech);
   if (!text) return {};
   STEPPE_TRY_VOID(run.make_directories("metadata", 0700));
+  if (const std::optional<std::string> network = storage::find_network_config(hardware, speech))
+    STEPPE_TRY_VOID(run.write("metadata/network-config", as_bytes(*network), 0600));
   return run.write("metadata/user-data", as_bytes(*text), 0600);
 }
 
@@ -141,7 +144,10 @@ Result<> run(const std::string& run_directory, const std::string& root) {
   if (!outcome.state.device.empty()) take_up_state(root, directory, speech);
   // The slots are looked at next: by the keys that the document on /state names, too.
   std::vector<std::string> unread;
-  if (Result<> kept = keep_image_rules(directory, configure(read_sources(root, unread)).config); !kept.ok()) speech.wrong("whose images this machine takes: " + kept.error().message());
+  const machine::MachineConfig config = configure(read_sources(root, unread)).config;
+  // The drivers of extensions load before the machine service starts.
+  if (Result<> kept = host::keep_module_parameters(directory, config.kernel); !kept.ok()) speech.wrong("the modules' parameters: " + kept.error().message());
+  if (Result<> kept = keep_image_rules(directory, config); !kept.ok()) speech.wrong("whose images this machine takes: " + kept.error().message());
   return directory.write("storage", as_bytes(storage::describe(outcome)), 0644);
 }
 

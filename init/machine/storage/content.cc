@@ -101,6 +101,25 @@ Result<std::string> label_of(machine::BlockReader& disk) {
   return std::string();
 }
 
+Result<std::string> uuid_of(machine::BlockReader& disk) {
+  STEPPE_TRY(const std::string head, read_up_to(disk, 0, 68 << 10));
+  if (head.size() < 68 << 10) return std::string();
+  const auto uuid_at = [&](size_t at) {
+    std::string text = hex(as_bytes(std::string_view(head).substr(at, 16)));
+    for (const size_t dash : {8, 13, 18, 23}) text.insert(dash, "-");
+    return text;
+  };
+  const auto serial_at = [&](size_t at) { return std::format("{:04X}-{:04X}", load_le<uint16_t>(&head[at + 2]), load_le<uint16_t>(&head[at])); };
+
+  if (has(head, kSuperblock + kMagicAt, kExtMagic)) return uuid_at(kSuperblock + 104);
+  if (has(head, 0, "XFSB")) return uuid_at(32);
+  if (has(head, 65600, "_BHRfS_M")) return uuid_at(65568);
+  if (has(head, 3, "NTFS    ")) return std::format("{:016X}", load_le<uint64_t>(&head[72]));
+  if (has(head, 3, "EXFAT   ")) return serial_at(100);
+  if (has(head, 82, "FAT32   ")) return serial_at(67);
+  return has(head, 54, "FAT1") ? serial_at(39) : std::string();
+}
+
 Result<std::string> description_of(machine::BlockReader& disk) {
   STEPPE_TRY(std::string what, content_of(disk));
   STEPPE_TRY(const std::string label, label_of(disk));

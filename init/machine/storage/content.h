@@ -17,7 +17,10 @@ Result<std::string> content_of(machine::BlockReader& disk);
 // Windows writes; else the boot sector's, where formatting leaves it.
 Result<std::string> label_of(machine::BlockReader& disk);
 
-// Both for people: `ext4 "photos"`, or what content_of() gives.
+// Its UUID or serial number as blkid(8) prints it; "" for kinds that have none.
+Result<std::string> uuid_of(machine::BlockReader& disk);
+
+// Content and label for people: `ext4 "photos"`, or what content_of() gives.
 Result<std::string> description_of(machine::BlockReader& disk);
 
 // How large the ext4 there says it is. kNotFound: its first superblock is not there.

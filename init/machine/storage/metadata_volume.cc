@@ -54,4 +54,16 @@ std::optional<std::string> find_user_data(Hardware& hardware, Duration limit, co
   return std::nullopt;
 }
 
+std::optional<std::string> find_network_config(Hardware& hardware, const Speech& speech) {
+  for (const std::string& device : devices_of(hardware)) {
+    if (!is_meant(hardware, device)) continue;
+    Result<ProgramEnd> read = hardware.run("/proc/self/exe", {"network-config", device}, kReadLimit);
+    if (read.ok() && read->code == 0 && read->signal == 0) return std::move(read->text);
+    if (!read.ok() || read->code != kNone)
+      speech.wrong(std::format("network-config of {} is ignored: {:.200}", device, read.ok() ? std::string(trim(read->text)) : read.error().message()));
+    break;
+  }
+  return std::nullopt;
+}
+
 }  // namespace steppe::storage

@@ -17,4 +17,7 @@ inline constexpr Duration kMetadataLimit = std::chrono::seconds(20);
 // is not there yet is waited for up to `limit`; with several, the first by name counts.
 std::optional<std::string> find_user_data(Hardware& hardware, Duration limit, const Speech& speech);
 
+// The file `network-config` of that volume, as a machine's configuration; read by `steppe-node network-config DEVICE`.
+std::optional<std::string> find_network_config(Hardware& hardware, const Speech& speech);
+
 }  // namespace steppe::storage

@@ -160,6 +160,16 @@ Result<std::vector<std::string>> enumerate_optical(const std::string& root) {
   return out;
 }
 
+std::vector<std::string> enumerate_arrays(const std::string& root) {
+  const Result<kernel::Beneath> sys = sysfs(root);
+  std::vector<std::string> out;
+  if (!sys.ok()) return out;
+  for (const kernel::DirectoryEntry& entry : sys->list("class/block", kMaxEntries).value_or(std::vector<kernel::DirectoryEntry>())) {
+    if (entry.name.starts_with("md") && number_of(*sys, "class/block/" + entry.name + "/size").value_or(0) > 0) out.push_back("/dev/" + entry.name);
+  }
+  return out;
+}
+
 bool has_disk_controller(const std::string& root) {
   Result<kernel::Beneath> sys = sysfs(root);
   if (!sys.ok()) return false;

@@ -28,6 +28,9 @@ struct Disk {
 // drives, and the boot and replay-protected areas of eMMC. `root` is "/" but in tests. At most 256 (kExhausted). Blocks.
 Result<std::vector<Disk>> enumerate_disks(const std::string& root = "/");
 
+// The paths of its running software RAID arrays and their partitions, "/dev/md127". `root` as above.
+std::vector<std::string> enumerate_arrays(const std::string& root = "/");
+
 // The paths of its optical drives, "/dev/sr0", by name: whether there is a disc in one is known once it is opened. `root` as above.
 Result<std::vector<std::string>> enumerate_optical(const std::string& root = "/");
 

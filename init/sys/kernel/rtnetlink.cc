@@ -84,6 +84,12 @@ Result<> RouteSocket::set_mtu(int link, uint32_t mtu) {
   return ask(std::move(message), std::format("set the MTU of link {} to {}", link, mtu));
 }
 
+Result<> RouteSocket::set_name(int link, const std::string& name) {
+  Message message = begin(RTM_NEWLINK, 0, ifinfomsg{.ifi_index = link});
+  text(message, IFLA_IFNAME, name);
+  return ask(std::move(message), std::format("rename link {} to {}", link, name));
+}
+
 Result<> RouteSocket::add_vlan(const std::string& name, int parent, uint16_t id) {
   Message message = begin(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, ifinfomsg{});
   number(message, IFLA_LINK, parent);
@@ -97,13 +103,14 @@ Result<> RouteSocket::add_vlan(const std::string& name, int parent, uint16_t id)
   return ask(std::move(message), std::format("make VLAN {} with id {}", name, id));
 }
 
-Result<> RouteSocket::add_bond(const std::string& name, BondMode mode) {
+Result<> RouteSocket::add_bond(const std::string& name, BondMode mode, BondHash hash) {
   Message message = begin(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, ifinfomsg{});
   text(message, IFLA_IFNAME, name);
   Nest info(message, IFLA_LINKINFO);
   text(message, IFLA_INFO_KIND, "bond");
   Nest data(message, IFLA_INFO_DATA);
   number(message, IFLA_BOND_MODE, static_cast<uint8_t>(mode));
+  number(message, IFLA_BOND_XMIT_HASH_POLICY, static_cast<uint8_t>(hash));
   number(message, IFLA_BOND_MIIMON, kBondLookMs);
   data.end();
   info.end();

@@ -53,6 +53,7 @@ struct Veth {
 };
 
 enum class BondMode : uint8_t { kRoundRobin = 0, kActiveBackup = 1, kXor = 2, kBroadcast = 3, kLacp = 4, kTlb = 5, kAlb = 6 };
+enum class BondHash : uint8_t { kLayer2 = 0, kLayer34 = 1, kLayer23 = 2 };  // xmit_hash_policy
 
 // The network configuration of the namespace in which it was opened, by rtnetlink(7). Changes need CAP_NET_ADMIN there.
 // Errors carry the kernel's own words where it has any (extended acknowledgements). What is already as asked is no error.
@@ -64,8 +65,9 @@ class RouteSocket {
   Result<std::vector<NetworkLink>> links();  // by index
   Result<> set_up(int link, bool up);
   Result<> set_mtu(int link, uint32_t mtu);
+  Result<> set_name(int link, const std::string& name);  // also while it is up, since Linux 6.2
   Result<> add_vlan(const std::string& name, int parent, uint16_t id);  // id 1..4094 (IEEE 802.1Q)
-  Result<> add_bond(const std::string& name, BondMode mode);            // carrier looked at every 100 ms
+  Result<> add_bond(const std::string& name, BondMode mode, BondHash hash = {});  // carrier looked at every 100 ms
   // Without an address of its own, a bridge's would change with its ports.
   Result<> add_bridge(const std::string& name, const HardwareAddress& own);
   Result<> add_veth(const Veth& veth);

@@ -15,15 +15,30 @@ Result<> tell(timex& wanted, Duration error, const char* what) {
   return {};
 }
 
-}  // namespace
-
-Result<> set_clock(Duration off, Duration error) {
+timex step_by(Duration off) {
   timex wanted = {};
-  wanted.modes = ADJ_SETOFFSET;
+  wanted.modes = ADJ_SETOFFSET | ADJ_NANO;
   const auto seconds = std::chrono::floor<std::chrono::seconds>(off);
   wanted.time.tv_sec = static_cast<time_t>(seconds.count());
   wanted.time.tv_usec = static_cast<suseconds_t>((off - seconds).count());  // nanoseconds, by ADJ_NANO, and never negative
+  return wanted;
+}
+
+}  // namespace
+
+Result<> set_clock(Duration off, Duration error) {
+  timex wanted = step_by(off);
   return tell(wanted, error, "set the clock");
+}
+
+Result<> shift_clock(Duration off) {
+  timex wanted = step_by(off);
+  return ::adjtimex(&wanted) < 0 ? Error::from_errno(errno, "set the clock") : Result<>();
+}
+
+bool clock_is_kept() {
+  timex state = {};
+  return ::adjtimex(&state) >= 0 && (state.status & STA_UNSYNC) == 0;
 }
 
 Result<> steer_clock(Duration off, Duration error, int time_constant) {

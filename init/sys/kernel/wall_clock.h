@@ -13,4 +13,9 @@ Result<> set_clock(Duration off, Duration error);
 // Little by little, by the kernel's control loop, which also learns how fast this machine's oscillator is. At most half a second.
 Result<> steer_clock(Duration off, Duration error, int time_constant);
 
+// All at once, from a source that is only better than nothing: the kernel goes on saying that its clock is not kept.
+Result<> shift_clock(Duration off);
+// Whether set_clock() or steer_clock() has been called within about nine hours.
+bool clock_is_kept();
+
 }  // namespace steppe::kernel

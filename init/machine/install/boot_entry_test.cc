@@ -1,0 +1,28 @@
+#include "init/machine/install/boot_entry.h"
+
+#include <gtest/gtest.h>
+
+#include "init/sys/kernel/test_tree.h"
+
+namespace steppe::install {
+namespace {
+
+using namespace std::string_literals;
+
+TEST(BootEntry, comes_first_leaves_the_others_and_is_not_doubled) {
+  const std::string suffix = "-8be4df61-93ca-11d2-aa0d-00e098032b8c";
+  const kernel::TestTree tree;
+  tree.write("Boot0000" + suffix, "\7\0\0\0another system"s);
+  tree.write("BootOrder" + suffix, "\7\0\0\0\0\0"s);
+  const std::string option = load_option({.number = 1, .first = 2048, .last = 4095}, "EFI/X.EFI");
+
+  for (int time = 0; time < 2; ++time)
+    EXPECT_EQ(add_boot_entry(*kernel::Beneath::at(tree.at()), option).value_or(""), "Boot0001");
+  EXPECT_EQ(tree.read("BootOrder" + suffix), "\7\0\0\0\1\0\0\0"s);
+  EXPECT_EQ(tree.read("Boot0001" + suffix), "\7\0\0\0"s + option);
+  EXPECT_EQ(tree.read("Boot0000" + suffix), "\7\0\0\0another system"s);
+  EXPECT_EQ(load_le<uint16_t>(&option[4]), 42 + 26 + 4) << "the partition, the file and the end";
+}
+
+}  // namespace
+}  // namespace steppe::install

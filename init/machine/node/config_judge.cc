@@ -1,0 +1,83 @@
+#include "init/machine/node/config_judge.h"
+
+#include <format>
+
+#include "init/base/text.h"
+#include "init/machine/node/given_up.h"
+
+namespace steppe::node {
+namespace {
+
+constexpr Duration kJudgePeriod = std::chrono::seconds(1);
+constexpr Duration kEvidenceLife = std::chrono::seconds(10);
+
+}  // namespace
+
+void ConfigJudge::count_start() {
+  if (const Result<> resumed = machine::resume_trial(machine_.root); !resumed.ok())
+    logger_.error("the trial of the configuration is not recorded", {{"error", resumed.error()}});
+
+  const std::optional<machine::ConfigTrial> trial = machine::read_trial(machine_.root);
+  if (!trial || trial->starts <= machine::kMostTrialStarts) return;
+
+  const std::string why = "the machine went down twice before it had passed";
+  if (machine::fail_trial(machine_.root, *trial, why).ok()) machine_.show("configuration reverted: " + why);
+}
+
+io::Task<std::optional<std::string>> ConfigJudge::observe(machine::ConfigTrial trial, std::stop_token stop) {
+  const MonoTime deadline = loop_.now() + trial.limit;
+  MonoTime reported = loop_.now(), lacked = loop_.now();
+  machine::TrialEvidence evidence;
+
+  while ((co_await io::sleep_for(loop_, kJudgePeriod, stop)).ok() && machine::read_trial(machine_.root) == trial) {
+    const std::optional<machine::TrialEvidence> fresh = machine::take_evidence(machine_.root, trial);
+    if (fresh) {
+      reported = loop_.now();
+      evidence = *fresh;
+      if (trial.needs_network && !evidence.network) evidence.network = co_await machine_.hears_network(stop);
+    }
+    if (loop_.now() - reported > kEvidenceLife) evidence = {};
+
+    const std::string_view lacks = machine::what_trial_lacks(trial, evidence);
+    if (!lacks.empty()) lacked = loop_.now();
+    if (fresh && loop_.now() - lacked >= trial.steady_time()) co_return std::string();
+    if (lacks.empty() || loop_.now() < deadline) continue;
+
+    const std::string said = evidence.agent ? "" : last_error_of_boot(machine_.root, trial.boot);
+    co_return std::format("{} within {}{}{}", lacks, format_duration(trial.limit), said.empty() ? "" : ": ", said);
+  }
+  co_return std::nullopt;
+}
+
+Result<> ConfigJudge::conclude(const machine::ConfigTrial& trial, const std::string& fault) {
+  STEPPE_TRY([[maybe_unused]] const kernel::Fd lock, machine::lock_config(machine_.root));
+  if (machine::read_trial(machine_.root) != trial) return {};
+
+  if (fault.empty()) {
+    logger_.info("the configuration has passed its trial");
+    return machine::pass_trial(machine_.root, trial);
+  }
+
+  STEPPE_TRY(const bool needs_reboot, machine::fail_trial(machine_.root, trial, fault));
+  logger_.error("configuration reverted", {{"why", fault}});
+  machine_.read_again();
+  if (needs_reboot) machine_.reboot();
+  return {};
+}
+
+io::Task<void> ConfigJudge::run(std::stop_token stop) {
+  while (!stop.stop_requested()) {
+    applied_.reset();
+    const std::optional<machine::ConfigTrial> trial = machine::read_trial(machine_.root);
+    if (!trial || !trial->running) {
+      (void)co_await applied_.wait({.stop = stop});
+      continue;
+    }
+
+    const std::optional<std::string> fault = co_await observe(*trial, stop);
+    if (const Result<> done = fault ? conclude(*trial, *fault) : Result<>(); !done.ok())
+      logger_.error("the trial of the configuration cannot be ended", {{"error", done.error()}});
+  }
+}
+
+}  // namespace steppe::node
