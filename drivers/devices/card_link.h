@@ -33,7 +33,7 @@ class CardLink {
   bool running() const { return socket_.valid(); }
   // kUnavailable while the previous process has not ended: one that is stuck in the kernel cannot be killed.
   Result<> start();
-  // One reply for each command. After an error the process is killed, so its undo commands do not run.
+  // One reply for each command. After an error the process is killed, and its guard runs the undo commands.
   io::Task<Result<Replies>> run(Commands commands, io::Deadline deadline);
   // Lets the process run its undo commands and exit; kills it at the deadline.
   io::Task<void> close(io::Deadline deadline);

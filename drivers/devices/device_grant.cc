@@ -156,8 +156,15 @@ class Grant {
     set_variable(task_, "NVIDIA_VISIBLE_DEVICES=" + nvidia_ids(chosen_));
     extend_variable(task_, "LD_LIBRARY_PATH", "", home + "/lib64");
     extend_variable(task_, "PATH", isolate::kUsualPath, home + "/bin");
-    if (files.for_tasks.contains("lib64/libnvidia-opencl.so.1"))
-      extend_variable(task_, "OCL_ICD_FILENAMES", "", home + "/lib64/libnvidia-opencl.so.1");
+
+    const std::string opencl = "lib64/libnvidia-opencl.so.1", vulkan = "vulkan/nvidia_icd.json";
+    if (files.for_tasks.contains(opencl)) extend_variable(task_, "OCL_ICD_FILENAMES", "", home + "/" + opencl);
+    if (task_.container) return {};  // it gets ICD files (drivers/oci/gpu_libraries.h)
+
+    const auto names_vendors = [](const std::string& entry) { return entry.starts_with("OCL_ICD_VENDORS="); };
+    if (files.for_tasks.contains(opencl) && std::ranges::none_of(task_.env, names_vendors))
+      set_variable(task_, std::format("OCL_ICD_VENDORS={}/{}", home, opencl));
+    if (files.for_tasks.contains(vulkan)) extend_variable(task_, "VK_DRIVER_FILES", "", home + "/" + vulkan);
     return {};
   }
 

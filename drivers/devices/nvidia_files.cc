@@ -4,7 +4,6 @@
 #include <sys/sysmacros.h>
 
 #include <algorithm>
-#include <array>
 #include <format>
 
 #include "drivers/devices/pci_cards.h"
@@ -22,28 +21,36 @@ constexpr std::string_view kMultiarchDirectory = "/usr/lib/aarch64-linux-gnu";
 constexpr std::string_view kMultiarchDirectory = "/usr/lib/x86_64-linux-gnu";
 #endif
 
-// For CUDA, OpenCL and video, by the names that programs load them by. Those that end in a dot carry the version.
-constexpr std::array<std::string_view, 13> kDriverLibraries = {"libcuda.so",
-                                                               "libcuda.so.1",
-                                                               "libnvidia-ml.so.1",
-                                                               "libnvidia-ptxjitcompiler.so.1",
-                                                               "libnvidia-nvvm.so.4",
-                                                               "libnvidia-nvvm70.so.4",
-                                                               "libnvidia-opencl.so.1",
-                                                               "libnvcuvid.so.1",
-                                                               "libnvidia-encode.so.1",
-                                                               "libnvidia-opticalflow.so.1",
-                                                               "libnvidia-gpucomp.so.",
-                                                               "libnvidia-compiler.so.",
-                                                               "libnvidia-pkcs11-openssl3.so."};
+// For CUDA, OpenCL, video and Vulkan. Tasks get each under all its names: NAME.so, NAME.so.1 and NAME.so.VERSION.
+constexpr std::string_view kDriverLibraries[] = {"libcuda",
+                                                 "libcudadebugger",
+                                                 "libnvidia-ml",
+                                                 "libnvidia-cfg",
+                                                 "libnvidia-allocator",
+                                                 "libnvidia-ptxjitcompiler",
+                                                 "libnvidia-nvvm",
+                                                 "libnvidia-nvvm70",
+                                                 "libnvidia-opencl",
+                                                 "libnvcuvid",
+                                                 "libnvidia-encode",
+                                                 "libnvidia-opticalflow",
+                                                 "libnvidia-gpucomp",
+                                                 "libnvidia-compiler",
+                                                 "libnvidia-pkcs11-openssl3",
+                                                 "libGLX_nvidia",
+                                                 "libEGL_nvidia",
+                                                 "libnvidia-glcore",
+                                                 "libnvidia-eglcore",
+                                                 "libnvidia-glsi",
+                                                 "libnvidia-tls",
+                                                 "libnvidia-glvkspirv"};
 
 void add_libraries(const std::string& directory, NvidiaFiles& files) {
   for (const std::string& name : names_in(directory)) {
-    const auto wanted = [&](std::string_view known) {
-      return known.ends_with('.') ? name.starts_with(known) : name == known;
-    };
+    const bool wanted =
+        name.contains(".so") && std::ranges::contains(kDriverLibraries, name.substr(0, name.find(".so")));
     const std::string path = std::format("{}/{}", directory, name);
-    if (std::ranges::any_of(kDriverLibraries, wanted) && exists(path)) files.for_tasks.emplace("lib64/" + name, path);
+    if (wanted && exists(path)) files.for_tasks.emplace("lib64/" + name, path);
   }
 }
 
@@ -68,9 +75,16 @@ NvidiaFiles find_nvidia_files(const drivers::DeviceOptions& options) {
          {multiarch, multiarch + "/nvidia/current", root + "/usr/lib64", root + "/usr/lib"}) {
       add_libraries(directory, files);
     }
-    for (const char* smi : {"/usr/bin/nvidia-smi", "/usr/lib/nvidia/current/nvidia-smi"}) {
-      if (exists(root + smi)) files.for_tasks.emplace("bin/nvidia-smi", root + smi);
+
+    const auto add = [&](std::string_view kind, std::string_view directory, std::string_view name) {
+      const std::string path = std::format("{}{}/{}", root, directory, name);
+      if (exists(path)) files.for_tasks.emplace(std::format("{}/{}", kind, name), path);
+    };
+    for (const char* program : {"nvidia-smi", "nvidia-cuda-mps-control", "nvidia-cuda-mps-server"}) {
+      for (const char* directory : {"/usr/bin", "/usr/sbin", "/usr/lib/nvidia/current"}) add("bin", directory, program);
     }
+    for (const char* directory : {"/etc/vulkan/icd.d", "/usr/share/vulkan/icd.d"})
+      add("vulkan", directory, "nvidia_icd.json");
   }
   if (const auto nvml = files.for_tasks.find("lib64/libnvidia-ml.so.1"); nvml != files.for_tasks.end())
     files.nvml = nvml->second;

@@ -21,7 +21,8 @@ class SysfsDialect final : public CardDialect {
 
   // clang-format off
   enum Fact : uint8_t {
-    kProduct, kUniqueId, kMemory, kVisibleMemory, kPower, kPowerLow, kPowerHigh, kOverdrive, kFanMode, kLowest, kHighest
+    kProduct, kUniqueId, kMemory, kVisibleMemory, kPower, kPowerLow, kPowerHigh, kOverdrive, kFanMode, kLowest, kHighest,
+    kLevels
   };
   // clang-format on
   Commands describe() const override {
@@ -30,7 +31,7 @@ class SysfsDialect final : public CardDialect {
             sensor("power1_cap_default"), sensor("power1_cap_min"),
             sensor("power1_cap_max"),     read("pp_od_clk_voltage"),
             sensor("pwm1_enable"),        read(intel_lowest_),
-            read(intel_highest_)};
+            read(intel_highest_),         read("pp_dpm_sclk")};
   }
 
   Result<CardFacts> described(const Replies& replies) override {
@@ -56,6 +57,11 @@ class SysfsDialect final : public CardDialect {
     memory_ = read_overdrive_clock(replies[kOverdrive].text, "MCLK");
     if (core_) facts.ranges[GpuSetting::kCoreClock] = {core_->low, core_->high};
     if (memory_) facts.ranges[GpuSetting::kMemoryClock] = {memory_->low, memory_->high};
+
+    offset_ = read_overdrive_offset(replies[kOverdrive].text, replies[kLevels].text);
+    if (offset_) facts.ranges[GpuSetting::kCoreOffset] = {offset_->low, offset_->high};
+    if (offset_ && offset_->rated_mhz > 0)
+      facts.ranges[GpuSetting::kCoreClock] = {offset_->rated_mhz + offset_->low, offset_->rated_mhz + offset_->high};
     return facts;
   }
 
@@ -94,9 +100,16 @@ class SysfsDialect final : public CardDialect {
     if (setting == GpuSetting::kFan)
       return {write(card_.hwmon, "pwm1_enable", 1), write(card_.hwmon, "pwm1", (value * 255 + 50) / 100)};
     const bool core = setting == GpuSetting::kCoreClock;
+    if (offset_ && (core || setting == GpuSetting::kCoreOffset))
+      return {overdrive(offset_->command(core ? value - offset_->rated_mhz : value)), overdrive("c")};
+
     const std::optional<OverdriveClock>& clock = core ? core_ : memory_;
     if (!clock) return {write(card_.directory, intel_limit_, value)};
-    return {overdrive(clock->command(core ? 's' : 'm', value)), overdrive("c")};
+
+    Commands out;
+    for (const std::string& command : clock->limit_commands(core ? 's' : 'm', value)) out.push_back(overdrive(command));
+    out.push_back(overdrive("c"));
+    return out;
   }
 
   Commands restore(GpuSetting setting) const override {
@@ -110,7 +123,8 @@ class SysfsDialect final : public CardDialect {
     Commands out;
     if (settings.contains(GpuSetting::kPowerLimit)) out.push_back(sensor("power1_cap"));
     if (settings.contains(GpuSetting::kFan)) out.push_back(sensor("pwm1_enable"));
-    if (settings.contains(GpuSetting::kCoreClock) || settings.contains(GpuSetting::kMemoryClock))
+    if (settings.contains(GpuSetting::kCoreClock) || settings.contains(GpuSetting::kMemoryClock) ||
+        settings.contains(GpuSetting::kCoreOffset))
       out.push_back(read(intel_mhz_ > 0 ? intel_limit_ : "pp_od_clk_voltage"));
     return out;
   }
@@ -135,6 +149,7 @@ class SysfsDialect final : public CardDialect {
   std::string intel_limit_, intel_lowest_, intel_highest_;
   int64_t default_microwatts_ = 0, intel_mhz_ = 0;
   std::optional<OverdriveClock> core_, memory_;
+  std::optional<OverdriveOffset> offset_;
 };
 
 }  // namespace

@@ -18,6 +18,7 @@
 #include "drivers/isolate/volume_mounts.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/program_view.h"
 
 namespace steppe::exec {
 namespace {
@@ -107,9 +108,8 @@ class ExecDriver : public drivers::Driver {
     else unhealthy_ = allowed.error().message();
     if (::geteuid() != 0) unhealthy_ = "needs root";
     if (!unhealthy_.empty()) return;
-    const bool usual = options_.chroot_env.empty() && options_.task_root.empty();
-    const isolate::RootSources sources{usual ? isolate::default_chroot_env() : options_.chroot_env, options_.task_root, options_.task_root_directory};
-    auto root = SharedRoot::open(sources);
+    layers_ = program_layers();
+    auto root = open_usual();
     if (root.ok()) usual_ = std::move(*root);
     else unhealthy_ = root.error().message();
     if (usual_) open_standby();
@@ -155,6 +155,8 @@ class ExecDriver : public drivers::Driver {
     std::optional<SharedRoot> named;  // needed until the task runs, which then has its own view
     if (!parsed.task_root.empty()) {
       STEPPE_TRY(named, open_named(parsed.task_root).wrap(std::format("driver exec: task_root \"{}\"", parsed.task_root)));
+    } else if (program_layers() != layers_) {  // an extension has come since the agent started
+      STEPPE_TRY(named, open_usual());
     }
     const SharedRoot& root = named ? *named : *usual_;
     executor::Launch launch;
@@ -178,6 +180,13 @@ class ExecDriver : public drivers::Driver {
   Result<std::vector<std::string>> attempts() override { return executor::attempts(*host_); }
 
  private:
+  std::vector<std::string> program_layers() const { return options_.task_root.empty() ? std::vector<std::string>() : kernel::program_layers(options_.task_roots); }
+
+  Result<SharedRoot> open_usual() const {
+    const bool usual = options_.chroot_env.empty() && options_.task_root.empty();
+    return SharedRoot::open({usual ? isolate::default_chroot_env() : options_.chroot_env, options_.task_root, options_.task_root_directory, options_.task_roots});
+  }
+
   // What jobs may name: the directories of task_roots that have programs. An extension may hold firmware alone.
   Result<std::vector<std::string>> named_roots() const {
     constexpr size_t kMax = 1000;
@@ -342,6 +351,7 @@ class ExecDriver : public drivers::Driver {
   Options options_;
   kernel::CapabilitySet allowed_ = 0;
   std::optional<SharedRoot> usual_;
+  std::vector<std::string> layers_;  // of that
   std::optional<executor::StandbySlot> standby_;
   isolate::AccountCache accounts_;
   std::string unhealthy_;

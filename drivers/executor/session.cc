@@ -202,7 +202,7 @@ Result<> compose(isolate::PlanBuilder& plan, const Host& host, const Profile& pr
     write.text2 = zero;
   }
   if (request.host_program) return add_host_program(plan, profile, target, request.argv);
-  if (profile.isolated) {
+  if (profile.isolated || profile.namespaces != 0) {
     plan.inherit(target.fd());
     uint64_t pid_namespace = profile.namespaces & CLONE_NEWPID;
     if (pid_namespace != 0) {

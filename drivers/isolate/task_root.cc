@@ -18,6 +18,7 @@
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/image_mount.h"
+#include "init/sys/kernel/program_view.h"
 
 namespace steppe::isolate {
 namespace {
@@ -601,7 +602,11 @@ Result<std::vector<TemplateRoot::Cover>> TemplateRoot::cover_proc() {
 Result<> TemplateRoot::assemble(const RootSources& wanted) {
   STEPPE_TRY(std::vector<Source> sources, collect(wanted.chroot_env));
   DetachedMount image;
-  if (!wanted.image.empty()) {
+  RootSources mounted = wanted;
+  if (!wanted.image.empty() && !kernel::program_layers(wanted.extensions).empty()) {
+    STEPPE_TRY(image, kernel::mount_program_root({wanted.image, wanted.directory, wanted.extensions}));
+    mounted.directory.clear();
+  } else if (!wanted.image.empty()) {
     STEPPE_TRY(image, open_image(wanted.image));
   }
   STEPPE_TRY(DetachedMount dev, make_dev({}));
@@ -619,7 +624,7 @@ Result<> TemplateRoot::assemble(const RootSources& wanted) {
   STEPPE_TRY(Fd again, root.duplicate());
   Beneath tree(std::move(again), "template");
   for (const char* name : {"root", "dev", "sys", "env", "image"}) STEPPE_TRY_VOID(tree.make_directories(name, 0755));
-  if (image.valid()) STEPPE_TRY_VOID(add_image(root, image, wanted).wrap(wanted.image));
+  if (image.valid()) STEPPE_TRY_VOID(add_image(root, image, mounted).wrap(wanted.image));
   for (Source& source : sources) {
     if (source.entry.link.empty()) {
       source.entry.slot = std::format("env/{}", entries_.size());

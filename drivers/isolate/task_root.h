@@ -23,6 +23,7 @@ struct RootSources {
   // a task's read-only root, and chroot_env goes on top of that; "": none. What a task has of its own (dev, proc, tmp, alloc, ...) is
   // not taken from it, nor is what is mounted below a directory. The host itself never sees an image mounted.
   std::string image, directory;
+  std::string extensions = {};  // whose programs are laid over it (init/sys/kernel/program_view.h)
 };
 
 // A mount namespace that no process lives in, made once per agent. Its root is a read-only tmpfs that holds, ready made,

@@ -36,7 +36,7 @@ class JavaDriver final : public launcher::LauncherDriver {
 
   // `java -version` prints three lines: the version in quotes, the runtime, the virtual machine.
   drivers::Fingerprint fingerprint() override {
-    const Result<launcher::HostProgram> java = launcher::probe_program("java", search_path_, "-version");
+    const Result<launcher::HostProgram> java = probe_program("java", search_path_, "-version");
     drivers::Fingerprint out = fingerprint_of(java);
     if (out.health != drivers::Health::kHealthy) return out;
     std::vector<std::string_view> lines = split(java->version_text, '\n');
@@ -56,7 +56,7 @@ class JavaDriver final : public launcher::LauncherDriver {
 
   Result<std::unique_ptr<drivers::Task>> start(drivers::TaskConfig task) override {
     STEPPE_TRY(Config config, parse_config(task.config));
-    STEPPE_TRY(const std::string java, launcher::find_program("java", search_path_));
+    STEPPE_TRY(const std::string java, find_program("java", search_path_));
     if (!config.class_path.empty()) {
       std::erase_if(task.env, [](const std::string& entry) { return entry.starts_with("CLASSPATH="); });
       task.env.push_back("CLASSPATH=" + config.class_path);

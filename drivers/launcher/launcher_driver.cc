@@ -18,12 +18,10 @@
 namespace steppe::launcher {
 namespace {
 
-constexpr int kProbeLimitMs = 10'000;
+constexpr int kProbeLimitMs = 30'000;
 constexpr size_t kLongestVersionText = 4096;
 
-}  // namespace
-
-Result<std::string> find_program(std::string_view name, std::string_view search_path) {
+Result<std::string> find_here(std::string_view name, std::string_view search_path) {
   for (const std::string_view directory : split(search_path, ':')) {
     std::error_code failed;
     const std::filesystem::path path = std::filesystem::canonical(std::format("{}/{}", directory, name), failed);
@@ -32,10 +30,9 @@ Result<std::string> find_program(std::string_view name, std::string_view search_
   return {Code::kNotFound, std::format("no {} is on the agent's PATH", name)};
 }
 
-Result<HostProgram> probe_program(std::string_view name, std::string_view search_path,
-                                  const std::string& version_flag) {
+Result<HostProgram> probe_here(std::string_view name, std::string_view search_path, const std::string& version_flag) {
   HostProgram program;
-  STEPPE_TRY(program.path, find_program(name, search_path));
+  STEPPE_TRY(program.path, find_here(name, search_path));
   STEPPE_TRY(kernel::Pipe output, kernel::make_pipe());
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
@@ -60,6 +57,34 @@ Result<HostProgram> probe_program(std::string_view name, std::string_view search
   return {Code::kUnavailable, std::format("`{} {}` names no version", program.path, version_flag)};
 }
 
+// Runs `look` where tasks will find the program `name`.
+template <class Look>
+auto among_programs(const Isolation& isolation, std::string_view driver, std::string_view name, Look look)
+    -> decltype(look()) {
+  if (!isolation.programs) return look();
+
+  decltype(look()) found =
+      Error(Code::kNotFound, std::format("this machine has no {}: its image needs the extension \"{}\"", name, driver));
+  const auto has_it = [&](const std::string& layer) {
+    std::error_code ignored;
+    return std::filesystem::exists(std::filesystem::symlink_status(std::format("{}/usr/bin/{}", layer, name), ignored));
+  };
+  if (std::ranges::any_of(kernel::program_layers(isolation.programs->extensions), has_it))
+    STEPPE_TRY_VOID(kernel::in_program_view(*isolation.programs, [&] { found = look(); }));
+  return found;
+}
+
+}  // namespace
+
+Result<std::string> LauncherDriver::find_program(std::string_view name, std::string_view search_path) const {
+  return among_programs(isolation_, name_, name, [&] { return find_here(name, search_path); });
+}
+
+Result<HostProgram> LauncherDriver::probe_program(std::string_view name, std::string_view search_path,
+                                                  const std::string& version_flag) const {
+  return among_programs(isolation_, name_, name, [&] { return probe_here(name, search_path, version_flag); });
+}
+
 drivers::Capabilities LauncherDriver::capabilities() const {
   return {.isolation = drivers::Isolation::kChroot,
           .mounts = true,
@@ -71,7 +96,7 @@ drivers::Capabilities LauncherDriver::capabilities() const {
 drivers::Fingerprint LauncherDriver::fingerprint_of(const Result<HostProgram>& program) const {
   if (!program.ok()) return {.description = program.error().message()};
   if (::geteuid() != 0) return {.description = "needs root"};
-  if (!isolation_.options.task_root.empty())
+  if (!isolation_.options.task_root.empty() && !isolation_.programs)
     return {.description = "tasks have a task_root, without the host's programs"};
   return {drivers::Health::kHealthy, "Healthy", {{"driver." + name_, "1"}}};
 }
@@ -86,7 +111,7 @@ Result<std::unique_ptr<drivers::Task>> LauncherDriver::launch(drivers::TaskConfi
     return entry.first == entry.second && program.starts_with(entry.first + "/");
   };
   std::string prefix;
-  if (std::ranges::none_of(options.chroot_env, holds_it)) {
+  if (!options.programs && std::ranges::none_of(options.chroot_env, holds_it)) {
     const std::filesystem::path directory = std::filesystem::path(program).parent_path();
     prefix = directory.filename() == "bin" && directory != "/bin" ? directory.parent_path() : directory;
     options.chroot_env[prefix] = prefix;

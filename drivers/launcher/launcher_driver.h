@@ -9,6 +9,7 @@
 #include "drivers/api/driver.h"
 #include "drivers/api/plugin_options.h"
 #include "drivers/executor/host.h"
+#include "init/sys/kernel/program_view.h"
 
 namespace steppe::launcher {
 
@@ -17,9 +18,6 @@ struct HostProgram {
   std::string path;  // absolute, without links
   std::string version_text;  // what it prints when asked for its version
 };
-// (blocks, up to 10 s) Looks along `search_path`, a PATH. kNotFound: it is not there.
-Result<std::string> find_program(std::string_view name, std::string_view search_path);
-Result<HostProgram> probe_program(std::string_view name, std::string_view search_path, const std::string& version_flag);
 
 using ChrootEnv = std::map<std::string, std::string>;
 struct Isolation {
@@ -28,6 +26,7 @@ struct Isolation {
   ChrootEnv chroot_env;  // empty: the default
   // Makes the driver `exec` under another name.
   std::function<std::unique_ptr<drivers::Driver>(const std::string& name, const Isolation&)> make_exec;
+  std::optional<kernel::ProgramSources> programs = {};  // on a machine: where programs are instead of on the host
 };
 
 // The base of drivers that run one program of the host as `exec` would: java and qemu. The root that their tasks share is
@@ -42,6 +41,11 @@ class LauncherDriver : public drivers::Driver {
 
  protected:
   LauncherDriver(std::string name, Isolation isolation) : name_(std::move(name)), isolation_(std::move(isolation)) {}
+
+  // (blocks, up to 30 s) Looks along `search_path`, a PATH. kNotFound: it is not there.
+  Result<std::string> find_program(std::string_view name, std::string_view search_path) const;
+  Result<HostProgram> probe_program(std::string_view name, std::string_view search_path,
+                                    const std::string& version_flag) const;
 
   // Undetected without root, and where tasks do not see the host's programs. Else healthy with "driver.NAME".
   drivers::Fingerprint fingerprint_of(const Result<HostProgram>& program) const;

@@ -14,6 +14,7 @@
 #include "drivers/isolate/volume_mounts.h"
 #include "drivers/oci/device_files.h"
 #include "drivers/oci/file_systems.h"
+#include "drivers/oci/gpu_libraries.h"
 #include "drivers/oci/held_ports.h"
 #include "drivers/oci/image_user.h"
 #include "drivers/oci/terminal.h"
@@ -264,6 +265,7 @@ Result<> compose_container(const Start& start, const Runtime& runtime, executor:
   STEPPE_TRY(const uint64_t namespaces, enter_namespaces(start, runtime, launch));
   STEPPE_TRY(kernel::DetachedMount root, make_overlay(start.task.container->layers, start.scratch, start.nodev));
   MountTree tree(plan, launch.keep, std::move(root));
+  STEPPE_TRY_VOID(announce_gpu_libraries(start, tree).wrap("the GPU's libraries"));
   STEPPE_TRY_VOID(mount_kernel(start, runtime, tree, plan));
 
   STEPPE_TRY(const std::vector<DeviceRule> devices, mount_devices(start, tree));

@@ -13,9 +13,11 @@
 
 #include "drivers/oci/device_files.h"
 #include "drivers/oci/file_systems.h"
+#include "drivers/oci/root_view.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/host_path.h"
 
 namespace steppe::oci {
 namespace {
@@ -29,13 +31,20 @@ std::string normal_path(const std::string& path) {
   return "/" + out.substr(std::min(out.find_first_not_of('/'), out.size()));
 }
 
-bool lies_in(std::string_view path, std::string_view directory) {
-  return path.starts_with(directory) && (path.size() == directory.size() || path[directory.size()] == '/');
+// What becomes of a source that is missing.
+enum class IfMissing : uint8_t { kFail, kMakeDirectory, kTargetIsFile };
+
+Error missing_file(const std::string& path) {
+  return {Code::kNotFound,
+          std::format("{} does not exist, and the image has a file at the target: create the file first, "
+                      "for example with a template block",
+                      path)};
 }
 
-Result<kernel::Fd> open_source(const Beneath& tree, const std::string& path) {
+Result<kernel::Fd> open_source(const Beneath& tree, const std::string& path, IfMissing missing) {
   auto found = tree.open(path, O_PATH);
   if (found.ok() || found.error().code() != Code::kNotFound) return found;
+  if (missing == IfMissing::kTargetIsFile) return missing_file(std::format("{}/{}", tree.name(), path));
   STEPPE_TRY_VOID(tree.make_directories(path, 0755));
   return tree.open(path, O_PATH);
 }
@@ -50,44 +59,62 @@ Result<> require_disk(const Beneath& tree) {
 }
 
 // A host path on a node that maps them beneath host_path_root. Invalid: nothing needs mounting.
-Result<kernel::Fd> open_mapped(const Start& start, const std::string& path) {
-  if (lies_in(path, "/proc") || lies_in(path, "/sys") || lies_in(path, "/dev")) {
+// Adds to `attributes` what its mount must have.
+Result<kernel::Fd> open_mapped(const Start& start, const std::string& path, IfMissing missing, uint64_t& attributes) {
+  if (kernel::path_lies_in(path, "/proc") || kernel::path_lies_in(path, "/sys") || kernel::path_lies_in(path, "/dev")) {
     if (start.options.allow_privileged) return kernel::open_host(path, O_PATH);
     return {Code::kDenied, "the kernel's own directories need allow_privileged = true in the node's plugin \"docker\""};
   }
-  if (path == "/" || lies_in(path, "/run") || lies_in(path, "/var/run")) {
+  if (path == "/" || kernel::path_lies_in(path, "/run") || kernel::path_lies_in(path, "/var/run")) {
     return {Code::kUnsupported, "this machine has no host services, and keeps nothing there across a reboot"};
   }
+
+  const kernel::HostPlace place = kernel::place_host_path(start.options.host_path_root, path, kernel::NamedBy::kJob);
+  if (place.kind == kernel::HostPlace::Kind::kAbsent) return kernel::Fd();
+  if (place.kind == kernel::HostPlace::Kind::kSystem) {
+    attributes |= MOUNT_ATTR_RDONLY;
+    return kernel::open_host(place.path, O_PATH);
+  }
+
   std::error_code ignored;  // opening it says what is wrong
   std::filesystem::create_directories(start.options.host_path_root, ignored);
   STEPPE_TRY(const Beneath root, Beneath::at(start.options.host_path_root, Beneath::Links::kFollow));
-  // The machine's time is UTC, as a container's is without these.
-  if ((path == "/etc/localtime" || path == "/etc/timezone") && !root.stat(path.substr(1)).ok()) return kernel::Fd();
   STEPPE_TRY_VOID(require_disk(root));
-  return open_source(root, path.substr(1));
+  return open_source(root, path.substr(1), missing);
 }
 
-Result<kernel::Fd> open_host_path(const Start& start, const std::string& path, bool create) {
+Result<kernel::Fd> open_host_path(const Start& start, const std::string& path, IfMissing missing,
+                                  uint64_t& attributes) {
   if (!start.options.allow_host_paths) {
     return {Code::kDenied,
             "paths outside the allocation are not allowed on this node (plugin \"docker\" { config { volumes { enabled "
             "= true } } } allows them)"};
   }
   // Nobody can make the directory beforehand on a machine, so it is made for `mount` blocks too.
-  if (!start.options.host_path_root.empty()) return open_mapped(start, path);
+  if (!start.options.host_path_root.empty()) return open_mapped(start, path, missing, attributes);
   std::error_code ignored;  // opening it says what is wrong
-  if (create && !std::filesystem::exists(path, ignored)) std::filesystem::create_directories(path, ignored);
+  const bool absent = !std::filesystem::exists(path, ignored);
+  if (absent && missing == IfMissing::kTargetIsFile) return missing_file(path);
+  if (absent && missing == IfMissing::kMakeDirectory) std::filesystem::create_directories(path, ignored);
   return kernel::open_host(path, O_PATH);
 }
 
-Result<kernel::Fd> open_bind_source(const Start& start, const ContainerMount& mount) {
+Result<kernel::Fd> open_bind_source(const Start& start, const ContainerMount& mount, const MountTree& tree,
+                                    uint64_t& attributes) {
+  const auto target = tree.resolve(mount.target, MountTree::Missing::kFail);
+  const bool on_file =
+      target.ok() && target->fd && or_default(kernel::stat_fd(target->fd, "")).type == kernel::FileType::kFile;
+  const IfMissing missing = on_file        ? IfMissing::kTargetIsFile
+                            : mount.create ? IfMissing::kMakeDirectory
+                                           : IfMissing::kFail;
+
   const std::string& task_dir = start.task.task_dir_path;
   const std::string alloc = normal_path(task_dir + "/..");
   const std::string path = normal_path(mount.source.starts_with('/') ? mount.source : task_dir + "/" + mount.source);
-  if (!lies_in(path, alloc)) return open_host_path(start, path, mount.create);
+  if (!kernel::path_lies_in(path, alloc)) return open_host_path(start, path, missing, attributes);
   // Tasks can make links in there: none may lead out.
-  STEPPE_TRY(const Beneath tree, Beneath::at(alloc, Beneath::Links::kFollow));
-  return open_source(tree, path.substr(std::min(path.size(), alloc.size() + 1)));
+  STEPPE_TRY(const Beneath own, Beneath::at(alloc, Beneath::Links::kFollow));
+  return open_source(own, path.substr(std::min(path.size(), alloc.size() + 1)), missing);
 }
 
 // An empty volume gets what the image has at its target.
@@ -130,7 +157,8 @@ Result<kernel::DetachedMount> mount_by_options(const Start& start, const Contain
       options.emplace_back(word.substr(0, equals), word.substr(std::min(equals + 1, word.size())));
   }
   if (!bind) return make_file_system(option("type"), options, attributes);
-  STEPPE_TRY(const kernel::Fd source, open_host_path(start, normal_path(option("device")), false));
+  STEPPE_TRY(const kernel::Fd source,
+             open_host_path(start, normal_path(option("device")), IfMissing::kFail, attributes));
   if (!source) return kernel::DetachedMount();
   return make_bind(source, attributes & ~uint64_t{MOUNT_ATTR_NOATIME});
 }
@@ -168,7 +196,7 @@ struct Wanted {
 Result<kernel::DetachedMount> make_mount(const Start& start, const Wanted& wanted, const MountTree& tree, size_t number,
                                          std::vector<kernel::Fd>& to_own) {
   const ContainerMount& mount = wanted.mount;
-  const uint64_t attributes = start.nodev | (mount.read_only ? MOUNT_ATTR_RDONLY : 0);
+  uint64_t attributes = start.nodev | (mount.read_only ? MOUNT_ATTR_RDONLY : 0);
   if (wanted.source != nullptr) return make_bind(*wanted.source, attributes, mount.propagation);
   if (mount.type == ContainerMount::Type::kTmpfs) {
     STEPPE_TRY(kernel::DetachedMount made, make_tmpfs(start, mount, tree));
@@ -185,7 +213,8 @@ Result<kernel::DetachedMount> make_mount(const Start& start, const Wanted& wante
     if (device.valid()) return device;
   }
 
-  STEPPE_TRY(const kernel::Fd source, bind ? open_bind_source(start, mount) : open_volume(start, mount, tree, number));
+  STEPPE_TRY(const kernel::Fd source,
+             bind ? open_bind_source(start, mount, tree, attributes) : open_volume(start, mount, tree, number));
   if (!source) return kernel::DetachedMount();
   if (mount.chown) {
     STEPPE_TRY(to_own.emplace_back(), source.duplicate());
@@ -230,11 +259,16 @@ Result<std::vector<kernel::Fd>> mount_volumes(const Start& start, MountTree& tre
     const ContainerMount& mount = wanted[i].mount;
     const std::string what =
         std::format("mount {} at {}", mount.source.empty() ? "a volume" : mount.source, mount.target);
+    if (binds_node_view(start, mount)) {
+      STEPPE_TRY_VOID(mount_node_view(start, mount, tree).wrap(what));
+      continue;
+    }
+
     STEPPE_TRY(kernel::DetachedMount made, make_mount(start, wanted[i], tree, i, to_own).wrap(what));
     if (made.valid()) STEPPE_TRY_VOID(tree.attach(std::move(made), mount.target));
     else
-      start.warnings.push_back(
-          std::format("{} is not mounted: this machine has no such file, and its time is UTC", mount.source));
+      start.warnings.push_back(std::format("{} is not mounted: this machine has no such file{}", mount.source,
+                                           mount.source.contains("time") ? ", and its time is UTC" : ""));
   }
   return to_own;
 }

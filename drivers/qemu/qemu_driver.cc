@@ -224,10 +224,10 @@ class QemuDriver final : public launcher::LauncherDriver {
   drivers::Fingerprint fingerprint() override {
     Words emulators;
     for (const char* name : {"x86_64", "aarch64", "i386", "arm", "riscv64", "ppc64", "s390x"}) {
-      if (launcher::find_program(std::format("qemu-system-{}", name), search_path_).ok()) emulators.emplace_back(name);
+      if (find_program(std::format("qemu-system-{}", name), search_path_).ok()) emulators.emplace_back(name);
     }
     const std::string first = emulators.empty() ? kUsualEmulator : "qemu-system-" + emulators.front();
-    const Result<launcher::HostProgram> qemu = launcher::probe_program(first, search_path_, "--version");
+    const Result<launcher::HostProgram> qemu = probe_program(first, search_path_, "--version");
     drivers::Fingerprint out = fingerprint_of(qemu);
     if (out.health != drivers::Health::kHealthy) return out;
     const std::string rest(trim(std::string_view(qemu->version_text).substr(qemu->version_text.find("version") + 7)));
@@ -243,7 +243,7 @@ class QemuDriver final : public launcher::LauncherDriver {
 
   Result<std::unique_ptr<Task>> start(TaskConfig task) override {
     STEPPE_TRY(const Config config, parse_config(task.config, options_));
-    STEPPE_TRY(const std::string emulator, launcher::find_program(config.emulator, search_path_));
+    STEPPE_TRY(const std::string emulator, find_program(config.emulator, search_path_));
     STEPPE_TRY(const Words arguments, command_line(config, task));
     STEPPE_TRY_VOID(offer_image(config.image, options_.image_paths, task));
     STEPPE_TRY_VOID(make_monitor(task, config.graceful_shutdown));

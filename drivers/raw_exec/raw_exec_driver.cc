@@ -1,5 +1,6 @@
 #include "drivers/raw_exec/raw_exec_driver.h"
 
+#include <sched.h>
 #include <signal.h>
 
 #include <algorithm>
@@ -46,8 +47,8 @@ bool env_denied(std::string_view entry, const std::vector<std::string>& patterns
 
 class RawExecDriver : public drivers::Driver {
  public:
-  RawExecDriver(std::shared_ptr<const executor::Host> host, Options options, std::string name)
-      : host_(std::move(host)), options_(std::move(options)), name_(std::move(name)) {}
+  RawExecDriver(std::shared_ptr<const executor::Host> host, Options options, std::string name, std::optional<kernel::ProgramSources> programs)
+      : host_(std::move(host)), options_(std::move(options)), name_(std::move(name)), programs_(std::move(programs)) {}
 
   std::string_view name() const override { return name_; }
 
@@ -97,6 +98,7 @@ class RawExecDriver : public drivers::Driver {
     isolate::PlanBuilder& plan = launch.plan;
     plan.step(Op::kParentDeathSignal, "tie the task to its executor").a = SIGKILL;
     plan.step(Op::kSetsid, "make a session");
+    if (programs_) STEPPE_TRY_VOID(enter_programs(launch, config));
     if (config.network_namespace) {
       plan.inherit(config.network_namespace->get());
       isolate::Step& enter = plan.step(Op::kSetNamespace, "enter the network namespace");
@@ -127,6 +129,19 @@ class RawExecDriver : public drivers::Driver {
     plan.step(Op::kUmask, "set the umask").a = 022;
     plan.step(Op::kExec, std::format("execute {}", parsed.command));
     return set_command(launch, config, parsed, account ? &*account : nullptr);
+  }
+
+  Result<> enter_programs(executor::Launch& launch, const TaskConfig& config) const {
+    // The view has another /var.
+    if (config.task_dir_path.starts_with("/var/")) return {};
+    Result<kernel::Fd> view = kernel::make_program_view(*programs_);
+    if (!view.ok()) return view.error().code() == Code::kNotFound ? Result<>() : std::move(view).error();
+
+    isolate::Step& enter = launch.plan.step(Op::kSetNamespace, "enter the task root's programs");
+    enter.fd = view->get();
+    enter.a = launch.profile.namespaces = CLONE_NEWNS;
+    launch.hand_over(*std::move(view));
+    return {};
   }
 
   Result<isolate::Account> find_account(const TaskConfig& config) const {
@@ -181,12 +196,14 @@ class RawExecDriver : public drivers::Driver {
   std::shared_ptr<const executor::Host> host_;
   Options options_;
   const std::string name_;
+  const std::optional<kernel::ProgramSources> programs_;
 };
 
 }  // namespace
 
-std::unique_ptr<drivers::Driver> make_driver(std::shared_ptr<const executor::Host> host, Options options, std::string name) {
-  return std::make_unique<RawExecDriver>(std::move(host), std::move(options), std::move(name));
+std::unique_ptr<drivers::Driver> make_driver(std::shared_ptr<const executor::Host> host, Options options, std::string name,
+                                             std::optional<kernel::ProgramSources> programs) {
+  return std::make_unique<RawExecDriver>(std::move(host), std::move(options), std::move(name), std::move(programs));
 }
 
 }  // namespace steppe::raw_exec

@@ -12,10 +12,13 @@
 //   xids                 the critical Xid errors since the last time
 //   undo [COMMAND]       adds a command to run when the agent is gone or silent for a minute; alone, forgets them
 //
+// A second process, steppe-fan, runs the undo commands if this one is killed, crashes or hangs in the driver.
+//
 // No heap and no C++ runtime: the program has to start with the C library of any host.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -147,9 +150,16 @@ int call_nvml(const Nvml& nvml, const char* symbol, char* const* words, size_t c
   return code;
 }
 
+// In memory that both processes share.
+struct Undo {
+  char library[4096];  // of `attach`
+  char commands[8192];
+  size_t size;
+};
+
 class Session {
  public:
-  explicit Session(const char* address) : address_(address) {}
+  Session(const char* address, Undo& undo) : address_(address), undo_(undo) {}
 
   // Runs the commands in `packet`, which it cuts into words. Returns the size of answer().
   size_t run_all(char* packet, size_t size) {
@@ -164,12 +174,19 @@ class Session {
     return answered;
   }
   const char* answer() const { return answer_; }
-  void undo() { run_all(undo_, undo_size_); }
+  void undo() {
+    Undo own = undo_;
+    Reply ignored;
+    if (own.size > 0 && own.library[0] != '\0' && nvml_.library == nullptr)
+      attach(nvml_, own.library, address_, ignored);
+    run_all(own.commands, own.size);
+    undo_.size = 0;
+  }
 
  private:
   int run(char* command, Reply& reply) {
     if (is(command, "undo")) {
-      undo_size_ = 0;
+      undo_.size = 0;
       return 0;
     }
     if (strncmp(command, "undo\t", 5) == 0) return remember(command + 5);
@@ -179,7 +196,10 @@ class Session {
     if (count == 2 && is(words[0], "read")) return read_file(words[1], reply.text, sizeof reply.text - 1);
     if (count == 2 && is(words[0], "head")) return read_head(words[1], reply);
     if (count == 3 && is(words[0], "write")) return write_file(words[1], words[2]);
-    if (count == 2 && is(words[0], "attach")) return attach(nvml_, words[1], address_, reply);
+    if (count == 2 && is(words[0], "attach")) {
+      snprintf(undo_.library, sizeof undo_.library, "%s", words[1]);
+      return attach(nvml_, words[1], address_, reply);
+    }
     if (count == 1 && is(words[0], "xids")) return take_xids(nvml_, reply);
     if (count >= 2 && is(words[0], "call")) return call_nvml(nvml_, words[1], words + 2, count - 2, reply);
     return kInvalidArgument;
@@ -187,18 +207,39 @@ class Session {
 
   int remember(const char* command) {
     const size_t size = strlen(command) + 1;
-    if (undo_size_ + size > sizeof undo_) return ENOSPC;
-    memcpy(undo_ + undo_size_, command, size);
-    undo_size_ += size;
+    if (undo_.size + size > sizeof undo_.commands) return ENOSPC;
+    memcpy(undo_.commands + undo_.size, command, size);
+    undo_.size += size;
     return 0;
   }
 
   const char* address_;
   Nvml nvml_;
   char answer_[kPacketSize];
-  char undo_[8192];
-  size_t undo_size_ = 0;
+  Undo& undo_;
 };
+
+// Starts steppe-fan. Returns the pipe on which it expects signs of life, or -1.
+int start_guard(int agent, Session& session, char* title) {
+  int life[2];
+  if (pipe2(life, O_CLOEXEC | O_NONBLOCK) != 0) return -1;
+  const pid_t child = fork();
+  close(life[child == 0 ? 1 : 0]);
+  if (child != 0) return child > 0 ? life[1] : -1;
+
+  close(agent);
+  setsid();
+  prctl(PR_SET_NAME, "steppe-fan");
+  snprintf(title, strlen(title) + 1, "steppe-fan");
+  char sign = 0;
+  for (pollfd waiting = {life[0], POLLIN, 0};
+       poll(&waiting, 1, kSilenceMs + 5'000) > 0 && read(life[0], &sign, 1) == 1;) {
+  }
+
+  alarm(kSilenceMs / 1000);
+  session.undo();
+  _exit(0);
+}
 
 }  // namespace
 
@@ -208,13 +249,18 @@ int main(int argc, char** argv) {
   prctl(PR_SET_NAME, "steppe-gpu");
   // A service manager signals every process of the agent. This one has to outlive the agent for a moment.
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGPIPE}) signal(number, SIG_IGN);
-  Session session(argv[2]);
+
+  void* shared = mmap(nullptr, sizeof(Undo), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (shared == MAP_FAILED) return 1;
+  Session session(argv[2], *static_cast<Undo*>(shared));
+  const int guard = start_guard(agent, session, argv[0]);
+
   static char packet[kPacketSize + 1];
   for (pollfd waiting = {agent, POLLIN, 0};;) {
     const int ready = poll(&waiting, 1, kSilenceMs);
     if (ready < 0 && errno == EINTR) continue;
     const ssize_t size = ready > 0 ? read(agent, packet, kPacketSize) : 0;
-    if (size <= 0) break;
+    if (size <= 0 || write(guard, "", 1) != 1) break;  // without its guard, the agent starts both anew
     packet[size] = '\0';
     if (write(agent, session.answer(), session.run_all(packet, static_cast<size_t>(size))) < 0) break;
   }
