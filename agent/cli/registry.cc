@@ -188,6 +188,12 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
   }
   words.insert(words.begin(), aim.begin(), aim.end());
   Result<Flags> flags = Flags::parse(with(common_flags(), command.flags), words);
+  // These are not Nomad's commands, and nothing follows their one argument: options may.
+  if (flags.ok() && flags->words().size() > 1 && (command.name == "machine install" || command.name == "machine config apply")) {
+    const auto argument = words.end() - std::ssize(flags->words());
+    std::rotate(argument, argument + 1, words.end());
+    flags = Flags::parse(with(common_flags(), command.flags), words);
+  }
   if (!flags.ok()) {
     context.ui().error(flags.error().message() + "\n" + help_of(command, program));
     co_return 1;

@@ -36,8 +36,6 @@ constexpr Duration kQuietAfterStart = std::chrono::milliseconds(200);
 
 }  // namespace
 
-bool runs_short(const kernel::FileSystemUsage& disk) { return disk.available < std::min(disk.total / 20, Bytes::gib(1).count); }
-
 Client::Client(io::Loop& loop, Rng& rng, log::Logger logger, ClientConfig config, ServerLink& servers,
                const DriverTable& drivers, ArtifactFetcher& artifacts, std::unique_ptr<schema::Node> node)
     : loop_(loop), rng_(rng), logger_(logger.with({{"part", "client"}})), config_(std::move(config)), servers_(servers),
@@ -88,6 +86,7 @@ io::Task<Result<>> Client::open() {
                        .docker_sockets = config_.docker_sockets});
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
+  if (config_.containers != nullptr) context_->container_roots = config_.containers->data_root() + "/roots";
   context_->hold_to_disk = config_.hold_to_disk;
   context_->disk_interval = config_.disk_interval;
   context_->unfinished = [this](std::string_view id) {
@@ -111,6 +110,10 @@ void Client::fill_meta(schema::Node& node) const {
   if (config_.volumes != nullptr) config_.volumes->describe(node);
   node.mutable_attributes()->erase(std::string(model::kDiskTroubleAttribute));
   if (!disk_trouble().empty()) (*node.mutable_attributes())[std::string(model::kDiskTroubleAttribute)] = disk_trouble();
+  for (const std::string_view key : {model::kDiskFullAttribute, model::kDiskUsersAttribute}) {
+    if (disk_users_.empty()) node.mutable_attributes()->erase(std::string(key));
+    else (*node.mutable_attributes())[std::string(key)] = key == model::kDiskFullAttribute ? "true" : disk_users_;
+  }
   node.set_computed_class(model::computed_class(node));
 }
 
@@ -606,26 +609,6 @@ io::Task<Result<kernel::FileSystemUsage>> Client::look_at_disk() {
     return config_.disk_usage(root);
   };
   co_return co_await io::run_blocking(loop_, std::move(work));
-}
-
-// An alloc may take more of the disk than its job says while that harms nobody. When the disk runs short, what has ended goes
-// first, then, one at a time, the alloc that is furthest over.
-io::Task<void> Client::keep_room() {
-  while ((co_await io::sleep_for(loop_, config_.disk_interval / 3, scope_.token())).ok()) {
-    Result<kernel::FileSystemUsage> disk = co_await look_at_disk();
-    if (!disk.ok() || !runs_short(*disk)) continue;
-    if (const std::vector<std::string> finished = finished_oldest_first(); !finished.empty()) {
-      if (collecting_.insert(finished.front()).second) co_await destroy(finished.front());
-      continue;
-    }
-    // Who is on its way out gives room first.
-    if (std::ranges::any_of(allocs_, [](const auto& entry) { return entry.second->ending_for_disk(); })) continue;
-    AllocRunner* most = nullptr;
-    for (auto& [id, alloc] : allocs_) {
-      if (!alloc->finished() && alloc->disk().over() > (most == nullptr ? 0 : most->disk().over())) most = alloc.get();
-    }
-    if (most != nullptr) most->end_for_disk(std::format("the node's disk has {} MiB left", disk->available >> 20));
-  }
 }
 
 // What the next start can use is made while nothing starts: in a burst of starts the making would only slow them.

@@ -13,6 +13,7 @@
 #include "agent/client/context/client_context.h"
 #include "agent/client/context/declared_volumes.h"
 #include "agent/client/context/disk_health.h"
+#include "agent/client/disk_users.h"
 #include "agent/client/hook_list.h"
 #include "agent/client/meta_changes.h"
 #include "agent/client/store/state_recovery.h"
@@ -45,6 +46,7 @@ struct ClientConfig {
   docker::NodeContainers* docker_sockets = nullptr;  // likewise
   size_t gc_max_allocs = 50;
   bool hold_to_disk = false;  // see ClientContext
+  std::vector<DiskPlaces> disk_places;
   Duration disk_interval = std::chrono::seconds(30);
   // (blocks) Of the file system that holds the directory.
   std::function<Result<kernel::FileSystemUsage>(const kernel::Fd&)> disk_usage = kernel::file_system_usage;
@@ -148,6 +150,9 @@ class Client {
   io::Task<void> start_services();
   io::Task<void> start_volumes();
   void disk_health_changed();
+  io::Task<void> measure_allocs();
+  io::Task<void> name_disk_users(uint64_t available);
+  io::Task<bool> make_room(kernel::FileSystemUsage disk);
   io::Task<Result<>> vouch_for_servers();
   void fill_meta(schema::Node& node) const;
   void refresh_node();  // after a change of its metadata or its volumes
@@ -191,6 +196,7 @@ class Client {
   std::unique_ptr<ClientContext> context_;
   DeclaredVolumes declared_volumes_{loop_, rng_, logger_, config_.host_volumes};
   std::optional<DiskHealth> disk_health_;
+  std::string disk_users_;  // while the disk is nearly full
   HookFactories hooks_;
   NodeIdentity identity_;
   std::map<std::string, std::string> configured_meta_;

@@ -102,6 +102,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "log_rotate_duration",
     "log_rotate_max_files",
     "machine_api",
+    "machine_debug",
     "name",
     "plugin.devices.",
     "plugin.docker.",

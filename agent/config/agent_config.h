@@ -240,6 +240,7 @@ struct AgentConfig {
   bool enable_debug = false, leave_on_interrupt = false, leave_on_terminate = false;
   TextMap http_api_response_headers;
   TextList http_api_host_names;  // ours: names that the API is reached by, beside those that only its network knows
+  bool machine_debug = false;          // ours: `machine debug` works without ACLs
   std::string machine_api = "closed";  // ours: "open" lets other agents pass verbs on to this machine without ACLs
   Ports ports;
   Addresses addresses, advertise;

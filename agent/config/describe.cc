@@ -149,6 +149,7 @@ void describe(Fields& f, AgentConfig& config) {
   f.map("http_api_response_headers", config.http_api_response_headers);
   f.texts("http_api_host_names", config.http_api_host_names);
   f.text("machine_api", config.machine_api);
+  f.flag("machine_debug", config.machine_debug);
   // We phone home neither way.
   ignore_all(f, {"disable_update_check", "disable_anonymous_signature"});
   f.block("ports", [&](Fields& in) { describe_ports(in, config.ports); });

@@ -313,6 +313,20 @@ Result<> check_text(const std::string& name, const std::string& text) {
     if (!path.empty() && !std::ranges::any_of(kApplianceWritable, [&](std::string_view top) { return path.starts_with(top); }))
       return Error(Code::kInvalid, std::format("{}, agent: {} \"{}\" cannot be written on an appliance: take it out, or choose a directory below /state or /data", name, key, path));
   }
+  for (const auto& [label, volume] : config.client.host_volumes) {
+    if (!volume.path.starts_with('/')) return Error(Code::kInvalid, std::format(R"({}, agent: host_volume "{}": path "{}" is not absolute)", name, label, volume.path));
+  }
+  return {};
+}
+
+Result<> check_tls_files(const std::string& text, const std::function<bool(const std::string& path)>& is_there) {
+  AgentConfig config;
+  STEPPE_TRY_VOID(load({{"the image", kApplianceSettings}, {"agent", text}}, &config, nullptr));
+  if (!config.tls.http && !config.tls.rpc) return {};
+  for (const std::string* path : {&config.tls.ca_file, &config.tls.cert_file, &config.tls.key_file}) {
+    if (!path->empty() && !is_there(*path))
+      return Error(Code::kInvalid, std::format("agent, tls: the machine would have no file {}: add it by a block file \"/etc/steppe/NAME\" {{ content = … }}", *path));
+  }
   return {};
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,6 +28,9 @@ Result<> load(const std::vector<File>& files, AgentConfig* config, std::vector<s
 // The `agent` block of a machine's document as the machine will take it: read after what its image says, then check()ed, and with no
 // directory where nothing can be written there.
 Result<> check_text(const std::string& name, const std::string& text);
+
+// kInvalid when such a block turns TLS on with a file for which `is_there` does not hold.
+Result<> check_tls_files(const std::string& text, const std::function<bool(const std::string& path)>& is_there);
 
 // kInvalid or kNotFound when an agent with such a block finds nothing on `machine` to listen on.
 Result<> check_listens(const std::string& text, const std::vector<device::Interface>& machine);

@@ -87,7 +87,7 @@ TEST(TableTest, MessagesFitTheirKind) {
 
 // Only these answer whom nobody knows.
 TEST(TableTest, OpenRowsAreTheListedOnes) {
-  const std::set<std::string_view> open = {"Status.Leader", "Status.Peers", "Status.Ping", "Region.List", "Agent.Health", "Agent.Metrics",
+  const std::set<std::string_view> open = {"Status.Leader", "Status.Peers", "Status.Ping", "Status.Time", "Region.List", "Agent.Health", "Agent.Metrics",
                                            "Allocations.DiskPiece", "Keyring.ListPublic", "Keyring.GetConfig"};
   // Their handlers judge by namespace and path.
   const std::set<std::string_view> judged = {"Namespace.ListNamespaces", "Namespace.GetNamespace", "Variables.Read", "Variables.List",

@@ -66,6 +66,7 @@
   X(StatusLeader, "Status.Leader", kRead, kServer, EmptyRequest, StatusLeaderReply, kNone, kAnyone, kSmall) \
   X(StatusPeers, "Status.Peers", kRead, kServer, EmptyRequest, StatusPeersReply, kNone, kAnyone, kSmall) \
   X(StatusPing, "Status.Ping", kRead, kPeer, EmptyRequest, StatusPingReply, kNone, kAnyone, kSmall) \
+  X(StatusTime, "Status.Time", kRead, kLeader, EmptyRequest, ClusterTimeReply, kNone, kClient, kSmall) \
   X(StatusMembers, "Status.Members", kRead, kServer, EmptyRequest, ServerMembersReply, kNone, kClient, kSmall, kNodeRead) \
   X(ServerLook, "Server.Look", kRead, kPeer, ServerLookRequest, ServerLookReply, kNone, kServer, kSmall, kAgentRead) \
   X(ServerFound, "Server.Found", kWrite, kPeer, ServerFoundRequest, ServerFoundReply, kNone, kServer, kSmall, kAgentWrite) \
@@ -155,6 +156,8 @@
   X(MachineMounts, "Machine.Mounts", kRead, kNode, MachineRequest, MachineMountsReply, kNone, kClient, kScarce, kAgentRead) \
   X(MachineProcesses, "Machine.Processes", kRead, kNode, MachineRequest, MachineProcessesReply, kNone, kClient, kScarce, kAgentRead) \
   X(MachineTime, "Machine.Time", kRead, kNode, MachineRequest, MachineTimeReply, kNone, kClient, kSmall, kAgentRead) \
+  X(MachineSetTime, "Machine.SetTime", kWrite, kNode, MachineSetTimeRequest, MachineTimeReply, kNone, kClient, kScarce, kAgentWrite) \
+  X(MachineDebug, "Machine.Debug", kStream, kNode, MachineDebugRequest, StreamReply, kNone, kClient, kScarce, kManagement) \
   X(MachineSlots, "Machine.Slots", kRead, kNode, MachineRequest, MachineSlotsReply, kNone, kClient, kScarce, kAgentRead) \
   X(MachineReboot, "Machine.Reboot", kWrite, kNode, MachineEndRequest, MachineEndReply, kNone, kClient, kScarce, kAgentWrite) \
   X(MachinePoweroff, "Machine.Poweroff", kWrite, kNode, MachineEndRequest, MachineEndReply, kNone, kClient, kScarce, kAgentWrite) \

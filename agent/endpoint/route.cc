@@ -157,6 +157,8 @@ constexpr HttpRoute kRoutes[] = {
     {kGet, "/v1/machine/mounts", kMachineMounts},
     {kGet, "/v1/machine/processes", kMachineProcesses},
     {kGet, "/v1/machine/time", kMachineTime},
+    {kWrites, "/v1/machine/time", kMachineSetTime, kJson},
+    {kGet, "/v1/machine/debug", kMachineDebug, kNone, kWebSocket, "", "", "command=cmd tty"},
     {kGet, "/v1/machine/slots", kMachineSlots},
     {kWrites, "/v1/machine/reboot", kMachineReboot, kOptional},
     {kWrites, "/v1/machine/poweroff", kMachinePoweroff, kOptional},
@@ -170,7 +172,7 @@ constexpr HttpRoute kRoutes[] = {
     {kWrites, "/v1/machine/install", kMachineInstall, kJson},
     {kWrites, "/v1/machine/wipe", kMachineWipe, kOptional},
     {kGet, "/v1/machine/config", kMachineConfigGet},
-    {kWrites, "/v1/machine/config", kMachineConfigApply, kData},
+    {kWrites, "/v1/machine/config", kMachineConfigApply, kData, kReply, "", "", "deadline"},
     {kGet, "/v1/agent/servers", kStatusPeers, kNone, kField, "peers"},
     {kWrites, "/v1/operator/scheduler/configuration", kOperatorSchedulerSetConfiguration, kJson},
 #include "agent/endpoint/routes_acl.inc"

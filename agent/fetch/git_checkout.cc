@@ -20,6 +20,7 @@
 #include "agent/resolver/name_channel.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/descriptor_io.h"
+#include "init/sys/kernel/program_view.h"
 #include "init/sys/kernel/tree_edit.h"
 
 namespace steppe::client {
@@ -49,6 +50,32 @@ bool enter_checkout(const kernel::Beneath& directory) {
   return !moved || ::chdir("/tmp") == 0;
 }
 
+// The same on a machine, whose git is in an extension.
+Result<> enter_checkout_among(const kernel::ProgramSources& programs, const kernel::Beneath& directory) {
+  STEPPE_TRY(const auto checkout,
+             kernel::DetachedMount::clone(directory.fd(), "the checkout", kernel::DetachedMount::Depth::kOne));
+  STEPPE_TRY_VOID(kernel::enter_program_view(programs));
+  STEPPE_TRY_VOID(kernel::make_private());
+
+  STEPPE_TRY(const kernel::Beneath root, kernel::Beneath::at("/"));
+  STEPPE_TRY_VOID(checkout.attach(root.fd(), "tmp"));
+  return ::chdir("/tmp") == 0 ? Result<>() : Error::from_errno(errno, "enter the checkout");
+}
+
+Result<std::string> find_git() {
+  if (const auto programs = kernel::machine_programs()) {
+    for (const std::string& layer : kernel::program_layers(programs->extensions)) {
+      if (::access((layer + "/usr/bin/git").c_str(), X_OK) == 0) return std::string("/usr/bin/git");
+    }
+    return {Code::kUnsupported, "this machine has no git: its image needs the extension \"tools\""};
+  }
+
+  for (const char* place : {"/usr/local/bin/git", "/usr/bin/git", "/bin/git"}) {
+    if (::access(place, X_OK) == 0) return std::string(place);
+  }
+  return {Code::kUnsupported, "this node has no git: fetch an archive of the repository instead"};
+}
+
 struct Git {
   std::string program;
   GitWords environment;
@@ -63,8 +90,10 @@ struct Git {
     const pid_t pid = ::fork();
     if (pid < 0) return Error::from_errno(errno, "start git");
     if (pid == 0) {
+      const auto programs = kernel::machine_programs();
+      const bool entered = programs ? enter_checkout_among(*programs, directory).ok() : enter_checkout(directory);
       const bool ready =
-          enter_checkout(directory) && ::dup2(output.write.get(), 1) == 1 && ::dup2(1, 2) == 2 &&
+          entered && ::dup2(output.write.get(), 1) == 1 && ::dup2(1, 2) == 2 &&
           (::geteuid() != 0 || (::setgroups(0, nullptr) == 0 && ::setgid(kGitUser) == 0 && ::setuid(kGitUser) == 0)) &&
           ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && ::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
       ::setrlimit(RLIMIT_FSIZE, &file_size);  // a lower one stays
@@ -136,11 +165,7 @@ Result<> clone_and_move(const ArtifactPlan& plan, const GitSource& source, const
   const std::string origin = std::format("{}://{}{}", source.own_protocol ? "git" : plan.url.scheme, host,
                                          usual_port ? "" : std::format(":{}", plan.url.port));
   Git git{"", git_environment(plan, origin, address), order};
-  for (const char* place : {"/bin/git", "/usr/bin/git", "/usr/local/bin/git"}) {
-    if (::access(place, X_OK) == 0) git.program = place;
-  }
-  if (git.program.empty())
-    return {Code::kUnsupported, "this node has no git: fetch an archive of the repository instead"};
+  STEPPE_TRY(git.program, find_git());
   STEPPE_TRY_VOID(task_dir.make_directories(kCheckoutName, 0755));
   if (::geteuid() == 0) STEPPE_TRY_VOID(task_dir.change_owner(kCheckoutName, kGitUser, kGitUser));
   STEPPE_TRY(const kernel::Beneath checkout, task_dir.sub(kCheckoutName));

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/config/load.h"
+#include "init/machine/config_trial.h"
 #include "init/machine/machine_config.h"
 #include "init/machine/sources.h"
 
@@ -11,10 +12,6 @@ namespace steppe::machine_api {
 namespace {
 
 using machine::Section;
-
-// What steppe-node puts in place anew whenever it reads the document (MachineFlow::use). The agent reads the rest, or PID 1's steps do,
-// once a start.
-constexpr Section kLive[] = {Section::kNetwork, Section::kTime, Section::kKeys, Section::kSecurity};
 
 // What the documents say as a whole. Sources behind the ESP are left out: at worst a reboot is named that changes nothing.
 machine::MachineConfig together(const std::optional<std::string>& applied, const std::optional<std::string>& esp) {
@@ -39,9 +36,16 @@ Result<ConfigChange> plan_config_change(const ConfigBefore& before, const std::s
   // A block of another source stays, and so does a machine without any: whoever asks reaches it already.
   if (together(before.started, before.esp).given.contains(Section::kAgent) && !after.given.contains(Section::kAgent))
     return {Code::kInvalid, std::format("config: it leaves out the agent block that this machine has, and without one {}", machine::kUnreached)};
+  if (before.has_file && wanted.given.contains(Section::kAgent)) {
+    const auto is_there = [&](const std::string& path) {
+      const bool goes = together(before.started, before.esp).files.contains(path) || (!after.files.empty() && path.starts_with(machine::kFilesDirectory));
+      return after.files.contains(path) || (!goes && before.has_file(path));
+    };
+    STEPPE_TRY_VOID(config::check_tls_files(after.agent, is_there).wrap("config"));
+  }
   ConfigChange out;
   if (wanted.disks.system) out.idle.emplace_back("disks.system has no effect here: which disk has state is decided before this document is read from it (say it in steppe.hcl on the ESP)");
-  const auto is_live = [](Section section) { return std::ranges::contains(kLive, section); };
+  const auto is_live = machine::counts_at_once;
   for (Section section : machine::changed_sections(together(before.applied, before.esp), after)) {
     if (is_live(section)) out.live.emplace_back(machine::section_name(section));
   }

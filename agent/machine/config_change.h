@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,6 +23,7 @@ struct ConfigBefore {
   std::optional<std::string> started = {};  // applied when the machine started: what needs a reboot counts as this one says
   std::optional<std::string> esp = {};      // counts where an applied one says nothing
   std::optional<std::vector<device::Interface>> interfaces = {};  // as they are now; nullopt: not known
+  std::function<bool(const std::string& path)> has_file = {};     // the same
 };
 
 // Checks a whole document as the node does (its agent block by the agent's own rules), and compares it with what is in force. kInvalid with

@@ -14,10 +14,12 @@
 #include "init/base/text.h"
 #include "init/control/ask.h"
 #include "init/machine/applied_document.h"
+#include "init/machine/document_edits.h"
 #include "init/machine/machine_config.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/process.h"
+#include "init/sys/kernel/wall_clock.h"
 
 namespace steppe::machine_api {
 
@@ -66,6 +68,14 @@ std::optional<std::string> document_at(const std::string& path) {
   return text.ok() ? std::optional(*std::move(text)) : std::nullopt;
 }
 
+void describe_configuration(const std::string& root, schema::MachineInfoReply& reply) {
+  reply.set_configuration(machine::describe_trial(root));
+  const std::string problems = document_at(root + "run/steppe/kernel-problems").value_or("");
+  for (const std::string_view line : split(problems, '\n')) {
+    if (!line.empty()) reply.add_problems(to_utf8(line));
+  }
+}
+
 }  // namespace
 
 MachineApi::MachineApi(io::Loop& loop, io::Processes& processes, log::Logger logger, Options options)
@@ -99,6 +109,8 @@ void MachineApi::serve(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<Method::kMachineTime>(loop_, [this](const MachineRequest&, const Call&, schema::MachineTimeReply& reply) {
     return look<schema::MachineTimeReply>([this, now = loop_.wall().unix_ns](auto& into) { return view_.time(now, into); }, reply);
   });
+  dispatcher.add<Method::kMachineSetTime>(loop_, [this](const auto& request, const Call& call, auto& reply) { return set_time(request, call, reply); });
+  dispatcher.add<Method::kStatusTime>(loop_, [this](const auto&, const Call&, auto& reply) { return tell_time(reply); });
   dispatcher.add<Method::kMachineSlots>(loop_, [this](const MachineRequest&, const Call& call, auto& reply) { return slots(call.deadline().stop, reply); });
   dispatcher.add<Method::kMachineReboot>(loop_, [this](const auto& request, const Call& call, auto& reply) { return end(control::Ending::kReboot, request, call, reply); });
   dispatcher.add<Method::kMachinePoweroff>(loop_, [this](const auto& request, const Call& call, auto& reply) { return end(control::Ending::kPowerOff, request, call, reply); });
@@ -140,7 +152,10 @@ io::Task<Result<control::Reply>> MachineApi::ask(control::Request request) {
 
 io::Task<endpoint::Outcome<>> MachineApi::info(schema::MachineInfoReply& reply) {
   STEPPE_CO_TRY_VOID(guard());
-  STEPPE_CO_TRY_VOID(co_await look<schema::MachineInfoReply>([this](auto& into) { return view_.info(into); }, reply));
+  STEPPE_CO_TRY_VOID(co_await look<schema::MachineInfoReply>([this](auto& into) {
+    describe_configuration(options_.root + "/", into);
+    return view_.info(into);
+  }, reply));
   const Result<control::Reply> state = co_await ask({.verb = control::Verb::kState});
   if (!state.ok()) co_return Failure(state.error());
   reply.set_trial(state->trial);
@@ -280,6 +295,25 @@ io::Task<endpoint::Outcome<>> MachineApi::wipe(const schema::MachineWipeRequest&
   co_return co_await run_node(std::move(words), std::move(stop), reply);
 }
 
+io::Task<endpoint::Outcome<>> MachineApi::set_time(const schema::MachineSetTimeRequest& request, const Call& call, schema::MachineTimeReply& reply) {
+  STEPPE_CO_TRY_VOID(guard());
+  constexpr int64_t kMostAhead = int64_t{30} * 365 * 86'400;
+  const int64_t since_build = request.now() / 1'000'000'000 - view_.built_unix_s().value_or(0);
+  if (since_build < 0 || since_build > kMostAhead) co_return endpoint::bad_request("Now: expected a time after the image was built, and within 30 years of that");
+
+  const Duration off(request.now() - loop_.wall().unix_ns);
+  if (Result<> set = kernel::set_clock(off, std::chrono::seconds(1)); !set.ok()) co_return Failure(std::move(set).error());
+  logger_.warn("the clock was set", {{"by", call.identity().name()}, {"off_by", format_duration(off)}});
+  co_return co_await look<schema::MachineTimeReply>([this, now = loop_.wall().unix_ns](auto& into) { return view_.time(now, into); }, reply);
+}
+
+// On ordinary hosts too.
+io::Task<endpoint::Outcome<>> MachineApi::tell_time(schema::ClusterTimeReply& reply) {
+  reply.set_now(loop_.wall().unix_ns);
+  reply.set_synchronized(kernel::clock_is_kept());
+  co_return Outcome<>();
+}
+
 io::Task<endpoint::Outcome<>> MachineApi::refuse_kexec() {
   STEPPE_CO_TRY_VOID(guard());
   co_return Failure(501, Code::kUnsupported, "kexec is not offered: the kernel would check its own signature and not that of the whole image, so anything could be started that way; reboot goes through firmware");
@@ -291,7 +325,7 @@ io::Task<endpoint::Outcome<>> MachineApi::config_get(schema::MachineConfigReply&
   Result<std::optional<machine::AppliedDocument>> found = co_await io::run_blocking(loop_, work);
   if (!found.ok()) co_return Failure(std::move(found).error());
   if (!*found) co_return Failure(404, Code::kNotFound, "no configuration was applied to this machine: what it has comes from other sources (its ESP, the kernel's arguments, the firmware, the network)");
-  reply.set_text((*found)->text);
+  reply.set_text(machine::hide_secrets((*found)->text));
   reply.set_stored((*found)->shown);
   reply.set_kept((*found)->stays);
   co_return Outcome<>();
@@ -320,15 +354,28 @@ io::Task<endpoint::Outcome<>> MachineApi::config_apply(const schema::MachineConf
   STEPPE_CO_TRY_VOID(guard());
   if (request.data().empty()) co_return endpoint::bad_request("Request body is empty: expected the machine's configuration, the whole document");
   ConfigChange change;
-  auto work = [&change, &request, root = options_.root + "/"]() -> Result<machine::AppliedDocument> {
+  auto work = [&change, &request, &reply, standard = witness_.standard(), root = options_.root + "/"]() -> Result<machine::AppliedDocument> {
+    STEPPE_TRY([[maybe_unused]] const kernel::Fd lock, machine::lock_config(root));
     STEPPE_TRY(const std::optional<machine::AppliedDocument> last, machine::read_applied(root));
     ConfigBefore before{last ? std::optional(last->text) : std::nullopt, document_at(root + "run/steppe/" + std::string(machine::kStartedName)), document_at(root + "efi/steppe.hcl")};
     if (auto interfaces = device::enumerate_interfaces(); interfaces.ok()) before.interfaces = *std::move(interfaces);
-    STEPPE_TRY(change, plan_config_change(before, request.data()));
-    return machine::keep_applied(machine::applied_places(root), request.data());
+    before.has_file = [&root](const std::string& path) { return ::access((root + path).c_str(), F_OK) == 0; };
+    STEPPE_TRY(change, plan_config_change(before, request.data()));  // its findings quote lines: first without the secrets
+
+    hcl::Diagnostics ignored;
+    STEPPE_TRY(const std::string text, machine::restore_secrets(request.data(), machine::read_machine_config("config", before.applied.value_or(""), ignored).files));
+    if (text != request.data()) {
+      STEPPE_TRY(change, plan_config_change(before, text));
+    }
+
+    STEPPE_TRY(const machine::ConfigTrial trial, trial_for(standard, change, request.deadline()));
+    STEPPE_TRY(machine::AppliedDocument applied, machine::apply_on_trial(root, text, trial));
+    reply.set_trial(machine::describe_trial(root));
+    return applied;
   };
   Result<machine::AppliedDocument> kept = co_await io::run_blocking(loop_, work);
   if (!kept.ok()) co_return Failure(std::move(kept).error());
+  witness_.document_applied();
   // Also when nothing changes: the last time it may not have heard.
   if (const Result<> told = co_await tell_machine_service(); !told.ok()) {
     logger_.warn("the configuration counts from the next start on", {{"error", told.error()}});

@@ -6,6 +6,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/images/store.h"
+#include "agent/machine/config_witness.h"
 #include "agent/machine/machine_view.h"
 #include "agent/machine/node_child.h"
 #include "init/base/log.h"
@@ -54,6 +55,7 @@ class MachineApi {
 
   void serve(endpoint::Dispatcher& dispatcher);
   bool appliance() const { return appliance_; }
+  ConfigWitness& witness() { return witness_; }
   std::function<void()> on_change;  // after a verb that has changed slots, refusals or extensions
   // Whether PID 1 is ending this process because the machine ends. False on no appliance.
   io::Task<bool> going_down();
@@ -88,6 +90,8 @@ class MachineApi {
   io::Task<Outcome<>> run_node(std::vector<std::string> words, std::stop_token stop, schema::MachineSlotsChangeReply& reply);
   io::Task<Outcome<>> install(const schema::MachineInstallRequest& request, std::stop_token stop, schema::MachineSlotsChangeReply& reply);
   io::Task<Outcome<>> wipe(const schema::MachineWipeRequest& request, std::stop_token stop, schema::MachineSlotsChangeReply& reply);
+  io::Task<Outcome<>> set_time(const schema::MachineSetTimeRequest& request, const Call& call, schema::MachineTimeReply& reply);
+  io::Task<Outcome<>> tell_time(schema::ClusterTimeReply& reply);
   io::Task<Outcome<>> refuse_kexec();
   io::Task<Outcome<>> config_get(schema::MachineConfigReply& reply);
   io::Task<Outcome<>> config_apply(const schema::MachineConfigApplyRequest& request, const Call& call, schema::MachineConfigApplyReply& reply);
@@ -101,6 +105,7 @@ class MachineApi {
   MachineView view_;
   images::Store uploads_;
   NodeChild node_;
+  ConfigWitness witness_{loop_, options_.root + "/"};
 };
 
 }  // namespace steppe::machine_api

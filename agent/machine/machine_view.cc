@@ -12,6 +12,7 @@
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
 #include "init/machine/storage/content.h"
+#include "init/sys/device/disks.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/block_device.h"
 #include "init/sys/kernel/file_access.h"
@@ -248,6 +249,7 @@ Result<> MachineView::disks(schema::MachineDisksReply& reply) const {
   Result<std::vector<kernel::MountEntry>> mounts = kernel::parse_mountinfo(table.value_or(""));
   if (mounts.ok())
     for (const kernel::MountEntry& mount : *mounts) mounted.try_emplace(mount.device, mount.target);
+  const std::vector<device::Disk> found = device::enumerate_disks(path("/")).value_or(std::vector<device::Disk>());
   for (const kernel::DirectoryEntry& entry : names) {
     const std::string directory = path("/sys/block/") + entry.name;
     const uint64_t sectors = number_of(line_of(directory + "/size"));
@@ -258,6 +260,7 @@ Result<> MachineView::disks(schema::MachineDisksReply& reply) const {
     disk.set_name(entry.name);
     disk.set_model(line_of(directory + "/device/model"));
     disk.set_serial(line_of(directory + "/device/serial").empty() ? line_of(directory + "/serial") : line_of(directory + "/device/serial"));
+    if (const auto known = std::ranges::find(found, entry.name, &device::Disk::name); known != found.end()) disk.set_serial(to_utf8(known->serial));
     disk.set_size(sectors * kSector);
     disk.set_rotational(line_of(directory + "/queue/rotational") == "1");
     disk.set_removable(line_of(directory + "/removable") == "1");

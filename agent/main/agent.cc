@@ -14,10 +14,12 @@
 #include "agent/http/api.h"
 #include "agent/http/server.h"
 #include "agent/machine/appliance.h"
+#include "agent/machine/cluster_clock.h"
 #include "agent/machine/machine_api.h"
 #include "agent/main/agent_endpoint.h"
 #include "agent/main/client_role.h"
 #include "agent/main/cluster_role.h"
+#include "agent/routes/dual_stack.h"
 #include "agent/routes/front_door.h"
 #include "agent/routes/host_endpoint.h"
 #include "agent/routes/leaving.h"
@@ -67,6 +69,13 @@ client::EnvMap host_environment(const std::map<std::string, std::string, std::le
   return client::filter_host_env(entries, options.denied_env);
 }
 
+// A key keeps out other servers, but not clients and their calls.
+std::map<uint16_t, Ipv6Peers> ipv6_peers(const Settings& settings) {
+  const auto peers = [](bool authenticated) { return authenticated ? Ipv6Peers::kAll : Ipv6Peers::kNearby; };
+  const Ipv6Peers agents = peers(!settings.join.authority.empty() || (settings.acl.enabled && !settings.join.key.empty()));
+  return {{settings.http_port, peers(settings.acl.enabled || !settings.tls.client_authority.empty())}, {settings.rpc_port, agents}, {settings.serf_port, agents}};
+}
+
 // Everything an agent has, in the order it is made; the destructor takes it apart the other way round.
 class Agent {
  public:
@@ -80,7 +89,7 @@ class Agent {
         resolver_(endpoint::open_resolver()),
         tokens_(*loop_, settings_.acl.outage),
         dispatcher_(settings_.acl.enabled ? tokens_ : *resolver_, io::system_clock()),
-        network_(io::make_posix_network(*loop_)),
+        network_(with_dual_stack(io::make_posix_network(*loop_), ipv6_peers(settings_), logger_)),
         routes_([this] { return client_ ? client_->node_id() : std::string(); }),
         router_(*loop_, dispatcher_, routes_),
         failed_(*loop_) {}
@@ -104,6 +113,7 @@ class Agent {
   io::Task<void> shut_down();
   io::Task<void> watch_failure();
   io::Task<void> follow_leases(std::stop_token stop);
+  void tend_machine(io::Scope& scope);
   void fail(const Error& error);
   void reload();
   Result<> renew_certificates(const Settings& fresh);
@@ -249,6 +259,7 @@ Result<> Agent::listen() {
   ui::SiteSettings site{settings_.ui_enabled, settings_.acl.enabled, label.text, label.background_color, label.text_color};
   const auto api = [this](http::Request& request, http::ResponseWriter& writer) {
     metrics_.count(telemetry::Metric::kHttpRequest);
+    if (machine_->appliance()) machine_->witness().note_caller(request.remote);
     return api_->handle(request, writer);
   };
   http_ = std::make_unique<http::Server>(*loop_, io::system_rng(), logger_, std::move(options), front_door(*loop_, std::move(site), api));
@@ -357,6 +368,18 @@ std::string Agent::address_for_neighbours() const {
   return client::own_address(settings_.node, client::MachineView::look_at_network());
 }
 
+void Agent::tend_machine(io::Scope& scope) {
+  if (!machine_->appliance()) return;
+  const auto cluster = [this] {
+    server::Replica* server = cluster_->server();
+    return machine_api::ConfigWitness::Cluster{.joined = client_ ? client_->healthy() : server != nullptr && server->leader() != nullptr,
+                                               .has_others = server == nullptr || server->works_for_others() || server->servers().size() > 1,
+                                               .since_heartbeat = client_ ? std::optional(client_->standing().since_heartbeat) : std::nullopt};
+  };
+  scope.spawn(machine_->witness().run(router_, cluster, scope.token()));
+  scope.spawn(machine_api::follow_cluster_clock(*loop_, router_, logger_, scope.token()));
+}
+
 io::Task<void> Agent::follow_leases(std::stop_token stop) {
   if (!client_ || !machine_->appliance()) co_return;
   const auto who = [this] {
@@ -455,6 +478,7 @@ io::Task<void> Agent::life(int& exit_code) {
     if (sd_notify(0, "READY=1") > 0) report(scope);
     scope.spawn(machine_->watch_trial([this] { return client_ ? std::optional(client_->healthy()) : std::nullopt; }, scope.token()));
     leases.spawn(follow_leases(leases.token()));
+    tend_machine(leases);
   }
   scope.spawn(watch_failure());
   scope.spawn(io::return_free_memory(*loop_, scope.token()));

@@ -9,6 +9,7 @@
 #include "agent/client/api/node_sampler.h"
 #include "agent/container_tools/container_tools.h"
 #include "agent/client/docker_socket/node_containers.h"
+#include "agent/main/machine_debug.h"
 #include "agent/routes/metrics_endpoint.h"
 #include "agent/client/identity_endpoint.h"
 #include "agent/routes/task_api.h"
@@ -64,11 +65,26 @@ void set_collection(const Settings& settings, client::ClientConfig& config) {
   config.gc_interval = settings.gc_interval;
 }
 
-std::function<bool(schema::Node&)> network_refresher(const client::NodeConfig& about, const client::ContainerHost& containers) {
-  return [about, &containers, without_ipv4 = 0](schema::Node& known) mutable {
+// Also describes the drivers anew when an extension with programs has come.
+std::function<bool(schema::Node&)> network_refresher(const client::NodeConfig& about, const client::ContainerHost& containers, const client::DriverTable& drivers) {
+  const std::string extensions = kernel::machine_programs().value_or(kernel::ProgramSources()).extensions;
+  return [about, &containers, &drivers, extensions, layers = kernel::program_layers(extensions), without_ipv4 = 0](schema::Node& known) mutable {
+    const std::vector<std::string> before = std::exchange(layers, kernel::program_layers(extensions));
+    if (layers != before) client::fingerprint_drivers(drivers, io::system_clock().wall(), known);
     const bool moved = client::refresh_network(about, client::MachineView::look_at_network(), known, without_ipv4);
-    return containers.note_firewall(known) || moved;
+    return containers.note_firewall(known) || moved || layers != before;
   };
+}
+
+std::vector<client::DiskPlaces> disk_places(const client::ContainerHost& containers, const client::VolumeSettings& volumes, const client::NodeConfig& about) {
+  std::vector<client::DiskPlaces> places{{"container images", containers.data_root() + "/layers"},
+                                         {"container volume ", containers.data_root() + "/volumes", 2},
+                                         {"host volume ", volumes.volumes_dir, 1},
+                                         {"host path /", volumes.host_path_root, 2}};
+  for (const auto& [name, volume] : about.host_volumes) {
+    if (volumes.host_path_root.empty()) places.push_back({"host volume " + name, volume.path});
+  }
+  return places;
 }
 
 }  // namespace
@@ -78,7 +94,9 @@ Result<> ClientRole::open_drivers(const Settings& settings, const Places& places
   host.run_dir = places.run_dir;
   host.program = settings.executor;
   STEPPE_TRY(host_, executor::Host::open(std::move(host), io::system_clock()));
-  drivers_.push_back(raw_exec::make_driver(host_, settings.raw_exec_plugin));
+  std::optional<kernel::ProgramSources> programs = kernel::machine_programs();
+  if (programs && !settings.docker_plugin.host_path_root.empty()) programs->host_paths = settings.docker_plugin.host_path_root;
+  drivers_.push_back(raw_exec::make_driver(host_, settings.raw_exec_plugin, "raw_exec", programs));
   drivers_.push_back(exec::make_driver(host_, {settings.exec_plugin, settings.chroot_env}));
   drivers::ContainerOptions docker = settings.docker_plugin, podman = settings.podman_plugin;
   if (docker.data_root.empty()) docker.data_root = settings.data_dir + "/containers";
@@ -92,8 +110,8 @@ Result<> ClientRole::open_drivers(const Settings& settings, const Places& places
   const auto make_exec = [](const std::string& name, const launcher::Isolation& isolation) {
     return exec::make_driver(isolation.host, {isolation.options, isolation.chroot_env, {}, name});
   };
-  drivers_.push_back(java::make_driver({host_, settings.java_plugin, settings.chroot_env, make_exec}, path));
-  drivers_.push_back(qemu::make_driver({host_, settings.exec_plugin, settings.chroot_env, make_exec}, settings.qemu_plugin, path));
+  drivers_.push_back(java::make_driver({host_, settings.java_plugin, settings.chroot_env, make_exec, programs}, path));
+  drivers_.push_back(qemu::make_driver({host_, settings.exec_plugin, settings.chroot_env, make_exec, programs}, settings.qemu_plugin, path));
   drivers_.push_back(sidecar::make_driver(raw_exec::make_driver(host_, {.enabled = true}, "connect"), settings.program, std::string(proxy::kSidecarCommand)));
   if (settings.dev) drivers_.push_back(mock::make_driver(io::system_clock()));
   for (const auto& driver : drivers_) {
@@ -138,6 +156,7 @@ void ClientRole::open_endpoints(const Settings& settings) {
   sampler_ = std::make_unique<client::NodeSampler>(*client_, sampler_options(settings.telemetry, settings.name));
   api_->remote_exec = settings.remote_exec;
   region_ = settings.region;
+  machine_debug_ = settings.acl.enabled || settings.machine_debug;
   meta_ = std::make_unique<client::NodeMeta>(*client_);
   disks_ = std::make_unique<client::DiskGiver>(*client_, server::disk_token);
 
@@ -157,6 +176,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   if (!machine.unguarded.empty()) role->logger_.warn("artifacts are unpacked without a sandbox", {{"reason", machine.unguarded}});
   client::NodeConfig about = settings.node;
   if (role->host_->cgroup_parent() != nullptr) about.cgroup_parent = role->host_->cgroup_parent()->path();
+  about.host_volumes = place_host_volumes(settings);
   about.network_modes = role->containers_->network_modes();
   about.container_bridge_address = role->containers_->bridge_address();
   about.own_bridges = {settings.network.bridge_name, settings.docker_plugin.bridge_name};
@@ -187,12 +207,13 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   services.state_dir = config.state_dir;
   role->services_ = std::make_unique<client::ServiceHost>(*role->loop_, io::system_rng(), role->logger_, servers, role->containers_.get(), std::move(services));
   config.services = role->services_.get();
-  config.host_volumes = settings.node.host_volumes;
+  config.host_volumes = about.host_volumes;
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
+  config.disk_places = disk_places(*role->containers_, volumes, about);
   volumes.catalog = role->services_->catalog_lookup();
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
   config.volumes = role->volumes_.get();
-  config.refresh_network = network_refresher(about, *role->containers_);
+  config.refresh_network = network_refresher(about, *role->containers_, role->table_);
   client::ArtifactSettings artifact = settings.artifact;
   artifact.alloc_dir = places.alloc_dir;
   artifact.catalog = role->services_->catalog_lookup();
@@ -227,6 +248,7 @@ ClientRole::~ClientRole() {
 void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   client::serve_identity(dispatcher, *client_, region_);
   api_->serve(dispatcher);
+  serve_machine_debug(dispatcher, {*loop_, logger_, host_, machine_debug_});
   container_tools_->serve(dispatcher);
   services_->add_methods(dispatcher);
   meta_->serve(dispatcher);

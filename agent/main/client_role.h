@@ -105,6 +105,7 @@ class ClientRole {
   std::unique_ptr<client::DiskGiver> disks_;
   std::unique_ptr<client::NodeSampler> sampler_;
   std::string node_name_, region_;
+  bool machine_debug_ = false;
   std::atomic<bool> heartbeating_ = false;
   std::atomic<bool> turned_ = true, ended_ = false;
   mutable std::mutex standing_mutex_;

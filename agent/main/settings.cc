@@ -296,6 +296,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.shown = shown_of(config, settings, files);
   settings.encrypted = !config.server.encrypt.empty();
   settings.acl = acl_of(config);
+  settings.machine_debug = config.machine_debug;
   settings.machine_open = config.machine_api == "open";
   settings.node = node_of(config);
   settings.node.tls_enabled = config.tls.http;

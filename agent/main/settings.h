@@ -51,6 +51,7 @@ struct Settings {
   std::string advertise_rpc;        // "HOST:PORT" by which other agents reach this one; empty: as advertise_address
   JoinSettings join;
   acl::Settings acl;
+  bool machine_debug = false;
   bool machine_open = false;        // machine_api = "open"
   std::optional<log::Level> log_level = log::Level::kInfo;  // absent: OFF
   LogFileSettings log_file;

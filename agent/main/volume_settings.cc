@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <ranges>
 
+#include "init/sys/kernel/host_path.h"
 #include "init/sys/kernel/mounts.h"
 
 namespace steppe::agent {
@@ -48,6 +49,21 @@ client::VolumeSettings volume_settings_of(const Settings& settings, const std::s
     if (!failed) *path = whole;
   }
   return out;
+}
+
+std::map<std::string, client::HostVolume> place_host_volumes(const Settings& settings) {
+  std::map<std::string, client::HostVolume> volumes = settings.node.host_volumes;
+  const std::string& root = settings.docker_plugin.host_path_root;
+  for (auto& [name, volume] : volumes) {
+    if (root.empty() || !volume.path.starts_with('/')) continue;
+
+    const kernel::HostPlace place = kernel::place_host_path(root, volume.path, kernel::NamedBy::kOwner);
+    volume.path = place.kind == kernel::HostPlace::Kind::kAbsent ? root + place.path : place.path;
+    volume.read_only = volume.read_only || place.kind != kernel::HostPlace::Kind::kData;
+    std::error_code ignored;  // the node's check says what is wrong
+    std::filesystem::create_directories(volume.path, ignored);
+  }
+  return volumes;
 }
 
 bool unmount_below(const std::string& directory) {

@@ -12,4 +12,7 @@ client::VolumeSettings volume_settings_of(const Settings& settings, const std::s
 // Detaches all that is mounted below the directory, so that removing it reaches into no volume. False: something stays.
 bool unmount_below(const std::string& directory);
 
+// The `host_volume` blocks. On a node with host_path_root their paths follow its rule, and are created. Blocks.
+std::map<std::string, client::HostVolume> place_host_volumes(const Settings& settings);
+
 }  // namespace steppe::agent

@@ -11,6 +11,8 @@ namespace steppe::model {
 
 // A node has this attribute, with the reason, while its own disk does not answer. Nothing new is placed on it.
 inline constexpr std::string_view kDiskTroubleAttribute = "steppe.disk.unresponsive";
+// The same for a disk that is nearly full. The second is no part of the class, and names the largest users.
+inline constexpr std::string_view kDiskFullAttribute = "steppe.disk.full", kDiskUsersAttribute = "unique.storage.full";
 
 // "v1:HASH": equal for nodes that a scheduler may treat alike. Hashes datacenter, class, pool, resources, attributes and
 // meta, without what is below `unique.`; not id, name, address, status, drain or indexes. The same on every machine and

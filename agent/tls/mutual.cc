@@ -11,6 +11,7 @@
 
 #include "agent/tls/certificate.h"
 #include "agent/tls/record_layer.h"
+#include "agent/tls/vouched_time.h"
 #include "init/base/assert.h"
 #include "init/base/bytes.h"
 #include "init/base/secret.h"
@@ -127,6 +128,11 @@ int SecureLink::verify(X509_STORE_CTX* store, void*) {
     verdict.text = std::format("its certificate cannot be checked: {}", X509_verify_cert_error_string(verdict.fault));
   }
   if (verdict.fault == X509_V_OK && verdict.dates == X509_V_OK) return 1;
+  if (std::tm from{}; verdict.only_dates() && verdict.dates == X509_V_ERR_CERT_NOT_YET_VALID &&
+                      ASN1_TIME_to_tm(X509_get0_notBefore(X509_STORE_CTX_get0_cert(store)), &from) == 1 &&
+                      from.tm_year < 200)
+    vouched_unix_ns = int64_t{::timegm(&from)} * 1'000'000'000;
+
   // What the peer is told: its dates, or that nobody vouches for it.
   X509_STORE_CTX_set_error(store, self.takes_strangers_  ? X509_V_OK
                                   : verdict.only_dates() ? X509_V_ERR_CERT_HAS_EXPIRED

@@ -23,14 +23,15 @@ new_disk() {
 }
 
 uefi=(-drive "if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd" -drive "if=pflash,format=raw,file=$work/vars")
-# pc MEMORY-MIB QEMU-WORDS...: a q35 with SeaBIOS, unless the words have $uefi. `monitor COMMAND` asks its QEMU.
+# pc MEMORY-MIB QEMU-WORDS...: a q35 with SeaBIOS, unless the words have $uefi. `monitor COMMAND` asks its QEMU. $dhcp has more
+# options for its network.
 pc() {
   end_guest
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
   readies=$(said '^steppe: ready$')
   qemu-system-x86_64 -machine q35 -accel tcg -cpu max -smp 1 -m "$1" -nodefaults -display none -device virtio-rng-pci \
     -chardev "file,id=console,path=$console,append=on" -serial chardev:console -monitor "unix:$work/monitor,server,nowait" \
-    -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$api_port-:4646" -device virtio-net-pci,netdev=net,romfile= "${@:2}" </dev/null >>"$work/qemu.out" 2>&1 &
+    -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$api_port-:4646${dhcp:-}" -device virtio-net-pci,netdev=net,romfile= "${@:2}" </dev/null >>"$work/qemu.out" 2>&1 &
   guest_pid=$!
 }
 monitor() {

@@ -13,9 +13,9 @@ std::vector<Command> machine_rows() {
       {"machine config apply",
        "<path>",
        "replace it; says what counts at once and what needs a reboot",
-       {kJson},
+       {kJson, {"deadline", kText, "the previous one returns unless this works by then (default 4m; 0: never)"}},
        machine_config_apply},
-      {"machine config get", "", "print it", {kJson}, machine_config_get},
+      {"machine config get", "", "print it, without the content of secret files", {kJson}, machine_config_get},
       {"machine disks", "", "list disks and partitions", {kJson}, machine_disks},
       {"machine dmesg", "", "print the kernel's log", {kJson, kTail}, machine_dmesg},
       {"machine extension", "", "drivers, firmware and files that images need beside what they hold"},
@@ -64,7 +64,6 @@ std::vector<Command> machine_rows() {
        "put a signed image into a slot: the next start tries it",
        {kDowngrade, kSha256},
        machine_stage},
-      {"machine time", "", "show the clock and how well it is kept", {kJson}, machine_time},
       {"machine try", "<version>", "try an image at the next start that lies in a slot", {kDowngrade}, machine_try},
       {"machine wipe",
        "",
@@ -85,6 +84,22 @@ std::vector<Command> machine_configure_rows() {
   };
 }
 
+std::vector<Command> machine_repair_rows() {
+  return {
+      {"machine debug",
+       "[command] [args...]",
+       "open a root shell on the machine, from its task root",
+       {{"i", kSwitch, "pass standard input (default true)"},
+        {"t", kSwitch, "use a terminal (default: when there is one)"}},
+       machine_debug},
+      {"machine time",
+       "",
+       "show the clock and how well it is kept",
+       {kJson, {"set", kText, "set it to an RFC 3339 time, or with `now` to this computer's"}},
+       machine_time},
+  };
+}
+
 std::vector<Command> machine_validate_rows() {
   return {
       {"machine validate", "<path>", "check a machine's configuration as a node does", {}, machine_validate},
@@ -96,6 +111,7 @@ std::vector<Command> machine_validate_rows() {
 void add_machine_commands(std::vector<Command>& all) {
   add_rows(all, machine_rows());
   add_rows(all, machine_configure_rows());
+  add_rows(all, machine_repair_rows());
   add_rows(all, machine_validate_rows());
 }
 

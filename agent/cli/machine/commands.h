@@ -40,4 +40,6 @@ io::Task<int> machine_config_apply(Context& context, const Flags& flags);
 // Makes the machine's verbs go to the node of that name, id or beginning of an id.
 io::Task<Result<>> aim_at_machine(Context& context, std::string node);
 
+io::Task<int> machine_debug(Context& context, const Flags& flags);
+
 }  // namespace steppe::cli

@@ -4,6 +4,7 @@
 #include <format>
 #include <span>
 
+#include "agent/cli/alloc/exec_session.h"
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/core/local_file.h"
 #include "agent/cli/core/show.h"
@@ -15,6 +16,7 @@
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/io/wait.h"
+#include "init/json/writer.h"
 #include "init/machine/machine_config.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/file_access.h"
@@ -48,6 +50,8 @@ void print(Ui& ui, const schema::MachineInfoReply& reply) {
   rows.push_back({"Up", seconds_text(reply.uptime_s())});
   rows.push_back({"Processors", std::to_string(reply.processors())});
   rows.push_back({"Memory", std::format("{} of {} available", size_text(reply.memory_available()), size_text(reply.memory_total()))});
+  if (!reply.configuration().empty()) rows.push_back({"Configuration", printable(reply.configuration())});
+  for (const std::string& problem : reply.problems()) rows.push_back({"Problem", printable(problem)});
   if (!reply.last_end().empty()) rows.push_back({"Last End", reply.last_end()});
   if (!reply.reset().empty()) rows.push_back({"Next Start", std::format("a reset makes {} (machine wipe -cancel takes it back)", reply.reset())});
   ui.line(key_values(rows));
@@ -154,6 +158,20 @@ io::Task<int> follow_logs(Context& context, const Flags& flags) {
 }
 
 // ---- Changes
+
+io::Task<int> set_time(Context& context, const Flags& flags) {
+  const Result<WallTime> wanted = flags.text("set") == "now" ? Result<WallTime>(context.loop().wall()) : parse_rfc3339(flags.text("set"));
+  if (!wanted.ok() || !flags.words().empty()) co_return usage(context, "-set takes now, or a time such as 2027-01-31T12:00:00Z");
+
+  schema::MachineSetTimeRequest request;
+  request.set_now(wanted->unix_ns);
+  schema::MachineTimeReply reply;
+  const Result<> done = co_await context.put_into("/v1/machine/time", {}, request, &reply);
+  if (!done.ok()) co_return fail(context, "setting the clock", done.error());
+  if (flags.on("json")) co_return print_json(context, reply);
+  print(context.ui(), reply);
+  co_return 0;
+}
 
 using SlotsChange = schema::MachineSlotsChangeRequest;
 using End = schema::MachineEndRequest;
@@ -273,7 +291,7 @@ io::Task<int> machine_services(Context& context, const Flags& flags) { return sh
 io::Task<int> machine_disks(Context& context, const Flags& flags) { return show<schema::MachineDisksReply>(context, flags, "disks"); }
 io::Task<int> machine_mounts(Context& context, const Flags& flags) { return show<schema::MachineMountsReply>(context, flags, "mounts"); }
 io::Task<int> machine_processes(Context& context, const Flags& flags) { return show<schema::MachineProcessesReply>(context, flags, "processes"); }
-io::Task<int> machine_time(Context& context, const Flags& flags) { return show<schema::MachineTimeReply>(context, flags, "time"); }
+io::Task<int> machine_time(Context& context, const Flags& flags) { return flags.given("set") ? set_time(context, flags) : show<schema::MachineTimeReply>(context, flags, "time"); }
 io::Task<int> machine_slots(Context& context, const Flags& flags) { return show<schema::MachineSlotsReply>(context, flags, "slots"); }
 
 io::Task<int> machine_reboot(Context& context, const Flags& flags) { return change(context, flags, kRebootVerb); }
@@ -351,7 +369,19 @@ io::Task<int> machine_extension_remove(Context& context, const Flags& flags) {
   co_return co_await put(context, "stage", "removing the extension", std::move(request));
 }
 
-// The document as it was applied, byte for byte.
+io::Task<int> machine_debug(Context& context, const Flags& flags) {
+  std::string command;
+  json::Writer writer(&command);
+  writer.begin_array();
+  for (const std::string& word : flags.words()) writer.text(word);
+  writer.end_array();
+
+  http::Query query;
+  query.add("command", std::move(command));
+  return run_session(context, flags, "/v1/machine/debug", std::move(query));
+}
+
+// The document as it was applied, byte for byte but for secret files.
 io::Task<int> machine_config_get(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return usage(context, "This command takes no arguments");
   schema::MachineConfigReply reply;
@@ -366,7 +396,9 @@ io::Task<int> machine_config_apply(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <path>");
   Result<std::string> text = io::read_path(flags.words()[0], Bytes{machine::kMaxConfigBytes});
   if (!text.ok()) co_return fail(context, "reading configuration", text.error());
-  Result<http::Response> answer = co_await context.request("PUT", "/v1/machine/config", {}, *std::move(text));
+  http::Query query;
+  if (flags.given("deadline")) query.add("deadline", flags.text("deadline"));
+  Result<http::Response> answer = co_await context.request("PUT", "/v1/machine/config", std::move(query), *std::move(text));
   if (!answer.ok()) co_return fail(context, "applying the configuration", answer.error());
   schema::MachineConfigApplyReply reply;
   Result<> read = read_answer(answer->body, &reply);
@@ -374,6 +406,7 @@ io::Task<int> machine_config_apply(Context& context, const Flags& flags) {
   if (flags.on("json")) co_return print_json(context, reply);
   context.ui().line(reply.summary());
   if (reply.live_size() > 0) context.ui().line("Counts now: " + join(std::vector<std::string>(reply.live().begin(), reply.live().end()), ", "));
+  if (!reply.trial().empty()) context.ui().line(std::format("The configuration is {}", reply.trial()));
   if (reply.need_reboot_size() > 0) context.ui().line(std::format("The rest takes effect at the next start: {} machine reboot", context.program()));
   co_return 0;
 }

@@ -37,6 +37,9 @@ io::Task<int> machine_validate(Context& context, const Flags& flags) {
   if (!text.ok()) co_return fail(context, "reading configuration", text.error());
   Result<machine::MachineConfig> config = machine::validate_machine_config(path, *text, config::check_text);
   if (!config.ok()) co_return fail(context, "parsing configuration", config.error());
+  // Without file blocks, another source or the image may have them.
+  const auto may_be_there = [&](const std::string& file) { return config->files.empty() || !file.starts_with("/etc/") || file.starts_with("/etc/ssl/") || config->files.contains(file); };
+  if (const Result<> found = config::check_tls_files(config->agent, may_be_there); !found.ok()) co_return fail(context, "checking configuration", found.error());
   const Result<bool> with_signature = is_signed(*text);
   if (!with_signature.ok()) co_return fail(context, "checking the signature", with_signature.error());
   context.ui().line(context.ui().green("Configuration is valid!"));

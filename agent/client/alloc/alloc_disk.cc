@@ -38,6 +38,26 @@ Result<AllocDir> build_directory(const ClientContext& context, const DirectoryPl
   return built;
 }
 
+// Adds the writable layers and anonymous volumes of the allocation's containers.
+Result<kernel::TreeUsage> with_containers(Result<kernel::TreeUsage> usage, const std::string& path,
+                                          const std::string& alloc_id) {
+  constexpr uint64_t kMostLayerEntries = 1'000'000;
+  const Result<kernel::Beneath> roots = kernel::Beneath::at(path);
+  if (!usage.ok() || !roots.ok()) return usage;
+
+  STEPPE_TRY(const auto attempts, roots->list(""));
+  for (const kernel::DirectoryEntry& attempt : attempts) {
+    if (!attempt.name.starts_with(alloc_id + ".")) continue;
+    const kernel::TreeUsage layer =
+        kernel::tree_usage(*roots, attempt.name, kMostLayerEntries).value_or(kernel::TreeUsage());
+    usage->bytes.count += layer.bytes.count;
+    usage->entries += layer.entries;
+    usage->complete = usage->complete && layer.complete;
+    usage->too_deep = usage->too_deep || layer.too_deep;
+  }
+  return usage;
+}
+
 }  // namespace
 
 std::string disk_excess(const kernel::TreeUsage& usage, uint64_t limit_mb) {
@@ -144,10 +164,11 @@ io::Task<Result<>> AllocDisk::remove() {
 }
 
 io::Task<bool> AllocDisk::measure(std::vector<int> pids, uint64_t limit_mb) {
-  const Result<kernel::TreeUsage> usage =
-      co_await io::run_blocking(context_.loop, [&] { return directory_->usage(pids); });
+  const Result<kernel::TreeUsage> usage = co_await io::run_blocking(
+      context_.loop, [&] { return with_containers(directory_->usage(pids), context_.container_roots, id_); });
   if (!usage.ok()) co_return false;
 
+  used_ = usage->bytes;
   const bool was_within = excess_.empty();
   const uint64_t limit = Bytes::mib(limit_mb).count;
   excess_ = disk_excess(*usage, limit_mb);

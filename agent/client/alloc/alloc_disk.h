@@ -37,8 +37,10 @@ class AllocDisk {
   // Whatever tasks have left mounted there is detached, and keeps its files. After kTimeout the removal goes on.
   io::Task<Result<>> remove();
 
-  // Looks at what it takes, with the deleted files that `pids` hold. True: it has just gone over `limit_mb`.
+  // Looks at what it takes, with its containers' layers and the deleted files that `pids` hold.
+  // True: it has just gone over `limit_mb`.
   io::Task<bool> measure(std::vector<int> pids, uint64_t limit_mb);
+  Bytes used() const { return used_; }  // as last measured
   // By how much it was over, as last measured; what cannot be measured is over by any amount.
   uint64_t over() const { return over_; }
   const std::string& excess() const { return excess_; }  // the same in words; empty while it is not over
@@ -61,6 +63,7 @@ class AllocDisk {
   bool copying_ = false;
   std::string note_;
 
+  Bytes used_;
   uint64_t over_ = 0;
   std::string excess_;
   std::optional<MonoTime> asked_;

@@ -326,7 +326,10 @@ io::Task<void> AllocRunner::end_run_time(uint64_t serial, Duration left) {
 io::Task<void> AllocRunner::watch_disk() {
   if (std::exchange(watching_disk_, true)) co_return;
 
-  while (!finished() && (co_await io::sleep_for(context_.loop, context_.disk_interval, scope_.token())).ok()) {
+  while (!finished()) {
+    (void)co_await disk_wanted_.wait(io::Deadline::in(context_.loop, context_.disk_interval, scope_.token()));
+    if (scope_.token().stop_requested()) break;
+
     std::vector<int> pids;
     for (const std::unique_ptr<TaskRunner>& task : tasks_) {
       const Result<drivers::TaskStats> stats = co_await task->stats();
@@ -335,6 +338,7 @@ io::Task<void> AllocRunner::watch_disk() {
     if (detached_ || finished()) break;
 
     const bool went_over = co_await disk_.measure(std::move(pids), disk_limit_mb(*alloc_));
+    disk_wanted_.reset();
     if (!went_over || detached_ || finished()) continue;
     if (context_.hold_to_disk) end_for_disk("this node ends what does");
     else emit_event("", disk_event(*alloc_, disk_.excess() + ": it goes on as long as the node's disk has room"));
@@ -347,6 +351,10 @@ void AllocRunner::end_for_disk(std::string_view shortage) {
 
   logger_.warn("alloc is ended for its use of the disk", {{"why", disk_.excess()}, {"because", shortage}});
   fail_tasks(disk_event(*alloc_, std::format("{}, and {}", disk_.excess(), shortage)));
+}
+
+void AllocRunner::kill_for_disk() {
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) scope_.spawn(task->kill_now());
 }
 
 // ---- What the servers and operators ask ----

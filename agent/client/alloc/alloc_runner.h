@@ -35,6 +35,11 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   void end_cut_off();
   // Fails the tasks of an allocation that is over its ephemeral_disk. `shortage` says why now.
   void end_for_disk(std::string_view shortage);
+  // After end_for_disk(): its tasks get no time to stop, in which they would fill the rest of the disk.
+  void kill_for_disk();
+  // Has its disk measured now instead of at the next interval. disk_measured() is false until that is done.
+  void measure_disk() { disk_wanted_.set(); }
+  bool disk_measured() const { return !watching_disk_ || !disk_wanted_.is_set(); }
   // Withdraws its services, lets the group's shutdown_delay pass, and restarts. kAllTasks revives those that have ended.
   // kInvalid once the servers want the allocation to be over.
   enum class Restart : uint8_t { kRunningTasks, kAllTasks };
@@ -140,6 +145,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   bool stop_delayed_ = false;  // by the group's shutdown_delay, now or before
   bool released_ = false;  // the secrets and the hooks are released, or on their way out or back
   bool releasing_ = false;  // release_or_revive() runs
+  io::Event disk_wanted_{context_.loop};
   bool watching_disk_ = false;
   bool ended_for_disk_ = false;
   bool detached_ = false;

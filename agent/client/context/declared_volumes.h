@@ -32,6 +32,7 @@ class DeclaredVolumes final : public TaskVolumes {
   // called when one of them answers.
   io::Task<void> start(io::Scope& scope, std::function<void()> offered);
   void describe(schema::Node& node) const;
+  const std::string& path_of(const std::string& name) const { return volumes_.at(name).path; }
   bool contains(const std::string& name) const { return volumes_.contains(name); }
 
   io::Task<Result<Opened>> open(Request request, std::stop_token stop) override;

@@ -49,6 +49,8 @@ class TaskRunner final : private TaskActions {
 
   void open_gate();
   void kill(TaskEvent why, TaskMachine::KillMode mode, TaskMachine::KillMeaning meaning);
+  // SIGKILL to what runs of it.
+  io::Task<void> kill_now();
   void restart(std::string reason) override;
   void restart_unhealthy(std::string reason);  // counted by the restart policy
   void revive();
@@ -93,7 +95,6 @@ class TaskRunner final : private TaskActions {
   void watch();
   io::Task<void> watch_exit();
   io::Task<void> stop(int signal, Duration grace);
-  io::Task<void> kill_now();
   io::Task<void> clear_away(std::shared_ptr<drivers::Task> ended);
   io::Task<void> find_attempt(const StoredTask& stored);
 

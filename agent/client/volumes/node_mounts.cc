@@ -13,10 +13,11 @@
 #include "init/io/posix_net.h"
 #include "init/io/resolve.h"
 #include "init/machine/storage/content.h"
+#include "init/machine/storage/device_reader.h"
 #include "init/sys/device/disks.h"
-#include "init/sys/kernel/block_device.h"
 #include "init/sys/kernel/file_system.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/host_path.h"
 
 namespace steppe::client {
 namespace {
@@ -25,42 +26,58 @@ constexpr Duration kMountPeriod = std::chrono::seconds(5), kShareConnectLimit = 
 constexpr Duration kMountLimit = std::chrono::minutes(1);
 constexpr uint16_t kNfsPort = 2049, kSmbPort = 445;
 
-class DeviceReader final : public machine::BlockReader {
- public:
-  explicit DeviceReader(kernel::BlockDevice device) : device_(std::move(device)) {}
-  uint32_t block_bytes() const override { return device_.block_bytes(); }
-  uint64_t blocks() const override { return device_.bytes() / block_bytes(); }
-  Result<> read(uint64_t first, ByteSpan into) override { return device_.read(first * block_bytes(), into); }
-
- private:
-  kernel::BlockDevice device_;
-};
-
 Result<std::string> ask_device(const std::string& path, Result<std::string> (*question)(machine::BlockReader&)) {
-  STEPPE_TRY(kernel::BlockDevice device, kernel::BlockDevice::open(path, kernel::BlockDevice::Access::kRead));
-  DeviceReader reader(std::move(device));
+  STEPPE_TRY(storage::DeviceReader reader, storage::DeviceReader::open(path));
   return question(reader);
 }
 
-Result<std::string> find_device(const MountSettings& wanted) {
+// Changes when the device is written to or replaced. Reading it does not wake the disk.
+std::string write_mark(const std::string& path) {
+  constexpr size_t kSectorsWritten = 6;  // Documentation/block/stat.rst
+  const std::string directory = "/sys/class/block" + path.substr(path.rfind('/'));
+  const std::string statistics = kernel::read_host_file(directory + "/stat").value_or("");
+  std::vector<std::string_view> counts = split(statistics, ' ');
+  std::erase(counts, "");
+  counts.resize(kSectorsWritten + 1);
+  return kernel::read_host_file(directory + "/uevent").value_or("").append(counts.back());
+}
+
+std::string label_of_device(const std::string& path, NodeMounts::Labels& known) {
+  const std::string mark = write_mark(path);
+  if (known.contains(path) && known[path].first == mark) return known[path].second;
+
+  const Result<std::string> label = ask_device(path, storage::label_of);
+  if (label.ok()) known[path] = {mark, *label};
+  return label.value_or("");
+}
+
+Result<std::string> find_device(const MountSettings& wanted, NodeMounts::Labels& labels) {
   STEPPE_TRY(const std::vector<device::Disk> disks, device::enumerate_disks());
-  std::vector<std::string> found;
+  std::vector<std::string> found, all = device::enumerate_arrays();
   for (const device::Disk& disk : disks) {
-    // A machine has no udev to make these links.
     if (std::ranges::contains(disk.links, wanted.device)) return disk.path;
     if (!wanted.serial.empty() && disk.serial == wanted.serial) found.push_back(disk.path);
-    if (!wanted.serial.empty() || !wanted.device.empty()) continue;
-    std::vector<std::string> paths{disk.path};
-    for (const device::DiskPartition& partition : disk.partitions) paths.push_back(partition.path);
-    std::ranges::copy_if(paths, std::back_inserter(found), [&](const std::string& path) {
-      return ask_device(path, storage::label_of).value_or("") == wanted.label;
-    });
+    all.push_back(disk.path);
+    for (const device::DiskPartition& partition : disk.partitions) all.push_back(partition.path);
   }
   if (!wanted.device.empty()) return wanted.device;
+
+  const auto has_label = [&](const std::string& path) { return label_of_device(path, labels) == wanted.label; };
+  if (wanted.serial.empty()) std::ranges::copy_if(all, std::back_inserter(found), has_label);
   if (found.size() == 1) return found.front();
+
   const std::string what = wanted.serial.empty() ? "label " + wanted.label : "serial " + wanted.serial;
   if (found.empty()) return {Code::kNotFound, "no disk has the " + what};
   return {Code::kExists, std::format("several disks have the {}: {}", what, join(found, ", "))};
+}
+
+// Of fstab(5): for mount(8) and systemd, or what holds here in any case.
+bool is_for_fstab(std::string_view option) {
+  return option.starts_with("x-") || option.starts_with("comment=") ||
+         std::ranges::contains(split("defaults nofail _netdev auto noauto user users nouser bg fg rw exec async atime "
+                                     "relatime nosuid nodev",
+                                     ' '),
+                               option);
 }
 
 // mount(8)'s words for flags become flags; the others are the file system's.
@@ -70,7 +87,9 @@ kernel::MountRequest mount_request(const MountSettings& wanted, std::string targ
   for (const std::string& option : wanted.options) {
     if (option == "noatime") request.flags |= MS_NOATIME;
     else if (option == "noexec") request.flags |= MS_NOEXEC;
-    else request.data += (request.data.empty() ? "" : ",") + option;
+    else if (option == "nodiratime") request.flags |= MS_NODIRATIME;
+    else if (option == "ro") request.flags |= MS_RDONLY;
+    else if (!is_for_fstab(option)) request.data += (request.data.empty() ? "" : ",") + option;
   }
   return request;
 }
@@ -101,6 +120,7 @@ NodeMounts::NodeMounts(NodeLink& node) : node_(node) {
   for (const auto& [name, wanted] : node.settings.mounts) {
     faults_[name] = "it is not mounted yet";
     guards_.try_emplace(name, node.loop);
+    labels_[name] = std::make_shared<Labels>();
   }
 }
 
@@ -119,9 +139,9 @@ std::string NodeMounts::mount_point(const std::string& name) const {
 
 io::Task<Result<>> NodeMounts::mount_disk(const std::string& name, std::stop_token stop) {
   const MountSettings& wanted = node_.settings.mounts.at(name);
-  auto look = [wanted, target = mount_point(name)]() -> Result<kernel::MountRequest> {
+  auto look = [wanted, target = mount_point(name), labels = labels_.at(name)]() -> Result<kernel::MountRequest> {
     kernel::MountRequest found = mount_request(wanted, target);
-    STEPPE_TRY(found.source, find_device(wanted));
+    STEPPE_TRY(found.source, find_device(wanted, *labels));
     STEPPE_TRY(found.type, ask_device(found.source, storage::content_of));
     return found;
   };
@@ -136,13 +156,19 @@ io::Task<Result<>> NodeMounts::mount_disk(const std::string& name, std::stop_tok
     STEPPE_CO_TRY_VOID(co_await make_ext4(node_.loop, request.source, std::move(options), stop));
     request.type = "ext4";
   }
-  if (!std::ranges::contains(split("ext4 xfs btrfs vfat", ' '), request.type)) {
+  if (!std::ranges::contains(split("ext4 xfs btrfs vfat exfat ntfs", ' '), request.type)) {
     co_return Error(Code::kUnsupported,
                     std::format("{} holds {}, which is neither mounted nor formatted. Of a disk with "
                                 "partitions, name one by label or device",
                                 request.source, request.type));
   }
-  co_return co_await guarded(name, [request] { return kernel::mount_device(request); }, stop);
+  if (request.type == "ntfs") request.type = "ntfs3";
+  const Result<> mounted = co_await guarded(name, [request] { return kernel::mount_device(request); }, stop);
+  if (mounted.ok() || mounted.error().code() != Code::kUnsupported || node_.settings.host_path_root.empty())
+    co_return mounted;
+  co_return Error(Code::kUnsupported,
+                  std::format("{}: build the image with -var {}", mounted.error().message(),
+                              request.type == "xfs" || request.type == "btrfs" ? "drivers=full" : "filesystems=true"));
 }
 
 io::Task<Result<>> NodeMounts::mount_share(const std::string& name, std::stop_token stop) {
@@ -151,6 +177,11 @@ io::Task<Result<>> NodeMounts::mount_share(const std::string& name, std::stop_to
   kernel::MountRequest request = mount_request(wanted, mount_point(name));
   request.source = source_of_mount(wanted);
   request.type = nfs ? "nfs4" : "cifs";
+  if (nfs && (option_value(wanted, "vers=3") || option_value(wanted, "nfsvers=3"))) {
+    request.type = "nfs";
+    // Locks of version 3 need rpc.statd, which a machine does not have.
+    if (!std::ranges::contains(wanted.options, "lock")) request.data += ",nolock";
+  }
   std::string host =
       nfs ? wanted.nfs.substr(0, wanted.nfs.find(":/")) : wanted.smb.substr(2, wanted.smb.find('/', 2) - 2);
   std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
@@ -193,8 +224,8 @@ io::Task<Result<>> NodeMounts::mount(std::string name, std::stop_token stop) {
     if (!own_directory.empty()) STEPPE_TRY_VOID(private_directory(own_directory));
     std::error_code ignored;  // opening it says what is wrong
     std::filesystem::create_directories(target, ignored);
-    STEPPE_TRY(const kernel::Beneath below, kernel::Beneath::at(target));
-    if (const auto entries = below.list("", 1); entries.ok() && entries->empty()) return false;
+    STEPPE_TRY_VOID(kernel::Beneath::at(target));
+    if (!kernel::holds_data(target)) return false;
     return {Code::kExists, target + " is not empty, and mounting would hide its files"};
   };
   STEPPE_CO_TRY(const bool mounted, co_await guarded(name, std::move(mounted_already), stop));

@@ -10,6 +10,9 @@ namespace steppe::client {
 // The disks and shares of the client's `mount` blocks. Each is offered as a host volume while it is mounted, and only then.
 class NodeMounts {
  public:
+  // By device: a mark of its last write, and its label then.
+  using Labels = std::map<std::string, std::pair<std::string, std::string>>;
+
   explicit NodeMounts(NodeLink& node);
 
   // Mounts what is missing, again and again until `stop`. `settled` is set after the first round.
@@ -33,6 +36,7 @@ class NodeMounts {
   NodeLink& node_;
   std::map<std::string, std::string> faults_;  // by name; "": it is mounted
   std::map<std::string, io::HangGuard> guards_;  // by name
+  std::map<std::string, std::shared_ptr<Labels>> labels_;  // by name; for the one call that its guard runs
 };
 
 }  // namespace steppe::client

@@ -1,6 +1,9 @@
 #include "agent/client/volumes/volume_host.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
+#include <filesystem>
 #include <format>
 
 #include "agent/client/context/task_group.h"
@@ -9,6 +12,7 @@
 #include "agent/client/volumes/node_mounts.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/rows.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::client {
 namespace {
@@ -64,6 +68,7 @@ class WholeVolumeHost final : public VolumeHost {
       const schema::VolumeRequest& block = group_of(*request.alloc)->volumes().at(mount.volume());
       wanted.emplace(volumes::source_of(block, request.alloc->name()), mount.volume());
     }
+    const std::vector<std::string> on_mounts = add_mounts_of_declared(wanted);
     for (const std::string& path : request.bound_paths) {
       for (const std::string& name : mounts_.behind(path)) wanted.emplace(name, "");
     }
@@ -76,6 +81,15 @@ class WholeVolumeHost final : public VolumeHost {
       if (mount && !volume.second.empty()) opened.emplace(volume.second, *std::move(mount));
     }
 
+    for (const std::string& path : on_mounts) {
+      const auto create = [path] {
+        std::error_code ignored;  // opening it says what is wrong
+        std::filesystem::create_directories(path, ignored);
+        return kernel::open_host(path, O_PATH);
+      };
+      STEPPE_CO_TRY_VOID(co_await node_.probes->open(path, create, stop));
+    }
+
     STEPPE_CO_TRY_VOID(co_await node_.client->declared.open_rest(request, opened, stop));
     co_return opened;
   }
@@ -83,6 +97,23 @@ class WholeVolumeHost final : public VolumeHost {
   TaskPlugins& plugins() override { return plugins_; }
 
  private:
+  // On a machine a host_volume may lie on the disk of a `mount` block, and then waits for that. Returns the paths of those.
+  std::vector<std::string> add_mounts_of_declared(std::set<std::pair<std::string, std::string>>& wanted) const {
+    const std::string& root = node_.settings.host_path_root;
+    std::vector<std::string> paths;
+    for (const auto& [source, label] : std::set(wanted)) {
+      if (root.empty() || !node_.client->declared.contains(source)) continue;
+      const std::string& path = node_.client->declared.path_of(source);
+      if (!path.starts_with(root + "/")) continue;
+
+      for (const std::string& name : mounts_.behind(path.substr(root.size()))) {
+        wanted.emplace(name, "");
+        paths.push_back(path);
+      }
+    }
+    return paths;
+  }
+
   // Without a label, `source` is a `mount` block.
   io::Task<Result<MaybeMount>> acquire(const schema::Allocation& alloc, std::string source, std::string label,
                                        std::stop_token stop) {

@@ -1,0 +1,114 @@
+// An allocation may take more of the disk than its job says while that harms nobody. When the disk runs short, the node
+// takes no new work. What has ended is removed first, then, one at a time, the allocation that is furthest over.
+#include <algorithm>
+#include <format>
+
+#include "agent/client/client.h"
+#include "agent/schema/alloc.pb.h"
+#include "init/io/hang_guard.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr Duration kQuickestDiskLook = std::chrono::milliseconds(100);
+constexpr Duration kMeasureLimit = std::chrono::seconds(5), kNamingLimit = std::chrono::seconds(10);
+constexpr uint64_t kFastestWriter = 1 << 30;  // bytes a second
+
+uint64_t disk_reserve(const kernel::FileSystemUsage& disk) { return std::min(disk.total / 20, Bytes::gib(1).count); }
+
+// The next look comes before a task can have used up the reserve, going by how fast the disk is filling.
+Duration time_to_next_look(const kernel::FileSystemUsage& disk, uint64_t available_before, Duration since) {
+  const uint64_t room = disk.available - disk_reserve(disk);
+  const Duration at_worst = std::chrono::seconds(std::clamp<uint64_t>(room / kFastestWriter, 1, 3600));
+  if (available_before <= disk.available) return at_worst;
+
+  const uint64_t periods = std::min<uint64_t>(room / (available_before - disk.available), 1000);
+  return std::clamp(since * static_cast<int64_t>(periods) / 4, kQuickestDiskLook, at_worst);
+}
+
+}  // namespace
+
+bool runs_short(const kernel::FileSystemUsage& disk) { return disk.available < disk_reserve(disk); }
+
+io::Task<void> Client::measure_allocs() {
+  for (auto& [id, alloc] : allocs_) alloc->measure_disk();
+
+  const MonoTime limit = loop_.now() + kMeasureLimit;
+  const auto measured = [](const auto& entry) { return entry.second->disk_measured(); };
+  while (!std::ranges::all_of(allocs_, measured) && loop_.now() < limit) {
+    if (!(co_await io::sleep_for(loop_, kQuickestDiskLook / 10, scope_.token())).ok()) co_return;
+  }
+}
+
+io::Task<void> Client::name_disk_users(uint64_t available) {
+  std::vector<DiskUser> users;
+  users.reserve(allocs_.size());
+  for (const auto& [id, alloc] : allocs_)
+    users.push_back({std::format("allocation {:.8} of job {}", id, alloc->alloc().job_id()), alloc->disk().used()});
+  disk_users_ = describe_full_disk(Bytes(available), users);
+  refresh_node();
+
+  // Volumes take longer to measure.
+  io::HangGuard guard(loop_);
+  auto measure = [places = config_.disk_places, on = config_.alloc_dir]() -> Result<std::vector<DiskUser>> {
+    return measure_places(places, on);
+  };
+  const auto more = co_await guard.run(std::move(measure), io::Deadline::in(loop_, kNamingLimit, scope_.token()));
+  if (more.ok()) users.insert(users.end(), more->begin(), more->end());
+
+  const std::string sentence = describe_full_disk(Bytes(available), users);
+  logger_.error("the node takes no new work", {{"why", sentence}});
+  if (disk_users_.empty() || std::exchange(disk_users_, sentence) == sentence) co_return;
+  refresh_node();
+}
+
+// False: nothing is left that could be removed.
+io::Task<bool> Client::make_room(kernel::FileSystemUsage disk) {
+  if (const std::vector<std::string> finished = finished_oldest_first(); !finished.empty()) {
+    if (collecting_.insert(finished.front()).second) co_await destroy(finished.front());
+    co_return true;
+  }
+
+  // One that is on its way out gives room first.
+  AllocRunner* most = nullptr;
+  for (auto& [id, alloc] : allocs_) {
+    if (alloc->ending_for_disk() || (alloc->finished() && alloc->disk().over() > 0 && !reported(id) && heartbeat_ok_)) {
+      if (disk.available < disk_reserve(disk) / 4 * 3) alloc->kill_for_disk();
+      co_return true;
+    }
+    if (!alloc->finished() && alloc->disk().over() > (most == nullptr ? 0 : most->disk().over())) most = alloc.get();
+  }
+
+  if (most != nullptr) most->end_for_disk(std::format("the node's disk has {} MiB left", disk.available >> 20));
+  co_return most != nullptr;
+}
+
+io::Task<void> Client::keep_room() {
+  const Duration usual = config_.disk_interval / 3;
+  Duration pause = std::min<Duration>(usual, std::chrono::seconds(1));
+  uint64_t available = 0;
+
+  while ((co_await io::sleep_for(loop_, pause, scope_.token())).ok()) {
+    const Result<kernel::FileSystemUsage> disk = co_await look_at_disk();
+    if (!disk.ok()) continue;
+    const uint64_t before = std::exchange(available, disk->available);
+
+    if (!runs_short(*disk)) {
+      pause = std::min(usual, time_to_next_look(*disk, before, pause));
+      if (disk_users_.empty()) continue;
+      logger_.info("the node's disk has room again");
+      disk_users_.clear();
+      refresh_node();
+      continue;
+    }
+
+    if (disk_users_.empty()) {
+      co_await measure_allocs();
+      scope_.spawn(name_disk_users(available));
+    }
+    const bool progress = co_await make_room(*disk);
+    pause = progress ? std::min(usual, kQuickestDiskLook) : usual;
+  }
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,22 @@
+#include "agent/client/disk_users.h"
+
+#include <gtest/gtest.h>
+
+#include "init/sys/kernel/test_tree.h"
+
+namespace steppe::client {
+namespace {
+
+TEST(DiskUsers, the_largest_come_first) {
+  const kernel::TestTree tree;
+  tree.write("default/small/file", "x");
+  tree.write("default/db/file", std::string(3 << 20, 'x'));
+
+  std::vector<DiskUser> users = measure_places({{"volume ", tree.at(), 2}, {"nothing", ""}}, tree.at());
+  users.push_back({"an allocation", Bytes::mib(9)});
+  EXPECT_EQ(describe_full_disk(Bytes::mib(5), users),
+            "the data disk has 5 MiB left; the largest users are an allocation (9 MiB), volume default/db (3 MiB)");
+}
+
+}  // namespace
+}  // namespace steppe::client
