@@ -29,6 +29,7 @@ struct Settings {
   Duration keep_expired = std::chrono::hours(1);
   std::string authoritative_region;  // empty: the own one
   Secret replication_token;
+  Secret first_token;  // the only secret that the first bootstrap may have; empty: any
   std::string reset_file;  // holds the index that lets a cluster be bootstrapped again
   uint64_t reset_index = 0;  // the same, for machines whose files nobody can write
   // The body of a 200. On the server's loop, and over within seconds.

@@ -13,6 +13,7 @@
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/node/commands.h"
 #include "agent/cli/operator/commands.h"
+#include "agent/cli/secure/commands.h"
 #include "agent/cli/tenancy/commands.h"
 #include "agent/cli/volume/commands.h"
 #include "agent/cli/core/shared_flags.h"
@@ -39,12 +40,14 @@ std::vector<Command> make_commands() {
   add_machine_commands(all);
   add_node_commands(all);
   add_operator_commands(all);
+  add_secure_commands(all);
   add_tenancy_commands(all);
   add_volume_commands(all);
   for (Command& command : all) {
     const bool asks_agent = command.run != nullptr && command.run != machine_configure && command.run != machine_validate;
     if (command.name.starts_with("machine ") && asks_agent) command.flags.push_back({"node", kText, "the machine of this node, by name or id"});
   }
+  std::ranges::move(channel_commands(), std::back_inserter(all));
   std::ranges::move(netboot_commands(), std::back_inserter(all));
   std::ranges::move(rollout_commands(), std::back_inserter(all));
   std::ranges::sort(all, {}, &Command::name);

@@ -169,6 +169,12 @@ struct Tls {
   std::string ca_file, cert_file, key_file, tls_cipher_suites, tls_min_version = "tls12";
 };
 
+// Certificates that the cluster issues (agent/enrollment).
+struct Cluster {
+  bool enabled = false, create = false;
+  Secret join_token, bootstrap_token;
+};
+
 struct Autopilot {
   std::optional<bool> cleanup_dead_servers;  // absent: true
   Duration last_contact_threshold = milliseconds(200), server_stabilization_time = seconds(10);
@@ -247,6 +253,7 @@ struct AgentConfig {
   Client client;
   Acl acl;
   Tls tls;
+  Cluster cluster;
   Autopilot autopilot;
   Telemetry telemetry;
   Limits limits;

@@ -26,6 +26,13 @@ void describe_acl(Fields& f, Acl& acl) {
   f.integer("bootstrap_reset", acl.bootstrap_reset);
 }
 
+void describe_cluster(Fields& f, Cluster& cluster) {
+  f.flag("enabled", cluster.enabled);
+  f.flag("create", cluster.create);
+  f.secret("join_token", cluster.join_token);
+  f.secret("bootstrap_token", cluster.bootstrap_token);
+}
+
 void describe_tls(Fields& f, Tls& tls) {
   f.flag("http", tls.http);
   f.flag("rpc", tls.rpc);
@@ -158,6 +165,7 @@ void describe(Fields& f, AgentConfig& config) {
   f.block("client", [&](Fields& in) { describe_client(in, config.client); });
   f.block("acl", [&](Fields& in) { describe_acl(in, config.acl); });
   f.block("tls", [&](Fields& in) { describe_tls(in, config.tls); });
+  f.block("cluster", [&](Fields& in) { describe_cluster(in, config.cluster); });
   f.block("telemetry", [&](Fields& in) { describe_telemetry(in, config.telemetry); });
   f.block("limits", [&](Fields& in) { describe_limits(in, config.limits); });
   f.block("ui", [&](Fields& in) { describe_ui(in, config); });

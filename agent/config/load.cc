@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/config/address_template.h"
+#include "agent/config/cluster_block.h"
 #include "agent/config/json_body.h"
 #include "agent/config/judge.h"
 #include "agent/config/node_mount.h"
@@ -180,6 +181,7 @@ Result<> check(const AgentConfig& config, bool dev) {
   if (!config.server.enabled && !config.client.enabled && !dev)
     fault("Must specify either server, client or dev mode for the agent.");
   judge(judge_text("log_level", config.log_level));
+  judge(check_cluster(config, dev));
   if (config.telemetry.collection_interval < milliseconds(100)) fault(R"(telemetry.collection_interval: expected "100ms" or more)");
   for (const std::string& rule : config.telemetry.prefix_filter) {
     if (!rule.starts_with('+') && !rule.starts_with('-')) fault(std::format("telemetry.prefix_filter: \"{}\" must begin with + or -", rule));

@@ -12,6 +12,8 @@
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/machine.pb.h"
 #include "agent/schema/netboot.pb.h"
+#include "agent/schema/channel.pb.h"
+#include "agent/schema/enrollment.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/operating.pb.h"
 #include "agent/schema/rollout.pb.h"

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/methods_acl.h"
+#include "agent/endpoint/methods_cluster.h"
 #include "agent/endpoint/methods_containers.h"
 #include "agent/endpoint/methods_netboot.h"
 #include "agent/endpoint/methods_nodes.h"
@@ -176,5 +177,6 @@
   STEPPE_VOLUME_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \
   STEPPE_NETBOOT_METHODS(X) \
+  STEPPE_CLUSTER_METHODS(X) \
   STEPPE_SERVICE_METHODS(X)
 // clang-format on

@@ -17,6 +17,10 @@
   X(RolloutPause, "Rollout.Pause", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
   X(RolloutResume, "Rollout.Resume", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
   X(RolloutAbort, "Rollout.Abort", kWrite, kLeader, RolloutChangeRequest, RolloutReply, kNone, kClient, kScarce, kManagement) \
+  X(ChannelStatus, "Channel.Status", kRead, kFresh, EmptyRequest, ChannelReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(ChannelFollow, "Channel.Follow", kWrite, kLeader, ChannelRequest, ChannelReply, kNone, kClient, kScarce, kManagement) \
+  X(ChannelCheck, "Channel.Check", kWrite, kLeader, ChannelRequest, ChannelReply, kNone, kClient, kUpload, kManagement) \
+  X(ChannelLeave, "Channel.Leave", kWrite, kLeader, ChannelRequest, ChannelReply, kNone, kClient, kScarce, kManagement) \
   X(RolloutGet, "Rollout.Get", kRead, kFresh, RolloutRequest, RolloutReply, kNone, kClient, kSmall, kOperatorRead) \
   X(RolloutList, "Rollout.List", kRead, kFresh, EmptyRequest, RolloutListReply, kNone, kClient, kSmall, kOperatorRead)
 // clang-format on

@@ -181,6 +181,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_volumes.inc"
 #include "agent/endpoint/routes_rollout.inc"
 #include "agent/endpoint/routes_netboot.inc"
+#include "agent/endpoint/routes_cluster.inc"
 };
 // clang-format on
 

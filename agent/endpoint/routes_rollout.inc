@@ -11,3 +11,7 @@
     {kWrites, "/v1/rollout/:rollout_id/pause", kRolloutPause},
     {kWrites, "/v1/rollout/:rollout_id/resume", kRolloutResume},
     {kWrites, "/v1/rollout/:rollout_id/abort", kRolloutAbort, kNone, kReply, "", "", "revert"},
+    {kGet, "/v1/channel", kChannelStatus},
+    {kWrites, "/v1/channel", kChannelFollow, kJson},
+    {kDelete, "/v1/channel", kChannelLeave, kNone, kEmpty},
+    {kWrites, "/v1/channel/check", kChannelCheck, kOptional},

@@ -142,12 +142,10 @@ Result<tls::ServerIdentity> api_identity(const ApiTls& settings) {
 }
 
 Result<ApiTls> api_tls(const config::AgentConfig& config) {
-  ApiTls out;
+  ApiTls out{.min_version = config.tls.tls_min_version, .cipher_suites = config.tls.tls_cipher_suites};
   if (!config.tls.http) return out;
   STEPPE_TRY(out.certificate, read_pem("cert_file", config.tls.cert_file));
   STEPPE_TRY(out.key, read_pem("key_file", config.tls.key_file));
-  out.min_version = config.tls.tls_min_version;
-  out.cipher_suites = config.tls.tls_cipher_suites;
   if (config.tls.verify_https_client) {
     STEPPE_TRY(out.client_authority, read_pem("ca_file", config.tls.ca_file));
   }

@@ -27,6 +27,7 @@ struct ApiTls {
 struct JoinSettings {
   int64_t bootstrap_expect = 0;
   bool as_needed = false, discard_alone = false;
+  bool joined = false;  // by a join token: it never founds a cluster
   size_t server_target = 3;
   std::string zone;
   server::Suspects::Settings suspects;

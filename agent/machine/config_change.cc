@@ -37,7 +37,7 @@ Result<ConfigChange> plan_config_change(const ConfigBefore& before, const std::s
   if (!machine::names_machine(wanted)) return {Code::kInvalid, "config: it names neither identity, join nor agent: the machine would not know what to be"};
   const machine::MachineConfig after = together(text, before.esp);
   // A block of another source stays, and so does a machine without any: whoever asks reaches it already.
-  if (together(before.started, before.esp).given.contains(Section::kAgent) && !after.given.contains(Section::kAgent))
+  if (machine::opens_api(together(before.started, before.esp)) && !machine::opens_api(after))
     return {Code::kInvalid, std::format("config: it leaves out the agent block that this machine has, and without one {}", machine::kUnreached)};
   ConfigChange out;
   if (wanted.disks.system) out.idle.emplace_back("disks.system has no effect here: which disk has state is decided before this document is read from it (say it in steppe.hcl on the ESP)");

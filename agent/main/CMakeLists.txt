@@ -1,5 +1,6 @@
 steppe_room(agent/main
   ROOMS agent/joining agent/logging agent/routes agent/server_files agent/proxy drivers/sidecar
+        agent/enrollment agent/server/enrollment init/machine
         agent/client/services agent/providers agent/resolver
         init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
         agent/rpc agent/discover agent/connections agent/http agent/machine agent/raft agent/acl agent/gossip

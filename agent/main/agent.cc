@@ -16,6 +16,7 @@
 #include "agent/machine/appliance.h"
 #include "agent/machine/machine_api.h"
 #include "agent/main/agent_endpoint.h"
+#include "agent/main/certificates.h"
 #include "agent/main/client_role.h"
 #include "agent/main/cluster_role.h"
 #include "agent/routes/front_door.h"
@@ -107,6 +108,7 @@ class Agent {
   void fail(const Error& error);
   void reload();
   Result<> renew_certificates(const Settings& fresh);
+  io::Task<void> keep_certificates(std::stop_token stop);
 
   Settings settings_;
   std::shared_ptr<LogTap> sink_;
@@ -134,6 +136,7 @@ class Agent {
   std::unique_ptr<http::Api> api_;
   std::unique_ptr<http::Server> http_;
   std::optional<tls::ServerIdentity> identity_;  // of the API
+  enrollment::CertificateLife certificate_;
   io::Address http_address_;
   bool failing_ = false;
   bool leaves_ = false;  // the cluster, by the signal that ends it
@@ -327,14 +330,22 @@ Result<> Agent::renew_certificates(const Settings& fresh) {
   if (of_api && identity_) identity_->become(*of_api);
   else if (of_api) identity_ = of_api;
   if ((identity_ && !of_api) || (!settings_.join.authority.empty() && !among_agents)) logger_.warn("tls stays on until the agent is restarted");
+  if (among_agents || of_api) certificate_ = certificate_life(fresh);
   return {};
+}
+
+io::Task<void> Agent::keep_certificates(std::stop_token stop) {
+  certificate_ = certificate_life(settings_);
+  return watch_certificates({*loop_, *network_, logger_, metrics_, router_, settings_, cluster_->server(), client_.get(), certificate_,
+                             std::bind_front(&Agent::renew_certificates, this)},
+                            std::move(stop));
 }
 
 void Agent::reload() {
   Result<Settings> fresh = reload_settings(settings_);
   Result<> done;
-  if (fresh.ok()) done = renew_certificates(*fresh);
-  else done = fresh.error();
+  if (!fresh.ok()) done = fresh.error();
+  else if (!settings_.cluster.enabled) done = renew_certificates(*fresh);
   if (!done.ok()) {
     logger_.error("configuration not reloaded: this agent goes on as it was", {{"error", done.error()}});
     return;
@@ -455,6 +466,7 @@ io::Task<void> Agent::life(int& exit_code) {
     if (sd_notify(0, "READY=1") > 0) report(scope);
     scope.spawn(machine_->watch_trial([this] { return client_ ? std::optional(client_->healthy()) : std::nullopt; }, scope.token()));
     leases.spawn(follow_leases(leases.token()));
+    leases.spawn(keep_certificates(leases.token()));
   }
   scope.spawn(watch_failure());
   scope.spawn(io::return_free_memory(*loop_, scope.token()));
@@ -479,6 +491,7 @@ void Agent::clean_up() {
 
 Result<int> run_agent(Settings settings, const std::map<std::string, std::string, std::less<>>& environment) {
   signal(SIGPIPE, SIG_IGN);
+  STEPPE_TRY_VOID(enroll_agent(settings));
   STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP}));
   STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(kPoolThreads + std::max<size_t>(scheduler_workers(settings.server_config), 2)));
   Agent agent(std::move(settings), std::move(loop), std::move(signals));

@@ -9,6 +9,7 @@
 #include "agent/discover/srv.h"
 #include "agent/main/server_settings.h"
 #include "agent/providers/provider_link.h"
+#include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
@@ -139,6 +140,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   const bool many =
       static_cast<int64_t>(joining.others.size()) >= kFounders || std::ranges::any_of(joining.others, names_many);
   if (joining.as_needed && joining.expects <= 1) joining.expects = many ? kFounders : 1;
+  if (join.joined) joining.expects = 0;
   server::Replica::Parts parts{loop,        io::system_rng(), parts_.logger, parts_.metrics,
                                *directory_, *raft_directory_, *conn_pool_};
   server_ = std::make_unique<server::Replica>(std::move(parts), std::move(server), std::move(own), std::move(joining));
@@ -146,13 +148,16 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server_->add_methods(parts_.dispatcher);
   operators_ = std::make_unique<server::RaftEndpoint>(*server_, loop);
   operators_->add_methods(parts_.dispatcher);
+  server::serve_enrollment(server_->core(), parts_.dispatcher);
   rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
   rollouts_->add_methods(parts_.dispatcher);
+  rollouts_->download_with(client::make_artifact_fetcher(loop, settings_.program, settings_.artifact),
+                           settings_.data_dir + "/channel");
   netboot::Service::Options netboot{.images = settings_.data_dir + "/images",
                                     .bind = join.rpc_bind,
                                     .host_names = settings_.host_names,
                                     .server_target = join.server_target,
-                                    .certificates = !join.authority.empty(),
+                                    .certificates = !join.authority.empty() && !settings_.cluster.enabled,
                                     .serves = [this] { return parts_.ways.serves(); }};
   netboot_ = std::make_unique<netboot::Service>(server_->core(), parts_.router, parts_.network,
                                                 io::make_posix_links(loop), std::move(netboot));

@@ -10,6 +10,7 @@
 #include "agent/cli/core/flags.h"
 #include "agent/cli/core/ui.h"
 #include "agent/main/container_settings.h"
+#include "agent/config/cluster_block.h"
 #include "agent/config/load.h"
 #include "agent/config/places.h"
 #include "agent/config/shown.h"
@@ -152,6 +153,8 @@ Result<> set_places(config::AgentConfig& config, Settings& settings) {
   STEPPE_TRY(config::Advertised advertised, config::advertised_place(config, &machine));
   settings.advertise_address = std::move(advertised.host);
   settings.advertise_http_port = advertised.port;
+  config::apply_cluster(config);
+  settings.cluster = config.cluster;
   STEPPE_TRY(settings.join, join_settings(config));
   STEPPE_TRY(settings.tls, api_tls(config));
   STEPPE_TRY(settings.join.rpc_bind, config::listen_address(config, &machine, config::Service::kRpc));
@@ -232,6 +235,7 @@ void set_leaving(const config::AgentConfig& config, Settings& settings) {
 std::string shown_of(config::AgentConfig config, const Settings& settings, const std::vector<config::File>& files) {
   const std::string& own = settings.advertise_address.empty() ? settings.bind_address : settings.advertise_address;
   config.bind_addr = settings.bind_address;
+  if (config.cluster.enabled) config.tls.http = config.tls.rpc = true;
   config.addresses = {settings.bind_address, settings.join.rpc_bind, settings.join.serf_bind};
   config.advertise = {authority(own, settings.advertise_http_port), settings.advertise_rpc.empty() ? authority(own, settings.rpc_port) : settings.advertise_rpc,
                       authority(own, settings.serf_port)};

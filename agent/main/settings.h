@@ -50,6 +50,7 @@ struct Settings {
   uint16_t serf_port = 4648;
   std::string advertise_rpc;        // "HOST:PORT" by which other agents reach this one; empty: as advertise_address
   JoinSettings join;
+  config::Cluster cluster;
   acl::Settings acl;
   bool machine_open = false;        // machine_api = "open"
   std::optional<log::Level> log_level = log::Level::kInfo;  // absent: OFF

@@ -27,13 +27,13 @@ std::string given_code(const http::Request& request) {
 Result<> check(const std::string& text) {
   STEPPE_TRY(const machine::MachineConfig config, machine::validate_machine_config("config", text, config::check_text));
   // Whoever sends it is outside, and would be locked out by it.
-  if (config.given.contains(machine::Section::kAgent)) return {};
+  if (machine::opens_api(config)) return {};
   return {Code::kInvalid, std::format("config: it has no agent block, and without one {}", machine::kUnreached)};
 }
 
 }  // namespace
 
-Response MaintenanceApi::answer(const http::Request& request) {
+std::optional<Response> MaintenanceApi::refusal(const http::Request& request) {
   switch (desk_.check(request.remote, given_code(request), clock_.now())) {
     case CodeDesk::Verdict::kRight: break;
     case CodeDesk::Verdict::kWrong: {
@@ -48,6 +48,11 @@ Response MaintenanceApi::answer(const http::Request& request) {
       return later;
     }
   }
+  return std::nullopt;
+}
+
+Response MaintenanceApi::answer(const http::Request& request) {
+  if (std::optional<Response> refused = refusal(request)) return *std::move(refused);
   if (request.path == "/v1/machine/status") return request.method == "GET" ? status() : Response::text(405, "expected GET\n");
   if (request.path != "/v1/machine/config") return Response::text(404, "this machine waits for its configuration: PUT /v1/machine/config, or GET /v1/machine/status\n");
   if (request.method != "PUT" && request.method != "POST") return Response::text(405, "expected PUT\n");

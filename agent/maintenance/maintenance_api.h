@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,8 @@ class MaintenanceApi {
   MaintenanceApi(Secret code, const Clock& clock, Hooks hooks) : desk_(std::move(code)), clock_(clock), hooks_(std::move(hooks)) {}
 
   http::Response answer(const http::Request& request);
+  // The answer to a request without the right code.
+  std::optional<http::Response> refusal(const http::Request& request);
   bool taken() const { return taken_; }
 
  private:

@@ -12,9 +12,12 @@
 
 #include "agent/http/server.h"
 #include "agent/maintenance/maintenance_api.h"
+#include "agent/maintenance/setup.h"
+#include "agent/maintenance/setup_page.h"
 #include "agent/tls/server_identity.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
+#include "init/io/posix_child.h"
 #include "init/io/posix_net.h"
 #include "init/machine/applied_document.h"
 #include "init/machine/machine_config.h"
@@ -38,7 +41,7 @@ void say(const std::string& line) {
 }
 
 // To a command that asks as if an agent were here.
-constexpr const char* kWaits = "this machine waits for its configuration: steppe machine configure ADDRESS steppe.hcl\n";
+constexpr const char* kWaits = "this machine waits for its configuration: steppe machine configure ADDRESS steppe.hcl, or open this address with https:// in a browser\n";
 
 struct Words {
   std::string root = "/", run = "/run/steppe";
@@ -73,9 +76,15 @@ std::vector<std::string> status_lines(const std::optional<kernel::Beneath>& dire
   return out;
 }
 
-io::Task<void> answer(MaintenanceApi& api, io::Event& done, http::Request& request, http::ResponseWriter& writer) {
-  http::Response response = api.answer(request);
-  (void)co_await writer.send(std::move(response));
+io::Task<void> answer(MaintenanceApi& api, Setup& setup, io::Event& done, http::Request& request, http::ResponseWriter& writer) {
+  std::optional<http::Response> response = setup_page(request);
+  if (!response && setup.handles(request)) {
+    response = api.refusal(request);
+    if (!response) response = co_await setup.answer(request);
+  }
+  if (!response) response = api.answer(request);
+
+  (void)co_await writer.send(*std::move(response));
   if (api.taken()) done.set();
 }
 
@@ -101,6 +110,7 @@ struct Serving {
   std::unique_ptr<io::Listener> listener;
   const tls::ServerIdentity& identity;
   MaintenanceApi& api;
+  Setup& setup;
   int signals;
 };
 
@@ -109,10 +119,11 @@ io::Task<void> serve(Serving it) {
   const log::Logger logger(std::make_shared<StderrSink>(), &io::system_clock(), log::Level::kWarn);
   MaintenanceApi& api = it.api;
   http::Server server(it.loop, io::system_rng(), logger, server_options(),
-                      [&api, &done](http::Request& request, http::ResponseWriter& writer) { return answer(api, done, request, writer); });
+                      [&api, &it, &done](http::Request& request, http::ResponseWriter& writer) { return answer(api, it.setup, done, request, writer); });
   server.serve(it.identity.listen(std::move(it.listener), kWaits));
   io::Scope scope(it.loop);
   scope.spawn(until_signal(it.loop, it.signals, done, scope.token()));
+  scope.spawn(it.setup.run(scope.token()));
   (void)co_await done.wait();
   scope.request_stop();
   co_await scope.join();
@@ -143,6 +154,9 @@ Result<> run(const Words& words) {
   const std::vector<machine::AppliedPlace> kept = machine::applied_places(words.root);
   std::optional<kernel::Beneath> status;
   if (Result<kernel::Beneath> found = kernel::Beneath::at(words.run + "/maintenance"); found.ok()) status = *std::move(found);
+  const std::unique_ptr<io::Processes> processes = io::make_posix_processes(*loop);
+  Installer installer(*loop, *processes, words.root + "usr/bin/steppe-node");
+  Setup setup({*loop, *network, io::system_rng(), installer, kept});
   kernel::Confinement confinement;
   for (const machine::AppliedPlace& place : kept) confinement.writable.push_back(place.directory.fd());
   if (status) confinement.readable.push_back(words.run + "/maintenance");
@@ -154,7 +168,7 @@ Result<> run(const Words& words) {
   say("port " + port);
   say("pin " + identity.pin());
   say("code " + code.reveal());
-  io::start_root(*loop, serve({*loop, std::move(listener), identity, api, signals.get()}), [&] { loop->stop(); });
+  io::start_root(*loop, serve({*loop, std::move(listener), identity, api, setup, signals.get()}), [&] { loop->stop(); });
   loop->run();
   if (!api.taken()) return Error(Code::kCancelled, "ended before a configuration came");
   return {};

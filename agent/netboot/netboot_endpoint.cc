@@ -11,6 +11,8 @@
 #include "agent/rollout/rows.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
+#include "agent/server/enrollment/join_tokens.h"
+#include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/keyring/keyring.h"
 #include "init/sys/kernel/ip_prefix.h"
@@ -301,23 +303,31 @@ Outcome<schema::NetbootAnswer> NetbootEndpoint::let_wait(const schema::NetbootAs
   return answer_of(kWaiting, "");
 }
 
-Outcome<std::string> NetbootEndpoint::document_for(const schema::NetbootIdentity& identity, bool as_server) {
+io::Task<Outcome<std::string>> NetbootEndpoint::document_for(const schema::NetbootIdentity& identity, bool as_server) {
   machine::Join join;
   for (const server::ServerInfo& one : core_.servers) join.servers.push_back(one.rpc_address);
   if (join.servers.empty()) join.servers.push_back(core_.settings.rpc_address);
-  if (as_server) {
+  if (as_server && server_target_ % 2 == 1) join.server_target = static_cast<int64_t>(server_target_);
+
+  if (server::cluster_authority(core_.store.snapshot())) {
+    schema::JoinTokenRequest wanted;
+    wanted.set_role(as_server ? "server" : "client");
+    wanted.set_ttl("15m");
+    wanted.set_description("network boot");
+    STEPPE_CO_TRY(const schema::JoinTokenReply made, co_await server::create_join_token(core_, wanted));
+    join.token = made.token();
+  } else if (as_server) {
     const std::vector<Secret>& keys = core_.shared_keys.keys();
     if (!keys.empty()) join.key = base64(as_bytes(keys.front().reveal()));
-    if (server_target_ % 2 == 1) join.server_target = static_cast<int64_t>(server_target_);
   } else {
-    STEPPE_TRY(join.token, server::introduction_token(core_, identity.name(), identity.node_pool(), {}));
+    STEPPE_CO_TRY(join.token, server::introduction_token(core_, identity.name(), identity.node_pool(), {}));
   }
-  return machine_document({.hostname = identity.name(),
-                           .region = core_.settings.region,
-                           .datacenter = identity.datacenter(),
-                           .node_class = identity.node_class(),
-                           .node_pool = identity.node_pool()},
-                          join);
+  co_return machine_document({.hostname = identity.name(),
+                              .region = core_.settings.region,
+                              .datacenter = identity.datacenter(),
+                              .node_class = identity.node_class(),
+                              .node_pool = identity.node_pool()},
+                             join);
 }
 
 io::Task<Outcome<>> NetbootEndpoint::ask(const schema::NetbootAskRequest& request, const Call&,
@@ -350,7 +360,7 @@ io::Task<Outcome<>> NetbootEndpoint::ask(const schema::NetbootAskRequest& reques
   identity.set_name(name_by_cards(ids));
   if (rule) identity.MergeFrom(rule->identity());
   schema::NetbootDocuments documents;
-  STEPPE_CO_TRY(*documents.mutable_machine(), document_for(identity, as_server));
+  STEPPE_CO_TRY(*documents.mutable_machine(), co_await document_for(identity, as_server));
   STEPPE_CO_TRY(const Secret shared, secret(kConfigId));
   documents.set_shared(shared.reveal());
   STEPPE_CO_TRY(reply, seal_documents(documents, ask.public_key(), key, core_.rng));

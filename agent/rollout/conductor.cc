@@ -32,9 +32,9 @@ schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode
   lease.set_id(row.lease());
   lease.set_rollout_id(rollout.id());
   lease.set_order(row.order());
-  lease.set_digest(rollout.digest());
+  lease.set_digest(digest_for(rollout, row));
   lease.set_version(rollout.version());
-  lease.set_size(rollout.size());
+  lease.set_size(row.digest().empty() ? rollout.size() : row.size());
   lease.set_downgrade(rollout.spec().downgrade());
   lease.set_bandwidth(rollout.spec().bandwidth());
   lease.set_boot_id(row.boot_id());

@@ -26,8 +26,9 @@ class WillingFleet final : public Fleet {
     report_.set_lease(member.row.lease());
     report_.set_version(member.row.from_version());
     report_.set_fetched(true);
-    report_.set_next(digest_);
-    report_.set_digest(member.phase >= Phase::kRebooting ? digest_ : "");
+    const std::string& digest = member.row.digest().empty() ? digest_ : member.row.digest();
+    report_.set_next(digest);
+    report_.set_digest(member.phase >= Phase::kRebooting ? digest : "");
     report_.set_boot_id(member.phase >= Phase::kRebooting ? "after" : "before");
     return sight;
   }

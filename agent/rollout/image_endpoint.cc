@@ -128,13 +128,11 @@ io::Task<bool> ImageEndpoint::note_extensions(schema::Image& image) {
   co_return more;
 }
 
-// May be repeated: it then says how many copies there are by now.
-io::Task<Outcome<>> ImageEndpoint::publish(const schema::ImageChangeRequest& request, const Call& call,
-                                           schema::ImagePublishReply& reply) {
-  schema::Image& image = *reply.mutable_image();
-  const bool known = read_row(core_.store.snapshot(), kImageItems, request.image(), image);
+io::Task<Outcome<schema::Image>> ImageEndpoint::admit(std::string digest, std::string by) {
+  schema::Image image;
+  const bool known = read_row(core_.store.snapshot(), kImageItems, digest, image);
   if (!known) {
-    STEPPE_CO_TRY(image, co_await judge(request.image()));
+    STEPPE_CO_TRY(image, co_await judge(digest));
   }
   const bool more = co_await note_extensions(image);
   if (!known || more) {
@@ -143,10 +141,16 @@ io::Task<Outcome<>> ImageEndpoint::publish(const schema::ImageChangeRequest& req
     put_row(command, kImageItems, image.digest(), image.SerializeAsString());
     command.set_unix_ns(image.publish_time());
     STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
-    core_.log.info("image published",
-                   {{"version", image.version()}, {"digest", image.digest()}, {"by", call.identity().name()}});
+    core_.log.info("image published", {{"version", image.version()}, {"digest", image.digest()}, {"by", by}});
   }
-  reply.set_copies(co_await count_copies(image, call.deadline()));
+  co_return image;
+}
+
+// May be repeated: it then says how many copies there are by now.
+io::Task<Outcome<>> ImageEndpoint::publish(const schema::ImageChangeRequest& request, const Call& call,
+                                           schema::ImagePublishReply& reply) {
+  STEPPE_CO_TRY(*reply.mutable_image(), co_await admit(request.image(), std::string(call.identity().name())));
+  reply.set_copies(co_await count_copies(reply.image(), call.deadline()));
   reply.set_servers(static_cast<int64_t>(core_.servers.size()));
   co_return Outcome<>();
 }
@@ -154,7 +158,7 @@ io::Task<Outcome<>> ImageEndpoint::publish(const schema::ImageChangeRequest& req
 io::Task<Outcome<>> ImageEndpoint::remove(const schema::ImageChangeRequest& request, const Call&,
                                           schema::GenericReply& reply) {
   STEPPE_CO_TRY(const schema::Image image, find_image(core_.store.snapshot(), request.image()));
-  if (const auto open = open_rollout(core_.store.snapshot()); open && open->digest() == image.digest()) {
+  if (const auto open = open_rollout(core_.store.snapshot()); open && rolls_out(*open, image.digest())) {
     co_return endpoint::Failure(409, Code::kUnavailable,
                                 std::format("rollout {} needs this image", open->id().substr(0, 8)));
   }

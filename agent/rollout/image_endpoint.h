@@ -22,6 +22,11 @@ class ImageEndpoint {
   void add_methods(endpoint::Dispatcher& dispatcher);
   io::Task<void> keep_copies(std::stop_token stop);
 
+  images::Store& store() { return store_; }
+  // Publishes an image whose file is in the store, with those of its extensions that are. Leader only.
+  io::Task<endpoint::Outcome<schema::Image>> admit(std::string digest, std::string by);
+  io::Task<int64_t> count_copies(schema::Image image, io::Deadline deadline);
+
  private:
   using Done = io::Task<endpoint::Outcome<>>;
   using Call = endpoint::Call;
@@ -34,7 +39,6 @@ class ImageEndpoint {
   Done read_here(const schema::ImageReadRequest& request, schema::ImageReadReply& reply);
   Done read_elsewhere(schema::ImageReadRequest request, io::Deadline deadline, schema::ImageReadReply& reply);
   io::Task<endpoint::Outcome<schema::Image>> judge(std::string digest);
-  io::Task<int64_t> count_copies(schema::Image image, io::Deadline deadline);
   io::Task<bool> note_extensions(schema::Image& image);
   Done copy(images::Store::File file, std::stop_token stop);
   io::Task<bool> look_at_files(std::stop_token stop);  // false: something is to be looked at again

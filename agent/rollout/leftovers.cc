@@ -32,6 +32,7 @@ Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
     if (is_open(rollout)) {
       open = rollout.id();
       images.insert(rollout.digest());
+      images.insert(rollout.other_digests().begin(), rollout.other_digests().end());
     }
     if (is_open(rollout) || rollouts.size() < kRolloutsKept) rollouts.insert(rollout.id());
   }

@@ -35,9 +35,12 @@ Outcome<uint64_t> show_rollout(const Snapshot& snapshot, std::string_view name, 
 bool read_share(const Snapshot& snapshot, std::string_view node_id, schema::ImageShare& share) {
   schema::RolloutNode member;
   schema::Rollout rollout;
-  return read_row(snapshot, kShareItems, kOpenShare, share) &&
-         read_row(snapshot, kMemberItems, member_key(share.rollout_id(), node_id), member) && !member.lease().empty() &&
-         read_row(snapshot, kRolloutItems, share.rollout_id(), rollout) && is_open(rollout);
+  const bool shares = read_row(snapshot, kShareItems, kOpenShare, share) &&
+                      read_row(snapshot, kMemberItems, member_key(share.rollout_id(), node_id), member) &&
+                      !member.lease().empty() && read_row(snapshot, kRolloutItems, share.rollout_id(), rollout) &&
+                      is_open(rollout);
+  share.set_digest(digest_for(rollout, member));
+  return shares;
 }
 
 }  // namespace

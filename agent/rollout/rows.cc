@@ -60,6 +60,20 @@ endpoint::Outcome<schema::Image> find_image(const state::Snapshot& snapshot, std
   return endpoint::bad_request(std::format("several images are \"{}\": name one of {}", name, join(each, ", ")));
 }
 
+endpoint::Outcome<std::vector<schema::Image>> find_images(const state::Snapshot& snapshot, std::string_view name) {
+  std::vector<schema::Image> found = stored_images(snapshot);
+  std::erase_if(found, [&](const schema::Image& image) { return image.version() != name; });
+  std::ranges::sort(found, std::greater(), &schema::Image::arch);
+  if (found.size() > 1 && std::ranges::adjacent_find(found, {}, &schema::Image::arch) == found.end()) return found;
+
+  STEPPE_TRY(schema::Image only, find_image(snapshot, name));
+  return std::vector{std::move(only)};
+}
+
+bool rolls_out(const schema::Rollout& rollout, const std::string& digest) {
+  return rollout.digest() == digest || std::ranges::contains(rollout.other_digests(), digest);
+}
+
 std::vector<schema::Rollout> stored_rollouts(const state::Snapshot& snapshot) {
   std::vector<schema::Rollout> all;
   snapshot.each_item(kRolloutItems, {}, state::Order::kForward, [&](const state::ItemView& row) {

@@ -42,6 +42,9 @@ void erase_row(schema::LogItems& command, std::string_view kind, std::string_vie
 std::vector<schema::Image> stored_images(const state::Snapshot& snapshot);  // newest first
 // By version, digest, or six and more of its first digits. 404; 400 where several are meant.
 endpoint::Outcome<schema::Image> find_image(const state::Snapshot& snapshot, std::string_view name);
+// The same, but a version may have one image for each processor.
+endpoint::Outcome<std::vector<schema::Image>> find_images(const state::Snapshot& snapshot, std::string_view name);
+bool rolls_out(const schema::Rollout& rollout, const std::string& digest);
 
 std::vector<schema::Rollout> stored_rollouts(const state::Snapshot& snapshot);  // newest first, with their indexes
 std::optional<schema::Rollout> open_rollout(const state::Snapshot& snapshot);

@@ -183,4 +183,9 @@ class Rules {
   Step step_;
 };
 
+// Of the image that this node gets.
+inline const std::string& digest_for(const schema::Rollout& rollout, const schema::RolloutNode& node) {
+  return node.digest().empty() ? rollout.digest() : node.digest();
+}
+
 }  // namespace steppe::rollout

@@ -97,7 +97,8 @@ void list_hardware(const state::Snapshot& snapshot, Selection& out) {
   for (const schema::RolloutNode& node : out.nodes) all.insert(node.hardware());
   for (const schema::Rollout& before : stored_rollouts(snapshot)) {
     for (const schema::RolloutHardware& one : before.hardware()) {
-      if (before.digest() == out.rollout.digest() && one.failed()) failed.insert(one.name());
+      const bool same = rolls_out(before, out.rollout.digest()) || rolls_out(out.rollout, before.digest());
+      if (same && one.failed()) failed.insert(one.name());
     }
   }
   for (const std::string& name : all) {
@@ -111,10 +112,17 @@ void list_hardware(const state::Snapshot& snapshot, Selection& out) {
   }
 }
 
+// Only neighbours with the same image can pass it on.
+void give_own_image(const schema::Image& image, schema::RolloutNode& row) {
+  row.set_digest(image.digest());
+  row.set_size(image.size());
+  if (!row.neighbourhood().empty()) *row.mutable_neighbourhood() += " " + image.arch();
+}
+
 endpoint::Failure nobody_takes_it(const std::vector<schema::RolloutNode>& refusing, int64_t current) {
   if (refusing.empty()) {
-    return endpoint::bad_request(current > 0 ? "all machines that are meant run this image already"
-                                             : "no machine matches: `steppe rollout machines` lists those there are");
+    if (current > 0) return {400, Code::kExists, "all machines that are meant run this image already"};
+    return endpoint::bad_request("no machine matches: `steppe rollout machines` lists those there are");
   }
   std::map<std::string, std::vector<std::string>> by_reason;
   for (const schema::RolloutNode& node : refusing) by_reason[node.reason()].push_back(node.name());
@@ -141,10 +149,10 @@ std::string hardware_class(const schema::MachineHardware& hardware) {
 endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schema::RolloutSpec spec) {
   STEPPE_TRY_VOID(complete_spec(spec));
   STEPPE_TRY_VOID(check_the_check_job(snapshot, spec));
-  STEPPE_TRY(const schema::Image image, find_image(snapshot, spec.image()));
+  STEPPE_TRY(const std::vector<schema::Image> builds, find_images(snapshot, spec.image()));
   const auto downgrade = spec.downgrade() ? upgrade::Downgrade::kAllow : upgrade::Downgrade::kRefuse;
   const std::vector<server::ServerInfo> servers = server::stored_servers(snapshot);
-  Trust trust(snapshot, image);
+  std::map<std::string, Trust> trusts;  // by digest
   Selection out;
   std::vector<schema::RolloutNode> taking;
   std::set<std::string> serving;
@@ -155,12 +163,16 @@ endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schem
     if (!read_row(snapshot, kMachineItems, id, machine)) return true;
     const state::NodeMeta meta = state::meta_of(snapshot, node);
     if (!is_meant(spec, node, meta, machine.hardware())) return true;
+    const auto fitting = std::ranges::find(builds, machine.arch(), &schema::Image::arch);
+    const schema::Image& image = fitting == builds.end() ? builds.front() : *fitting;
+    Trust& trust = trusts.try_emplace(image.digest(), snapshot, image).first->second;
     if (machine.digest() == image.digest()) return ++current > 0;
     schema::RolloutNode row;
     row.set_node_id(id);
     row.set_name(std::string(node.name()));
     row.set_address(machine.address());
     row.set_neighbourhood(neighbourhood_of(node.datacenter(), machine.address()));
+    if (image.digest() != builds.front().digest()) give_own_image(image, row);
     row.set_hardware(hardware_class(machine.hardware()));
     if (const auto rack = meta.find("rack"); rack != meta.end()) row.set_rack(std::string(rack->second));
     row.set_from_version(machine.version());
@@ -182,9 +194,10 @@ endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schem
   if (!out.nodes.empty()) (*out.rollout.mutable_nodes())["skipped"] = static_cast<int64_t>(out.nodes.size());
   std::ranges::move(taking, std::back_inserter(out.nodes));
   *out.rollout.mutable_spec() = std::move(spec);
-  out.rollout.set_digest(image.digest());
-  out.rollout.set_version(image.version());
-  out.rollout.set_size(image.size());
+  out.rollout.set_digest(builds.front().digest());
+  out.rollout.set_version(builds.front().version());
+  out.rollout.set_size(builds.front().size());
+  for (size_t i = 1; i < builds.size(); ++i) out.rollout.add_other_digests(builds[i].digest());
   out.rollout.set_status("running");
   list_hardware(snapshot, out);
   return out;

@@ -1,5 +1,6 @@
 #include "agent/rollout/service.h"
 
+#include "agent/rollout/channel_follower.h"
 #include "agent/rollout/image_endpoint.h"
 #include "agent/rollout/rollout_endpoint.h"
 
@@ -10,11 +11,13 @@ struct Service::Parts {
       : conductor(replica),
         rollouts(replica.core(), conductor),
         images(replica.core(), reach, std::move(directory)),
+        channel(replica.core(), images, conductor),
         scope(replica.core().loop) {}
 
   Conductor conductor;
   RolloutEndpoint rollouts;
   ImageEndpoint images;
+  ChannelFollower channel;
   io::Scope scope;
 };
 
@@ -25,9 +28,15 @@ Service::~Service() = default;
 void Service::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->rollouts.add_methods(dispatcher);
   parts_->images.add_methods(dispatcher);
+  parts_->channel.add_methods(dispatcher);
+}
+
+void Service::download_with(std::unique_ptr<client::ArtifactFetcher> fetcher, std::string scratch) {
+  parts_->channel.download_with(std::move(fetcher), std::move(scratch));
 }
 
 void Service::start() {
+  parts_->scope.spawn(parts_->channel.run(parts_->scope.token()));
   parts_->scope.spawn(parts_->conductor.run(parts_->scope.token()));
   parts_->scope.spawn(parts_->images.keep_copies(parts_->scope.token()));
 }

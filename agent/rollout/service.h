@@ -7,6 +7,10 @@
 #include "agent/endpoint/router.h"
 #include "agent/server/membership/replica.h"
 
+namespace steppe::client {
+class ArtifactFetcher;
+}
+
 namespace steppe::rollout {
 
 // All that a server does for images and rollouts. Loop thread only.
@@ -19,6 +23,8 @@ class Service {
   ~Service();
 
   void add_methods(endpoint::Dispatcher& dispatcher);
+  // Without it, a channel can only be imported. `scratch`: a directory, made when it is needed.
+  void download_with(std::unique_ptr<client::ArtifactFetcher> fetcher, std::string scratch);
   void start();
   void request_stop();
   // What it has proposed ends with the replica at the latest.

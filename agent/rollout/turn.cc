@@ -18,7 +18,8 @@ const schema::MachineReport* Rules::answer(size_t at, const Sight& sight) const 
 }
 
 bool Rules::is_goal(size_t at, const std::string& digest) const {
-  return members_[at].row.going_back() ? !digest.empty() && digest != rollout_.digest() : digest == rollout_.digest();
+  const bool is_new = digest == digest_for(rollout_, members_[at].row);
+  return members_[at].row.going_back() ? !digest.empty() && !is_new : is_new;
 }
 
 bool Rules::overdue(size_t at, int64_t nanoseconds) const {
@@ -128,7 +129,7 @@ void Rules::draining(Fleet& fleet, size_t at, const Sight& sight) {
     if (member.row.going_back())
       return lose(at, std::format("{}; and it cannot go back: {}", member.row.reason(), why));
     blame(at, why);
-    if (std::ranges::contains(report->refused(), rollout_.digest()))
+    if (std::ranges::contains(report->refused(), digest_for(rollout_, members_[at].row)))
       member.row.set_failed_start(report->failed_start());
     return let_go(at, Phase::kSkipped, why);
   }
@@ -203,7 +204,7 @@ void Rules::restarting(Fleet& fleet, size_t at, const Sight& sight) {
   } else if (heard && !is_goal(at, report->next()) && !member.row.going_back()) {
     const std::string why =
         std::format("{} failed its trial, and the machine went back to {}", rollout_.version(), report->version());
-    const bool tried = std::ranges::contains(report->refused(), rollout_.digest());
+    const bool tried = std::ranges::contains(report->refused(), digest_for(rollout_, members_[at].row));
     member.row.set_failed_start(report->failed_start());
     if (!lost) blame(at, tried ? why : "it started its old image again");
     return let_go(at, Phase::kReverted, tried ? why : "it started its old image again");

@@ -19,6 +19,8 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/machine.pb.h"
 #include "agent/schema/netboot.pb.h"
+#include "agent/schema/channel.pb.h"
+#include "agent/schema/enrollment.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/operating.pb.h"
@@ -45,6 +47,8 @@ std::vector<std::string> lines() {
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
                            NetbootRule::descriptor()->file(),
+                           Enrollment::descriptor()->file(),
+                           ChannelIndex::descriptor()->file(),
                            ContainerImage::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            ServiceSet::descriptor()->file(),

@@ -30,6 +30,10 @@ inline constexpr ItemKind kAll[] = {
     {"cluster", "ClusterMetadata", kBookkeeping},
     {"restore", "ClusterMetadata", kBookkeeping},
     {"root_key", "RootKey", kBookkeeping},
+    {"cluster_ca", "ClusterAuthority", kBookkeeping, kSealed},
+    {"member", "ClusterMember", kBookkeeping},
+    {"join_token", "JoinToken"},
+    {"certificate", "NodeMetadata", kBookkeeping},
 
     {"introduced_node", "NodeMetadata", kBookkeeping},
     {"node_holder", "NodeMetadata", kBookkeeping},
@@ -73,6 +77,7 @@ inline constexpr ItemKind kAll[] = {
     {"image-key", "ImageMetadata", kBookkeeping},
     {"image-share", "ImageMetadata", kBookkeeping},
     {"machine", "Machine", kBookkeeping},
+    {"channel", "Channel"},
     {"rollout", "Rollout"},
     {"rollout-node", "RolloutNode", kBookkeeping},
     {"lease", "RolloutNode", kBookkeeping},

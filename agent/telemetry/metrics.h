@@ -30,6 +30,9 @@
   X(HeartbeatActive, kGauge, "nomad.nomad.heartbeat.active", "Nodes with a heartbeat timer") \
   X(HeartbeatMissed, kCounter, "nomad.nomad.heartbeat.invalidate", "Nodes that missed their heartbeat") \
   X(NodesSuspected, kGauge, "nomad.nomad.heartbeat.suspected", "Ready nodes that no server hears") \
+  X(CertificateLeft, kGauge, "nomad.agent.tls.cert.expiration_seconds", "Seconds until the agent's certificate or its authority expires") \
+  X(CertificateExpiring, kGauge, "steppe.agent.tls.cert.expiring", "1 when that certificate should have been replaced by now") \
+  X(ChannelFailing, kGauge, "steppe.channel.failing", "1 on the leader while its channel has an error or an expired index") \
   X(PeersRefused, kCounter, "nomad.nomad.rpc.refused", "Connections of other agents that were refused, or broke the protocol") \
   X(GossipRefused, kCounter, "nomad.serf.refused", "Gossip datagrams that were cut, changed, replayed or of another key") \
   X(ClientUpdates, kCounter, "nomad.nomad.client.update_alloc", "Allocation updates received from nodes") \

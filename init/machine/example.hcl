@@ -57,6 +57,11 @@ network {
   }
 }
 
+# Which of the image's extensions this machine uses, from its next start on. Without the block: all. A `wifi` block adds its own.
+extensions {
+  use = ["amdgpu", "shares"]
+}
+
 # The cluster to join: the same block on each machine, the first ones included. servers = ["provider=mdns"] names nobody: machines of
 # one network find each other. Three of those named here found it, or the one where there are
 # fewer; the cluster keeps three servers, and every other machine works for them. Names of SRV records and the providers of clouds stand here too

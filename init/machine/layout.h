@@ -14,6 +14,8 @@ inline constexpr std::string_view kTypeEsp = "C12A7328-F81F-11D2-BA4B-00A0C93EC9
 inline constexpr std::string_view kTypeState = "53544550-5045-4E53-9A01-5354415445A1";  // ours
 inline constexpr std::string_view kTypeData = "53544550-5045-4E53-9A02-444154415FA1";   // ours
 inline constexpr std::string_view kTypeConfig = "53544550-5045-4E53-9A03-434F4E4649A1"; // ours: a partition with steppe.hcl
+// Microsoft's "basic data", the only type that Windows and macOS show. With kLabelConfig it counts as kTypeConfig.
+inline constexpr std::string_view kTypeVisible = "EBD0A0A2-B9E5-4433-87C0-68B6B72699C7";
 
 inline constexpr std::string_view kLabelEsp = "STEPPE-ESP";
 inline constexpr std::string_view kLabelState = "STEPPE-STATE";

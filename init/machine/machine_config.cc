@@ -6,6 +6,7 @@
 #include "init/base/text.h"
 #include "init/hcl/parser.h"
 #include "init/machine/body_reader.h"
+#include "init/machine/join_token.h"
 #include "init/machine/wifi_config.h"
 
 namespace steppe::machine {
@@ -204,10 +205,14 @@ void read_identity(BodyReader& reader, Identity& identity) {
 
 // Not shown when it is wrong: it may nearly be one.
 Result<> check_join_token(std::string_view text) {
+  if (is_join_token(text)) {
+    STEPPE_TRY_VOID(JoinToken::parse(text));
+    return {};
+  }
   const auto fits = [](std::string_view part) { return !part.empty() && unbase64_url(part).ok(); };
   const std::vector<std::string_view> parts = split(text, '.');
   if (text.size() <= 4096 && parts.size() == 3 && std::ranges::all_of(parts, fits)) return {};
-  return {Code::kInvalid, "is no token as `steppe node intro create` prints it"};
+  return {Code::kInvalid, "is no token as `steppe node intro create` prints it, nor one of `steppe cluster token create`"};
 }
 
 void read_join(BodyReader& reader, Join& join) {
@@ -218,15 +223,24 @@ void read_join(BodyReader& reader, Join& join) {
   reader.text("rack", join.rack, check_word);
   if (join.server_target != 0 && join.server_target % 2 == 0)
     reader.error("server_target", "is even, expected 1, 3, 5, 7 or 9: one server fewer survives as many losses");
+  reader.text("token", join.token, check_join_token);
+  if (const Result<JoinToken> token = JoinToken::parse(join.token); token.ok()) {
+    if (!join.key.empty()) reader.error("key", "is not needed with a join token: the cluster hands it to its servers");
+    if (token->role == kClientRole && (join.discard || join.server_target != 0 || !join.rack.empty()))
+      reader.error("token", "is a client's: discard, server_target and rack need a server's token");
+    return;
+  }
   if (!named && (join.discard || join.server_target != 0 || !join.rack.empty()))
     reader.error("servers", "is missing: discard, server_target and rack are about the cluster that it names");
-  reader.text("token", join.token, check_join_token);
   if (!join.token.empty() && (!named || !join.key.empty() || join.discard || join.server_target != 0 || !join.rack.empty()))
     reader.error("token", "stands with servers alone: a machine that joins by a token never is a server");
 }
 
 void read_rest(BodyReader& reader, MachineConfig& config, const std::function<void(Section, const hcl::Block*)>& given) {
   given(Section::kJoin, reader.block("join", [&](BodyReader& inner) { read_join(inner, config.join); }));
+  given(Section::kExtensions, reader.block("extensions", [&](BodyReader& inner) {
+    if (!inner.texts("use", config.extensions, check_word)) inner.error("use", "is missing, expected a list of names");
+  }));
   given(Section::kTime, reader.block("time", [&](BodyReader& inner) { inner.texts("servers", config.time.servers, check_server); }));
   given(Section::kDisks, reader.block("disks", [&](BodyReader& inner) {
     inner.block("system", [&](BodyReader& disk) { read_disk(disk, config.disks.system); });
@@ -252,9 +266,11 @@ void read_rest(BodyReader& reader, MachineConfig& config, const std::function<vo
 }  // namespace
 
 std::string_view section_name(Section section) {
-  static constexpr std::string_view kNames[] = {"identity", "network", "join", "time", "disks", "keys", "ca", "proxy", "security", "agent"};
+  static constexpr std::string_view kNames[] = {"identity", "network", "join", "time", "disks", "keys", "ca", "proxy", "security", "agent", "extensions"};
   return kNames[static_cast<size_t>(section)];
 }
+
+bool opens_api(const MachineConfig& config) { return config.given.contains(Section::kAgent) || is_join_token(config.join.token); }
 
 std::set<Section> changed_sections(const MachineConfig& a, const MachineConfig& b) {
   std::set<Section> out;
@@ -267,6 +283,7 @@ std::set<Section> changed_sections(const MachineConfig& a, const MachineConfig& 
   compare(Section::kIdentity, a.identity == b.identity);
   compare(Section::kNetwork, a.network == b.network);
   compare(Section::kJoin, a.join == b.join);
+  compare(Section::kExtensions, a.extensions == b.extensions);
   compare(Section::kTime, a.time == b.time);
   compare(Section::kDisks, a.disks == b.disks);
   compare(Section::kKeys, a.keys == b.keys);

@@ -19,9 +19,9 @@ inline constexpr size_t kMaxConfigBytes = 1u << 20;  // of one document
 inline constexpr size_t kMaxItems = 64;              // of any list
 
 // The parts of the document. Each comes whole from one source.
-enum class Section : uint8_t { kIdentity, kNetwork, kJoin, kTime, kDisks, kKeys, kCa, kProxy, kSecurity, kAgent };
+enum class Section : uint8_t { kIdentity, kNetwork, kJoin, kTime, kDisks, kKeys, kCa, kProxy, kSecurity, kAgent, kExtensions };
 inline constexpr Section kSections[] = {Section::kIdentity, Section::kNetwork, Section::kJoin,     Section::kTime, Section::kDisks, Section::kKeys,
-                                        Section::kCa,       Section::kProxy,   Section::kSecurity, Section::kAgent};
+                                        Section::kCa,       Section::kProxy,   Section::kSecurity, Section::kAgent, Section::kExtensions};
 std::string_view section_name(Section section);  // "identity", as the block is called
 
 struct Identity {
@@ -36,7 +36,7 @@ struct Join {
   bool discard = false;              // a machine that ran alone joins although it has jobs, which end
   int64_t server_target = 0;         // servers that the cluster keeps; 0: the agent's default
   std::string rack;                  // servers are spread over racks
-  std::string token;                 // introduces a machine that works for the cluster and never is a server
+  std::string token;                 // a join token (join_token.h), or the introduction of a machine that never is a server
   bool operator==(const Join&) const = default;
 };
 struct Time {
@@ -84,11 +84,15 @@ struct MachineConfig {
   Keys keys;
   Ca ca;
   Proxy proxy;
+  std::vector<std::string> extensions;  // those of the image that are used, if the block is given
   Security security;
   std::string agent;           // what stands between the braces
   uint32_t agent_line = 0;     // where that begins, for messages; 0 without one
   std::set<Section> given;     // the blocks that the document has
 };
+
+// Whether others reach the API of a machine with this configuration: by its agent block, or by a join token.
+bool opens_api(const MachineConfig& config);
 
 // The sections in which two configurations differ; a block that says what is so without it differs, too. Pure.
 std::set<Section> changed_sections(const MachineConfig& before, const MachineConfig& after);

@@ -54,7 +54,7 @@ Result<> add_list(std::string_view value, std::vector<std::string>& into, Result
   return {};
 }
 
-Result<> check_address(std::string_view text) {
+Result<> check_ip_setting(std::string_view text) {
   return IpAddress::parse(text).ok() ? Result<>() : Result<>(Code::kInvalid, "is no address: \"" + std::string(text.substr(0, 80)) + "\"");
 }
 
@@ -81,7 +81,7 @@ std::optional<Result<>> take(const Setting& setting, MachineConfig& config) {
   if (name == "ntp") return in(Section::kTime, add_list(setting.value, config.time.servers, check_server));
   if (name == "dns") {
     std::vector<std::string> servers;
-    Result<> result = add_list(setting.value, servers, check_address);
+    Result<> result = add_list(setting.value, servers, check_ip_setting);
     for (const std::string& server : servers) config.network.dns.push_back(*IpAddress::parse(server));
     return in(Section::kNetwork, std::move(result));
   }
@@ -108,6 +108,7 @@ void take_section(Section section, const MachineConfig& from, MachineConfig& int
     case Section::kIdentity: into.identity = from.identity; break;
     case Section::kNetwork: into.network = from.network; break;
     case Section::kJoin: into.join = from.join; break;
+    case Section::kExtensions: into.extensions = from.extensions; break;
     case Section::kTime: into.time = from.time; break;
     case Section::kDisks: into.disks = from.disks; break;
     case Section::kKeys: into.keys = from.keys; break;
@@ -158,6 +159,7 @@ bool may_set(Trust trust, Section section) {
     case Section::kIdentity:
     case Section::kNetwork:
     case Section::kJoin: return true;
+    case Section::kExtensions:
     case Section::kTime:
     case Section::kProxy:
     case Section::kAgent:

@@ -59,7 +59,7 @@ class RackMachine final : public machine_api::Replaceable {
   cluster::SimServer* server = nullptr;
   Slot runs, next, before;
   std::vector<std::string> refused, extensions;
-  std::string product = "usual";
+  std::string product = "usual", arch = "x86-64";
   enum class Trial : uint8_t { kPasses, kFails, kHangs } trial = Trial::kPasses;
   int boots = 0;
   machine_api::LeaseFollower* follower = nullptr;  // of the last start

@@ -142,7 +142,7 @@ io::Task<Outcome<>> RackMachine::look(schema::MachineReportRequest& into, std::s
   report.set_version(runs.version);
   report.set_digest(runs.digest);
   report.set_next(next.digest);
-  report.set_arch("x86-64");
+  report.set_arch(arch);
   report.set_has_slots(true);
   report.set_security_floor(1);
   report.set_trial(rack_.servers.loop.now() < good_at_);

@@ -8,6 +8,7 @@
 #include <functional>
 #include <numeric>
 
+#include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/core/tls_settings.h"
 #include "agent/schema/answer.h"
 #include "init/base/text.h"
@@ -77,11 +78,24 @@ std::string setting(const Environment& environment, std::string_view name) {
 
 Result<> Context::configure(const Flags& flags) {
   const std::string address = setting(environment_, "ADDR");
-  options_.address = flags.text("address", address.empty() ? "http://127.0.0.1:4646" : address);
+  // The commands that manage contexts must work when the selected one is missing.
+  schema::SavedContext saved;
+  if (!command_.starts_with("context ")) {
+    STEPPE_TRY(saved, context_for(environment_, flags.text("address", address)));
+  }
+  const std::string otherwise = saved.address().empty() ? "http://127.0.0.1:4646" : saved.address();
+  options_.address = flags.text("address", address.empty() ? otherwise : address);
   options_.region = flags.text("region", setting(environment_, "REGION"));
   options_.space = flags.text("namespace", setting(environment_, "NAMESPACE"));
   options_.token = flags.text("token", setting(environment_, "TOKEN"));
-  return read_address(flags);
+  if (options_.token.empty() && !flags.given("token")) options_.token = saved.token();
+  STEPPE_TRY_VOID(read_address(flags));
+
+  if (!tls_.authority.empty()) return {};
+  tls_.authority = saved.authority();
+  const bool named = !flags.text("tls-server-name", setting(environment_, "TLS_SERVER_NAME")).empty();
+  if (!named && !saved.server_name().empty()) tls_.server_name = saved.server_name();
+  return {};
 }
 
 // http[s]://HOST[:PORT], where an address without a port means the protocol's own, as for every program that reads NOMAD_ADDR.

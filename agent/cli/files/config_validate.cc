@@ -45,7 +45,7 @@ io::Task<int> config_validate(Context& context, const Flags& flags) {
   if (checked.ok()) checked = config::prepare_joins(config, nullptr, ignored);
   if (!checked.ok()) co_return usage(context, "Configuration is not valid:\n" + checked.error().message());
   if (!ignored.empty()) context.ui().warn(printable("Not acted on by this version: " + join(ignored, ", ")));
-  if (!config.tls.http || !config.tls.verify_https_client) {
+  if (!config.cluster.enabled && (!config.tls.http || !config.tls.verify_https_client)) {
     context.ui().warn("WARNING: mTLS is not configured - whoever reaches the API may use it");
   }
   if (config.server.enabled && config.server.bootstrap_expect > 0 && config.server.bootstrap_expect % 2 == 0) {

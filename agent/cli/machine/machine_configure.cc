@@ -43,7 +43,7 @@ Result<http::Target> read_target(std::string_view address) {
 Result<std::string> read_document(const std::string& path) {
   STEPPE_TRY(std::string text, io::read_path(path, Bytes{machine::kMaxConfigBytes}));
   STEPPE_TRY(const machine::MachineConfig config, machine::validate_machine_config(path, text, config::check_text));
-  if (config.given.contains(machine::Section::kAgent)) return text;
+  if (machine::opens_api(config)) return text;
   return Error(Code::kInvalid, std::format("{} has no agent block, and without one {}", path, machine::kUnreached));
 }
 

@@ -40,7 +40,7 @@ io::Task<int> machine_validate(Context& context, const Flags& flags) {
   const Result<bool> with_signature = is_signed(*text);
   if (!with_signature.ok()) co_return fail(context, "checking the signature", with_signature.error());
   context.ui().line(context.ui().green("Configuration is valid!"));
-  if (!config->given.contains(machine::Section::kAgent)) context.ui().warn("It has no agent block. Unless another source of the machine has one, " + std::string(machine::kUnreached));
+  if (!machine::opens_api(*config)) context.ui().warn("It has no agent block. Unless another source of the machine has one, " + std::string(machine::kUnreached));
   if (*with_signature) context.ui().line("It is signed as it stands. Whether by a key of its image, each machine sees for itself.");
   co_return 0;
 }

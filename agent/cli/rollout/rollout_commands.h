@@ -8,6 +8,8 @@ namespace steppe::cli {
 
 // `image publish|list|remove` and `rollout …`: rows of the table of commands.
 std::vector<Command> rollout_commands();
+// `channel …`, in channel_commands.cc.
+std::vector<Command> channel_commands();
 
 // image_commands.cc
 io::Task<int> image_publish(Context& context, const Flags& flags);

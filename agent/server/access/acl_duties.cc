@@ -186,7 +186,7 @@ Outcome<uint64_t> AclMethods::look_for_region(const state::Snapshot& snapshot, c
 }
 
 bool awaits_bootstrap(Core& core) {
-  return core.settings.acl.enabled && !follows_authority(core) &&
+  return core.settings.acl.enabled && core.settings.acl.first_token.empty() && !follows_authority(core) &&
          !core.store.snapshot().item(kBootstrapItems, kBootstrapRow);
 }
 

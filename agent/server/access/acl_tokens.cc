@@ -137,6 +137,9 @@ AclMethods::Done AclMethods::bootstrap(const schema::ACLTokenRequest& request, c
         std::format("Invalid bootstrap reset index (specified {}, reset index: {})", asked, reset_index));
   const std::string& secret = request.bootstrap_secret();
   if (!secret.empty() && !Uuid::parse(secret).ok()) co_return bad_request("invalid acl token");
+  if (const Secret& first = core_.settings.acl.first_token;
+      !done && asked == 0 && !first.empty() && !equal_in_constant_time(secret, first.reveal()))
+    co_return endpoint::permission_denied();
   schema::ACLToken token;
   token.set_secret_id(secret);
   token.set_name("Bootstrap Token");

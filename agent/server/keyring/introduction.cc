@@ -9,6 +9,7 @@
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/server/keyring/members.h"
 #include "agent/server/keyring/tokens.h"
 #include "init/base/bytes.h"
 #include "init/base/ids.h"
@@ -65,6 +66,8 @@ io::Task<Outcome<>> write_down(Core& core, const schema::Node& node) {
 }  // namespace
 
 io::Task<Outcome<>> admit_node(Core& core, const schema::Node& node, const std::string& token) {
+  const bool member = token.starts_with(kByMember);
+  if (member) STEPPE_CO_TRY_VOID(co_await bind_member(core, token.substr(kByMember.size()), node.id()));
   const Introduction& rule = core.settings.introduction;
   const auto id = NodeId::parse(node.id());
   const bool strict = rule.enforcement == Introduction::Enforcement::kStrict;
@@ -76,7 +79,7 @@ io::Task<Outcome<>> admit_node(Core& core, const schema::Node& node, const std::
     written = came_before(snapshot, node);
   }
   if (written || (known && !strict)) co_return Outcome<>();
-  if (known) co_return co_await write_down(core, node);  // from before the rule
+  if (known || member) co_return co_await write_down(core, node);  // a known one is from before the rule
   if (rule.enforcement == Introduction::Enforcement::kNone && token.empty()) co_return Outcome<>();
   const std::string fault = token.empty() ? "it brings no introduction token" : fault_of(core, node, token);
   if (fault.empty()) {

@@ -14,6 +14,7 @@ using endpoint::Outcome;
 namespace {
 
 constexpr const char* kRegionsFile = "regions";
+constexpr Duration kTimeToMerge = std::chrono::seconds(20);
 constexpr Duration kLookAtPool = std::chrono::seconds(1);
 constexpr Duration kFarAnswer = std::chrono::seconds(5);
 constexpr Duration kRumoursLast = std::chrono::minutes(10);
@@ -177,6 +178,7 @@ void Federation::look_for_the_missing() {
 io::Task<void> Federation::join_the_named() {
   std::set<connections::ServerAddress> done;
   std::set<connections::ServerAddress> told;
+  std::map<connections::ServerAddress, MonoTime> first_refused;
   Pace pace;
   while ((co_await io::sleep_for(core_.loop, kLookAtPool, scope_.token())).ok()) {
     if (described_.id.empty() || !pace.due(core_.loop.now())) continue;
@@ -187,7 +189,11 @@ io::Task<void> Federation::join_the_named() {
       if (done.contains(place)) continue;
       const Outcome<> joined = co_await join(place);
       if (joined.ok() || joined.error().code() == Code::kExists) done.insert(place);
-      else if (joined.error().code() == Code::kDenied && told.insert(place).second)
+      if (joined.ok() || joined.error().code() != Code::kDenied) continue;
+
+      // A server that ran alone is refused here until it has given up its own cluster.
+      const MonoTime since = first_refused.try_emplace(place, core_.loop.now()).first->second;
+      if (core_.loop.now() - since >= kTimeToMerge && told.insert(place).second)
         core_.log.warn("a server is not joined", {{"address", place.text()}, {"error", joined.error()}});
     }
   }
@@ -238,7 +244,7 @@ io::Task<Outcome<>> Federation::answer_exchange(const schema::GossipExchangeRequ
         500, Code::kDenied,
         std::format(
             "two clusters of region \"{}\" were founded apart, and stay apart: give one of them another region, or "
-            "start its servers with an empty data_dir",
+            "start the servers of the one whose data you can lose with an empty data_dir",
             parts_.own.region));
   }
   STEPPE_CO_TRY_VOID(pool_->merge(request.state()));

@@ -10,6 +10,7 @@
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/keyring/introduction.h"
+#include "agent/server/keyring/members.h"
 #include "agent/server/core/led.h"
 #include "agent/server/nodes/device_events.h"
 #include "agent/server/nodes/node_evals.h"
@@ -217,6 +218,7 @@ io::Task<Outcome<>> NodeEndpoint::deregister(const schema::NodeDeregisterRequest
   }
   command.set_unix_ns(core_.loop.wall().unix_ns);
   for (const std::string& id : request.node_ids()) {
+    STEPPE_CO_TRY_VOID(co_await remove_members_of(core_, id));
     STEPPE_CO_TRY_VOID(co_await forget_introduction(core_, id));
   }
   STEPPE_CO_TRY_VOID(co_await forget_nodes(core_, {request.node_ids().begin(), request.node_ids().end()}));

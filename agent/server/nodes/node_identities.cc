@@ -10,6 +10,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/introduction.h"
+#include "agent/server/keyring/members.h"
 #include "agent/server/nodes/node_drains.h"
 
 namespace steppe::server {
@@ -131,6 +132,7 @@ io::Task<Outcome<>> NodeIdentities::change_secret(NodeId id, const std::string& 
   schema::LogNodeDeregister gone;
   gone.add_node_ids(id.text());
   gone.set_unix_ns(again.unix_ns());
+  STEPPE_CO_TRY_VOID(co_await remove_members_of(core_, id.text()));
   STEPPE_CO_TRY_VOID(co_await forget_introduction(core_, id.text()));
   STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_NODE_DEREGISTER, gone));
   STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_NODE_REGISTER, again));

@@ -19,6 +19,7 @@ const Job = lazy<PageProps>(() => import("./pages/job"));
 const Allocation = lazy<PageProps>(() => import("./pages/allocation"));
 const Nodes = lazy<PageProps>(() => import("./pages/nodes"));
 const Node = lazy<PageProps>(() => import("./pages/node"));
+const AddMachine = lazy<PageProps>(() => import("./pages/add_machine"));
 const Rollouts = lazy<PageProps>(() => import("./pages/rollouts"));
 const PlanRollout = lazy<PageProps>(() => import("./pages/plan_rollout"));
 const Rollout = lazy<PageProps>(() => import("./pages/rollout"));
@@ -51,7 +52,7 @@ function pageFor([section = "", id, tab]: string[]): Shown {
     case "allocations":
       return id ? Allocation : Jobs;
     case "clients":
-      return !id || id === "gpus" ? Nodes : Node;
+      return !id || id === "gpus" ? Nodes : id === "add" ? AddMachine : Node;
     case "rollouts":
       return !id ? Rollouts : id === "new" ? PlanRollout : Rollout;
     case "variables":

@@ -3,6 +3,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <string>
 
@@ -45,12 +46,16 @@ Result<Places> read_words(const std::vector<std::string>& words) {
   return out;
 }
 
-Result<> run(const Places& places) {
+Result<> run(const Places& places, const Chosen& chosen) {
   Result<std::string> bytes = kernel::read_host_file(kManifest, Bytes(2 * upgrade::kMaxManifest));
   if (!bytes.ok() && bytes.error().code() == Code::kNotFound) return {};  // a root that the builder did not make
   if (!bytes.ok()) return std::move(bytes).error();
-  STEPPE_TRY(const upgrade::Manifest manifest, upgrade::decode_manifest(as_bytes(*bytes)));
+  STEPPE_TRY(upgrade::Manifest manifest, upgrade::decode_manifest(as_bytes(*bytes)));
+  for (const std::string& name : chosen.value_or(std::vector<std::string>())) {
+    if (!std::ranges::contains(manifest.extensions, name, &upgrade::Extension::name)) say("ERROR", "the configuration asks for " + name + ", which this image does not have");
+  }
   if (manifest.extensions.empty()) return {};
+  if (chosen) std::erase_if(manifest.extensions, [&](const upgrade::Extension& one) { return !std::ranges::contains(*chosen, one.name); });
   KernelMounts mounts;
   STEPPE_TRY(const std::vector<extension::State> states, bring_up(manifest, this_machine(), places, mounts));
   for (const extension::State& state : states) {
@@ -64,13 +69,13 @@ Result<> run(const Places& places) {
 
 }  // namespace
 
-int extensions_command(const std::vector<std::string>& words) {
+int extensions_command(const std::vector<std::string>& words, const Chosen& chosen) {
   const Result<Places> places = read_words(words);
   if (!places.ok()) {
     std::fprintf(stderr, "steppe-node extensions: %s\n", places.error().message().c_str());
     return 2;
   }
-  if (Result<> done = run(*places); !done.ok()) {
+  if (Result<> done = run(*places, chosen); !done.ok()) {
     say("ERROR", done.error().message());
     boot::tell_parent("STATUS=" + done.error().message());
     return 1;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -8,7 +9,8 @@ namespace steppe::extensions {
 // steppe-node extensions [-run DIR] [-from DIR]…: mounts what the running image names (bring_up.h), says on the console which extension
 // is missing or refused and why, and ends: 0 whatever it found, as a machine goes on without; 1 when nothing could be looked at; 2 for
 // words that it does not know. -run is where it works and mounts, /run/steppe by default; -from, where files of extensions lie, in
-// place of Places::from.
-int extensions_command(const std::vector<std::string>& words);
+// place of Places::from. With `chosen`, only the extensions of these names.
+using Chosen = std::optional<std::vector<std::string>>;
+int extensions_command(const std::vector<std::string>& words, const Chosen& chosen = {});
 
 }  // namespace steppe::extensions

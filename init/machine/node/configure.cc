@@ -5,6 +5,8 @@
 
 #include "init/base/text.h"
 #include "init/machine/boot_server.h"
+#include "init/machine/desktop_text.h"
+#include "init/machine/join_token.h"
 #include "init/machine/kernel_arguments.h"
 #include "init/machine/layout.h"
 #include "init/machine/signed_document.h"
@@ -90,7 +92,7 @@ std::string identity_settings(const machine::MachineConfig& config) {
 std::string joining(const machine::Join& join) {
   std::string list;
   for (const std::string& server : join.servers) list += (list.empty() ? "" : ", ") + hcl_text(server);
-  if (!join.token.empty()) return std::format("client {{\n  servers = [{}]\n}}\n", list);
+  if (!join.token.empty() && !machine::is_server_token(join.token)) return std::format("client {{\n  servers = [{}]\n}}\n", list);
   std::string more;
   if (!join.key.empty()) more = std::format("  encrypt   = {}\n", hcl_text(join.key));
   if (join.discard) more += "  discard_alone = true\n";
@@ -116,14 +118,15 @@ RawSources read_sources(const std::string& root, std::vector<std::string>& probl
   out.fw_cfg = read_optional(root + "sys/firmware/qemu_fw_cfg/by_name/opt/steppe/config/raw", machine::kMaxConfigBytes, problems);
   auto document = [&](Origin origin, std::string_view path) {
     auto text = read_optional(root + std::string(path), machine::kMaxConfigBytes, problems);
-    if (text) out.documents.push_back({origin, machine::trust_of(origin), "/" + std::string(path), std::move(*text)});
+    if (text) out.documents.push_back({origin, machine::trust_of(origin), "/" + std::string(path), machine::from_desktop_editor(std::move(*text))});
     return text.has_value();
   };
   if (!document(Origin::kApplied, kAppliedForNow)) document(Origin::kApplied, kAppliedFile);
   // Moved off the ESP by an encrypted installation. It is trusted no more than it was there.
   document(Origin::kEspFile, std::format("state/config/{}", machine::kInstalledConfigFile));
-  document(Origin::kEspFile, "efi/steppe.hcl");
-  document(Origin::kConfigPartition, "run/steppe/config/steppe.hcl");
+  // Notepad and TextEdit add .txt, and their systems hide it.
+  if (!document(Origin::kEspFile, "efi/steppe.hcl")) document(Origin::kEspFile, "efi/steppe.hcl.txt");
+  if (!document(Origin::kConfigPartition, "run/steppe/config/steppe.hcl")) document(Origin::kConfigPartition, "run/steppe/config/steppe.hcl.txt");
   document(Origin::kCloudMetadata, "run/steppe/metadata/user-data");
   for (const std::string_view name : {machine::kAdmittedMachine, machine::kAdmittedShared})
     document(Origin::kBootServer, std::format("run/steppe/{}/{}", machine::kAdmittedDirectory, name));
@@ -137,7 +140,7 @@ std::string misnamed_document(const std::string& root) {
   for (const std::string_view place : {"efi", "run/steppe/config"}) {
     const Result<kernel::Beneath> directory = kernel::Beneath::at(root + std::string(place));
     const Result<std::vector<kernel::DirectoryEntry>> entries = directory.ok() ? directory->list("", 256) : Result<std::vector<kernel::DirectoryEntry>>(directory.error());
-    if (!entries.ok() || std::ranges::any_of(*entries, [&](const kernel::DirectoryEntry& entry) { return entry.name == kName; })) continue;
+    if (!entries.ok() || std::ranges::any_of(*entries, [&](const kernel::DirectoryEntry& entry) { return entry.name == kName || entry.name == "steppe.hcl.txt"; })) continue;
     for (const kernel::DirectoryEntry& entry : *entries) {
       const std::string name = lower(entry.name);
       const bool meant = name.contains(".hcl") || (name.starts_with("steppe") && (name.ends_with(".txt") || name.ends_with(".conf") || !name.contains('.')));
@@ -315,7 +318,7 @@ std::vector<std::string> agent_environment(const machine::MachineConfig& config,
   if (!proxy.https.empty()) out.push_back("HTTPS_PROXY=" + proxy.https);
   // The machine itself is never behind its proxy.
   if (out.size() > 1) out.push_back("NO_PROXY=localhost,127.0.0.1,::1" + (proxy.except.empty() ? "" : "," + join(proxy.except, ",")));
-  if (!config.join.token.empty()) out.push_back("NOMAD_CLIENT_INTRO_TOKEN=" + config.join.token);
+  if (!config.join.token.empty() && !machine::is_join_token(config.join.token)) out.push_back("NOMAD_CLIENT_INTRO_TOKEN=" + config.join.token);
   return out;
 }
 
@@ -348,6 +351,8 @@ std::map<std::string, std::string> agent_files(const machine::MachineConfig& con
   const bool agent = agent_ok && config.given.contains(Section::kAgent);
   out["10-image.hcl"] = std::format(kImageSettings, run);
   out["15-alone.hcl"] = std::string(agent ? "" : kWithinSettings) + (config.join.servers.empty() ? std::string(kAloneSettings) : joining(config.join));
+  if (machine::is_join_token(config.join.token))
+    out["15-alone.hcl"] = std::format("cluster {{\n  enabled    = true\n  join_token = {}\n}}\n", hcl_text(config.join.token)) + joining(config.join);
   out["20-machine.hcl"] = identity_settings(config);
   if (agent) out["30-agent.hcl"] = config.agent + "\n";
   return out;

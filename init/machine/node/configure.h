@@ -45,7 +45,7 @@ inline constexpr std::string_view kMissingDisk = "run/steppe/storage.missing";
 // is too long is one, said in `problems`, and so is kMissingDisk.
 RawSources read_sources(const std::string& root, std::vector<std::string>& problems);
 
-// What lies where a steppe.hcl is looked for and seems to be one under another name, as "/efi/steppe.hcl.txt": editors and browsers change names.
+// What lies where a steppe.hcl is looked for and seems to be one under another name, as "/efi/steppe (1).hcl": editors and browsers change names.
 // "" when there is none, or a steppe.hcl beside it.
 std::string misnamed_document(const std::string& root);
 

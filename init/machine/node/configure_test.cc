@@ -315,7 +315,7 @@ TEST(Configure, ADocumentUnderAnotherNameIsNoticed) {
   std::ofstream(root + "efi/autoexec.txt") << "x";
   std::ofstream(root + "efi/._steppe.hcl") << "x";
   EXPECT_EQ(misnamed_document(root), "");
-  for (const char* found : {"steppe.hcl.txt", "steppe (1).hcl", "STEPPE.TXT", "steppe", "rig-7.hcl"}) {
+  for (const char* found : {"steppe.hcl.rtf", "steppe (1).hcl", "STEPPE.TXT", "steppe", "rig-7.hcl"}) {
     std::ofstream(root + "efi/" + found) << "x";
     EXPECT_EQ(misnamed_document(root), "/efi/" + std::string(found));
     fs::remove(root + "efi/" + found);

@@ -10,6 +10,7 @@
 
 #include "init/json/writer.h"
 #include "init/machine/applied_document.h"
+#include "init/machine/desktop_text.h"
 #include "init/machine/encryption/disk_key.h"
 #include "init/machine/encryption/luks.h"
 #include "init/machine/install/install.h"
@@ -131,8 +132,12 @@ Result<std::optional<std::string>> configuration(const Asked& asked, const esp::
   if (asked.no_config) return std::optional<std::string>();
   std::string path = asked.config.empty() ? std::format("{}/config/{}", storage::kStateAt, machine::kInstalledConfigFile) : asked.config;
   if (asked.config.empty() && ::access(path.c_str(), F_OK) != 0) path = std::format("{}/{}", places.efi, machine::kConfigFile);
+  const std::string of_partition = std::format("{}/{}", storage::kConfigAt, machine::kConfigFile);
+  for (const std::string& other : {path + ".txt", of_partition, of_partition + ".txt"}) {
+    if (asked.config.empty() && ::access(path.c_str(), F_OK) != 0) path = other;
+  }
   Result<std::string> text = kernel::read_host_file(path, kMaxConfiguration);
-  if (text.ok()) return std::optional(*std::move(text));
+  if (text.ok()) return std::optional(machine::from_desktop_editor(*std::move(text)));
   if (asked.config.empty() && text.error().code() == Code::kNotFound) return std::optional<std::string>();
   return std::move(text).error();
 }

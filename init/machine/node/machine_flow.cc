@@ -229,7 +229,7 @@ io::Task<bool> MachineFlow::look() {
   if (!found.complete) co_return false;
   Result<> written = write_agent_files(found.config, true);
   const bool agent = found.config.given.contains(machine::Section::kAgent);
-  if (!agent) parent_.show(kOnlyWithin);
+  if (!machine::opens_api(found.config)) parent_.show(kOnlyWithin);
   if (written.ok() && agent && !co_await agent_takes_it()) {
     const std::vector<std::string> refused = std::exchange(faults_, {});
     found = read_all(false);
@@ -280,6 +280,7 @@ void MachineFlow::show_maintenance() {
   if (reached.empty()) show("no address yet; type here: address 192.0.2.5/24 gateway 192.0.2.1");
   if (!code_.empty()) {
     if (!reached.empty()) parent_.show(std::format("maintenance: on another machine: steppe machine configure {} steppe.hcl", reached));
+    if (!reached.empty()) parent_.show("maintenance: or open the address above in a browser, and enter this code");
     parent_.show("maintenance: code " + code_);
     parent_.show("maintenance: pin " + pin_);
   }

@@ -4,9 +4,11 @@
 
 #include "init/machine/extensions/extensions_command.h"
 #include "init/machine/node/agent_command.h"
+#include "init/machine/node/extension_choice.h"
 #include "init/machine/node/hardening_command.h"
 #include "init/machine/node/install_command.h"
 #include "init/machine/node/machine_command.h"
+#include "init/machine/node/setup_command.h"
 #include "init/machine/node/storage_command.h"
 #include "init/machine/node/time_command.h"
 #include "init/machine/node/user_data_command.h"
@@ -22,7 +24,8 @@ int main(int argc, char** argv) {
   if (command == "ask-time") return steppe::node::ask_time_command(words);
   if (command == "user-data") return steppe::node::user_data_command(words);
   if (command == "agent") return steppe::node::agent_command(words);
-  if (command == "extensions") return steppe::extensions::extensions_command(words);
+  if (command == "extensions") return steppe::extensions::extensions_command(words, steppe::node::chosen_extensions("/"));
+  if (command == "setup") return steppe::node::setup_command();
   if (command == "install") return steppe::node::install_command(words);
   if (command == "reset") return steppe::node::reset_command(words);
   if (command == "slots") return steppe::esp::slots_command(words);

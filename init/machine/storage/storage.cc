@@ -204,13 +204,16 @@ class SetUp {
     struct Found {
       std::string device, type;
     };
-    std::vector<Found> found;
+    std::vector<Found> found, visible;
     for (const DiskFacts& disk : facts_) {
       for (size_t i = 0; disk.gpt && i < disk.gpt->partitions.size(); ++i) {
         const Partition& partition = disk.gpt->partitions[i];
         if (partition.type == *machine::parse_guid(machine::kTypeConfig)) found.push_back({partition_path(disk.device, partition.number), disk.filesystems[i]});
+        if (disk.booted && partition.type == *machine::parse_guid(machine::kTypeVisible) && partition.label == machine::kLabelConfig)
+          visible.push_back({partition_path(disk.device, partition.number), disk.filesystems[i]});
       }
     }
+    if (found.empty()) found = std::move(visible);  // every generic medium has one
     out_.config.why = found.empty() ? "there is none" : found.size() > 1 ? "there are several: " + found[0].device + " and " + found[1].device : "";
     if (found.size() > 1) speech_.wrong("no configuration partition is mounted: " + out_.config.why);
     if (found.size() != 1) return;

@@ -89,7 +89,14 @@ function NodeList({ nodes }: { nodes: Node[] }) {
 
 export default function Nodes({ path: [tab = ""] }: PageProps) {
   return (
-    <Page title="Nodes">
+    <Page
+      title="Nodes"
+      actions={
+        <a class="button primary" href="clients/add">
+          Add a machine
+        </a>
+      }
+    >
       <Tabs at="clients" names={["All nodes", "GPUs"]} current={tab} />
       <Loaded live={useNodes("?resources=true")} what="nodes">
         {(nodes) => (tab ? <HeatMap nodes={nodes} /> : <NodeList nodes={nodes} />)}

@@ -5,13 +5,14 @@ import type { Admissions, Image, Machine, Rollout } from "../api/types";
 import { bytes, shortId } from "../format";
 import { Action } from "../parts/action";
 import { Ago, Card, Empty, Loaded, Page, Status } from "../parts/basics";
+import { Channel } from "../parts/channel";
 import { Table } from "../parts/table";
 import { go, nodeLink } from "../router";
 import { RolloutProgress, rolloutStatus } from "./rollout";
 
 const POLL = { poll: 3000 };
 
-function Waiting({ allowed }: { allowed: boolean }) {
+export function Waiting({ allowed }: { allowed: boolean }) {
   const live = useLive<Admissions>("/v1/netboot/machines", POLL);
   return (
     <Card title="Waiting for admission">
@@ -117,6 +118,7 @@ export default function Rollouts() {
   const machines = useLive<Machine[]>("/v1/machines", POLL);
   return (
     <Page title="Rollouts">
+      <Channel allowed={allowed} />
       <Card title="History">
         <Loaded live={rollouts} what="rollouts">
           {(rows) => (

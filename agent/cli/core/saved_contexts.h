@@ -1,0 +1,28 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "agent/cli/core/context.h"
+#include "agent/schema/enrollment.pb.h"
+
+// Named contexts: the address, authority and token of each cluster, in steppe/contexts.json below $XDG_CONFIG_HOME or
+// ~/.config. All of these block.
+namespace steppe::cli {
+
+// Empty without a file, or without a home.
+Result<schema::SavedContexts> read_contexts(const Environment& environment);
+// Atomic; only the owner can read the file.
+Result<> write_contexts(const Environment& environment, schema::SavedContexts contexts);
+// Adds or replaces it, and makes it the current one.
+Result<> save_context(const Environment& environment, const schema::SavedContext& context);
+
+// By $STEPPE_CONTEXT, or else the current one. Empty: none.
+std::string selected_context(const Environment& environment, const schema::SavedContexts& contexts);
+Result<schema::SavedContext*> find_context(schema::SavedContexts& contexts, std::string_view name);
+Result<> check_context_name(std::string_view name);
+
+// The selected context if `address` is empty or its own. Otherwise an empty one: a token goes to no other address.
+Result<schema::SavedContext> context_for(const Environment& environment, std::string_view address);
+
+}  // namespace steppe::cli

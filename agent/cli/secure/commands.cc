@@ -1,0 +1,112 @@
+#include "agent/cli/secure/commands.h"
+
+#include "agent/cli/core/shared_flags.h"
+
+namespace steppe::cli {
+namespace {
+
+io::Task<int> run_step(Context& context, const Flags& flags, Step (*step)(Context&, const Flags&), size_t words) {
+  if (flags.words().size() != words)
+    co_return misused(context, words == 0 ? kNoArguments : "This command takes one argument, after its options");
+
+  const Result<> done = co_await step(context, flags);
+  co_return done.ok() ? 0 : fail(context, "in " + context.command(), done.error());
+}
+
+template <auto step, size_t words = 0>
+io::Task<int> as_command(Context& context, const Flags& flags) {
+  return run_step(context, flags, step, words);
+}
+
+constexpr Spec kConfigDir{"config-dir", kText, "the agent's configuration, /etc/steppe.d by default"};
+constexpr Spec kDataDir{"data-dir", kText, "the agent's state; by default as configured, or /var/lib/steppe"};
+constexpr Spec kAdvertise{"advertise", kText, "the address by which the others reach this host"};
+constexpr Spec kAgentName{"name", kText, "the agent's name, the host's by default"};
+constexpr Spec kCertificateTtl{"certificate-ttl", kText, "the lifetime of agents' certificates; at first 2160h"};
+
+std::vector<Command> membership_rows() {
+  return {
+      {"cluster", "", "create and join a secure cluster"},
+      {"cluster init",
+       "",
+       "create a cluster with TLS and ACLs on this host, and start its agent",
+       {kConfigDir, kDataDir, kAdvertise, kAgentName, kCertificateTtl},
+       as_command<cluster_init>},
+      {"cluster join",
+       "<token>",
+       "join this host to a cluster, and start its agent; - reads the token from standard input",
+       {kConfigDir, kDataDir, kAdvertise, kAgentName},
+       as_command<cluster_join, 1>},
+      {"cluster adopt",
+       "",
+       "move this host's agent to certificates that its cluster issues",
+       {kConfigDir, {"finish", kSwitch, "all agents have one: require them, and ACLs"}},
+       as_command<cluster_adopt>},
+      {"cluster token", "", "join tokens"},
+      {"cluster token create",
+       "",
+       "print a new join token",
+       {{"role", kText, "client (default) or server"},
+        {"ttl", kText, "its lifetime, 24h by default, or never"},
+        {"description", kText, "shown in the list"},
+        {"server", kList, "an address of the servers' API, instead of those that they advertise; may be repeated"}},
+       as_command<cluster_token_create>},
+      {"cluster token list", "", "list join tokens", {kJson}, as_command<cluster_token_list>},
+      {"cluster token revoke",
+       "<id or token>",
+       "revoke a join token; those who joined by it stay",
+       {},
+       as_command<cluster_token_revoke, 1>},
+      {"cluster member", "", "agents whose certificates the cluster issues"},
+      {"cluster member list",
+       "",
+       "list them, with the end of each certificate",
+       {kJson},
+       as_command<cluster_member_list>},
+      {"cluster member remove",
+       "<id>",
+       "renew an agent's certificate no more",
+       {},
+       as_command<cluster_member_remove, 1>},
+      {"cluster ca", "", "the cluster's certificate authority"},
+      {"cluster ca show", "", "print its root certificate", {kJson}, as_command<cluster_ca_show>},
+      {"cluster ca rotate",
+       "",
+       "replace its key, and every agent's certificate",
+       {kCertificateTtl},
+       as_command<cluster_ca_rotate>},
+      {"cluster ca retire",
+       "",
+       "stop trusting its former keys",
+       {{"force", kSwitch, "do not wait for agents that have not renewed yet"}},
+       as_command<cluster_ca_retire>},
+  };
+}
+
+std::vector<Command> context_rows() {
+  return {
+      {"context", "", "saved addresses and credentials of clusters"},
+      {"context add",
+       "<name>",
+       "save -address, -ca-cert, -tls-server-name and -token, and use them",
+       {},
+       as_command<context_add, 1>},
+      {"context list", "", "list contexts", {}, as_command<context_list>},
+      {"context use", "<name>", "select a context; STEPPE_CONTEXT overrides it", {}, as_command<context_use, 1>},
+      {"context remove", "<name>", "delete a context", {}, as_command<context_remove, 1>},
+      {"context env",
+       "",
+       "print shell commands that set up Terraform and Nomad's command, on any computer",
+       {{"shell", kText, "sh (default) or powershell"}},
+       as_command<context_env>},
+  };
+}
+
+}  // namespace
+
+void add_secure_commands(std::vector<Command>& all) {
+  add_rows(all, membership_rows());
+  add_rows(all, context_rows());
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,11 @@
+// Rows of route.cc: the cluster's authority, join tokens and members.
+    {kGet, "/v1/cluster/ca", kClusterAuthority},
+    {kWrites, "/v1/cluster/ca/rotate", kClusterRotate, kOptional, kEmpty},
+    {kWrites, "/v1/cluster/ca/retire", kClusterRetire, kOptional, kEmpty},
+    {kWrites, "/v1/cluster/enroll", kClusterEnroll, kJson},
+    {kWrites, "/v1/cluster/adopt", kClusterAdopt, kJson},
+    {kGet, "/v1/cluster/tokens", kClusterListTokens, kNone, kField, "tokens"},
+    {kWrites, "/v1/cluster/tokens", kClusterCreateToken, kJson},
+    {kDelete, "/v1/cluster/token/:id", kClusterRevokeToken, kNone, kEmpty},
+    {kGet, "/v1/cluster/members", kClusterListMembers, kNone, kField, "members"},
+    {kDelete, "/v1/cluster/member/:id", kClusterRemoveMember, kNone, kEmpty},

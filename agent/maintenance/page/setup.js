@@ -1,0 +1,185 @@
+// The set-up page of a machine in maintenance mode. setup.h describes its API. What the machine reports stays text.
+const $ = (id) => document.getElementById(id);
+const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+const size = (bytes) => (bytes < 1e9 ? `${Math.ceil(bytes / 1e6)} MB` : `${(bytes / 1e9).toFixed(1)} GB`);
+
+let hardware;
+
+async function ask(method, path, body) {
+  const response = await fetch(`/v1/setup${path}`, {
+    method,
+    headers: { Authorization: `Bearer ${$("code").value.replace(/[^a-z0-9]/gi, "")}` },
+    body: body && JSON.stringify(body),
+  }).catch(() => {
+    throw new Error("The machine does not answer. Check its cable, then reload this page.");
+  });
+  if (response.status === 401) throw new Error("That is not the code on the machine's screen.");
+  if (!response.ok) throw new Error(await response.text());
+  return response.json();
+}
+
+function showStep(id) {
+  for (const step of document.querySelectorAll(".step")) step.hidden = step.id !== id;
+}
+
+function showProblem(text) {
+  $("problem").textContent = text.charAt(0).toUpperCase() + text.slice(1);
+  $("problem").hidden = !text;
+  if (text) $("problem").scrollIntoView();
+}
+
+const handler = (work) => (event) => {
+  event.preventDefault();
+  showProblem("");
+  work().catch((error) => showProblem(error.message));
+};
+
+function element(tag, properties, ...children) {
+  const made = Object.assign(document.createElement(tag), properties);
+  made.append(...children);
+  return made;
+}
+
+function choice(input, title, hint) {
+  const text = element("span", {}, title, " ", element("small", {}, hint));
+  return element("label", { className: "choice" }, element("input", input), text);
+}
+
+function diskChoice(disk, checked) {
+  const input = { type: "radio", name: "Disk", required: true, checked };
+  const name = [disk.Name, disk.Model, size(disk.Size)].filter(Boolean).join(", ");
+  if (disk.Booted) return choice({ ...input, value: "" }, `Run from the boot medium: ${name}`, "Nothing is erased.");
+
+  const parts = disk.Contents.map((part) => `${part.Label} ${part.Kind || "partition"} (${size(part.Size)})`.trim());
+  const effect = disk.Blank ? "Empty." : `Erases: ${parts.join(", ") || "its partition table"}.`;
+  return choice({ ...input, value: disk.Name, disabled: !!disk.Unusable }, name, disk.Unusable || effect);
+}
+
+function extensionChoice({ Name, Suggested, Available }) {
+  const input = { type: "checkbox", name: "extension", value: Name, checked: Suggested && Available };
+  const hint = Available ? "Suggested for this hardware." : "This hardware could use it, but it is not in this image.";
+  return choice({ ...input, disabled: !Available }, Name, Suggested ? hint : "");
+}
+
+function fillChoices() {
+  // A disk that holds something is never chosen for the owner.
+  const targets = hardware.Disks.filter((disk) => !disk.Booted && !disk.Unusable);
+  const obvious = (disk) => (targets.length ? targets.length === 1 && disk.Blank : disk.Booted);
+
+  $("name").value = hardware.Name;
+  $("disks").replaceChildren(...hardware.Disks.map((disk) => diskChoice(disk, obvious(disk))));
+  $("cards").replaceChildren(...hardware.Cards.map((card) => new Option(`${card.Name} (${card.MAC})`, card.MAC)));
+  $("extensions").replaceChildren(...hardware.Extensions.map(extensionChoice));
+  $("extension-list").hidden = !hardware.Extensions.length;
+  $("wifi").hidden = !hardware.Extensions.some((one) => one.Name === "wifi" && one.Available);
+  reflectChoices();
+}
+
+function entered() {
+  const form = new FormData($("choices"));
+  const disk = hardware.Disks.find((one) => one.Name === form.get("Disk"));
+  return {
+    ...Object.fromEntries(form),
+    Extensions: form.getAll("extension"),
+    JoinToken: $("join").checked ? $("join-token").value.trim().split(/\s+/).pop() : "", // a whole command will do
+    Erase: !!disk && !disk.Blank,
+    Encrypt: $("encrypt").checked,
+  };
+}
+
+function reflectChoices() {
+  const { Disk, Erase, Extensions } = entered();
+  $("install").textContent = Erase ? `Erase ${Disk} and install` : "Install";
+  $("install").classList.toggle("erases", Erase);
+  $("join-token").required = $("join").checked;
+  $("extension-names").textContent = Extensions.join(", ") || "None.";
+
+  $("encrypt").disabled = !hardware.CanEncrypt || !Disk;
+  if ($("encrypt").disabled) $("encrypt").checked = false;
+  $("encrypt-hint").textContent = $("encrypt").disabled
+    ? "Needs a TPM 2.0 and a disk to install on."
+    : "The TPM unlocks it at each start.";
+}
+
+function showSecret(id, value) {
+  $(id).textContent = value;
+  $(id).parentElement.hidden = !value;
+}
+
+async function follow(result) {
+  while (result.State === "installing") {
+    showStep("installing");
+    await pause(500);
+    result = await ask("GET", "");
+  }
+
+  if (result.State === "installed") {
+    $("summary").textContent = result.Message;
+    showSecret("token", result.Token);
+    showSecret("recovery", result.RecoveryKey);
+    return showStep("installed");
+  }
+
+  if (!hardware) {
+    hardware = await ask("GET", "/hardware");
+    fillChoices();
+  }
+  showStep("choices");
+  showProblem(result.Message);
+}
+
+// The first address in a join token (init/machine/join_token.h).
+function serverOf(token) {
+  const encoded = token.slice("steppe1-server-".length).replaceAll("-", "+").replaceAll("_", "/");
+  return atob(encoded).slice(52, -4).split(",")[0];
+}
+
+// This works only in a browser that accepts the cluster's certificate without asking. The others have the link.
+async function goOnWhenReady(address) {
+  const answers = (path, headers) =>
+    fetch(path, { headers, signal: AbortSignal.timeout(5000) }).then(
+      (response) => response.ok,
+      () => false,
+    );
+  const signedIn = () => answers("/v1/acl/token/self", { "X-Nomad-Token": $("token").textContent });
+
+  do await pause(2000);
+  while ((await answers("/setup.css")) || !(await signedIn()));
+  location.assign(address);
+}
+
+async function restart() {
+  // The machine may go down before its answer is out.
+  await ask("PUT", "/reboot").catch((error) => ask("GET", "").then(() => Promise.reject(error), () => {}));
+  $("restart").hidden = true;
+
+  const token = $("token").textContent;
+  if (!token) {
+    if (hardware) $("cluster-ui").href = `https://${serverOf(entered().JoinToken)}/ui/clients`;
+    $("joining").hidden = false;
+    return;
+  }
+
+  const onward = new URL("/ui/", location.href);
+  const fixed = $("address").value.split("/")[0];
+  if (fixed) onward.hostname = fixed.includes(":") ? `[${fixed}]` : fixed;
+
+  // The web UI finds its token here (agent/ui/src/site.ts). Under another address, the owner pastes it.
+  localStorage.setItem("steppe /ui/ token", token);
+  $("onward").href = onward;
+  $("restarting").hidden = false;
+  await goOnWhenReady(onward);
+}
+
+async function install() {
+  const request = entered();
+  if ($("join").checked && !request.JoinToken) throw new Error("Paste the join token.");
+  await follow(await ask("PUT", "", request));
+}
+
+$("unlock").onsubmit = handler(async () => follow(await ask("GET", "")));
+$("code").oninput = () => /^\w{5}-?\w{5}$/.test($("code").value.trim()) && $("unlock").requestSubmit();
+$("join-token").oninput = () => ($("join").checked = true);
+$("choices").oninput = reflectChoices;
+$("choices").onsubmit = handler(install);
+$("restart").onclick = handler(restart);

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/http/message.h"
+#include "agent/maintenance/installer.h"
+#include "agent/schema/enrollment.pb.h"
+#include "init/base/rng.h"
+#include "init/io/stream.h"
+#include "init/machine/applied_document.h"
+
+namespace steppe::maintenance {
+
+// The API behind the set-up page. The caller has checked the console's code. Loop thread.
+//
+//   GET  /v1/setup/hardware   what `steppe-node setup` finds
+//   PUT  /v1/setup            a SetupRequest; the state goes from "waiting" or "failed" to "installing"
+//   GET  /v1/setup            a SetupResult
+//   PUT  /v1/setup/reboot     once it is "installed"
+//
+// The work goes on without the browser, and its result stays until the reboot: a lost answer loses no token or key. A
+// join token is tried before a disk is touched. An installation leaves the boot medium blank, for the next machine.
+class Setup {
+ public:
+  struct Parts {
+    io::Loop& loop;
+    io::Network& network;
+    Rng& rng;
+    Installer& installer;
+    const std::vector<machine::AppliedPlace>& places;
+  };
+
+  explicit Setup(Parts parts);
+
+  // Its own routes, and any other change once a set-up has begun.
+  bool handles(const http::Request& request) const;
+  io::Task<http::Response> answer(const http::Request& request);
+  io::Task<void> run(std::stop_token stop);
+
+ private:
+  bool begun() const;
+  http::Response begin(const std::string& body);
+  io::Task<http::Response> pass_on(std::string request);
+  io::Task<Result<std::string>> region_to_join();
+  io::Task<Result<>> install(std::string document);
+  io::Task<Result<>> carry_out();
+
+  Parts parts_;
+  io::Event asked_;
+  std::stop_token stop_;
+  schema::SetupRequest request_;
+  schema::SetupResult result_;
+};
+
+}  // namespace steppe::maintenance

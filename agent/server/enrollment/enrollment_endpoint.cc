@@ -1,0 +1,230 @@
+#include "agent/server/enrollment/enrollment_endpoint.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/schema/log.pb.h"
+#include "agent/server/core/certificate_expiry.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/enrollment/join_tokens.h"
+#include "agent/server/enrollment/stored_authority.h"
+#include "agent/server/keyring/members.h"
+#include "agent/state/items.h"
+#include "init/machine/join_token.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Call;
+using endpoint::Method;
+using endpoint::Outcome;
+using Done = io::Task<Outcome<>>;
+
+constexpr size_t kMemberSecretSize = 64;
+constexpr size_t kLongestMemberName = 256;
+
+Outcome<> check_application(const schema::EnrollRequest& request) {
+  if (request.member_secret().size() != kMemberSecretSize)
+    return endpoint::bad_request("MemberSecret: expected 64 random hexadecimal digits");
+  if (request.name().size() > kLongestMemberName) return endpoint::bad_request("Name: expected at most 256 bytes");
+  return check_agent_role(request.role());
+}
+
+class EnrollmentEndpoint {
+ public:
+  explicit EnrollmentEndpoint(Core& core) : core_(core) {}
+
+  Done authority(const schema::EmptyRequest& request, const Call& call, schema::ClusterAuthorityReply& reply) {
+    auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+      keys = {state::WatchKey::item(kClusterAuthorityItems, ""), state::WatchKey::item(state::kServerItems, "")};
+      if (auto shown = cluster_authority(snapshot)) {
+        *reply.mutable_authority() = *std::move(shown);
+        *reply.mutable_servers() = server_addresses(core_);
+      }
+      reply.set_region(core_.settings.region);
+      return std::max<uint64_t>(
+          {snapshot.item_index(kClusterAuthorityItems), snapshot.item_index(state::kServerItems), 1});
+    };
+    co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  }
+
+  Done enroll(const schema::EnrollRequest& request, const Call&, schema::EnrollGrant& reply) {
+    STEPPE_CO_TRY_VOID(check_application(request));
+    STEPPE_CO_TRY(const enrollment::Authority authority, open_cluster_authority(core_));
+
+    if (!request.join_token().empty()) {
+      STEPPE_CO_TRY_VOID(check_join_token(core_, request.join_token(), request.role()));
+    } else if (find_member(core_.store.snapshot(), member_id(request.member_secret())).index == 0) {
+      STEPPE_CO_TRY(const std::string voucher, enrollment::voucher_for(authority, request));
+      if (!equal_in_constant_time(voucher, request.voucher())) co_return not_a_member();
+    }
+    co_return co_await grant(request, reply);
+  }
+
+  Done adopt(const schema::EnrollRequest& request, const Call&, schema::EnrollGrant& reply) {
+    STEPPE_CO_TRY_VOID(check_application(request));
+    if (!cluster_authority(core_.store.snapshot()) && !request.dry_run()) {
+      if (known_regions(core_).size() > 1)
+        co_return endpoint::bad_request("an authority serves one region, and this cluster is federated with others");
+      STEPPE_CO_TRY(enrollment::Authority first, enrollment::new_authority(enrollment::kDefaultTtl));
+      STEPPE_CO_TRY_VOID(co_await store_cluster_authority(core_, std::move(first)));
+    }
+    co_return co_await grant(request, reply);
+  }
+
+  Done rotate(const schema::ClusterChangeRequest& request, const Call&, schema::GenericReply& reply) {
+    STEPPE_CO_TRY(const enrollment::Authority current, open_cluster_authority(core_));
+    STEPPE_CO_TRY(enrollment::Authority next, enrollment::rotate(current, core_.loop.wall()));
+    if (!request.certificate_ttl().empty()) {
+      STEPPE_CO_TRY(const Duration ttl, enrollment::parse_certificate_ttl(request.certificate_ttl()));
+      next.shown.set_certificate_ttl(ttl.count());
+    }
+
+    STEPPE_CO_TRY(const uint64_t index, co_await store_cluster_authority(core_, std::move(next)));
+    core_.log.info("the cluster's authority was rotated");
+    reply.mutable_meta()->set_index(index);
+    co_return Outcome<>();
+  }
+
+  Done retire(const schema::ClusterChangeRequest& request, const Call&, schema::GenericReply& reply) {
+    STEPPE_CO_TRY(enrollment::Authority authority, open_cluster_authority(core_));
+    for (const StoredMember& member : present_members(core_.store.snapshot())) {
+      const bool behind = member.row.generation() < authority.shown.generation();
+      if (request.force() || !behind || member.row.expires() < core_.loop.wall().unix_ns) continue;
+      co_return endpoint::bad_request(
+          std::format("{} has not renewed its certificate yet: wait, or use -force if it is off", member.row.name()));
+    }
+
+    enrollment::retire_former_roots(authority.shown);
+    STEPPE_CO_TRY(const uint64_t index, co_await store_cluster_authority(core_, std::move(authority)));
+    reply.mutable_meta()->set_index(index);
+    co_return Outcome<>();
+  }
+
+  Done create_token(const schema::JoinTokenRequest& request, const Call&, schema::JoinTokenReply& reply) {
+    STEPPE_CO_TRY(reply, co_await create_join_token(core_, request));
+    co_return Outcome<>();
+  }
+
+  Done list_tokens(const schema::EmptyRequest& request, const Call& call, schema::JoinTokenListReply& reply) {
+    auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+      keys = {state::WatchKey::item(kJoinTokenItems, "")};
+      reply.clear_tokens();
+      for (schema::JoinTokenRecord& token : join_tokens(snapshot)) *reply.add_tokens() = std::move(token);
+      return std::max<uint64_t>(snapshot.item_index(kJoinTokenItems), 1);
+    };
+    co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  }
+
+  Done revoke_token(const schema::ClusterChangeRequest& request, const Call&, schema::GenericReply& reply) {
+    STEPPE_CO_TRY(const uint64_t index, co_await revoke_join_token(core_, request.id()));
+    reply.mutable_meta()->set_index(index);
+    co_return Outcome<>();
+  }
+
+  Done list_members(const schema::EmptyRequest& request, const Call& call, schema::ClusterMemberListReply& reply) {
+    auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+      keys = {state::WatchKey::item(kMemberItems, "")};
+      reply.clear_members();
+      for (StoredMember& member : present_members(snapshot)) *reply.add_members() = std::move(member.row);
+      return std::max<uint64_t>(snapshot.item_index(kMemberItems), 1);
+    };
+    co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+  }
+
+  Done remove_member(const schema::ClusterChangeRequest& request, const Call&, schema::GenericReply& reply) {
+    StoredMember member = request.id().empty() ? StoredMember() : find_member(core_.store.snapshot(), request.id());
+    if (member.index == 0 || member.row.removed()) co_return endpoint::not_found("member");
+
+    member.row.set_removed(true);
+    STEPPE_CO_TRY(const uint64_t index, co_await store_member(core_, std::move(member)));
+    reply.mutable_meta()->set_index(index);
+    co_return Outcome<>();
+  }
+
+  Done node_reports(const schema::CertificateReport& request, const Call&, schema::GenericReply&) {
+    STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const auto node = snapshot.node(NodeId(id));
+    if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
+    co_return co_await note_expiry(id.text(), request.expiry());
+  }
+
+  Done server_reports(const schema::CertificateReport& request, const Call&, schema::GenericReply&) {
+    if (find_server(core_.servers, request.server_id()) == nullptr) co_return endpoint::not_found("server");
+    co_return co_await note_expiry(request.server_id(), request.expiry());
+  }
+
+ private:
+  // For a request whose sender may become a member, or is one. A member's role never changes.
+  Done grant(const schema::EnrollRequest& request, schema::EnrollGrant& reply) {
+    StoredMember member = find_member(core_.store.snapshot(), member_id(request.member_secret()));
+    if (member.row.removed()) co_return not_a_member();
+    if (member.index != 0 && member.row.role() != request.role()) co_return endpoint::permission_denied();
+    reply.set_region(core_.settings.region);
+    if (request.dry_run()) co_return Outcome<>();
+
+    STEPPE_CO_TRY(const enrollment::Authority authority, open_cluster_authority(core_));
+    STEPPE_CO_TRY(reply, enrollment::issue(authority, request, core_.settings.region, core_.loop.wall()));
+    *reply.mutable_servers() = server_addresses(core_);
+    if (const auto& keys = core_.shared_keys.keys(); request.role() == machine::kServerRole && !keys.empty())
+      reply.set_gossip_key(base64(as_bytes(keys.front().reveal())));
+
+    member.row.set_name(request.name());
+    member.row.set_role(request.role());
+    member.row.set_expires(reply.expires());
+    member.row.set_generation(authority.shown.generation());
+    STEPPE_CO_TRY(const uint64_t index, co_await store_member(core_, member));
+    if (member.index == 0)
+      core_.log.info("an agent has enrolled", {{"name", request.name()}, {"role", request.role()}});
+    reply.mutable_meta()->set_index(index);
+    co_return Outcome<>();
+  }
+
+  Done note_expiry(std::string id, schema::CertificateExpiry expiry) {
+    expiry.DiscardUnknownFields();
+    const std::string value = expiry.expires() == 0 ? "" : expiry.SerializeAsString();
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const auto stored = snapshot.item(kCertificateItems, id);
+    if (value == (stored ? stored->value() : "")) co_return Outcome<>();
+
+    schema::LogItems command;
+    schema::ItemWrite& write = *command.add_writes();
+    write.set_kind(std::string(kCertificateItems));
+    write.set_id(id);
+    write.set_value(value);
+    write.set_erase(value.empty());
+    STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+    co_return Outcome<>();
+  }
+
+  Core& core_;
+};
+
+template <Method M, class Handler>
+void add_enrollment_method(Core& core, endpoint::Dispatcher& dispatcher, Handler handler) {
+  dispatcher.add<M>(core.loop, [&core, handler, methods = EnrollmentEndpoint(core)](
+                                   const auto& request, const Call& call, auto& reply) mutable {
+    return led(core, methods, handler, request, call, reply);
+  });
+}
+
+}  // namespace
+
+void serve_enrollment(Core& core, endpoint::Dispatcher& dispatcher) {
+  add_enrollment_method<Method::kClusterAuthority>(core, dispatcher, &EnrollmentEndpoint::authority);
+  add_enrollment_method<Method::kClusterEnroll>(core, dispatcher, &EnrollmentEndpoint::enroll);
+  add_enrollment_method<Method::kClusterAdopt>(core, dispatcher, &EnrollmentEndpoint::adopt);
+  add_enrollment_method<Method::kClusterRotate>(core, dispatcher, &EnrollmentEndpoint::rotate);
+  add_enrollment_method<Method::kClusterRetire>(core, dispatcher, &EnrollmentEndpoint::retire);
+  add_enrollment_method<Method::kClusterCreateToken>(core, dispatcher, &EnrollmentEndpoint::create_token);
+  add_enrollment_method<Method::kClusterListTokens>(core, dispatcher, &EnrollmentEndpoint::list_tokens);
+  add_enrollment_method<Method::kClusterRevokeToken>(core, dispatcher, &EnrollmentEndpoint::revoke_token);
+  add_enrollment_method<Method::kClusterListMembers>(core, dispatcher, &EnrollmentEndpoint::list_members);
+  add_enrollment_method<Method::kClusterRemoveMember>(core, dispatcher, &EnrollmentEndpoint::remove_member);
+  add_enrollment_method<Method::kNodeReportCertificate>(core, dispatcher, &EnrollmentEndpoint::node_reports);
+  add_enrollment_method<Method::kServerReportCertificate>(core, dispatcher, &EnrollmentEndpoint::server_reports);
+}
+
+}  // namespace steppe::server
