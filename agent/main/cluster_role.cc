@@ -49,6 +49,26 @@ server::AutopilotRules configured_autopilot(const config::Autopilot& config) {
           .server_stabilization_time = config.server_stabilization_time};
 }
 
+server::Replica::Joining joining_of(const JoinSettings& join) {
+  server::Replica::Joining joining{
+      .expects = join.bootstrap_expect, .others = join.servers, .as_needed = join.as_needed};
+  joining.target = join.server_target;
+  joining.autopilot = configured_autopilot(join.autopilot);
+  joining.discard_alone = join.discard_alone;
+  joining.pause = std::min<Duration>(joining.pause, join.retry_interval);
+  // A server that is told of no others is a cluster by itself, until another one invites it.
+  if (joining.expects == 0 && joining.others.empty()) joining.expects = 1;
+  // Alone among others that are told the same, each would found a cluster of its own.
+  const auto names_many = [](const connections::ServerAddress& one) {
+    return one.source != nullptr || discover::is_srv_name(one.host);
+  };
+  const bool many =
+      static_cast<int64_t>(joining.others.size()) >= kFounders || std::ranges::any_of(joining.others, names_many);
+  if (joining.as_needed && joining.expects <= 1) joining.expects = many ? kFounders : 1;
+  if (join.joined) joining.expects = 0;
+  return joining;
+}
+
 }  // namespace
 
 void ClusterRole::renew(tls::Credentials credentials, const JoinSettings& fresh) {
@@ -125,25 +145,9 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   own.as_needed = join.as_needed;
   own.zone = join.zone;
   own.http_address = settings_.node.http_addr;
-  server::Replica::Joining joining{
-      .expects = join.bootstrap_expect, .others = join.servers, .as_needed = join.as_needed};
-  joining.target = join.server_target;
-  joining.autopilot = configured_autopilot(join.autopilot);
-  joining.discard_alone = join.discard_alone;
-  joining.pause = std::min<Duration>(joining.pause, join.retry_interval);
-  // A server that is told of no others is a cluster by itself, until another one invites it.
-  if (joining.expects == 0 && joining.others.empty()) joining.expects = 1;
-  // Alone among others that are told the same, each would found a cluster of its own.
-  const auto names_many = [](const connections::ServerAddress& one) {
-    return one.source != nullptr || discover::is_srv_name(one.host);
-  };
-  const bool many =
-      static_cast<int64_t>(joining.others.size()) >= kFounders || std::ranges::any_of(joining.others, names_many);
-  if (joining.as_needed && joining.expects <= 1) joining.expects = many ? kFounders : 1;
-  if (join.joined) joining.expects = 0;
   server::Replica::Parts parts{loop,        io::system_rng(), parts_.logger, parts_.metrics,
                                *directory_, *raft_directory_, *conn_pool_};
-  server_ = std::make_unique<server::Replica>(std::move(parts), std::move(server), std::move(own), std::move(joining));
+  server_ = std::make_unique<server::Replica>(std::move(parts), std::move(server), std::move(own), joining_of(join));
   server_->on_failure = std::move(failed);
   server_->add_methods(parts_.dispatcher);
   operators_ = std::make_unique<server::RaftEndpoint>(*server_, loop);

@@ -5,6 +5,9 @@ variable "image" {
 variable "sha256" {
   description = "Its checksum: this container gets the signing key"
 }
+variable "mirror" {
+  description = "URL of a Debian mirror that has debian-security beside it"
+}
 variable "variables" {
   description = "NAME=VALUE words for image/steppe.hcl; the default gives the generic image"
   default     = "gpu=all wifi=all shares=true tools=true kvm=true raid=true zram=true binfmt=true ceph=true filesystems=true bluetooth=true video=true"
@@ -53,6 +56,7 @@ job "builder" {
       }
 
       env {
+        MIRROR        = var.mirror
         VARIABLES     = var.variables
         ARCHITECTURES = var.architectures
       }

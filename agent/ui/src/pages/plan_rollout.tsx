@@ -90,7 +90,7 @@ function Review({ plan }: { plan: Plan }) {
 
 export default function PlanRollout() {
   const [digest] = useParameter("image");
-  const image = useLive<Image[]>("/v1/images").data?.find((one) => one.Digest === digest);
+  const image = useLive<Image[]>("/v1/images").data?.find((one) => [one.Digest, one.Version].includes(digest));
   const allowed = useRights().has("management");
   const [result, setResult] = useState<{ plan?: Plan; error?: string }>({});
   const plan = (form: HTMLFormElement) => {
