@@ -150,7 +150,12 @@ async function goOnWhenReady(address) {
 
 async function restart() {
   // The machine may go down before its answer is out.
-  await ask("PUT", "/reboot").catch((error) => ask("GET", "").then(() => Promise.reject(error), () => {}));
+  await ask("PUT", "/reboot").catch((error) =>
+    ask("GET", "").then(
+      () => Promise.reject(error),
+      () => {},
+    ),
+  );
   $("restart").hidden = true;
 
   const token = $("token").textContent;

@@ -87,7 +87,12 @@ export function Channel({ allowed }: { allowed: boolean }) {
   const actions = (
     <>
       {["available", "failed"].includes(live.data?.State ?? "") && (
-        <Action label="Upgrade" kind="primary" allowed={allowed} run={async () => go(api`rollouts/new?image=${version}`)} />
+        <Action
+          label="Upgrade"
+          kind="primary"
+          allowed={allowed}
+          run={async () => go(api`rollouts/new?image=${version}`)}
+        />
       )}
       {channel && <Action label="Check now" allowed={allowed} run={() => put("/v1/channel/check")} done="Checked." />}
       <Follow before={channel?.Settings} allowed={allowed} />
