@@ -57,6 +57,16 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "Task {{ $labels.task }} of job {{ $labels.exported_job }} uses over 95% of its reserved memory" }
+      - alert: SteppeCertificateExpiring
+        expr: steppe_agent_tls_cert_expiring == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations: { summary: "The certificate of {{ $labels.instance }} expires soon" }
+      - alert: SteppeChannelFailing
+        expr: steppe_channel_failing == 1
+        for: 6h
+        labels: { severity: warning }
+        annotations: { summary: "The machines get no updates: see steppe channel status" }
       - alert: SteppeGpuUnhealthy
         expr: steppe_client_gpu_healthy == 0
         for: 2m

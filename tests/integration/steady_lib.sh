@@ -95,11 +95,15 @@ settle() {
   bad "$1, and keeps doing so"; cat "$work/failed"; exit
 }
 
-start_stack() {
-  write_configurations
+form_cluster() {
   start "${servers[@]}" "${clients[@]}"
   until_text "ACLs are set up" SecretID steppe acl bootstrap -json || exit
   STEPPE_TOKEN=$(jq -r .SecretID "$work/out"); export STEPPE_TOKEN
+}
+
+start_stack() {
+  write_configurations
+  form_cluster
   until_text "both nodes are ready" '^2$' ready_nodes || exit
 
   until_text "a key is written" '^true$' consul kv/word -X PUT -d hello

@@ -135,6 +135,7 @@ while read -r line; do
   case $line in
     "tools/run --host" | "tools/run --status" | "tools/run --stop" | "tools/run --package" | tools/package/package) ok "documents: $line (above)" ;;
     "tools/run --nodes 1") ok "documents: $line (machine_run)" ;;
+    tools/image) ok "documents: $line (machine_setup)" ;;
     tools/run) ok "documents: $line (machine_run)" ;;
     tools/test | "tools/test --long") ok "documents: $line (runs this)" ;;
     "tools/test --list") says "documents: $line" '^unit-asan$' $line ;;

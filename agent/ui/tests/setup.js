@@ -1,0 +1,90 @@
+// setup.js ADDRESS CODE ADDRESS CODE [JOB-FILE]: sets up two blank machines as one cluster, and runs the job on it.
+// Each has a disk vda with a partition "<b>Photos</b>". SHOTS names a folder for screenshots.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { accessibilityFindings, launch, openPage, person } from "./browser.js";
+
+const [first, firstCode, second, secondCode, jobFile] = process.argv.slice(2);
+const browser = await launch();
+const ok = (what) => console.log(`ok      ${what}`);
+
+async function check(page, name) {
+  if (process.env.SHOTS) await page.screenshot({ path: `${process.env.SHOTS}/${name}.png`, fullPage: true });
+  assert.deepEqual(await accessibilityFindings(page), []);
+}
+
+/** Three inputs: the code, the name and the disk. */
+async function begin(address, code, name) {
+  const { page } = await openPage(browser, { ignoreHTTPSErrors: true });
+  page.setDefaultTimeout(jobFile ? 900_000 : 60_000);
+  await page.goto(`https://${address}:4646/`);
+  await page.getByLabel("Code on").fill("AAAAA-AAAAA");
+  await person(page).see("That is not the code");
+
+  await page.getByLabel("Code on").fill(code);
+  await page.getByLabel("Name", { exact: true }).fill(name);
+  const disk = page.getByLabel(/vda.*Erases: <b>Photos<\/b>/);
+  assert(!(await disk.isChecked()));
+  await disk.check();
+  return page;
+}
+
+async function install(page) {
+  await person(page).press("Erase vda and install");
+  await page.locator("#restart:visible, #problem:visible").waitFor();
+  return page.locator("#problem").textContent();
+}
+
+async function newToken(page) {
+  await person(page).confirm("Create a join token");
+  return page.getByRole("region", { name: "Join token", exact: true }).textContent();
+}
+
+const page = await begin(first, firstCode, "first");
+const { press, follow, see, confirm } = person(page);
+await check(page, "choices");
+assert.equal(await install(page), "");
+
+await page.reload();
+await page.getByLabel("Code on").fill(firstCode);
+await see(/[0-9a-f-]{36}/);
+await check(page, "installed");
+ok("the first machine is installed, and a reload loses no token");
+
+await press("Restart");
+await page.waitForURL("**/ui/");
+await follow("Nodes");
+await see("first");
+ok("it restarts, and leads to the web UI, signed in");
+
+await follow("Add a machine");
+const revoked = await newToken(page);
+await confirm("Revoke");
+const token = await newToken(page);
+const [file] = await Promise.all([page.waitForEvent("download"), press("Download steppe.hcl")]);
+assert(readFileSync(await file.path(), "utf8").includes(`token = "${token}"`));
+await check(page, "add-machine");
+
+const other = await begin(second, secondCode, "second");
+await other.getByLabel("Join token").fill(revoked);
+assert.match(await install(other), /was revoked/);
+await other.getByLabel("Join token").fill(token);
+assert.equal(await install(other), "");
+await person(other).press("Restart");
+await other.locator(`a[href="https://${first}:4646/ui/clients"]`).waitFor();
+
+await follow("Nodes");
+await page.getByRole("row", { name: /second.*ready/ }).waitFor();
+ok("the second machine refuses a revoked token, and joins with a good one");
+
+if (jobFile) {
+  await follow("Jobs");
+  await press("Run a job");
+  await page.getByRole("textbox", { name: "Job file" }).fill(readFileSync(jobFile, "utf8"));
+  await press("Plan");
+  await press("Run");
+  await see("2 of 2 healthy");
+  await check(page, "job");
+  ok("a container job runs from the UI");
+}
+await browser.close();
