@@ -139,7 +139,7 @@ AclMethods::Done AclMethods::bootstrap(const schema::ACLTokenRequest& request, c
   if (!secret.empty() && !Uuid::parse(secret).ok()) co_return bad_request("invalid acl token");
   if (const Secret& first = core_.settings.acl.first_token;
       !done && asked == 0 && !first.empty() && !equal_in_constant_time(secret, first.reveal()))
-    co_return endpoint::permission_denied();
+    co_return bad_request("ACL bootstrap is reserved for the creator of this cluster (reset index: 1)");
   schema::ACLToken token;
   token.set_secret_id(secret);
   token.set_name("Bootstrap Token");
