@@ -42,7 +42,7 @@ def main() -> None:
 
     lock = Path("/src/image/steppe.lock").read_text()
     locked = re.findall(r"^package (?:kernel|root|task) (\S+) \S+ \S+ (\S+)", lock, re.M)
-    debs = {name: deb for name, digest in locked for deb in STORE.glob(f"{digest}*")}
+    debs = {name: deb for name, digest in locked for deb in STORE.glob(f"{digest}.deb")}
     kernel = next(name for name in debs if name.startswith("linux-image-"))
 
     archive.mkdir()
