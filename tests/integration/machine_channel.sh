@@ -34,6 +34,14 @@ run_says() {
   [ "$failures" = 0 ] || exit
 }
 run_again() { steppe job periodic force -detach -namespace builder builder >/dev/null; }
+release_fix() {
+  dpkg-deb -R "www/debian/$(sed -n "/^Package: $1\$/,/^\$/s/^Filename: //p" www/debian/dists/trixie/main/binary-amd64/Packages)" "$1"
+  sed -i 's/^Version: .*/Version: 99/' "$1/DEBIAN/control"
+  mkdir -p "$1/usr/share/doc/$1"
+  printf '%s (99) trixie-security; urgency=high\n\n  * Fix CVE-2026-0002.\n' "$1" | gzip >"$1/usr/share/doc/$1/changelog.Debian.gz"
+  dpkg-deb -b "$1" >/dev/null
+  /src/tests/integration/package_mirror.py "$work/www" "$work/$1.deb"
+}
 
 start_agent -dev -config agent.hcl
 follow_manual channel.nomad.hcl
@@ -47,14 +55,10 @@ expect "a secure cluster of one host" steppe cluster init -config-dir etc -data-
 started+=("$(cat "$data/agent.pid")")
 follow_manual
 run_says "the first run publishes" 0 '^published 0\.1\.0\^'
+release_fix nvidia-smi
 run_again
-run_says "the second only renews the index" 1 '^nothing is newer'
-
-dpkg-deb -R "www/debian/$(sed -n '/^Package: netbase$/,/^$/s/^Filename: //p' www/debian/dists/trixie/main/binary-amd64/Packages)" newer
-sed -i 's/^Version: .*/Version: 99/' newer/DEBIAN/control
-printf 'netbase (99) trixie-security; urgency=high\n\n  * Fix CVE-2026-0002.\n' | gzip >newer/usr/share/doc/netbase/changelog.gz
-dpkg-deb -b newer newer.deb >/dev/null
-/src/tests/integration/package_mirror.py "$work/www" "$work/newer.deb"
+run_says "a fix in a package that is not used only renews the index" 1 '^nothing is newer'
+release_fix netbase
 run_again
 run_says "the third finds the newer package" 2 '^netbase .* -> 99$'
 version=$(sed -n 's/^published \(.*\),.*/\1/p' said)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""package_mirror.py FOLDER [NEWER.deb]: an unsigned Debian mirror with those packages of image/steppe.lock that the
-image builder has downloaded. NEWER.deb goes to its security archive."""
+"""package_mirror.py FOLDER [NEWER.deb]: an unsigned Debian mirror with the packages of image/steppe.lock. Those of
+extensions, and those that the image builder has not downloaded, are empty. NEWER.deb goes to its security archive."""
 
 import hashlib
 import re
@@ -27,6 +27,14 @@ def stanza(archive: Path, deb: Path, present: set[str]) -> str:
     return "".join(f"{name}: {value}\n" for name, value in fields.items() if value) + "\n"
 
 
+def empty_package(folder: Path) -> Path:
+    (folder / "DEBIAN").mkdir(parents=True)
+    control = f"Package: {folder.name}\nVersion: 1\nArchitecture: all\nMaintainer: nobody\nDescription: empty\n"
+    (folder / "DEBIAN/control").write_text(control)
+    subprocess.check_output(["dpkg-deb", "-Znone", "-b", folder])
+    return Path(f"{folder}.deb")
+
+
 def write_lists(archive: Path, suite: str, packages: str) -> None:
     for component in ("main", "non-free", "non-free-firmware"):
         folder = archive / "dists" / suite / component / "binary-amd64"
@@ -41,8 +49,13 @@ def main() -> None:
         return
 
     lock = Path("/src/image/steppe.lock").read_text()
-    locked = re.findall(r"^package (?:kernel|root|task) (\S+) \S+ \S+ (\S+)", lock, re.M)
-    debs = {name: deb for name, digest in locked for deb in STORE.glob(f"{digest}.deb")}
+    debs: dict[str, Path] = {}
+    for role, name, digest in re.findall(r"^package (\S+) (\S+) \S+ \S+ (\S+)", lock, re.M):
+        real = STORE / f"{digest}.deb"
+        if role in ("boot", "kernel", "root", "task") and real.exists():
+            debs[name] = real
+        elif name not in debs:
+            debs[name] = empty_package(Path(sys.argv[1], "empty", name))
     kernel = next(name for name in debs if name.startswith("linux-image-"))
 
     archive.mkdir()
