@@ -7,6 +7,7 @@
 #include "agent/client/containers/container_host.h"
 #include "agent/client/context/leftovers.h"
 #include "agent/client/context/node_volumes.h"
+#include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/node_class.h"
@@ -85,7 +86,9 @@ io::Task<Result<>> Client::open() {
                        .networks = config_.networks != nullptr ? config_.networks : config_.containers,
                        .services = config_.services,
                        .devices = config_.devices,
-                       .docker_sockets = config_.docker_sockets});
+                       .docker_sockets = config_.docker_sockets,
+                       .logs = config_.logs});
+  if (config_.logs != nullptr) context_->before_removal = std::bind_front(&LogKeeper::before_removal, config_.logs);
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
   context_->hold_to_disk = config_.hold_to_disk;
@@ -512,6 +515,7 @@ io::Task<void> Client::destroy(std::string alloc_id) {
 // ---- Updates ----
 
 void Client::mark(const std::string& alloc_id) {
+  if (config_.logs != nullptr) config_.logs->alloc_changed(alloc_id);
   dirty_.insert(alloc_id);
   dirty_event_.set();
 }

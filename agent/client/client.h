@@ -43,6 +43,7 @@ struct ClientConfig {
   ServiceHost* services = nullptr;  // outlives the client
   NodeVolumes* volumes = nullptr;  // likewise
   docker::NodeContainers* docker_sockets = nullptr;  // likewise
+  LogKeeper* logs = nullptr;  // likewise
   size_t gc_max_allocs = 50;
   bool hold_to_disk = false;  // see ClientContext
   Duration disk_interval = std::chrono::seconds(30);

@@ -6,6 +6,7 @@
 #include "agent/client/containers/container_host.h"
 #include "agent/client/docker_socket/listing_hook.h"
 #include "agent/client/docker_socket/socket_hook.h"
+#include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
 #include "agent/client/task_hooks/artifact_hook.h"
 #include "agent/client/task_hooks/consul_hook.h"
@@ -59,6 +60,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, c
   hooks.push_back(make_template_hook(context, input, sources, node.templates));
   hooks.push_back(make_csi_plugin_hook(context, input, node.plugins));
   hooks.push_back(make_container_config_hook(input, driver));
+  if (node.logs != nullptr) hooks.push_back(node.logs->make_hook(context, input));
   hooks.push_back(docker::make_listing_hook(context, input, node.docker_sockets, node.containers));
   hooks.push_back(docker::make_socket_hook(context, input, node.docker_sockets));
   hooks.push_back(make_volume_hook(context, input, node.volumes));

@@ -16,6 +16,7 @@ class NodeContainers;
 
 class ArtifactFetcher;
 class ContainerHost;
+class LogKeeper;
 class NodeNetworks;
 class ServiceHost;
 class TaskPlugins;
@@ -36,6 +37,7 @@ struct NodeFeatures {
   ServiceHost* services = nullptr;
   drivers::DeviceHost* devices = nullptr;
   docker::NodeContainers* docker_sockets = nullptr;
+  LogKeeper* logs = nullptr;
 };
 
 // The hooks of each allocation and each task, in their order.

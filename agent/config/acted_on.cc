@@ -105,6 +105,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "log_rotate_bytes",
     "log_rotate_duration",
     "log_rotate_max_files",
+    "logs.",
     "machine_api",
     "name",
     "plugin.devices.",

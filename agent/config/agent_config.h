@@ -92,6 +92,20 @@ struct Reserved {
   std::string reserved_ports, cores;
 };
 
+// Ours: how long logs are kept, and where they are sent.
+struct LogForward {
+  Secret address;  // may hold a password
+  TextList sources = {"tasks", "agent"};
+  TextMap labels;
+  std::string facility, tenant, ca_file;
+};
+struct Logs {
+  std::string retention_size = "256MiB";
+  Duration retention_age = hours(72);
+  TextList allowed_receivers;
+  std::map<std::string, LogForward, std::less<>> forward;
+};
+
 // Ours: a further disk or a share that the client mounts.
 struct NodeMount {
   std::string device, serial, label, nfs, smb, username, path;
@@ -243,6 +257,7 @@ struct AgentConfig {
   std::string syslog_facility = "LOCAL0";
   Duration log_rotate_duration = hours(24);
   int64_t log_rotate_bytes = 0, log_rotate_max_files = 0;
+  Logs logs;
   bool enable_debug = false, leave_on_interrupt = false, leave_on_terminate = false;
   TextMap http_api_response_headers;
   TextList http_api_host_names;  // ours: names that the API is reached by, beside those that only its network knows

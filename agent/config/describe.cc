@@ -1,4 +1,5 @@
 #include "agent/config/fields.h"
+#include "agent/config/log_settings.h"
 
 namespace steppe::config {
 namespace {
@@ -134,6 +135,7 @@ void describe_logging(Fields& f, AgentConfig& config) {
   f.integer("log_rotate_max_files", config.log_rotate_max_files);
   f.flag("enable_syslog", config.enable_syslog);
   f.text("syslog_facility", config.syslog_facility);
+  f.block("logs", [&](Fields& in) { describe_logs_block(in, config.logs); });
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "agent/config/cluster_block.h"
 #include "agent/config/json_body.h"
 #include "agent/config/judge.h"
+#include "agent/config/log_settings.h"
 #include "agent/config/node_mount.h"
 #include "agent/config/places.h"
 #include "agent/config/section.h"
@@ -200,6 +201,7 @@ Result<> check(const AgentConfig& config, bool dev) {
     fault(std::format("server.job_default_priority {} is above server.job_max_priority {}",
                       config.server.job_default_priority, config.server.job_max_priority));
   }
+  if (const auto logs = log_settings(config.logs); !logs.ok()) fault(logs.error().message());
   for (const auto& [name, mount] : config.client.mounts) {
     if (const std::string why = fault_of_mount(config.client, name, mount); !why.empty()) fault(std::format("client.mount \"{}\": {}", name, why));
   }

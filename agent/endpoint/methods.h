@@ -3,6 +3,7 @@
 #include "agent/endpoint/methods_acl.h"
 #include "agent/endpoint/methods_cluster.h"
 #include "agent/endpoint/methods_containers.h"
+#include "agent/endpoint/methods_data.h"
 #include "agent/endpoint/methods_netboot.h"
 #include "agent/endpoint/methods_nodes.h"
 #include "agent/endpoint/methods_rollout.h"
@@ -173,6 +174,7 @@
   STEPPE_ACL_METHODS(X) \
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \
+  STEPPE_DATA_METHODS(X) \
   STEPPE_CONTAINERS_METHODS(X) \
   STEPPE_VOLUME_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \

@@ -178,6 +178,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_services.inc"
 #include "agent/endpoint/routes_nodes.inc"
 #include "agent/endpoint/routes_containers.inc"
+#include "agent/endpoint/routes_data.inc"
 #include "agent/endpoint/routes_volumes.inc"
 #include "agent/endpoint/routes_rollout.inc"
 #include "agent/endpoint/routes_netboot.inc"

@@ -72,6 +72,7 @@ struct Extension {
   std::optional<uint64_t> size, uid, gid;
   std::map<std::string, std::string> attributes;
   std::optional<SparseMap> sparse;
+  uint32_t modified_fraction_ns = 0;
 };
 
 // "25 path=some/name\n" records.
@@ -87,6 +88,11 @@ Result<> read_pax(std::string_view text, Extension& out) {
     std::string_view key = record.substr(0, equals), value = record.substr(equals + 1);
     if (key == "path") out.path = value;
     if (key == "linkpath") out.link = value;
+    if (key == "mtime" && value.contains('.')) {
+      std::string digits(value.substr(value.find('.') + 1));
+      digits.resize(9, '0');
+      out.modified_fraction_ns = static_cast<uint32_t>(parse_uint(digits).value_or(0));
+    }
     if (key.starts_with("GNU.sparse.")) {
       if (!out.sparse) out.sparse.emplace();
       STEPPE_TRY_VOID(out.sparse->add_record(key.substr(11), value));
@@ -235,6 +241,7 @@ class TarReader {
     entry.modified_s = static_cast<int64_t>(number_field(header, 136, 12).value_or(0));
     entry.attributes = std::move(extension.attributes);
     entry.offset = position_;
+    entry.modified_fraction_ns = extension.modified_fraction_ns;
     entry.device_major = static_cast<uint32_t>(number_field(header, 329, 8).value_or(0));
     entry.device_minor = static_cast<uint32_t>(number_field(header, 337, 8).value_or(0));
     // Links, devices and directories have no content, whatever size their header gives.

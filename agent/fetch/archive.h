@@ -89,6 +89,7 @@ struct TarEntry {
   int64_t modified_s = 0;
   std::map<std::string, std::string> attributes;  // extended ones
   uint32_t device_major = 0, device_minor = 0;
+  uint32_t modified_fraction_ns = 0;
 };
 class TarSink {
  public:

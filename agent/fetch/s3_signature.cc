@@ -28,12 +28,13 @@ std::string keyed_for_s3(const std::string& key, std::string_view text) {
 
 }  // namespace
 
-void sign_s3_request(const Url& url, const S3Source& key, WallTime now, std::map<std::string, std::string>& headers) {
+void sign_s3_request(const Url& url, const S3Source& key, WallTime now, std::map<std::string, std::string>& headers,
+                     const S3Call& call) {
   std::string stamp = format_rfc3339(now).substr(0, 19) + "Z";
   std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
-  const std::string no_body = hashed_for_s3("");
+  const std::string body = call.body_sha256.empty() ? hashed_for_s3("") : call.body_sha256;
   headers["X-Amz-Date"] = stamp;
-  headers["X-Amz-Content-Sha256"] = no_body;
+  headers["X-Amz-Content-Sha256"] = body;
   if (!key.token.empty()) headers["X-Amz-Security-Token"] = key.token;
   std::string host = url.host.contains(':') ? "[" + url.host + "]" : url.host;
   if (url.port != (url.scheme == "https" ? 443 : 80)) host += std::format(":{}", url.port);
@@ -46,8 +47,8 @@ void sign_s3_request(const Url& url, const S3Source& key, WallTime now, std::map
   }
   const size_t mark = url.target.find('?');
   const std::string request =
-      std::format("GET\n{}\n{}\n{}\n{}\n{}", url.target.substr(0, mark),
-                  mark == std::string::npos ? "" : url.target.substr(mark + 1), lines, names, no_body);
+      std::format("{}\n{}\n{}\n{}\n{}\n{}", call.method, url.target.substr(0, mark),
+                  mark == std::string::npos ? "" : url.target.substr(mark + 1), lines, names, body);
   const std::string scope = std::format("{}/{}/s3/aws4_request", stamp.substr(0, 8), key.region);
   std::string derived = "AWS4" + key.secret;
   for (const std::string_view part : split(scope, '/')) derived = keyed_for_s3(derived, part);

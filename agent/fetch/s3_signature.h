@@ -8,7 +8,13 @@
 
 namespace steppe::client {
 
-// Adds the headers that authorise a GET of `url` by AWS Signature Version 4. Those that are there are signed too.
-void sign_s3_request(const Url& url, const S3Source& key, WallTime now, std::map<std::string, std::string>& headers);
+struct S3Call {
+  std::string method = "GET";
+  std::string body_sha256 = {};  // in hex; empty: there is no body
+};
+
+// Adds the headers that authorise a request for `url` by AWS Signature Version 4. Those that are there are signed too.
+void sign_s3_request(const Url& url, const S3Source& key, WallTime now, std::map<std::string, std::string>& headers,
+                     const S3Call& call = {});
 
 }  // namespace steppe::client

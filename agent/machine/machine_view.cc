@@ -129,17 +129,6 @@ void add_partition(const std::string& directory, const std::string& name, const 
 
 }  // namespace
 
-std::optional<KernelLine> parse_kmsg(std::string_view record) {
-  const size_t end = record.find(';');
-  if (end == std::string_view::npos) return std::nullopt;
-  const std::vector<std::string_view> head = split(record.substr(0, end), ',');
-  if (head.size() < 3) return std::nullopt;
-  const Result<uint64_t> priority = parse_uint(head[0]), since = parse_uint(head[2]);
-  if (!priority.ok() || !since.ok() || *since > INT64_MAX) return std::nullopt;
-  const std::string_view text = record.substr(end + 1);
-  return KernelLine{static_cast<int64_t>(*since), static_cast<int>(*priority % 8), text.substr(0, text.find('\n'))};
-}
-
 std::optional<ProcessStat> parse_process_stat(std::string_view text) {
   const size_t open = text.find(" ("), close = text.rfind(") ");
   if (open == std::string_view::npos || close == std::string_view::npos || close < open) return std::nullopt;

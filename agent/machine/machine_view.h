@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "init/base/result.h"
+#include "init/sys/kernel/kmsg.h"
 
 namespace steppe::schema {
 class MachineDisksReply;
@@ -47,13 +48,7 @@ class MachineView {
   std::string root_;
 };
 
-// One record of /dev/kmsg ("6,339,5140900,-;text\n KEY=value\n"). Pure.
-struct KernelLine {
-  int64_t since_boot_us = 0;
-  int level = 0;
-  std::string_view text;
-};
-std::optional<KernelLine> parse_kmsg(std::string_view record);
+using kernel::parse_kmsg;
 
 // A line of /proc/PID/stat; the name may hold anything, also ')'. Pure.
 struct ProcessStat {

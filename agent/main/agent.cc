@@ -13,6 +13,7 @@
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/http/api.h"
 #include "agent/http/server.h"
+#include "agent/logs/forward/host_feeds.h"
 #include "agent/machine/appliance.h"
 #include "agent/machine/machine_api.h"
 #include "agent/main/agent_endpoint.h"
@@ -93,6 +94,8 @@ class Agent {
 
  private:
   Result<> open_logs();
+  std::string forwarding_dir() const { return settings_.data_dir + "/log-forwarding"; }
+  io::Task<void> forward_logs(std::stop_token stop);
   Result<> make_places();
   void name_addresses();
   std::string address_for_neighbours() const;
@@ -112,6 +115,7 @@ class Agent {
 
   Settings settings_;
   std::shared_ptr<LogTap> sink_;
+  logs::HostFeeds host_logs_{settings_.logs.receivers};
   log::Logger logger_;
   std::unique_ptr<io::EpollLoop> loop_;
   std::unique_ptr<Signals> signals_;
@@ -144,6 +148,7 @@ class Agent {
 
 Result<> Agent::open_logs() {
   sink_->set_level(settings_.log_level);
+  for (const auto& sink : host_logs_.sinks()) sink_->add_sink(count_repeated_warnings(sink));
   if (!settings_.log_file.path.empty()) {
     // An agent that ran while the key had no effect still starts.
     auto file = open_log_file(settings_.log_file, settings_.log_format, io::system_clock().wall());
@@ -155,6 +160,11 @@ Result<> Agent::open_logs() {
     sink_->add_sink(count_repeated_warnings(std::move(syslog)));
   }
   return {};
+}
+
+io::Task<void> Agent::forward_logs(std::stop_token stop) {
+  logs::ForwardContext context{*loop_, *network_, io::system_rng(), logger_, host_logs_.counters(), settings_.name, forwarding_dir()};
+  co_await host_logs_.run(context, std::move(stop));
 }
 
 Result<> Agent::make_places() {
@@ -206,7 +216,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   tokens_.attach(router_, acl_records_ ? &*acl_records_ : nullptr);
   if (settings_.machine_open) dispatcher_.open_machine_verbs();
   if (settings_.client) {
-    const ClientRole::Places places{settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run"};
+    const ClientRole::Places places{settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run", forwarding_dir(), host_logs_};
     STEPPE_TRY(client_, ClientRole::create(settings_, places, host_environment(environment, settings_.options), logger_, router_).wrap("client"));
     client_->add_methods(dispatcher_);
     client_->on_servers([this](std::vector<std::string> servers) {
@@ -222,6 +232,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
     measured.client = std::bind_front(&ClientRole::metrics, client_.get());
     measured.update_client = std::bind_front(&ClientRole::update_metrics, client_.get());
   }
+  measured.forwarding = [this](telemetry::Report& into) { host_logs_.counters().report(into); };
   metrics_endpoint_.emplace(settings_.telemetry, settings_.name, std::move(measured));
   serve_rights(*loop_, dispatcher_);
   processes_ = io::make_posix_processes(*loop_);
@@ -458,6 +469,7 @@ io::Task<void> Agent::life(int& exit_code) {
     if (client_) client_->start(leave, [this](const Error& error) { fail(error); });
     announce();
     metrics_endpoint_->start(scope);
+    if (!client_) scope.spawn(forward_logs(scope.token()));
     scope.spawn(cluster_->be_found(scope.token()));
     scope.spawn(advertise_to_consul(*loop_, *network_, logger_, settings_, scope.token()));
     scope.spawn(cluster_->watch_nodes(scope.token()));

@@ -7,6 +7,7 @@
 #include <format>
 
 #include "agent/client/api/node_sampler.h"
+#include "agent/client/logs/node_logs.h"
 #include "agent/container_tools/container_tools.h"
 #include "agent/client/docker_socket/node_containers.h"
 #include "agent/routes/metrics_endpoint.h"
@@ -133,6 +134,13 @@ client::docker::NodeContainers* ClientRole::open_docker_sockets(const Settings& 
   return docker_sockets_.get();
 }
 
+client::LogKeeper* ClientRole::open_logs(const Settings& settings, const Places& places, endpoint::Caller& servers) {
+  logs_ = std::make_unique<client::NodeLogs>(
+      client::NodeLogs::Parts{*loop_, io::system_rng(), io::system_clock(), logger_, servers, places.host_logs, settings.logs,
+                              node_name_, places.alloc_dir, places.forwarding_dir, services_->catalog_lookup()});
+  return logs_.get();
+}
+
 void ClientRole::open_endpoints(const Settings& settings) {
   api_ = std::make_unique<client::ClientApi>(*client_, *loop_);
   sampler_ = std::make_unique<client::NodeSampler>(*client_, sampler_options(settings.telemetry, settings.name));
@@ -187,6 +195,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   services.state_dir = config.state_dir;
   role->services_ = std::make_unique<client::ServiceHost>(*role->loop_, io::system_rng(), role->logger_, servers, role->containers_.get(), std::move(services));
   config.services = role->services_.get();
+  config.logs = role->open_logs(settings, places, servers);
   config.host_volumes = settings.node.host_volumes;
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
   volumes.catalog = role->services_->catalog_lookup();
@@ -233,6 +242,7 @@ void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   client::serve_history(dispatcher, *client_);
   disks_->serve(dispatcher);
   volumes_->serve(dispatcher);
+  logs_->serve(*client_, dispatcher);
   sampler_->serve(dispatcher);
 }
 
@@ -282,6 +292,7 @@ io::Task<void> ClientRole::life(client::Client::Leave leave, std::function<void(
   io::Scope scope(*loop_);
   scope.spawn(watch_health(scope.token()));
   scope.spawn(sampler_->run(scope.token()));
+  scope.spawn(logs_->run(scope.token()));
   scope.spawn(containers_->run(scope.token()));
   scope.spawn(container_tools_->sweep(scope.token()));
   scope.spawn(follow_profiles_(scope.token()));

@@ -20,8 +20,12 @@
 
 namespace steppe::client {
 struct ContainerTools;
+class NodeLogs;
 class NodeSampler;
 class VolumeHost;
+}
+namespace steppe::logs {
+class HostFeeds;
 }
 namespace steppe::telemetry {
 class Report;
@@ -36,6 +40,8 @@ class ClientRole {
  public:
   struct Places {
     std::string state_dir, alloc_dir, run_dir;  // exist
+    std::string forwarding_dir;
+    logs::HostFeeds& host_logs;  // sent from the client's loop, which resolves the names of services
   };
 
   // (blocks) Opens the drivers and fingerprints the machine. Everything handed in outlives the role.
@@ -78,6 +84,7 @@ class ClientRole {
   Result<> open_drivers(const Settings& settings, const Places& places);
   void open_devices(const Settings& settings, const Places& places, schema::Node& node, endpoint::Caller& servers);
   client::docker::NodeContainers* open_docker_sockets(const Settings& settings, const Places& places);
+  client::LogKeeper* open_logs(const Settings& settings, const Places& places, endpoint::Caller& servers);
   void open_endpoints(const Settings& settings);
   ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
@@ -98,6 +105,7 @@ class ClientRole {
   std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::VolumeHost> volumes_;
   std::unique_ptr<client::docker::NodeContainers> docker_sockets_;
+  std::unique_ptr<client::NodeLogs> logs_;
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<client::ClientApi> api_;
   std::unique_ptr<client::ContainerTools> container_tools_;

@@ -166,6 +166,8 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   netboot_ = std::make_unique<netboot::Service>(server_->core(), parts_.router, parts_.network,
                                                 io::make_posix_links(loop), std::move(netboot));
   netboot_->add_methods(parts_.dispatcher);
+  data_ =
+      std::make_unique<ServerData>(*server_, parts_.dispatcher, parts_.router, parts_.network, settings_.server_dir);
   return {};
 }
 
@@ -177,6 +179,7 @@ io::Task<Result<>> ClusterRole::start() {
   STEPPE_CO_TRY_VOID(co_await server_->start());
   rollouts_->start();
   netboot_->start();
+  data_->start();
   // Where the cluster has servers enough, this agent works for them.
   if (server_->works_for_others()) conn_pool_->hold_one(settings_.join.servers);
   co_return listen();
@@ -332,9 +335,11 @@ io::Task<void> ClusterRole::stop() {
   if (server_ != nullptr) {
     rollouts_->request_stop();
     netboot_->request_stop();
+    data_->request_stop();
     co_await server_->stop();
     co_await rollouts_->join();
     co_await netboot_->join();
+    co_await data_->join();
   }
   co_await conn_pool_->stop();
 }

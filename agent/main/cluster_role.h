@@ -9,6 +9,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/main/client_role.h"
+#include "agent/main/server_data.h"
 #include "agent/main/settings.h"
 #include "agent/netboot/service.h"
 #include "agent/rollout/service.h"
@@ -77,6 +78,7 @@ class ClusterRole {
   std::unique_ptr<connections::Pool> conn_pool_;
   std::unique_ptr<server::Replica> server_;
   std::unique_ptr<server::RaftEndpoint> operators_;
+  std::unique_ptr<ServerData> data_;
   std::unique_ptr<rollout::Service> rollouts_;
   std::unique_ptr<netboot::Service> netboot_;
   bool rpc_listens_ = false;

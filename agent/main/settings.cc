@@ -9,6 +9,7 @@
 #include "agent/cli/core/config_files.h"
 #include "agent/cli/core/flags.h"
 #include "agent/cli/core/ui.h"
+#include "agent/config/log_settings.h"
 #include "agent/main/container_settings.h"
 #include "agent/config/cluster_block.h"
 #include "agent/config/load.h"
@@ -325,6 +326,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
     STEPPE_TRY(settings.raw_exec_plugin, drivers::RawExecOptions::parse(plugin->second.config));
   }
   STEPPE_TRY_VOID(read_volume_settings(config, settings));
+  STEPPE_TRY(settings.logs, config::log_settings(config.logs));
   if (settings.dev || settings.options.raw_exec) settings.raw_exec_plugin.enabled = true;
   return settings;
 }

@@ -18,6 +18,7 @@
 #include "agent/joining/joining.h"
 #include "agent/logging/log_file.h"
 #include "agent/logging/log_sink.h"
+#include "agent/logs/settings/settings.h"
 #include "agent/server/core/vault_identity.h"
 #include "drivers/api/container_options.h"
 #include "drivers/api/device_options.h"
@@ -82,6 +83,7 @@ struct Settings {
   drivers::ExecOptions java_plugin;
   drivers::QemuOptions qemu_plugin;
   client::VolumeSettings volumes;
+  logs::Settings logs;
   drivers::RawExecOptions raw_exec_plugin;  // enabled with -dev, and by an option of old files, too
   config::ClientOptions options;
   config::Telemetry telemetry;

@@ -70,15 +70,28 @@ io::Task<Result<http::Target>> HttpPeer::target(http::Request& request, io::Dead
   co_return out;
 }
 
-io::Task<Result<http::Response>> HttpPeer::call(http::Request request, io::Deadline deadline, http::BodySink sink) {
+Result<> HttpPeer::complete(http::Request& request) const {
   for (const auto& header : settings_.headers) {
     if (http::find_header(request.headers, header.first) == nullptr) request.headers.push_back(header);
   }
   const auto broken = [](const auto& header) { return breaks_a_line(header.first) || breaks_a_line(header.second); };
   const std::string line = request.method + request.path;
   if (breaks_a_line(line) || line.contains(' ') || std::ranges::any_of(request.headers, broken)) {
-    co_return Error(Code::kInvalid, "the request has a line break in a header, or white space in its method or path");
+    return Error(Code::kInvalid, "the request has a line break in a header, or white space in its method or path");
   }
+  return {};
+}
+
+io::Task<Result<http::Response>> HttpPeer::upload(http::Request request, uint64_t size, http::BodySource source,
+                                                  io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(complete(request));
+  STEPPE_CO_TRY(http::Target to, co_await target(request, deadline));
+  http::Client client(loop_, network_, rng_, std::move(to), {.body = Bytes::mib(1)});
+  co_return co_await client.upload(std::move(request), size, std::move(source), std::move(deadline));
+}
+
+io::Task<Result<http::Response>> HttpPeer::call(http::Request request, io::Deadline deadline, http::BodySink sink) {
+  STEPPE_CO_TRY_VOID(complete(request));
   STEPPE_CO_TRY(http::Target to, co_await target(request, deadline));
   http::Client client(loop_, network_, rng_, std::move(to), {.body = sink ? Bytes::mib(1) : Bytes::mib(32)});
   co_return co_await client.stream(std::move(request), std::move(sink), std::move(deadline));

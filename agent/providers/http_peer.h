@@ -35,8 +35,12 @@ class HttpPeer {
   // The same, after ten redirects at most. One without a Location is an answer.
   io::Task<Result<http::Response>> call_following(http::Request request, Redirects rule, io::Deadline deadline,
                                                   http::BodySink sink = {});
+  // As call(), with a body of `size` bytes from `source`.
+  io::Task<Result<http::Response>> upload(http::Request request, uint64_t size, http::BodySource source,
+                                          io::Deadline deadline);
 
  private:
+  Result<> complete(http::Request& request) const;
   io::Task<Result<http::Target>> target(http::Request& request, io::Deadline deadline);
 
   io::Loop& loop_;

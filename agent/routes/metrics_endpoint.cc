@@ -47,6 +47,7 @@ MetricsEndpoint::Gathered MetricsEndpoint::gather() {
   Gathered out;
   parts_.registry.report(out.registry);
   if (parts_.client) out.client = parts_.client();
+  if (parts_.forwarding) parts_.forwarding(out.registry);
   if (server::Replica* replica = parts_.server; replica != nullptr && !replica->works_for_others()) {
     const server::ClusterMetricsOptions options{labels_, !options_.disable_dispatched_job_summary_metrics};
     server::report_raft(replica->metrics(), replica->members().voters.size(), options, out.server);

@@ -28,6 +28,7 @@ class MetricsEndpoint {
     // Both are empty without that role. `update_client` samples anew, and returns on the loop that it is given.
     std::function<std::shared_ptr<const telemetry::Report>()> client = {};
     std::function<io::Task<void>(io::Loop& home)> update_client = {};
+    std::function<void(telemetry::Report&)> forwarding = {};  // adds the counters of log forwarding
   };
 
   // Registers its method with the dispatcher.

@@ -79,6 +79,8 @@ class VolumeCheck::Checker {
     const auto volume = volumes::find_row<schema::HostVolume>(snapshot_, volumes::kHostVolumeItems, id);
     if (!volume) return refuse("is not known to the servers");
     if (volume->namespace_() != job_.namespace_()) return refuse("is in another namespace");
+    if (volumes::is_fenced(volume->state()))
+      return refuse(volume->state() == volumes::kMoved ? "was moved to another node" : "is being moved");
     const std::optional<Use> mine = volumes::use_of(request, volume->requested_capabilities());
     if (!mine) return refuse(no_capability(request));
     if (!volumes::is_exclusive(*volume)) return {};
@@ -203,6 +205,7 @@ std::string host_volume_clash(const state::Snapshot& snapshot, const schema::Pla
       if (request.type() == "csi" || offered == node.host_volumes().end()) continue;
       const auto volume =
           volumes::find_row<schema::HostVolume>(snapshot, volumes::kHostVolumeItems, offered->second.id());
+      if (volume && volumes::is_fenced(volume->state())) return std::format("volume {} is being moved", volume->name());
       if (!volume || !volumes::is_exclusive(*volume)) continue;
       const std::optional<Use> mine = volumes::use_of(request, volume->requested_capabilities());
       for (const state::AllocView& other : snapshot.allocs_by_node(*id)) {

@@ -72,6 +72,11 @@ inline constexpr ItemKind kAll[] = {
     {"csi_volume", "CSIVolume"},
     {"csi_secret", "CSISecret", kUserData, kSealed},
     {"csi_plugin", "CSIPlugin", kBookkeeping},
+    {"volume_move", "HostVolumeMove", kBookkeeping},
+
+    {"task_failure", "TaskFailure", kBookkeeping, kSealed},
+    {"backup_schedule", "SnapshotSchedule", kUserData, kSealed},
+    {"backup_status", "SnapshotScheduleStatus", kBookkeeping},
 
     {"image", "Image"},
     {"image-key", "ImageMetadata", kBookkeeping},

@@ -20,6 +20,13 @@ inline constexpr std::string_view kCsiVolumeItems = state::declared_kind("csi_vo
 // CSIPluginInstance by {plugin, role, node}
 inline constexpr std::string_view kCsiPluginItems = state::declared_kind("csi_plugin");
 
+inline constexpr std::string_view kMoveItems = state::declared_kind("volume_move");  // VolumeMove by its source's id
+
+// The states of a host volume in which no allocation is placed on it: the source of a move, its target, and the source
+// afterwards.
+inline constexpr const char *kMoving = "moving", *kIncoming = "incoming", *kMoved = "moved";
+inline bool is_fenced(std::string_view state) { return state == kMoving || state == kIncoming || state == kMoved; }
+
 inline constexpr std::string_view kController = "controller", kNodePlugin = "node";
 
 // The parts with a zero byte between them. With an empty last part it is the prefix of all keys below the others.

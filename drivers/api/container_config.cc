@@ -86,7 +86,9 @@ void read_process(BlockReader& read, ContainerConfig& out) {
   (void)read.pairs("labels");  // they describe the task, and `job inspect` shows them
   read.each("logging", [&](BlockReader& logging) {
     const std::string type = logging.text("type", logging.text("driver"));
-    if (!type.empty() && type != "json-file" && type != "local" && type != "nomad" && type != "k8s-file") {
+    const bool forwarded = type == "syslog" || type == "loki";  // by the agent
+    if (!type.empty() && !forwarded && type != "json-file" && type != "local" && type != "nomad" &&
+        type != "k8s-file") {
       out.warnings.push_back(
           std::format("logging type \"{}\" has no effect: output goes to the allocation's log files", type));
     }

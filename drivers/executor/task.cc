@@ -285,6 +285,17 @@ Result<> prepare_logs(Launch& launch) {
   return {};
 }
 
+// Gives the plan the task's private/, which stays open until the executor has it. A task without one runs all the same.
+Result<Fd> prepare_log_times(Launch& launch) {
+  if (launch.plan.head.log_dir_fd < 0) return Fd();
+  STEPPE_TRY(Fd task_dir, launch.config->task_dir.duplicate());
+  STEPPE_TRY(Fd directory, Beneath(std::move(task_dir), "the task's directory").open_directory("private"));
+
+  launch.plan.head.times_dir_fd = directory.get();
+  launch.plan.inherit(directory.get());
+  return directory;
+}
+
 Result<> prepare_cgroup(const Host& host, Launch& launch, std::optional<Cgroup>& cgroup) {
   if (host.cgroup_parent() == nullptr) {
     if (launch.limits == Limits::kAll) launch.warnings.push_back(host.limits_missing());
@@ -319,6 +330,7 @@ Result<std::unique_ptr<Task>> start_in(const std::shared_ptr<const Host>& host, 
   STEPPE_TRY_VOID(directory.write(kProfileFile, as_bytes(launch.profile.encode()), 0600));
   STEPPE_TRY(Fd listener, kernel::listen_packets(directory.fd(), kSocketFile));
   STEPPE_TRY_VOID(prepare_logs(launch));
+  const Result<Fd> times_dir = prepare_log_times(launch);
   std::optional<Cgroup> cgroup;
   STEPPE_TRY_VOID(prepare_cgroup(*host, launch, cgroup));
   isolate::PlanHead& head = launch.plan.head;

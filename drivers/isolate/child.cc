@@ -366,6 +366,7 @@ bool renumber(const Mapped& plan, const int* received, uint32_t count) {
   for (int32_t& fd : head->stdio_fd) replace(fd);
   replace(head->terminal_fd);
   replace(head->held_fd);
+  replace(head->times_dir_fd);
   auto* steps = reinterpret_cast<Step*>(plan.base + head->steps);
   for (uint32_t i = 0; i < head->step_count; ++i) {
     replace(steps[i].fd);

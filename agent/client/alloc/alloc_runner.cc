@@ -512,6 +512,7 @@ io::Task<Result<>> AllocRunner::destroy(std::stop_token stop) {
   co_await detach();
   for (const std::unique_ptr<TaskRunner>& task : tasks_) co_await task->release();
   co_await release_hooks();
+  if (context_.before_removal) co_await context_.before_removal(alloc_->id());
 
   // A disk may be too full to write even this. It is tried again while the agent lives, and what makes room comes next.
   const Result<> forgotten = co_await context_.state.write(StateWrite::forget(alloc_->id()));

@@ -94,6 +94,8 @@ struct ClientContext {
   bool machine_ends = false;  // no task is started any more
   // Whether an alloc is here and has not ended: its successor waits for its disk.
   std::function<bool(std::string_view alloc_id)> unfinished;
+  // Awaited before an allocation's directory is removed. May be empty.
+  std::function<io::Task<void>(std::string alloc_id)> before_removal = {};
   // Disks on other nodes (disk_migration.h): the tokens by the alloc that is to fetch one; absent until the servers have said.
   ServerLink* servers = nullptr;
   std::optional<std::map<std::string, std::string>> disk_tokens = {};

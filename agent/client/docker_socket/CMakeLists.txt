@@ -1,6 +1,7 @@
 # The reading routes of Docker's API, on a socket for each container that binds Docker's or podman's.
 steppe_room(agent/client/docker_socket
-  ROOMS agent/client/containers agent/client/hooks agent/client/task agent/fetch/registry agent/http agent/schema
+  ROOMS agent/logs
+        agent/client/containers agent/client/hooks agent/client/task agent/fetch/registry agent/http agent/schema
         drivers/api init/base init/io init/json init/sys/kernel
   SYSTEM re2)
 steppe_fuzz(fuzz_docker_socket SOURCES docker_socket_fuzz.cc ROOMS agent/client/docker_socket)

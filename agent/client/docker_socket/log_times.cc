@@ -10,11 +10,10 @@
 namespace steppe::client::docker {
 namespace {
 
+using logs::kStreamNames;
 using FileKey = std::pair<uint64_t, uint64_t>;  // stream and file
 
-constexpr std::string_view kHeader = "log-times 1\n";
 constexpr const char* kMarksFile = "/private/log-times";
-constexpr const char* kStreamNames[] = {"stdout", "stderr"};
 constexpr size_t kMaxDirectoryEntries = 20'000;
 constexpr size_t kMaxFiles = 50;  // of a stream: the newest
 constexpr Duration kSavePeriod = std::chrono::seconds(5);
@@ -35,33 +34,6 @@ LogMark last_of(const LogMarks& marks, uint64_t stream) {
 }
 
 }  // namespace
-
-std::string encode_marks(const LogMarks& marks) {
-  std::string out(kHeader);
-  for (const LogMark& mark : marks)
-    out += std::format("{} {} {} {}\n", mark.stream, mark.file, mark.end, mark.at.unix_ns);
-  return out;
-}
-
-LogMarks decode_marks(std::string_view text) {
-  LogMarks out;
-  if (!text.starts_with(kHeader)) return out;
-
-  std::vector<std::string_view> lines = split(text.substr(kHeader.size()), '\n');
-  lines.resize(std::min(lines.size() - 1, LogTimes::kMaxMarks));
-  for (const std::string_view line : lines) {
-    std::vector<uint64_t> numbers;
-    for (const std::string_view word : split(line, ' ')) numbers.push_back(parse_uint(word).value_or(UINT64_MAX));
-    if (numbers.size() != 4 || numbers[0] > 1 || std::ranges::max(numbers) > INT64_MAX / 2) break;
-
-    const LogMark mark{numbers[0], numbers[1], numbers[2], {static_cast<int64_t>(numbers[3])}};
-    const LogMark last = last_of(out, mark.stream);
-    if (std::tie(mark.file, mark.end) <= std::tie(last.file, last.end)) break;
-    if (!out.empty() && mark.at <= out.back().at) break;
-    out.push_back(mark);
-  }
-  return out;
-}
 
 std::string log_path(const std::string& task, const LogMark& mark) {
   return std::format("alloc/logs/{}.{}.{}", task, kStreamNames[mark.stream], mark.file);

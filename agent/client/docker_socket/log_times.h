@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/logs/marks.h"
 #include "init/base/clock.h"
 #include "init/sys/kernel/beneath.h"
 
@@ -12,17 +13,10 @@
 // the line was written, so a shipper may get a line twice but misses none.
 namespace steppe::client::docker {
 
-struct LogMark {
-  uint64_t stream = 0;  // 0: stdout, 1: stderr
-  uint64_t file = 0, end = 0;
-  WallTime at;
-  friend bool operator==(const LogMark&, const LogMark&) = default;
-};
-using LogMarks = std::vector<LogMark>;  // by time; those of one stream also by position
-
-// Format version 1: a line with the version, then a line for each mark. Decoding stops at the first damaged line.
-std::string encode_marks(const LogMarks& marks);
-LogMarks decode_marks(std::string_view text);
+using logs::decode_marks;
+using logs::encode_marks;
+using logs::LogMark;
+using logs::LogMarks;
 
 // Relative to the allocation's directory.
 std::string log_path(const std::string& task, const LogMark& mark);
@@ -30,7 +24,7 @@ std::string log_path(const std::string& task, const LogMark& mark);
 // The marks of one task, shared by its readers. They are saved in the task's private/ for the next agent. Thread-safe.
 class LogTimes {
  public:
-  static constexpr size_t kMaxMarks = 256;  // beyond it, older marks are merged
+  static constexpr size_t kMaxMarks = logs::kMaxAgentMarks;  // beyond it, older marks are merged
 
   explicit LogTimes(std::string task) : task_(std::move(task)) {}
 

@@ -19,6 +19,7 @@ class SnapshotEndpoint {
  public:
   SnapshotEndpoint(Replica& replica, io::Loop& loop) : replica_(replica), core_(replica.core()), loop_(loop) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
+  schema::SnapshotFileHead head_of(const state::Snapshot& snapshot) const;
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -29,7 +30,6 @@ class SnapshotEndpoint {
   Done restore(const schema::SnapshotRestoreRequest& request, const Call& call, endpoint::Stream& stream);
   Done take_file(Upload& upload, const Call& call, endpoint::Stream& stream);
   Done store_slice(const Upload& upload, uint32_t number, std::string packed);
-  schema::SnapshotFileHead head_of(const state::Snapshot& snapshot) const;
 
   Replica& replica_;
   Core& core_;

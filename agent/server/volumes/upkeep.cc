@@ -12,6 +12,8 @@ namespace steppe::server {
 namespace {
 
 std::string state_of_host_volume(const state::Snapshot& snapshot, const schema::HostVolume& volume) {
+  if (volumes::is_fenced(volume.state())) return volume.state();
+
   const auto view = volumes::find_node(snapshot, volume.node_id());
   if (view && (view->status() == state::NodeStatus::kReady || view->status() == state::NodeStatus::kInitializing)) {
     const schema::Node node = view->decode();

@@ -4,6 +4,7 @@
 #include <stdint.h>
 
 #include "drivers/executor/program/system.h"
+#include "drivers/executor/program/time_file.h"
 
 namespace steppe::executor {
 
@@ -32,12 +33,13 @@ class LogFile {
     long result = create_new();  // most often it is the first
     if (result == -EEXIST) result = resume();
     if (result == -ENOENT) result = create();
+    begin_times();
     return result < 0 ? result : 0;
   }
 
   // Writes all of it, over as many files as it takes. What cannot be written (disk full) is counted and given up:
   // a task never blocks on its log.
-  void write(const char* data, size_t size) {
+  void write(const char* data, size_t size, int64_t now_ns = 0) {
     while (size > 0) {
       size_t take = fits(data, size);
       if (take == 0) {
@@ -45,6 +47,7 @@ class LogFile {
         continue;
       }
       put(data, take);
+      times_.note(written_, now_ns);
       data += take;
       size -= take;
     }
@@ -52,7 +55,9 @@ class LogFile {
 
   uint64_t lost() const { return lost_; }
   uint32_t index() const { return index_; }
+  TimeFile& times() { return times_; }
   void close() {
+    times_.close();
     if (fd_ >= 0) sys_close(fd_);
     fd_ = -1;
   }
@@ -81,6 +86,7 @@ class LogFile {
       done += static_cast<size_t>(n);
     }
     size_ += done;
+    written_ += done;
     lost_ += size - done;
     // Bytes that were lost count as gone by, or a full disk would keep the loop here for ever.
     if (done < size) size_ += size - done;
@@ -93,6 +99,7 @@ class LogFile {
     size_ = 0;
     trim();  // first: on a full disk it is the room that the new file needs
     if (create() >= 0) trim();
+    begin_times();
   }
 
   // Removes what is more than `max_files_` with the live one, also behind numbers that create() skipped.
@@ -101,6 +108,7 @@ class LogFile {
       char path[kMaxName + 16];
       path_of(oldest_, path);
       sys_unlinkat(directory_, path);
+      times_.remove(oldest_);
     }
   }
 
@@ -112,22 +120,17 @@ class LogFile {
   long resume() {
     char path[kMaxName + 16];
     path_of(index_, path);
-    long fd = sys_openat(directory_, path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY);
-    if (fd == -ENOENT) return -ENOENT;
-    if (fd >= 0) {
-      struct statx st = {};
-      long result = syscall(__NR_statx, fd, pointer(""), AT_EMPTY_PATH, STATX_BASIC_STATS, pointer(&st));
-      bool ours = result == 0 && (st.stx_mode & 0170000) == 0100000 && st.stx_nlink == 1 &&
-                  st.stx_uid == static_cast<uint32_t>(syscall(__NR_geteuid));
-      if (ours) {
-        fd_ = static_cast<int>(fd);
-        size_ = st.stx_size;
-        at_line_start_ = true;  // a new attempt's first line is its own, whatever the last one left
-        return 0;
-      }
-      sys_close(static_cast<int>(fd));
-    }
-    return -ENOENT;  // create() clears the name
+    const long fd = open_own_file(directory_, path, size_);
+    if (fd < 0) return -ENOENT;  // create() clears the name
+
+    fd_ = static_cast<int>(fd);
+    at_line_start_ = true;  // a new attempt's first line is its own, whatever the last one left
+    return 0;
+  }
+
+  void begin_times() {
+    written_ = size_;
+    times_.begin(index_, written_);
   }
 
   // Makes file `index_` where nothing has its name.
@@ -159,6 +162,8 @@ class LogFile {
   int fd_ = -1;
   uint32_t index_ = 0, oldest_ = 0, max_files_ = 1;
   uint64_t size_ = 0, max_size_ = 1, lost_ = 0;
+  uint64_t written_ = 0;  // size_ without what was lost
+  TimeFile times_;
   bool at_line_start_ = true;
   size_t name_length_ = 0;
   char name_[kMaxName] = {};

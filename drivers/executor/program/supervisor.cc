@@ -23,6 +23,7 @@ using isolate::PlanHead;
 
 constexpr int kSigKill = 9, kSigChild = 17;
 constexpr int64_t kSweepLimitNs = 5'000'000'000;
+constexpr int64_t kTimesDelayNs = 1'000'000'000;  // for which the times of lines may wait in memory
 constexpr size_t kPumpBuffer = 16 * 1024;
 constexpr int kMaxPumpTurns = 16;  // reads of one pipe before requests get their turn
 
@@ -53,6 +54,8 @@ struct Supervisor {
   Rusage usage = {};
   int64_t kill_at = 0;    // CLOCK_BOOTTIME; 0: no deadline
   int64_t give_up_at = 0; // while sweeping
+  int64_t times_due_at = 0;  // no flush before it
+  bool times_waiting = false;
 };
 Supervisor g;
 char g_buffer[kPumpBuffer];
@@ -152,6 +155,7 @@ long open_output(const Mapped& plan, ChildArguments& arguments) {
   g.pipes[0] = head.terminal_fd;  // read also without logs, or the task would block
   if (head.log_dir_fd < 0) return 0;
   for (int i = 0; i < 2; ++i) {
+    g.logs[i].times().place(head.times_dir_fd, i == 0 ? "log-times.stdout." : "log-times.stderr.");
     const long opened = g.logs[i].open(head.log_dir_fd, plan.text(head.log_name[i]), head.log_index[i], head.log_max_files, head.log_max_size);
     if (opened < 0) return opened;
   }
@@ -184,8 +188,23 @@ void pump(int which) {
       g.pipes[which] = -1;
       return;
     }
-    if (g.plan.log_dir_fd >= 0) g.logs[which].write(g_buffer, static_cast<size_t>(n));
+    if (g.plan.log_dir_fd >= 0) {
+      g.logs[which].write(g_buffer, static_cast<size_t>(n), clock_ns(kRealtime));
+      g.times_waiting = true;
+    }
+    if (static_cast<size_t>(n) < sizeof g_buffer) return;  // another read would find the pipe empty
   }
+}
+
+void flush_times() {
+  for (LogFile& log : g.logs) log.times().flush();
+  g.times_waiting = false;
+}
+
+void flush_times_when_due(int64_t now) {
+  if (!g.times_waiting || now < g.times_due_at) return;
+  flush_times();
+  g.times_due_at = now + kTimesDelayNs;
 }
 
 bool contains(const char* text, size_t size, const char* word, size_t word_size, size_t& at) {
@@ -316,6 +335,7 @@ long serve(const Request& request) {
 
 int poll_timeout_ms(int64_t now) {
   int64_t at = g.main_ended ? g.give_up_at : g.kill_at;
+  if (g.times_waiting && (at == 0 || g.times_due_at < at)) at = g.times_due_at;
   if (at == 0) return -1;
   int64_t ms = at <= now ? 0 : (at - now) / 1'000'000 + 1;
   return static_cast<int>(ms > 1'000'000 ? 1'000'000 : ms);
@@ -344,6 +364,7 @@ void run_until_ended() {
   for (;;) {
     bool children = reap();
     int64_t now = clock_ns(kBoottime);
+    flush_times_when_due(now);
     if (!g.main_ended && g.kill_at != 0 && now >= g.kill_at) {
       g.kill_at = 0;
       kill_everything();
@@ -498,6 +519,7 @@ int supervise(int argc, char** argv) {
   g.control.report_started(g.task_pid, g.task_pidfd);
   g.control.hold(g.plan.held_fd);
   run_until_ended();
+  flush_times();
   g.oom = oom_in_cgroup();
   write_record();
   return 0;

@@ -32,6 +32,22 @@ inline long sys_unlinkat(int dir, const char* path, int flags = 0) { return sysc
   for (;;) syscall(__NR_exit_group, code);
 }
 
+// Opens a file for appending if we could have made it: a regular file of ours with one name. Else -ENOENT.
+inline long open_own_file(int dir, const char* name, uint64_t& size) {
+  const long fd = sys_openat(dir, name, O_WRONLY | O_APPEND | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY);
+  if (fd < 0) return -ENOENT;
+
+  struct statx st = {};
+  const long result = syscall(__NR_statx, fd, pointer(""), AT_EMPTY_PATH, STATX_BASIC_STATS, pointer(&st));
+  if (result == 0 && (st.stx_mode & 0170000) == 0100000 && st.stx_nlink == 1 &&
+      st.stx_uid == static_cast<uint32_t>(syscall(__NR_geteuid))) {
+    size = st.stx_size;
+    return fd;
+  }
+  sys_close(static_cast<int>(fd));
+  return -ENOENT;
+}
+
 struct Timespec {
   int64_t seconds = 0;
   int64_t nanoseconds = 0;

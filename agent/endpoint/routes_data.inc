@@ -1,0 +1,12 @@
+// Rows of route.cc: logs, scheduled snapshots, and the data of host volumes.
+{kGet, "/v1/logs/search", kLogsSearch, kNone, kFrames, "", "", "job_id alloc_id task node_id stream pattern since until limit follow"},
+{kGet, "/v1/logs/failures", kLogsFailures, kNone, kField, "failures", "", "job_id alloc_id"},
+{kGet, "/v1/operator/snapshot/schedule", kSnapshotScheduleGet, kNone, kField, "status", "no snapshots are scheduled"},
+{kWrites, "/v1/operator/snapshot/schedule", kSnapshotScheduleSet, kJson, kField, "status"},
+{kDelete, "/v1/operator/snapshot/schedule", kSnapshotScheduleDelete, kNone, kEmpty},
+{kWrites, "/v1/operator/snapshot/schedule/run", kSnapshotScheduleRun, kNone, kField, "status"},
+{kGet, "/v1/node/:node_id/volume/:name/archive", kHostVolumeExport, kNone, kReply, "", "", "version offset length digest"},
+{kWrites, "/v1/node/:node_id/volume/:name/archive", kHostVolumeImport, kData, kReply, "", "", "sha256 size offset replace"},
+{kGet, "/v1/volume/host/:id/move", kHostVolumeGetMove, kNone, kField, "move", "the volume is not being moved"},
+{kWrites, "/v1/volume/host/:id/move", kHostVolumeMove, kJson, kField, "move"},
+{kDelete, "/v1/volume/host/:id/move", kHostVolumeCancelMove, kNone, kEmpty},

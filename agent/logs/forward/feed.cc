@@ -1,0 +1,129 @@
+#include "agent/logs/forward/feed.h"
+
+#include <sys/stat.h>
+
+#include <cerrno>
+
+#include "init/io/backoff.h"
+#include "init/io/path_file.h"
+#include "init/sys/kernel/beneath.h"
+
+namespace steppe::logs {
+namespace {
+
+constexpr Duration kFeedPeriod = std::chrono::seconds(1), kStopGrace = std::chrono::seconds(1);
+constexpr Duration kSendLimit = std::chrono::seconds(30), kLongestRetry = std::chrono::seconds(5);
+constexpr Duration kWarningPeriod = std::chrono::minutes(5);
+
+class Forwarder {
+ public:
+  Forwarder(ForwardContext& context, const Receiver& receiver, Feed& feed, std::stop_token stop)
+      : context_(context), receiver_(receiver), feed_(feed), stop_(std::move(stop)), sender_(context, receiver) {}
+
+  io::Task<void> run() {
+    io::Loop& loop = context_.loop;
+    std::optional<io::Loop::TimerId> grace;
+    const std::stop_callback on_stop(
+        stop_, [&] { grace = loop.start_timer(loop.now() + kStopGrace, [this] { abort_.request_stop(); }); });
+
+    for (bool last = false; !last && !abort_.stop_requested();) {
+      last = stop_.stop_requested();
+      const Result<Batch> batch = co_await on_pool([this] { return feed_.next(); });
+      if (!batch.ok()) {
+        warn("logs cannot be read for forwarding", batch.error().message());
+      } else {
+        const bool delivered = co_await deliver(*batch);
+        if (!delivered || batch->last) break;
+      }
+
+      if (!batch.ok() || !batch->more) (void)co_await io::sleep_for(loop, kFeedPeriod, stop_);
+    }
+    if (grace) loop.cancel_timer(*grace);
+  }
+
+ private:
+  template <class Work>
+  io::Task<std::invoke_result_t<Work&>> on_pool(Work work) {
+    const Result<io::Permits::Held> turn = co_await context_.readers.take();
+    feed_.refresh();
+    co_return co_await io::run_blocking(context_.loop, std::move(work));
+  }
+
+  // False: it was stopped first.
+  io::Task<bool> deliver(const Batch& batch) {
+    count_dropped(batch.dropped);
+    uint64_t lines = 0;
+    for (const LineGroup& group : batch.groups) lines += group.lines.size();
+    if (lines == 0) co_return true;
+
+    io::Backoff backoff(context_.loop, context_.rng, {kFeedPeriod, kLongestRetry});
+    while (true) {
+      const io::Deadline deadline = io::Deadline::in(context_.loop, kSendLimit, abort_.get_token());
+      const Result<Sender::Verdict> verdict = co_await sender_.deliver(batch.groups, deadline);
+      if (verdict.ok()) {
+        if (*verdict == Sender::Verdict::kTaken) context_.counters.add(receiver_.name, {.sent = lines});
+        else count_dropped(lines);
+        break;
+      }
+      if (stop_.stop_requested()) co_return false;
+
+      context_.counters.add(receiver_.name, {.errors = 1});
+      warn("a log receiver is unavailable; its lines wait", verdict.error().message());
+      count_dropped(co_await on_pool([this] { return feed_.stalled(); }));
+      (void)co_await backoff.wait(stop_);
+    }
+
+    // Without waiting for a turn: an agent that is killed before this repeats the batch.
+    const Result<> saved = co_await io::run_blocking(context_.loop, [this] { return feed_.save(); });
+    if (!saved.ok()) warn("the position of log forwarding is not saved", saved.error().message());
+    co_return true;
+  }
+
+  void count_dropped(uint64_t lines) {
+    context_.counters.add(receiver_.name, {.dropped = lines});
+    if (lines > 0) warn("log lines were dropped", std::to_string(lines) + " lines");
+  }
+
+  // Seldom, because each warning is a line to forward. `message` is a literal.
+  void warn(std::string_view message, const std::string& detail) {
+    MonoTime& quiet_until = quiet_until_[message];
+    if (context_.loop.now() < quiet_until) return;
+
+    quiet_until = context_.loop.now() + kWarningPeriod;
+    context_.logger.warn(message, {{"receiver", receiver_.name}, {"detail", detail}});
+  }
+
+  ForwardContext& context_;
+  const Receiver& receiver_;
+  Feed& feed_;
+  const std::stop_token stop_;
+  std::stop_source abort_;
+  Sender sender_;
+  std::map<std::string_view, MonoTime> quiet_until_;
+};
+
+}  // namespace
+
+io::Task<void> forward(ForwardContext& context, Receiver receiver, std::shared_ptr<Feed> feed, std::stop_token stop) {
+  Forwarder forwarder(context, receiver, *feed, std::move(stop));
+  co_await forwarder.run();
+}
+
+schema::ForwardingRecord RecordFile::read() const {
+  schema::ForwardingRecord record;
+  if (!record.ParseFromString(io::read_path(directory + "/" + name, Bytes::mib(16)).value_or(""))) record.Clear();
+  return record;
+}
+
+Result<> RecordFile::write(const schema::ForwardingRecord& record) const {
+  if (::mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST) return Error::from_errno(errno, "mkdir " + directory);
+  STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
+  return tree.write(name, as_bytes(record.SerializeAsString()), 0600);
+}
+
+Result<> RecordFile::remove() const {
+  STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
+  return tree.remove_tree(name);
+}
+
+}  // namespace steppe::logs

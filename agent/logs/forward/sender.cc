@@ -1,0 +1,121 @@
+#include "agent/logs/forward/sender.h"
+
+#include <array>
+#include <format>
+
+#include "agent/logs/source.h"
+#include "agent/providers/http_peer.h"
+#include "init/base/text.h"
+#include "init/io/path_file.h"
+
+namespace steppe::logs {
+namespace {
+
+constexpr size_t kLongestDatagram = 8000, kDatagramsAtOnce = 32, kLongestRefusal = 200;
+constexpr Duration kMoment = std::chrono::milliseconds(1);
+
+}  // namespace
+
+io::Task<Result<Sender::Verdict>> Sender::deliver(const std::vector<LineGroup>& groups, io::Deadline deadline) {
+  if (receiver_.address.is_loki()) return push(loki_push(receiver_, context_.node_name, groups), std::move(deadline));
+
+  std::vector<std::string> messages = syslog_messages(receiver_, context_.node_name, groups);
+  if (receiver_.address.scheme == "udp") return send_datagrams(std::move(messages), std::move(deadline));
+  return send_frames(std::move(messages), std::move(deadline));
+}
+
+io::Task<Result<tls::ClientTls>> Sender::tls_settings() {
+  tls::ClientTls settings;
+  if (receiver_.ca_file.empty()) co_return settings;
+
+  const auto read = [this] { return io::read_path(receiver_.ca_file, Bytes::mib(1)); };
+  STEPPE_CO_TRY(settings.authority, co_await io::run_blocking(context_.loop, read));
+  co_return settings;
+}
+
+io::Task<Result<std::vector<io::Address>>> Sender::resolve(io::Deadline deadline) {
+  const Address& to = receiver_.address;
+  return resolver::resolve(context_.loop, to.host, to.port, std::move(deadline), {context_.catalog});
+}
+
+io::Task<Result<Sender::Verdict>> Sender::push(std::string body, io::Deadline deadline) {
+  const Address& to = receiver_.address;
+  http::Request request{.method = "POST", .path = to.path, .body = std::move(body)};
+  request.headers.emplace_back("Content-Type", "application/json");
+  if (!receiver_.tenant.empty()) request.headers.emplace_back("X-Scope-OrgID", receiver_.tenant);
+  if (!to.credentials.empty()) {
+    const std::string pair = http::percent_decode(to.credentials.reveal(), false).value_or(to.credentials.reveal());
+    request.headers.emplace_back("Authorization", "Basic " + base64(as_bytes(pair)));
+  }
+
+  STEPPE_CO_TRY(tls::ClientTls tls, co_await tls_settings());
+  providers::HttpPeer peer(context_.loop, context_.network, context_.rng,
+                           {to.origin(), std::move(tls), {}, context_.catalog});
+  STEPPE_CO_TRY(const http::Response response, co_await peer.call(std::move(request), std::move(deadline)));
+
+  const bool rejected = response.status == 400 || response.status == 413 || response.status == 422;
+  const bool rejected_before = std::exchange(rejecting_, rejected);
+  if (response.status / 100 == 2) co_return Verdict::kTaken;
+
+  // The answer to a rejected push may quote a task's lines, which do not belong in the agent's log.
+  if (rejected && !rejected_before)
+    context_.logger.warn("a log receiver rejects lines", {{"receiver", receiver_.name}, {"status", response.status}});
+  if (rejected) co_return Verdict::kRejected;
+
+  const std::string reason = plain_text(trim(response.body).substr(0, kLongestRefusal));
+  co_return Error(Code::kUnavailable, std::format("it answered {}: {}", response.status, reason));
+}
+
+io::Task<Result<>> Sender::ensure_connected(io::Deadline deadline) {
+  // Syslog has no acknowledgements, and the first write to a closed connection succeeds. Only a read shows the close.
+  if (connection_) {
+    std::array<std::byte, 256> unused;
+    const Result<size_t> read = co_await connection_->read(unused, io::Deadline::in(context_.loop, kMoment));
+    if (read.ok() ? *read > 0 : read.error().code() == Code::kTimeout) co_return Result<>();
+    connection_.reset();
+  }
+
+  STEPPE_CO_TRY(const std::vector<io::Address> addresses, co_await resolve(deadline));
+  Result<std::unique_ptr<io::Stream>> stream = Error(Code::kUnavailable, "its name has no address");
+  for (const io::Address& address : addresses) {
+    stream = co_await context_.network.connect(address, deadline);
+    if (stream.ok()) break;
+  }
+
+  if (stream.ok() && receiver_.address.scheme == "tcp+tls") {
+    STEPPE_CO_TRY(tls::ClientTls tls, co_await tls_settings());
+    stream = co_await tls::start_tls(std::move(*stream), receiver_.address.host, std::move(tls), deadline);
+  }
+  STEPPE_CO_TRY(connection_, std::move(stream));
+  co_return Result<>();
+}
+
+// Each message follows its length (RFC 6587, 3.4.1).
+io::Task<Result<Sender::Verdict>> Sender::send_frames(std::vector<std::string> messages, io::Deadline deadline) {
+  STEPPE_CO_TRY_VOID(co_await ensure_connected(deadline));
+
+  std::string frames;
+  for (const std::string& message : messages) frames += std::format("{} {}", message.size(), message);
+  const Result<> written = co_await connection_->write(as_bytes(frames), deadline);
+  if (written.ok()) co_return Verdict::kTaken;
+
+  connection_.reset();
+  co_return written.error();
+}
+
+io::Task<Result<Sender::Verdict>> Sender::send_datagrams(std::vector<std::string> messages, io::Deadline deadline) {
+  STEPPE_CO_TRY(const std::vector<io::Address> addresses, co_await resolve(deadline));
+  const io::Address& to = addresses.front();
+  STEPPE_CO_TRY(const auto udp, context_.network.bind_datagram({.ip = to.ip.contains(':') ? "::" : "0.0.0.0"}));
+
+  size_t sent = 0;
+  for (const std::string_view message : messages) {
+    STEPPE_CO_TRY_VOID(co_await udp->send(as_bytes(message.substr(0, kLongestDatagram)), to, deadline));
+    // A burst would overflow the receiver's socket.
+    if (++sent % kDatagramsAtOnce == 0)
+      STEPPE_CO_TRY_VOID(co_await io::sleep_for(context_.loop, kMoment, deadline.stop));
+  }
+  co_return Verdict::kTaken;
+}
+
+}  // namespace steppe::logs

@@ -1,0 +1,178 @@
+#include "agent/logs/pattern.h"
+
+#include <re2/filtered_re2.h>
+#include <re2/re2.h>
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <format>
+#include <numeric>
+
+#include "init/base/text.h"
+
+namespace steppe::logs {
+namespace {
+
+constexpr size_t kNowhere = std::string_view::npos;
+constexpr size_t kMostLiterals = 8, kMostAtoms = 256, kSampleBytes = 4096, kTextsPerSample = 32;
+constexpr int kShortestLiteral = 2, kLargestProgram = 5000;
+constexpr unsigned char kCaseBit = 0x20;
+
+using ByteVector = unsigned char __attribute__((ext_vector_type(64)));
+using BitVector = bool __attribute__((ext_vector_type(64)));
+
+unsigned char folded(char byte) { return static_cast<unsigned char>(byte) | kCaseBit; }
+
+// Bit i is set if first[i] and second[i] are the two wanted bytes, in either case.
+uint64_t pairs_at(const char* first, unsigned char wanted_first, const char* second, unsigned char wanted_second) {
+  ByteVector a, b;
+  std::memcpy(&a, first, sizeof a);
+  std::memcpy(&b, second, sizeof b);
+  const auto equal = ((a | kCaseBit) == wanted_first) & ((b | kCaseBit) == wanted_second);
+  return __builtin_bit_cast(uint64_t, __builtin_convertvector(equal, BitVector));
+}
+
+std::string_view line_around(std::string_view text, size_t at) {
+  const auto* before = static_cast<const char*>(::memrchr(text.data(), '\n', at));
+  const size_t begin = before == nullptr ? 0 : static_cast<size_t>(before - text.data()) + 1;
+  return text.substr(begin, std::min(text.find('\n', at), text.size()) - begin);
+}
+
+// Adds the line around each place that `find(from)` gives.
+template <class Find>
+void collect_lines(std::string_view text, std::vector<std::string_view>& out, Find find) {
+  for (size_t from = 0; from < text.size();) {
+    const size_t at = find(from);
+    if (at == kNowhere || (at == text.size() && text.ends_with('\n'))) return;
+
+    out.push_back(line_around(text, at));
+    from = static_cast<size_t>(out.back().data() - text.data()) + out.back().size() + 1;
+  }
+}
+
+// RE2 gives a condition over literal "atoms". Short atoms are assumed present for as long as the condition still fails,
+// which leaves a set of long ones that no match can do without.
+std::vector<std::string> required_literals(const std::string& pattern, const RE2::Options& options) {
+  re2::FilteredRE2 filter(kShortestLiteral);
+  int id = 0;
+  if (filter.Add(pattern, options, &id) != RE2::NoError) return {};
+  std::vector<std::string> atoms;
+  filter.Compile(&atoms);
+
+  std::vector<int> present;
+  const auto may_match = [&] {
+    std::vector<int> patterns;
+    filter.AllPotentials(present, &patterns);
+    return !patterns.empty();
+  };
+  if (atoms.size() > kMostAtoms || may_match()) return {};
+
+  std::vector<int> order(atoms.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::sort(order, {}, [&](int atom) { return atoms[atom].size(); });
+
+  std::vector<std::string> required;
+  for (const int atom : order) {
+    present.push_back(atom);
+    if (!may_match()) continue;
+    present.pop_back();
+    required.push_back(atoms[atom]);
+  }
+  return required;
+}
+
+bool is_ascii(std::string_view text) {
+  return std::ranges::all_of(text, [](unsigned char byte) { return byte < 0x80; });
+}
+
+}  // namespace
+
+Result<Pattern> Pattern::compile(const std::string& text) {
+  if (text.size() > kLongest)
+    return Error(Code::kInvalid, std::format("the pattern is longer than {} bytes", kLongest));
+  Pattern out;
+  if (text.empty()) return out;
+
+  RE2::Options options(RE2::Quiet);
+  options.set_never_nl(true);
+  options.set_never_capture(true);
+  if (const RE2 as_written(text, options); !as_written.ok())
+    return Error(Code::kInvalid, "the pattern is not a regular expression: " + to_utf8(as_written.error()));
+
+  out.expression_ = std::make_shared<RE2>("(?m)" + text, options);
+  if (!out.expression_->ok() || out.expression_->ProgramSize() > kLargestProgram)
+    return Error(Code::kInvalid, "the pattern is too complex: use smaller repeat counts");
+  out.line_by_line_ = RE2::PartialMatch(text, R"(\\[ACz]|\(\?\w*-)");
+
+  // Atoms are in Unicode's lower case, and the scan knows only ASCII's.
+  const std::vector<std::string> literals = required_literals(text, options);
+  if (literals.size() > kMostLiterals || !is_ascii(text) || !std::ranges::all_of(literals, is_ascii)) return out;
+  for (const std::string& literal : literals) out.literals_.push_back({literal});
+  return out;
+}
+
+size_t Pattern::Literal::find(std::string_view in, size_t from) const {
+  const auto stands_at = [&](size_t at) {
+    return std::ranges::equal(in.substr(at, text.size()), text, {}, folded, folded);
+  };
+  const unsigned char first = folded(text[rarest]), second = folded(text[second_rarest]);
+
+  for (; from + sizeof(ByteVector) + text.size() <= in.size(); from += sizeof(ByteVector)) {
+    uint64_t places = pairs_at(&in[from + rarest], first, &in[from + second_rarest], second);
+    for (; places != 0; places &= places - 1) {
+      if (const size_t at = from + std::countr_zero(places); stands_at(at)) return at;
+    }
+  }
+
+  for (; from + text.size() <= in.size(); ++from) {
+    if (stands_at(from)) return from;
+  }
+  return kNowhere;
+}
+
+void Pattern::choose_rare_bytes(std::string_view sample) {
+  std::array<uint32_t, 256> counts{};
+  for (const char byte : sample) ++counts[folded(byte)];
+
+  for (Literal& literal : literals_) {
+    const auto count_at = [&](size_t place) { return counts[folded(literal.text[place])]; };
+    literal.rarest = 0;
+    literal.second_rarest = literal.text.size() - 1;
+    for (size_t place = 1; place < literal.text.size(); ++place) {
+      if (count_at(place) < count_at(literal.rarest)) literal.second_rarest = std::exchange(literal.rarest, place);
+      else if (count_at(place) <= count_at(literal.second_rarest)) literal.second_rarest = place;
+    }
+  }
+}
+
+std::vector<std::string_view> Pattern::candidates(std::string_view text) const {
+  std::vector<std::string_view> lines;
+  if (literals_.empty()) {
+    collect_lines(text, lines, [&](size_t from) {
+      if (line_by_line_) return from;
+      re2::StringPiece match;
+      const bool found = expression_->Match(text, from, text.size(), RE2::UNANCHORED, &match, 1);
+      return found ? static_cast<size_t>(match.data() - text.data()) : kNowhere;
+    });
+    return lines;
+  }
+
+  for (const Literal& literal : literals_)
+    collect_lines(text, lines, [&](size_t from) { return literal.find(text, from); });
+
+  const auto place = [](std::string_view line) { return line.data(); };
+  std::ranges::sort(lines, {}, place);
+  lines.erase(std::ranges::unique(lines, {}, place).begin(), lines.end());
+  return lines;
+}
+
+std::vector<std::string_view> Pattern::matching_lines(std::string_view text) {
+  if (texts_seen_++ % kTextsPerSample == 0) choose_rare_bytes(text.substr(0, kSampleBytes));
+
+  std::vector<std::string_view> lines = candidates(text);
+  if (expression_) std::erase_if(lines, [&](std::string_view line) { return !RE2::PartialMatch(line, *expression_); });
+  return lines;
+}
+
+}  // namespace steppe::logs

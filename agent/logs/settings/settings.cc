@@ -1,0 +1,112 @@
+#include "agent/logs/settings/settings.h"
+
+#include <algorithm>
+#include <format>
+
+#include "init/base/text.h"
+
+namespace steppe::logs {
+namespace {
+
+constexpr size_t kMostLabels = 16, kLongestLabelName = 32, kLongestLabelValue = 256;
+
+bool alphanumeric_or(std::string_view others, std::string_view text) {
+  return std::ranges::all_of(
+      text, [&](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || others.contains(c); });
+}
+
+uint16_t default_port(std::string_view scheme) {
+  if (scheme == "udp" || scheme == "tcp") return 514;
+  if (scheme == "tcp+tls") return 6514;
+  if (scheme == "http") return 80;
+  return scheme == "https" ? 443 : 0;
+}
+
+Result<> read_host_and_port(std::string_view text, Address& out) {
+  if (const size_t colon = text.rfind(':'); colon != std::string_view::npos && !text.ends_with(']')) {
+    const uint64_t port = parse_uint(text.substr(colon + 1)).value_or(0);
+    if (port == 0 || port > UINT16_MAX) return {Code::kInvalid, "the address needs a port from 1 to 65535"};
+    out.port = static_cast<uint16_t>(port);
+    text = text.substr(0, colon);
+  }
+
+  const bool bracketed = text.starts_with('[') && text.ends_with(']') && text.contains(':');
+  out.host = lower(bracketed ? text.substr(1, text.size() - 2) : text);
+  if (out.host.empty() || !alphanumeric_or(bracketed ? ":." : ".-_", out.host))
+    return {Code::kInvalid, "the address needs a host name or an IP address"};
+  return {};
+}
+
+}  // namespace
+
+Result<Address> Address::parse(std::string_view text) {
+  Address out;
+  out.scheme = text.substr(0, text.find("://"));
+  out.port = default_port(out.scheme);
+  if (out.port == 0 || out.scheme == text) {
+    return Error(
+        Code::kInvalid,
+        "the address must begin with udp://, tcp:// or tcp+tls:// for syslog, or http:// or https:// for Loki");
+  }
+  text.remove_prefix(out.scheme.size() + 3);
+
+  std::string_view authority = text.substr(0, text.find('/'));
+  out.path = text.substr(authority.size());
+  if (const size_t at = authority.rfind('@'); at != std::string_view::npos) {
+    out.credentials = Secret(std::string(authority.substr(0, at)));
+    authority.remove_prefix(at + 1);
+  }
+  STEPPE_TRY_VOID(read_host_and_port(authority, out));
+
+  if (!out.is_loki()) {
+    if (out.path.size() > 1 || !out.credentials.empty())
+      return Error(Code::kInvalid, "a syslog address has no path, user or password");
+    return out;
+  }
+
+  if (out.path.size() <= 1) out.path = "/loki/api/v1/push";
+  if (!out.path.ends_with("/push") || !alphanumeric_or("/-_.", out.path))
+    return Error(Code::kInvalid, "the path of a Loki address must end with /push, as in /loki/api/v1/push");
+  return out;
+}
+
+std::string Address::origin() const {
+  return std::format("{}://{}:{}", scheme, host.contains(':') ? "[" + host + "]" : host, port);
+}
+
+bool Settings::allows(const Address& address) const {
+  return std::ranges::any_of(allowed_receivers, [&](const std::string& allowed) {
+    const Result<Address> exact = Address::parse(allowed);
+    return glob_match(exact.ok() ? exact->origin() : lower(allowed), address.origin());
+  });
+}
+
+Result<int> parse_facility(std::string_view name) {
+  // RFC 5424, table 1.
+  static constexpr std::string_view kNames[] = {"kern",   "user",   "mail",   "daemon", "auth",     "syslog",
+                                                "lpr",    "news",   "uucp",   "cron",   "authpriv", "ftp",
+                                                "ntp",    "audit",  "alert",  "clock",  "local0",   "local1",
+                                                "local2", "local3", "local4", "local5", "local6",   "local7"};
+
+  const auto* found = std::ranges::find(kNames, name.empty() ? "daemon" : lower(name));
+  if (found != std::end(kNames)) return static_cast<int>(found - kNames);
+  return Error(Code::kInvalid, std::format("\"{}\" is not a syslog facility such as daemon or local0", name));
+}
+
+Result<> check_labels(const Labels& labels) {
+  if (labels.size() > kMostLabels) return {Code::kInvalid, std::format("there are more than {} labels", kMostLabels)};
+
+  for (const auto& [name, value] : labels) {
+    const bool begins_well = !name.empty() && std::isalpha(static_cast<unsigned char>(name[0])) != 0;
+    if (begins_well && alphanumeric_or("_", name) && name.size() <= kLongestLabelName &&
+        value.size() <= kLongestLabelValue)
+      continue;
+    return {Code::kInvalid,
+            std::format("label \"{}\": a name begins with a letter and has up to {} letters, digits and "
+                        "underscores, and a value has up to {} bytes",
+                        name, kLongestLabelName, kLongestLabelValue)};
+  }
+  return {};
+}
+
+}  // namespace steppe::logs

@@ -1,0 +1,25 @@
+#pragma once
+
+#include "agent/endpoint/dispatcher.h"
+#include "agent/server/logs/failure_endpoint.h"
+#include "agent/server/membership/replica.h"
+
+namespace steppe::agent {
+
+// A server's part in logs and scheduled snapshots. What is handed in outlives it. Server loop.
+class ServerData {
+ public:
+  ServerData(server::Replica& replica, endpoint::Dispatcher& dispatcher, endpoint::Caller& nodes, io::Network& network,
+             std::string server_dir);
+
+  void start();
+  void request_stop() { duties_.request_stop(); }
+  // After the server has stopped, which ends the commits that are waited for.
+  io::Task<void> join() { return duties_.join(); }
+
+ private:
+  server::FailureEndpoint failures_;
+  io::Scope duties_;
+};
+
+}  // namespace steppe::agent

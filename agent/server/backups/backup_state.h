@@ -1,0 +1,30 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "agent/state/item_kinds.h"
+#include "agent/state/snapshot.h"
+#include "init/base/clock.h"
+
+namespace steppe::server {
+
+// Each has one row, kBackupRow: a SealedItem of a SnapshotSchedule, and a SnapshotScheduleStatus.
+inline constexpr std::string_view kBackupScheduleItems = state::declared_kind("backup_schedule");
+inline constexpr std::string_view kBackupStatusItems = state::declared_kind("backup_status");
+inline constexpr std::string_view kBackupRow = "snapshots";
+
+// How scheduled snapshots are doing. A time that is 0 has not happened.
+struct BackupState {
+  std::string target, error;
+  Duration interval{};
+  WallTime configured_at, last_success, failing_since;
+
+  // When two snapshots in a row have been missed.
+  WallTime stale_at() const;
+};
+
+// Nothing without a schedule. Any thread.
+std::optional<BackupState> backup_state(const state::Snapshot& snapshot);
+
+}  // namespace steppe::server

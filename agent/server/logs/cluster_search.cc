@@ -1,0 +1,241 @@
+#include "agent/server/logs/cluster_search.h"
+
+#include <algorithm>
+#include <format>
+#include <map>
+
+#include "agent/logs/pattern.h"
+#include "agent/logs/search.h"
+#include "agent/schema/codec.h"
+#include "agent/server/core/namespace_rules.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Outcome;
+
+constexpr size_t kSearchesPerServer = 128, kNodesAtOnce = 32;
+constexpr size_t kSmallCluster = 256;  // up to here every node is asked, and can be followed
+constexpr size_t kMostMergedBytes = 4 << 20, kFramePiece = 256 << 10;
+constexpr Duration kNodeLimit = std::chrono::seconds(15), kRoundLimit = std::chrono::seconds(60);
+constexpr Duration kFollowPeriod = std::chrono::seconds(1), kFollowNodeLimit = std::chrono::seconds(5);
+
+// 0 for the empty text.
+Result<int64_t> parse_moment(std::string_view name, const std::string& text, WallTime now) {
+  if (text.empty()) return int64_t{0};
+  if (const auto ago = parse_duration(text); ago.ok() && ago->count() >= 0)
+    return std::max<int64_t>(1, now.unix_ns - ago->count());
+  if (const auto time = parse_rfc3339(text); time.ok()) return std::clamp<int64_t>(time->unix_ns, 1, INT64_MAX / 2);
+  return Error(Code::kInvalid,
+               std::format("{} must be a duration such as 15m, or a time such as 2026-01-31T08:00:00Z", name));
+}
+
+Result<schema::NodeOutputRequest> node_request(const schema::OutputSearchRequest& search, WallTime now) {
+  STEPPE_TRY_VOID(logs::Pattern::compile(search.pattern()));
+  if (search.limit() < 0 || search.limit() > logs::kMostLines)
+    return Error(Code::kInvalid, std::format("the number of lines must be from 1 to {}", logs::kMostLines));
+  if (!search.stream().empty() && search.stream() != "stdout" && search.stream() != "stderr")
+    return Error(Code::kInvalid, "stream must be stdout or stderr");
+  if (search.follow() && !search.until().empty()) return Error(Code::kInvalid, "until cannot be used while following");
+
+  STEPPE_TRY(const int64_t since, parse_moment("since", search.since(), now));
+  STEPPE_TRY(const int64_t until, parse_moment("until", search.until(), now));
+  if (until != 0 && until < since) return Error(Code::kInvalid, "until is earlier than since");
+
+  schema::NodeOutputRequest out;
+  out.set_since(since);
+  out.set_until(until);
+  *out.mutable_search() = search;
+  out.mutable_search()->clear_query();  // it may hold the caller's token
+  if (search.limit() == 0) out.mutable_search()->set_limit(logs::kDefaultLines);
+  return out;
+}
+
+class ClusterSearch {
+ public:
+  ClusterSearch(Core& core, endpoint::Caller& nodes, const endpoint::Call& call, schema::NodeOutputRequest request)
+      : core_(core), nodes_(nodes), call_(call), request_(std::move(request)) {}
+
+  io::Task<Outcome<schema::OutputFrame>> next_round() {
+    choose_namespaces(core_.store.snapshot());
+    STEPPE_CO_TRY_VOID(choose_nodes(core_.store.snapshot()));
+
+    io::Scope scope(core_.loop);
+    const MonoTime limit = core_.loop.now() + kRoundLimit;
+    for (size_t i = 0; i < std::min(kNodesAtOnce, waiting_.size()); ++i) scope.spawn(ask_waiting_nodes(limit));
+    co_await scope.join();
+
+    for (auto& [time, line] : lines_) *frame_.add_lines() = std::move(line);
+    lines_.clear();
+    bytes_ = 0;
+    following_ = true;
+    co_return std::exchange(frame_, {});
+  }
+
+ private:
+  struct Target {
+    std::string id, name;
+    bool down = false;
+  };
+
+  // In each round, because the caller's rights may change.
+  void choose_namespaces(const state::Snapshot& snapshot) {
+    request_.clear_namespaces();
+    if (call_.space() != "*") return request_.add_namespaces(call_.space());
+
+    if (call_.allows("default")) request_.add_namespaces("default");
+    snapshot.each_item(kNamespaceItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+      if (call_.allows(item.id())) request_.add_namespaces(std::string(item.id()));
+      return true;
+    });
+  }
+
+  void add_target(const state::NodeView& node) {
+    waiting_.push_back({node.id().text(), std::string(node.name()), node.status() == state::NodeStatus::kDown});
+  }
+
+  // A node may have kept logs of allocations that the servers have forgotten, so all are asked where that is cheap.
+  Outcome<> choose_nodes(const state::Snapshot& snapshot) {
+    const schema::OutputSearchRequest& search = request_.search();
+    std::set<NodeId> named;
+    if (!search.node_id().empty()) {
+      STEPPE_TRY(const NodeId id, NodeId::parse(search.node_id()).wrap("node_id"));
+      named.insert(id);
+    } else if (const auto id = AllocId::parse(search.alloc_id()); id.ok()) {
+      if (const auto alloc = snapshot.alloc(*id); alloc && call_.allows(alloc->ns())) named.insert(alloc->node_id());
+    } else if (!search.job_id().empty() && snapshot.node_count() > kSmallCluster) {
+      for (const std::string& space : request_.namespaces()) {
+        for (const auto& alloc : snapshot.allocs_by_job(space, search.job_id(), state::Incarnation::kAny))
+          named.insert(alloc.node_id());
+      }
+    }
+
+    for (const NodeId& id : named) {
+      if (const auto node = snapshot.node(id)) add_target(*node);
+      else note_unsearched({id.text(), id.short_text()}, "it is not in the cluster");
+    }
+    if (named.empty()) {
+      snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+        add_target(node);
+        return true;
+      });
+    }
+
+    if (!search.follow() || waiting_.size() <= kSmallCluster) return {};
+    return endpoint::bad_request(std::format("at most {} nodes can be followed: name a job or a node", kSmallCluster));
+  }
+
+  io::Task<void> ask_waiting_nodes(MonoTime limit) {
+    while (!waiting_.empty() && !call_.deadline().stop.stop_requested()) {
+      const Target node = std::move(waiting_.back());
+      waiting_.pop_back();
+
+      if (node.down) note_unsearched(node, "it is down");
+      else if (core_.loop.now() >= limit) note_unsearched(node, "the search reached its time limit first");
+      else co_await ask(node);
+    }
+  }
+
+  io::Task<void> ask(const Target& node) {
+    schema::NodeOutputRequest request = request_;
+    request.set_node_id(node.id);
+    const bool continues = positions_.contains(node.id);
+    if (continues) {
+      *request.mutable_positions() = positions_[node.id];
+      request.mutable_search()->set_limit(logs::kMostLines);
+    }
+
+    const Duration limit = continues ? kFollowNodeLimit : kNodeLimit;
+    endpoint::CallContext context{.home = &core_.loop,
+                                  .peer = {.role = endpoint::CertificateRole::kServer},
+                                  .deadline = io::Deadline::in(core_.loop, limit, call_.deadline().stop)};
+    const auto reply = co_await nodes_.call<endpoint::Method::kClientLogsSearch>(request, std::move(context));
+    if (!reply.ok()) {
+      note_unsearched(node, reason_of(reply.error()));
+      co_return;
+    }
+
+    if (request.search().follow()) positions_[node.id] = (*reply)->positions();
+    if (!(*reply)->incomplete().empty()) note_unsearched(node, (*reply)->incomplete());
+    merge(node, *(*reply)->mutable_frame());
+  }
+
+  static std::string reason_of(const Error& error) {
+    if (error.code() == Code::kNotHere) return "no server has a connection to it";
+    if (error.code() == Code::kUnsupported) return "its agent is too old to search logs";
+    return error.code() == Code::kTimeout ? "it did not answer in time" : error.message();
+  }
+
+  void note_unsearched(const Target& node, const std::string& reason) {
+    schema::UnsearchedNode& entry = *frame_.add_unsearched();
+    entry.set_node_id(node.id);
+    entry.set_node_name(node.name);
+    entry.set_reason(reason);
+  }
+
+  void merge(const Target& node, schema::OutputFrame& found) {
+    if (found.truncated()) frame_.set_truncated(true);
+    for (schema::OutputLine& line : *found.mutable_lines()) {
+      const int64_t time = line.time();
+      line.set_node_name(node.name);
+      bytes_ += line.text().size();
+      lines_.emplace(time, std::move(line));
+    }
+
+    const auto most = static_cast<size_t>(following_ ? logs::kMostLines : request_.search().limit());
+    while (lines_.size() > most || bytes_ > kMostMergedBytes) {
+      bytes_ -= lines_.begin()->second.text().size();
+      lines_.erase(lines_.begin());
+      frame_.set_truncated(true);
+    }
+  }
+
+  Core& core_;
+  endpoint::Caller& nodes_;
+  const endpoint::Call& call_;
+  schema::NodeOutputRequest request_;
+  std::map<std::string, google::protobuf::Map<std::string, schema::OutputPosition>> positions_;  // by node
+  bool following_ = false;
+
+  // Of the round.
+  std::vector<Target> waiting_;
+  std::multimap<int64_t, schema::OutputLine> lines_;
+  size_t bytes_ = 0;
+  schema::OutputFrame frame_;
+};
+
+io::Task<Outcome<>> answer_search(Core& core, endpoint::Caller& nodes, io::Permits& searches,
+                                  const schema::OutputSearchRequest& request, const endpoint::Call& call,
+                                  endpoint::Stream& stream) {
+  STEPPE_CO_TRY(schema::NodeOutputRequest for_nodes, node_request(request, core.loop.wall()));
+  const auto turn = co_await searches.take(io::Deadline::in(core.loop, kFollowPeriod, call.deadline().stop));
+  if (!turn.ok())
+    co_return endpoint::too_many(std::format("this server is running {} log searches", kSearchesPerServer));
+
+  ClusterSearch search(core, nodes, call, std::move(for_nodes));
+  while (true) {
+    STEPPE_CO_TRY(const schema::OutputFrame frame, co_await search.next_round());
+    const std::string json = schema::write_json(frame) + "\n";
+    for (size_t at = 0; at < json.size(); at += kFramePiece) {
+      auto piece = std::make_unique<schema::StreamReply>();
+      piece->set_payload(json.substr(at, kFramePiece));
+      STEPPE_CO_TRY_VOID(co_await stream.send(std::move(piece), call.deadline()));
+    }
+
+    if (!request.follow()) co_return Outcome<>();
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core.loop, kFollowPeriod, call.deadline().stop));
+  }
+}
+
+}  // namespace
+
+void serve_log_search(Core& core, endpoint::Caller& nodes, endpoint::Dispatcher& dispatcher) {
+  const auto searches = std::make_shared<io::Permits>(core.loop, kSearchesPerServer);
+  dispatcher.add_stream<endpoint::Method::kLogsSearch>(
+      core.loop, [&core, &nodes, searches](const auto& request, const endpoint::Call& call, endpoint::Stream& stream) {
+        return answer_search(core, nodes, *searches, request, call, stream);
+      });
+}
+
+}  // namespace steppe::server
