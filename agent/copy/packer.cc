@@ -1,68 +1,21 @@
 #include "agent/copy/packer.h"
 
-#include <fcntl.h>
-#include <limits.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
-#include <format>
 #include <ranges>
 
+#include "agent/copy/tar_header.h"
 #include "init/sys/kernel/file_access.h"
 
 namespace steppe::copy {
 namespace {
 
-constexpr size_t kBlock = 512, kNameField = 100, kPiece = 32 << 10;
-
-struct Header {
-  char type = '0';
-  std::string name, link = {};
-  uint64_t mode = 0, size = 0, modified_s = 0;
-};
-
-std::string padding(uint64_t size) { return std::string((kBlock - size % kBlock) % kBlock, '\0'); }
-
-// Octal, or GNU's base 256 for what does not fit.
-std::string number_field(uint64_t value, size_t width) {
-  std::string out = std::format("{:0{}o}", value, width - 1) + '\0';
-  if (out.size() == width) return out;
-
-  out.assign(width, '\0');
-  for (size_t i = width; i-- > 1; value >>= 8) out[i] = static_cast<char>(value);
-  out[0] = '\x80';
-  return out;
-}
-
-std::string header_block(const Header& header) {
-  std::string out(kBlock, '\0');
-  const auto put = [&](size_t at, std::string_view text) { out.replace(at, text.size(), text); };
-  put(0, header.name.substr(0, kNameField));
-  put(100, number_field(header.mode, 8) + number_field(0, 8) + number_field(0, 8));
-  put(124, number_field(header.size, 12) + number_field(header.modified_s, 12));
-  put(148, std::string(8, ' ') + header.type + header.link.substr(0, kNameField));
-  put(257, "ustar  ");
-
-  uint64_t checksum = 0;
-  for (const char byte : out) checksum += static_cast<unsigned char>(byte);
-  put(148, number_field(checksum, 7));
-  return out;
-}
+constexpr size_t kPiece = 32 << 10;
 
 // An entry before the real one holds a name that is too long for its field.
 std::string long_name(char type, const std::string& name) {
-  if (name.size() < kNameField) return {};
-  return header_block({.type = type, .name = "././@LongLink", .size = name.size() + 1}) + name + '\0' +
-         padding(name.size() + 1);
-}
-
-Result<std::string> link_target(const kernel::Beneath& tree, const std::string& path) {
-  STEPPE_TRY(const kernel::Fd link, tree.open(path, O_PATH | O_NOFOLLOW));
-  char target[PATH_MAX];
-  const ssize_t size = ::readlinkat(link.get(), "", target, sizeof target);
-  if (size < 0) return Error::from_errno(errno, "read the link " + path);
-  return std::string(target, static_cast<size_t>(size));
+  if (name.size() < kTarNameField) return {};
+  return tar_block({.type = type, .name = "././@LongLink", .size = name.size() + 1}) + name + '\0' +
+         tar_padding(name.size() + 1);
 }
 
 }  // namespace
@@ -71,9 +24,9 @@ Result<std::string> Packer::begin_entry(const std::string& below) {
   const kernel::Beneath& tree = source_.directory;
   const std::string path = below.empty() ? source_.name : below.substr(1);
   STEPPE_TRY(const kernel::FileInfo info, tree.stat(path));
-  Header header{.name = std::string(kTop) + below,
-                .mode = info.mode & 0777,
-                .modified_s = static_cast<uint64_t>(std::max<int64_t>(0, info.modified_ns / 1'000'000'000))};
+  TarHeader header{.name = std::string(kTop) + below,
+                   .mode = info.mode & 0777,
+                   .modified_s = static_cast<uint64_t>(std::max<int64_t>(0, info.modified_ns / 1'000'000'000))};
 
   if (info.type == kernel::FileType::kDirectory) {
     header.type = '5';
@@ -92,7 +45,7 @@ Result<std::string> Packer::begin_entry(const std::string& below) {
     warn_(path + " is left out: it is a socket, a device or a FIFO");
     return std::string();
   }
-  return long_name('L', header.name) + long_name('K', header.link) + header_block(header);
+  return long_name('L', header.name) + long_name('K', header.link) + tar_block(header);
 }
 
 Result<std::string> Packer::read_content() {
@@ -102,7 +55,7 @@ Result<std::string> Packer::read_content() {
 
   piece.resize(count);
   offset_ += count;
-  if (offset_ == size_) piece += padding(size_);
+  if (offset_ == size_) piece += tar_padding(size_);
   return piece;
 }
 
@@ -115,7 +68,7 @@ Result<std::string> Packer::next() {
     STEPPE_TRY(std::string header, begin_entry(below));
     if (!header.empty()) return header;
   }
-  return std::string(std::exchange(ended_, true) ? 0 : 2 * kBlock, '\0');
+  return std::string(std::exchange(ended_, true) ? 0 : 2 * kTarBlock, '\0');
 }
 
 }  // namespace steppe::copy

@@ -152,7 +152,7 @@ std::vector<std::string_view> Pattern::candidates(std::string_view text) const {
     collect_lines(text, lines, [&](size_t from) {
       if (line_by_line_) return from;
       re2::StringPiece match;
-      const bool found = expression_->Match(text, from, text.size(), RE2::UNANCHORED, &match, 1);
+      const bool found = expression_->Match({text.data(), text.size()}, from, text.size(), RE2::UNANCHORED, &match, 1);
       return found ? static_cast<size_t>(match.data() - text.data()) : kNowhere;
     });
     return lines;
@@ -171,7 +171,9 @@ std::vector<std::string_view> Pattern::matching_lines(std::string_view text) {
   if (texts_seen_++ % kTextsPerSample == 0) choose_rare_bytes(text.substr(0, kSampleBytes));
 
   std::vector<std::string_view> lines = candidates(text);
-  if (expression_) std::erase_if(lines, [&](std::string_view line) { return !RE2::PartialMatch(line, *expression_); });
+  if (expression_)
+    std::erase_if(lines,
+                  [&](std::string_view line) { return !RE2::PartialMatch({line.data(), line.size()}, *expression_); });
   return lines;
 }
 

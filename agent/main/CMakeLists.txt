@@ -12,7 +12,7 @@ steppe_room(agent/main
         agent/client/devices drivers/devices drivers/raw_exec drivers/exec drivers/mock
         drivers/java drivers/launcher drivers/qemu agent/client/volumes
         agent/container_tools agent/client/docker_socket agent/copy
-        agent/client/logs agent/logs/forward agent/logs/settings agent/server/backups agent/server/logs
+        agent/node_logs agent/logs/forward agent/logs/settings agent/server/backups agent/server/logs
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)

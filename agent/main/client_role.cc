@@ -7,7 +7,7 @@
 #include <format>
 
 #include "agent/client/api/node_sampler.h"
-#include "agent/client/logs/node_logs.h"
+#include "agent/node_logs/node_logs.h"
 #include "agent/container_tools/container_tools.h"
 #include "agent/client/docker_socket/node_containers.h"
 #include "agent/routes/metrics_endpoint.h"

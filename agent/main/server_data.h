@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/dispatcher.h"
+#include "agent/server/backups/scheduled_snapshots.h"
 #include "agent/server/logs/failure_endpoint.h"
 #include "agent/server/membership/replica.h"
 
@@ -19,6 +20,7 @@ class ServerData {
 
  private:
   server::FailureEndpoint failures_;
+  server::ScheduledSnapshots snapshots_;
   io::Scope duties_;
 };
 

@@ -7,6 +7,7 @@
 #include "agent/client/volumes/csi_mounts.h"
 #include "agent/client/volumes/host_volumes.h"
 #include "agent/client/volumes/node_mounts.h"
+#include "agent/client/volumes/transfers.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/rows.h"
 
@@ -31,6 +32,8 @@ class WholeVolumeHost final : public VolumeHost {
     };
     add.operator()<kClientHostVolumeCreate>(&WholeVolumeHost::answer_host);
     add.operator()<kClientHostVolumeDelete>(&WholeVolumeHost::answer_host);
+    add.operator()<kClientHostVolumeExport>(&WholeVolumeHost::answer_export);
+    add.operator()<kClientHostVolumeImport>(&WholeVolumeHost::answer_import);
     add.operator()<kClientCSIController>(&WholeVolumeHost::answer_csi);
     add.operator()<kClientCSIUnpublish>(&WholeVolumeHost::answer_csi);
     add.operator()<kClientCSIExpand>(&WholeVolumeHost::answer_csi);
@@ -40,6 +43,8 @@ class WholeVolumeHost final : public VolumeHost {
     const std::stop_token stop = stop_ = owner.stop;
     const auto spawn = owner.spawn;
     node_.client = std::make_unique<Owner>(std::move(owner));
+    co_await transfers_.recover();
+    spawn(transfers_.run(stop));
     spawn(mounts_.run(mounted_, stop));
     spawn(host_volumes_.run(restored_, stop));
     spawn(csi_mounts_.run(stop));
@@ -88,6 +93,7 @@ class WholeVolumeHost final : public VolumeHost {
                                        std::stop_token stop) {
     const schema::VolumeRequest block = label.empty() ? schema::VolumeRequest() : group_of(alloc)->volumes().at(label);
     const bool csi = block.type() == "csi";
+    if (!csi) STEPPE_CO_TRY_VOID(transfers_.check_free(source));
     if (!csi && !node_.settings.mounts.contains(source)) co_return co_await host_volumes_.acquire(alloc, block, stop);
     io::Task<Result<drivers::Mount>> mounting =
         csi ? csi_mounts_.mount(alloc, label, stop) : mounts_.acquire(source, stop);
@@ -119,11 +125,29 @@ class WholeVolumeHost final : public VolumeHost {
     STEPPE_CO_TRY_VOID(check_running());
     const Errand errand(call, stop_);
     if (call.row().method == endpoint::Method::kClientHostVolumeDelete) {
+      STEPPE_CO_TRY_VOID(transfers_.check_free(request.volume().name()));
       STEPPE_CO_TRY_VOID(co_await host_volumes_.remove(request.volume(), errand.deadline));
+      co_await transfers_.discard_upload(request.volume().name(), errand.deadline.stop);
     } else {
       *reply.mutable_volume() = request.volume();
       STEPPE_CO_TRY_VOID(co_await host_volumes_.create(*reply.mutable_volume(), errand.deadline));
     }
+    co_return Outcome<>();
+  }
+
+  io::Task<Outcome<>> answer_export(const schema::VolumeExportRequest& request, const endpoint::Call& call,
+                                    schema::VolumeExportReply& reply) {
+    STEPPE_CO_TRY_VOID(check_running());
+    const Errand errand(call, stop_);
+    STEPPE_CO_TRY_VOID(co_await transfers_.read(request, reply, errand.deadline));
+    co_return Outcome<>();
+  }
+
+  io::Task<Outcome<>> answer_import(const schema::VolumeImportRequest& request, const endpoint::Call& call,
+                                    schema::VolumeImportReply& reply) {
+    STEPPE_CO_TRY_VOID(check_running());
+    const Errand errand(call, stop_);
+    STEPPE_CO_TRY_VOID(co_await transfers_.write(request, reply, errand.deadline));
     co_return Outcome<>();
   }
 
@@ -149,6 +173,7 @@ class WholeVolumeHost final : public VolumeHost {
   NodeLink node_;
   NodeMounts mounts_{node_};
   HostVolumes host_volumes_{node_};
+  VolumeTransfers transfers_{node_};
   CsiPlugins plugins_{node_};
   CsiMounts csi_mounts_{node_, plugins_};
   io::Event mounted_{node_.loop}, restored_{node_.loop};

@@ -10,6 +10,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/job_key.h"
+#include "agent/volumes/access.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -211,6 +212,21 @@ std::string why_group_holds(const state::Snapshot& snapshot, const DrainedGroup&
   return std::format("{}: {} {} not placed (`job status` says why)", out, missing, missing == 1 ? "is" : "are");
 }
 
+// For an allocation with a dynamic host volume, whose replacement has no data on another node. Else empty.
+std::string volume_move_hint(const schema::Node& node, const AllocView& alloc) {
+  if (node.host_volumes().empty()) return {};
+  const schema::Job job = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+
+  std::set<std::string> names;
+  for (const auto& [name, offered] : node.host_volumes()) {
+    if (group == nullptr || offered.id().empty()) continue;
+    if (!volumes::requests_for(*group, alloc.name(), volumes::Type::kHost, name).empty()) names.insert(name);
+  }
+  if (names.empty()) return {};
+  return std::format("; its volume stays on this node until `steppe volume move {} NODE`", *names.begin());
+}
+
 }  // namespace
 
 bool DrainClock::look(const state::Snapshot& snapshot, const NodeId& id, MonoTime now) {
@@ -244,7 +260,8 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
   std::vector<DrainWait> out;
   const auto node = snapshot.node(id);
   if (!node || !node->draining()) return out;
-  const bool with_system = !node->decode().drain_strategy().ignore_system_jobs();
+  const schema::Node whole = node->decode();
+  const bool with_system = !whole.drain_strategy().ignore_system_jobs();
   std::map<DrainGroupKey, std::string> reasons;
   for (const AllocView& alloc : snapshot.allocs_by_node(id)) {
     const JobType type = alloc.job().type();
@@ -264,7 +281,7 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
     } else {
       const auto [at, first] = reasons.try_emplace(drain_group_key(alloc));
       if (first) at->second = why_group_holds(snapshot, look_at_drained_group(snapshot, alloc, {}, unheard));
-      out.push_back({alloc, at->second});
+      out.push_back({alloc, at->second + volume_move_hint(whole, alloc)});
     }
   }
   return out;

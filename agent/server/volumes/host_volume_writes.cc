@@ -72,6 +72,8 @@ Outcome<> continue_host_volume(const Snapshot& snapshot, schema::HostVolume& vol
   const auto old = volumes::find_row<schema::HostVolume>(snapshot, kHostVolumeItems, volume.id());
   if (!old || old->namespace_() != volume.namespace_())
     return bad_request(std::format("cannot update volume \"{}\": it does not exist", volume.id()));
+  if (volumes::is_fenced(old->state()))
+    return bad_request(std::format("cannot update a volume that is {}", old->state()));
   if (volume.node_id().empty()) volume.set_node_id(old->node_id());
   if (volume.host_path().empty()) volume.set_host_path(old->host_path());
   for (const auto& [same, what] : {std::pair{volume.name() == old->name(), "name"},
@@ -162,6 +164,11 @@ std::vector<state::AllocView> host_volume_users(const Snapshot& snapshot, const 
   return allocs;
 }
 
+Outcome<> check_node_takes(const Snapshot& snapshot, const schema::HostVolume& volume) {
+  STEPPE_TRY_VOID(nodes_for_volume(snapshot, volume));
+  return {};
+}
+
 // Has the node make or change the volume, and stores what it says.
 io::Task<Outcome<>> VolumeEndpoint::make_host(schema::HostVolume& volume, std::stop_token stop) {
   schema::HostVolumeRequest order;
@@ -232,6 +239,8 @@ io::Task<Outcome<>> VolumeEndpoint::delete_host(const Remove& request, const Cal
   const schema::HostVolume& volume = *order.mutable_volume() = *found;
   order.set_node_id(volume.node_id());
   STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("host " + volume.name(), call.deadline()));
+  if (!request.force() && (volume.state() == volumes::kMoving || volume.state() == volumes::kIncoming))
+    co_return bad_request(std::format("volume {0} is being moved: `volume move -cancel {0}` ends that", volume.name()));
   if (const auto users = host_volume_users(core_.store.snapshot(), volume); !users.empty())
     co_return bad_request(std::format("volume {} in use by allocation {}", volume.name(), users[0].id().short_text()));
   schema::HostVolumeReply unused;

@@ -63,6 +63,8 @@ class VolumeEndpoint {
 
 // The allocations that use a host volume and have not ended.
 std::vector<state::AllocView> host_volume_users(const state::Snapshot& snapshot, const schema::HostVolume& volume);
+// 400 with the reason unless the node that a new volume names can have it.
+endpoint::Outcome<> check_node_takes(const state::Snapshot& snapshot, const schema::HostVolume& volume);
 // Fills what is derived from plugins and claims, but for the allocations.
 void show_csi_volume(const state::Snapshot& snapshot, schema::CSIVolume& volume);
 // Of X-Nomad-CSI-Secrets, over what `secrets` has.

@@ -1,5 +1,6 @@
 #include "agent/server/volumes/volumes.h"
 
+#include "agent/server/volumes/transfer_endpoint.h"
 #include "agent/server/volumes/upkeep.h"
 #include "agent/server/volumes/volume_endpoint.h"
 
@@ -23,6 +24,8 @@ struct Volumes::Parts {
   VolumeContext context;
   CsiClaims claims;
   VolumeEndpoint endpoint;
+  Mover mover{context};
+  TransferEndpoint transfers{context, mover};
   io::Scope duties;
   std::stop_source office;  // of this term
   io::Event changed;
@@ -32,7 +35,10 @@ struct Volumes::Parts {
 Volumes::Volumes(Core& core) : core_(core), parts_(std::make_unique<Parts>(core)) {}
 Volumes::~Volumes() = default;
 
-void Volumes::add_methods(endpoint::Dispatcher& dispatcher) { parts_->endpoint.add_methods(dispatcher); }
+void Volumes::add_methods(endpoint::Dispatcher& dispatcher) {
+  parts_->endpoint.add_methods(dispatcher);
+  parts_->transfers.add_methods(dispatcher);
+}
 void Volumes::reach_nodes_by(endpoint::Caller& nodes) { parts_->context.nodes = &nodes; }
 
 void Volumes::lead() {
@@ -59,6 +65,7 @@ io::Task<void> Volumes::keep_up(std::stop_token stop) {
     (void)co_await parts_->changed.wait({next, stop});
     if (stop.stop_requested()) co_return;
     parts_->changed.reset();
+    parts_->mover.resume(parts_->duties, stop);
     next = parts_->claims.release_due(parts_->duties, stop, parts_->changed);
     Touched touched = std::exchange(parts_->touched, {});
     std::vector<schema::ItemWrite> writes = host_volume_upkeep(core_.store.snapshot(), touched, core_.rng);

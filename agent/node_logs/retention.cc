@@ -1,4 +1,4 @@
-#include "agent/client/logs/retention.h"
+#include "agent/node_logs/retention.h"
 
 #include <algorithm>
 

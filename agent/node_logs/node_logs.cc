@@ -1,11 +1,11 @@
-#include "agent/client/logs/node_logs.h"
+#include "agent/node_logs/node_logs.h"
 
 #include <format>
 
-#include "agent/client/logs/logging_block.h"
 #include "agent/http/message.h"
 #include "agent/logs/forward/task_feed.h"
 #include "agent/logs/search.h"
+#include "agent/node_logs/logging_block.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "init/base/or_default.h"

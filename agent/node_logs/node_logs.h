@@ -5,10 +5,10 @@
 #include <optional>
 
 #include "agent/client/hooks/log_keeper.h"
-#include "agent/client/logs/failure_reporter.h"
-#include "agent/client/logs/retention.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/logs/forward/host_feeds.h"
+#include "agent/node_logs/failure_reporter.h"
+#include "agent/node_logs/retention.h"
 
 namespace steppe::client {
 

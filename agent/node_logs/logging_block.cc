@@ -1,4 +1,4 @@
-#include "agent/client/logs/logging_block.h"
+#include "agent/node_logs/logging_block.h"
 
 #include <format>
 

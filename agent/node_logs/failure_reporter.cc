@@ -1,4 +1,4 @@
-#include "agent/client/logs/failure_reporter.h"
+#include "agent/node_logs/failure_reporter.h"
 
 #include "agent/logs/marks.h"
 #include "agent/logs/search.h"

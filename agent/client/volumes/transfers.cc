@@ -1,0 +1,219 @@
+#include "agent/client/volumes/transfers.h"
+
+#include <format>
+
+#include "agent/client/context/task_group.h"
+#include "agent/client/volumes/host_tools.h"
+#include "agent/volumes/access.h"
+#include "agent/volumes/archive/replacement.h"
+#include "init/base/or_default.h"
+#include "init/io/backoff.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr Duration kListingLifetime = std::chrono::minutes(1), kUploadLifetime = std::chrono::hours(24);
+constexpr Duration kUnpackPatience = std::chrono::seconds(2);
+constexpr Bytes kLongestRead = Bytes::mib(1), kLongestDigest = Bytes::mib(64);
+
+// A volume of the agent's configuration may have any name.
+std::string transfer_file_name(const std::string& volume) { return url_base64(as_bytes(volume)); }
+
+// (blocks)
+Result<kernel::Beneath> open_for_import(const std::string& path, const schema::VolumeImportRequest& request) {
+  STEPPE_TRY(kernel::Beneath volume, kernel::Beneath::at(path));
+  if (request.replace()) return volume;
+
+  STEPPE_TRY(const bool has_data, volumes::has_volume_data(volume));
+  if (has_data)
+    return Error(Code::kExists, "the volume is not empty: -replace deletes its files once the archive is unpacked");
+  return volume;
+}
+
+}  // namespace
+
+Result<std::string> VolumeTransfers::path_of(const std::string& name) const {
+  const auto& offered = node_.client->context.node->host_volumes();
+  if (const auto found = offered.find(name); found != offered.end()) return found->second.path();
+  return Error(Code::kUnavailable, std::format("volume {} is not available on the node", name));
+}
+
+Result<> VolumeTransfers::check_free(const std::string& name) const {
+  const auto found = imports_.find(name);
+  if (found == imports_.end() || found->second.result) return {};
+  return {Code::kUnavailable, "an archive is being imported into it"};
+}
+
+Result<> VolumeTransfers::check_unused(const std::string& name) const {
+  if (!node_.allocs_known) return {Code::kUnavailable, "the node is starting"};
+
+  for (const auto& [id, runner] : node_.client->allocs) {
+    const schema::TaskGroup* group = runner->finished() ? nullptr : group_of(runner->alloc());
+    if (group != nullptr && !volumes::requests_for(*group, runner->alloc().name(), volumes::Type::kHost, name).empty())
+      return {Code::kExists, std::format("allocation {} uses the volume: stop its job first", id.substr(0, 8))};
+  }
+  return {};
+}
+
+io::Task<void> VolumeTransfers::recover() {
+  const auto names = co_await io::run_blocking(node_.loop, [this] { return read_records(records_dir()); });
+  if (!names.ok()) node_.logger.error("unfinished imports into volumes cannot be read", {{"error", names.error()}});
+
+  for (const std::string& name : names.value_or(std::vector<std::string>())) {
+    imports_[name] = {};
+    node_.client->spawn(settle(name, {}));
+  }
+}
+
+io::Task<void> VolumeTransfers::run(std::stop_token stop) {
+  while ((co_await io::sleep_for(node_.loop, kListingLifetime, stop)).ok()) {
+    used_.reset();
+    std::erase_if(listings_,
+                  [&](const auto& entry) { return node_.loop.now() - entry.second.used > kListingLifetime; });
+
+    auto sweep = std::bind_front(volumes::discard_uploads_before, uploads_dir(), node_.loop.wall() + -kUploadLifetime);
+    const Result<bool> left = co_await on_volume_disk(node_.loop, std::move(sweep), stop);
+    if (!left.value_or(false) && listings_.empty()) (void)co_await used_.wait({.stop = stop});
+  }
+}
+
+io::Task<void> VolumeTransfers::discard_upload(std::string name, std::stop_token stop) {
+  const volumes::Upload upload{uploads_dir(), transfer_file_name(name)};
+  (void)co_await on_volume_disk(node_.loop, [upload] { return upload.discard(); }, std::move(stop));  // or run() does
+}
+
+io::Task<Result<VolumeTransfers::Archive>> VolumeTransfers::archive_of(std::string name, std::string version,
+                                                                       std::stop_token stop) {
+  STEPPE_CO_TRY(const std::string path, path_of(name));
+  if (!listings_.contains(name) || listings_[name].archive->version() != version) {
+    listings_.erase(name);
+    STEPPE_CO_TRY(auto scanned,
+                  co_await on_volume_disk(node_.loop, [path] { return volumes::TreeArchive::scan(path); }, stop));
+    listings_[name].archive = std::make_shared<volumes::TreeArchive>(std::move(scanned));
+  }
+
+  Listing& listing = listings_[name];
+  listing.used = node_.loop.now();
+  used_.set();
+  if (!version.empty() && listing.archive->version() != version) co_return volumes::volume_changed();
+  co_return listing.archive;
+}
+
+io::Task<Result<>> VolumeTransfers::read(const schema::VolumeExportRequest& request, schema::VolumeExportReply& reply,
+                                         io::Deadline deadline) {
+  if (Bytes{request.length()} > (request.digest() ? kLongestDigest : kLongestRead))
+    co_return Error(Code::kInvalid, "length is at most 1 MiB, or 64 MiB for a digest");
+
+  STEPPE_CO_TRY(const auto turn, co_await turns_.take(request.name(), deadline));
+  STEPPE_CO_TRY_VOID(check_free(request.name()));
+  if (request.unused()) STEPPE_CO_TRY_VOID(check_unused(request.name()));
+  STEPPE_CO_TRY(const Archive archive, co_await archive_of(request.name(), request.version(), deadline.stop));
+  if (request.offset() > archive->size()) co_return Error(Code::kInvalid, "offset is beyond the archive's end");
+  reply.set_version(archive->version());
+  reply.set_size(archive->size());
+
+  // The last range vouches for the whole archive being of one moment.
+  auto work = [archive, request]() -> Result<std::string> {
+    auto answer = request.digest() ? archive->sha256(request.offset(), request.length())
+                                   : archive->read(request.offset(), request.length());
+    if (request.offset() + request.length() >= archive->size()) STEPPE_TRY_VOID(archive->check_unchanged());
+    return answer;
+  };
+  std::string& into = request.digest() ? *reply.mutable_sha256() : *reply.mutable_data();
+  STEPPE_CO_TRY(into, co_await on_volume_disk(node_.loop, std::move(work), deadline.stop));
+  co_return Result<>();
+}
+
+// Returns how much has arrived, and begins to unpack when that is all.
+io::Task<Result<uint64_t>> VolumeTransfers::receive(const schema::VolumeImportRequest& request, std::stop_token stop) {
+  const std::string& name = request.name();
+  STEPPE_CO_TRY_VOID(check_free(name));
+  STEPPE_CO_TRY_VOID(check_unused(name));
+  STEPPE_CO_TRY(const std::string path, path_of(name));
+  imports_.erase(name);
+  used_.set();
+
+  const volumes::Upload upload{uploads_dir(), transfer_file_name(name), request.sha256(), request.size()};
+  auto append = [upload, request, path, volumes_dir = node_.settings.volumes_dir]() -> Result<uint64_t> {
+    STEPPE_TRY_VOID(open_for_import(path, request));
+    STEPPE_TRY_VOID(private_directory(volumes_dir));
+    STEPPE_TRY_VOID(private_directory(upload.directory));
+    return upload.append(request.offset(), request.data());
+  };
+  STEPPE_CO_TRY(const uint64_t received, co_await on_volume_disk(node_.loop, std::move(append), stop));
+  if (received < request.size()) co_return received;
+
+  if (stop.stop_requested()) co_return Error(Code::kCancelled, "the import was interrupted");
+  STEPPE_CO_TRY_VOID(check_unused(name));
+  imports_[name] = {request.sha256()};
+  node_.client->spawn(unpack(request, upload, path));
+  co_return received;
+}
+
+io::Task<Result<>> VolumeTransfers::write(const schema::VolumeImportRequest& request, schema::VolumeImportReply& reply,
+                                          io::Deadline deadline) {
+  if (or_default(unhex(request.sha256())).size() != 32) co_return Error(Code::kInvalid, "sha256 must be 64 hex digits");
+  const std::string& name = request.name();
+  STEPPE_CO_TRY(const auto turn, co_await turns_.take(name, deadline));
+
+  // A result is only for a caller who was waiting for it: tasks may have changed the volume since.
+  const auto known = imports_.find(name);
+  const bool awaited = known != imports_.end() && known->second.id == request.sha256() &&
+                       (!known->second.result || request.offset() > 0);
+  reply.set_received(request.size());
+  if (!awaited) {
+    STEPPE_CO_TRY(const uint64_t received, co_await receive(request, deadline.stop));
+    reply.set_received(received);
+    if (received < request.size()) co_return Result<>();
+  }
+
+  if (!imports_.at(name).result)
+    (void)co_await ended_.wait(io::Deadline::in(node_.loop, kUnpackPatience, deadline.stop));
+  reply.set_done(imports_.at(name).result.has_value());
+  co_return imports_.at(name).result.value_or(Result<>());
+}
+
+io::Task<void> VolumeTransfers::unpack(schema::VolumeImportRequest request, volumes::Upload upload, std::string path) {
+  auto stage = [request, upload, path, records = records_dir()]() -> Result<> {
+    if (!request.moving()) STEPPE_TRY_VOID(upload.verify());
+    STEPPE_TRY(const kernel::Beneath volume, open_for_import(path, request));
+    STEPPE_TRY_VOID(write_record(records, upload.volume, request.name()));
+    return upload.stage_in(volume);
+  };
+
+  const std::stop_token stop = node_.client->stop;
+  io::HangGuard guard(node_.loop);
+  Result<> staged = co_await guard.run(std::move(stage), {.stop = stop});
+  if (stop.stop_requested()) co_return;
+
+  co_await discard_upload(request.name(), stop);
+  co_await settle(request.name(), std::move(staged));
+}
+
+// The volume stays held until this has worked, because a task must not see a part of its files.
+io::Task<void> VolumeTransfers::settle(std::string name, Result<> result) {
+  const std::stop_token stop = node_.client->stop;
+  io::HangGuard guard(node_.loop);
+  io::Backoff backoff(node_.loop, node_.client->context.rng, {std::chrono::milliseconds(200), kListingLifetime});
+
+  while (!stop.stop_requested()) {
+    auto work = [path = path_of(name), records = records_dir(), record = transfer_file_name(name)]() -> Result<> {
+      if (!path.ok()) return path.error();
+      STEPPE_TRY(const kernel::Beneath volume, kernel::Beneath::at(*path));
+      STEPPE_TRY_VOID(volumes::settle_replacement(volume));
+      return remove_record(records, record);
+    };
+    const Result<> settled = co_await guard.run(std::move(work), {.stop = stop});
+    if (settled.ok()) {
+      imports_[name].result = std::move(result);
+      ended_.pulse();
+      co_return;
+    }
+
+    if (backoff.worth_logging())
+      node_.logger.error("an import into a volume cannot be finished", {{"volume", name}, {"error", settled.error()}});
+    (void)co_await backoff.wait(stop);
+  }
+}
+
+}  // namespace steppe::client

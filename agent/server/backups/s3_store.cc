@@ -1,0 +1,137 @@
+#include "agent/server/backups/s3_store.h"
+
+#include <format>
+
+#include "agent/fetch/s3_signature.h"
+#include "agent/providers/http_peer.h"
+#include "init/base/text.h"
+#include "init/upgrade/sha256.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr size_t kLongestS3Reason = 200;
+
+// The text behind each `tag`. Entities stay as they are: the names that matter here have none.
+std::vector<std::string_view> texts_behind(std::string_view xml, std::string_view tag) {
+  std::vector<std::string_view> out;
+  for (size_t at = xml.find(tag); at != std::string_view::npos; at = xml.find(tag)) {
+    xml.remove_prefix(at + tag.size());
+    out.push_back(xml.substr(0, xml.find('<')));
+  }
+  return out;
+}
+
+Result<std::string> s3_body(Result<http::Response> response) {
+  if (!response.ok()) return response.error();
+  if (response->status / 100 == 2) return std::move(response->body);
+
+  std::string message = std::format("the S3 server answered {}", response->status);
+  for (const char* tag : {"<Code>", "<Message>"}) {
+    if (const auto texts = texts_behind(response->body, tag); !texts.empty())
+      message += ": " + to_utf8(texts[0].substr(0, kLongestS3Reason));
+  }
+  return Error(Code::kUnavailable, message);
+}
+
+io::Task<Result<>> add_to_sum(upgrade::Sha256* sum, std::string_view piece) {
+  sum->add(as_bytes(piece));
+  co_return Result<>();
+}
+
+class S3Store final : public SnapshotStore {
+ public:
+  struct Place {
+    client::Url endpoint;
+    client::S3Source key;
+    std::string bucket, prefix;  // the prefix is empty or ends with a slash
+  };
+
+  S3Store(const Clock& clock, providers::HttpPeer peer, Place place, io::Deadline deadline)
+      : clock_(clock), peer_(std::move(peer)), place_(std::move(place)), deadline_(std::move(deadline)) {}
+
+  io::Task<Result<>> put(File file, http::BodySource content) override {
+    http::Request request = signed_request({"PUT", file.sha256}, path_of(file.name));
+    STEPPE_CO_TRY_VOID(s3_body(co_await peer_.upload(std::move(request), file.size, std::move(content), deadline_)));
+    co_return Result<>();
+  }
+
+  io::Task<Result<std::string>> read_back(std::string name) override {
+    upgrade::Sha256 sum;
+    const http::BodySink sink = std::bind_front(add_to_sum, &sum);
+    STEPPE_CO_TRY_VOID(s3_body(co_await peer_.call(signed_request({}, path_of(name)), deadline_, sink)));
+    STEPPE_CO_TRY(const upgrade::Digest digest, sum.finish());
+    co_return hex(digest);
+  }
+
+  // One page: the first 1,000 names, which are the oldest. That is more than a schedule retains.
+  io::Task<Result<std::vector<std::string>>> list(std::string prefix) override {
+    const std::string target =
+        std::format("/{}?list-type=2&prefix={}", place_.bucket, http::percent_encode(place_.prefix + prefix));
+    STEPPE_CO_TRY(const std::string xml, s3_body(co_await peer_.call(signed_request({}, target), deadline_)));
+
+    std::vector<std::string> names;
+    for (const std::string_view key : texts_behind(xml, "<Key>")) {
+      const std::string_view name = key.substr(key.rfind('/') + 1);
+      if (name.starts_with(prefix)) names.emplace_back(name);
+    }
+    co_return names;
+  }
+
+  io::Task<Result<>> remove(std::string name) override {
+    STEPPE_CO_TRY_VOID(s3_body(co_await peer_.call(signed_request({"DELETE"}, path_of(name)), deadline_)));
+    co_return Result<>();
+  }
+
+ private:
+  std::string path_of(const std::string& name) const {
+    return std::format("/{}/{}", place_.bucket, providers::encode_path(place_.prefix + name));
+  }
+
+  http::Request signed_request(const client::S3Call& call, const std::string& target) const {
+    client::Url url = place_.endpoint;
+    url.target = target;
+    std::string host = io::Address{.ip = url.host, .port = url.port}.text();
+    if (url.port == (url.scheme == "https" ? 443 : 80)) host.erase(host.rfind(':'));
+
+    std::map<std::string, std::string> headers{{"Host", host}};
+    client::sign_s3_request(url, place_.key, clock_.wall(), headers, call);
+    return {.method = call.method, .path = target, .headers = {headers.begin(), headers.end()}};
+  }
+
+  const Clock& clock_;
+  providers::HttpPeer peer_;
+  const Place place_;
+  const io::Deadline deadline_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<SnapshotStore>> make_s3_store(io::Loop& loop, io::Network& network, Rng& rng,
+                                                     const schema::SnapshotSchedule& schedule, io::Deadline deadline) {
+  S3Store::Place place;
+  place.key = {schedule.region().empty() ? "us-east-1" : schedule.region(), schedule.access_key_id(),
+               schedule.secret_access_key()};
+  if (place.key.key_id.empty() || place.key.secret.empty())
+    return Error(Code::kInvalid, "S3 needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+
+  const std::vector<std::string_view> parts = split(schedule.target(), '/');  // "s3:", "", the bucket, ...
+  if (parts.size() < 3 || parts[2].empty())
+    return Error(Code::kInvalid, "the target has no bucket: write s3://BUCKET/PREFIX");
+  place.bucket = http::percent_encode(parts[2]);
+  for (const std::string_view part : std::span(parts).subspan(3)) {
+    if (!part.empty()) place.prefix.append(part).append("/");
+  }
+
+  const std::string url =
+      schedule.endpoint().empty() ? std::format("https://s3.{}.amazonaws.com", place.key.region) : schedule.endpoint();
+  const Result<client::Url> endpoint = client::Url::parse(url);
+  if (!endpoint.ok() || !endpoint->scheme.starts_with("http") || endpoint->target.size() > 1)
+    return Error(Code::kInvalid, "the endpoint must be http://HOST:PORT or https://HOST:PORT, without a path");
+  place.endpoint = *endpoint;
+
+  const providers::HttpPeer peer(loop, network, rng, {url, {.authority = schedule.ca_certificate()}});
+  return std::make_unique<S3Store>(loop, peer, std::move(place), std::move(deadline));
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,189 @@
+#include "agent/server/backups/scheduled_snapshots.h"
+
+#include <format>
+
+#include "agent/server/backups/backup_state.h"
+#include "agent/server/backups/directory_store.h"
+#include "agent/server/backups/s3_store.h"
+#include "agent/server/core/led.h"
+#include "agent/server/keyring/keyring.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr Duration kShortestInterval = std::chrono::seconds(5), kLongestInterval = std::chrono::days(366);
+constexpr Duration kSaveLimit = std::chrono::minutes(15), kSaveRetry = std::chrono::minutes(1);
+constexpr int64_t kMostRetained = 900;  // with the next one, they fit into a page of S3's listing
+
+Result<> check_schedule(const schema::SnapshotSchedule& schedule) {
+  if (Duration(schedule.interval()) < kShortestInterval || Duration(schedule.interval()) > kLongestInterval)
+    return {Code::kInvalid, "the interval must be from 5s to a year"};
+  if (schedule.retain() < 1 || schedule.retain() > kMostRetained)
+    return {Code::kInvalid, std::format("retain must be from 1 to {}", kMostRetained)};
+
+  if (schedule.target().starts_with("s3://")) return {};
+  if (!schedule.target().starts_with('/'))
+    return {Code::kInvalid, "the target must be an absolute directory or s3://BUCKET/PREFIX"};
+  if (!(schedule.endpoint() + schedule.region() + schedule.access_key_id() + schedule.ca_certificate()).empty())
+    return {Code::kInvalid, "an endpoint, region, key or certificate needs an s3:// target"};
+  return {};
+}
+
+// Erases the row without a value.
+schema::ItemWrite backup_row(std::string_view kind, const endpoint::Message* value) {
+  schema::ItemWrite write;
+  write.set_kind(std::string(kind));
+  write.set_id(std::string(kBackupRow));
+  if (value == nullptr) write.set_erase(true);
+  else write.set_value(value->SerializeAsString());
+  return write;
+}
+
+// Returns the row's modify index; 0 without one.
+uint64_t read_backup_status(const state::Snapshot& snapshot, schema::SnapshotScheduleStatus& status) {
+  const auto item = snapshot.item(kBackupStatusItems, kBackupRow);
+  return item && status.ParseFromString(item->value()) ? item->modify_index() : 0;
+}
+
+}  // namespace
+
+void ScheduledSnapshots::add_methods(endpoint::Dispatcher& dispatcher) {
+  using enum endpoint::Method;
+  const auto add = [&]<endpoint::Method M>(auto member) {
+    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const endpoint::Call& call, auto& reply) {
+      return led(core_, *this, member, request, call, reply);
+    });
+  };
+  add.operator()<kSnapshotScheduleGet>(&ScheduledSnapshots::get);
+  add.operator()<kSnapshotScheduleSet>(&ScheduledSnapshots::set);
+  add.operator()<kSnapshotScheduleDelete>(&ScheduledSnapshots::erase);
+  add.operator()<kSnapshotScheduleRun>(&ScheduledSnapshots::run_now);
+}
+
+ScheduledSnapshots::Done ScheduledSnapshots::get(const schema::SnapshotScheduleReadRequest&, const endpoint::Call&,
+                                                 Reply& reply) {
+  reply.mutable_meta()->set_index(read_backup_status(core_.store.snapshot(), *reply.mutable_status()));
+  if (reply.meta().index() == 0) reply.clear_status();
+  co_return endpoint::Outcome<>();
+}
+
+// A schedule is stored only after it has worked once.
+ScheduledSnapshots::Done ScheduledSnapshots::set(const Request& request, const endpoint::Call& call, Reply& reply) {
+  const schema::SnapshotSchedule& schedule = request.schedule();
+  STEPPE_CO_TRY_VOID(check_schedule(schedule));
+
+  Status& status = *reply.mutable_status();
+  status.set_target(schedule.target());
+  status.set_interval(schedule.interval());
+  status.set_retain(schedule.retain());
+  status.set_configured_at(core_.loop.wall().unix_ns);
+  const Result<> saved = co_await save(schedule, status, call.deadline().stop);
+  if (!saved.ok())
+    co_return endpoint::bad_request(
+        std::format("the schedule is unchanged: save to {}: {}", schedule.target(), saved.error().message()));
+
+  std::vector writes{backup_row(kBackupStatusItems, &status)};
+  STEPPE_CO_TRY(writes.emplace_back(),
+                core_.keyring->seal_item(kBackupScheduleItems, kBackupRow, "", schedule.SerializeAsString()));
+  co_return co_await commit(std::move(writes));
+}
+
+ScheduledSnapshots::Done ScheduledSnapshots::erase(const Request&, const endpoint::Call&, Reply&) {
+  return commit({backup_row(kBackupScheduleItems, nullptr), backup_row(kBackupStatusItems, nullptr)});
+}
+
+ScheduledSnapshots::Done ScheduledSnapshots::run_now(const Request&, const endpoint::Call& call, Reply& reply) {
+  return save_as_scheduled(*reply.mutable_status(), call.deadline().stop);
+}
+
+ScheduledSnapshots::Done ScheduledSnapshots::commit(std::vector<schema::ItemWrite> writes) {
+  schema::LogItems command;
+  command.mutable_writes()->Assign(writes.begin(), writes.end());
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+  co_return endpoint::Outcome<>();
+}
+
+Result<schema::SnapshotSchedule> ScheduledSnapshots::stored_schedule() {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto item = snapshot.item(kBackupScheduleItems, kBackupRow);
+  if (!item) return Error(Code::kNotFound, "no snapshots are scheduled");
+
+  STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(kBackupScheduleItems, *item));
+  schema::SnapshotSchedule schedule;
+  if (!schedule.ParseFromString(opened.secret.reveal()))
+    return Error(Code::kCorrupt, "the schedule is damaged: set it again");
+  return schedule;
+}
+
+Result<std::unique_ptr<SnapshotStore>> ScheduledSnapshots::open_store(const schema::SnapshotSchedule& schedule,
+                                                                      std::stop_token stop) {
+  const io::Deadline deadline = io::Deadline::in(core_.loop, kSaveLimit, std::move(stop));
+  if (!schedule.target().starts_with('/')) return make_s3_store(core_.loop, network_, core_.rng, schedule, deadline);
+
+  io::HangGuard& guard = directories_.try_emplace(schedule.target(), core_.loop).first->second;
+  return make_directory_store(guard, schedule.target(), server_dir_, deadline);
+}
+
+io::Task<Result<>> ScheduledSnapshots::save(schema::SnapshotSchedule schedule, Status& status, std::stop_token stop) {
+  STEPPE_CO_TRY(const std::unique_ptr<SnapshotStore> store, open_store(schedule, std::move(stop)));
+  const WallTime began = core_.loop.wall();
+  const SnapshotContent content = capture_();
+  STEPPE_CO_TRY(const SnapshotStore::File file, co_await save_verified(core_.loop, *store, content));
+
+  status.set_last_success(began.unix_ns);
+  status.set_last_file(file.name);
+  status.set_last_bytes(file.size);
+  status.set_last_server(core_.settings.name);
+  core_.log.info("snapshot saved", {{"target", schedule.target()}, {"file", file.name}});
+
+  Result<> removed =
+      co_await remove_old_snapshots(*store, content.cluster_id, file.name, static_cast<size_t>(schedule.retain()));
+  co_return std::move(removed).wrap("remove old snapshots");
+}
+
+ScheduledSnapshots::Done ScheduledSnapshots::save_as_scheduled(Status& status, std::stop_token stop) {
+  STEPPE_CO_TRY(const auto turn, co_await turn_.take({.stop = stop}));
+  const uint64_t read_at = read_backup_status(core_.store.snapshot(), status);
+  if (read_at == 0) co_return Error(Code::kNotFound, "no snapshots are scheduled");
+
+  const Result<schema::SnapshotSchedule> schedule = stored_schedule();
+  Result<> saved;
+  if (schedule.ok()) saved = co_await save(*schedule, status, stop);
+  else saved = schedule.error();
+  if (!saved.ok() && stop.stop_requested()) co_return saved.error();
+
+  status.set_error(saved.ok() ? "" : to_utf8(saved.error().message()));
+  if (saved.ok()) status.clear_failing_since();
+  else if (status.failing_since() == 0) status.set_failing_since(core_.loop.wall().unix_ns);
+
+  std::vector writes{backup_row(kBackupStatusItems, &status)};
+  writes[0].set_expected_index(read_at);  // the schedule may have been replaced or deleted meanwhile
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(writes)));
+  if (!saved.ok()) co_return endpoint::rpc_error(status.error());
+  co_return endpoint::Outcome<>();
+}
+
+io::Task<void> ScheduledSnapshots::run(std::stop_token stop) {
+  for (Duration pause = kShortestInterval; (co_await io::sleep_for(core_.loop, pause, stop)).ok();) {
+    pause = kShortestInterval;
+    const std::optional<BackupState> state = core_.leader ? backup_state(core_.store.snapshot()) : std::nullopt;
+    if (!state) continue;
+
+    // A last snapshot far in the future means that a clock was wrong.
+    const Duration age = core_.loop.wall() - state->last_success;
+    if (std::chrono::abs(age) < state->interval) {
+      pause = std::min(pause, state->interval - age);
+      continue;
+    }
+
+    Status status;
+    const endpoint::Outcome<> saved = co_await save_as_scheduled(status, stop);
+    if (saved.ok() || stop.stop_requested()) continue;
+    core_.log.error("a scheduled snapshot failed", {{"target", state->target}, {"error", saved.error()}});
+    pause = std::min(state->interval, kSaveRetry);
+  }
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,88 @@
+#include "agent/volumes/archive/attributes.h"
+
+#include <fcntl.h>
+#include <linux/limits.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <format>
+
+#include "init/base/text.h"
+
+namespace steppe::volumes {
+namespace {
+
+bool travels(std::string_view name) {
+  return name.starts_with("user.") || name.starts_with("system.posix_acl_") || name == "security.capability";
+}
+
+Result<std::map<std::string, std::string>> read_extended(const kernel::Fd& file, const std::string& path) {
+  std::map<std::string, std::string> out;
+  char names[XATTR_LIST_MAX], value[XATTR_SIZE_MAX];
+  const ssize_t listed = ::flistxattr(file.get(), names, sizeof names);
+  if (listed < 0 && errno == ENOTSUP) return out;
+  if (listed < 0) return Error::from_errno(errno, "list the attributes of " + path);
+
+  for (const std::string_view part : split({names, static_cast<size_t>(listed)}, '\0')) {
+    if (!travels(part)) continue;
+    const std::string name(part);
+    const ssize_t size = ::fgetxattr(file.get(), name.c_str(), value, sizeof value);
+    if (size < 0) return Error::from_errno(errno, std::format("read the attribute {} of {}", name, path));
+    out[name].assign(value, static_cast<size_t>(size));
+  }
+  return out;
+}
+
+Result<> write_mode_and_extended(const kernel::Beneath& tree, const std::string& path, const Attributes& attributes) {
+  STEPPE_TRY(const kernel::Fd file, tree.open(path, O_RDONLY | O_NONBLOCK));
+  STEPPE_TRY(const auto present, read_extended(file, path));  // such as an inherited ACL
+  for (const auto& [name, value] : present) {
+    if (::fremovexattr(file.get(), name.c_str()) != 0)
+      return Error::from_errno(errno, std::format("remove the attribute {} of {}", name, path));
+  }
+
+  for (const auto& [name, value] : attributes.extended) {
+    if (travels(name) && ::fsetxattr(file.get(), name.c_str(), value.data(), value.size(), 0) != 0)
+      return Error::from_errno(errno, std::format("set the attribute {} of {}", name, path));
+  }
+  if (::fchmod(file.get(), attributes.info.mode) != 0) return Error::from_errno(errno, "set the mode of " + path);
+  return {};
+}
+
+}  // namespace
+
+Result<EntryPlace> EntryPlace::of(const kernel::Beneath& tree, const std::string& path) {
+  const size_t slash = path.rfind('/');
+  STEPPE_TRY(kernel::Fd directory, tree.open_directory(slash == std::string::npos ? "." : path.substr(0, slash)));
+  return EntryPlace{std::move(directory), path.substr(slash + 1)};
+}
+
+Result<Attributes> read_attributes(const kernel::Beneath& tree, const std::string& path) {
+  Attributes out;
+  STEPPE_TRY(out.info, tree.stat(path));
+  if (out.info.type != kernel::FileType::kFile && out.info.type != kernel::FileType::kDirectory) return out;
+
+  STEPPE_TRY(const kernel::Fd file, tree.open(path, O_RDONLY | O_NONBLOCK));
+  STEPPE_TRY(out.extended, read_extended(file, path));
+  return out;
+}
+
+// The owner comes first, because changing it clears set-id bits and capabilities.
+Result<> write_attributes(const kernel::Beneath& tree, const std::string& path, const Attributes& attributes) {
+  const kernel::FileInfo& info = attributes.info;
+  STEPPE_TRY(const EntryPlace place, EntryPlace::of(tree, path));
+  if (::fchownat(place.directory.get(), place.name.c_str(), info.uid, info.gid, AT_SYMLINK_NOFOLLOW) != 0)
+    return Error::from_errno(errno, "set the owner of " + path);
+
+  if (info.type != kernel::FileType::kSymlink) STEPPE_TRY_VOID(write_mode_and_extended(tree, path, attributes));
+
+  const int64_t modified_ns = std::max<int64_t>(0, info.modified_ns);
+  const timespec times[] = {{0, UTIME_OMIT}, {modified_ns / std::nano::den, modified_ns % std::nano::den}};
+  if (::utimensat(place.directory.get(), place.name.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0)
+    return Error::from_errno(errno, "set the time of " + path);
+  return {};
+}
+
+}  // namespace steppe::volumes

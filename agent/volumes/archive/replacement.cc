@@ -1,0 +1,198 @@
+#include "agent/volumes/archive/replacement.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <ranges>
+
+#include "agent/fetch/archive.h"
+#include "agent/volumes/archive/attributes.h"
+#include "init/sys/kernel/tree_edit.h"
+
+namespace steppe::volumes {
+namespace {
+
+using client::TarEntry;
+using kernel::Beneath;
+
+// A file may have a pax header before its own.
+constexpr client::ArchiveLimits kVolumeLimits{.bytes = {INT64_MAX / 2}, .files = 2 * kMostFiles};
+
+// read_tar() takes an archive that ends between two files. Here that would lose the rest silently.
+class UncutSource final : public client::ByteSource {
+ public:
+  explicit UncutSource(client::ByteSource& from) : from_(from) {}
+
+  Result<size_t> read(ByteSpan into) override {
+    STEPPE_TRY(const size_t count, from_.read(into));
+    if (count == 0) return Error(Code::kCorrupt, "the file is not a whole tar archive: its end is missing");
+    return count;
+  }
+
+ private:
+  client::ByteSource& from_;
+};
+
+Attributes attributes_of(const TarEntry& entry) {
+  const int64_t seconds = std::clamp<int64_t>(entry.modified_s, 0, INT64_MAX / std::nano::den - 1);
+  return {{.type = entry.type == '2' ? kernel::FileType::kSymlink : kernel::FileType::kFile,
+           .mode = entry.mode,
+           .uid = entry.uid,
+           .gid = entry.gid,
+           .modified_ns = seconds * std::nano::den + entry.modified_fraction_ns},
+          entry.attributes};
+}
+
+class VolumeSink final : public client::TarSink {
+ public:
+  explicit VolumeSink(const Beneath& tree) : tree_(tree) {}
+
+  Result<> begin(const TarEntry& entry) override {
+    if (entry.type == '5') {
+      directories_[entry.name.empty() ? "." : entry.name] = attributes_of(entry);
+      return entry.name.empty() ? Result<>() : tree_.make_directories(entry.name, 0755);
+    }
+    if (entry.name.empty()) return {Code::kCorrupt, "the archive has a file without a name"};
+
+    if (entry.name.contains('/'))
+      STEPPE_TRY_VOID(tree_.make_directories(entry.name.substr(0, entry.name.rfind('/')), 0755));
+    STEPPE_TRY_VOID(kernel::remove_entry(tree_, entry.name));
+    directories_.erase(entry.name);
+
+    if (entry.type == '1') return make_hard_link(entry);
+    if (entry.type == '2') return tree_.symlink(entry.link, entry.name);
+    if (entry.type == '6') return make_fifo(entry);
+    if (entry.type != '0' && entry.type != '\0')
+      return {Code::kUnsupported, "archive entry " + entry.name + " is not a file, directory, link or FIFO"};
+
+    STEPPE_TRY(file_, tree_.open(entry.name, O_WRONLY | O_CREAT | O_EXCL, 0600));
+    name_ = entry.name;
+    return {};
+  }
+
+  // Runs of zeros become holes, so that a sparse file stays one.
+  Result<> data(ByteView bytes) override {
+    if (as_text(bytes).find_first_not_of('\0') == std::string_view::npos) return hole(bytes.size());
+    return kernel::write_all(file_, name_, bytes);
+  }
+
+  Result<> hole(uint64_t size) override {
+    const off_t end = ::lseek(file_.get(), static_cast<off_t>(size), SEEK_CUR);
+    if (end < 0 || ::ftruncate(file_.get(), end) != 0) return Error::from_errno(errno, "extend " + name_);
+    return {};
+  }
+
+  Result<> end(const TarEntry& entry) override {
+    if (file_) STEPPE_TRY_VOID(file_.close());
+    if (entry.type == '5' || entry.type == '1') return {};
+    return write_attributes(tree_, entry.name, attributes_of(entry));
+  }
+
+  // Last, because making a file changes its directory's time.
+  Result<> finish_directories() const {
+    for (const auto& [path, attributes] : directories_ | std::views::reverse)
+      STEPPE_TRY_VOID(write_attributes(tree_, path, attributes));
+    return {};
+  }
+
+ private:
+  Result<> make_hard_link(const TarEntry& entry) const {
+    STEPPE_TRY(const std::string existing, client::name_in_archive(entry.link));
+    STEPPE_TRY(const EntryPlace from, EntryPlace::of(tree_, existing));
+    STEPPE_TRY(const EntryPlace to, EntryPlace::of(tree_, entry.name));
+    if (::linkat(from.directory.get(), from.name.c_str(), to.directory.get(), to.name.c_str(), 0) == 0) return {};
+    return Error::from_errno(errno, "link " + entry.name);
+  }
+
+  Result<> make_fifo(const TarEntry& entry) const {
+    STEPPE_TRY(const EntryPlace place, EntryPlace::of(tree_, entry.name));
+    if (::mkfifoat(place.directory.get(), place.name.c_str(), 0600) == 0) return {};
+    return Error::from_errno(errno, "make the FIFO " + entry.name);
+  }
+
+  const Beneath& tree_;
+  kernel::Fd file_;
+  std::string name_;
+  std::map<std::string, Attributes> directories_;
+};
+
+std::string staged(std::string_view name) { return std::string(kStaging).append("/").append(name); }
+
+Result<> sync_volume(const Beneath& volume) {
+  STEPPE_TRY(const kernel::Fd top, volume.open(".", O_RDONLY | O_DIRECTORY));
+  if (::syncfs(top.get()) != 0) return Error::from_errno(errno, "sync the volume");
+  return {};
+}
+
+Result<> move_data(const Beneath& from, const Beneath& to) {
+  STEPPE_TRY(const auto entries, from.list("", kMostFiles));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    if (is_volume_data(entry.name)) STEPPE_TRY_VOID(from.move(entry.name, to, entry.name));
+  }
+  return sync_volume(to);
+}
+
+Result<> unpack_whole(const Beneath& into, client::ByteSource& archive) {
+  VolumeSink sink(into);
+  UncutSource uncut(archive);
+  STEPPE_TRY_VOID(client::read_tar(uncut, sink, kVolumeLimits));
+
+  // A compressed archive has its checksum at the end, and a zeroed header looks like the end of a tar archive.
+  std::vector<std::byte> rest(Bytes::kib(64).count);
+  while (true) {
+    STEPPE_TRY(const size_t count, archive.read(rest));
+    if (count == 0) return sink.finish_directories();
+    if (as_text(rest).find_first_not_of('\0') < count)
+      return {Code::kCorrupt, "the tar archive has data behind its end"};
+  }
+}
+
+}  // namespace
+
+Result<bool> has_volume_data(const Beneath& volume) {
+  STEPPE_TRY(const auto entries, volume.list("", kMostFiles));
+  return std::ranges::any_of(entries, is_volume_data, &kernel::DirectoryEntry::name);
+}
+
+Result<> stage_replacement(const Beneath& volume, client::ByteSource& archive) {
+  STEPPE_TRY_VOID(settle_replacement(volume));
+  STEPPE_TRY_VOID(volume.make_directories(staged("unpacking"), 0700));
+  STEPPE_TRY(const Beneath unpacking, volume.sub(staged("unpacking")));
+  STEPPE_TRY(const Attributes top, read_attributes(volume, "."));  // for an archive without an entry for its top
+  STEPPE_TRY_VOID(write_attributes(unpacking, ".", top));
+  STEPPE_TRY_VOID(unpack_whole(unpacking, archive));
+  STEPPE_TRY_VOID(sync_volume(volume));
+
+  STEPPE_TRY_VOID(volume.make_directories(staged("old"), 0700));
+  STEPPE_TRY(const Beneath old, volume.sub(staged("old")));
+  STEPPE_TRY_VOID(move_data(volume, old));
+
+  STEPPE_TRY_VOID(volume.move(staged("unpacking"), volume, staged("new")));
+  return sync_volume(volume);
+}
+
+Result<> settle_replacement(const Beneath& volume) {
+  const Result<Beneath> fresh = volume.sub(staged("new"));
+  if (!fresh.ok()) {
+    if (fresh.error().code() != Code::kNotFound) return fresh.error();
+    const Result<Beneath> old = volume.sub(staged("old"));
+    if (old.ok()) STEPPE_TRY_VOID(move_data(*old, volume));
+    if (!old.ok() && old.error().code() != Code::kNotFound) return old.error();
+    return volume.remove_tree(kStaging);
+  }
+
+  // `old` goes before `new`, or a crash in between would bring a part of it back.
+  STEPPE_TRY(const Attributes top, read_attributes(*fresh, "."));
+  STEPPE_TRY_VOID(write_attributes(volume, ".", top));
+  STEPPE_TRY_VOID(volume.remove_tree(staged("old")));
+  STEPPE_TRY_VOID(move_data(*fresh, volume));
+  STEPPE_TRY_VOID(volume.remove_tree(kStaging));
+
+  STEPPE_TRY_VOID(write_attributes(volume, ".", top));  // again for its time
+  return sync_volume(volume);
+}
+
+}  // namespace steppe::volumes

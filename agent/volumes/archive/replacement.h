@@ -1,0 +1,24 @@
+#pragma once
+
+#include "agent/fetch/byte_source.h"
+#include "init/sys/kernel/beneath.h"
+
+// Replaces a volume's files with an archive's, all or none. The volume may be a mount point, so this happens inside it:
+//
+//   1  the archive is unpacked to kStaging/unpacking and synced
+//   2  the volume's files move to kStaging/old
+//   3  unpacking is renamed to new: from here on the import counts
+//   4  the files in new move to the volume, and kStaging is removed
+//
+// No task may use the volume meanwhile. All calls block.
+namespace steppe::volumes {
+
+Result<bool> has_volume_data(const kernel::Beneath& volume);
+
+// Steps 1 to 3. The tar archive is not trusted: nothing is written outside the volume or through a link.
+Result<> stage_replacement(const kernel::Beneath& volume, client::ByteSource& archive);
+
+// Step 4 if step 3 was reached; otherwise puts the old files back. Also after a crash, and may be repeated.
+Result<> settle_replacement(const kernel::Beneath& volume);
+
+}  // namespace steppe::volumes
