@@ -6,6 +6,7 @@
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/cluster/commands.h"
 #include "agent/cli/container/commands.h"
+#include "agent/cli/data/commands.h"
 #include "agent/cli/files/commands.h"
 #include "agent/cli/intention/commands.h"
 #include "agent/cli/intention/connect_commands.h"
@@ -33,6 +34,7 @@ std::vector<Command> make_commands() {
   add_alloc_commands(all);
   add_cluster_commands(all);
   add_container_commands(all);
+  add_data_commands(all);
   add_files_commands(all);
   add_intention_commands(all);
   add_connect_commands(all);

@@ -117,6 +117,23 @@ io::Task<Result<>> look_at_allocs(Context& context, std::string node_id, uint64_
   co_return read_answer(std::format("{{\"Allocs\":{}}}", response.body), &reply);
 }
 
+// A drain moves no data. On standard error, because scripts read the other lines.
+io::Task<void> warn_of_volumes(Context& context, std::string node_id) {
+  http::Query query = in_space("*");
+  query.add("type", "host");
+  query.add("node_id", node_id);
+  const auto listed = co_await get_data(context, "/v1/volumes", std::move(query), "[*HostVolumeStub");
+  if (!listed.ok() || listed->list() == nullptr) co_return;
+
+  for (const gotemplate::Value& volume : *listed->list()) {
+    if (text_in(volume, "State") != "ready") continue;
+    const std::string space = text_in(volume, "Namespace");
+    context.ui().warn(printable(std::format(
+        "Volume {0} stays on this node, and jobs that need it wait. To move it: {1} volume move {2}-node {3} {0} NODE",
+        text_in(volume, "Name"), context.program(), space == "default" ? "" : "-namespace " + space + " ", short_id(node_id, false))));
+  }
+}
+
 io::Task<int> follow_drain(Context& context, const Flags& flags, std::string node_id) {
   const bool with_waits = flags.on("verbose") || is_terminal(STDOUT_FILENO);  // scripts know Nomad's lines alone
   DrainTeller teller(context);
@@ -172,6 +189,7 @@ io::Task<int> node_drain(Context& context, const Flags& flags) {
     schema::NodeDrainReply reply;
     Result<> put = co_await context.put_into(std::format("/v1/node/{}/drain", *id), {}, request, &reply);
     if (!put.ok()) co_return fail(context, "updating drain specification", put.error());
+    if (flags.on("enable")) co_await warn_of_volumes(context, *id);
     const std::string done = std::format("Node \"{}\" drain strategy {}", *id, flags.on("enable") ? "set" : "unset");
     const bool follow = flags.on("enable") && !flags.on("detach");
     if (!follow) {
