@@ -7,7 +7,9 @@
 #include "agent/cli/cluster/commands.h"
 #include "agent/cli/container/commands.h"
 #include "agent/cli/data/commands.h"
+#include "agent/cli/core/denial.h"
 #include "agent/cli/files/commands.h"
+#include "agent/cli/health/commands.h"
 #include "agent/cli/intention/commands.h"
 #include "agent/cli/intention/connect_commands.h"
 #include "agent/cli/job/commands.h"
@@ -36,6 +38,8 @@ std::vector<Command> make_commands() {
   add_container_commands(all);
   add_data_commands(all);
   add_files_commands(all);
+  add_health_command(all);
+  add_notify_commands(all);
   add_intention_commands(all);
   add_connect_commands(all);
   add_job_commands(all);
@@ -210,7 +214,9 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     const Result<> aimed = co_await aim_at_machine(context, flags->text("node"));
     if (!aimed.ok()) co_return fail(context, "finding the node", aimed.error());
   }
-  co_return co_await command.run(context, *flags);
+  const int code = co_await command.run(context, *flags);
+  if (code != 0) co_await explain_denial(context);
+  co_return code;
 }
 
 }  // namespace steppe::cli

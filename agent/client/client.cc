@@ -262,7 +262,7 @@ io::Task<void> Client::restore() {
     allocs_[id] = std::move(runner);
     dirty_.insert(id);
   }
-  if (!allocs_.empty()) logger_.info("took hold of allocs", {{"count", allocs_.size()}});
+  if (!allocs_.empty()) logger_.info("restored allocations", {{"count", allocs_.size()}});
 }
 
 // ---- Registration and heartbeats ----

@@ -61,4 +61,18 @@ Result<> judge_plugin(std::string_view plugin, const drivers::ConfigMap& config)
   return {};
 }
 
+Result<> judge_container_keys(const AgentConfig& config, std::vector<std::string>& ignored) {
+  for (const auto& [name, plugin] : config.plugins) {
+    if (!drivers::is_container_plugin(name)) continue;
+
+    STEPPE_TRY(const auto options, drivers::ContainerOptions::parse(plugin.config));
+    if (!options.unknown.empty())
+      return {Code::kInvalid,
+              std::format("plugin \"{}\": unknown key in config: {}", name, join(options.unknown, ", "))};
+    for (const std::string& key : options.not_acted_on)
+      ignored.push_back(std::format("plugin.{}.config.{}", name, key));
+  }
+  return {};
+}
+
 }  // namespace steppe::config

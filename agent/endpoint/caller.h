@@ -59,6 +59,8 @@ class Caller {
   // Whether the call would be let in here, without making it: a server asks before it passes a call on to a node. `space` is
   // that of the object which the request names; empty: not known.
   virtual io::Task<Outcome<>> judge(Method, const Message&, CallContext, std::string /*space*/) { co_return Outcome<>(); }
+  // False when it is known that nothing behind this caller serves the method.
+  virtual bool has(Method) const { return true; }
 
   // The same, typed: caller.call<Method::kJobGetJob>(request, context) gives a SingleJobReply.
   template <Method M>

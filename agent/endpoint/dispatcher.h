@@ -81,7 +81,7 @@ class Dispatcher final : public Caller {
   }
   // Without ACLs, other agents may call the machine's verbs only after this.
   void open_machine_verbs() { machine_open_ = true; }
-  bool has(Method method) const;
+  bool has(Method method) const override;
   // Any thread. Whether a handler is at work. Loops with handlers turn until it is not.
   bool busy() const;
   // Any thread. How many calls have arrived since the start, streams aside.

@@ -7,6 +7,7 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/conditions.pb.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/gossip.pb.h"

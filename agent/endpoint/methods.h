@@ -2,6 +2,7 @@
 
 #include "agent/endpoint/methods_acl.h"
 #include "agent/endpoint/methods_cluster.h"
+#include "agent/endpoint/methods_conditions.h"
 #include "agent/endpoint/methods_containers.h"
 #include "agent/endpoint/methods_data.h"
 #include "agent/endpoint/methods_netboot.h"
@@ -175,6 +176,7 @@
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \
   STEPPE_DATA_METHODS(X) \
+  STEPPE_CONDITION_METHODS(X) \
   STEPPE_CONTAINERS_METHODS(X) \
   STEPPE_VOLUME_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \

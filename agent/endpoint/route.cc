@@ -177,6 +177,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_tenancy.inc"
 #include "agent/endpoint/routes_services.inc"
 #include "agent/endpoint/routes_nodes.inc"
+#include "agent/endpoint/routes_conditions.inc"
 #include "agent/endpoint/routes_containers.inc"
 #include "agent/endpoint/routes_data.inc"
 #include "agent/endpoint/routes_volumes.inc"
@@ -237,7 +238,8 @@ bool match_rest(std::string_view pattern, std::string_view path, Found& found) {
   const std::string_view name = pattern.substr(0, end);
   const std::string_view rest = pattern.substr(end);
   size_t length = path.size();
-  if (name != "job_id" && name != "variable_path") length = std::min(path.find('/'), path.size());
+  const bool ends_with_pool = literal == "/v1/node/pool/" && rest.empty();  // so that "a/b" is a pool that is not found
+  if (name != "job_id" && name != "variable_path" && !ends_with_pool) length = std::min(path.find('/'), path.size());
   if (!rest.empty() && name == "job_id") {
     // Job ids hold slashes: as much as it can is the id, and the rest still matches.
     if (rest.find(':') != std::string_view::npos) return match_greedy(name, rest, path, found);

@@ -179,6 +179,11 @@ io::Task<Outcome<Router::Way>> Router::way_to_node(const Row& at, const Message&
   // Nobody else is meant, or the answer that there is no such alloc is as good here as anywhere.
   const bool own = node.empty() ? reach_.serves() || text_field(request, "alloc_id").empty() : reach_.is_own_node(node);
   if (own) {
+    const std::string alloc = text_field(request, "alloc_id");
+    if (node.empty() && !alloc.empty() && !here_.has(at.method)) {
+      STEPPE_CO_TRY_VOID(co_await here_.judge(at.method, request, context, ""));
+      co_return Failure(404, Code::kNotFound, std::format("Unknown allocation \"{}\"", alloc));
+    }
     way.here = &here_;
     co_return way;
   }

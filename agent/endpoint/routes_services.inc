@@ -1,11 +1,13 @@
-// Rows of route.cc: services, checks and intentions.
-    {kGet, "/v1/services", kServiceList, kNone, kField, "namespaces", "", "provider"},
-    {kGet, "/v1/service/:name", kServiceGet, kNone, kField, "services", "", "choose provider"},
+// Rows of route.cc: services, checks, keys and intentions.
+    {kGet, "/v1/services", kServiceList, kNone, kField, "namespaces", "", "provider health"},
+    {kGet, "/v1/service/:name", kServiceGet, kNone, kField, "services", "", "choose provider health"},
     {kDelete, "/v1/service/:name/:id", kServiceDelete, kNone, kEmpty},
-    {kGet, "/v1/job/:job_id/services", kJobServices, kNone, kField, "services", "", "provider"},
+    {kGet, "/v1/job/:job_id/services", kJobServices, kNone, kField, "services", "", "provider health"},
     {kGet, "/v1/allocation/:alloc_id/services", kAllocServices, kNone, kField, "services"},
     {kGet, "/v1/allocation/:alloc_id/checks", kAllocationsChecks, kNone, kField, "results"},
     {kGet, "/v1/client/allocation/:alloc_id/checks", kAllocationsChecks, kNone, kField, "results"},
+    {kGet, "/v1/keys", kKvRead, kNone, kField, "pairs", "", "key recurse keys_only"},
+    {kWrites, "/v1/keys", kKvWrite, kJson},
     {kGet, "/v1/connect/intentions", kIntentionList},
     {kWrites, "/v1/connect/intentions", kIntentionApply, kJson, kEmpty},
     {kDelete, "/v1/connect/intentions", kIntentionDelete, kNone, kEmpty, "", "", "source destination"},

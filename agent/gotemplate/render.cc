@@ -67,9 +67,14 @@ class Evaluator {
       case Node::Kind::kBreak: return Flow::kBreak;
       case Node::Kind::kContinue: return Flow::kContinue;
       case Node::Kind::kAction: {
+        missed_.reset();
         STEPPE_TRY(const Value value, evaluate(*node.pipeline, dot));
-        if (node.pipeline->binds == Pipeline::Binds::kNothing)
-          STEPPE_TRY_VOID(write(value.is_nil() ? "<no value>" : show(value)));
+        if (node.pipeline->binds != Pipeline::Binds::kNothing) return Flow::kOn;
+
+        const std::string text = value.is_nil() ? "<no value>" : show(value);
+        if (missed_ && (text.empty() || text == "\"\""))
+          options_.printed_missing(*missed_->first.map(), missed_->second);
+        STEPPE_TRY_VOID(write(text));
         return Flow::kOn;
       }
       case Node::Kind::kTemplate: return call_template(node, dot);
@@ -295,7 +300,7 @@ class Evaluator {
     return value;
   }
 
-  Result<Value> field(const Term& term, const Value& value, const std::string& name, bool& known_nil) const {
+  Result<Value> field(const Term& term, const Value& value, const std::string& name, bool& known_nil) {
     if (value.is_nil()) {
       if (options_.missing_key == Options::MissingKey::kError)
         return Error(Code::kInvalid,
@@ -323,6 +328,7 @@ class Evaluator {
       return Error(Code::kInvalid,
                    std::format("{}: map has no entry for key {}", term.text, quote_text(name, Quote::kPlain)));
     if (options_.missing_key == Options::MissingKey::kNoValue) return Value();
+    if (options_.printed_missing) missed_.emplace(value, name);
     known_nil = map->zero.is_nil();
     return map->zero;
   }
@@ -332,6 +338,7 @@ class Evaluator {
   const Options& options_;
   std::string out_;
   std::vector<Variable> variables_;
+  std::optional<std::pair<Value, std::string>> missed_;  // a map and the key that it lacked
   uint64_t steps_ = 0;
   int depth_ = 0;
   bool error_has_line_ = false;

@@ -18,6 +18,8 @@ struct Options {
   MissingKey missing_key = MissingKey::kNoValue;
   bool execute_template = false;  // `executeTemplate NAME [DATA]` gives the text of a defined template
   uint64_t max_steps = 5'000'000;  // commands, and turns of ranges
+  // With kZero: called when an action prints nothing after asking a map for a key that it lacks.
+  std::function<void(const Map&, const std::string& key)> printed_missing = {};
 };
 
 // Renders `text` with `data` as the dot. `functions` are known beside the built-in ones and win over them. An error names

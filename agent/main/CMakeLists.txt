@@ -5,6 +5,7 @@ steppe_room(agent/main
         init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
         agent/rpc agent/discover agent/connections agent/http agent/machine agent/raft agent/acl agent/gossip
         agent/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring
+        agent/server/conditions agent/server/notifications agent/server/restarts
         agent/server/membership agent/server/nodes agent/rollout agent/netboot agent/client agent/client/alloc
         agent/client/api agent/client/context agent/client/fingerprint agent/client/link agent/client/store agent/fetch agent/maintenance
         agent/cli agent/cli/core agent/config agent/jobspec agent/telemetry drivers/api drivers/executor

@@ -233,6 +233,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
     measured.update_client = std::bind_front(&ClientRole::update_metrics, client_.get());
   }
   measured.forwarding = [this](telemetry::Report& into) { host_logs_.counters().report(into); };
+  if (const auto* monitor = cluster_->conditions()) measured.conditions = std::bind_front(&conditions::Monitor::report, monitor);
   metrics_endpoint_.emplace(settings_.telemetry, settings_.name, std::move(measured));
   serve_rights(*loop_, dispatcher_);
   processes_ = io::make_posix_processes(*loop_);

@@ -153,6 +153,8 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   operators_ = std::make_unique<server::RaftEndpoint>(*server_, loop);
   operators_->add_methods(parts_.dispatcher);
   server::serve_enrollment(server_->core(), parts_.dispatcher);
+  health_ = std::make_unique<HealthDuties>(*server_, parts_.router, parts_.network);
+  health_->add_methods(parts_.dispatcher);
   rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
   rollouts_->add_methods(parts_.dispatcher);
   rollouts_->download_with(client::make_artifact_fetcher(loop, settings_.program, settings_.artifact),
@@ -177,6 +179,7 @@ io::Task<Result<>> ClusterRole::start() {
     co_return Result<>();
   }
   STEPPE_CO_TRY_VOID(co_await server_->start());
+  health_->start();
   rollouts_->start();
   netboot_->start();
   data_->start();
@@ -333,10 +336,12 @@ void ClusterRole::hear_of_servers(const std::vector<std::string>& addresses) {
 
 io::Task<void> ClusterRole::stop() {
   if (server_ != nullptr) {
+    health_->request_stop();
     rollouts_->request_stop();
     netboot_->request_stop();
     data_->request_stop();
     co_await server_->stop();
+    co_await health_->join();
     co_await rollouts_->join();
     co_await netboot_->join();
     co_await data_->join();

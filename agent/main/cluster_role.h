@@ -10,6 +10,7 @@
 #include "agent/endpoint/router.h"
 #include "agent/main/client_role.h"
 #include "agent/main/server_data.h"
+#include "agent/main/health_duties.h"
 #include "agent/main/settings.h"
 #include "agent/netboot/service.h"
 #include "agent/rollout/service.h"
@@ -44,6 +45,7 @@ class ClusterRole {
   static Result<std::unique_ptr<ClusterRole>> create(const Settings& settings, Parts parts,
                                                      std::function<void(const Error&)> failed);
 
+  const conditions::Monitor* conditions() const { return health_ ? &health_->monitor() : nullptr; }
   server::Replica* server() { return server_.get(); }  // null: this agent is none
   // Recovers the server, then listens for other agents, or goes to the servers.
   io::Task<Result<>> start();
@@ -79,6 +81,7 @@ class ClusterRole {
   std::unique_ptr<server::Replica> server_;
   std::unique_ptr<server::RaftEndpoint> operators_;
   std::unique_ptr<ServerData> data_;
+  std::unique_ptr<HealthDuties> health_;
   std::unique_ptr<rollout::Service> rollouts_;
   std::unique_ptr<netboot::Service> netboot_;
   bool rpc_listens_ = false;

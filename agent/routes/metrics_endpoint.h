@@ -25,6 +25,7 @@ class MetricsEndpoint {
     telemetry::Registry& registry;
     endpoint::Dispatcher& dispatcher;
     server::Replica* server;  // null without that role
+    std::function<void(const telemetry::LabelPairs&, telemetry::Report&)> conditions = {};  // of a server
     // Both are empty without that role. `update_client` samples anew, and returns on the loop that it is given.
     std::function<std::shared_ptr<const telemetry::Report>()> client = {};
     std::function<io::Task<void>(io::Loop& home)> update_client = {};

@@ -12,6 +12,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/conditions.pb.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/gossip.pb.h"
@@ -48,6 +49,7 @@ std::vector<std::string> lines() {
                            Value::descriptor()->file(), Job::descriptor()->file(), Node::descriptor()->file(),
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
+                           Condition::descriptor()->file(),
                            NetbootRule::descriptor()->file(),
                            Enrollment::descriptor()->file(),
                            ChannelIndex::descriptor()->file(),

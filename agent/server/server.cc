@@ -49,6 +49,7 @@ struct Server::Parts {
       services.applied(before, after, outcome);
       volumes.applied(before, after, outcome);
       events.log().applied(before, after, outcome);
+      if (core.observer) core.observer(before, after, outcome);
     });
   }
 

@@ -46,6 +46,11 @@ inline constexpr ItemKind kAll[] = {
     {"variable", "Variable", kUserData, kSealed},
     {"job_scaling", "JobMetadata", kBookkeeping},
     {"job_tags", "JobMetadata", kBookkeeping},
+    {"job_restart", "JobMetadata", kBookkeeping},
+
+    {"condition", "Condition", kBookkeeping},
+    {"notify_state", "Condition", kBookkeeping},
+    {"notify_target", "NotificationTarget", kUserData, kSealed},
 
     {"acl_token", "ACLToken", kUserData, kSealed},
     {"acl_method", "ACLAuthMethod", kUserData, kSealed},

@@ -9,6 +9,11 @@
 namespace steppe::drivers {
 namespace {
 
+// Of Nomad's docker and podman drivers.
+constexpr std::string_view kKeysWithoutEffect[] = {"allow_runtimes", "allowed_modes", "disable_log_collection",
+                                                   "dns_servers",    "extra_labels",  "logging",
+                                                   "networking",     "nvidia_runtime"};
+
 std::string read_absolute(BlockReader& read, std::string_view key) {
   std::string path = read.text(key);
   if (!path.empty() && !path.starts_with('/')) read.reject(key, "must be an absolute path");
@@ -111,6 +116,7 @@ Result<ContainerOptions> ContainerOptions::parse(const ConfigMap& config) {
     if (read.knows(key)) continue;
     read.ignore(key);
     out.not_acted_on.push_back(key);
+    if (!std::ranges::contains(kKeysWithoutEffect, key)) out.unknown.push_back(key);
   }
   STEPPE_TRY_VOID(read.finish());
   return out;

@@ -38,7 +38,8 @@ struct ContainerOptions {
 
   std::vector<SocketGrant> socket_grants;
 
-  std::vector<std::string> not_acted_on;  // keys that are known and have no effect here
+  std::vector<std::string> not_acted_on;  // keys that have no effect here
+  std::vector<std::string> unknown;  // those of them that Nomad's docker and podman drivers do not have either
 
   static Result<ContainerOptions> parse(const ConfigMap& config);
   // kDenied names the key of the task that this node does not allow, and the setting that would.

@@ -28,9 +28,13 @@ constexpr Advice kAdvice[] = {
 
 }  // namespace
 
-void advise(Context& context, std::string_view refusal) {
+bool wants_hints(const Context& context) {
   const std::string wanted = setting(context.environment(), "CLI_SHOW_HINTS");
-  if (context.program() == "nomad" || wanted == "0" || wanted == "false") return;
+  return context.program() != "nomad" && wanted != "0" && wanted != "false";
+}
+
+void advise(Context& context, std::string_view refusal) {
+  if (!wants_hints(context)) return;
   const auto* advice = std::ranges::find_if(kAdvice, [&](const Advice& one) { return refusal.contains(one.part); });
   if (advice != std::end(kAdvice)) context.ui().error(std::format("Hint: {}.", advice->text));
 }

@@ -144,6 +144,7 @@ http::Request Context::make_request(std::string method, std::string path, http::
   if (!options_.region.empty() && !query.has("region")) query.add("region", options_.region);
   if (!options_.space.empty() && !query.has("namespace")) query.add("namespace", options_.space);
   if (!machine_.empty() && path.starts_with("/v1/machine/")) path.replace(0, 3, "/v1/node/" + machine_);
+  last_request_ = {method, path, query.value("namespace")};
   http::Request request;
   request.method = std::move(method);
   request.path = std::move(path);

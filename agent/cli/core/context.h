@@ -67,6 +67,14 @@ class Context {
   // Of the last answer: where its next page begins; "" after the last page.
   const std::string& next_token() const { return next_token_; }
 
+  // For explain_denial(): what was asked last, and whether the command has reported "Permission denied".
+  struct Asked {
+    std::string method, path, space;
+  };
+  const Asked& last_request() const { return last_request_; }
+  void note_failure(std::string_view text) { denied_ = text.contains("Permission denied"); }
+  bool denied() const { return denied_; }
+
   // What works on servers' files without an agent; null in programs that have no servers' code.
   void set_server_files(ServerFiles* files) { server_files_ = files; }
   ServerFiles* server_files() { return server_files_; }
@@ -120,6 +128,8 @@ class Context {
   std::string machine_;
   std::vector<std::string> line_;
   std::string next_token_;
+  mutable Asked last_request_;
+  bool denied_ = false;
   http::Headers headers_;
   std::string output_template_;
   ServerFiles* server_files_ = nullptr;

@@ -220,11 +220,13 @@ void tell_next_page(Context& context) {
 
 int fail(Context& context, std::string_view doing, const Error& error) {
   context.ui().error(std::format("Error {}: {}", doing, tidy(error.message())));
+  context.note_failure(error.message());
   advise(context, error.message());
   return 1;
 }
 
 int usage(Context& context, std::string_view what) {
+  context.note_failure(what);
   context.ui().error(tidy(what));
   return 1;
 }

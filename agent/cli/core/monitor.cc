@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/cli/core/command.h"
+#include "agent/cli/core/conditions.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -45,6 +46,15 @@ class Teller {
         const std::string text = std::format("task \"{}\": {}: {}", task, event.type(), event.display_message());
         if (troubles_.insert(stub.id() + text).second) tell(std::format("Allocation \"{}\" {}", short_id(stub.id(), verbose_), text));
       }
+    }
+  }
+
+  // Each cause once, and again when there is output to quote.
+  io::Task<void> problems(JobName job, Conditions which) {
+    const std::vector<schema::Condition> found = co_await job_conditions(context_, std::move(job), which);
+    for (const schema::Condition& one : found) {
+      if (!troubles_.insert(one.cause() + (one.task_output().empty() ? "" : "+")).second) continue;
+      tell(std::format("{}: {}", one.severity() == "info" ? "Note" : "Problem", show_condition(one, "      ")));
     }
   }
 
@@ -115,7 +125,7 @@ io::Task<std::string> rollback_of(Context& context, const schema::Deployment& fa
 }  // namespace
 
 io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
-  static constexpr const char* kWait = "5s";  // what happens to a task is no change of its deployment
+  static constexpr const char* kWait = "2s";  // what happens to a task is no change of its deployment
   Teller teller(context, verbose);
   const MonoTime begun = context.loop().now();
   std::string told;
@@ -142,6 +152,8 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
     if (verbose) news += "\n\n" + context.ui().bold("Allocations") + "\n" + show_allocs(allocs.allocations(), context.now_ns(), true);
     if (news != told) context.ui().line(std::format("    \n{}\n{}", date(context.now_ns()), news));
     told = std::move(news);
+    const JobName job{deployment.job_id(), deployment.namespace_()};
+    co_await teller.problems(job, status == "failed" || stuck ? Conditions::kAlsoPending : Conditions::kActive);
     if (over) {
       const std::string next = status == "failed" && reverts(deployment) ? co_await rollback_of(context, deployment) : "";
       if (!next.empty()) co_await watch_deployment(context, next, verbose);
@@ -185,7 +197,11 @@ io::Task<int> monitor_eval(Context& context, std::string eval_id, bool verbose) 
     tell_failures(context, eval, teller, verbose);
     const bool complete = eval.status() == "complete";
     if (complete && !eval.deployment_id().empty() && room_may_come(eval)) co_return co_await monitor_deployment(context, eval.deployment_id(), verbose);
-    if (eval.failed_tg_allocs().size() > 0) co_return 2;
+    if (!eval.failed_tg_allocs().empty()) {
+      const JobName job{eval.job_id(), eval.namespace_()};
+      co_await teller.problems(job, Conditions::kAlsoPending);
+      co_return 2;
+    }
     if (!complete) co_return 1;
     eval_id = eval.next_eval();
     if (!eval_id.empty() && eval.wait() > 0) co_return 0;

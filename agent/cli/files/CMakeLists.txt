@@ -1,3 +1,3 @@
 # The commands fmt, config and tls.
 steppe_room(agent/cli/files
-  ROOMS agent/cli/core agent/tls init/base init/hcl init/io)
+  ROOMS agent/cli/core agent/config agent/tls init/base init/hcl init/io)

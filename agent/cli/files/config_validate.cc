@@ -2,6 +2,7 @@
 
 #include "agent/cli/files/commands.h"
 #include "agent/cli/core/config_files.h"
+#include "agent/config/judge.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
@@ -43,6 +44,7 @@ io::Task<int> config_validate(Context& context, const Flags& flags) {
   if (Result<> loaded = config::load(*files, &config, &ignored); !loaded.ok()) co_return fail(context, "parsing configuration", loaded.error());
   Result<> checked = config::check(config, false);
   if (checked.ok()) checked = config::prepare_joins(config, nullptr, ignored);
+  if (checked.ok()) checked = config::judge_container_keys(config, ignored);
   if (!checked.ok()) co_return usage(context, "Configuration is not valid:\n" + checked.error().message());
   if (!ignored.empty()) context.ui().warn(printable("Not acted on by this version: " + join(ignored, ", ")));
   if (!config.cluster.enabled && (!config.tls.http || !config.tls.verify_https_client)) {

@@ -200,6 +200,9 @@ std::vector<Command> job_restart_rows() {
         {"no-shutdown-delay", kSwitch, "do not wait for the shutdown delay"},
         {"on-error", kText, "ask or fail"},
         {"reschedule", kSwitch, "place them anew instead"},
+        {"rolling", kSwitch, "let the servers restart them, each when the one before is healthy"},
+        {"detach", kSwitch, "with -rolling: return at once"},
+        {"cancel", kSwitch, "stop a rolling restart, or dismiss a failed one"},
         {"yes", kSwitch, "do not ask"}},
        job_restart},
   };

@@ -5,6 +5,7 @@
 
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/job/commands.h"
+#include "agent/cli/job/rolling_restart.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -190,6 +191,9 @@ io::Task<bool> may_go_on(Context& context, const Flags& flags, std::string quest
 
 io::Task<int> job_restart(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <job>");
+  if (flags.on("rolling") || flags.on("cancel") || flags.on("detach"))
+    co_return co_await rolling_restart(context, flags);
+
   Result<RestartPlan> plan = read_plan(flags);
   if (!plan.ok()) co_return usage(context, plan.error().message());
   Result<JobName> name = co_await find_job(context, flags.words()[0]);

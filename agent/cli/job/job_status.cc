@@ -2,6 +2,7 @@
 #include <map>
 #include <utility>
 
+#include "agent/cli/core/conditions.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/codec.h"
@@ -182,6 +183,7 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
   const bool verbose = flags.on("verbose");
   show_basics(context, job);
   if (flags.on("short")) co_return 0;
+  print_problems(context, co_await job_conditions(context, name, Conditions::kActive));
 
   const Result<JobStatus> status = co_await read_status(context, flags, std::move(name));
   if (!status.ok()) co_return fail(context, "querying job status", status.error());

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/cli/core/command.h"
+#include "agent/cli/core/conditions.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/node/node_devices_view.h"
 #include "agent/schema/alloc.pb.h"
@@ -316,8 +317,12 @@ class NodeView {
 }  // namespace
 
 io::Task<int> show_node(Context& context, const Flags& flags, schema::Node node) {
+  const std::string id = node.id();
   NodeView view(context, flags, std::move(node));
-  co_return co_await view.show();
+  const int code = co_await view.show();
+  if (code == 0 && !flags.on("short") && !flags.on("json") && !flags.on("quiet"))
+    print_problems(context, co_await node_conditions(context, id));
+  co_return code;
 }
 
 }  // namespace steppe::cli

@@ -82,7 +82,7 @@ io::Task<int> root_keyring_recover(Context& context, const Flags& flags) {
   }
   // Of several keys the cluster needs some.
   if (given == 0) co_return usage(context, refusal.empty() ? "the standard input has no key" : refusal);
-  context.ui().line("The servers have the key: what it opens can be read again");
+  context.ui().line("The servers have the key: variables and other encrypted data are readable again");
   context.ui().warn(
       "Snapshots from now on need this cluster's own key: keep all that `operator root keyring recovery-key DATA_DIR` "
       "prints on one of its servers.");

@@ -8,7 +8,7 @@ namespace {
 std::vector<Command> namespace_rows() {
   const Spec provider{"provider", kText, "nomad, consul or all (the default; with -json or -t it is nomad)"};
   return {
-      {"namespace", "", "namespaces: whose jobs are whose"},
+      {"namespace", "", "manage namespaces, which keep the jobs of teams apart"},
       {"namespace apply",
        "<name or path>",
        "make or change a namespace",

@@ -6,6 +6,7 @@
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/spec_file.h"
 #include "agent/cli/tenancy/commands.h"
+#include "agent/schema/services.pb.h"
 #include "init/io/path_file.h"
 #include "init/json/writer.h"
 
@@ -199,7 +200,21 @@ std::string address_of(const gotemplate::Value& service) {
   return host.contains(':') ? std::format("[{}]:{}", host, port) : std::format("{}:{}", host, port);
 }
 
-std::string show_registration(const gotemplate::Value& one) {
+// By the instances' ids. Empty where the output must be Nomad's, or the servers do not tell.
+io::Task<std::map<std::string, std::string>> instance_health(Context& context, std::string path, http::Query query) {
+  schema::ServiceRegistrationsReply reply;
+  query.add("health", "true");
+  if (context.program() != "nomad")
+    (void)co_await context.get_into(std::move(path), std::move(query), &reply, "Services");
+
+  std::map<std::string, std::string> out;
+  for (const schema::ServiceRegistration& one : reply.services()) {
+    if (!one.status().empty()) out[one.id()] = one.status();
+  }
+  co_return out;
+}
+
+std::string show_registration(const gotemplate::Value& one, const std::string& health) {
   std::vector<Row> rows;
   for (const auto& [title, name] : {std::pair{"ID", "ID"},
                                     {"Service Name", "ServiceName"},
@@ -212,6 +227,7 @@ std::string show_registration(const gotemplate::Value& one) {
   }
   rows.push_back({"Address", address_of(one)});
   rows.push_back({"Tags", std::format("[{}]", joined_in(one, "Tags"))});
+  if (!health.empty()) rows.push_back({"Health", health});
   return key_values(rows) + "\n";
 }
 
@@ -240,7 +256,7 @@ io::Task<int> service_info(Context& context, const Flags& flags) {
     if (flags.given(flag)) query.add(parameter, flags.text(flag));
   }
   const std::string path = "/v1/service/" + http::percent_encode(name->name);
-  const Result<gotemplate::Value> found = co_await get_data(context, path, std::move(query), "[*ServiceRegistration");
+  const Result<gotemplate::Value> found = co_await get_data(context, path, query, "[*ServiceRegistration");
   if (!found.ok()) co_return fail(context, "listing service registrations", found.error());
   gotemplate::List services = found->list() == nullptr ? gotemplate::List() : *found->list();
   if (services.empty()) context.ui().line("No service registrations found");
@@ -248,10 +264,16 @@ io::Task<int> service_info(Context& context, const Flags& flags) {
   if (flags.on("json")) co_return print_value(context, *found);
   std::ranges::stable_sort(services, {}, [](const gotemplate::Value& one) { return text_in(one, "JobID"); });
   std::vector<Row> rows{{"Job ID", "Address", "Tags", "Node ID", "Alloc ID"}};
+  const std::map<std::string, std::string> health = co_await instance_health(context, path, std::move(query));
+  if (!health.empty()) rows.back().emplace_back("Health");
+
   for (const gotemplate::Value& one : services) {
-    if (flags.on("verbose")) context.ui().line(show_registration(one));
+    const auto known = health.find(text_in(one, "ID"));
+    const std::string status = known == health.end() ? "" : known->second;
+    if (flags.on("verbose")) context.ui().line(show_registration(one, status));
     rows.push_back({text_in(one, "JobID"), address_of(one), std::format("[{}]", joined_in(one, "Tags")),
                     short_id(text_in(one, "NodeID"), false), short_id(text_in(one, "AllocID"), false)});
+    if (!health.empty()) rows.back().push_back(status);
   }
   if (!flags.on("verbose")) context.ui().line(table(rows));
   tell_next_page(context);

@@ -253,12 +253,14 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     const CheckStatus before = check.machine.status();
     const bool first = !check.machine.has_run();
     const bool restarts = check.machine.record(result.status, context_.loop.now());
+    // A server that was still starting now answers 404: the cause has changed, though the status has not.
+    const bool fails_otherwise = before == CheckStatus::kCritical && result.code != check.last.code;
     check.last = std::move(result);
     check.at_s = context_.loop.wall().unix_ns / 1'000'000'000;
 
     if (check.spec.check.type() == "script")
       registry_.script_has_run(check.spec.id, check_status_name(check.machine.status()), check.last.output);
-    if (first || check.machine.status() != before) {
+    if (first || fails_otherwise || check.machine.status() != before) {
       check.reported_output = check.last.output;
       publish();
       context_.alloc.report_changed();

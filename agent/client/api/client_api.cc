@@ -103,6 +103,7 @@ Outcome<> finish(Result<> done, const std::string& path) {
 ClientApi::ClientApi(Client& client, io::Loop& loop) : client_(client), loop_(loop), meter_(0) {}
 
 void ClientApi::serve(endpoint::Dispatcher& d) {
+  d.add<Method::kClientAllocRestart>(loop_, [this](const auto& q, const Call& c, auto& r) { return restart(q, c, r); });
   d.add<Method::kAllocationsRestart>(loop_, [this](const auto& q, const Call& c, auto& r) { return restart(q, c, r); });
   d.add<Method::kAllocationsSignal>(loop_, [this](const auto& q, const Call& c, auto& r) { return signal(q, c, r); });
   d.add<Method::kAllocationsStats>(loop_, [this](const auto& q, const Call& c, auto& r) { return stats(q, c, r); });

@@ -56,6 +56,7 @@ inline constexpr std::string_view kDiskExceeded = "Disk Resources Exceeded";
 inline constexpr std::string_view kHookFailed = "Task hook failed";
 inline constexpr std::string_view kHookMessage = "Task hook message";
 inline constexpr std::string_view kTemplate = "Template";
+inline constexpr std::string_view kMissingItem = "Missing Item";
 inline constexpr std::string_view kAllocUnhealthy = "Alloc Unhealthy";
 inline constexpr std::string_view kRestoreFailed = "Failed Restoring Task";
 inline constexpr std::string_view kShutdownDelay = "Waiting for shutdown delay";

@@ -194,6 +194,8 @@ class TemplateHook final : public TaskHook {
     while (true) {
       STEPPE_CO_TRY(const Rendered out, co_await render(position, entry, stop));
       if (out.reads.missing.empty()) {
+        if (!out.reads.missing_item.empty())
+          context_.task.emit_event(event::with_message(event::kMissingItem, out.reads.missing_item));
         STEPPE_CO_TRY_VOID(co_await write(entry, out, stop));
         co_return Result<>();
       }

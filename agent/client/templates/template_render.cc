@@ -84,6 +84,7 @@ Result<std::string> render_template(std::string_view text, const TaskEnv& env, c
   };
   add_refusals(functions, calls, sources.denied_functions);
   options.execute_template = true;
+  if (sources.variables != nullptr) options.printed_missing = std::bind_front(note_missing_item, std::ref(sources.variables->reads));
   return gotemplate::render(text, Value(), functions, options);
 }
 
@@ -97,26 +98,42 @@ bool reads_what_changes(std::string_view text, const TemplateSyntax& syntax) {
 
 namespace {
 
-Result<std::string> unquote_env(std::string_view value) {
-  if (value.size() < 2 || (value[0] != '"' && value[0] != '\'')) {
-    size_t comment = value.find(" #");
-    return std::string(trim(value.substr(0, comment)));
-  }
-  // What toJSON makes of a value is that value again.
-  json::Reader as_json(value);
-  if (value[0] == '"' && as_json.next() == json::Kind::kString) return std::string(as_json.text());
-  char quote = value[0];
+// `quoted` has both of its quotes. What toJSON makes of a value is that value again.
+std::string unescape_env(std::string_view quoted) {
+  json::Reader as_json(quoted);
+  if (as_json.next() == json::Kind::kString) return std::string(as_json.text());
+
+  // As in a shell, an unknown escape keeps its backslash.
+  constexpr std::string_view kEscapes = "ntr\"\\$`'", kMeanings = "\n\t\r\"\\$`'";
   std::string out;
-  for (size_t i = 1; i < value.size(); ++i) {
-    char c = value[i];
-    if (c == quote) return out;
-    if (quote == '"' && c == '\\' && i + 1 < value.size()) {
-      char next = value[++i];
-      c = next == 'n' ? '\n' : next == 't' ? '\t' : next;
-    }
-    out += c;
+  for (size_t at = 1; at + 1 < quoted.size(); ++at) {
+    const size_t known = quoted[at] == '\\' ? kEscapes.find(quoted[at + 1]) : std::string_view::npos;
+    out += known == std::string_view::npos ? quoted[at] : kMeanings[known];
+    if (known != std::string_view::npos) ++at;
   }
-  return Error(Code::kInvalid, "a quote has no end");
+  return out;
+}
+
+// A value that begins with a quote is a row of quoted and bare parts, which are joined. Any other is taken as it is.
+Result<std::string> unquote_env(std::string_view value) {
+  if (value.size() < 2 || (value[0] != '"' && value[0] != '\'')) return std::string(trim(value.substr(0, value.find(" #"))));
+
+  std::string out;
+  while (!value.empty()) {
+    const char quote = value[0];
+    size_t end = 1;
+    while (end < value.size() && value[end] != quote) end += quote == '"' && value[end] == '\\' ? 2 : 1;
+    if (end >= value.size()) return Error(Code::kInvalid, "a quote has no end");
+    out += quote == '"' ? unescape_env(value.substr(0, end + 1)) : std::string(value.substr(1, end - 1));
+    value.remove_prefix(end + 1);
+
+    const std::string_view bare = value.substr(0, value.find_first_of("\"'"));
+    if (const size_t comment = std::min(bare.find(" #"), bare.find("\t#")); comment != std::string_view::npos)
+      return out.append(bare.substr(0, bare.find_last_not_of(" \t", comment) + 1));
+    out += bare;
+    value.remove_prefix(bare.size());
+  }
+  return out;
 }
 
 }  // namespace

@@ -170,6 +170,14 @@ void add_variable_functions(gotemplate::Functions& out, const VariableScope& sco
   };
 }
 
+void note_missing_item(VariableReads& reads, const gotemplate::Map& map, const std::string& key) {
+  const gotemplate::Record* methods = map.methods.record();
+  if (methods == nullptr || methods->type != "NomadVarItems" || !reads.missing_item.empty()) return;
+
+  const std::string& path = *methods->find("Parent")->record()->find("Path")->text();
+  reads.missing_item = std::format("the variable {} had no item \"{}\", so a template got an empty value", path, key);
+}
+
 std::string without_secrets(std::string message, std::string_view source, const KnownVariables& known) {
   for (const auto& [key, variable] : known.by_key) {
     const gotemplate::Value items = secret_items_of(key, variable);

@@ -42,6 +42,8 @@ struct VariableReads {
   bool files_changed = false;                   // set by whoever looked at them again
   bool recalled = false;                        // one of its values was
 
+  std::string missing_item;  // describes the first item that was printed although its variable lacks it
+
   bool any() const { return !versions.empty() || !files.empty(); }
   bool unknown() const;
   bool outdated_by(const KnownVariables& known) const;
@@ -55,6 +57,9 @@ struct VariableScope {
 };
 // `scope` outlives the functions.
 void add_variable_functions(gotemplate::Functions& out, const VariableScope& scope);
+
+// For gotemplate::Options::printed_missing. Maps that are no variable are passed over.
+void note_missing_item(VariableReads& reads, const gotemplate::Map& map, const std::string& key);
 
 // An error of rendering `source` as a task event may show it: without values of variables, and without quoted texts
 // that `source` does not hold itself.

@@ -51,6 +51,27 @@ TEST_F(TemplateVariables, ItemsHaveTheShapesThatJobsKnow) {
   EXPECT_EQ(parse_env_file(shown(R"(P={{ (nomadVar "db").pass | toJSON }})")).value().at("P"), "s3<cr\"et\n");
 }
 
+TEST_F(TemplateVariables, AMissingItemIsNotedOnlyWhenItIsPrinted) {
+  shown(R"({{ with nomadVar "db" }}{{ if .optional }}x{{ end }}{{ .pass }}{{ end }})");
+  EXPECT_EQ(reads.missing_item, "");
+  EXPECT_EQ(shown(R"({{ with nomadVar "db" }}{{ .psas }}{{ end }})"), "");
+  EXPECT_TRUE(reads.missing_item.contains("db had no item \"psas\"")) << reads.missing_item;
+}
+
+TEST(EnvFile, QuotedAndBarePartsAreJoined) {
+  const std::pair<std::string, std::string> cases[] = {
+      {R"("db.example.org":5432)", "db.example.org:5432"},
+      {R"("-Xmx1g" -Dmode=prod)", "-Xmx1g -Dmode=prod"},
+      {R"('a'"b"c'\d')", R"(abc\d)"},
+      {R"("a\d\"")", R"(a\d")"},
+      {R"("a #b"  # it's a comment)", "a #b"},
+      {R"("a"#b)", "a#b"},
+      {R"({"a": 1})", R"({"a": 1})"},
+  };
+  for (const auto& [written, meant] : cases) EXPECT_EQ(parse_env_file("A=" + written).value().at("A"), meant);
+  EXPECT_EQ(parse_env_file(R"(A="se"cret")").error().message(), "line 1: a quote has no end");
+}
+
 TEST_F(TemplateVariables, ARenderingSaysWhatItLacksAndWhenItIsOld) {
   shown(R"({{ nomadVar "new" }})");
   EXPECT_TRUE(reads.unknown());

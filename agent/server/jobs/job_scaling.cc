@@ -62,7 +62,8 @@ Outcome<> check_total_count(const schema::Job& job, int64_t most) {
 
 Outcome<> check_scale_request(const schema::JobScaleRequest& request) {
   if (request.job_id().empty()) return bad_request("missing job ID");
-  if (!request.target().contains("Group")) return bad_request("missing task group name for scaling action");
+  if (!request.target().contains("Group") || request.target().at("Group").empty())
+    return bad_request("missing task group name for scaling action");
   if (!request.has_count()) return {};
   if (request.error()) return bad_request("scaling action should not contain count if error is true");
   if (request.count() < 0) return bad_request("scaling action count can't be negative");

@@ -267,7 +267,7 @@ io::Task<Outcome<>> KeyKeeper::answer_recover(const schema::KeyringKeepRequest& 
                         : std::format("that is key {}; the cluster's state needs {}", id, missing.front()));
   }
   STEPPE_CO_TRY_VOID(co_await keep(key));
-  parts_.logger.info("a recovery key was given back: what it opens can be read again", {{"id", id}});
+  parts_.logger.info("a recovery key was restored: encrypted data is readable again", {{"id", id}});
   co_return Outcome<>();
 }
 

@@ -32,12 +32,42 @@ Outcome<> check_provider(const std::string& provider) {
   return endpoint::bad_request(R"(provider must be "nomad", "consul" or "all")");
 }
 
-void add_registrations(const schema::ServiceSet* set, std::string_view provider,
+// Any workload may list services. A check's output needs the right to read its job.
+schema::ServiceRegistration registration_of(const catalog::Endpoint& endpoint, const schema::ServiceRequest& request,
+                                            const endpoint::Call& call) {
+  schema::ServiceRegistration out = endpoint.registration();
+  if (!request.health()) return out;
+
+  out.set_status(std::string(endpoint.status()));
+  for (const schema::CheckState& state : endpoint.service->checks()) {
+    schema::RegisteredCheck& check = *out.add_checks();
+    check.set_name(state.name());
+    check.set_type(state.type());
+    check.set_status(state.status());
+    if (call.identity().allows(Capability::kReadJob, out.namespace_())) check.set_output(state.output());
+  }
+  return out;
+}
+
+void count_instances(const catalog::Catalog& catalog, std::string_view provider, schema::NamespaceServices& space) {
+  for (schema::ServiceStub& stub : *space.mutable_services()) {
+    for (const catalog::Endpoint& one : catalog.named(stub.service_name())) {
+      const bool same = one.service->name() == stub.service_name() && one.set->namespace_() == space.namespace_();
+      if (!same || !catalog::is_of_provider(one, provider)) continue;
+
+      stub.set_instances(stub.instances() + 1);
+      if (one.status() == "critical") stub.set_critical(stub.critical() + 1);
+    }
+  }
+}
+
+void add_registrations(const schema::ServiceSet* set, const schema::ServiceRequest& request, const endpoint::Call& call,
                        schema::ServiceRegistrationsReply& reply) {
   if (set == nullptr) return;
   for (const schema::ServiceInstance& service : set->services()) {
     const catalog::Endpoint endpoint{set, &service};
-    if (catalog::is_of_provider(endpoint, provider)) *reply.add_services() = endpoint.registration();
+    if (catalog::is_of_provider(endpoint, request.provider()))
+      *reply.add_services() = registration_of(endpoint, request, call);
   }
 }
 
@@ -75,6 +105,7 @@ io::Task<Outcome<>> Services::list(const schema::ServiceRequest& request, const 
     const catalog::Catalog& catalog = catalog_.at(snapshot);
     const auto in_space = [&](std::string_view space) { return is_asked_for(call, space); };
     for (auto& [name, space] : catalog::list_services(catalog, request.provider(), in_space)) {
+      if (request.health()) count_instances(catalog, request.provider(), space);
       *reply.add_namespaces() = std::move(space);
     }
     return catalog.index();
@@ -104,7 +135,7 @@ io::Task<Outcome<>> Services::get(const schema::ServiceRequest& request, const C
     std::ranges::sort(found, {}, key);
     if (page.reverse()) std::ranges::reverse(found);
     for (const catalog::Endpoint& one : found) {
-      schema::ServiceRegistration shown = one.registration();
+      schema::ServiceRegistration shown = registration_of(one, request, call);
       if (page.take(key(one), [&]() -> const schema::ServiceRegistration& { return shown; }))
         *reply.add_services() = std::move(shown);
     }
@@ -123,7 +154,7 @@ io::Task<Outcome<>> Services::of_job(const schema::ServiceRequest& request, cons
     const catalog::Catalog& catalog = catalog_.at(snapshot);
     for (const state::AllocView& alloc :
          snapshot.allocs_by_job(call.space(), request.job_id(), state::Incarnation::kAny)) {
-      add_registrations(catalog.find(alloc.id().text()), request.provider(), reply);
+      add_registrations(catalog.find(alloc.id().text()), request, call, reply);
     }
     return catalog.index();
   };
@@ -142,7 +173,7 @@ io::Task<Outcome<>> Services::of_alloc(const schema::AllocSpecificRequest& reque
       return endpoint::not_found("allocation");
     }
     STEPPE_TRY_VOID(call.authorise(alloc->ns()));
-    add_registrations(catalog_.at(snapshot).find(id->text()), "nomad", reply);
+    add_registrations(catalog_.at(snapshot).find(id->text()), {}, call, reply);
     return catalog_.at(snapshot).index();
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);

@@ -1,0 +1,73 @@
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/core/conditions.h"
+#include "agent/cli/core/shared_flags.h"
+#include "agent/cli/health/commands.h"
+
+namespace steppe::cli {
+namespace {
+
+constexpr int kShownOfOneKind = 5;
+
+void print_conditions(Context& context, const schema::ConditionListReply& reply, const Flags& flags) {
+  Ui& ui = context.ui();
+  if (reply.conditions().empty()) return ui.line("Nothing needs attention");
+
+  const bool all = flags.on("verbose");
+  std::map<std::string, int> of_kind;
+  for (const schema::Condition& one : reply.conditions()) {
+    if (++of_kind[one.kind()] > kShownOfOneKind && !all) continue;
+
+    const std::string severity = one.severity() == "critical" ? ui.red(one.severity()) : ui.yellow(one.severity());
+    ui.line(std::format("{}: {} ({}, began {}{})", severity, ui.bold(printable(one.subject())), one.kind(),
+                        age(one.since(), context.now_ns(), all),
+                        one.count() > 1 ? std::format(", {} times", one.count()) : ""));
+    ui.line("  " + show_condition(one, "  ") + "\n");
+  }
+
+  for (const auto& [kind, count] : of_kind) {
+    if (count > kShownOfOneKind && !all)
+      ui.line(std::format("{} more of kind {}: -verbose lists them", count - kShownOfOneKind, kind));
+  }
+  if (reply.omitted() > 0)
+    ui.line(std::format("{} more are left out: choose with -namespace, -job or -node", reply.omitted()));
+}
+
+io::Task<int> health(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  if (flags.given("job") && flags.given("node")) co_return misused(context, "Give either -job or -node");
+
+  http::Query query = in_space(context.options().space.empty() ? "*" : "");
+  if (flags.given("job")) {
+    const Result<JobName> job = co_await find_job(context, flags.text("job"));
+    if (!job.ok()) co_return usage(context, job.error().message());
+    query = in_space(job->space);
+    query.add("job_id", job->id);
+  }
+  if (flags.given("node")) {
+    const Result<std::string> node = co_await find_node(context, flags.text("node"));
+    if (!node.ok()) co_return usage(context, node.error().message());
+    query.add("node_id", *node);
+  }
+
+  schema::ConditionListReply reply;
+  const Result<> got = co_await context.get_into("/v1/conditions", std::move(query), &reply);
+  if (!got.ok()) co_return fail(context, "reading the cluster's health", got.error());
+
+  if (!flags.on("json")) print_conditions(context, reply, flags);
+  else if (print_json(context, reply, "conditions") != 0) co_return 1;
+  co_return std::ranges::all_of(reply.conditions(), [](const auto& one) { return one.severity() == "info"; }) ? 0 : 2;
+}
+
+}  // namespace
+
+void add_health_command(std::vector<Command>& all) {
+  all.push_back({"health",
+                 "",
+                 "show what is wrong, why, and what to do; exit code 2 if anything is",
+                 {{"job", kText, "only this job"}, {"node", kText, "only this node"}, kVerbose, kJson, kTemplate},
+                 health});
+}
+
+}  // namespace steppe::cli

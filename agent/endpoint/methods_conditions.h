@@ -1,0 +1,17 @@
+#pragma once
+
+// Rows of methods.h: conditions, notifications and rolling restarts. A target is sent the conditions of all namespaces,
+// so only a management token may set one.
+// clang-format off
+#define STEPPE_CONDITION_METHODS(X) \
+  X(ConditionList, "Condition.List", kRead, kLeader, ConditionListRequest, ConditionListReply, kRequest, kClient, kSmall, kReadJob, kNodeRead, kOperatorRead) \
+  X(NotificationList, "Notification.List", kRead, kLeader, EmptyRequest, NotificationListReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(NotificationApply, "Notification.Apply", kWrite, kLeader, NotificationRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
+  X(NotificationDelete, "Notification.Delete", kWrite, kLeader, NotificationRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
+  X(NotificationTest, "Notification.Test", kWrite, kLeader, NotificationRequest, GenericReply, kNone, kClient, kScarce, kOperatorWrite) \
+  X(RollingRestartGet, "RollingRestart.Get", kRead, kFresh, JobSpecificRequest, RollingRestartReply, kRequest, kClient, kSmall, kReadJob) \
+  X(RollingRestartStart, "RollingRestart.Start", kWrite, kLeader, RollingRestartRequest, GenericReply, kRequest, kClient, kSmall, kAllocLifecycle) \
+  X(RollingRestartCancel, "RollingRestart.Cancel", kWrite, kLeader, RollingRestartRequest, GenericReply, kRequest, kClient, kSmall, kAllocLifecycle) \
+  X(ClientAllocRestart, "ClientAlloc.Restart", kWrite, kNode, AllocRestartRequest, GenericReply, kNone, kServer, kSmall, kManagement) \
+  X(PeriodicNext, "Periodic.Next", kRead, kFresh, JobSpecificRequest, NextLaunchReply, kRequest, kClient, kSmall, kReadJob)
+// clang-format on

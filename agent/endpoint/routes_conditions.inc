@@ -1,0 +1,10 @@
+// Rows of route.cc: conditions, notifications and rolling restarts.
+    {kGet, "/v1/conditions", kConditionList, kNone, kReply, "", "", "job_id node_id pending"},
+    {kGet, "/v1/notifications", kNotificationList, kNone, kField, "targets"},
+    {kWrites, "/v1/notification/:name", kNotificationApply, kJson, kEmpty},
+    {kDelete, "/v1/notification/:name", kNotificationDelete, kNone, kEmpty},
+    {kWrites, "/v1/notification/:name/test", kNotificationTest, kNone, kEmpty},
+    {kGet, "/v1/job/:job_id/rolling-restart", kRollingRestartGet, kNone, kField, "restart"},
+    {kWrites, "/v1/job/:job_id/rolling-restart", kRollingRestartStart, kNone, kEmpty},
+    {kDelete, "/v1/job/:job_id/rolling-restart", kRollingRestartCancel, kNone, kEmpty},
+    {kGet, "/v1/job/:job_id/periodic/next", kPeriodicNext},

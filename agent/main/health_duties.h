@@ -1,0 +1,46 @@
+#pragma once
+
+#include "agent/server/conditions/condition_endpoint.h"
+#include "agent/server/membership/replica.h"
+#include "agent/server/notifications/notifier.h"
+#include "agent/server/restarts/restarter.h"
+
+namespace steppe::agent {
+
+// A server's conditions, notifications and rolling restarts, put together. All that is handed in outlives it.
+class HealthDuties {
+ public:
+  HealthDuties(server::Replica& server, endpoint::Caller& nodes, io::Network& network)
+      : core_(server.core()),
+        monitor_(core_, [&server] { return server.member_health(); }),
+        notifier_(
+            core_, monitor_,
+            std::bind_front(notifications::send_post, std::ref(core_.loop), std::ref(network), std::ref(core_.rng))),
+        restarter_(core_, nodes) {}
+
+  void add_methods(endpoint::Dispatcher& dispatcher) {
+    endpoint_.add_methods(dispatcher);
+    notifier_.add_methods(dispatcher);
+    restarter_.add_methods(dispatcher);
+  }
+
+  void start() {
+    scope_.spawn(monitor_.run(scope_.token()));
+    scope_.spawn(notifier_.run(scope_.token()));
+    scope_.spawn(restarter_.run(scope_.token()));
+  }
+
+  void request_stop() { scope_.request_stop(); }
+  io::Task<void> join() { return scope_.join(); }
+  const conditions::Monitor& monitor() const { return monitor_; }
+
+ private:
+  server::Core& core_;
+  conditions::Monitor monitor_;
+  conditions::ConditionEndpoint endpoint_{core_, monitor_};
+  notifications::Notifier notifier_;
+  restarts::Restarter restarter_;
+  io::Scope scope_{core_.loop};
+};
+
+}  // namespace steppe::agent

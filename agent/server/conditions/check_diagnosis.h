@@ -1,0 +1,30 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "agent/server/conditions/findings.h"
+
+namespace steppe::schema {
+class Allocation;
+class CheckState;
+class ServiceInstance;
+class TaskGroup;
+}  // namespace steppe::schema
+
+namespace steppe::conditions {
+
+// A check's output: what the agent observed, and what the task wrote. Only the first may leave the cluster.
+struct CheckAnswer {
+  std::string result, body;
+};
+CheckAnswer split_check_output(std::string_view type, std::string_view output);
+
+// Whether the group has only containers, each on a bridge, and none of them lists the port in `ports`.
+bool is_unpublished(const schema::TaskGroup& group, const std::string& label);
+Diagnosis unpublished_port(const std::string& label);
+
+Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGroup& group,
+                          const schema::ServiceInstance& service, const schema::CheckState& check);
+
+}  // namespace steppe::conditions

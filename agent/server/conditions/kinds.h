@@ -1,0 +1,55 @@
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "init/base/clock.h"
+
+namespace steppe::conditions {
+
+inline constexpr std::string_view kInfo = "info", kWarning = "warning", kCritical = "critical";
+
+// Higher is worse; 0 for a word that is no severity.
+constexpr int severity_rank(std::string_view severity) {
+  if (severity == kCritical) return 3;
+  if (severity == kWarning) return 2;
+  return severity == kInfo ? 1 : 0;
+}
+
+// Each kind has a row in docs/troubleshooting.md. Users' filters and alert rules match on the names.
+struct Kind {
+  std::string_view name;
+  std::string_view severity;
+  Duration hold{};  // how long it must last to count: a healthy cluster passes through some of these states
+};
+
+inline constexpr Kind kServiceDown{"service-down", kCritical};
+inline constexpr Kind kCheckFailing{"check-failing", kWarning, std::chrono::seconds(15)};
+inline constexpr Kind kServiceStarting{"service-starting", kInfo, std::chrono::seconds(5)};
+inline constexpr Kind kPortUnpublished{"port-unpublished", kInfo};
+inline constexpr Kind kItemMissing{"item-missing", kInfo};
+inline constexpr Kind kTaskFailing{"task-failing", kCritical};
+inline constexpr Kind kTaskWaiting{"task-waiting", kWarning, std::chrono::seconds(3)};
+inline constexpr Kind kUnplaced{"unplaced", kWarning, std::chrono::seconds(3)};
+inline constexpr Kind kDeploymentFailed{"deployment-failed", kCritical};
+inline constexpr Kind kRunFailed{"run-failed", kCritical};
+inline constexpr Kind kRestartFailed{"restart-failed", kWarning};
+inline constexpr Kind kNodeDown{"node-down", kCritical};
+inline constexpr Kind kNodeDisconnected{"node-disconnected", kWarning};
+inline constexpr Kind kNodeFull{"node-full", kCritical};
+inline constexpr Kind kDiskFailing{"disk-failing", kCritical};
+inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
+inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
+inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
+inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
+inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
+inline constexpr Kind kBackupStale{"backup-stale", kWarning};
+
+inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing, kServiceStarting, kPortUnpublished,
+                                  kItemMissing,      kTaskFailing,  kTaskWaiting,     kUnplaced,
+                                  kDeploymentFailed, kRunFailed,    kRestartFailed,   kNodeDown,
+                                  kNodeDisconnected, kNodeFull,     kDiskFailing,     kDeviceUnhealthy,
+                                  kServerDown,       kQuorumAtRisk, kRolloutPaused,   kCertificateExpiring,
+                                  kBackupStale};
+
+}  // namespace steppe::conditions

@@ -1,0 +1,179 @@
+#include "agent/server/conditions/placement_diagnosis.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/schema/alloc.pb.h"
+#include "init/base/text.h"
+
+namespace steppe::conditions {
+namespace {
+
+constexpr size_t kMostRowsSearched = 2000;  // for the holder of a port
+constexpr size_t kMostReasons = 3;
+
+struct Unplaced {
+  const state::Snapshot& snapshot;
+  const schema::Job& job;
+  const schema::TaskGroup& group;
+};
+
+std::string pool_of(const schema::Job& job) { return job.node_pool().empty() ? "default" : job.node_pool(); }
+
+// Calls `visit` with the ordinal of each ready node in the job's pool and datacenters, until it returns false.
+void each_candidate(const Unplaced& what, const std::function<bool(uint32_t)>& visit) {
+  const state::NodeColumns columns = what.snapshot.node_columns();
+  const std::string pool = pool_of(what.job);
+
+  for (uint32_t chunk = 0; chunk < columns.chunks(); ++chunk) {
+    const state::NodeFacts& facts = columns.facts(chunk);
+    for (uint32_t row = 0; row < state::kChunkRows; ++row) {
+      if (facts.flags[row] != state::kNodePlaceable) continue;
+      if (pool != "all" && pool != columns.pool(facts.pool[row])) continue;
+
+      const auto matches = [&](const std::string& name) {
+        return glob_match(name, columns.datacenter(facts.datacenter[row]));
+      };
+      if (std::ranges::any_of(what.job.datacenters(), matches) && !visit(chunk * state::kChunkRows + row)) return;
+    }
+  }
+}
+
+// Tasks that run before or after the main ones share their resources.
+int64_t amount_asked(const schema::TaskGroup& group, std::string_view dimension) {
+  if (dimension == "disk") return group.ephemeral_disk().size_mb();
+
+  int64_t sidecars = 0, before = 0, during = 0, after = 0;
+  for (const schema::Task& task : group.tasks()) {
+    const int64_t amount = dimension == "cpu" ? task.resources().cpu() : task.resources().memory_mb();
+    if (task.lifecycle().sidecar()) sidecars += amount;
+    else if (task.lifecycle().hook() == "prestart") before += amount;
+    else if (task.lifecycle().hook() == "poststop") after += amount;
+    else during += amount;
+  }
+  return sidecars + std::max({before, during, after});
+}
+
+int64_t amount_free(const state::NodeColumns& columns, uint32_t ordinal, std::string_view dimension) {
+  const state::NodeFacts& facts = columns.facts(ordinal / state::kChunkRows);
+  const state::NodeUsage& used = columns.usage(ordinal / state::kChunkRows);
+  const uint32_t row = ordinal % state::kChunkRows;
+
+  if (dimension == "cpu") return int64_t{facts.cpu_total[row]} - facts.cpu_reserved[row] - used.cpu[row];
+  if (dimension == "disk") return int64_t{facts.disk_total[row]} - facts.disk_reserved[row] - used.disk[row];
+  return int64_t{facts.memory_total[row]} - facts.memory_reserved[row] - used.memory[row];
+}
+
+Diagnosis shortage(const Unplaced& what, std::string_view dimension) {
+  const int64_t asked = amount_asked(what.group, dimension);
+  int64_t most = 0;
+  each_candidate(what, [&](uint32_t ordinal) {
+    // A node that has enough was refused for another reason.
+    const int64_t left = amount_free(what.snapshot.node_columns(), ordinal, dimension);
+    if (left < asked) most = std::max(most, left);
+    return true;
+  });
+
+  const std::string_view unit = dimension == "cpu" ? "MHz" : "MiB";
+  return {std::format("it needs {} {} of {}, and no suitable node has more than {} {} free", asked, unit,
+                      dimension == "cpu" ? "CPU" : dimension, most, unit),
+          std::format("lower `{}` in the job, stop another job, or add a node",
+                      dimension == "disk" ? "ephemeral_disk" : dimension)};
+}
+
+// Whoever may read this job may not be allowed to see other namespaces.
+std::string holder_name(const Unplaced& what, const state::AllocView& holder) {
+  if (holder.ns() != what.job.namespace_()) return "a job in another namespace";
+  if (holder.job_id() == what.job.id()) return "another allocation of this job";
+  return std::format("job \"{}\"", holder.job_id());
+}
+
+Diagnosis port_collision(const Unplaced& what, int64_t port) {
+  std::string holder;
+  size_t searched = 0;
+  each_candidate(what, [&](uint32_t ordinal) {
+    for (const state::AllocView& alloc : what.snapshot.allocs_by_node(what.snapshot.node_columns().id(ordinal))) {
+      ++searched;
+      if (alloc.client_terminal()) continue;
+
+      const schema::AllocatedResources held = alloc.decode_resources();
+      if (std::ranges::contains(held.shared().ports(), port, &schema::AllocatedPortMapping::value))
+        holder = holder_name(what, alloc);
+    }
+    return holder.empty() && ++searched < kMostRowsSearched;
+  });
+
+  return {holder.empty() ? std::format("port {} is reserved or taken on every suitable node", port)
+                         : std::format("port {} is held by {}", port, holder),
+          "choose another port, remove `static` to get a free one, or add a node"};
+}
+
+Diagnosis exhausted(const Unplaced& what, const std::string& dimension, int64_t nodes) {
+  const bool has_figures = dimension == "memory" || dimension == "cpu" || dimension == "disk";
+  if (has_figures && amount_asked(what.group, dimension) > 0) return shortage(what, dimension);
+
+  const Result<int64_t> port = parse_int(dimension.substr(dimension.rfind('=') + 1));
+  if (dimension.contains("reserved port collision") && port.ok()) return port_collision(what, *port);
+  return {std::format("there is no room on {} ({})", counted(nodes, "node"), dimension),
+          "ask for less, stop another job, or add a node"};
+}
+
+Diagnosis filtered(const Unplaced& what, const std::string& test, int64_t count) {
+  const std::string nodes = counted(count, "node");
+  std::set<std::string> names;
+  const auto listed = [&] { return join({names.begin(), names.end()}, " or "); };
+
+  if (test == "missing drivers") {
+    for (const schema::Task& task : what.group.tasks()) names.insert(task.driver());
+    return {std::format("the driver {} is missing or disabled on {}", listed(), nodes),
+            "correct `driver`, or enable it; `steppe node status -verbose NODE` lists a node's drivers"};
+  }
+
+  if (test.starts_with("missing compatible host volumes") || test.contains("CSI ")) {
+    for (const auto& [name, volume] : what.group.volumes()) names.insert(volume.source());
+    const size_t colon = test.find(": ");
+    std::string cause = std::format("{} ({})", colon == std::string::npos ? test : test.substr(colon + 2), nodes);
+    if (test.ends_with("host volumes")) cause = std::format("the volume {} is missing on {}", listed(), nodes);
+    return {cause, "compare `source` with `steppe volume status`, or create the volume with `steppe volume create`"};
+  }
+
+  const bool is_constraint = test.contains("${") || test.starts_with("distinct_");
+  return {
+      is_constraint ? std::format("the constraint `{}` excludes {}", test, nodes) : std::format("{} ({})", test, nodes),
+      "change the job, or add a node that suits it; `steppe node status -verbose NODE` shows what a node has"};
+}
+
+}  // namespace
+
+Diagnosis why_unplaced(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
+                       const schema::AllocMetric& metric) {
+  using Counts = std::map<std::string, int64_t>;
+  const Unplaced what{snapshot, job, group};
+
+  // The nodes that came closest go first.
+  std::vector<Diagnosis> reasons;
+  for (const std::string& quota : metric.quota_exhausted())
+    reasons.push_back({"the quota is used up: " + quota, "raise the quota, or stop a job in this namespace"});
+  for (const auto& [dimension, nodes] :
+       Counts(metric.dimension_exhausted().begin(), metric.dimension_exhausted().end())) {
+    if (reasons.size() < kMostReasons) reasons.push_back(exhausted(what, dimension, nodes));
+  }
+  for (const auto& [test, nodes] : Counts(metric.constraint_filtered().begin(), metric.constraint_filtered().end())) {
+    if (reasons.size() < kMostReasons) reasons.push_back(filtered(what, test, nodes));
+  }
+
+  if (reasons.empty()) {
+    reasons.push_back({std::format("no ready node is in datacenter {} and pool {}",
+                                   join({job.datacenters().begin(), job.datacenters().end()}, " or "), pool_of(job)),
+                       "compare `datacenters` and `node_pool` with `steppe node status`"});
+  }
+
+  std::vector<std::string> causes;
+  causes.reserve(reasons.size());
+  for (const Diagnosis& reason : reasons) causes.push_back(reason.cause);
+  return {std::format("group \"{}\" cannot be placed: {}", group.name(), join(causes, "; ")),
+          reasons.front().next_step};
+}
+
+}  // namespace steppe::conditions

@@ -1,0 +1,17 @@
+#pragma once
+
+#include "agent/server/conditions/findings.h"
+#include "agent/state/snapshot.h"
+
+namespace steppe::schema {
+class AllocMetric;
+class TaskGroup;
+}  // namespace steppe::schema
+
+namespace steppe::conditions {
+
+// Turns the scheduler's counters into a cause, with the figures of a full node or the job that holds a port.
+Diagnosis why_unplaced(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
+                       const schema::AllocMetric& metric);
+
+}  // namespace steppe::conditions

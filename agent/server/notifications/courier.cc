@@ -1,0 +1,132 @@
+#include "agent/server/notifications/courier.h"
+
+#include "agent/server/notifications/presets.h"
+#include "init/io/backoff.h"
+
+namespace steppe::notifications {
+namespace {
+
+constexpr int kMostPerMessage = 500;
+constexpr Duration kGatherNews = std::chrono::milliseconds(500);
+// With the gathering, a target gets one message a second at most, which is Slack's limit.
+constexpr Duration kPauseAfterMessage = std::chrono::milliseconds(500);
+constexpr Duration kRefreshAlerts = std::chrono::minutes(1);
+
+}  // namespace
+
+Courier::Courier(server::Core& core, conditions::Monitor& monitor, const Sender& send,
+                 schema::NotificationTarget target)
+    : core_(core),
+      monitor_(monitor),
+      send_(send),
+      target_(std::move(target)),
+      epoch_(monitor.epoch()),
+      index_(target_index()),
+      announced_(conditions::load_set(core.store.snapshot(), announced_set(target_.name()))),
+      repeat_at_(core.loop.now() + (target_.type() == kHeartbeat ? Duration::zero() : kRefreshAlerts)) {}
+
+void Courier::describe(schema::NotificationTarget& out) const {
+  out.set_last_success(last_success_.unix_ns);
+  out.set_last_error(last_error_);
+}
+
+uint64_t Courier::target_index() const {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto item = snapshot.item(kTargetItems, target_.name());
+  return item ? item->modify_index() : 0;
+}
+
+bool Courier::in_office() const { return monitor_.ready() && monitor_.epoch() == epoch_ && target_index() == index_; }
+
+schema::Notification Courier::news() const {
+  const conditions::ConditionMap& active = monitor_.tracker().active();
+  schema::Notification out;
+  for (const auto& [id, condition] : active) {
+    if (out.begun_size() < kMostPerMessage && !announced_.contains(id) && wants(target_, condition))
+      *out.add_begun() = conditions::without_output(condition);
+  }
+
+  // One that the last leader has announced but not stored is pending here.
+  for (const auto& [id, condition] : announced_) {
+    if (out.ended_size() < kMostPerMessage && !active.contains(id) && !monitor_.tracker().pending().contains(id))
+      *out.add_ended() = condition;
+  }
+  return out;
+}
+
+io::Task<Result<>> Courier::deliver(schema::Notification message, std::stop_token stop) {
+  message.set_region(core_.settings.region);
+  STEPPE_CO_TRY(const Target target, open_target(core_, target_.name()));
+  STEPPE_CO_TRY(Post post, compose(target, std::move(message), core_.loop.wall()));
+  STEPPE_CO_TRY_VOID(co_await send_(std::move(post), std::move(stop)));
+
+  last_success_ = core_.loop.wall();
+  last_error_.clear();
+  co_return Result<>();
+}
+
+io::Task<Result<>> Courier::announce(std::stop_token stop) {
+  while (target_.type() != kHeartbeat && announced_version_ != monitor_.tracker().version()) {
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kGatherNews, stop));
+    if (!in_office()) break;
+
+    const schema::Notification message = news();
+    if (message.begun().empty() && message.ended().empty()) {
+      const auto is_active = [&](const auto& entry) { return monitor_.tracker().active().contains(entry.first); };
+      if (std::ranges::all_of(announced_, is_active)) announced_version_ = monitor_.tracker().version();
+      break;
+    }
+
+    STEPPE_CO_TRY_VOID(co_await deliver(message, stop));
+    for (const schema::Condition& begun : message.begun()) announced_[begun.id()] = begun;
+    for (const schema::Condition& ended : message.ended()) announced_.erase(ended.id());
+    if (target_index() == 0) break;
+
+    stored_ = (co_await conditions::store_set(core_, announced_set(target_.name()), announced_)).ok();
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kPauseAfterMessage, stop));
+    STEPPE_CO_TRY_VOID(co_await repeat(stop));
+  }
+  co_return Result<>();
+}
+
+// Alertmanager keeps alerts in memory and expects them again. It does not pass the repeats on.
+io::Task<Result<>> Courier::repeat(std::stop_token stop) {
+  const MonoTime now = core_.loop.now();
+  if (now < repeat_at_ || !in_office()) co_return Result<>();
+  if (!stored_) stored_ = (co_await conditions::store_set(core_, announced_set(target_.name()), announced_)).ok();
+
+  schema::Notification message;
+  if (target_.type() == kAlertmanager) {
+    for (const auto& [id, condition] : announced_) *message.add_begun() = condition;
+  }
+  if (target_.type() == kHeartbeat || !message.begun().empty())
+    STEPPE_CO_TRY_VOID(co_await deliver(std::move(message), std::move(stop)));
+
+  repeat_at_ = now + (target_.type() == kHeartbeat ? Duration(target_.interval()) : kRefreshAlerts);
+  co_return Result<>();
+}
+
+io::Task<void> Courier::run(std::stop_token stop) {
+  io::Backoff backoff(core_.loop, core_.rng, {std::chrono::seconds(1), std::chrono::minutes(1)});
+  MonoTime retry_at = core_.loop.now();
+
+  while (in_office() && !stop.stop_requested()) {
+    if (core_.loop.now() >= retry_at) {
+      Result<> done = co_await announce(stop);
+      if (done.ok()) done = co_await repeat(stop);
+
+      if (done.ok()) {
+        backoff.reset();
+      } else if (!stop.stop_requested()) {
+        last_error_ = done.error().message();
+        retry_at = core_.loop.now() + backoff.next();
+        if (backoff.failures() == 1 || backoff.worth_logging())
+          core_.log.warn("a notification was not delivered, and is tried again",
+                         {{"target", target_.name()}, {"error", last_error_}});
+      }
+    }
+    (void)co_await monitor_.examined().wait(io::Deadline::in(core_.loop, std::chrono::seconds(2), stop));
+  }
+}
+
+}  // namespace steppe::notifications

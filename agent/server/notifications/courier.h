@@ -1,0 +1,49 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "agent/server/conditions/monitor.h"
+#include "agent/server/conditions/stored_set.h"
+#include "agent/server/notifications/post.h"
+#include "agent/server/notifications/target.h"
+
+namespace steppe::notifications {
+
+// The conditions that a target has been told about, and whose end it has not.
+inline conditions::StoredSet announced_set(const std::string& target) { return {kAnnouncedItems, target + "/"}; }
+
+// Delivers to one target. There is no queue: a message is the difference between the active conditions and those that
+// the target knows, so a dead receiver costs no memory. What it knows is stored after each delivery. A message is thus
+// repeated only if the leader dies between the receiver's answer and that commit. Loop thread only.
+class Courier {
+ public:
+  Courier(server::Core& core, conditions::Monitor& monitor, const Sender& send, schema::NotificationTarget target);
+
+  // Returns when the target is changed or deleted, or this server no longer leads.
+  io::Task<void> run(std::stop_token stop);
+  void describe(schema::NotificationTarget& out) const;
+
+ private:
+  uint64_t target_index() const;
+  bool in_office() const;
+  schema::Notification news() const;
+  io::Task<Result<>> deliver(schema::Notification message, std::stop_token stop);
+  io::Task<Result<>> announce(std::stop_token stop);
+  io::Task<Result<>> repeat(std::stop_token stop);
+
+  server::Core& core_;
+  conditions::Monitor& monitor_;
+  const Sender& send_;
+  const schema::NotificationTarget target_;
+  const uint64_t epoch_, index_;
+
+  conditions::ConditionMap announced_;
+  std::optional<uint64_t> announced_version_;  // of the tracker
+  bool stored_ = true;
+  MonoTime repeat_at_;
+  WallTime last_success_;
+  std::string last_error_;
+};
+
+}  // namespace steppe::notifications

@@ -1,0 +1,32 @@
+#include "agent/server/notifications/post.h"
+
+#include <format>
+
+#include "agent/fetch/artifact_plan.h"
+#include "agent/providers/http_peer.h"
+
+namespace steppe::notifications {
+
+io::Task<Result<>> send_post(io::Loop& loop, io::Network& network, Rng& rng, Post post, std::stop_token stop) {
+  STEPPE_CO_TRY(const client::Url url, client::Url::parse(post.url));
+  const std::string address = io::Address{.ip = url.host, .port = url.port}.text();
+  providers::PeerSettings settings{std::format("{}://{}", url.scheme, address),
+                                   {.authority = std::move(post.authority)}};
+  if (!url.authorization.empty()) settings.headers.emplace_back("Authorization", url.authorization);
+  if (url.port == (url.scheme == "https" ? 443 : 80))
+    settings.headers.emplace_back("Host", address.substr(0, address.rfind(':')));
+
+  providers::HttpPeer peer(loop, network, rng, std::move(settings));
+  http::Request request{
+      .method = "POST", .path = url.target, .headers = std::move(post.headers), .body = std::move(post.body)};
+  STEPPE_CO_TRY(
+      const http::Response response,
+      co_await peer.call(std::move(request), io::Deadline::in(loop, std::chrono::seconds(10), std::move(stop))));
+  if (response.status / 100 == 2) co_return Result<>();
+
+  // Not the body: error pages repeat the URL, which is the secret.
+  co_return Error(Code::kUnavailable,
+                  std::format("{} answers {} {}", address, response.status, http::reason_phrase(response.status)));
+}
+
+}  // namespace steppe::notifications

@@ -1,0 +1,26 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "agent/http/message.h"
+#include "init/base/rng.h"
+#include "init/io/stream.h"
+#include "init/io/wait.h"
+
+namespace steppe::notifications {
+
+struct Post {
+  std::string url;
+  std::string authority;  // PEM; empty: the host's
+  http::Headers headers;
+  std::string body;
+};
+
+// Succeeds when the receiver answers 2xx. An error names the host, never the rest of the URL.
+using Sender = std::function<io::Task<Result<>>(Post post, std::stop_token stop)>;
+
+// A Sender. It waits ten seconds and follows no redirect.
+io::Task<Result<>> send_post(io::Loop& loop, io::Network& network, Rng& rng, Post post, std::stop_token stop);
+
+}  // namespace steppe::notifications

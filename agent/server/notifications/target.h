@@ -1,0 +1,30 @@
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "agent/schema/conditions.pb.h"
+#include "agent/server/core/core.h"
+
+namespace steppe::notifications {
+
+inline constexpr std::string_view kTargetItems = state::declared_kind("notify_target");
+inline constexpr std::string_view kAnnouncedItems = state::declared_kind("notify_state");
+inline constexpr std::string_view kAlertmanager = "alertmanager", kHeartbeat = "heartbeat";
+
+struct Target {
+  schema::NotificationTarget settings;
+  schema::NotificationSecrets secrets;
+};
+
+// Fills in the defaults. kInvalid names the setting that is wrong, and never quotes a secret.
+Result<Target> checked_target(const schema::NotificationRequest& request);
+
+// Whether the target's filters let the condition pass. Namespaces and jobs exclude those of nodes and the cluster.
+bool wants(const schema::NotificationTarget& target, const schema::Condition& condition);
+
+std::vector<schema::NotificationTarget> stored_targets(const state::Snapshot& snapshot);
+// With its secrets; kNotFound if there is none.
+Result<Target> open_target(server::Core& core, std::string_view name);
+
+}  // namespace steppe::notifications

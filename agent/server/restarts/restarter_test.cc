@@ -1,0 +1,83 @@
+#include "agent/server/restarts/restarter.h"
+
+#include "agent/server/conditions/watched_cluster_test.h"
+
+namespace steppe::restarts {
+namespace {
+
+using namespace std::chrono_literals;
+
+class RollingRestart : public conditions::WatchedCluster {
+ protected:
+  RollingRestart() {
+    restarter.add_methods(*cluster.dispatcher);
+    cluster.dispatcher->add<Method::kClientAllocRestart>(
+        cluster.loop, [this](const auto& asked_for, const auto&, auto&) { return note(asked_for.alloc_id()); });
+    duties.spawn(restarter.run(duties.token()));
+
+    for (const std::string& alloc : allocs) report_check(alloc, "passing");
+    request.set_job_id("shop");
+    cluster.call<Method::kRollingRestartStart>(request);
+    pass(1s);
+  }
+
+  io::Task<endpoint::Outcome<>> note(std::string alloc) {
+    asked.push_back(std::move(alloc));
+    co_return endpoint::Outcome<>();
+  }
+
+  void come_back(size_t which, const std::string& check) {
+    report_restart(allocs[which], {"Restart Signaled", "Terminated", "Restarting", "Started"});
+    report_check(allocs[which], check);
+    pass(20s);
+  }
+
+  std::string status() {
+    return stored_restart(cluster.snapshot(), "default", "shop").value_or(schema::RollingRestart()).status();
+  }
+
+  Restarter restarter{cluster.server->core(), *cluster.dispatcher};
+  std::vector<std::string> allocs = deploy("shop", 2), asked;
+  schema::RollingRestartRequest request;
+};
+
+TEST_F(RollingRestart, TheNextWaitsForPassingChecksAcrossAnElection) {
+  EXPECT_TRUE(cluster.failure<Method::kRollingRestartStart>(request).message().contains("already"));
+  come_back(0, "critical");
+  elect_again();
+  pass(20s);
+  EXPECT_EQ(asked, std::vector{allocs[0]});
+
+  come_back(0, "passing");
+  come_back(1, "passing");
+  EXPECT_EQ(asked, allocs);
+  EXPECT_EQ(status(), kComplete);
+}
+
+TEST_F(RollingRestart, ItStopsAtAnAllocationThatStaysUnhealthy) {
+  come_back(0, "critical");
+  pass(300s);
+  EXPECT_EQ(asked.size(), 1U);
+  EXPECT_TRUE(account().contains("restart-failed: The restart stopped after 0 of 2")) << account();
+
+  cluster.call<Method::kRollingRestartCancel>(request);
+  pass(1s);
+  EXPECT_FALSE(account().contains("restart-failed"));
+}
+
+TEST_F(RollingRestart, ANewVersionCancelsItAndAPurgeErasesIt) {
+  submit(server::test_job("shop", 3));
+  come_back(0, "passing");
+  EXPECT_EQ(status(), kCancelled);
+  EXPECT_EQ(asked.size(), 1U);
+
+  schema::JobDeregisterRequest purge;
+  purge.set_job_id("shop");
+  purge.set_purge(true);
+  cluster.call<Method::kJobDeregister>(purge);
+  pass(10s);
+  EXPECT_FALSE(cluster.snapshot().item(kRestartItems, "default/shop"));
+}
+
+}  // namespace
+}  // namespace steppe::restarts
