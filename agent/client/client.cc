@@ -70,7 +70,7 @@ io::Task<Result<>> Client::open() {
   for (const auto& [key, value] : draft_->meta()) configured_meta_[key] = value;
   Result<MetaChanges> changes = co_await read_meta_changes(loop_, state_dir);
   if (changes.ok()) meta_changes_ = *std::move(changes);
-  else logger_.error("what changed of the node's metadata cannot be read; starting without it", {{"error", changes.error()}});
+  else logger_.error("the node's dynamic metadata cannot be read; starting without it", {{"error", changes.error()}});
   fill_meta(*draft_);
   draft_->set_computed_class(model::computed_class(*draft_));
   context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, *alloc_root_, config_.alloc_dir, config_.region,
@@ -477,8 +477,8 @@ io::Task<void> Client::clear_leftovers_once(std::set<std::string> wanted) {
   if (config_.containers != nullptr && found.problems.empty()) co_await config_.containers->release_all_but(std::move(known));
   if (config_.volumes != nullptr) config_.volumes->allocs_known();
   for (const std::string& id : found.tasks) logger_.warn("ended a task that an earlier agent left and nobody knows", {{"task", id}});
-  for (const std::string& id : found.directories) logger_.info("removed the directory of an alloc that nobody knows", {{"alloc_id", id}});
-  for (const std::string& what : found.problems) logger_.warn("leftovers are not cleared away", {{"error", what}});
+  for (const std::string& id : found.directories) logger_.info("removed the directory of an unknown allocation", {{"alloc_id", id}});
+  for (const std::string& what : found.problems) logger_.warn("cleanup after an earlier agent failed", {{"error", what}});
 }
 
 // What the servers no longer list was collected there, unless their history has changed: it vanishes here, too.

@@ -26,7 +26,7 @@ io::Task<void> Client::look_at_home() {
 
 io::Task<void> Client::note_home() {
   const Result<> kept = co_await keep_home(loop_, {config_.hardware, config_.state_dir, refused_});
-  if (!kept.ok()) logger_.warn("where this node's state lies is not written down", {{"error", kept.error()}});
+  if (!kept.ok()) logger_.warn("the location of this node's state was not saved", {{"error", kept.error()}});
 }
 
 io::Task<Result<ServerLink::Registered>> Client::register_as_whom_we_are() {

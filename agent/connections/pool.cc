@@ -96,7 +96,7 @@ io::Task<void> Pool::accept(std::shared_ptr<io::Listener> listener) {
       continue;
     }
     if (stream.error().code() == Code::kCancelled) co_return;
-    logger_.warn("a connection was not taken", {{"error", stream.error()}});
+    logger_.warn("a connection was not accepted", {{"error", stream.error()}});
     (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(100), scope_.token());
   }
 }

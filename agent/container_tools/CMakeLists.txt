@@ -2,4 +2,4 @@
 steppe_room(agent/container_tools
   ROOMS agent/client agent/client/api agent/client/containers agent/client/context agent/client/docker_socket
         agent/client/task agent/copy agent/endpoint agent/fetch/registry agent/model agent/schema drivers/api init/base
-        init/io init/sys/kernel)
+        agent/volumes init/io init/sys/kernel)

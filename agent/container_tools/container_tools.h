@@ -5,6 +5,7 @@
 
 #include "agent/client/client.h"
 #include "agent/client/containers/container_host.h"
+#include "agent/container_tools/volume_sizes.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/fetch/registry/image_store.h"
 
@@ -21,6 +22,7 @@ struct ContainerTools {
 
   // The containers that `alloc debug` has started in the place of failed ones, by session.
   std::map<std::string, TaskInput> stand_ins = {};
+  std::unique_ptr<VolumeSizes> volume_sizes = std::make_unique<VolumeSizes>(client.loop());
 
   void serve(endpoint::Dispatcher& dispatcher);
   // Removes what was kept of ended tasks once it is no longer wanted.

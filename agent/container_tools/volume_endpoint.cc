@@ -1,10 +1,15 @@
 // Lists and removes the named volumes of a node's containers, which are DATA_ROOT/volumes/NAMESPACE/NAME.
+// Tells the usage of those and of its host volumes.
 #include <format>
 
+#include "agent/client/context/task_group.h"
 #include "agent/container_tools/container_tools.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/conditions.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/schema/node.pb.h"
+#include "agent/volumes/access.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
@@ -88,6 +93,48 @@ io::Task<Outcome<>> list_volumes(ContainerTools& tools, const schema::ContainerL
   co_return Outcome<>();
 }
 
+bool asks_for_host_volume(const schema::Allocation& alloc, const std::string& name) {
+  const schema::TaskGroup* group = group_of(alloc);
+  return group != nullptr && std::ranges::any_of(group->volumes(), [&](const auto& entry) {
+           return entry.second.type() != "csi" && volumes::source_of(entry.second, alloc.name()) == name;
+         });
+}
+
+io::Task<Outcome<>> volume_usage(ContainerTools& tools, const schema::ContainerListRequest& request, const Call& call,
+                                 schema::VolumeUsageReply& reply) {
+  schema::ContainerVolumesReply named;
+  STEPPE_CO_TRY_VOID(co_await list_volumes(tools, request, call, named));
+
+  const auto add = [&](const std::string& name, const std::string& path, const auto& is_user) {
+    schema::VolumeUsage* out = reply.add_volumes();
+    out->set_name(name);
+    out->set_path(path);
+    for (const auto& [id, runner] : tools.client.allocs()) {
+      const schema::Allocation& alloc = runner->alloc();
+      const bool visible = call.identity().allows(endpoint::Capability::kReadJob, alloc.namespace_());
+      if (visible && !runner->finished() && is_user(alloc)) (*out->mutable_users())[id] = alloc.name();
+    }
+    return out;
+  };
+  for (const auto& [name, volume] : tools.client.context().node->host_volumes())
+    add(name, volume.path(), [&](const auto& alloc) { return asks_for_host_volume(alloc, name); });
+  for (const schema::ContainerVolume& volume : named.volumes()) {
+    const auto is_user = [&](const auto& alloc) { return std::ranges::contains(volume.alloc_ids(), alloc.id()); };
+    add(volume.name(), volume.path(), is_user)->set_namespace_(volume.space());
+  }
+
+  for (schema::VolumeUsage& volume : *reply.mutable_volumes()) {
+    const auto usage = co_await tools.volume_sizes->of(volume.path(), call.deadline().stop);
+    if (usage.ok()) {
+      volume.set_used_bytes(usage->disk.count);
+      volume.set_partial(!usage->complete);
+    } else {
+      volume.set_error(usage.error().message());
+    }
+  }
+  co_return Outcome<>();
+}
+
 Outcome<> require_unused(const ContainerTools& tools, const std::string& space, const std::string& name) {
   STEPPE_TRY_VOID(tools.require_settled());
 
@@ -130,6 +177,7 @@ io::Task<Outcome<>> remove_volume(ContainerTools& tools, const schema::Container
 
 void serve_volumes(endpoint::Dispatcher& dispatcher, ContainerTools& tools) {
   io::Loop& loop = tools.client.loop();
+  dispatcher.add<endpoint::Method::kClientVolumeUsage>(loop, std::bind_front(volume_usage, std::ref(tools)));
   dispatcher.add<endpoint::Method::kContainersVolumes>(loop, std::bind_front(list_volumes, std::ref(tools)));
   dispatcher.add<endpoint::Method::kContainersRemoveVolume>(loop, std::bind_front(remove_volume, std::ref(tools)));
 }

@@ -1,10 +1,11 @@
 #pragma once
 
 // Rows of methods.h: conditions, notifications and rolling restarts. A target is sent the conditions of all namespaces,
-// so only a management token may set one.
+// so only a management token may set one. The handler of Condition.List judges each condition by its subject.
 // clang-format off
 #define STEPPE_CONDITION_METHODS(X) \
-  X(ConditionList, "Condition.List", kRead, kLeader, ConditionListRequest, ConditionListReply, kRequest, kClient, kSmall, kReadJob, kNodeRead, kOperatorRead) \
+  X(ConditionList, "Condition.List", kRead, kLeader, ConditionListRequest, ConditionListReply, kNone, kClient, kSmall, kAnyToken) \
+  X(AgentRecentLog, "Agent.RecentLog", kRead, kNode, AgentLogRequest, AgentLogReply, kNone, kClient, kSmall, kAgentRead) \
   X(NotificationList, "Notification.List", kRead, kLeader, EmptyRequest, NotificationListReply, kNone, kClient, kSmall, kOperatorRead) \
   X(NotificationApply, "Notification.Apply", kWrite, kLeader, NotificationRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
   X(NotificationDelete, "Notification.Delete", kWrite, kLeader, NotificationRequest, GenericReply, kNone, kClient, kSmall, kManagement) \

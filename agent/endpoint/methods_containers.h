@@ -7,6 +7,7 @@
   X(ContainersImages, "Containers.Images", kRead, kNode, ContainerListRequest, ContainerImagesReply, kNone, kClient, kSmall, kNodeRead) \
   X(ContainersPull, "Containers.Pull", kWrite, kNode, ContainerPullRequest, ContainerImageReply, kNone, kClient, kSmall, kNodeWrite) \
   X(ContainersPrune, "Containers.Prune", kWrite, kNode, ContainerPruneRequest, ContainerPruneReply, kNone, kClient, kSmall, kNodeWrite) \
+  X(ClientVolumeUsage, "ClientVolume.Usage", kRead, kNode, ContainerListRequest, VolumeUsageReply, kNone, kClient, kSmall, kNodeRead) \
   X(ContainersVolumes, "Containers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kClient, kSmall, kNodeRead) \
   X(ContainersRemoveVolume, "Containers.RemoveVolume", kWrite, kNode, ContainerVolumeRemoveRequest, GenericReply, kNone, kClient, kSmall, kNodeWrite) \
   X(AllocationsImages, "Allocations.Images", kRead, kNode, AllocImagesRequest, AllocImagesReply, kObject, kClient, kSmall, kReadJob) \

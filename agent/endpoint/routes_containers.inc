@@ -3,6 +3,7 @@
 {kWrites, "/v1/client/containers/images/pull", kContainersPull, kJson, kReply, "", "", "node_id"},
 {kWrites, "/v1/client/containers/images/prune", kContainersPrune, kOptional, kReply, "", "", "node_id"},
 {kGet, "/v1/client/containers/volumes", kContainersVolumes, kNone, kReply, "", "", "node_id"},
+{kGet, "/v1/client/volumes/usage", kClientVolumeUsage, kNone, kReply, "", "", "node_id"},
 {kDelete, "/v1/client/containers/volume/:name", kContainersRemoveVolume, kNone, kEmpty, "", "", "node_id"},
 {kGet, "/v1/client/allocation/:alloc_id/images", kAllocationsImages, kNone},
 {kWrites, "/v1/client/allocation/:alloc_id/pull-tag", kAllocationsPullTag, kJson},

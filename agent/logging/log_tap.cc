@@ -28,6 +28,12 @@ void LogTap::Listener::add(const log::Record& record) {
 void LogTap::write(const log::Record& record) {
   if (static_cast<int>(record.level) >= least_) {
     for (const std::shared_ptr<log::Sink>& sink : next_) sink->write(record);
+
+    constexpr size_t kLongestRecentLine = 1024;
+    std::string line = log::render(record).substr(0, kLongestRecentLine);
+    const std::lock_guard lock(mutex_);
+    recent_.push_back(std::move(line));
+    if (recent_.size() > kMostLines) recent_.pop_front();
   }
   if (!listening_) return;
   const std::lock_guard lock(mutex_);
@@ -37,6 +43,11 @@ void LogTap::write(const log::Record& record) {
     return !listener;
   });
   listening_ = !listeners_.empty();
+}
+
+std::vector<std::string> LogTap::recent() {
+  const std::lock_guard lock(mutex_);
+  return {recent_.begin(), recent_.end()};
 }
 
 std::shared_ptr<LogTap::Listener> LogTap::listen(log::Level least, LogFormat format) {

@@ -48,6 +48,8 @@ class LogTap final : public log::Sink {
   void write(const log::Record& record) override;
   // Listens until the last copy of the listener is gone.
   std::shared_ptr<Listener> listen(log::Level least, LogFormat format);
+  // The log's last kMostLines lines as text, oldest first. Long ones are cut.
+  std::vector<std::string> recent();
 
  private:
   std::vector<std::shared_ptr<log::Sink>> next_;
@@ -55,6 +57,7 @@ class LogTap final : public log::Sink {
   std::atomic<bool> listening_ = false;
   std::mutex mutex_;
   std::vector<std::weak_ptr<Listener>> listeners_;
+  std::deque<std::string> recent_;
 };
 
 }  // namespace steppe::agent

@@ -205,7 +205,7 @@ void Agent::name_addresses() {
 
 Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& environment) {
   STEPPE_TRY_VOID(open_logs());
-  if (Result<> raised = kernel::raise_open_files(); !raised.ok()) logger_.warn("few tasks and connections fit", {{"error", raised.error()}});
+  if (Result<> raised = kernel::raise_open_files(); !raised.ok()) logger_.warn("the open file limit allows few tasks and connections", {{"error", raised.error()}});
   STEPPE_TRY_VOID(make_places().wrap("data directory"));
   name_addresses();
   if (settings_.client) STEPPE_TRY_VOID(find_introduction(settings_.join, settings_.state_dir));

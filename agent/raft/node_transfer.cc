@@ -229,7 +229,7 @@ io::Task<void> Node::receive_chunks() {
     }
     const Result<> taken = co_await take_chunk(from, *frame);
     if (taken.ok()) continue;
-    parts_.logger.warn("a snapshot from the leader was not taken", {{"index", frame->index}, {"error", taken.error()}});
+    parts_.logger.warn("a snapshot from the leader was not installed", {{"index", frame->index}, {"error", taken.error()}});
     incoming_->file.reset();
     incoming_->transfer = 0;
     parts_.transport.send(from, encode_frame(ChunkAckFrame{frame->transfer, ChunkAckFrame::kRefused}));

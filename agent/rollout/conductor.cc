@@ -219,7 +219,8 @@ io::Task<Outcome<>> Conductor::store(const Step& step) {
       if (lease.empty() && stored) erase_row(command, kLeaseItems, row.node_id());
       if (!lease.empty() && (!stored || stored->value() != lease)) {
         bytes += put_row(command, kLeaseItems, row.node_id(), lease).ByteSizeLong();
-        core_.log.info("a node's turn goes on", {{"node", row.name()}, {"state", row.state()}, {"order", row.order()}});
+        core_.log.info("a node has reached the next step of its rollout",
+                       {{"node", row.name()}, {"state", row.state()}, {"order", row.order()}});
       }
     }
     STEPPE_CO_TRY(stored_at_, co_await store_rows(core_, command));

@@ -18,6 +18,7 @@
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
+#include "agent/schema/conditions.pb.h"
 #include "agent/schema/stats.pb.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
@@ -251,7 +252,17 @@ io::Task<Outcome<>> HostEndpoint::host(const schema::AgentRequest&, const Call&,
   co_return Outcome<>();
 }
 
+namespace {
+
+io::Task<Outcome<>> recent_log(LogTap& tap, const schema::AgentLogRequest&, const Call&, schema::AgentLogReply& reply) {
+  for (const std::string& line : tap.recent()) reply.add_lines(to_utf8(trim(line)));
+  co_return Outcome<>();
+}
+
+}  // namespace
+
 void HostEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
+  dispatcher.add<Method::kAgentRecentLog>(loop_, std::bind_front(recent_log, std::ref(*tap_)));
   dispatcher.add_stream<Method::kAgentMonitor>(loop_,
                                                [this](const auto& request, const Call& call, endpoint::Stream& stream) {
                                                  return monitor(request, call, stream);

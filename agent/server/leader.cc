@@ -140,7 +140,7 @@ io::Task<void> Leader::evaluate_missed_nodes() {
     if (!stored.ok()) core_.log.warn("no evaluations for a lost node", {{"node", node}, {"error", stored.error()}});
   }
   auto stored = co_await store_evals(core_, std::move(evals));
-  if (!stored.ok()) core_.log.warn("no evaluations of system jobs for nodes that came", {{"error", stored.error()}});
+  if (!stored.ok()) core_.log.warn("system jobs were not evaluated for new nodes", {{"error", stored.error()}});
 }
 
 void Leader::applied(const Snapshot& before, const Snapshot& after, const state::Outcome& outcome) {

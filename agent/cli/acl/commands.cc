@@ -26,7 +26,7 @@ std::vector<Command> acl_rows() {
       {"acl policy info", "<name>", "show a policy", {}, acl_policy_info},
       {"acl policy list", "", "list policies", {kJson, kTemplate}, acl_policy_list},
       {"acl policy self", "", "list the policies of this command's token", {kJson, kTemplate}, acl_policy_self},
-      {"acl token", "", "who may ask the API"},
+      {"acl token", "", "ACL tokens"},
       {"acl token create",
        "",
        "make a token",

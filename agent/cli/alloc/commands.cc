@@ -7,8 +7,12 @@ namespace {
 
 std::vector<Command> alloc_view_rows() {
   return {
-      {"alloc", "", "allocations: what runs where"},
-      {"alloc checks", "<allocation>", "show what health checks said last", {kVerbose, kJson, kTemplate}, alloc_checks},
+      {"alloc", "", "inspect and control allocations, the running instances of jobs"},
+      {"alloc checks",
+       "<allocation>",
+       "show the last results of health checks",
+       {kVerbose, kJson, kTemplate},
+       alloc_checks},
       {"alloc pause",
        "<allocation> [task]",
        "override the schedule of a task",

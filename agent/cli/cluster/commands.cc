@@ -36,7 +36,7 @@ std::vector<Command> cluster_rows() {
        "server-members"},
       {"status",
        "[id]",
-       "show whatever the id names",
+       "show the job, node, allocation or other object with this id",
        {kVerbose,
         kJson,
         {"short", kSwitch, "only the outline"},
@@ -54,10 +54,10 @@ std::vector<Command> cluster_rows() {
 
 std::vector<Command> eval_rows() {
   return {
-      {"eval", "", "evaluations: what the scheduler considers"},
+      {"eval", "", "inspect evaluations, the scheduler's decisions"},
       {"eval delete",
        "[evaluation]",
-       "delete evaluations, while none are made",
+       "delete evaluations while the scheduler is paused",
        {kFilter, {"yes", kSwitch, "do not ask"}},
        eval_delete},
       {"eval list",

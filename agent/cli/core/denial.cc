@@ -5,72 +5,49 @@
 
 #include "agent/cli/core/advice.h"
 #include "agent/cli/core/command.h"
-#include "agent/endpoint/route.h"
+#include "agent/http/required_rights.h"
+#include "agent/schema/codec.h"
 #include "agent/schema/value.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
 namespace {
 
-using endpoint::Capability;
-
-// `rights` is the answer of /v1/acl/rights.
-bool holds_right(const schema::Value& rights, const std::string& list, std::string_view name) {
+// `rights` is the answer of /v1/acl/rights. Empty if the token has what the route needs: its handler has refused.
+std::string what_token_lacks(const http::RequiredRights& needed, const schema::Value& rights,
+                             const std::string& space) {
+  using Scope = http::RequiredRights::Scope;
   const auto& lists = rights.object().fields();
-  return lists.contains(list) && std::ranges::contains(lists.at(list).list().items(), name, &schema::Value::text);
-}
+  const auto held = lists.find(needed.variable.empty() ? "Capabilities" : "Variables");
+  const auto suffices = [&](const schema::Value& right) { return std::ranges::contains(needed.any_of, right.text()); };
+  if (needed.any_of.empty() || held == lists.end() || std::ranges::any_of(held->second.list().items(), suffices))
+    return {};
+  if (needed.any_of.front() == "management") return "this needs a management token";
 
-std::string lacking_capability(const endpoint::Row& row, const schema::Value& rights, const std::string& space) {
-  std::vector<std::string> names;
-  bool in_namespace = false;
-  for (unsigned number = 0; number < static_cast<unsigned>(Capability::kCount); ++number) {
-    const auto capability = static_cast<Capability>(number);
-    if (!row.any_of.has(capability) || capability == Capability::kNodeSelf) continue;
-    if (holds_right(rights, "Capabilities", capability_name(capability))) return {};
-
-    names.emplace_back(capability_name(capability));
-    in_namespace = in_namespace || namespaced(capability);
-  }
-
-  if (names.empty()) return {};
-  if (row.any_of == endpoint::CapabilitySet{Capability::kManagement}) return "this needs a management token";
-
-  const bool known = row.source != endpoint::NamespaceSource::kObject && space != "*";
-  const std::string where = known ? std::format(" in namespace \"{}\"", space) : " in that namespace";
-  return std::format("the token lacks the capability {}{}", join(names, " or "), in_namespace ? where : "");
-}
-
-std::string lacking_variable_right(endpoint::Verb verb, const schema::Value& rights, const std::string& path,
-                                   const std::string& space) {
-  std::string_view access = "write";
-  if (verb == endpoint::Verb::kGet) access = "read";
-  if (verb == endpoint::Verb::kDelete) access = "destroy";
-
-  if (holds_right(rights, "Variables", access)) return {};
-  return std::format("the token lacks the capability {} for the variable {} in namespace \"{}\"", access, path, space);
+  std::string out = "the token lacks the capability " + join(needed.any_of, " or ");
+  if (!needed.variable.empty()) out += " for the variable " + needed.variable;
+  if (needed.scope == Scope::kRequestNamespace && space != "*") out += std::format(" in namespace \"{}\"", space);
+  return out;
 }
 
 }  // namespace
 
 io::Task<void> explain_denial(Context& context) {
-  const Context::Asked asked = context.last_request();
   if (!context.denied() || !wants_hints(context)) co_return;
 
-  const endpoint::Verb verb = endpoint::parse_verb(asked.method).value_or(endpoint::Verb::kGet);
-  const endpoint::RouteMatch match = endpoint::match_route(verb, http::percent_decode(asked.path, false).value_or(""));
-  if (match.route == nullptr) co_return;
-
+  const Context::Asked asked = context.last_request();
+  if (asked.path.empty()) co_return;
+  const http::RequiredRights needed = http::required_rights(asked.method, asked.path);
   const std::string space = asked.space.empty() ? "default" : asked.space;
-  const auto variable = std::ranges::find(match.parameters, "variable_path", &endpoint::Parameter::name);
+
   http::Query query = in_space(space);
-  if (variable != match.parameters.end()) query.add("path", variable->value);
+  query.add("path", needed.variable);
   const Result<http::Response> answer = co_await context.exchange("GET", "/v1/acl/rights", std::move(query));
   if (!answer.ok()) co_return;
 
   std::string hint;
-  if (schema::Value rights; answer->status == 200 && read_answer(answer->body, &rights).ok()) {
-    hint = variable == match.parameters.end() ? lacking_capability(endpoint::row(match.route->method), rights, space)
-                                              : lacking_variable_right(verb, rights, variable->value, space);
+  if (schema::Value rights; answer->status == 200 && schema::read_json(answer->body, &rights).ok()) {
+    hint = what_token_lacks(needed, rights, space);
   } else if (answer->status == 403) {
     hint = "the cluster does not know this token";
   }

@@ -8,10 +8,10 @@ namespace {
 
 std::vector<Command> job_dispatch_rows() {
   return {
-      {"job", "", "jobs: what shall run"},
+      {"job", "", "run, inspect and change jobs"},
       {"job action",
        "<action>",
-       "run a command that the job gave a name",
+       "run an action that the job defines",
        {kTask,
         kGroup,
         {"job", kText, "the job"},
@@ -23,7 +23,7 @@ std::vector<Command> job_dispatch_rows() {
        "action"},
       {"job dispatch",
        "<parameterized job> [input source]",
-       "run a parameterized job with what it is given",
+       "run a parameterized job with a payload and metadata",
        {kDetach,
         kVerbose,
         {"meta", kList, "key=value; may be repeated"},
@@ -167,22 +167,18 @@ std::vector<Command> deployment_change_rows() {
   return {
       {"job promote",
        "<job>",
-       "go on from the canaries of a job's last deployment",
+       "promote the canaries of a job's last deployment",
        {kDetach, kVerbose, {"group", kList, "only this group; may be repeated"}},
        job_promote},
-      {"deployment", "", "deployments: how updates proceed"},
-      {"deployment fail", "<deployment>", "give a deployment up", {kDetach, kVerbose}, deployment_fail},
+      {"deployment", "", "follow and control the deployments of job updates"},
+      {"deployment fail", "<deployment>", "mark a deployment as failed", {kDetach, kVerbose}, deployment_fail},
       {"deployment pause", "<deployment>", "halt a deployment", {kVerbose}, deployment_pause},
       {"deployment promote",
        "<deployment>",
-       "go on from a deployment's canaries",
+       "promote a deployment's canaries",
        {kDetach, kVerbose, {"group", kList, "only this group; may be repeated"}},
        deployment_promote},
-      {"deployment resume",
-       "<deployment>",
-       "go on with a deployment that was paused",
-       {kDetach, kVerbose},
-       deployment_resume},
+      {"deployment resume", "<deployment>", "resume a paused deployment", {kDetach, kVerbose}, deployment_resume},
   };
 }
 
@@ -217,7 +213,7 @@ std::vector<Command> job_scale_rows() {
        job_scale},
       {"job scaling-events", "<job>", "list what scaling did to a job", {kVerbose}, job_scaling_events},
       {"scaling", "", "scaling policies"},
-      {"scaling policy", "", "what autoscalers go by"},
+      {"scaling policy", "", "scaling policies for autoscalers"},
       {"scaling policy info", "<policy>", "show a policy", {kVerbose, kJson, kTemplate}, scaling_policy_info},
       {"scaling policy list",
        "",
@@ -237,7 +233,7 @@ std::vector<Command> job_tag_rows() {
         {"description", kText, "what it is"},
         {"version", kText, "which version (default: the newest)"}},
        job_tag_apply},
-      {"job tag unset", "<job>", "take a name off", {{"name", kText, "the name"}}, job_tag_unset},
+      {"job tag unset", "<job>", "remove a version's tag", {{"name", kText, "the name"}}, job_tag_unset},
   };
 }
 

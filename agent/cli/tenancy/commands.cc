@@ -26,7 +26,7 @@ std::vector<Command> namespace_rows() {
       {"service delete", "<service> <id>", "withdraw an instance until its node next reports it", {}, service_delete},
       {"service info",
        "<service>",
-       "list who offers a service",
+       "list a service's instances and their health",
        {kVerbose, kJson, kTemplate, kFilter, kPerPage, kPageToken, provider},
        service_info},
       {"service list", "", "list services", {kJson, kTemplate, provider}, service_list},

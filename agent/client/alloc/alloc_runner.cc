@@ -516,7 +516,8 @@ io::Task<Result<>> AllocRunner::destroy(std::stop_token stop) {
 
   // A disk may be too full to write even this. It is tried again while the agent lives, and what makes room comes next.
   const Result<> forgotten = co_await context_.state.write(StateWrite::forget(alloc_->id()));
-  if (!forgotten.ok()) logger_.warn("alloc is not forgotten yet", {{"error", forgotten.error()}});
+  if (!forgotten.ok())
+    logger_.warn("the allocation's local state could not be removed yet", {{"error", forgotten.error()}});
   co_return co_await disk_.remove();
 }
 

@@ -172,7 +172,7 @@ void ServiceHost::add_methods(endpoint::Dispatcher& dispatcher) {
 void ServiceHost::remember(const char* file, std::string_view text) {
   const auto directory = kernel::Beneath::at(settings_.state_dir);
   const Result<> written = directory.ok() ? directory->write(file, as_bytes(text), 0600) : directory.error();
-  if (!written.ok()) logger_.warn("a note about services was not written", {{"error", written.error()}});
+  if (!written.ok()) logger_.warn("a state file of the service catalogue was not saved", {{"error", written.error()}});
 }
 
 // Only a first start looks. After that an outage of Consul, or a Consul that runs as a job, changes nothing.

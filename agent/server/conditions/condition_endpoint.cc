@@ -16,10 +16,18 @@ using endpoint::Capability;
 constexpr Duration kCatchUpLimit = std::chrono::seconds(2);
 constexpr int kMostOfOneKind = 500;
 
-bool is_visible(const schema::Condition& condition, const endpoint::Call& call) {
-  const endpoint::Identity& who = call.identity();
+// Who may see nothing is refused, since an empty list would say that all is well.
+bool may_ask(const endpoint::Identity& who, const std::string& space, const schema::ConditionListRequest& request) {
+  const bool jobs = space == "*" ? who.allows_somewhere(Capability::kReadJob) : who.allows(Capability::kReadJob, space);
+  const bool nodes = who.allows(Capability::kNodeRead, {});
+  if (!request.job_id().empty()) return jobs;
+  if (!request.node_id().empty()) return nodes;
+  return jobs || nodes || who.allows(Capability::kOperatorRead, {});
+}
+
+bool is_visible(const schema::Condition& condition, const endpoint::Identity& who, const std::string& space) {
   if (!condition.job_id().empty())
-    return (call.space() == "*" || call.space() == condition.namespace_()) &&
+    return (space == "*" || space == condition.namespace_()) &&
            who.allows(Capability::kReadJob, condition.namespace_());
 
   const bool of_nodes = !condition.node_id().empty() || condition.kind() == kRolloutPaused.name;
@@ -66,6 +74,9 @@ void ConditionEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
 
 ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListRequest& request, const endpoint::Call& call,
                                                 schema::ConditionListReply& reply) {
+  const std::string space = request.query().namespace_().empty() ? "default" : request.query().namespace_();
+  if (!may_ask(call.identity(), space, request)) co_return endpoint::permission_denied();
+
   co_await monitor_.catch_up(io::Deadline::in(core_.loop, kCatchUpLimit, call.deadline().stop));
   const state::Snapshot snapshot = core_.store.snapshot();
   server::set_meta(core_, snapshot.index(), reply.mutable_meta());
@@ -73,14 +84,14 @@ ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListReque
   std::vector<const schema::Condition*> shown;
   const auto offer = [&](const ConditionMap& conditions) {
     for (const auto& [id, condition] : conditions) {
-      if (is_asked_for(condition, request) && is_visible(condition, call)) shown.push_back(&condition);
+      if (is_asked_for(condition, request) && is_visible(condition, call.identity(), space))
+        shown.push_back(&condition);
     }
   };
 
   // A stale read on a follower gets each condition as it was at its start.
   const ConditionMap stored = monitor_.ready() ? ConditionMap() : load_set(snapshot, {kConditionItems});
-  const ConditionMap of_run =
-      conditions_of_run(snapshot, Subject::job(call.space(), request.job_id()), core_.loop.wall());
+  const ConditionMap of_run = conditions_of_run(snapshot, Subject::job(space, request.job_id()), core_.loop.wall());
   offer(monitor_.ready() ? monitor_.tracker().active() : stored);
   offer(of_run);
   if (monitor_.ready() && request.pending()) offer(monitor_.tracker().pending());

@@ -147,7 +147,7 @@ void Monitor::update_cluster() {
   const WallTime wall = core_.loop.wall();
 
   // There is a row for each agent, so they are not read in every pass.
-  const uint64_t index = snapshot.item_index(state::declared_kind("certificate"));
+  const uint64_t index = snapshot.item_index(server::kCertificateItems);
   if (std::exchange(certificates_index_, index) != index || now - certificates_read_ > std::chrono::minutes(1)) {
     certificates_ = server::expiring_certificates(snapshot, wall);
     certificates_read_ = now;

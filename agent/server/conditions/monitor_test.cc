@@ -1,6 +1,5 @@
-#include "agent/rollout/rows.h"
 #include "agent/server/conditions/cluster_conditions.h"
-#include "agent/server/conditions/watched_cluster_test.h"
+#include "agent/server/conditions/test_watched_cluster.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {

@@ -112,7 +112,7 @@ std::optional<WallTime> PeriodicLauncher::missed_launch(const Snapshot& snapshot
 // The clock was set back: launches reckoned by what it said before may be years away. One that comes again is known by its
 // name, and does not run twice.
 void PeriodicLauncher::reckon_anew() {
-  core_.log.warn("the clock was set back: periodic launches are reckoned anew");
+  core_.log.warn("the clock was set back: periodic launches are rescheduled");
   const Snapshot snapshot = core_.store.snapshot();
   for (const auto& [key, at] : std::exchange(due_, {})) {
     const auto [ns, id] = split_key(key);

@@ -472,7 +472,7 @@ io::Task<void> Replica::follow_leadership() {
         duties_.spawn(tend_members(office_->get_token()));
         duties_.spawn(failure_detector_->judge(office_->get_token()));
       } else {
-        if (wanted_) parts_.logger.info("the leader's duties end, to begin anew on a restored state");
+        if (wanted_) parts_.logger.info("the leader restarts its duties after a restore");
         else parts_.logger.warn("cluster leadership lost");
         office_->request_stop();
         co_await duties_.join();

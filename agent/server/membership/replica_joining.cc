@@ -298,7 +298,7 @@ io::Task<Result<>> Replica::found(std::vector<ServerInfo> founders) {
   }
   // Whoever does not hear it now sees it when it looks around.
   Result<> told = co_await ask_founders(founders, cluster_id, true);
-  if (!told.ok()) parts_.logger.info("a founder was not told yet", {{"error", told.error()}});
+  if (!told.ok()) parts_.logger.info("a founding server has not been notified yet", {{"error", told.error()}});
   co_return Result<>();
 }
 

@@ -89,7 +89,7 @@ io::Task<void> Replica::tend_members(std::stop_token stop) {
     Outcome<> written;
     if (!may_go_back) written = co_await write_founders();
     if (!written.ok()) {
-      parts_.logger.warn("the servers are not written down yet", {{"error", written.error()}});
+      parts_.logger.warn("the list of servers is not saved yet", {{"error", written.error()}});
     } else if (!may_go_back && !stop.stop_requested()) {
       const bool settled = co_await follow_rows();
       if (settled) co_await steer();

@@ -45,7 +45,7 @@ io::Task<void> Replica::forget_slices() {
     command.set_unix_ns(parts_.loop.wall().unix_ns);
     const auto done = co_await server_->core().commands.request(schema::LOG_ITEMS, command);
     if (done.ok()) continue;
-    parts_.logger.warn("what is left of a restore stays in the state for now", {{"error", done.error()}});
+    parts_.logger.warn("temporary data of a restore could not be removed yet", {{"error", done.error()}});
     co_return;
   }
 }

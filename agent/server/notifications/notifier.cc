@@ -110,7 +110,7 @@ Notifier::Done Notifier::test(const schema::NotificationRequest& request, const 
 
   const Result<> sent = co_await send_(std::move(post), call.deadline().stop);
   if (!sent.ok())
-    co_return endpoint::Failure(502, Code::kIo, "the message was not delivered: " + sent.error().message());
+    co_return endpoint::Failure(500, Code::kIo, "the message was not delivered: " + sent.error().message());
   co_return Outcome<>();
 }
 

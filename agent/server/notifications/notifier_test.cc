@@ -1,7 +1,7 @@
 #include "agent/server/notifications/notifier.h"
 
 #include "agent/schema/codec.h"
-#include "agent/server/conditions/watched_cluster_test.h"
+#include "agent/server/conditions/test_watched_cluster.h"
 #include "agent/server/notifications/presets.h"
 
 namespace steppe::notifications {

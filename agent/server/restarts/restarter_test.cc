@@ -1,6 +1,6 @@
 #include "agent/server/restarts/restarter.h"
 
-#include "agent/server/conditions/watched_cluster_test.h"
+#include "agent/server/conditions/test_watched_cluster.h"
 
 namespace steppe::restarts {
 namespace {

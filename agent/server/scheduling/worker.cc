@@ -59,7 +59,7 @@ io::Task<void> Worker::run(std::stop_token stop) {
       static_cast<void>(core_.broker.ack(delivery->id, delivery->token, core_.loop.now()));
     } else {
       core_.metrics.count(Metric::kWorkerNack);
-      core_.log.warn("evaluation given back", {{"eval", delivery->id}, {"deliveries", delivery->deliveries}, {"error", done.error()}});
+      core_.log.warn("evaluation returned to the queue", {{"eval", delivery->id}, {"deliveries", delivery->deliveries}, {"error", done.error()}});
       static_cast<void>(core_.broker.nack(delivery->id, delivery->token, core_.loop.now()));
     }
     core_.evals_ready.pulse();

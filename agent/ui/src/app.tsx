@@ -13,12 +13,14 @@ import { acls, base, label, stored } from "./site";
 
 const SECTIONS = {
   "": "Overview",
+  health: "Health",
   jobs: "Jobs",
   clients: "Nodes",
   rollouts: "Rollouts",
   services: "Services",
   storage: "Volumes",
   variables: "Variables",
+  keys: "Keys",
   servers: "Servers",
   namespaces: "Namespaces",
   administration: "Access",

@@ -53,6 +53,7 @@ export function jobLink(id: string, namespace: string): string {
   const plain = parts.every((part) => !/^\.{0,2}$/.test(part));
   return `jobs/${(plain ? parts : [id]).map(encodeURIComponent).join("/")}@${namespace}`;
 }
+export const serviceLink = (name: string, namespace: string) => `services/${encodeURIComponent(name)}@${namespace}`;
 export const nodeLink = (id: string) => `clients/${id}`;
 export const allocationLink = (id: string) => `allocations/${id}`;
 

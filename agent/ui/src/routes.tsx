@@ -27,6 +27,8 @@ const Variables = lazy<PageProps>(() => import("./pages/variables"));
 const Variable = lazy<PageProps>(() => import("./pages/variable"));
 const OTHERS = new Map<string, Shown>([
   ["services", lazy(() => import("./pages/services"))],
+  ["health", lazy(() => import("./pages/health"))],
+  ["keys", lazy(() => import("./pages/keys"))],
   ["storage", lazy(() => import("./pages/volumes"))],
   ["servers", lazy(() => import("./pages/servers"))],
   ["namespaces", lazy(() => import("./pages/namespaces"))],

@@ -4,7 +4,7 @@ import { type Live, useLive } from "./live";
 import { useRights } from "./session";
 import type { JobStatus, Node } from "./types";
 
-const DENIED = { error: new ApiError(403, "Permission denied") };
+export const DENIED = { error: new ApiError(403, "Permission denied") };
 
 export function useJobs(): Live<JobStatus[]> {
   const rights = useRights();

@@ -13,7 +13,14 @@ export interface TaskGroup {
   Name: string;
   Count: number;
   Services: List<Service>;
-  Tasks: { Name: string; Driver: string; Services: List<Service>; Resources: { CPU: number; MemoryMB: number } }[];
+  Tasks: {
+    Name: string;
+    Driver: string;
+    Config: { image?: unknown } | null;
+    Actions: List<{ Name: string; Command: string; Args: List<string> }>;
+    Services: List<Service>;
+    Resources: { CPU: number; MemoryMB: number };
+  }[];
 }
 export interface JobName {
   ID: string;

@@ -1,6 +1,6 @@
 import { api, put, remove } from "../api/http";
 import { find, get } from "../api/socket";
-import type { Allocation, Job, JobName, Submission } from "../api/types";
+import type { Job, JobName, Submission } from "../api/types";
 
 export const jobPath = (job: JobName, rest = "") => api`/v1/job/${job.ID}` + rest + api`?namespace=${job.Namespace}`;
 export const sourceOf = (job: JobName, version: number) =>
@@ -20,13 +20,8 @@ export async function startJob(name: JobName) {
   });
 }
 
-/** One allocation after another. Stops at the first that fails. */
-export async function restartJob(job: JobName) {
-  for (const alloc of await get<Allocation[]>(jobPath(job, "/allocations"))) {
-    if (alloc.ClientStatus === "running" && alloc.DesiredStatus === "run")
-      await put(api`/v1/client/allocation/${alloc.ID}/restart`, {});
-  }
-}
+/** The servers restart one allocation after another. */
+export const restartJob = (job: JobName) => put(jobPath(job, "/rolling-restart"));
 
 /** A submission's -var flags and variable files as one file. A flag wins, as on the command line. */
 export function variablesOf({ Source, Variables, VariableFlags }: Submission): string {

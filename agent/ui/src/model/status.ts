@@ -1,12 +1,14 @@
+import type { Condition } from "../api/conditions";
 import type { Allocation, JobStatus, Node } from "../api/types";
+import { groupBy } from "../format";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 
 const WORDS: Record<Tone, string> = {
-  good: "running,ready,healthy,successful,done,alive,good,leader",
-  busy: "pending,starting,deploying,initializing,leased,draining,staged,rebooting,trial,soaking,in progress",
-  warn: "degraded,unplaced,blocked,paused,ineligible,needs promotion,unknown,disconnected,restarting,aborting",
-  bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable",
+  good: "running,ready,healthy,successful,done,alive,good,leader,passing,allow",
+  busy: "pending,starting,deploying,initializing,leased,draining,staged,rebooting,trial,soaking,in progress,info",
+  warn: "degraded,unplaced,blocked,paused,ineligible,needs promotion,unknown,disconnected,restarting,aborting,warning,waiting,restart failed",
+  bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable,critical,last run failed,deny",
   idle: "",
 };
 const TONES = new Map(Object.entries(WORDS).flatMap(([tone, words]) => words.split(",").map((w) => [w, tone as Tone])));
@@ -24,7 +26,7 @@ export interface JobHealth {
 }
 
 /** The API's own status is "running" for a job that is half down, and "pending" for one that cannot be placed. */
-export function jobHealth(job: JobStatus): JobHealth {
+function jobProgress(job: JobStatus): JobHealth {
   const allocs = job.Allocs ?? [];
   const count = (status: string, version?: number) =>
     allocs.filter((one) => one.ClientStatus === status && (version ?? one.JobVersion) === one.JobVersion).length;
@@ -43,7 +45,6 @@ export function jobHealth(job: JobStatus): JobHealth {
   }
   if (wanted === 0) return is("scaled to zero");
   const deployment = job.LatestDeployment?.JobVersion === job.Version ? job.LatestDeployment : undefined;
-  if (deployment?.Status === "failed") return is("deployment failed");
   if (deployment?.Status === "paused") return is("paused");
   if (deployment?.IsActive && !failed && running + starting > 0) {
     return is(deployment.RequiresPromotion ? "needs promotion" : "deploying");
@@ -53,20 +54,42 @@ export function jobHealth(job: JobStatus): JobHealth {
   return is(running ? "degraded" : failed ? "failing" : "unplaced");
 }
 
+/** A job's status by the kinds of its conditions. The first that it has counts. */
+const CONDITION_WORDS = Object.entries({
+  "deployment-failed": "deployment failed",
+  "task-failing": "failing",
+  "service-down": "down",
+  "run-failed": "last run failed",
+  "task-waiting": "waiting",
+  unplaced: "unplaced",
+  "check-failing": "degraded",
+  "restart-failed": "restart failed",
+});
+
+export function jobHealth(job: JobStatus, conditions: Condition[] = []): JobHealth {
+  const progress = jobProgress(job);
+  if (job.Stop || progress.status === "failed") return progress;
+
+  const [, status = progress.status] =
+    CONDITION_WORDS.find(([kind]) => conditions.some((one) => one.Kind === kind)) ?? [];
+  return { ...progress, status };
+}
+
+export function withHealth(jobs: JobStatus[], conditions: Condition[] = []): (JobStatus & JobHealth)[] {
+  const byJob = groupBy(conditions, (one) => `${one.JobID}@${one.Namespace}`);
+  return jobs.map((job) => ({ ...job, ...jobHealth(job, byJob.get(`${job.ID}@${job.Namespace}`)) }));
+}
+
 export function nodeStatus(node: Node): string {
   if (node.Status !== "ready") return node.Status;
   return node.Drain ? "draining" : node.SchedulingEligibility === "eligible" ? "ready" : "ineligible";
 }
 
-export function allocationStatus(alloc: Allocation): string {
+/** `unhealthy` has the allocations whose checks fail. A deployment's verdict says nothing about the present. */
+export function allocationStatus(alloc: Allocation, unhealthy: Set<string>): string {
   if (!isLive(alloc)) return alloc.ClientStatus;
   if (alloc.DesiredStatus !== "run") return "stopping";
   if (Object.values(alloc.TaskStates ?? {}).some((task) => task.State === "pending" && task.Restarts > 0))
     return "restarting";
-  const healthy = alloc.DeploymentStatus?.Healthy;
-  return alloc.ClientStatus === "running" && typeof healthy === "boolean"
-    ? healthy
-      ? "healthy"
-      : "unhealthy"
-    : alloc.ClientStatus;
+  return alloc.ClientStatus === "running" && unhealthy.has(alloc.ID) ? "unhealthy" : alloc.ClientStatus;
 }

@@ -7,6 +7,7 @@ import type { Token } from "../api/types";
 import { commaList, shortId } from "../format";
 import { Action, type Field, type Values } from "../parts/action";
 import { Ago, Card, Empty, Loaded, Notice, Page, Tabs, Text } from "../parts/basics";
+import { Roles } from "../parts/roles";
 import { Table } from "../parts/table";
 import { go } from "../router";
 import type { PageProps } from "../routes";
@@ -206,8 +207,14 @@ export default function Access({ path: [tab, name] }: PageProps) {
   }
   return (
     <Page title="Access">
-      <Tabs at="administration" names={["Tokens", "Policies"]} current={tab === "policies" ? tab : ""} />
-      {tab !== "policies" ? (
+      <Tabs
+        at="administration"
+        names={["Tokens", "Policies", "Roles"]}
+        current={tab === "policies" || tab === "roles" ? tab : ""}
+      />
+      {tab === "roles" ? (
+        <Roles allowed={allowed} />
+      ) : tab !== "policies" ? (
         <Tokens allowed={allowed} />
       ) : name ? (
         <OnePolicy name={name} allowed={allowed} />

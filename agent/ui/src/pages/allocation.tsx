@@ -1,13 +1,15 @@
 import { useState } from "preact/hooks";
 import { api, put } from "../api/http";
 import { useLive } from "../api/live";
+import { useJobInstances, useUnhealthyAllocations } from "../api/services";
 import { useRights } from "../api/session";
 import type { Allocation, ContainerImage, History } from "../api/types";
 import { shortId } from "../format";
 import { allocationStatus, isLive } from "../model/status";
 import { Action, valuesOf } from "../parts/action";
-import { Ago, Card, Choice, Empty, Facts, Loaded, Page, Status, Tabs } from "../parts/basics";
+import { Ago, Card, Choice, Digest, Empty, Facts, Loaded, Page, Status, Tabs } from "../parts/basics";
 import { Files } from "../parts/files";
+import { Instances } from "../parts/instances";
 import { lazy } from "../parts/lazy";
 import { Logs } from "../parts/logs";
 import { Table } from "../parts/table";
@@ -66,12 +68,7 @@ function Shell({ alloc }: { alloc: Allocation }) {
 }
 
 function ImageFacts({ image }: { image: ContainerImage }) {
-  const digest = image.Digest || image.ID;
-  const shown = (
-    <span class="id" title={digest}>
-      {digest.slice(0, "sha256:".length + 12)}
-    </span>
-  );
+  const shown = <Digest of={image.Digest || image.ID} />;
   return <Facts of={{ Image: image.Name.split("@")[0], [image.Digest ? "Digest" : "Image ID"]: shown }} />;
 }
 
@@ -84,6 +81,9 @@ function Summary({ alloc }: { alloc: Allocation }) {
     alloc.ClientStatus === "running" ? api`/v1/client/allocation/${alloc.ID}/images` : null,
     { poll: 15000 },
   ).data?.Tasks;
+  const instances = useJobInstances({ ID: alloc.JobID, Namespace: alloc.Namespace }).data?.filter(
+    (one) => one.AllocID === alloc.ID,
+  );
   const other = (id?: string) =>
     id && (
       <a class="id" href={allocationLink(id)}>
@@ -108,6 +108,11 @@ function Summary({ alloc }: { alloc: Allocation }) {
           }}
         />
       </Card>
+      {!!instances?.length && (
+        <Card title="Services">
+          <Instances instances={instances} of="job" />
+        </Card>
+      )}
       {Object.entries(alloc.TaskStates ?? {}).map(([name, state]) => {
         const reserved = alloc.AllocatedResources?.Tasks?.[name];
         const image = images?.[name];
@@ -168,6 +173,7 @@ export default function AllocationPage({ path: [id = "", ...rest] }: PageProps) 
   const live = useLive<Allocation>(api`/v1/allocation/${id}`);
   const { data } = live;
   const rights = useRights(data?.Namespace);
+  const unhealthy = useUnhealthyAllocations(data && { ID: data.JobID, Namespace: data.Namespace });
   // Nomad's links name a task before the tab, and call the files "fs".
   const tab = rest.includes("fs")
     ? "files"
@@ -183,7 +189,7 @@ export default function AllocationPage({ path: [id = "", ...rest] }: PageProps) 
             ]
           : [["Jobs", "jobs"]]
       }
-      status={data && allocationStatus(data)}
+      status={data && allocationStatus(data, unhealthy)}
       actions={data && isLive(data) && <AllocationActions alloc={data} />}
     >
       <Tabs at={allocationLink(id)} names={["Overview", "Logs", "Files", "Terminal"]} current={tab} />

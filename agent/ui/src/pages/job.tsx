@@ -1,7 +1,9 @@
 import { useEffect, useState } from "preact/hooks";
+import { useJobConditions } from "../api/conditions";
 import { api, put } from "../api/http";
 import { useJobs } from "../api/lists";
 import { useLive } from "../api/live";
+import { useJobInstances } from "../api/services";
 import { useRights } from "../api/session";
 import type { Allocation, Deployment, Diff, Evaluation, Job, JobName, List, Submission } from "../api/types";
 import { bytes, megahertz, MIB, shortId, sum, toBase64 } from "../format";
@@ -10,10 +12,13 @@ import { isLive, jobHealth } from "../model/status";
 import { Action, type Field, type Values } from "../parts/action";
 import { Allocations } from "../parts/allocations";
 import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
+import { Conditions } from "../parts/conditions";
 import { Changes } from "../parts/diff";
+import { Instances } from "../parts/instances";
+import { LastRun, NextRun, RestartProgress } from "../parts/job_progress";
+import { JobImages, TaskActions } from "../parts/job_tasks";
 import { Logs } from "../parts/logs";
 import { Table } from "../parts/table";
-import { WhyFailing, WhyUnplaced } from "../parts/why";
 import { go, jobLink, useNamespacedName, useParameter } from "../router";
 import type { PageProps } from "../routes";
 import { JobList } from "./jobs";
@@ -90,9 +95,9 @@ function JobActions({ job }: { job: Job }) {
           label="Restart"
           allowed={rights.has("alloc-lifecycle")}
           ask={`Restart ${job.Name}?`}
-          text="Its allocations restart in place, one after another. Keep this page open until they have."
+          text="Its allocations restart in place, each when the one before is healthy again. You can close this page."
           run={() => restartJob(job)}
-          done="All allocations were restarted."
+          done="The restart has begun."
         />
       )}
       <Action
@@ -162,7 +167,8 @@ function DeploymentProgress({ job }: { job: Job }) {
               ]}
             />
             <span class="dim">
-              {healthy} of {total} healthy{unhealthy > 0 && `, ${unhealthy} unhealthy`}
+              {healthy} of {total} {actions ? "healthy" : "deployed"}
+              {unhealthy > 0 && `, ${unhealthy} unhealthy`}
             </span>
           </div>
         ),
@@ -222,23 +228,16 @@ function Groups({ job, allocs }: { job: Job; allocs: Allocation[] }) {
 }
 
 function Diagnosis({ job, allocs }: { job: Job; allocs: Allocation[] }) {
-  const evaluations = (useEvaluations(job).data ?? []).toSorted((a, b) => b.CreateIndex - a.CreateIndex);
+  const conditions = useJobConditions(job);
   const allowed = useRights(job.Namespace).has("submit-job", "evaluate-job");
   if (job.Stop) return null;
-  // A system job has no blocked evaluation: its latest one says what was left out.
-  const waits = evaluations.some((one) => one.Status === "blocked");
-  const failures = (
-    waits ? evaluations.find((one) => one.FailedTGAllocs) : job.Type.startsWith("sys") ? evaluations[0] : undefined
-  )?.FailedTGAllocs;
   const current = allocs.filter((alloc) => alloc.JobVersion === job.Version);
   const unreplaced = current.some(
     (alloc) => alloc.ClientStatus === "failed" && !alloc.NextAllocation && alloc.DesiredStatus === "run",
   );
-  const troubled = unreplaced || current.some((alloc) => alloc.ClientStatus === "pending");
   return (
     <>
-      {failures && <WhyUnplaced job={job} failures={failures} />}
-      <WhyFailing allocs={troubled ? current : current.filter(isLive)} />
+      <Conditions of={conditions} />
       {unreplaced && (
         <p>
           <Action
@@ -267,13 +266,18 @@ function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
             "Node pool": job.NodePool,
             Datacenters: job.Datacenters?.join(", "),
             Schedule: job.Periodic?.Spec || job.Periodic?.Specs?.join("; "),
+            "Next run": job.Periodic && <NextRun job={job} />,
+            "Last run": launches(job) && <LastRun job={job} />,
             Parent: job.ParentID && <a href={jobLink(job.ParentID, job.Namespace)}>{job.ParentID}</a>,
             Submitted: <Ago time={job.SubmitTime} />,
           }}
         />
       </Card>
+      <RestartProgress job={job} />
       <DeploymentProgress job={job} />
       <Groups job={job} allocs={allocs} />
+      <JobImages job={job} allocs={allocs} />
+      <TaskActions job={job} allocs={allocs} />
       {launches(job) ? <JobList parent={job} /> : <Allocations allocs={allocs} of="job" />}
       {job.Meta && (
         <Card title="Metadata">
@@ -349,22 +353,32 @@ function Services({ job }: { job: Job }) {
       (owner.Services ?? []).map((service) => ({ ...service, owner: owner.Name })),
     ),
   );
+  const live = useJobInstances(job);
   return (
-    <Card>
-      <Table
-        label="List of services"
-        rows={services}
-        rowKey={(s) => `${s.owner} ${s.Name} ${s.PortLabel}`}
-        empty={<Empty title="This job declares no services">The ports of each allocation are on its page.</Empty>}
-        columns={[
-          { name: "Name", cell: (s) => s.Name },
-          { name: "Declared by", cell: (s) => s.owner, wide: true },
-          { name: "Port", cell: (s) => s.PortLabel },
-          { name: "Tags", cell: (s) => s.Tags?.join(", "), wide: true },
-          { name: "Checks", cell: (s) => s.Checks?.map((check) => `${check.Type} ${check.Path}`).join(", ") },
-        ]}
-      />
-    </Card>
+    <>
+      {services.length > 0 && (
+        <Card title="Instances">
+          <Loaded live={live} what="the instances">
+            {(all) => <Instances instances={all ?? []} of="job" />}
+          </Loaded>
+        </Card>
+      )}
+      <Card title="Declared">
+        <Table
+          label="List of services"
+          rows={services}
+          rowKey={(s) => `${s.owner} ${s.Name} ${s.PortLabel}`}
+          empty={<Empty title="This job declares no services">The ports of each allocation are on its page.</Empty>}
+          columns={[
+            { name: "Name", cell: (s) => s.Name },
+            { name: "Declared by", cell: (s) => s.owner, wide: true },
+            { name: "Port", cell: (s) => s.PortLabel },
+            { name: "Tags", cell: (s) => s.Tags?.join(", "), wide: true },
+            { name: "Checks", cell: (s) => s.Checks?.map((check) => `${check.Type} ${check.Path}`).join(", ") },
+          ]}
+        />
+      </Card>
+    </>
   );
 }
 
@@ -408,13 +422,14 @@ export default function JobPage({ path: [named = "", tab = ""] }: PageProps) {
   const allocs = useLive<Allocation[]>(live.data ? jobPath(name, "/allocations") : null, { bulk: true }).data ?? [];
   const row = useJobs().data?.find((one) => one.ID === name.ID && one.Namespace === name.Namespace);
   const rights = useRights(name.Namespace);
+  const conditions = useJobConditions(name);
   const known = TABS.some((one) => one.toLowerCase() === tab && tab !== "overview");
   const running = allocs.filter(isLive);
   return (
     <Page
       title={live.data?.Name ?? name.ID}
       above={[["Jobs", "jobs"]]}
-      status={row && jobHealth(row).status}
+      status={row && jobHealth(row, conditions).status}
       actions={live.data && <JobActions job={live.data} />}
     >
       <Tabs at={jobLink(name.ID, name.Namespace)} names={TABS} current={known ? tab : ""} />

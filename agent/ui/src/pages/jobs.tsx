@@ -1,10 +1,11 @@
 import { useMemo } from "preact/hooks";
+import { useConditions } from "../api/conditions";
 import { useJobs } from "../api/lists";
 import { useRights } from "../api/session";
 import type { JobStatus } from "../api/types";
 import { distinct, matches, plural } from "../format";
 import { restartJob, startJob, stopJob } from "../model/job_actions";
-import { type JobHealth, jobHealth, toneOf } from "../model/status";
+import { type JobHealth, toneOf, withHealth } from "../model/status";
 import { Action, forEach } from "../parts/action";
 import { Ago, Bar, Card, Choice, Empty, Loaded, Page, Search, Status } from "../parts/basics";
 import { type Column, Table, useSelection } from "../parts/table";
@@ -29,7 +30,7 @@ const COLUMNS: Column<Row>[] = [
     sort: (job) => job.running,
     cell: ({ running, wanted, status }) => (
       <span class="meter">
-        <Bar total={wanted ?? running} parts={[[toneOf(status) === "busy" ? "busy" : "good", running]]} />
+        <Bar total={wanted ?? running} parts={[[toneOf(status) === "idle" ? "good" : toneOf(status), running]]} />
         {wanted === undefined ? running : `${running}/${wanted}`}
       </span>
     ),
@@ -63,7 +64,7 @@ function BulkActions({ jobs, done }: { jobs: Row[]; done: () => void }) {
         ask={`Restart ${count}?`}
         text={names}
         run={all(restartJob)}
-        done={`Restarted ${count}.`}
+        done={`Restarting ${count}.`}
       />
       <Action
         label="Stop"
@@ -81,7 +82,8 @@ function BulkActions({ jobs, done }: { jobs: Row[]; done: () => void }) {
 /** The jobs without a parent, or those that `parent` has launched. */
 export function JobList({ parent }: { parent?: { ID: string; Namespace: string } }) {
   const live = useJobs();
-  const all = useMemo(() => live.data?.map((job) => ({ ...job, ...jobHealth(job) })) ?? [], [live.data]);
+  const conditions = useConditions().data?.Conditions;
+  const all = useMemo(() => withHealth(live.data ?? [], conditions), [live.data, conditions]);
   const jobs = all.filter((job) =>
     parent ? job.ParentID === parent.ID && job.Namespace === parent.Namespace : !job.ParentID,
   );

@@ -1,10 +1,14 @@
+import { useConditions } from "../api/conditions";
 import { api } from "../api/http";
 import { useLive } from "../api/live";
 import type { Allocation, History, Machine, Node } from "../api/types";
-import { bytes, megahertz, MIB, shortId, sum } from "../format";
+import { bytes, megahertz, MIB, milliseconds, shortId, sum } from "../format";
 import { isLive, nodeStatus } from "../model/status";
+import { AgentLog } from "../parts/agent_log";
 import { Allocations } from "../parts/allocations";
 import { Ago, Bar, Card, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs } from "../parts/basics";
+import { Conditions } from "../parts/conditions";
+import { ContainerImages } from "../parts/container_images";
 import { DrainActions } from "../parts/drain";
 import { gpusOf, NodeGpus } from "../parts/gpus";
 import { MachineDetails } from "../parts/machine";
@@ -63,9 +67,11 @@ function Summary({ node }: { node: Node }) {
   const allocs = useLive<Allocation[]>(api`/v1/node/${node.ID}/allocations`, { bulk: true }).data ?? [];
   const up = node.Status === "ready";
   const history = useLive<History>(up ? api`/v1/client/stats/history?node_id=${node.ID}` : null, { poll: 5000 }).data;
+  const conditions = useConditions(api`node_id=${node.ID}`).data?.Conditions ?? [];
   const attributes = node.Attributes ?? {};
   return (
     <>
+      <Conditions of={conditions} />
       {node.Drain && <DrainProgress node={node} />}
       <Card>
         <Facts
@@ -96,7 +102,7 @@ function Summary({ node }: { node: Node }) {
       <Card title="Events">
         <Table
           label="List of events"
-          rows={node.Events?.toReversed() ?? []}
+          rows={node.Events?.toReversed().sort((a, b) => milliseconds(b.Timestamp) - milliseconds(a.Timestamp)) ?? []}
           rowKey={(e) => e.Timestamp + e.Message}
           empty={null}
           columns={[
@@ -149,11 +155,17 @@ export default function NodePage({ path: [id = "", tab = ""] }: PageProps) {
       status={live.data && nodeStatus(live.data)}
       actions={live.data && <DrainActions nodes={[live.data]} />}
     >
-      <Tabs at={nodeLink(id)} names={["Overview", "Attributes", ...(isMachine ? ["Machine"] : [])]} current={tab} />
+      <Tabs
+        at={nodeLink(id)}
+        names={["Overview", "Attributes", "Images", "Log", ...(isMachine ? ["Machine"] : [])]}
+        current={tab}
+      />
       <Loaded live={live} what="this node">
         {(node) =>
           tab === "attributes" ? (
             <Attributes node={node} />
+          ) : tab === "log" ? <AgentLog node={node.ID} /> : tab === "images" ? (
+            <ContainerImages node={node} />
           ) : tab === "machine" ? (
             <MachineDetails node={node} />
           ) : (

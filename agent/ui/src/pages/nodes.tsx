@@ -1,17 +1,21 @@
-import { useMemo } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { useJobs, useNodes } from "../api/lists";
 import type { Node } from "../api/types";
-import { bytes, distinct, groupBy, matches, megahertz, MIB, plural } from "../format";
+import { distinct, groupBy, matches, plural } from "../format";
 import { isLive, nodeStatus } from "../model/status";
 import { Card, Choice, Empty, Loaded, Page, Search, Status, Tabs } from "../parts/basics";
 import { DrainActions } from "../parts/drain";
 import { HeatMap } from "../parts/gpus";
+import { NodeLoad, RESOURCES, useHostStats } from "../parts/node_load";
 import { Table, useSelection } from "../parts/table";
 import { nodeLink, useParameter } from "../router";
 import type { PageProps } from "../routes";
 
-const mhz = (node: Node) => node.NodeResources?.Cpu.CpuShares ?? 0;
-const memory = (node: Node) => (node.NodeResources?.Memory.MemoryMB ?? 0) * MIB;
+const CAPACITY = {
+  CPU: (node: Node) => node.NodeResources?.Cpu.CpuShares ?? 0,
+  Memory: (node: Node) => node.NodeResources?.Memory.MemoryMB ?? 0,
+  Disk: (node: Node) => node.NodeResources?.Disk.DiskMB ?? 0,
+};
 
 function NodeList({ nodes }: { nodes: Node[] }) {
   const jobs = useJobs().data;
@@ -29,6 +33,9 @@ function NodeList({ nodes }: { nodes: Node[] }) {
       (!status || nodeStatus(node) === status) &&
       (!datacenter || node.Datacenter === datacenter),
   );
+  const [shown, setShown] = useState("");
+  const onPage = new Set(shown.split(","));
+  const stats = useHostStats(rows.filter((node) => onPage.has(node.ID)));
   const selection = useSelection();
   const selected = rows.filter((node) => selection.keys.has(node.ID));
   return (
@@ -54,6 +61,7 @@ function NodeList({ nodes }: { nodes: Node[] }) {
         rows={rows}
         rowKey={(n) => n.ID}
         order="Name"
+        onShow={setShown}
         selection={selection}
         empty={
           nodes.length > 0 ? (
@@ -75,9 +83,13 @@ function NodeList({ nodes }: { nodes: Node[] }) {
             sort: (n) => n.Name,
           },
           { name: "Status", cell: (n) => <Status of={nodeStatus(n)} />, sort: nodeStatus },
-          { name: "Allocations", cell: count, sort: count },
-          { name: "CPU", cell: (n) => megahertz(mhz(n)), sort: mhz, wide: true },
-          { name: "Memory", cell: (n) => bytes(memory(n)), sort: memory, wide: true },
+          { name: "Allocations", cell: count, sort: count, wide: true },
+          ...RESOURCES.map((name) => ({
+            name,
+            cell: (n: Node) => <NodeLoad stats={stats.get(n.ID)} resource={name} />,
+            sort: CAPACITY[name],
+            wide: name !== "Memory",
+          })),
           { name: "Datacenter", cell: (n) => n.Datacenter, sort: (n) => n.Datacenter, wide: true },
           { name: "Pool", cell: (n) => n.NodePool, sort: (n) => n.NodePool, wide: true },
           { name: "Address", cell: (n) => <span class="id">{n.Address}</span>, wide: true },

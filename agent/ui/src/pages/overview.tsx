@@ -1,72 +1,80 @@
 import { useMemo } from "preact/hooks";
+import { useConditions } from "../api/conditions";
 import { useJobs, useNodes } from "../api/lists";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
-import type { Admissions, JobStatus, Node, Rollout } from "../api/types";
+import type { Admissions, JobStatus } from "../api/types";
 import { plural, sum } from "../format";
-import { type JobHealth, jobHealth, needsAttention, nodeStatus, toneOf } from "../model/status";
+import { type JobHealth, needsAttention, nodeStatus, withHealth } from "../model/status";
 import { Card, Empty, Loaded, Page, Search, Status } from "../parts/basics";
+import { ConditionItems } from "../parts/conditions";
+import { ClusterLoad } from "../parts/node_load";
 import { NodeMap } from "../parts/node_map";
 import { RecentEvents } from "../parts/recent_events";
-import { jobLink, nodeLink, useParameter } from "../router";
+import { jobLink, useParameter } from "../router";
 import { type ClusterHealth, HEALTH_PATH } from "./servers";
 
-interface Problem {
-  status: string;
-  name: string;
-  link: string;
-  text: string;
-}
-const MOST_PROBLEMS = 8;
+const MOST_DECISIONS = 5;
 
-function jobProblem({ job, status, running, wanted }: JobHealth & { job: JobStatus }): Problem {
-  const texts: Record<string, string> = {
-    unplaced: "no node can take it",
-    "needs promotion": "its canaries wait for you",
-    failed: "it ended with failures",
-  };
-  const text = texts[status] ?? `${running}${wanted === undefined ? "" : ` of ${wanted}`} running`;
-  return { status, name: job.Name, link: jobLink(job.ID, job.Namespace), text };
-}
+/** What is wrong, and what waits for a person's decision. */
+function Attention({ jobs }: { jobs?: (JobStatus & JobHealth)[] }) {
+  const live = useConditions();
+  const machines =
+    useLive<Admissions>(useRights().has("node:read") ? "/v1/netboot/machines" : null, { poll: 5000 }).data?.Waiting ??
+    [];
+  const problems = live.data?.Conditions.filter((one) => one.Severity !== "info") ?? [];
 
-const nodeProblems = (nodes: Node[]): Problem[] =>
-  nodes
-    .filter((node) => node.Status === "down" || node.Status === "disconnected")
-    .map((node) => ({ status: node.Status, name: node.Name, link: nodeLink(node.ID), text: "it sends no heartbeats" }));
+  const decisions = (jobs ?? [])
+    .filter(({ status }) => status === "needs promotion" || status === "paused")
+    .slice(0, MOST_DECISIONS)
+    .map(({ Name, ID, Namespace, status }) => ({
+      name: Name,
+      link: jobLink(ID, Namespace),
+      text: "Its deployment waits for you.",
+      status,
+    }));
+  if (machines.length > 0)
+    decisions.push({
+      name: plural(machines.length, "machine"),
+      link: "rollouts",
+      text: "waiting for admission",
+      status: "pending",
+    });
 
-function useClusterProblems(health?: ClusterHealth): Problem[] {
-  const rights = useRights();
-  const rollouts = useLive<Rollout[]>(rights.has("operator:read") ? "/v1/rollouts" : null, { poll: 5000 }).data ?? [];
-  const waiting =
-    useLive<Admissions>(rights.has("node:read") ? "/v1/netboot/machines" : null, { poll: 5000 }).data?.Waiting ?? [];
-  return [
-    ...(health?.Servers ?? [])
-      .filter((server) => !server.Healthy)
-      .map((server) => ({
-        status: "unhealthy",
-        name: server.Name,
-        link: "servers",
-        text: "this server does not keep up with the leader",
-      })),
-    ...rollouts
-      .filter((one) => one.Status === "paused")
-      .map((one) => ({
-        status: "paused",
-        name: `Rollout of ${one.Version}`,
-        link: `rollouts/${one.ID}`,
-        text: one.StatusDescription,
-      })),
-    ...(waiting.length > 0
-      ? [
-          {
-            status: "pending",
-            name: plural(waiting.length, "machine"),
-            link: "rollouts",
-            text: "waiting for admission",
-          },
-        ]
-      : []),
-  ];
+  const calm =
+    jobs?.length === 0 ? (
+      <Empty title="No jobs yet">
+        <a href="jobs/run">Run your first job</a>.
+      </Empty>
+    ) : (
+      <p>
+        <Status of="healthy" /> Nothing needs attention.
+      </p>
+    );
+  const feed = (
+    <ul class="feed">
+      <ConditionItems of={problems} />
+      {decisions.map(({ name, link, text, status }) => (
+        <li key={link}>
+          <span>
+            <a class="name" href={link}>
+              {name}
+            </a>{" "}
+            <span class="dim">{text}</span>
+          </span>
+          <Status of={status} />
+        </li>
+      ))}
+    </ul>
+  );
+
+  return (
+    <Card title="Needs attention" actions={problems.length > 0 && <a href="health">What to do</a>}>
+      <Loaded live={live} what="the cluster's health">
+        {() => (problems.length + decisions.length > 0 ? feed : calm)}
+      </Loaded>
+    </Card>
+  );
 }
 
 const Figure = ({ link, name, value, of }: { link: string; name: string; value?: number; of?: string }) => (
@@ -83,13 +91,9 @@ export default function Overview() {
   const nodes = useNodes();
   const [search] = useParameter("search");
   const health = useLive<ClusterHealth>(useRights().has("operator:read") ? HEALTH_PATH : null, { poll: 5000 }).data;
-  const states = useMemo(() => jobs.data?.map((job) => ({ job, ...jobHealth(job) })), [jobs.data]);
-  const active = states?.filter(({ job }) => !job.Stop && job.Status !== "dead");
-  const problems = [
-    ...useClusterProblems(health),
-    ...nodeProblems(nodes.data ?? []),
-    ...(states ?? []).filter(({ status }) => needsAttention(status)).map(jobProblem),
-  ].sort((a, b) => Number(toneOf(b.status) === "bad") - Number(toneOf(a.status) === "bad"));
+  const conditions = useConditions().data?.Conditions;
+  const states = useMemo(() => jobs.data && withHealth(jobs.data, conditions), [jobs.data, conditions]);
+  const active = states?.filter((job) => !job.Stop && job.Status !== "dead");
   return (
     <Page title="Overview">
       <div class="figures">
@@ -120,45 +124,7 @@ export default function Overview() {
       </div>
       <div class="columns uneven">
         <div>
-          <Card title="Needs attention">
-            {problems.length === 0 ? (
-              <Loaded live={jobs} what="jobs">
-                {(all) =>
-                  all.length > 0 ? (
-                    <p>
-                      <Status of="healthy" /> Nothing needs attention.
-                    </p>
-                  ) : (
-                    <Empty title="No jobs yet">
-                      <a href="jobs/run">Run your first job</a>.
-                    </Empty>
-                  )
-                }
-              </Loaded>
-            ) : (
-              <ul class="feed">
-                {problems.slice(0, MOST_PROBLEMS).map(({ status, name, link, text }) => (
-                  <li key={link + name}>
-                    <span>
-                      <a class="name" href={link}>
-                        {name}
-                      </a>{" "}
-                      <span class="dim">{text}</span>
-                    </span>
-                    <Status of={status} />
-                  </li>
-                ))}
-                {problems.length > MOST_PROBLEMS && (
-                  <li>
-                    <span>
-                      {problems.length - MOST_PROBLEMS} more in <a href="jobs?sort=Status">jobs</a> and{" "}
-                      <a href="clients?sort=Status">nodes</a>
-                    </span>
-                  </li>
-                )}
-              </ul>
-            )}
-          </Card>
+          <Attention jobs={states} />
           <Card title="Cluster map" actions={<Search label="Find a node or job" />}>
             <Loaded live={nodes} what="nodes">
               {(all) =>
@@ -173,9 +139,12 @@ export default function Overview() {
             </Loaded>
           </Card>
         </div>
-        <Card title="Recent events">
-          <RecentEvents />
-        </Card>
+        <div>
+          <ClusterLoad nodes={nodes.data ?? []} />
+          <Card title="Recent events">
+            <RecentEvents />
+          </Card>
+        </div>
       </div>
     </Page>
   );

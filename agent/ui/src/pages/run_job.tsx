@@ -16,20 +16,30 @@ import type { PageProps } from "../routes";
 
 const Editor = lazy<EditorProps>(() => import("../parts/editor"));
 
-const EXAMPLE = `variable "greeting" {
-  default = "hello"
-}
+const EXAMPLE = `job "example" {
+  group "web" {
+    network {
+      port "http" { to = 80 }
+    }
 
-job "example" {
-  group "app" {
-    count = 1
+    service {
+      name = "example"
+      port = "http"
 
-    task "app" {
-      driver = "exec"
+      check {
+        type     = "http"
+        path     = "/"
+        interval = "10s"
+        timeout  = "2s"
+      }
+    }
+
+    task "nginx" {
+      driver = "docker"
 
       config {
-        command = "/bin/sh"
-        args    = ["-c", "while true; do echo \${var.greeting}; sleep 5; done"]
+        image = "nginx:alpine"
+        ports = ["http"]
       }
 
       resources {

@@ -1,7 +1,11 @@
+import { useConditions } from "../api/conditions";
 import { useLive } from "../api/live";
+import { useRights } from "../api/session";
 import type { List } from "../api/types";
 import { plural } from "../format";
+import { AgentLog } from "../parts/agent_log";
 import { Ago, Card, Facts, Loaded, Page, Status } from "../parts/basics";
+import { Conditions } from "../parts/conditions";
 import { Table } from "../parts/table";
 
 export const HEALTH_PATH = "/v1/operator/autopilot/health";
@@ -23,8 +27,11 @@ export interface ClusterHealth {
 
 export default function Servers() {
   const live = useLive<ClusterHealth>(HEALTH_PATH, { poll: 3000 });
+  const mayReadLog = useRights().has("agent:read");
+  const conditions = useConditions().data?.Conditions.filter((one) => !one.JobID && !one.NodeID) ?? [];
   return (
     <Page title="Servers" status={live.data && (live.data.Healthy ? "healthy" : "unhealthy")}>
+      <Conditions of={conditions} />
       <Card>
         <Loaded live={live} what="the servers' health">
           {(health) => (
@@ -55,6 +62,6 @@ export default function Servers() {
           )}
         </Loaded>
       </Card>
-    </Page>
+{mayReadLog && <AgentLog />}</Page>
   );
 }

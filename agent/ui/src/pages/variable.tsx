@@ -5,7 +5,7 @@ import { useLive } from "../api/live";
 import { useRights } from "../api/session";
 import type { Table } from "../api/types";
 import { Action } from "../parts/action";
-import { Card, Choice, Loaded, Page, Pairs } from "../parts/basics";
+import { Card, Choice, Facts, Loaded, Page, Pairs } from "../parts/basics";
 import { go, useNamespacedName, useParameter } from "../router";
 import type { PageProps } from "../routes";
 
@@ -28,12 +28,19 @@ function conflict(error: unknown): never {
   throw error;
 }
 
+/** With "default" first. */
+function useNamespaceNames(): string[] {
+  const names = useNamespaces().data?.map((space) => space.Name) ?? [];
+  return names.sort((a, b) => Number(b === "default") - Number(a === "default"));
+}
+
 /** Saves only if the variable is still as it was when editing began. */
 function Form({ variable, done }: { variable: Variable; done: (saved: Variable) => void }) {
   const [index] = useState(variable.ModifyIndex);
   const [path, setPath] = useState(variable.Path);
   const [items, setItems] = useState(Object.entries(variable.Items ?? { "": "" }));
   const allowed = useRights(variable.Namespace, path).variable("write");
+  const spaces = useNamespaceNames();
   const save = async () => {
     const filled = items.filter(([key, value]) => key || value);
     const Items = Object.fromEntries(filled);
@@ -49,15 +56,21 @@ function Form({ variable, done }: { variable: Variable; done: (saved: Variable) 
   return (
     <Card>
       {index === 0 && (
-        <label class="field">
-          <span>Path</span>
-          <input
-            type="text"
-            value={path}
-            placeholder="nomad/jobs/web"
-            onInput={(e) => setPath(e.currentTarget.value)}
-          />
-        </label>
+        <div class="form">
+          <label class="field">
+            <span>Path</span>
+            <input
+              type="text"
+              value={path}
+              placeholder="nomad/jobs/web"
+              onInput={(e) => setPath(e.currentTarget.value)}
+            />
+          </label>
+          <label class="field">
+            <span>Namespace</span>
+            <Choice name="namespace" label="Namespace" options={spaces} />
+          </label>
+        </div>
       )}
       {items.map(([key, value], i) => (
         <div class="row tools">
@@ -88,14 +101,9 @@ function Form({ variable, done }: { variable: Variable; done: (saved: Variable) 
 }
 
 function Create() {
-  const spaces = useNamespaces().data?.map((space) => space.Name) ?? [];
-  const [Namespace] = useParameter("namespace", spaces[0] ?? "default");
+  const [Namespace] = useParameter("namespace", useNamespaceNames()[0] ?? "default");
   return (
-    <Page
-      title="New variable"
-      above={[["Variables", "variables"]]}
-      actions={<Choice name="namespace" label="Namespace" options={spaces} />}
-    >
+    <Page title="New variable" above={[["Variables", "variables"]]}>
       <Form variable={{ Namespace, Path: "", ModifyIndex: 0 }} done={(saved) => go(variableLink(saved))} />
     </Page>
   );
@@ -135,6 +143,7 @@ function Existing({ named }: { named: string }) {
             <Form variable={variable} done={() => setMode("hidden")} />
           ) : (
             <Card>
+              <Facts of={{ Namespace }} />
               <Pairs
                 of={Object.fromEntries(
                   Object.entries(variable.Items ?? {}).map(([key, value]) => [

@@ -1,19 +1,13 @@
-import { useNodes } from "../api/lists";
+import { api, put } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
+import { find } from "../api/socket";
+import { bytes } from "../format";
+import { Action, type Field, type Values } from "../parts/action";
 import { Card, Empty, Loaded, Page, Status } from "../parts/basics";
+import { DeleteVolume, NodeVolumes } from "../parts/node_volumes";
 import { Table } from "../parts/table";
-import { nodeLink } from "../router";
-
-interface DynamicVolume {
-  ID: string;
-  Name: string;
-  Namespace: string;
-  NodeID: string;
-  PluginID: string;
-  CapacityBytes: number;
-  State: string;
-}
+import { allocationLink } from "../router";
 
 interface PluginCounts {
   ControllersHealthy: number;
@@ -33,72 +27,63 @@ interface CsiVolume {
   Claims?: { Waiting: string }[];
 }
 
-const size = (bytes: number) => (bytes ? `${Math.round(bytes / 2 ** 20).toLocaleString("en")} MiB` : "not set");
+const csiPath = (id: string, namespace: string, verb = "") =>
+  api`/v1/volume/csi/${id}` + verb + api`?namespace=${namespace}`;
 
-function HostVolumes() {
-  return (
-    <Card title="Host volumes">
-      <Loaded live={useNodes()} what="the nodes' volumes">
-        {(nodes) => (
-          <Table
-            label="List of host volumes"
-            rows={nodes.flatMap((node) =>
-              Object.entries(node.HostVolumes ?? {}).map(([name, volume]) => ({ node, name, ...volume })),
-            )}
-            rowKey={(v) => `${v.node.ID} ${v.name}`}
-            order="Name"
-            empty={
-              <Empty title="No host volumes">
-                Run <code>steppe volume create</code>, or add a <code>host_volume</code> block to a client's
-                configuration.
-              </Empty>
-            }
-            columns={[
-              { name: "Name", cell: (v) => v.name, sort: (v) => v.name },
-              {
-                name: "Node",
-                cell: (v) => <a href={nodeLink(v.node.ID)}>{v.node.Name}</a>,
-                sort: (v) => v.node.Name,
-              },
-              { name: "Path", cell: (v) => <span class="id">{v.Path}</span>, wide: true },
-              { name: "Access", cell: (v) => (v.ReadOnly ? "read-only" : "read and write") },
-            ]}
-          />
-        )}
-      </Loaded>
-    </Card>
-  );
+const CSI_FIELDS: Field[] = [
+  { name: "name", label: "Name", required: true },
+  { name: "namespace", label: "Namespace", required: true, value: "default" },
+  { name: "plugin", label: "Plugin", required: true },
+  { name: "size", label: "Size in GiB", type: "number", required: true, value: 1 },
+  { name: "access", label: "Access", options: ["single-node-writer", "multi-node-multi-writer"] },
+];
+
+async function createCsiVolume({ name = "", namespace = "", plugin, size, access }: Values) {
+  if (await find(csiPath(name, namespace))) throw new Error(`The volume ${name} exists already.`);
+  const volume = {
+    ID: name,
+    Name: name,
+    Namespace: namespace,
+    PluginID: plugin,
+    RequestedCapacityMin: Number(size) * 2 ** 30,
+    RequestedCapabilities: [{ AccessMode: access, AttachmentMode: "file-system" }],
+  };
+  await put(csiPath(name, namespace, "/create"), { Volumes: [volume] });
 }
 
-function DynamicVolumes() {
+function CsiUsers({ volume }: { volume: CsiVolume }) {
+  const claims = volume.CurrentReaders + volume.CurrentWriters;
+  const path = claims > 0 ? csiPath(volume.ID, volume.Namespace) : null;
+  const users = useLive<{ Allocations: { ID: string; Name: string }[] }>(path, { poll: 10_000 }).data?.Allocations;
   return (
-    <Card title="Dynamic host volumes">
-      <Loaded live={useLive<DynamicVolume[]>("/v1/volumes?type=host&namespace=*")} what="the dynamic host volumes">
-        {(volumes) => (
-          <Table
-            label="List of dynamic host volumes"
-            rows={volumes}
-            rowKey={(v) => v.ID}
-            order="Name"
-            empty={<Empty title="No dynamic host volumes" />}
-            columns={[
-              { name: "Name", cell: (v) => v.Name, sort: (v) => v.Name },
-              { name: "Namespace", cell: (v) => v.Namespace, sort: (v) => v.Namespace },
-              { name: "Node", cell: (v) => <a href={nodeLink(v.NodeID)}>{v.NodeID.slice(0, 8)}</a> },
-              { name: "Plugin", cell: (v) => v.PluginID || "registered" },
-              { name: "Capacity", cell: (v) => size(v.CapacityBytes), sort: (v) => v.CapacityBytes },
-              { name: "State", cell: (v) => <Status of={v.State} />, sort: (v) => v.State },
-            ]}
-          />
-        )}
-      </Loaded>
-    </Card>
+    <>
+      {users?.map(({ ID, Name }) => (
+        <div key={ID}>
+          <a href={allocationLink(ID)}>{Name}</a>
+        </div>
+      ))}
+      <small>
+        {volume.Claims?.find((claim) => claim.Waiting)?.Waiting ??
+          `${volume.CurrentWriters} writing, ${volume.CurrentReaders} reading`}
+      </small>
+    </>
   );
 }
 
 function CsiVolumes() {
+  const allowed = useRights().anywhere("csi-write-volume");
+  const create = (
+    <Action
+      label="Create"
+      allowed={allowed}
+      ask="Create a CSI volume"
+      text="For parameters or secrets, use steppe volume create."
+      fields={CSI_FIELDS}
+      run={createCsiVolume}
+    />
+  );
   return (
-    <Card title="CSI volumes">
+    <Card title="CSI volumes" actions={create}>
       <Loaded live={useLive<CsiVolume[]>("/v1/volumes?type=csi&namespace=*")} what="the CSI volumes">
         {(volumes) => (
           <Table
@@ -109,16 +94,21 @@ function CsiVolumes() {
             empty={<Empty title="No CSI volumes" />}
             columns={[
               { name: "Volume", cell: (v) => v.ID, sort: (v) => v.ID },
-              { name: "Namespace", cell: (v) => v.Namespace, sort: (v) => v.Namespace },
-              { name: "Plugin", cell: (v) => v.PluginID, sort: (v) => v.PluginID },
-              { name: "Capacity", cell: (v) => size(v.Capacity), sort: (v) => v.Capacity },
-              { name: "State", cell: (v) => <Status of={v.Schedulable ? "ready" : "unavailable"} /> },
+              { name: "Namespace", cell: (v) => v.Namespace, sort: (v) => v.Namespace, wide: true },
+              { name: "Plugin", cell: (v) => v.PluginID, sort: (v) => v.PluginID, wide: true },
               {
-                name: "Claims",
-                cell: (v) =>
-                  v.Claims?.find((claim) => claim.Waiting)?.Waiting ??
-                  `${v.CurrentWriters} writing, ${v.CurrentReaders} reading`,
+                name: "Capacity",
+                cell: (v) => (v.Capacity ? bytes(v.Capacity) : "not set"),
+                sort: (v) => v.Capacity,
                 wide: true,
+              },
+              { name: "State", cell: (v) => <Status of={v.Schedulable ? "ready" : "unavailable"} /> },
+              { name: "Used by", cell: (v) => <CsiUsers volume={v} />, wide: true },
+              {
+                name: "Actions",
+                cell: (v) => (
+                  <DeleteVolume name={v.ID} path={csiPath(v.ID, v.Namespace, "/delete")} allowed={allowed} />
+                ),
               },
             ]}
           />
@@ -142,7 +132,7 @@ function CsiPlugins() {
             empty={<Empty title="No CSI plugins" />}
             columns={[
               { name: "Plugin", cell: (p) => p.ID, sort: (p) => p.ID },
-              { name: "Provider", cell: (p) => p.Provider },
+              { name: "Provider", cell: (p) => p.Provider, wide: true },
               { name: "Healthy controllers", cell: (p) => `${p.ControllersHealthy} of ${p.ControllersExpected}` },
               { name: "Healthy nodes", cell: (p) => `${p.NodesHealthy} of ${p.NodesExpected}` },
             ]}
@@ -157,8 +147,7 @@ export default function Volumes() {
   const rights = useRights();
   return (
     <Page title="Volumes">
-      <HostVolumes />
-      {rights.anywhere("host-volume-read") && <DynamicVolumes />}
+      <NodeVolumes />
       {rights.anywhere("csi-list-volume", "csi-read-volume", "csi-mount-volume", "list-jobs") && <CsiVolumes />}
       {rights.has("plugin:list") && <CsiPlugins />}
     </Page>

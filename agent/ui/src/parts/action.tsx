@@ -12,6 +12,8 @@ export interface Field {
   required?: boolean;
   options?: string[];
   hint?: string;
+  /** In a dialog: whether it is asked for, given the other fields. */
+  when?: (values: Values) => boolean;
 }
 /** By the fields' names. A checkbox is "on" or absent. */
 export type Values = Partial<Record<string, string>>;
@@ -106,6 +108,7 @@ export const valuesOf = (form: HTMLFormElement) => Object.fromEntries(new FormDa
 function Dialog({ label, run, kind, ask, text, fields, done }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [state, setState] = useState<{ busy?: boolean; error?: string }>({});
+  const [values, setValues] = useState<Values>({});
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const submit = async (form: HTMLFormElement) => {
     setState({ busy: true });
@@ -121,6 +124,7 @@ function Dialog({ label, run, kind, ask, text, fields, done }: Props) {
   return (
     <dialog ref={dialog} aria-labelledby="question" onClose={() => question.set(undefined)}>
       <form
+        onChange={(event) => setValues(valuesOf(event.currentTarget))}
         onSubmit={(event) => {
           event.preventDefault();
           void submit(event.currentTarget);
@@ -128,9 +132,11 @@ function Dialog({ label, run, kind, ask, text, fields, done }: Props) {
       >
         <h2 id="question">{ask}</h2>
         {text && <p>{text}</p>}
-        {fields?.map((field) => (
-          <Input key={field.name} {...field} />
-        ))}
+        {fields
+          ?.filter((field) => field.when?.(values) ?? true)
+          .map((field) => (
+            <Input key={field.name} {...field} />
+          ))}
         {state.error && (
           <div class="notice bad lines" role="alert">
             {state.error}

@@ -1,3 +1,4 @@
+import { useUnhealthyAllocations } from "../api/services";
 import type { Allocation } from "../api/types";
 import { shortId, sum } from "../format";
 import { allocationStatus, isLive } from "../model/status";
@@ -10,6 +11,8 @@ const restarts = (alloc: Allocation) => sum(Object.values(alloc.TaskStates ?? {}
 /** `of` says whose they are, and so which column would be the same in every row. */
 export function Allocations({ allocs, of }: { allocs: Allocation[]; of: "job" | "node" }) {
   const [show] = useParameter("show");
+  const first = of === "job" ? allocs[0] : undefined;
+  const unhealthy = useUnhealthyAllocations(first && { ID: first.JobID, Namespace: first.Namespace });
   const current = allocs.filter((alloc) => isLive(alloc) || (alloc.DesiredStatus === "run" && !alloc.NextAllocation));
   const owner: Column<Allocation> =
     of === "job"
@@ -42,10 +45,10 @@ export function Allocations({ allocs, of }: { allocs: Allocation[]; of: "job" | 
             name: "Status",
             cell: (a) => (
               <>
-                <Status of={allocationStatus(a)} /> {a.DeploymentStatus?.Canary && <Status of="canary" />}
+                <Status of={allocationStatus(a, unhealthy)} /> {a.DeploymentStatus?.Canary && <Status of="canary" />}
               </>
             ),
-            sort: allocationStatus,
+            sort: (a) => allocationStatus(a, unhealthy),
           },
           owner,
           { name: "Version", cell: (a) => a.JobVersion ?? a.Job?.Version, wide: true },

@@ -219,3 +219,9 @@ export const Text = ({ label, children }: Children & { label: string }) => (
     {children}
   </pre>
 );
+
+export const Digest = ({ of }: { of: string }) => (
+  <span class="id" title={of}>
+    {of.slice(0, "sha256:".length + 12)}
+  </span>
+);

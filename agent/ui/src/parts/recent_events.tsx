@@ -3,6 +3,7 @@ import { token } from "../api/http";
 import { pause } from "../api/live";
 import { exchange } from "../api/socket";
 import type { Allocation, Deployment, Job, Node } from "../api/types";
+import { milliseconds } from "../format";
 import { nodeStatus, type Tone, toneOf } from "../model/status";
 import { allocationLink, jobLink, nodeLink } from "../router";
 import { useSignal } from "../signal";
@@ -25,6 +26,7 @@ interface Entry {
   text: string;
   tone: Tone;
   time?: number | string;
+  order?: number;
 }
 
 const KEPT = 12;
@@ -85,6 +87,9 @@ function describe({
   }
 }
 
+const newestFirst = (entries: [string, Entry][]) =>
+  entries.reverse().sort(([, a], [, b]) => (b.order ?? 0) - (a.order ?? 0));
+
 /** Starts with the events that the server still has, so the list is full when the page opens. */
 function useEvents(): [string, Entry][] {
   const [shown, show] = useState<[string, Entry][]>([]);
@@ -94,13 +99,18 @@ function useEvents(): [string, Entry][] {
     const entries = new Map<string, Entry>(); // oldest first
     let index = 0;
     let drawn = -1;
+    let latest: Entry["time"];
     const piece = (line: string) => {
       const batch = JSON.parse(line) as { Index?: number; Events?: StreamEvent[] };
       index = batch.Index ?? index;
       for (const event of batch.Events ?? []) {
         const entry = describe(event.Payload);
         const key = `${event.Key} ${entry?.text}`;
-        if (entry && !entries.has(key)) entries.set(key, entry);
+        if (entry && !entries.has(key)) {
+          // An event without a time of its own happened after those before it.
+          latest = milliseconds(entry.time) > milliseconds(latest) ? entry.time : latest;
+          entries.set(key, { ...entry, order: milliseconds(entry.time ?? latest) });
+        }
       }
       for (const key of [...entries.keys()].slice(0, -10 * KEPT)) entries.delete(key);
     };
@@ -115,7 +125,7 @@ function useEvents(): [string, Entry][] {
       }
     })();
     const timer = setInterval(() => {
-      if (drawn !== index) show([...entries].slice(-KEPT).reverse());
+      if (drawn !== index) show(newestFirst([...entries]).slice(0, KEPT));
       drawn = index;
     }, 500);
     return () => {

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { useParameter } from "../router";
 
 export interface Column<T> {
@@ -29,6 +29,8 @@ interface Props<T> {
   /** The column to sort by at first; "-" before its name reverses the order. */
   order?: string;
   selection?: Selection;
+  /** Is told the keys of the rows on the present page, joined by commas. */
+  onShow?: (keys: string) => void;
 }
 
 const PAGE = 50;
@@ -45,12 +47,14 @@ function sorted<T>(rows: T[], columns: Column<T>[], order: string): T[] {
 }
 
 /** A page has one table with sortable columns at most, because they share the parameter "sort". */
-export function Table<T>({ label, rows, columns, rowKey, empty, order: first = "", selection }: Props<T>) {
+export function Table<T>({ label, rows, columns, rowKey, empty, order: first = "", selection, onShow }: Props<T>) {
   const [order, setOrder] = useParameter("sort", first);
   const [wanted, setPage] = useState(0);
-  if (rows.length === 0) return <>{empty}</>;
   const page = Math.min(wanted, Math.floor((rows.length - 1) / PAGE));
   const shown = sorted(rows, columns, order).slice(page * PAGE, (page + 1) * PAGE);
+  const shownKeys = shown.map(rowKey).join();
+  useEffect(() => onShow?.(shownKeys), [onShow, shownKeys]);
+  if (rows.length === 0) return <>{empty}</>;
 
   const checkbox = (name: string, keys: string[]) => {
     const checked = keys.every((key) => selection?.keys.has(key));

@@ -9,6 +9,8 @@ export interface TerminalProps {
   alloc: string;
   task: string;
   command: string;
+  /** A job's id: `command` is then the name of one of the task's actions. */
+  actionOf?: string;
 }
 
 interface Frame {
@@ -22,8 +24,10 @@ interface Frame {
 const wordsOf = (command: string) =>
   Array.from(command.matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g), (match) => match[1] ?? match[2] ?? match[3]);
 
-function attach(terminal: Xterm, { alloc, task, command }: TerminalProps): () => void {
-  const path = api`/v1/client/allocation/${alloc}/exec?task=${task}&tty=true&ws_handshake=true&command=${JSON.stringify(wordsOf(command))}`;
+function attach(terminal: Xterm, { alloc, task, command, actionOf }: TerminalProps): () => void {
+  const path = actionOf
+    ? api`/v1/job/${actionOf}/action?allocID=${alloc}&task=${task}&action=${command}&tty=true&ws_handshake=true`
+    : api`/v1/client/allocation/${alloc}/exec?task=${task}&tty=true&ws_handshake=true&command=${JSON.stringify(wordsOf(command))}`;
   const socket = new WebSocket(socketUrl(inRegion(path)));
   const early: object[] = [{ version: 1, auth_token: token.value }];
   const send = (frame: object) => {
@@ -50,7 +54,7 @@ function attach(terminal: Xterm, { alloc, task, command }: TerminalProps): () =>
   };
 }
 
-export default function Terminal({ alloc, task, command }: TerminalProps) {
+export default function Terminal({ alloc, task, command, actionOf }: TerminalProps) {
   const box = useRef<HTMLDivElement>(null);
   useEffect(() => {
     const element = box.current;
@@ -67,7 +71,7 @@ export default function Terminal({ alloc, task, command }: TerminalProps) {
     terminal.attachCustomKeyEventHandler((event) => !(event.key === "Tab" && event.shiftKey));
     fit.fit();
     terminal.focus();
-    const detach = attach(terminal, { alloc, task, command });
+    const detach = attach(terminal, { alloc, task, command, actionOf });
     const observer = new ResizeObserver(() => fit.fit());
     observer.observe(element);
     return () => {
@@ -75,7 +79,7 @@ export default function Terminal({ alloc, task, command }: TerminalProps) {
       detach();
       terminal.dispose();
     };
-  }, [alloc, task, command]);
+  }, [alloc, task, command, actionOf]);
   return (
     <div class="text">
       <div class="terminal-box" ref={box} />

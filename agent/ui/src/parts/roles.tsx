@@ -1,0 +1,95 @@
+import { api, put, remove } from "../api/http";
+import { useLive } from "../api/live";
+import type { List } from "../api/types";
+import { commaList } from "../format";
+import { Action, type Field, type Values } from "./action";
+import { Card, Empty, Loaded } from "./basics";
+import { Table } from "./table";
+
+interface Role {
+  ID: string;
+  Name: string;
+  Description: string;
+  Policies: List<{ Name: string }>;
+}
+
+const fields = (role?: Role): Field[] => [
+  { name: "name", label: "Name", required: true, value: role?.Name },
+  { name: "description", label: "Description", value: role?.Description },
+  {
+    name: "policies",
+    label: "Policies",
+    required: true,
+    hint: "Separated by commas",
+    value: role?.Policies?.map((policy) => policy.Name).join(", "),
+  },
+];
+
+const roleOf = ({ name, description, policies }: Values) => ({
+  Name: name,
+  Description: description,
+  Policies: commaList(policies).map((Name) => ({ Name })),
+});
+
+export function Roles({ allowed }: { allowed: boolean }) {
+  const create = (
+    <Action
+      label="Create"
+      kind="primary"
+      allowed={allowed}
+      ask="Create a role"
+      fields={fields()}
+      run={(values) => put("/v1/acl/role", roleOf(values))}
+    />
+  );
+  const actions = (role: Role) => (
+    <>
+      <Action
+        label="Edit"
+        allowed={allowed}
+        ask={`Edit ${role.Name}`}
+        fields={fields(role)}
+        run={(values) => put(api`/v1/acl/role/${role.ID}`, { ID: role.ID, ...roleOf(values) })}
+      />{" "}
+      <Action
+        label="Delete"
+        kind="danger"
+        allowed={allowed}
+        ask={`Delete role ${role.Name}?`}
+        text="Tokens that have it lose its rights at once."
+        run={() => remove(api`/v1/acl/role/${role.ID}`)}
+      />
+    </>
+  );
+
+  return (
+    <Card title="Roles" actions={create}>
+      <Loaded live={useLive<List<Role>>("/v1/acl/roles")} what="roles">
+        {(rows) => (
+          <Table
+            label="List of roles"
+            rows={rows ?? []}
+            rowKey={(r) => r.ID}
+            order="Name"
+            empty={<Empty title="No roles">A role gives one name to several policies.</Empty>}
+            columns={[
+              { name: "Name", cell: (r) => r.Name, sort: (r) => r.Name },
+              {
+                name: "Policies",
+                cell: (r) => (
+                  <span class="row">
+                    {r.Policies?.map(({ Name }) => (
+                      <a href={api`administration/policies/${Name}`}>{Name}</a>
+                    ))}
+                  </span>
+                ),
+              },
+              { name: "Description", cell: (r) => r.Description, wide: true },
+              { name: "Actions", cell: actions },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
