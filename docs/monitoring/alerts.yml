@@ -37,6 +37,11 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.host }} has under 5% of its memory available" }
+      - alert: SteppeJobCondition
+        expr: steppe_job_conditions{severity="critical"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "Job {{ $labels.exported_job }}: {{ $labels.kind }}. See steppe health" }
       - alert: SteppeJobNotPlaced
         expr: nomad_nomad_job_summary_queued > 0
         for: 10m

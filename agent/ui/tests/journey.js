@@ -86,7 +86,7 @@ const steps = {
     await see("All allocations can be placed");
     await see('+     command: "/bin/sh"');
     await press("Run");
-    await see("1 of 1 healthy");
+    await see("1 of 1 deployed");
     await status("running");
     await see(`web ${MARKUP}`);
     await see(`meta ${MARKUP}`);
@@ -125,7 +125,7 @@ const steps = {
   async "it is scaled, and the logs of both instances are merged"() {
     await follow("web");
     await confirm("Scale", { Count: "2" });
-    await see("2 of 2 healthy");
+    await see("2 of 2 deployed");
     await tab("Logs");
     for (const alloc of await running()) await see(`${alloc.ID.slice(0, 8)} grüße`);
   },
@@ -136,11 +136,12 @@ const steps = {
     await page.getByLabel("Variables").fill('script = "echo no database >&2; exit 3"');
     await press("Plan");
     await press("Run");
-    await see(/Task “server” (failed|keeps failing) on (node-1|rig-2).*: it exited with code 3\./);
+    await see('Task "server" exited with code 3.');
+    await see("no database");
     await status("failing");
     await page.emulateMedia({ colorScheme: "dark" });
     await accessible();
-    await follow("Read its error output");
+    await follow("Read its output");
     await see("no database");
   },
   async "it is reverted"() {
@@ -150,15 +151,19 @@ const steps = {
     await accessible();
     await confirm("Revert");
     await see("Deployment of version 3");
-    await see("2 of 2 healthy");
+    await see("2 of 2 deployed");
   },
   async "a job that cannot be placed names the reasons and the nodes"() {
     const constraint = 'constraint {\n attribute = "${meta.rack}"\n value = "r1"\n}';
     await runJob(small("huge", constraint).replace("config {", "resources { memory = 4194304 }\nconfig {"));
     await menu("Overview");
-    await see("no node can take it");
+    await see("cannot be placed");
     await accessible();
     await follow("huge");
+    await see("it needs 4194304 MiB of memory");
+    await press("Edit");
+    await see('job "huge"');
+    await press("Plan");
     await see(
       "1 node does not meet the constraint ${meta.rack} = r1 (rig-2); 1 node does not have 4 TiB of memory free (node-1).",
     );
@@ -195,7 +200,9 @@ const steps = {
     await follow(`web ${MARKUP}`);
     await press("Start");
     await status("running");
+    await see("2 of 2 deployed");
     await confirm("Restart");
+    await see(/[01] of 2 restarted/);
   },
   async "canaries are promoted"() {
     const Job = await call("GET", "/v1/job/web");
@@ -205,7 +212,7 @@ const steps = {
     await status("needs promotion");
     await see("1 of 2 healthy");
     await confirm("Promote");
-    await see("2 of 2 healthy");
+    await see("2 of 2 deployed");
   },
   async "a job is dispatched"() {
     await runJob(small("report", 'type = "batch"\nparameterized { meta_required = ["day"] }'));
@@ -229,6 +236,25 @@ const steps = {
     await see("••••");
     await press("Show values");
     await see("sesame");
+  },
+  async "a key is created, edited and deleted"() {
+    await menu("Keys");
+    await confirm("Create", { Key: "shop/motto", Value: "old" });
+    await follow("shop/motto");
+    await confirm("Edit", { Value: `grüße ${MARKUP}` });
+    await press("Show");
+    await see(`grüße ${MARKUP}`);
+    await confirm("Delete");
+    await see("No keys");
+  },
+  async "a volume is created, listed once and deleted"() {
+    await menu("Volumes");
+    await confirm("Create", { "Name(?!space)": "scratch" });
+    const row = page.getByRole("row").filter({ hasText: "scratch" });
+    await row.getByText(/\d (Ki)?B$/).waitFor();
+    assert.equal(await row.count(), 1);
+    await confirm("Delete", { Name: "scratch" });
+    await row.waitFor({ state: "detached" });
   },
   async "a lost connection is shown, and recovered from"() {
     await menu("Namespaces");
@@ -287,7 +313,7 @@ const steps = {
     await see("Continue with sso");
     await openJob();
     await press("Continue with sso");
-    await see("2 of 2 healthy");
+    await see("2 of 2 deployed");
     await until("Scale is enabled", () => button("Scale").isEnabled());
     for (const name of ["Stop", "Restart", "Edit"]) assert(await button(name).isDisabled(), name);
     await tab("Logs");

@@ -2,7 +2,7 @@
 import { agent, call, launch, openPage, person, rootToken, runJob, until } from "./browser.js";
 import { photograph } from "./screenshots.js";
 
-const job = (id, script, { top = "", group = "", memory = 64 } = {}) => `job "${id}" {
+const job = (id, script, { top = "", group = "", task = "", memory = 64 } = {}) => `job "${id}" {
   ${top}
   group "app" {
     ${group}
@@ -12,6 +12,7 @@ const job = (id, script, { top = "", group = "", memory = 64 } = {}) => `job "${
         command = "/bin/sh"
         args    = ["-c", "${script}"]
       }
+      ${task}
       resources { memory = ${memory} }
     }
   }
@@ -21,6 +22,34 @@ const QUICK = 'update {\n min_healthy_time = "1s"\n max_parallel = 4\n}';
 const storefront = (count) =>
   job("storefront", SERVES, { top: QUICK, group: `count = ${count}\nnetwork {\n port "http" {}\n}` });
 
+const service = (name, path) => `count = 2
+network {
+  port "http" {}
+}
+service {
+  name     = "${name}"
+  port     = "http"
+  provider = "nomad"
+  tags     = ["public"]
+  check {
+    type     = "http"
+    path     = "${path}"
+    interval = "1s"
+    timeout  = "5s"
+  }
+}
+volume "uploads" {
+  type   = "host"
+  source = "uploads"
+}`;
+const HTTPD = "touch local/ready; exec busybox httpd -f -p $NOMAD_ADDR_http -h local";
+const ACTION = 'action "reindex" {\n command = "/bin/sh"\n args = ["-c", "echo $((6*7)) pages"]\n}';
+const SLOW = 'update { min_healthy_time = "20s" }';
+
+await runJob(job("wiki", HTTPD, { top: SLOW, group: service("wiki", "/ready"), task: ACTION }));
+await runJob(job("search", HTTPD, { top: QUICK, group: service("search", "/raedy") }));
+await call("PUT", "/v1/keys", { key: "shop/features/dark-mode", value: btoa("on") });
+await call("PUT", "/v1/volume/host/create", { Volume: { Name: "pgdata", PluginID: "mkdir" } });
 await runJob(storefront(3));
 await runJob(job("checkout", "exec sleep 900", { top: QUICK, group: "count = 2" }));
 await runJob(job("log-shipper", "exec sleep 900", { top: 'type = "system"' }));
@@ -29,6 +58,7 @@ await runJob(
 );
 await runJob(job("train-model", "true", { top: 'type = "batch"', memory: 512 << 10 }));
 await runJob(job("backup", "true", { top: 'type = "batch"\nperiodic { crons = ["0 3 * * *"] }' }));
+await call("PUT", "/v1/job/backup/periodic/force");
 await call("PUT", "/v1/namespace/research", { Name: "research", Description: "Experiments on the GPU rigs" });
 await call("PUT", "/v1/var/nomad/jobs/checkout", { Items: { db_user: "shop", db_password: "sesame" } });
 await call("PUT", "/v1/acl/policy/deploy", {
@@ -47,22 +77,24 @@ const rig = (await call("GET", "/v1/nodes")).find((node) => node.Name === "rig-2
 
 const browser = await launch();
 const { page, errors } = await openPage(browser);
-const { press, see } = person(page);
+const { confirm, press, see } = person(page);
 // Name: address, a text that shows when the page is complete, and what to do first.
 const PAGES = {
   "sign-in": ["", "steppe acl bootstrap"],
   jobs: ["jobs", "storefront"],
   run: ["jobs/run", "resources"],
   plan: ["jobs/run", "Plan for", () => press("Plan")],
-  job: ["jobs/storefront@default", "4 of 4 healthy"],
+  job: ["jobs/storefront@default", "4 of 4 deployed"],
   dialog: ["jobs/storefront@default", "Scale group", () => press("Scale")],
   failing: ["jobs/mailer@default", "exited with code"],
-  unplaced: ["jobs/train-model@default", "rig-2"],
-  periodic: ["jobs/backup@default", "Nothing launched"],
+  unplaced: ["jobs/train-model@default", "MiB of memory"],
+  periodic: ["jobs/backup@default", "complete"],
   logs: ["jobs/storefront@default/logs", "GET /products"],
   versions: ["jobs/storefront@default/versions", "Count"],
   definition: ["jobs/storefront@default/definition", 'job "storefront"'],
-  "job-services": ["jobs/storefront@default/services", "declares no"],
+  "job-services": ["jobs/search@default/services", "404 Not Found"],
+  action: ["jobs/wiki@default", "42 pages", () => confirm("Run")],
+  restart: ["jobs/wiki@default", "of 2 restarted", () => see("2 of 2 deployed").then(() => confirm("Restart"))],
   evaluations: ["jobs/train-model@default/evaluations", "blocked"],
   allocation: [`allocations/${alloc}`, "of 64 MiB"],
   files: [`allocations/${alloc}/files?path=/alloc/logs`, "main.stdout.0"],
@@ -71,13 +103,33 @@ const PAGES = {
     "secrets",
     () => press("Connect").then(() => page.getByLabel("Terminal input").pressSequentially("ls\n")),
   ],
-  nodes: ["clients", "rig-2"],
+  nodes: ["clients", "% of"],
   gpus: ["clients/gpus", "83 °C"],
   node: [`clients/${rig}`, "83 °C"],
   attributes: [`clients/${rig}/attributes`, "kernel.name"],
   rollouts: ["rollouts", "No machine is waiting"],
-  services: ["services", "Services"],
-  volumes: ["storage", "uploads"],
+  "agent-log": [`clients/${rig}/log`, "node is registered"],
+  services: ["services", "0/2"],
+  intentions: [
+    "services/intentions",
+    "storefront → wiki",
+    () => confirm("Create", { Source: "storefront", Destination: "wiki" }),
+  ],
+  service: ["services/wiki@default", "200 OK"],
+  health: ["health", "cannot reach the relay"],
+  "new-target": [
+    "health/notifications",
+    "Chat ID",
+    () => press("Add").then(() => page.getByLabel("Type").selectOption("telegram")),
+  ],
+  notifications: [
+    "health/notifications",
+    "was delivered",
+    () => confirm("Add", { Name: "phone", URL: process.env.RECEIVER }).then(() => press("Test")),
+  ],
+  keys: ["keys", "dark-mode"],
+  key: ["keys?key=shop/features/dark-mode", "2 B", () => press("Show")],
+  volumes: ["storage", "wiki.app[0]"],
   variables: ["variables", "nomad/jobs/checkout"],
   variable: ["variables/var/nomad/jobs/checkout@default", "db_user"],
   "new-variable": ["variables/new", "Add an item"],
@@ -86,8 +138,9 @@ const PAGES = {
   tokens: ["administration", "deploy"],
   policies: ["administration/policies", "Runs jobs"],
   policy: ["administration/policies/deploy", "write"],
+  roles: ["administration/roles", "developers", () => confirm("Create", { Name: "developers", Policies: "deploy" })],
   token: ["settings/tokens", "Sign out"],
-  overview: ["", "no node can take it"],
+  overview: ["", "cannot be placed"],
 };
 
 for (const [name, [path, text, prepare]] of Object.entries(PAGES)) {

@@ -15,7 +15,11 @@ export async function photograph(page, name) {
       // Each theme and each size once.
       if ((size === "phone") === (colorScheme === "dark")) findings.push(...(await accessibilityFindings(page)));
     }
-    if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth))
+    if (
+      await page.evaluate(() =>
+        [...document.querySelectorAll("html, .scroll")].some((one) => one.scrollWidth > one.clientWidth),
+      )
+    )
       findings.push(`${name} is too wide for a ${size}`);
   }
   return findings;

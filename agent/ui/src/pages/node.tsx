@@ -164,7 +164,9 @@ export default function NodePage({ path: [id = "", tab = ""] }: PageProps) {
         {(node) =>
           tab === "attributes" ? (
             <Attributes node={node} />
-          ) : tab === "log" ? <AgentLog node={node.ID} /> : tab === "images" ? (
+          ) : tab === "log" ? (
+            <AgentLog node={node.ID} />
+          ) : tab === "images" ? (
             <ContainerImages node={node} />
           ) : tab === "machine" ? (
             <MachineDetails node={node} />

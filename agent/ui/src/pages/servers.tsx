@@ -62,6 +62,7 @@ export default function Servers() {
           )}
         </Loaded>
       </Card>
-{mayReadLog && <AgentLog />}</Page>
+      {mayReadLog && <AgentLog />}
+    </Page>
   );
 }

@@ -9,11 +9,18 @@ export function AgentLog({ node = "" }: { node?: string }) {
   const live = useLive<{ Lines: string[] }>(api`/v1/agent/log?node_id=${node}`, { poll: 2000 });
   const [filter] = useParameter("filter");
   return (
-    <Card title={node ? "The agent's log" : "Log of the agent that serves this page"} actions={<Search name="filter" label="Filter lines" />}>
+    <Card
+      title={node ? "The agent's log" : "Log of the agent that serves this page"}
+      actions={<Search name="filter" label="Filter lines" />}
+    >
       <Loaded live={live} what="the agent's log">
         {({ Lines }) => (
           <>
-            <Text label="Log">{Lines.filter((line) => matches(filter, line)).reverse().join("\n") || "No line matches."}</Text>
+            <Text label="Log">
+              {Lines.filter((line) => matches(filter, line))
+                .reverse()
+                .join("\n") || "No line matches."}
+            </Text>
             <small>The last {Lines.length} lines, newest first.</small>
           </>
         )}
