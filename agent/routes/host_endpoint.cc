@@ -254,7 +254,8 @@ io::Task<Outcome<>> HostEndpoint::host(const schema::AgentRequest&, const Call&,
 
 namespace {
 
-io::Task<Outcome<>> recent_log(LogTap& tap, const schema::AgentLogRequest&, const Call&, schema::AgentLogReply& reply) {
+io::Task<Outcome<>> recent_log(LogTap& tap, const schema::AgentLogRequest&, const endpoint::Call&,
+                               schema::AgentLogReply& reply) {
   for (const std::string& line : tap.recent()) reply.add_lines(to_utf8(trim(line)));
   co_return Outcome<>();
 }

@@ -7,6 +7,8 @@
 #include "agent/gotemplate/render.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"
+#include "init/base/rng.h"
+#include "init/json/writer.h"
 
 namespace steppe::client {
 namespace {
@@ -56,6 +58,19 @@ TEST_F(TemplateVariables, AMissingItemIsNotedOnlyWhenItIsPrinted) {
   EXPECT_EQ(reads.missing_item, "");
   EXPECT_EQ(shown(R"({{ with nomadVar "db" }}{{ .psas }}{{ end }})"), "");
   EXPECT_TRUE(reads.missing_item.contains("db had no item \"psas\"")) << reads.missing_item;
+}
+
+TEST(EnvFile, WhatToJsonWritesIsReadBack) {
+  constexpr std::string_view kAwkward = "\"'\\ #\n\t$=an";
+  SeededRng rng(1);
+  for (int round = 0; round < 500; ++round) {
+    std::string value(rng.below(12), ' ');
+    for (char& c : value) c = kAwkward[rng.below(kAwkward.size())];
+
+    std::string line = "A=";
+    json::append_quoted(&line, value);
+    EXPECT_EQ(parse_env_file(line + ":1 # note").value().at("A"), value + ":1");
+  }
 }
 
 TEST(EnvFile, QuotedAndBarePartsAreJoined) {

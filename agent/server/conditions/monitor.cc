@@ -45,7 +45,9 @@ void Monitor::mark_job(const state::Snapshot& snapshot, std::string_view space, 
 
   const auto job = snapshot.job(space, id);
   const bool is_run = job && !job->parent_id().empty() && !job->periodic() && snapshot.job(space, job->parent_id());
-  marked_.insert(is_run ? Subject::job(space, job->parent_id()) : last_job_);
+  if (is_run) marked_.insert(Subject::job(space, job->parent_id()));
+  // A run has conditions of its own from the time when its parent was purged.
+  if (!is_run || !tracker_.active_of(last_job_).empty()) marked_.insert(last_job_);
 }
 
 void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change) {

@@ -1,5 +1,7 @@
 #include "agent/server/notifications/notifier.h"
 
+#include <fstream>
+
 #include "agent/schema/codec.h"
 #include "agent/server/conditions/test_watched_cluster.h"
 #include "agent/server/notifications/presets.h"
@@ -110,6 +112,26 @@ TEST_F(Notifications, BadTargetsAreRefused) {
     EXPECT_EQ(refusal.http_status(), 400) << json;
     EXPECT_TRUE(refusal.message().contains(expected)) << refusal.message();
   }
+}
+
+TEST(StoredRows, ThoseOfTheFirstVersionAreRead) {
+  std::map<std::string, std::string> rows;
+  std::ifstream file("tests/data/conditions-1.tsv");
+  for (std::string type, value; file >> type >> value;) rows[type] = unhex(value).value();
+
+  Target target;
+  schema::Notification message;
+  schema::RollingRestart restart;
+  ASSERT_TRUE(target.settings.ParseFromString(rows["NotificationTarget"]));
+  ASSERT_TRUE(target.secrets.ParseFromString(rows["NotificationSecrets"]));
+  ASSERT_TRUE(message.add_ended()->ParseFromString(rows["Condition"]));
+  ASSERT_TRUE(restart.ParseFromString(rows["RollingRestart"]));
+
+  const Post post = compose(target, message, {}).value();
+  EXPECT_TRUE(wants(target.settings, message.ended(0)));
+  EXPECT_EQ(post.url, "https://chat.example/bot1/sendMessage");
+  EXPECT_TRUE(post.body.contains("[resolved] job backup: The last run failed."));
+  EXPECT_EQ(restart.restarts_before().at("web"), 3U);
 }
 
 TEST(Presets, NamesStayTextAndLongListsAreCut) {
