@@ -43,6 +43,7 @@ inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(
 inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
 inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
 inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
+inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 
 inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing, kServiceStarting, kPortUnpublished,
@@ -50,6 +51,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing, kServiceStar
                                   kDeploymentFailed, kRunFailed,    kRestartFailed,   kNodeDown,
                                   kNodeDisconnected, kNodeFull,     kDiskFailing,     kDeviceUnhealthy,
                                   kServerDown,       kQuorumAtRisk, kRolloutPaused,   kCertificateExpiring,
-                                  kBackupStale};
+                                  kChannelFailing,   kBackupStale};
 
 }  // namespace steppe::conditions

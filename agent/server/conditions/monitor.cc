@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/rollout/channel_state.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/conditions/cluster_conditions.h"
 #include "agent/server/conditions/stored_set.h"
@@ -105,6 +106,7 @@ void Monitor::begin_epoch() {
 
   marked_index_ = snapshot.index();
   examined_index_ = 0;
+  read_again_at_ = core_.loop.now();
   following_ = true;
   ++epoch_;
 }
@@ -148,13 +150,20 @@ void Monitor::update_cluster() {
   const MonoTime now = core_.loop.now();
   const WallTime wall = core_.loop.wall();
 
-  // There is a row for each agent, so they are not read in every pass.
+  // These two read a row for each agent, which is too much for every pass.
+  const bool due = now >= read_again_at_;
   const uint64_t index = snapshot.item_index(server::kCertificateItems);
-  if (std::exchange(certificates_index_, index) != index || now - certificates_read_ > std::chrono::minutes(1)) {
+  if (std::exchange(certificates_index_, index) != index || due)
     certificates_ = server::expiring_certificates(snapshot, wall);
-    certificates_read_ = now;
+  if (due) {
+    channel_problem_ = rollout::describe_channel(snapshot, wall).problem();
+    read_again_at_ = now + std::chrono::minutes(1);
   }
-  tracker_.update(examine_cluster(snapshot, members_(), certificates_, wall), now, wall);
+
+  Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
+  if (!channel_problem_.empty())
+    findings.add(kChannelFailing, "", {"machines get no updates: " + channel_problem_, "see `steppe channel status`"});
+  tracker_.update(std::move(findings), now, wall);
 }
 
 io::Task<void> Monitor::run(std::stop_token stop) {

@@ -59,7 +59,8 @@ class Monitor {
 
   std::vector<server::ExpiringCertificate> certificates_;
   uint64_t certificates_index_ = 0;
-  MonoTime certificates_read_;
+  std::string channel_problem_;
+  MonoTime read_again_at_;
 
   bool following_ = false;  // every entry since begin_epoch() was seen as the leader
   uint64_t epoch_ = 0, examinations_ = 0;
