@@ -6,13 +6,17 @@
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/cluster/commands.h"
 #include "agent/cli/container/commands.h"
+#include "agent/cli/data/commands.h"
+#include "agent/cli/core/denial.h"
 #include "agent/cli/files/commands.h"
+#include "agent/cli/health/commands.h"
 #include "agent/cli/intention/commands.h"
 #include "agent/cli/intention/connect_commands.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/node/commands.h"
 #include "agent/cli/operator/commands.h"
+#include "agent/cli/secure/commands.h"
 #include "agent/cli/tenancy/commands.h"
 #include "agent/cli/volume/commands.h"
 #include "agent/cli/core/shared_flags.h"
@@ -32,19 +36,24 @@ std::vector<Command> make_commands() {
   add_alloc_commands(all);
   add_cluster_commands(all);
   add_container_commands(all);
+  add_data_commands(all);
   add_files_commands(all);
+  add_health_command(all);
+  add_notify_commands(all);
   add_intention_commands(all);
   add_connect_commands(all);
   add_job_commands(all);
   add_machine_commands(all);
   add_node_commands(all);
   add_operator_commands(all);
+  add_secure_commands(all);
   add_tenancy_commands(all);
   add_volume_commands(all);
   for (Command& command : all) {
     const bool asks_agent = command.run != nullptr && command.run != machine_configure && command.run != machine_validate;
     if (command.name.starts_with("machine ") && asks_agent) command.flags.push_back({"node", kText, "the machine of this node, by name or id"});
   }
+  std::ranges::move(channel_commands(), std::back_inserter(all));
   std::ranges::move(netboot_commands(), std::back_inserter(all));
   std::ranges::move(rollout_commands(), std::back_inserter(all));
   std::ranges::sort(all, {}, &Command::name);
@@ -211,7 +220,9 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     const Result<> aimed = co_await aim_at_machine(context, flags->text("node"));
     if (!aimed.ok()) co_return fail(context, "finding the node", aimed.error());
   }
-  co_return co_await command.run(context, *flags);
+  const int code = co_await command.run(context, *flags);
+  if (code != 0) co_await explain_denial(context);
+  co_return code;
 }
 
 }  // namespace steppe::cli

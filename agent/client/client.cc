@@ -7,6 +7,7 @@
 #include "agent/client/containers/container_host.h"
 #include "agent/client/context/leftovers.h"
 #include "agent/client/context/node_volumes.h"
+#include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/node_class.h"
@@ -67,7 +68,7 @@ io::Task<Result<>> Client::open() {
   for (const auto& [key, value] : draft_->meta()) configured_meta_[key] = value;
   Result<MetaChanges> changes = co_await read_meta_changes(loop_, state_dir);
   if (changes.ok()) meta_changes_ = *std::move(changes);
-  else logger_.error("what changed of the node's metadata cannot be read; starting without it", {{"error", changes.error()}});
+  else logger_.error("the node's dynamic metadata cannot be read; starting without it", {{"error", changes.error()}});
   fill_meta(*draft_);
   draft_->set_computed_class(model::computed_class(*draft_));
   context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, *alloc_root_, config_.alloc_dir, config_.region,
@@ -83,7 +84,9 @@ io::Task<Result<>> Client::open() {
                        .networks = config_.networks != nullptr ? config_.networks : config_.containers,
                        .services = config_.services,
                        .devices = config_.devices,
-                       .docker_sockets = config_.docker_sockets});
+                       .docker_sockets = config_.docker_sockets,
+                       .logs = config_.logs});
+  if (config_.logs != nullptr) context_->before_removal = std::bind_front(&LogKeeper::before_removal, config_.logs);
   context_->servers = &servers_;
   context_->disk_patience = config_.disk_patience;
   if (config_.containers != nullptr) context_->container_roots = config_.containers->data_root() + "/roots";
@@ -262,7 +265,7 @@ io::Task<void> Client::restore() {
     allocs_[id] = std::move(runner);
     dirty_.insert(id);
   }
-  if (!allocs_.empty()) logger_.info("took hold of allocs", {{"count", allocs_.size()}});
+  if (!allocs_.empty()) logger_.info("restored allocations", {{"count", allocs_.size()}});
 }
 
 // ---- Registration and heartbeats ----
@@ -477,8 +480,8 @@ io::Task<void> Client::clear_leftovers_once(std::set<std::string> wanted) {
   if (config_.containers != nullptr && found.problems.empty()) co_await config_.containers->release_all_but(std::move(known));
   if (config_.volumes != nullptr) config_.volumes->allocs_known();
   for (const std::string& id : found.tasks) logger_.warn("ended a task that an earlier agent left and nobody knows", {{"task", id}});
-  for (const std::string& id : found.directories) logger_.info("removed the directory of an alloc that nobody knows", {{"alloc_id", id}});
-  for (const std::string& what : found.problems) logger_.warn("leftovers are not cleared away", {{"error", what}});
+  for (const std::string& id : found.directories) logger_.info("removed the directory of an unknown allocation", {{"alloc_id", id}});
+  for (const std::string& what : found.problems) logger_.warn("cleanup after an earlier agent failed", {{"error", what}});
 }
 
 // What the servers no longer list was collected there, unless their history has changed: it vanishes here, too.
@@ -515,6 +518,7 @@ io::Task<void> Client::destroy(std::string alloc_id) {
 // ---- Updates ----
 
 void Client::mark(const std::string& alloc_id) {
+  if (config_.logs != nullptr) config_.logs->alloc_changed(alloc_id);
   dirty_.insert(alloc_id);
   dirty_event_.set();
 }

@@ -1,4 +1,5 @@
 #include "agent/config/fields.h"
+#include "agent/config/log_settings.h"
 
 namespace steppe::config {
 namespace {
@@ -24,6 +25,13 @@ void describe_acl(Fields& f, Acl& acl) {
   f.duration("token_max_expiration_ttl", acl.token_max_expiration_ttl);
   f.secret("replication_token", acl.replication_token);
   f.integer("bootstrap_reset", acl.bootstrap_reset);
+}
+
+void describe_cluster(Fields& f, Cluster& cluster) {
+  f.flag("enabled", cluster.enabled);
+  f.flag("create", cluster.create);
+  f.secret("join_token", cluster.join_token);
+  f.secret("bootstrap_token", cluster.bootstrap_token);
 }
 
 void describe_tls(Fields& f, Tls& tls) {
@@ -127,6 +135,7 @@ void describe_logging(Fields& f, AgentConfig& config) {
   f.integer("log_rotate_max_files", config.log_rotate_max_files);
   f.flag("enable_syslog", config.enable_syslog);
   f.text("syslog_facility", config.syslog_facility);
+  f.block("logs", [&](Fields& in) { describe_logs_block(in, config.logs); });
 }
 
 }  // namespace
@@ -159,6 +168,7 @@ void describe(Fields& f, AgentConfig& config) {
   f.block("client", [&](Fields& in) { describe_client(in, config.client); });
   f.block("acl", [&](Fields& in) { describe_acl(in, config.acl); });
   f.block("tls", [&](Fields& in) { describe_tls(in, config.tls); });
+  f.block("cluster", [&](Fields& in) { describe_cluster(in, config.cluster); });
   f.block("telemetry", [&](Fields& in) { describe_telemetry(in, config.telemetry); });
   f.block("limits", [&](Fields& in) { describe_limits(in, config.limits); });
   f.block("ui", [&](Fields& in) { describe_ui(in, config); });

@@ -13,10 +13,12 @@
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/http/api.h"
 #include "agent/http/server.h"
+#include "agent/logs/forward/host_feeds.h"
 #include "agent/machine/appliance.h"
 #include "agent/machine/cluster_clock.h"
 #include "agent/machine/machine_api.h"
 #include "agent/main/agent_endpoint.h"
+#include "agent/main/certificates.h"
 #include "agent/main/client_role.h"
 #include "agent/main/cluster_role.h"
 #include "agent/routes/dual_stack.h"
@@ -101,6 +103,8 @@ class Agent {
 
  private:
   Result<> open_logs();
+  std::string forwarding_dir() const { return settings_.data_dir + "/log-forwarding"; }
+  io::Task<void> forward_logs(std::stop_token stop);
   Result<> make_places();
   void name_addresses();
   std::string address_for_neighbours() const;
@@ -117,9 +121,11 @@ class Agent {
   void fail(const Error& error);
   void reload();
   Result<> renew_certificates(const Settings& fresh);
+  io::Task<void> keep_certificates(std::stop_token stop);
 
   Settings settings_;
   std::shared_ptr<LogTap> sink_;
+  logs::HostFeeds host_logs_{settings_.logs.receivers};
   log::Logger logger_;
   std::unique_ptr<io::EpollLoop> loop_;
   std::unique_ptr<Signals> signals_;
@@ -144,6 +150,7 @@ class Agent {
   std::unique_ptr<http::Api> api_;
   std::unique_ptr<http::Server> http_;
   std::optional<tls::ServerIdentity> identity_;  // of the API
+  enrollment::CertificateLife certificate_;
   io::Address http_address_;
   bool failing_ = false;
   bool leaves_ = false;  // the cluster, by the signal that ends it
@@ -151,6 +158,7 @@ class Agent {
 
 Result<> Agent::open_logs() {
   sink_->set_level(settings_.log_level);
+  for (const auto& sink : host_logs_.sinks()) sink_->add_sink(count_repeated_warnings(sink));
   if (!settings_.log_file.path.empty()) {
     // An agent that ran while the key had no effect still starts.
     auto file = open_log_file(settings_.log_file, settings_.log_format, io::system_clock().wall());
@@ -162,6 +170,11 @@ Result<> Agent::open_logs() {
     sink_->add_sink(count_repeated_warnings(std::move(syslog)));
   }
   return {};
+}
+
+io::Task<void> Agent::forward_logs(std::stop_token stop) {
+  logs::ForwardContext context{*loop_, *network_, io::system_rng(), logger_, host_logs_.counters(), settings_.name, forwarding_dir()};
+  co_await host_logs_.run(context, std::move(stop));
 }
 
 Result<> Agent::make_places() {
@@ -202,7 +215,7 @@ void Agent::name_addresses() {
 
 Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& environment) {
   STEPPE_TRY_VOID(open_logs());
-  if (Result<> raised = kernel::raise_open_files(); !raised.ok()) logger_.warn("few tasks and connections fit", {{"error", raised.error()}});
+  if (Result<> raised = kernel::raise_open_files(); !raised.ok()) logger_.warn("the open file limit allows few tasks and connections", {{"error", raised.error()}});
   STEPPE_TRY_VOID(make_places().wrap("data directory"));
   name_addresses();
   if (settings_.client) STEPPE_TRY_VOID(find_introduction(settings_.join, settings_.state_dir));
@@ -213,7 +226,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   tokens_.attach(router_, acl_records_ ? &*acl_records_ : nullptr);
   if (settings_.machine_open) dispatcher_.open_machine_verbs();
   if (settings_.client) {
-    const ClientRole::Places places{settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run"};
+    const ClientRole::Places places{settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run", forwarding_dir(), host_logs_};
     STEPPE_TRY(client_, ClientRole::create(settings_, places, host_environment(environment, settings_.options), logger_, router_).wrap("client"));
     client_->add_methods(dispatcher_);
     client_->on_servers([this](std::vector<std::string> servers) {
@@ -229,6 +242,8 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
     measured.client = std::bind_front(&ClientRole::metrics, client_.get());
     measured.update_client = std::bind_front(&ClientRole::update_metrics, client_.get());
   }
+  measured.forwarding = [this](telemetry::Report& into) { host_logs_.counters().report(into); };
+  if (const auto* monitor = cluster_->conditions()) measured.conditions = std::bind_front(&conditions::Monitor::report, monitor);
   metrics_endpoint_.emplace(settings_.telemetry, settings_.name, std::move(measured));
   serve_rights(*loop_, dispatcher_);
   processes_ = io::make_posix_processes(*loop_);
@@ -338,14 +353,22 @@ Result<> Agent::renew_certificates(const Settings& fresh) {
   if (of_api && identity_) identity_->become(*of_api);
   else if (of_api) identity_ = of_api;
   if ((identity_ && !of_api) || (!settings_.join.authority.empty() && !among_agents)) logger_.warn("tls stays on until the agent is restarted");
+  if (among_agents || of_api) certificate_ = certificate_life(fresh);
   return {};
+}
+
+io::Task<void> Agent::keep_certificates(std::stop_token stop) {
+  certificate_ = certificate_life(settings_);
+  return watch_certificates({*loop_, *network_, logger_, metrics_, router_, settings_, cluster_->server(), client_.get(), certificate_,
+                             std::bind_front(&Agent::renew_certificates, this)},
+                            std::move(stop));
 }
 
 void Agent::reload() {
   Result<Settings> fresh = reload_settings(settings_);
   Result<> done;
-  if (fresh.ok()) done = renew_certificates(*fresh);
-  else done = fresh.error();
+  if (!fresh.ok()) done = fresh.error();
+  else if (!settings_.cluster.enabled) done = renew_certificates(*fresh);
   if (!done.ok()) {
     logger_.error("configuration not reloaded: this agent goes on as it was", {{"error", done.error()}});
     return;
@@ -470,6 +493,7 @@ io::Task<void> Agent::life(int& exit_code) {
     if (client_) client_->start(leave, [this](const Error& error) { fail(error); });
     announce();
     metrics_endpoint_->start(scope);
+    if (!client_) scope.spawn(forward_logs(scope.token()));
     scope.spawn(cluster_->be_found(scope.token()));
     scope.spawn(advertise_to_consul(*loop_, *network_, logger_, settings_, scope.token()));
     scope.spawn(cluster_->watch_nodes(scope.token()));
@@ -479,6 +503,7 @@ io::Task<void> Agent::life(int& exit_code) {
     scope.spawn(machine_->watch_trial([this] { return client_ ? std::optional(client_->healthy()) : std::nullopt; }, scope.token()));
     leases.spawn(follow_leases(leases.token()));
     tend_machine(leases);
+    leases.spawn(keep_certificates(leases.token()));
   }
   scope.spawn(watch_failure());
   scope.spawn(io::return_free_memory(*loop_, scope.token()));
@@ -503,6 +528,7 @@ void Agent::clean_up() {
 
 Result<int> run_agent(Settings settings, const std::map<std::string, std::string, std::less<>>& environment) {
   signal(SIGPIPE, SIG_IGN);
+  STEPPE_TRY_VOID(enroll_agent(settings));
   STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP}));
   STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(kPoolThreads + std::max<size_t>(scheduler_workers(settings.server_config), 2)));
   Agent agent(std::move(settings), std::move(loop), std::move(signals));

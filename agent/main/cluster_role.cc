@@ -9,6 +9,7 @@
 #include "agent/discover/srv.h"
 #include "agent/main/server_settings.h"
 #include "agent/providers/provider_link.h"
+#include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
@@ -46,6 +47,26 @@ server::AutopilotRules configured_autopilot(const config::Autopilot& config) {
           .max_trailing_logs = static_cast<uint64_t>(config.max_trailing_logs),
           .min_quorum = static_cast<uint64_t>(config.min_quorum),
           .server_stabilization_time = config.server_stabilization_time};
+}
+
+server::Replica::Joining joining_of(const JoinSettings& join) {
+  server::Replica::Joining joining{
+      .expects = join.bootstrap_expect, .others = join.servers, .as_needed = join.as_needed};
+  joining.target = join.server_target;
+  joining.autopilot = configured_autopilot(join.autopilot);
+  joining.discard_alone = join.discard_alone;
+  joining.pause = std::min<Duration>(joining.pause, join.retry_interval);
+  // A server that is told of no others is a cluster by itself, until another one invites it.
+  if (joining.expects == 0 && joining.others.empty()) joining.expects = 1;
+  // Alone among others that are told the same, each would found a cluster of its own.
+  const auto names_many = [](const connections::ServerAddress& one) {
+    return one.source != nullptr || discover::is_srv_name(one.host);
+  };
+  const bool many =
+      static_cast<int64_t>(joining.others.size()) >= kFounders || std::ranges::any_of(joining.others, names_many);
+  if (joining.as_needed && joining.expects <= 1) joining.expects = many ? kFounders : 1;
+  if (join.joined) joining.expects = 0;
+  return joining;
 }
 
 }  // namespace
@@ -124,39 +145,31 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   own.as_needed = join.as_needed;
   own.zone = join.zone;
   own.http_address = settings_.node.http_addr;
-  server::Replica::Joining joining{
-      .expects = join.bootstrap_expect, .others = join.servers, .as_needed = join.as_needed};
-  joining.target = join.server_target;
-  joining.autopilot = configured_autopilot(join.autopilot);
-  joining.discard_alone = join.discard_alone;
-  joining.pause = std::min<Duration>(joining.pause, join.retry_interval);
-  // A server that is told of no others is a cluster by itself, until another one invites it.
-  if (joining.expects == 0 && joining.others.empty()) joining.expects = 1;
-  // Alone among others that are told the same, each would found a cluster of its own.
-  const auto names_many = [](const connections::ServerAddress& one) {
-    return one.source != nullptr || discover::is_srv_name(one.host);
-  };
-  const bool many =
-      static_cast<int64_t>(joining.others.size()) >= kFounders || std::ranges::any_of(joining.others, names_many);
-  if (joining.as_needed && joining.expects <= 1) joining.expects = many ? kFounders : 1;
   server::Replica::Parts parts{loop,        io::system_rng(), parts_.logger, parts_.metrics,
                                *directory_, *raft_directory_, *conn_pool_};
-  server_ = std::make_unique<server::Replica>(std::move(parts), std::move(server), std::move(own), std::move(joining));
+  server_ = std::make_unique<server::Replica>(std::move(parts), std::move(server), std::move(own), joining_of(join));
   server_->on_failure = std::move(failed);
   server_->add_methods(parts_.dispatcher);
   operators_ = std::make_unique<server::RaftEndpoint>(*server_, loop);
   operators_->add_methods(parts_.dispatcher);
+  server::serve_enrollment(server_->core(), parts_.dispatcher);
+  health_ = std::make_unique<HealthDuties>(*server_, parts_.router, parts_.network);
+  health_->add_methods(parts_.dispatcher);
   rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
   rollouts_->add_methods(parts_.dispatcher);
+  rollouts_->download_with(client::make_artifact_fetcher(loop, settings_.program, settings_.artifact),
+                           settings_.data_dir + "/channel");
   netboot::Service::Options netboot{.images = settings_.data_dir + "/images",
                                     .bind = join.rpc_bind,
                                     .host_names = settings_.host_names,
                                     .server_target = join.server_target,
-                                    .certificates = !join.authority.empty(),
+                                    .certificates = !join.authority.empty() && !settings_.cluster.enabled,
                                     .serves = [this] { return parts_.ways.serves(); }};
   netboot_ = std::make_unique<netboot::Service>(server_->core(), parts_.router, parts_.network,
                                                 io::make_posix_links(loop), std::move(netboot));
   netboot_->add_methods(parts_.dispatcher);
+  data_ =
+      std::make_unique<ServerData>(*server_, parts_.dispatcher, parts_.router, parts_.network, settings_.server_dir);
   return {};
 }
 
@@ -166,8 +179,10 @@ io::Task<Result<>> ClusterRole::start() {
     co_return Result<>();
   }
   STEPPE_CO_TRY_VOID(co_await server_->start());
+  health_->start();
   rollouts_->start();
   netboot_->start();
+  data_->start();
   // Where the cluster has servers enough, this agent works for them.
   if (server_->works_for_others()) conn_pool_->hold_one(settings_.join.servers);
   co_return listen();
@@ -321,11 +336,15 @@ void ClusterRole::hear_of_servers(const std::vector<std::string>& addresses) {
 
 io::Task<void> ClusterRole::stop() {
   if (server_ != nullptr) {
+    health_->request_stop();
     rollouts_->request_stop();
     netboot_->request_stop();
+    data_->request_stop();
     co_await server_->stop();
+    co_await health_->join();
     co_await rollouts_->join();
     co_await netboot_->join();
+    co_await data_->join();
   }
   co_await conn_pool_->stop();
 }

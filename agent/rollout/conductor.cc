@@ -32,9 +32,9 @@ schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode
   lease.set_id(row.lease());
   lease.set_rollout_id(rollout.id());
   lease.set_order(row.order());
-  lease.set_digest(rollout.digest());
+  lease.set_digest(digest_for(rollout, row));
   lease.set_version(rollout.version());
-  lease.set_size(rollout.size());
+  lease.set_size(row.digest().empty() ? rollout.size() : row.size());
   lease.set_downgrade(rollout.spec().downgrade());
   lease.set_bandwidth(rollout.spec().bandwidth());
   lease.set_boot_id(row.boot_id());
@@ -219,7 +219,8 @@ io::Task<Outcome<>> Conductor::store(const Step& step) {
       if (lease.empty() && stored) erase_row(command, kLeaseItems, row.node_id());
       if (!lease.empty() && (!stored || stored->value() != lease)) {
         bytes += put_row(command, kLeaseItems, row.node_id(), lease).ByteSizeLong();
-        core_.log.info("a node's turn goes on", {{"node", row.name()}, {"state", row.state()}, {"order", row.order()}});
+        core_.log.info("a node has reached the next step of its rollout",
+                       {{"node", row.name()}, {"state", row.state()}, {"order", row.order()}});
       }
     }
     STEPPE_CO_TRY(stored_at_, co_await store_rows(core_, command));

@@ -10,15 +10,20 @@
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/backups.pb.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/conditions.pb.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/schema/logs.pb.h"
 #include "agent/schema/machine.pb.h"
 #include "agent/schema/netboot.pb.h"
+#include "agent/schema/channel.pb.h"
+#include "agent/schema/enrollment.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/operating.pb.h"
@@ -44,7 +49,10 @@ std::vector<std::string> lines() {
                            Value::descriptor()->file(), Job::descriptor()->file(), Node::descriptor()->file(),
                            Allocation::descriptor()->file(), Plan::descriptor()->file(), HostStats::descriptor()->file(),
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
+                           Condition::descriptor()->file(),
                            NetbootRule::descriptor()->file(),
+                           Enrollment::descriptor()->file(),
+                           ChannelIndex::descriptor()->file(),
                            ContainerImage::descriptor()->file(),
                            NodeHello::descriptor()->file(),
                            ServiceSet::descriptor()->file(),

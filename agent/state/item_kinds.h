@@ -30,6 +30,10 @@ inline constexpr ItemKind kAll[] = {
     {"cluster", "ClusterMetadata", kBookkeeping},
     {"restore", "ClusterMetadata", kBookkeeping},
     {"root_key", "RootKey", kBookkeeping},
+    {"cluster_ca", "ClusterAuthority", kBookkeeping, kSealed},
+    {"member", "ClusterMember", kBookkeeping},
+    {"join_token", "JoinToken"},
+    {"certificate", "NodeMetadata", kBookkeeping},
 
     {"introduced_node", "NodeMetadata", kBookkeeping},
     {"node_holder", "NodeMetadata", kBookkeeping},
@@ -42,6 +46,11 @@ inline constexpr ItemKind kAll[] = {
     {"variable", "Variable", kUserData, kSealed},
     {"job_scaling", "JobMetadata", kBookkeeping},
     {"job_tags", "JobMetadata", kBookkeeping},
+    {"job_restart", "JobMetadata", kBookkeeping},
+
+    {"condition", "Condition", kBookkeeping},
+    {"notify_state", "Condition", kBookkeeping},
+    {"notify_target", "NotificationTarget", kUserData, kSealed},
 
     {"acl_token", "ACLToken", kUserData, kSealed},
     {"acl_method", "ACLAuthMethod", kUserData, kSealed},
@@ -68,11 +77,17 @@ inline constexpr ItemKind kAll[] = {
     {"csi_volume", "CSIVolume"},
     {"csi_secret", "CSISecret", kUserData, kSealed},
     {"csi_plugin", "CSIPlugin", kBookkeeping},
+    {"volume_move", "HostVolumeMove", kBookkeeping},
+
+    {"task_failure", "TaskFailure", kBookkeeping, kSealed},
+    {"backup_schedule", "SnapshotSchedule", kUserData, kSealed},
+    {"backup_status", "SnapshotScheduleStatus", kBookkeeping},
 
     {"image", "Image"},
     {"image-key", "ImageMetadata", kBookkeeping},
     {"image-share", "ImageMetadata", kBookkeeping},
     {"machine", "Machine", kBookkeeping},
+    {"channel", "Channel"},
     {"rollout", "Rollout"},
     {"rollout-node", "RolloutNode", kBookkeeping},
     {"lease", "RolloutNode", kBookkeeping},

@@ -37,6 +37,11 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.host }} has under 5% of its memory available" }
+      - alert: SteppeJobCondition
+        expr: steppe_job_conditions{severity="critical"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "Job {{ $labels.exported_job }}: {{ $labels.kind }}. See steppe health" }
       - alert: SteppeJobNotPlaced
         expr: nomad_nomad_job_summary_queued > 0
         for: 10m
@@ -57,6 +62,16 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "Task {{ $labels.task }} of job {{ $labels.exported_job }} uses over 95% of its reserved memory" }
+      - alert: SteppeCertificateExpiring
+        expr: steppe_agent_tls_cert_expiring == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations: { summary: "The certificate of {{ $labels.instance }} expires soon" }
+      - alert: SteppeChannelFailing
+        expr: steppe_channel_failing == 1
+        for: 6h
+        labels: { severity: warning }
+        annotations: { summary: "The machines get no updates: see steppe channel status" }
       - alert: SteppeGpuUnhealthy
         expr: steppe_client_gpu_healthy == 0
         for: 2m

@@ -8,7 +8,7 @@ namespace {
 std::vector<Command> namespace_rows() {
   const Spec provider{"provider", kText, "nomad, consul or all (the default; with -json or -t it is nomad)"};
   return {
-      {"namespace", "", "namespaces: whose jobs are whose"},
+      {"namespace", "", "manage namespaces, which keep the jobs of teams apart"},
       {"namespace apply",
        "<name or path>",
        "make or change a namespace",
@@ -26,7 +26,7 @@ std::vector<Command> namespace_rows() {
       {"service delete", "<service> <id>", "withdraw an instance until its node next reports it", {}, service_delete},
       {"service info",
        "<service>",
-       "list who offers a service",
+       "list a service's instances and their health",
        {kVerbose, kJson, kTemplate, kFilter, kPerPage, kPageToken, provider},
        service_info},
       {"service list", "", "list services", {kJson, kTemplate, provider}, service_list},

@@ -7,6 +7,8 @@
 #include "agent/gotemplate/render.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"
+#include "init/base/rng.h"
+#include "init/json/writer.h"
 
 namespace steppe::client {
 namespace {
@@ -49,6 +51,40 @@ TEST_F(TemplateVariables, ItemsHaveTheShapesThatJobsKnow) {
             "true false 0");
   EXPECT_TRUE(reads.missing.empty() && !reads.unknown());
   EXPECT_EQ(parse_env_file(shown(R"(P={{ (nomadVar "db").pass | toJSON }})")).value().at("P"), "s3<cr\"et\n");
+}
+
+TEST_F(TemplateVariables, AMissingItemIsNotedOnlyWhenItIsPrinted) {
+  shown(R"({{ with nomadVar "db" }}{{ if .optional }}x{{ end }}{{ .pass }}{{ end }})");
+  EXPECT_EQ(reads.missing_item, "");
+  EXPECT_EQ(shown(R"({{ with nomadVar "db" }}{{ .psas }}{{ end }})"), "");
+  EXPECT_TRUE(reads.missing_item.contains("db had no item \"psas\"")) << reads.missing_item;
+}
+
+TEST(EnvFile, WhatToJsonWritesIsReadBack) {
+  constexpr std::string_view kAwkward = "\"'\\ #\n\t$=an";
+  SeededRng rng(1);
+  for (int round = 0; round < 500; ++round) {
+    std::string value(rng.below(12), ' ');
+    for (char& c : value) c = kAwkward[rng.below(kAwkward.size())];
+
+    std::string line = "A=";
+    json::append_quoted(&line, value);
+    EXPECT_EQ(parse_env_file(line + ":1 # note").value().at("A"), value + ":1");
+  }
+}
+
+TEST(EnvFile, QuotedAndBarePartsAreJoined) {
+  const std::pair<std::string, std::string> cases[] = {
+      {R"("db.example.org":5432)", "db.example.org:5432"},
+      {R"("-Xmx1g" -Dmode=prod)", "-Xmx1g -Dmode=prod"},
+      {R"('a'"b"c'\d')", R"(abc\d)"},
+      {R"("a\d\"")", R"(a\d")"},
+      {R"("a #b"  # it's a comment)", "a #b"},
+      {R"("a"#b)", "a#b"},
+      {R"({"a": 1})", R"({"a": 1})"},
+  };
+  for (const auto& [written, meant] : cases) EXPECT_EQ(parse_env_file("A=" + written).value().at("A"), meant);
+  EXPECT_EQ(parse_env_file(R"(A="se"cret")").error().message(), "line 1: a quote has no end");
 }
 
 TEST_F(TemplateVariables, ARenderingSaysWhatItLacksAndWhenItIsOld) {
