@@ -522,7 +522,7 @@ extension "video" {
 
 extension "bluetooth" {
   enabled = { "false" = false, "true" = true }[var.bluetooth]
-  modules = ["btusb", "rfcomm", "bnep", "cmac", "ecb", "algif_hash", "algif_skcipher"]
+  modules = ["btusb", "rfcomm", "bnep", "cmac", "ecb"]
   package "firmware-realtek" {
     files = ["/usr/lib/firmware/rtl_bt/*"]
   }
@@ -613,6 +613,10 @@ extension "nvidia" {
 }
 
 hardening {
+  waive "kernel CONFIG_XFS_SUPPORT_V4" {
+    enabled = var.arch == "arm64" || var.drivers != "minimal"
+    reason  = "Debian builds xfs with its old format; only the disks that the owner names are mounted"
+  }
   waive "argument module.sig_enforce" {
     enabled = var.nvidia == "waived"
     reason  = "NVIDIA's modules have to load where the firmware lacks the image's key"

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/dispatcher.h"
+#include "agent/schema/log.pb.h"
 #include "agent/server/backups/saving.h"
 #include "agent/server/core/core.h"
 #include "init/io/hang_guard.h"
