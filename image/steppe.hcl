@@ -25,7 +25,7 @@ variable "shares" {
   default = "false" # "true": the kernel modules of NFS, SMB and iSCSI, as an extension
 }
 variable "wifi" {
-  default = "none" # the maker of the card: "intel", "realtek", "atheros", "mediatek" or "broadcom"
+  default = "none" # the maker of the card: "intel", "realtek", "atheros", "mediatek", "broadcom", or "all"
 }
 variable "nvidia" {
   default = "none" # NVIDIA's driver, as an extension: "signed" for firmware that has the image's key, "waived" for any other
@@ -388,6 +388,16 @@ extension "wifi" {
     atheros  = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci", "qrtr", "qrtr_mhi", "michael_mic"]
     mediatek = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb"]
     broadcom = ["brcmfmac*"]
+    all = [
+      "mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "iwlwifi", "iwlmvm", "iwldvm", "rtw88_*", "rtw89_*", "rtl8xxxu",
+      "rtl8188ee", "rtl8192*", "rtl8723*", "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci", "qrtr", "qrtr_mhi", "michael_mic",
+      "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb", "brcmfmac*", "/usr/sbin/wpa_supplicant",
+      "/usr/lib/*-linux-gnu/libnl-3.so.*", "/usr/lib/*-linux-gnu/libnl-genl-3.so.*", "/usr/lib/*-linux-gnu/libnl-route-3.so.*",
+      "/usr/lib/*-linux-gnu/libdbus-1.so.*", "/usr/lib/*-linux-gnu/libpcsclite.so.*", "/usr/lib/*-linux-gnu/libsystemd.so.*",
+      "/usr/lib/*-linux-gnu/libcap.so.*", "/usr/lib/firmware/regulatory.db*-debian", "/usr/lib/firmware/*iwlwifi*",
+      "/usr/lib/firmware/rtlwifi/*", "/usr/lib/firmware/rtw88/*", "/usr/lib/firmware/rtw89/*", "/usr/lib/firmware/ath9k_htc/*",
+      "/usr/lib/firmware/ath10k/*", "/usr/lib/firmware/ath11k/*", "/usr/lib/firmware/*",
+    ]
   }[var.wifi]
   package "wpasupplicant" {
     files = ["/usr/sbin/wpa_supplicant"]
@@ -423,27 +433,27 @@ extension "wifi" {
     target = "regulatory.db.p7s-debian"
   }
   package "firmware-iwlwifi" {
-    enabled = var.wifi == "intel"
+    enabled = var.wifi == "intel" || var.wifi == "all"
     files   = ["/usr/lib/firmware/*iwlwifi*"]
   }
   package "firmware-realtek" {
-    enabled = var.wifi == "realtek"
+    enabled = var.wifi == "realtek" || var.wifi == "all"
     files   = ["/usr/lib/firmware/rtlwifi/*", "/usr/lib/firmware/rtw88/*", "/usr/lib/firmware/rtw89/*"]
   }
   package "firmware-atheros" {
-    enabled = var.wifi == "atheros"
+    enabled = var.wifi == "atheros" || var.wifi == "all"
     files   = ["/usr/lib/firmware/ath9k_htc/*", "/usr/lib/firmware/ath10k/*", "/usr/lib/firmware/ath11k/*"]
   }
   package "firmware-mediatek" {
-    enabled = var.wifi == "mediatek"
+    enabled = var.wifi == "mediatek" || var.wifi == "all"
     files   = ["/usr/lib/firmware/*"]
   }
   package "firmware-brcm80211" {
-    enabled = var.wifi == "broadcom"
+    enabled = var.wifi == "broadcom" || var.wifi == "all"
     files   = ["/usr/lib/firmware/*"]
   }
   package "raspi-firmware" {
-    enabled = var.wifi == "broadcom"
+    enabled = var.wifi == "broadcom" || var.wifi == "all"
     files   = ["/usr/lib/firmware/brcm/brcmfmac43456-*"] # of the Pi 400
   }
 }
