@@ -268,7 +268,7 @@ Result<> prepare_joins(AgentConfig& config, const std::vector<device::Interface>
     if (usable.empty()) STEPPE_TRY_VOID(unknown);  // a server would found a cluster of its own
     *list = std::move(usable);
   }
-  const bool knows_one = !config.client.servers.empty() || !config.client.join.start_join.empty() || !config.client.join.retry_join.empty();
+  const bool knows_one = config.cluster.enabled || !config.client.servers.empty() || !config.client.join.start_join.empty() || !config.client.join.retry_join.empty();
   if (config.client.enabled && !config.server.enabled && !knows_one && !config.consul.client_auto_join.value_or(names_consul(config)))
     return Error(Code::kInvalid, "a client without a server of its own needs to know where one is: client { servers = [\"ADDRESS\"] }, or consul { address = \"127.0.0.1:8500\" } to ask Consul");
   return {};

@@ -5,8 +5,10 @@
 . "$(dirname "$0")/secure_lib.sh"
 for n in 1 2 3 4; do add_host $n; done
 
-# The lines with sudo in the README and in Getting started, each once.
 began=${EPOCHREALTIME/./}
+elapsed() { echo "        after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"; }
+
+# The lines with sudo in the README and in Getting started, each once.
 while read -r -u 8 line; do
   case $line in
     "steppe cluster init")
@@ -15,8 +17,7 @@ while read -r -u 8 line; do
     "steppe cluster join TOKEN")
       for n in 2 3; do expect_text "$line" 'has joined the cluster as a server' on $n sh -c "${line/TOKEN/$server_token}"; done
       until_text "three nodes are ready" '^host-1 host-2 host-3$' ready_nodes || exit
-      until_text "the cluster survives the loss of a server" '^1$' tolerance
-      echo "        after $(((${EPOCHREALTIME/./} - began) / 1000)) ms" ;;
+      elapsed ;;
     "steppe job init "*) expect "$line" on 1 sh -c "$line" ;;
     "steppe job run "*) on 1 sh -c "$line" >"$work/job.out" 2>&1 & job_run=$! ;;
     "steppe ui "*) expect_text "$line" 'https://10.98.0.1:4646.*ott=' on 1 sh -c "$line" ;;
@@ -81,6 +82,9 @@ STEPPE_CONTEXT=gone expect_text "an unknown context is named" 'no context "gone"
 expect "a context is removed" steppe context remove home
 expect_text "and is gone" 'No contexts' steppe context list
 XDG_CONFIG_HOME=/src/tests/data/enrollment-1 expect_text "format 1 of the file opens" 'https://10.98.0.1:4646 +saved' steppe context list
+
+until_text "the cluster survives the loss of a server" '^1$' tolerance
+elapsed
 
 if [ $# -gt 0 ]; then
   cp /src/docs/monitoring/alerts.yml "$work/"

@@ -82,6 +82,8 @@ io::Task<Result<schema::ClusterAuthorityReply>> install_and_start(Context& conte
   while (true) {
     auto seen = co_await look_at_agent(*local);
     if (seen.ok()) co_return seen;
+
+    STEPPE_CO_TRY_VOID(agent.check_running());
     if (context.loop().now() >= limit)
       co_return std::move(seen).wrap(std::format("the agent is configured, but not healthy yet (see {})", log));
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), kStartPoll, {}));

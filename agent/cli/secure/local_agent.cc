@@ -53,6 +53,10 @@ WantedBy=multi-user.target
 
 bool is_there(const std::string& path) { return io::kind_of_path(path) != io::PathKind::kMissing; }
 
+bool is_service(const std::string& config_dir) {
+  return is_there("/run/systemd/system") && config_dir == kUsualConfigDir;
+}
+
 std::string absolute_path(const std::string& path) {
   std::error_code ignored;
   std::string out = files::absolute(path, ignored).lexically_normal();
@@ -196,7 +200,7 @@ io::Task<Result<std::string>> LocalAgent::start(Context& context) const {
   const std::string program = files::read_symlink("/proc/self/exe", failed);
   if (failed) co_return Error::from_errno(failed.value(), "/proc/self/exe");
 
-  if (is_there("/run/systemd/system") && directory_ == kUsualConfigDir) {
+  if (is_service(directory_)) {
     const Result<> known = co_await run_script(context, "systemctl cat steppe.service >/dev/null 2>&1");
     if (!known.ok()) STEPPE_CO_TRY_VOID(io::create_path(kOwnUnit, std::format(kUnit, program)));
     STEPPE_CO_TRY_VOID(
@@ -212,6 +216,17 @@ echo $! >"$3/agent.pid")";
       std::format("The agent runs in the background, not as a service. After a reboot, run: {} agent -config {}",
                   context.program(), directory_));
   co_return config_.data_dir + "/agent.log";
+}
+
+Result<> LocalAgent::check_running() const {
+  const Result<std::string> pid = io::read_path(config_.data_dir + "/agent.pid", Bytes::kib(1));
+  if (is_service(directory_) || !pid.ok()) return {};
+
+  const Result<std::string> status = io::read_path(std::format("/proc/{}/stat", trim(*pid)), Bytes::kib(4));
+  if (status.ok() && !status->contains(") Z ")) return {};
+
+  const std::string log = io::read_path(config_.data_dir + "/agent.log", Bytes::mib(1)).value_or("");
+  return {Code::kIo, std::format("the agent is configured, but has exited: {}", split(trim(log), '\n').back())};
 }
 
 }  // namespace steppe::cli

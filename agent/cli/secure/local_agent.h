@@ -32,6 +32,8 @@ class LocalAgent {
 
   // As a service where systemd runs, otherwise in the background. Says where its log is.
   io::Task<Result<std::string>> start(Context& context) const;
+  // An error with the last line of its log, if an agent in the background has exited.
+  Result<> check_running() const;
 
  private:
   std::string directory_;

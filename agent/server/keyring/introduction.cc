@@ -59,6 +59,10 @@ io::Task<Outcome<>> write_down(Core& core, const schema::Node& node) {
   write.set_id(node.id());
   write.set_value(record.SerializeAsString());
   command.set_unix_ns(record.introduced_at());
+
+  // A new cluster raises its version in its first moments, while its first server's own node registers.
+  for (int tries = 0; tries < 20 && !core.commands.allowed(command).ok(); ++tries)
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core.loop, std::chrono::milliseconds(25), {}));
   STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
   co_return Outcome<>();
 }

@@ -83,7 +83,7 @@ if (jobFile) {
   await page.getByRole("textbox", { name: "Job file" }).fill(readFileSync(jobFile, "utf8"));
   await press("Plan");
   await press("Run");
-  await see("2 of 2 healthy");
+  await see("2 of 2 deployed");
   await check(page, "job");
   ok("a container job runs from the UI");
 }
