@@ -2,3 +2,4 @@
 steppe_room(agent/client/templates
   ROOMS agent/client/context agent/gotemplate agent/gotemplate/library agent/schema agent/sockaddr init/base
         init/io init/json init/sys/device)
+steppe_fuzz(fuzz_env_file SOURCES env_file_fuzz.cc ROOMS agent/client/templates)
