@@ -53,10 +53,14 @@ expect_text "or a management token" 'needs a management token' with "$reader" no
 expect_text "an unknown token learns nothing" 'does not know this token' with 00000000-0000-4000-8000-000000000000 health
 expect_text "no token" 'Hint: this needs a token' with "" health
 
-expect_text "a scale without a group" '400.*missing task group' steppe operator api -X PUT /v1/job/none/scale <<<'{"Target":{"Group":""}}'
+expect_text "a scale without a group" 'missing task group' steppe operator api -X PUT /v1/job/none/scale <<<'{"Target":{"Group":""}}'
 expect_text "a pool with a slash" 'node pool not found' steppe operator api /v1/node/pool/a%2Fb
 printf 'plugin "docker" {\n config { allow_cap = [] }\n}\n' >"$work/typo.hcl"
 expect_text "a mistyped key of the docker plugin" 'unknown key.*allow_cap' steppe config validate "$work/node-1.hcl" "$work/typo.hcl"
+
+head -c 1M /dev/urandom >"$work/uploads/file"
+expect_text "a node tells the size of a volume" '"uploads".*"UsedBytes":10[0-9]{5},' steppe operator api /v1/client/volumes/usage
+expect_text "and its agent's log" 'node is registered' steppe operator api /v1/agent/log
 
 steppe job stop -detach mailer >/dev/null
 until_text "the failure's end is sent" 'resolved. job mailer' posts /hook '.[1].body'

@@ -19,6 +19,7 @@ pids["alertmanager"]=$!
 
 for i in 1 2 3; do server_config $i; start "server$i"; done
 client_config 4
+sed -i 's/^client {/&\n  network_interface = "lo"/' "$work/client4.hcl"
 start client4
 export STEPPE_ADDR=http://$net.4:4646
 until_text "a node is ready" ready steppe node status || exit 1

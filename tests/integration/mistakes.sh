@@ -47,7 +47,7 @@ expect "a variable exists" steppe var put shop/db password=x
 
 mistake image 'cannot start: .*busybocks.*404' 'image = "busybocks:1"'
 mistake command 'cannot start: .*slepe' $'image = "busybox:1"\ncommand = "slepe"'
-mistake config-key 'cannot start: .*prots' "$idle"$'\nprots = ["http"]'
+mistake privileged 'cannot start: .*allow_privileged' "$idle"$'\nprivileged = true'
 mistake host-path 'cannot start: .*/srv.*volumes' "$idle"$'\nvolumes = ["/srv:/data"]'
 mistake exit 'exited with code 3' "$(script 'echo cannot reach the database >&2; exit 3')"
 mistake background 'exited with code 0, but is meant to keep running' "$(script 'httpd -p 80')"

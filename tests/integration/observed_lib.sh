@@ -28,6 +28,7 @@ client {
   enabled = true
   servers = ["$net.1"]
   meta    = { rack = "r$2" }
+  network_interface = "lo"
   host_volume "uploads" { path = "$work/uploads" }
 }
 plugin "raw_exec" {

@@ -1,3 +1,6 @@
+#include "agent/rollout/rows.h"
+#include "agent/schema/backups.pb.h"
+#include "agent/server/backups/backup_state.h"
 #include "agent/server/conditions/cluster_conditions.h"
 #include "agent/server/conditions/test_watched_cluster.h"
 #include "init/base/text.h"
@@ -129,6 +132,46 @@ TEST_F(Conditions, ExpiringCertificatesAreOneCondition) {
   ASSERT_EQ(found.found.size(), 1U);
   EXPECT_EQ(found.found.begin()->second.condition.cause(),
             "The certificate of agent a expires at 1970-01-01T00:00:00Z, followed by 1 more.");
+}
+
+io::Task<void> commit_rows(server::Core& core, schema::LogItems rows) {
+  const auto done = co_await core.commands.request(schema::LOG_ITEMS, rows);
+  EXPECT_TRUE(done.ok());
+}
+
+TEST_F(Conditions, APausedRolloutAndAStaleBackupAreReported) {
+  schema::Rollout paused;
+  paused.set_id("r");
+  paused.set_version("2");
+  paused.set_status("paused");
+  paused.set_status_description("a trial failed");
+  schema::SnapshotScheduleStatus backups;
+  backups.set_interval(Duration(10s).count());
+  backups.set_configured_at(cluster.loop.wall().unix_ns);
+
+  schema::LogItems rows;
+  rollout::put_row(rows, rollout::kRolloutItems, "r", paused.SerializeAsString());
+  rollout::put_row(rows, server::kBackupStatusItems, std::string(server::kBackupRow), backups.SerializeAsString());
+  cluster.run(commit_rows(cluster.server->core(), rows));
+  pass(15s);
+  EXPECT_EQ(account(), "rollout-paused: The rollout of version 2 is paused: a trial failed.\n");
+  pass(10s);
+  EXPECT_TRUE(account().starts_with("backup-stale")) << account();
+}
+
+TEST_F(Conditions, ARollbackDoesNotHideWhyTheDeploymentFailed) {
+  deploy("shop", 1);
+  schema::Job job = server::test_job("shop");
+  job.mutable_update()->set_auto_revert(true);
+  (*job.mutable_task_groups(0)->mutable_tasks(0)->mutable_env())["EDITION"] = "2";
+  submit(job);
+  for (const schema::Allocation& alloc : cluster.allocs("shop")) {
+    if (alloc.job().version() == 1) report_restart(alloc.id(), {"Started", "Terminated", "Restarting", "Started"});
+  }
+
+  pass(620s);
+  EXPECT_EQ(account(),
+            "deployment-failed: Version 1 failed to deploy and was rolled back: task \"main\" exited with code 3.\n");
 }
 
 TEST_F(Conditions, AnIdleClusterIsNeitherExaminedNorWrittenTo) {

@@ -118,10 +118,17 @@ Diagnosis unhealthy_diagnosis(const schema::Allocation& alloc, const std::string
 std::optional<Diagnosis> why_task_failed(const schema::Allocation& alloc, const std::string& task) {
   const schema::TaskState& state = alloc.task_states().at(task);
   const auto quoting = [&](std::string_view verb, const schema::TaskEvent& event) {
-    return Diagnosis{std::format("task \"{}\" {}: {}", task, verb, event_text(event)),
-                     std::format("correct the job and run it again; `steppe alloc status {}` lists the task's events",
-                                 alloc_argument(alloc)),
-                     alloc.id()};
+    const std::string& text = event_text(event);
+    std::string step = std::format("correct the job and run it again; `steppe alloc status {}` lists the task's events",
+                                   alloc_argument(alloc));
+
+    // `job run` of an unchanged job would only show this failure again.
+    if (text.contains("not allowed on this node")) {
+      step = std::format(
+          "change the job, or allow it, restart the node's agent and run `steppe job eval -force-reschedule {}{}`",
+          namespace_flag(alloc.namespace_()), alloc.job_id());
+    }
+    return Diagnosis{std::format("task \"{}\" {}: {}", task, verb, text), step, alloc.id()};
   };
 
   // A task that was killed for a reason also has an exit, which says less.

@@ -11,7 +11,11 @@ class WatchedCluster : public testing::Test {
  protected:
   using Method = endpoint::Method;
 
-  WatchedCluster() { duties.spawn(monitor.run(duties.token())); }
+  WatchedCluster() {
+    cluster.make_keys();
+    duties.spawn(monitor.run(duties.token()));
+  }
+
   void TearDown() override {
     duties.request_stop();
     cluster.run(duties.join());

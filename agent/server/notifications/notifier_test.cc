@@ -23,7 +23,6 @@ schema::NotificationRequest target_request(const std::string& json) {
 class Notifications : public conditions::WatchedCluster {
  protected:
   Notifications() {
-    cluster.make_keys();
     notifier.add_methods(*cluster.dispatcher);
     duties.spawn(notifier.run(duties.token()));
   }

@@ -38,7 +38,7 @@ const PAGES = {
 for (const [name, [path, text]] of Object.entries(PAGES)) {
   await visit(path);
   await person(page).see(text);
-  if (screenshots) errors.push(...(await photograph(page, name)));
+  if (screenshots) errors.push(...(await photograph(page, name, "html, .scroll")));
 }
 
 assert.deepEqual(errors, []);

@@ -149,7 +149,7 @@ for (const [name, [path, text, prepare]] of Object.entries(PAGES)) {
   await page.goto(`${agent}/ui/${path}`);
   await prepare?.();
   await see(text);
-  if (wanted) errors.push(...(await photograph(page, name)));
+  if (wanted) errors.push(...(await photograph(page, name, "html, .scroll")));
   if (name === "sign-in") {
     await page.getByLabel("Token").fill(rootToken);
     await press("Sign in");

@@ -2,8 +2,11 @@ import { accessibilityFindings, sleep } from "./browser.js";
 
 const SIZES = { phone: { width: 390, height: 800 }, desktop: { width: 1366, height: 760 } };
 
-/** Writes four screenshots to build/screenshots. Returns what is wrong with the page in any of those forms. */
-export async function photograph(page, name) {
+/**
+ * Writes four screenshots to build/screenshots. Returns what is wrong with the page in any of those forms.
+ * `unscrolled` selects what must not scroll sideways.
+ */
+export async function photograph(page, name, unscrolled = "html") {
   const findings = [];
   await page.locator(".loading").first().waitFor({ state: "hidden" });
   for (const [size, viewport] of Object.entries(SIZES)) {
@@ -15,11 +18,7 @@ export async function photograph(page, name) {
       // Each theme and each size once.
       if ((size === "phone") === (colorScheme === "dark")) findings.push(...(await accessibilityFindings(page)));
     }
-    if (
-      await page.evaluate(() =>
-        [...document.querySelectorAll("html, .scroll")].some((one) => one.scrollWidth > one.clientWidth),
-      )
-    )
+    if (await page.locator(unscrolled).evaluateAll((all) => all.some((one) => one.scrollWidth > one.clientWidth)))
       findings.push(`${name} is too wide for a ${size}`);
   }
   return findings;

@@ -22,7 +22,8 @@ function Attention({ jobs }: { jobs?: (JobStatus & JobHealth)[] }) {
   const machines =
     useLive<Admissions>(useRights().has("node:read") ? "/v1/netboot/machines" : null, { poll: 5000 }).data?.Waiting ??
     [];
-  const problems = live.data?.Conditions.filter((one) => one.Severity !== "info") ?? [];
+  const problems =
+    live.data?.Conditions.filter((one) => one.Severity !== "info" || one.Kind === "service-starting") ?? [];
 
   const decisions = (jobs ?? [])
     .filter(({ status }) => status === "needs promotion" || status === "paused")

@@ -201,7 +201,7 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
             <textarea
               rows={3}
               spellcheck={false}
-              placeholder={'greeting = "hi"'}
+              placeholder={'name = "value"'}
               value={draft.variables}
               onInput={(e) => edit({ variables: e.currentTarget.value })}
             />

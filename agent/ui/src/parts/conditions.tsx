@@ -79,7 +79,8 @@ export function ConditionItems({ of }: { of: Condition[] }) {
               <span>
                 <a class="name" href={subjectLink(one)}>
                   {one.JobID || one.Subject}
-                </a>{" "}
+                </a>
+                :{" "}
                 <span class="dim">
                   <Sentence text={one.Cause} />
                 </span>

@@ -89,7 +89,11 @@ export function NodeGpus({ node }: { node: Node }) {
           { name: "Address", cell: (gpu) => <span class="id">{gpu.address}</span> },
           { name: "Model", cell: (gpu) => gpu.model, wide: true },
           { name: "Health", cell: (gpu) => gpu.health },
-          ...NAMES.map((name) => ({ name, cell: (gpu: { id: string }) => shown(reading(node, gpu.id, name), name) })),
+          ...NAMES.map((name) => ({
+            name,
+            cell: (gpu: { id: string }) => shown(reading(node, gpu.id, name), name),
+            wide: name !== "Temperature",
+          })),
         ]}
       />
       <small>{NO_SENSOR}</small>

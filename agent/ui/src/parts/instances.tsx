@@ -5,7 +5,7 @@ import { allocationLink, jobLink, serviceLink } from "../router";
 import { Empty, Status } from "./basics";
 import { Table } from "./table";
 
-const LONGEST_OUTPUT = 300;
+const LONGEST_OUTPUT = 120;
 
 /** A job chooses the address, so anything but a plain host stays text. */
 function Address({ instance: { Address: host, Port, Checks } }: { instance: Instance }) {
@@ -29,7 +29,7 @@ function Health({ instance }: { instance: Instance }) {
           <Status of={status} /> {Name && !Name.startsWith("service: ") ? Name : `${Type} check`}
           {Output.length > LONGEST_OUTPUT ? (
             <details>
-              <summary>{Output.split(" Output: ")[0]?.slice(0, 120)}</summary>
+              <summary>{Output.split(" Output: ")[0]?.slice(0, LONGEST_OUTPUT)}</summary>
               {Output}
             </details>
           ) : (
