@@ -95,7 +95,8 @@ TEST(TableTest, OpenRowsAreTheListedOnes) {
                                              "Search.FuzzySearch", "Event.Stream", "NodePool.List", "ServiceRegistration.List",
                                              "ServiceRegistration.GetService", "Catalog.Read", "Connect.Sign", "KV.Read", "KV.Write",
                                              "KV.Transact", "Session.Read", "Session.Apply"};
-  const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth"};
+  const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth",
+                                             "Cluster.Authority", "Cluster.Enroll"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;
 }
 
@@ -437,7 +438,7 @@ TEST(RouteTest, RoutesNameRealFields) {
   for (const Row& at : rows()) {
     const bool internal = at.any_of.has(Capability::kNodeSelf) || at.place == Place::kPeer || at.name.starts_with("Server.") ||
                           at.method == Method::kAllocationsDiskPiece || at.method == Method::kVariablesWatch ||
-                          at.name.starts_with("Client") ||
+                          at.name.starts_with("Client") || at.method == Method::kStatusTime ||
                           at.name.starts_with("Catalog.") || at.name.starts_with("KV.") || at.name.starts_with("Session.") ||
                           at.name.starts_with("Connect.Sign");  // routes of port 8500
     EXPECT_TRUE(internal || served.contains(at.name)) << at.name;

@@ -32,7 +32,9 @@ class TemplateVariables : public testing::Test {
     const VariableScope scope{known, reads, "default", "global"};
     gotemplate::Functions functions = gotemplate::consul_template_functions({});
     add_variable_functions(functions, scope);
-    const auto out = gotemplate::render(text, {}, functions, {.missing_key = gotemplate::Options::MissingKey::kZero});
+    const gotemplate::Options options{.missing_key = gotemplate::Options::MissingKey::kZero,
+                                      .printed_missing = std::bind_front(note_missing_item, std::ref(reads))};
+    const auto out = gotemplate::render(text, {}, functions, options);
     return out.ok() ? *out : "error: " + without_secrets(out.error().message(), text, known);
   }
 
