@@ -19,6 +19,7 @@ image {
 
 kernel {
   package = "linux-image-amd64" # Debian's; this, or:
+  backports = false             # this; true: the package is that of Debian's backports, with a lock file of its own
   # directory = "/"             # a root that has boot/vmlinuz-VERSION and lib/modules/VERSION
   # version   = "6.12.1-amd64"  # which of several there
   arguments = ["console=ttyS0", "panic=30"]
@@ -35,6 +36,7 @@ boot {
   loader = "/usr/lib/systemd/boot/efi/systemd-bootx64.efi"
   bios   = true # false; disks and discs also start under a legacy BIOS, by Debian's GRUB
   raspberry_pi = false # this; of an arm64 image: its lock has what `build -raspberry-pi` needs
+  overlays     = []    # this; "i2c", "spi": the buses on a Raspberry Pi's pins
   # Loaded before all else. Intel's is too large to take whole: its files are named FAMILY-MODEL-STEPPING.
   microcode "intel-microcode" {
     files   = ["/usr/lib/firmware/intel-ucode/06-3c-*"]
@@ -91,6 +93,10 @@ extension "e100" {
   }
   link "/usr/lib/firmware/e100.bin" {
     target = "e100/d101m_ucode.bin"
+  }
+  # Laid over the task root, for exec and raw_exec tasks. Its keys are those of `task_root`.
+  programs {
+    packages = ["ethtool"]
   }
   # NVIDIA's kernel modules, compiled for kernel.package and signed with the image's key (docs/nvidia.md).
   nvidia_driver {

@@ -43,8 +43,10 @@ io::Task<void> Client::measure_allocs() {
 io::Task<void> Client::name_disk_users(uint64_t available) {
   std::vector<DiskUser> users;
   users.reserve(allocs_.size());
-  for (const auto& [id, alloc] : allocs_)
+  for (const auto& [id, alloc] : allocs_) {
+    if (alloc->destroyed()) continue;
     users.push_back({std::format("allocation {:.8} of job {}", id, alloc->alloc().job_id()), alloc->disk().used()});
+  }
   disk_users_ = describe_full_disk(Bytes(available), users);
   refresh_node();
 

@@ -6,6 +6,7 @@
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
+#include "init/sys/kernel/file_access.h"
 
 namespace steppe::client {
 namespace {
@@ -18,7 +19,8 @@ uint64_t device_of(const kernel::Beneath& directory) { return or_default(directo
 void add_users(const kernel::Beneath& directory, const std::string& name, int depth, uint64_t device,
                std::vector<DiskUser>& users) {
   if (device_of(directory) != device) return;
-  if (depth == 0) return users.push_back({name, or_default(directory.usage(".", kMostMeasuredEntries)).disk});
+  if (depth == 0)
+    return users.push_back({name, or_default(kernel::tree_usage(directory, ".", kMostMeasuredEntries)).bytes});
 
   for (const kernel::DirectoryEntry& entry : or_default(directory.list("", 1000))) {
     const Result<kernel::Beneath> below = directory.sub(entry.name);

@@ -127,7 +127,7 @@ shows "its name goes when it is pulled out" '^0$' 'ls /dev/serial/by-id | wc -l'
 
 # vpn NAME SCRIPT [CONFIG]
 vpn() {
-  submit "$1" docker "$(within vpn:1 "set -e; cd /keys; umask 077; $2")
+  submit "$1" docker "$(within vpn:1 "set -ef; cd /keys; umask 077; $2")
     cap_add = [\"net_admin\", \"net_raw\"]
     volumes = [\"/opt/keys:/keys\"]
     ${3:-}"

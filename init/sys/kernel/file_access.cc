@@ -28,7 +28,7 @@ struct CloseDir {
 
 bool is_dot(const char* name) { return name[0] == '.' && (name[1] == 0 || (name[1] == '.' && name[2] == 0)); }
 
-Result<> count_below(int directory, uint64_t limit, int depth, TreeUsage& out) {
+Result<> count_below(int directory, uint64_t limit, int depth, std::set<uint64_t>& linked, TreeUsage& out) {
   if (depth > kMaxDepth) {
     out.too_deep = true;
     return {};
@@ -49,13 +49,14 @@ Result<> count_below(int directory, uint64_t limit, int depth, TreeUsage& out) {
     }
     struct statx found;
     // Not asking the server of a share that is mounted here, which may not answer.
-    if (::statx(directory, entry->d_name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_BLOCKS, &found) != 0) continue;  // gone meanwhile
+    if (::statx(directory, entry->d_name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_BLOCKS | STATX_NLINK | STATX_INO, &found) != 0) continue;  // gone meanwhile
     if ((found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0) continue;
+    if (S_ISREG(found.stx_mode) && found.stx_nlink > 1 && !linked.insert(found.stx_ino).second) continue;
     out.bytes.count += found.stx_blocks * 512;
     if (!S_ISDIR(found.stx_mode)) continue;
     Fd child(::openat(directory, entry->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     if (!child) continue;
-    STEPPE_TRY_VOID(count_below(child.get(), limit, depth + 1, out));
+    STEPPE_TRY_VOID(count_below(child.get(), limit, depth + 1, linked, out));
     if (!out.complete) return {};
   }
   return {};
@@ -151,7 +152,8 @@ Result<FileSystemUsage> file_system_usage(const Fd& directory) {
 Result<TreeUsage> tree_usage(const Beneath& tree, std::string_view path, uint64_t entry_limit) {
   STEPPE_TRY(Fd fd, tree.open(path, O_RDONLY | O_DIRECTORY));
   TreeUsage out;
-  STEPPE_TRY_VOID(count_below(fd.get(), entry_limit, 0, out));
+  std::set<uint64_t> linked;  // a file with several names counts once
+  STEPPE_TRY_VOID(count_below(fd.get(), entry_limit, 0, linked, out));
   return out;
 }
 
