@@ -627,6 +627,14 @@ hardening {
     enabled = var.arch == "arm64" || var.drivers != "minimal"
     reason  = "Debian builds xfs with its old format; only the disks that the owner names are mounted"
   }
+  waive "kernel CONFIG_KSTACK_ERASE" {
+    enabled = var.board == "pi5"
+    reason  = "Debian's backports build the kernel without it"
+  }
+  waive "kernel CONFIG_XFS_ONLINE_SCRUB_STATS" {
+    enabled = var.board == "pi5"
+    reason  = "its figures are in debugfs, which is not mounted"
+  }
   waive "argument module.sig_enforce" {
     enabled = var.nvidia == "waived"
     reason  = "NVIDIA's modules have to load where the firmware lacks the image's key"

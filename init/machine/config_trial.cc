@@ -184,9 +184,10 @@ Result<bool> fail_trial(const std::string& root, const ConfigTrial& trial, std::
   else STEPPE_TRY_VOID(keep_applied(applied_places(root), text));
   STEPPE_TRY_VOID(remove_beside_applied(root, kTrialName));
 
-  const std::string started = std::format("{}run/steppe/{}", root, kStartedName);
-  return trial.starts > 0 ||
-         differs_until_reboot(kernel::read_host_file(started, Bytes(kMaxConfigBytes)).value_or(""), trial.previous);
+  // The machine may have started with a document whose trial this one took over.
+  const std::string started =
+      kernel::read_host_file(std::format("{}run/steppe/{}", root, kStartedName), Bytes(kMaxConfigBytes)).value_or("");
+  return trial.starts > 0 || (!started.empty() && differs_until_reboot(started, trial.previous));
 }
 
 std::string describe_trial(const std::string& root) {

@@ -118,6 +118,9 @@ def check_pi(lib: Path, kernel: bytes, tree: Path) -> list[str]:
         names = nodes[path].get("compatible", b"").decode().split("\0")[:-1]
         # The kernel of arm64 is not compressed, so the names that its own drivers take can be found in it.
         known = any(f"of:N*T*C{name}" in aliases or b"\0" + name.encode() + b"\0" in kernel for name in names)
+        if names and (card := re.fullmatch(r"pci(\w+),(\w+)", names[0])):
+            start = f"pci:v{int(card[1], 16):08X}d{int(card[2], 16):08X}"
+            known = any(alias.startswith(start) for alias in aliases)
         if path and names and not known and not re.match(r"usb\w+,", names[0]):
             faults.append(f"{tree.name}: no driver for {path} ({names[0]})")
     return faults
