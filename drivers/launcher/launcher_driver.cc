@@ -18,7 +18,7 @@
 namespace steppe::launcher {
 namespace {
 
-constexpr int kProbeLimitMs = 30'000;
+constexpr int kProbeLimitMs = 90'000;  // a JVM's first start on a slow board unpacks 100 MiB
 constexpr size_t kLongestVersionText = 4096;
 
 Result<std::string> find_here(std::string_view name, std::string_view search_path) {
@@ -54,7 +54,7 @@ Result<HostProgram> probe_here(std::string_view name, std::string_view search_pa
   ::kill(pid, SIGKILL);
   ::waitpid(pid, nullptr, 0);
   if (program.version_text.contains("version")) return program;
-  return {Code::kUnavailable, std::format("`{} {}` names no version", program.path, version_flag)};
+  return {Code::kUnavailable, std::format("`{} {}` names no version within {} s", program.path, version_flag, kProbeLimitMs / 1000)};
 }
 
 // Runs `look` where tasks will find the program `name`.

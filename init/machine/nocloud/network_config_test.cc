@@ -10,7 +10,7 @@ namespace steppe::nocloud {
 namespace {
 
 std::string proxmox() {
-  return kernel::read_host_file(STEPPE_SOURCE_DIR "/tests/fuzz/corpus/fuzz_network_config/proxmox").value_or("");
+  return kernel::read_host_file("tests/fuzz/corpus/fuzz_network_config/proxmox").value_or("");
 }
 
 machine::MachineConfig translated(std::string_view yaml) {

@@ -105,7 +105,7 @@ TEST_F(Trial, ends_when_a_document_comes_by_another_way) {
 }
 
 TEST(TrialRecord, version_1_opens) {
-  const std::string stored = kernel::read_host_file(STEPPE_SOURCE_DIR "/tests/data/config-trial-1").value_or("");
+  const std::string stored = kernel::read_host_file("tests/data/config-trial-1").value_or("");
   const Result<machine::ConfigTrial> trial = machine::decode_trial(stored);
   ASSERT_TRUE(trial.ok());
   EXPECT_EQ(*trial, (machine::ConfigTrial{"version = 1\n", 11, 22, "5b1f6a52-0000-4000-8000-000000000001", 1, 4min,
