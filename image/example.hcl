@@ -97,6 +97,9 @@ extension "e100" {
   # Laid over the task root, for exec and raw_exec tasks. Its keys are those of `task_root`.
   programs {
     packages = ["ethtool"]
+    without  = ["debconf"]
+    remove   = ["/usr/share/metainfo/*"]
+    links    = { "/usr/bin/nic" = "ethtool" }
   }
   # NVIDIA's kernel modules, compiled for kernel.package and signed with the image's key (docs/nvidia.md).
   nvidia_driver {

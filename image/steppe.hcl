@@ -502,6 +502,7 @@ extension "raid" {
   programs {
     packages = ["mdadm"]
     without  = ["debconf", "udev", "systemd", "libsystemd-shared", "mount"]
+    links    = { "/usr/bin/mkfs.ext4" = "../../proc/1/root/usr/sbin/mke2fs" } # the host's own
   }
 }
 

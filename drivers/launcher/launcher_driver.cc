@@ -54,7 +54,8 @@ Result<HostProgram> probe_here(std::string_view name, std::string_view search_pa
   ::kill(pid, SIGKILL);
   ::waitpid(pid, nullptr, 0);
   if (program.version_text.contains("version")) return program;
-  return {Code::kUnavailable, std::format("`{} {}` names no version within {} s", program.path, version_flag, kProbeLimitMs / 1000)};
+  return {Code::kUnavailable,
+          std::format("`{} {}` names no version within {} s", program.path, version_flag, kProbeLimitMs / 1000)};
 }
 
 // Runs `look` where tasks will find the program `name`.

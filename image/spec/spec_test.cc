@@ -214,7 +214,7 @@ TEST(Product, SpecAndLocksBelongTogether) {
   }
 }
 
-TEST(Product, OnlyAnImageWithNvidiasDriverTakesHeadersOrWaivesRows) {
+TEST(Product, OnlyAnImageWithNvidiasDriverTakesHeadersOrWaivesMoreThanXfs) {
   const std::string text = *io::read_path("image/steppe.hcl", Bytes::mib(1));
   const Lock whole = *parse_lock(*io::read_path("image/steppe.lock", Bytes::mib(1)), "steppe.lock");
   const std::string kernel = std::ranges::find(whole.packages, Role::kKernel, &LockedPackage::role)->version;
@@ -226,7 +226,7 @@ TEST(Product, OnlyAnImageWithNvidiasDriverTakesHeadersOrWaivesRows) {
     const auto is_headers = [&](const LockedPackage& one) { return one.role == Role::kHeaders && one.version == kernel; };
     EXPECT_EQ(std::ranges::count_if(lock.packages, is_headers), nvidia == "none" ? 0 : 3) << nvidia;
     EXPECT_EQ(std::ranges::contains(lock.packages, "nvidia-kernel-dkms", &LockedPackage::name), nvidia != "none");
-    EXPECT_EQ(spec.waivers.size(), nvidia == "waived" ? 2u : 0u) << nvidia;
+    EXPECT_EQ(spec.waivers.size(), nvidia == "waived" ? 3u : 1u) << nvidia;
   }
   const auto arm = parse_spec(text, "image/steppe.hcl", {{"nvidia", "signed"}, {"arch", "arm64"}});
   ASSERT_FALSE(arm.ok());

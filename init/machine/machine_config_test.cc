@@ -120,12 +120,12 @@ TEST(MachineConfig, ReadsAWholeDocument) {
 TEST(MachineConfig, ItsExampleHasEveryName) {
   const std::string example = *io::read_path("init/machine/example.hcl", Bytes::mib(1));
   EXPECT_EQ(faults(example), "");
-  const std::map<std::string, std::string> like = {{"vlan", "link"}, {"bond", "link"}, {"data", "system"}};
+  const std::map<std::string, std::string> like = {{"vlan", "link"}, {"bond", "link"}, {"bridge", "link"}, {"data", "system"}};
   EXPECT_EQ(reference::unexplained_names(example, faults, like), std::vector<std::string>());
   std::string without = example;
   const size_t line = without.find("    mtu ");
   without.erase(line, without.find('\n', line) + 1 - line);
-  EXPECT_EQ(reference::unexplained_names(without, faults, like), (std::vector<std::string>{"bond: mtu", "link: mtu", "vlan: mtu"}));
+  EXPECT_EQ(reference::unexplained_names(without, faults, like), (std::vector<std::string>{"bond: mtu", "bridge: mtu", "link: mtu", "vlan: mtu"}));
 }
 
 TEST(MachineConfig, JoinIsChecked) {

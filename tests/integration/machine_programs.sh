@@ -75,7 +75,7 @@ memory=300 submit qemu qemu 'image_path = "local/disk"' 'template {
 prints "QEMU starts its firmware" qemu 'SeaBIOS'
 steppe job stop -detach qemu >/dev/null
 
-on_host 'mdadm --create /dev/md0 --run --level 1 --raid-devices 2 --assume-clean /dev/vdb /dev/vdc && /usr/sbin/mke2fs -q -t ext4 -L mirror /dev/md0'
+on_host 'mdadm --create /dev/md0 --quiet --run --level 1 --raid-devices 2 --assume-clean /dev/vdb /dev/vdc && mkfs.ext4 -q -L mirror /dev/md0'
 eventually "a new array is mounted" '/data/host/mirror .* ext4' steppe machine mounts
 on_host 'echo mirrored >/data/host/mirror/note'
 

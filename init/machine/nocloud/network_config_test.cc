@@ -9,9 +9,7 @@
 namespace steppe::nocloud {
 namespace {
 
-std::string proxmox() {
-  return kernel::read_host_file("tests/fuzz/corpus/fuzz_network_config/proxmox").value_or("");
-}
+std::string proxmox() { return kernel::read_host_file("tests/fuzz/corpus/fuzz_network_config/proxmox").value_or(""); }
 
 machine::MachineConfig translated(std::string_view yaml) {
   return machine::validate_machine_config("test", translate_network_config(yaml).value_or(""), nullptr)
