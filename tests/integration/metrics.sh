@@ -40,6 +40,15 @@ job "nap" {
   }
 }
 HCL
+steppe job run -detach - >/dev/null <<'HCL'
+job "far" {
+  datacenters = ["elsewhere"]
+  task "t" {
+    driver = "raw_exec"
+    config { command = "/bin/true" }
+  }
+}
+HCL
 scrape() { curl -s "http://$net.$1:4646/v1/metrics?format=prometheus"; }
 until_text "a running allocation is counted" '^nomad_client_allocations_running\{.*datacenter="dc1".*host="node-1"\} 1$' scrape 1
 expect_text "a task's memory, with its metadata" '^nomad_client_allocs_memory_usage\{job="nap",.*team="a \\"b\\""\} [1-9]' scrape 1
@@ -56,9 +65,11 @@ expect_text "a client serves no metric of a server" '^0$' grep -c 'nomad_raft\|n
 until_text "statsd" '^nomad\.client\.allocations\.running\..*\.node-1:1\|g$' cat "$work/statsd"
 until_text "DogStatsD" '^nomad\.client\.allocations\.running:1\|g\|#.*host:node-1,env:test$' cat "$work/statsd"
 expect_text "a node's history" '"Memory":\[[1-9]' on 2 steppe operator api /v1/client/stats/history
+until_text "a job's condition" '^steppe_job_conditions\{kind="unplaced",.*job="far".*\} 1$' scrape 1
 kill "$writer"; writer=
 
-named() { grep -ohE '\b(nomad|steppe)_[a-zA-Z_]+' "$shipped"/* | sort -u; }
+# This cluster has no certificates and follows no channel.
+named() { grep -ohE '\b(nomad|steppe)_[a-zA-Z_]+' "$shipped"/* | grep -vxE 'steppe_(agent_tls_cert_expiring|channel_failing)' | sort -u; }
 served() { { scrape 1; scrape 2; } | grep -oE '^[a-zA-Z_]+' | sort -u; }
 missing() { echo "missing: $(comm -23 <(named) <(served) | paste -sd' ')."; }
 until_text "each of the $(named | wc -l) metrics of the dashboard and the rules is served" '^missing: \.$' missing
