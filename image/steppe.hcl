@@ -391,12 +391,7 @@ extension "wifi" {
     all = [
       "mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "iwlwifi", "iwlmvm", "iwldvm", "rtw88_*", "rtw89_*", "rtl8xxxu",
       "rtl8188ee", "rtl8192*", "rtl8723*", "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci", "qrtr", "qrtr_mhi", "michael_mic",
-      "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb", "brcmfmac*", "/usr/sbin/wpa_supplicant",
-      "/usr/lib/*-linux-gnu/libnl-3.so.*", "/usr/lib/*-linux-gnu/libnl-genl-3.so.*", "/usr/lib/*-linux-gnu/libnl-route-3.so.*",
-      "/usr/lib/*-linux-gnu/libdbus-1.so.*", "/usr/lib/*-linux-gnu/libpcsclite.so.*", "/usr/lib/*-linux-gnu/libsystemd.so.*",
-      "/usr/lib/*-linux-gnu/libcap.so.*", "/usr/lib/firmware/regulatory.db*-debian", "/usr/lib/firmware/*iwlwifi*",
-      "/usr/lib/firmware/rtlwifi/*", "/usr/lib/firmware/rtw88/*", "/usr/lib/firmware/rtw89/*", "/usr/lib/firmware/ath9k_htc/*",
-      "/usr/lib/firmware/ath10k/*", "/usr/lib/firmware/ath11k/*", "/usr/lib/firmware/*",
+      "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb", "brcmfmac*",
     ]
   }[var.wifi]
   package "wpasupplicant" {
@@ -442,7 +437,7 @@ extension "wifi" {
   }
   package "firmware-atheros" {
     enabled = var.wifi == "atheros" || var.wifi == "all"
-    files   = ["/usr/lib/firmware/ath9k_htc/*", "/usr/lib/firmware/ath10k/*", "/usr/lib/firmware/ath11k/*"]
+    files   = ["/usr/lib/firmware/htc_*.fw", "/usr/lib/firmware/ath10k/*", "/usr/lib/firmware/ath11k/*"]
   }
   package "firmware-mediatek" {
     enabled = var.wifi == "mediatek" || var.wifi == "all"

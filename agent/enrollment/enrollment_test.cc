@@ -23,6 +23,7 @@ bool verifies(const std::string& chain, const std::string& roots, WallTime now) 
 
   const std::unique_ptr<X509_STORE_CTX, tls::Freed<X509_STORE_CTX_free>> context(X509_STORE_CTX_new());
   X509_STORE_CTX_init(context.get(), store.get(), shown.front().get(), between);
+  X509_STORE_CTX_set_flags(context.get(), X509_V_FLAG_X509_STRICT);  // as Python does
   X509_STORE_CTX_set_time(context.get(), 0, now.unix_ns / 1'000'000'000);
   const bool holds = X509_verify_cert(context.get()) == 1;
   sk_X509_free(between);
@@ -120,7 +121,7 @@ TEST_F(Enrolling, WarnsAheadOfTheEnd) {
 }
 
 TEST(EnrollmentFile, Format1StillOpens) {
-  const Result<schema::Enrollment> own = read_enrollment(STEPPE_SOURCE_DIR "/tests/data/enrollment-1");
+  const Result<schema::Enrollment> own = read_enrollment("tests/data/enrollment-1");
   ASSERT_TRUE(own.ok()) << own.error().message();
   EXPECT_EQ(own->origin(), kCreated);
   EXPECT_TRUE(renew_alone({}, *own, kStart).ok());

@@ -65,6 +65,13 @@ void describe_slots(const schema::MachineSlotsReply& slots, schema::MachineRepor
   }
 }
 
+// No image on the machine needs it, and one needs another extension of its name.
+bool is_superseded(const schema::MachineExtension& old, const schema::MachineSlotsReply& slots) {
+  const auto replaces = [&](const auto& other) { return other.name() == old.name() && !other.needed_by().empty(); };
+  return old.needed_by().empty() && old.file().starts_with("/state/") &&
+         std::ranges::any_of(slots.extensions(), replaces);
+}
+
 }  // namespace
 
 io::Task<endpoint::Outcome<>> Appliance::look(schema::MachineReportRequest& into, std::stop_token stop) {
@@ -126,7 +133,15 @@ io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::
   std::vector<std::string> words{"stage", path};
   if (lease.downgrade()) words.emplace_back("-downgrade");
   schema::MachineSlotsChangeReply reply;
-  co_return co_await api_.change(std::move(words), std::move(stop), reply);
+  STEPPE_CO_TRY_VOID(co_await api_.change(std::move(words), stop, reply));
+
+  // Each version brings its own extensions, which would fill the state partition. One that stays does not fail the upgrade.
+  schema::MachineSlotsReply slots;
+  (void)co_await api_.slots(stop, slots);
+  for (const schema::MachineExtension& one : slots.extensions()) {
+    if (is_superseded(one, slots)) (void)co_await api_.change({"remove", one.digest()}, stop, reply);
+  }
+  co_return endpoint::Outcome<>();
 }
 
 io::Task<endpoint::Outcome<std::vector<Replaceable::Extension>>> Appliance::extensions_of(std::string image) {

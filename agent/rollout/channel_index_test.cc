@@ -12,7 +12,7 @@ namespace {
 class ChannelIndexTest : public testing::Test {
  protected:
   static std::string fixture(const std::string& name) {
-    return io::read_path(STEPPE_SOURCE_DIR "/tests/data/channel-1/" + name, kLargestIndex).value();
+    return io::read_path("tests/data/channel-1/" + name, kLargestIndex).value();
   }
 
   // Why the fixture's index, changed so, may not follow the unchanged one.

@@ -82,7 +82,8 @@ bool add_extensions(X509* certificate, X509* issuer, const Order& order) {
              add(NID_authority_key_identifier, "keyid");
     case Order::Kind::kAuthority:
       return add(NID_basic_constraints, "critical,CA:TRUE") && add(NID_key_usage, "critical,keyCertSign,cRLSign") &&
-             add(NID_subject_key_identifier, "hash");
+             add(NID_subject_key_identifier, "hash") &&
+             (issuer == certificate || add(NID_authority_key_identifier, "keyid"));  // strict verifiers demand it
   }
   return false;
 }

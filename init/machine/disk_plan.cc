@@ -18,6 +18,11 @@ struct Wanted {
   std::string_view type, label;
   uint64_t min_bytes = 0, want_bytes = 0;  // want 0: all that is left
 };
+
+// State also holds the extensions of later images, and on a server the published images: some hundred MiB for each version and
+// architecture of the generic image. So it gets more than it wants where there is much room.
+constexpr uint64_t share_of(uint64_t room, uint64_t wanted) { return room < 12 * wanted ? wanted : std::min(room / 4 / kMib * kMib, 16 * wanted); }
+
 constexpr Wanted kState{kTypeState, kLabelState, kMinStateMib * kMib, kStateMib * kMib};
 constexpr Wanted kData{kTypeData, kLabelData, kMinDataMib * kMib, 0};
 
@@ -128,7 +133,7 @@ class DiskPlan {
     // State takes its share, but on a small disk leaves the least that data needs.
     uint64_t bytes = wanted.want_bytes == 0
                          ? room
-                         : std::min(wanted.want_bytes, std::max(wanted.min_bytes, room > kData.min_bytes ? room - kData.min_bytes : 0));
+                         : std::min(share_of(room, wanted.want_bytes), std::max(wanted.min_bytes, room > kData.min_bytes ? room - kData.min_bytes : 0));
     uint64_t last = first + bytes / disk_.block_bytes - 1;
     uint32_t number = 1;
     while (std::ranges::any_of(gpt_.partitions, [&](const Partition& partition) { return partition.number == number; })) number++;

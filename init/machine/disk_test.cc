@@ -177,6 +177,8 @@ TEST(DiskPlan, UsesTheDiskThatWasBootedFrom) {
        {},
        "create 2 STEPPE-STATE 513-1537, format 2, create 3 STEPPE-DATA 1537-9999, format 3"},
       {"an image on a larger disk", {grown}, {}, "fix, create 2 STEPPE-STATE 513-1537, format 2, create 3 STEPPE-DATA 1537-9999, format 3"},
+      {"a large disk", {disk_of(40514, {kEsp}, {"vfat"})}, {}, "create 2 STEPPE-STATE 513-10513, format 2, create 3 STEPPE-DATA 10513-40513, format 3"},
+      {"a huge disk", {disk_of(500000, {kEsp}, {"vfat"})}, {}, "create 2 STEPPE-STATE 513-16897, format 2, create 3 STEPPE-DATA 16897-499999, format 3"},
       {"a small disk",
        {disk_of(1300, {kEsp}, {"vfat"})},
        {},

@@ -58,3 +58,22 @@ until_text "it is told why it gets no certificate" 'not renewed.*purged' tail -n
 stop_host 4
 by_file 4 client
 until_text "a new token lets it in" '^reached$' reached 4
+
+old=$(node_id 4)
+stop_host 4 KILL
+until_text "the client is lost" '^down$' query "node/$old" .Status
+expect "its replacement is approved" admin node replace host-4
+add_host 5
+expect "another host joins under its name" on 5 steppe cluster join -name host-4 "$(admin cluster token create)"
+until_text "and is that node" '^ready$' query "node/$old" .Status
+outlast 5
+expect_text "only the new one is a member" '^1$' query cluster/members 'map(select(.Name == "host-4")) | length'
+expect "and it renews" on 5 steppe operator api /v1/agent/health </dev/null
+
+add_host 6
+by_file 6 server 'server {\n enabled = true\n as_needed = true\n}'
+until_text "a fourth machine with a server's token is a node" '^reached$' reached 6
+outlast 6
+expect_text "but no server" '^3$' query status/peers length
+echo "$root" >"$work/root.pem"
+expect "and it renews too" curl -sSf --cacert "$work/root.pem" https://10.98.0.6:4646/v1/cluster/ca

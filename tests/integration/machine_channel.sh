@@ -55,6 +55,9 @@ expect "a secure cluster of one host" steppe cluster init -config-dir etc -data-
 started+=("$(cat "$data/agent.pid")")
 follow_manual
 run_says "the first run publishes" 0 '^published 0\.1\.0\^'
+folder=$(find "$data" -name channel.crt -printf %h -quit)
+earlier=$(sed '$d' "$folder/index" | jq -r '.Images[0].Files[1].SHA256')
+cp "$folder/files/$earlier" earlier.ext
 release_fix nvidia-smi
 run_again
 run_says "a fix in a package that is not used only renews the index" 1 '^nothing is newer'
@@ -69,7 +72,10 @@ printf 'version = 1\r\njoin {\r\n  token = "%s"\r\n}\r\n' "$(steppe cluster toke
 boot 1
 until_text "the guest joins by the file on its stick" 'steppe-020000000001.* 0\.1\.0 ' steppe rollout machines || exit
 
-cp -r "$(find "$data" -name channel.crt -printf %h -quit)" www/damaged
+machine() { steppe machine -node steppe-020000000001 "$@"; }
+expect "it has an extension of an earlier version" machine extension add earlier.ext
+
+cp -r "$folder" www/damaged
 truncate -s -1 www/damaged/files/*
 expect "the cluster follows a damaged mirror" steppe channel follow -key keys/image.crt -policy rollout "$files/damaged"
 until_text "and says so" '^Problem .*(checksum|sha256)' steppe channel status
@@ -81,5 +87,7 @@ expect_text "it follows the builder, and shows the fix" '^CVE-2026-0002 +netbase
 until_text "a rollout starts by itself" 'rolling out' steppe channel status || exit
 expect "and completes" steppe rollout status -monitor
 expect_text "the guest runs the new image" " ${version/^/.} " steppe rollout machines
+expect_text "with its extension" '^shares .*mounted' machine extension list
+expect_text "and without the earlier one" '^0$' grep -c "$earlier" <(machine extension list -json)
 expect_text "the cluster is current" '^State += current' steppe channel status
 expect "the web server is stopped" steppe job stop -namespace builder channel

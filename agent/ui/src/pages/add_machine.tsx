@@ -78,10 +78,6 @@ function NewToken({ region, allowed }: { region: string; allowed: boolean }) {
       ) : (
         <>
           <Text label="Join token">{token}</Text>
-          <p>
-            <Action label="Copy" run={() => navigator.clipboard.writeText(token)} done="The token was copied." />{" "}
-            <Action label="Download steppe.hcl" run={() => download("steppe.hcl", machineFile(token, region))} />
-          </p>
           <ul>
             <li>With a screen: boot from the stick, open the address that it shows, and paste the token.</li>
             <li>
@@ -91,6 +87,10 @@ function NewToken({ region, allowed }: { region: string; allowed: boolean }) {
               On a Linux host: <code>sudo steppe cluster join TOKEN</code>
             </li>
           </ul>
+          <p>
+            <Action label="Copy" run={() => navigator.clipboard.writeText(token)} done="The token was copied." />{" "}
+            <Action label="Download steppe.hcl" run={() => download("steppe.hcl", machineFile(token, region))} />
+          </p>
         </>
       )}
     </Card>
