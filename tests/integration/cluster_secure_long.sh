@@ -2,7 +2,11 @@
 # (long) Issued certificates over expiry, retirement, a restore and a purge; agents that join by their configuration.
 . "$(dirname "$0")/secure_lib.sh"
 for n in 1 2 3 4; do add_host $n; done
-outlast() { while [ "$(date +%s)" -le $(($(date +%s -d "$(enrolled "$1" .Grant.Expires)") + 1)) ]; do sleep 0.5; done; }
+# Waits for the end of the certificate that this host has now.
+outlast() {
+  local end; end=$(date +%s -d "$(enrolled "$1" .Grant.Expires)")
+  while [ "$(date +%s)" -le $((end + 1)) ]; do sleep 0.5; done
+}
 # by_file N ROLE SETTINGS: as a machine's join block configures its agent.
 by_file() {
   printf 'data_dir = "/var/lib/steppe"\nclient { enabled = true }\ncluster {\n enabled = true\n join_token = "%s"\n}\n%b\n' \
@@ -62,7 +66,7 @@ until_text "a new token lets it in" '^reached$' reached 4
 old=$(node_id 4)
 stop_host 4 KILL
 until_text "the client is lost" '^down$' query "node/$old" .Status
-expect "its replacement is approved" admin node replace host-4
+expect "its replacement is approved" admin node replace "$old"
 add_host 5
 expect "another host joins under its name" on 5 steppe cluster join -name host-4 "$(admin cluster token create)"
 until_text "and is that node" '^ready$' query "node/$old" .Status

@@ -68,7 +68,7 @@ version=$(sed -n 's/^published \(.*\),.*/\1/p' said)
 
 flash 1
 visible=$(sfdisk -J stick-1 2>/dev/null | jq '.partitiontable.partitions[1].start')
-printf 'version = 1\r\njoin {\r\n  token = "%s"\r\n}\r\n' "$(steppe cluster token create)" | iconv -t UTF-16 | mcopy -i "stick-1@@${visible}S" - ::/steppe.hcl.txt
+printf 'version = 1\r\nextensions { use = ["shares"] }\r\njoin {\r\n  token = "%s"\r\n}\r\n' "$(steppe cluster token create)" | iconv -t UTF-16 | mcopy -i "stick-1@@${visible}S" - ::/steppe.hcl.txt
 boot 1
 until_text "the guest joins by the file on its stick" 'steppe-020000000001.* 0\.1\.0 ' steppe rollout machines || exit
 

@@ -50,7 +50,7 @@ def main() -> None:
 
     lock = Path("/src/image/steppe.lock").read_text()
     debs: dict[str, Path] = {}
-    for role, name, digest in re.findall(r"^package (\S+) (\S+) \S+ \S+ (\S+)", lock, re.M):
+    for role, name, digest in re.findall(r"^package (\S+) (?:\S+:)?(\S+) \S+ \S+ (\S+)", lock, re.M):
         real = STORE / f"{digest}.deb"
         if role in ("boot", "kernel", "root", "task") and real.exists():
             debs[name] = real
