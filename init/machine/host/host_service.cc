@@ -213,7 +213,7 @@ io::Task<void> HostService::run_program(std::vector<std::string> words) {
 
 io::Task<void> HostService::keep_arrays() {
   const std::vector<std::string> whole{"mdadm", "--assemble", "--scan", "--no-degraded"};
-  const std::vector<std::string> degraded{"mdadm", "--assemble", "--scan", "--run", "--quiet"};
+  const std::vector<std::string> degraded{"mdadm", "--incremental", "--run", "--scan"};
   do {
     if (!run_.stat("extensions/raid/tasks").ok()) continue;
     (void)co_await load_module("md_mod");
