@@ -79,13 +79,15 @@ fdt get value handle ${pins} phandle
 fdt set ${bus} status okay
 fdt set ${bus} pinctrl-names default
 fdt set ${bus} pinctrl-0 <${handle}>
-for chip in 0 1; do
-fdt mknode ${bus} spidev@${chip}
-fdt set ${bus}/spidev@${chip} compatible rohm,dh2228fv
-fdt set ${bus}/spidev@${chip} reg <${chip}>
-fdt set ${bus}/spidev@${chip} spi-max-frequency <125000000>
-done
-else echo "steppe: this board's device tree has no SPI controller for the pins"
+fdt mknode ${bus} spidev@0
+fdt set ${bus}/spidev@0 compatible rohm,dh2228fv
+fdt set ${bus}/spidev@0 reg <0>
+fdt set ${bus}/spidev@0 spi-max-frequency <125000000>
+fdt mknode ${bus} spidev@1
+fdt set ${bus}/spidev@1 compatible rohm,dh2228fv
+fdt set ${bus}/spidev@1 reg <1>
+fdt set ${bus}/spidev@1 spi-max-frequency <125000000>
+else echo "steppe: the device tree has no SPI controller for the pins"
 fi
 )";
 
