@@ -2,4 +2,4 @@
 steppe_room(agent/server/backups
   ROOMS agent/endpoint agent/fetch agent/http agent/providers agent/schema agent/server/core agent/server/keyring
         agent/state init/base init/io init/sys/kernel init/upgrade
-  TEST_ROOMS agent/server agent/server/test_cluster)
+  TEST_ROOMS tests/sim)

@@ -217,9 +217,13 @@ io::Task<Outcome<>> answer_search(Core& core, endpoint::Caller& nodes, io::Permi
   while (true) {
     STEPPE_CO_TRY(const schema::OutputFrame frame, co_await search.next_round());
     const std::string json = schema::write_json(frame) + "\n";
-    for (size_t at = 0; at < json.size(); at += kFramePiece) {
+    for (size_t at = 0, end = 0; at < json.size(); at = end) {
+      // The UI gets each piece as text, so none ends within a character.
+      end = std::min(at + kFramePiece, json.size());
+      while ((static_cast<unsigned char>(json[end]) & 0xc0) == 0x80) --end;
+
       auto piece = std::make_unique<schema::StreamReply>();
-      piece->set_payload(json.substr(at, kFramePiece));
+      piece->set_payload(json.substr(at, end - at));
       STEPPE_CO_TRY_VOID(co_await stream.send(std::move(piece), call.deadline()));
     }
 

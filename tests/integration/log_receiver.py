@@ -1,0 +1,40 @@
+"""log_receiver.py syslog|loki HOST PORT: a stand-in receiver that prints each message on a line."""
+
+import json
+import socketserver
+import sys
+from http.server import BaseHTTPRequestHandler
+
+
+def show(line: bytes) -> None:
+    sys.stdout.buffer.write(line + b"\n")
+    sys.stdout.buffer.flush()
+
+
+class Syslog(socketserver.StreamRequestHandler):
+    def handle(self) -> None:
+        length = b""
+        while byte := self.rfile.read(1):
+            length += byte
+            if byte == b" ":
+                show(self.rfile.read(int(length)))
+                length = b""
+
+
+class Loki(BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        sender = f"{self.path} {self.headers['X-Scope-OrgID']} {self.headers['Authorization']}"
+        for stream in body["streams"]:
+            labels = ",".join(f"{name}={value}" for name, value in stream["stream"].items())
+            for time, text in stream["values"]:
+                show(f"{sender} {labels} {time} {text}".encode())
+
+        self.send_response(204)
+        self.end_headers()
+
+
+if __name__ == "__main__":
+    socketserver.ThreadingTCPServer.allow_reuse_address = True
+    handler = Syslog if sys.argv[1] == "syslog" else Loki
+    socketserver.ThreadingTCPServer((sys.argv[2], int(sys.argv[3])), handler).serve_forever()
