@@ -26,7 +26,8 @@ class TaskOutput : public ::testing::Test {
 
   void start(uint64_t file_size, uint32_t files = 10'000) {
     const auto allocs = kernel::Beneath::at(dir_.path());
-    for (const char* path : {"/alloc/logs", "/t/private"}) ASSERT_TRUE(allocs->make_directories(kAlloc + path, 0700).ok());
+    for (const char* path : {"/alloc/logs", "/t/private"})
+      ASSERT_TRUE(allocs->make_directories(kAlloc + path, 0700).ok());
     logs_ = *allocs->open_directory(kAlloc + "/alloc/logs");
     private_ = *allocs->open_directory(kAlloc + "/t/private");
 
@@ -38,7 +39,9 @@ class TaskOutput : public ::testing::Test {
     }
   }
 
-  void write(int64_t ms, const std::string& text, size_t stream = 0) { streams_[stream].write(text.data(), text.size(), kStart + ms * kMillisecond); }
+  void write(int64_t ms, const std::string& text, size_t stream = 0) {
+    streams_[stream].write(text.data(), text.size(), kStart + ms * kMillisecond);
+  }
 
   // "MILLISECOND TEXT" of each line.
   Texts find() {
@@ -47,7 +50,8 @@ class TaskOutput : public ::testing::Test {
     *request_.mutable_positions() = reply_.positions();
 
     Texts out;
-    for (const auto& line : reply_.frame().lines()) out.push_back(std::format("{} {}", (line.time() - kStart) / kMillisecond, line.text()));
+    for (const auto& line : reply_.frame().lines())
+      out.push_back(std::format("{} {}", (line.time() - kStart) / kMillisecond, line.text()));
     return out;
   }
 
@@ -119,7 +123,8 @@ TEST_F(TaskOutput, FollowingGivesEachLineOnceAndAPromptAfterAPause) {
 }
 
 TEST_F(TaskOutput, TheMarksOfAnEarlierReleaseAreUsed) {
-  dir_.append(kAlloc + "/t/private/log-times", *kernel::Beneath::at(STEPPE_SOURCE_DIR)->read("tests/data/log-times-1", Bytes::kib(1)));
+  dir_.append(kAlloc + "/t/private/log-times",
+              *kernel::Beneath::at(STEPPE_SOURCE_DIR)->read("tests/data/log-times-1", Bytes::kib(1)));
   dir_.append(kAlloc + "/alloc/logs/t.stderr.0", "failed\n");
   EXPECT_EQ(find(), Texts{"1500 failed"});
 }
@@ -152,7 +157,8 @@ TEST_F(TaskOutput, TheNewestFilesAreKeptWithTheirTimes) {
 }
 
 TEST_F(TaskOutput, TheFixtureOfKeptLogsIsRead) {
-  std::filesystem::copy(STEPPE_SOURCE_DIR "/tests/data/logs-1/kept", dir_ / ".logs", std::filesystem::copy_options::recursive);
+  std::filesystem::copy(STEPPE_SOURCE_DIR "/tests/data/logs-1/kept", dir_ / ".logs",
+                        std::filesystem::copy_options::recursive);
   EXPECT_EQ(read_kept_logs(dir_.path())->at(kAlloc).job_id(), "web");
   EXPECT_EQ(find(), (Texts{"0 one", "250 two", "9000 three"}));
 }
@@ -169,7 +175,8 @@ TEST(KeptLogs, TheOldestAndTheOversizedGo) {
 }
 
 TEST(Pattern, SelectsWhatRe2SelectsLineByLine) {
-  const Texts parts = {"ab", "Ba", "abc", "c", "|", ".", ".*", "^", "$", "(?i)", "[^a]", "\\s", "(ab|ca)", "b?", "\\A", "\\b", "é"};
+  const Texts parts = {"ab",   "Ba",   "abc", "c",       "|",  ".",   ".*",  "^", "$",
+                       "(?i)", "[^a]", "\\s", "(ab|ca)", "b?", "\\A", "\\b", "é"};
   const Texts letters = {"a", "b", "c", "B", " ", "\n", "É"};
   SeededRng rng(2);
   for (int round = 0; round < 2000; ++round) {

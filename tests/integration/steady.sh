@@ -162,5 +162,6 @@ for row in "${table[@]}"; do
   if declare -F "row_$row" >/dev/null; then "row_$row"; else bad "there is no row $row"; fi
 done
 echo "$(wc -l <"$work/probes") requests"
+check_forwarding
 stop_stack
 until_text "no DNS process outlives a node without tasks" '^0$' dns_count

@@ -7,6 +7,8 @@ declare -A pid_of=() ip_of=([s1]=10.99.0.11 [s2]=10.99.0.12 [s3]=10.99.0.13 [one
 export STEPPE_ADDR=http://$node_ip:4646
 mirror=$node_ip:5000  # which both nodes reach
 start_registry "$mirror"
+python3 /src/tests/integration/log_receiver.py syslog "$node_ip" 514 >"$work/forwarded" 2>/dev/null &
+started+=($!)
 others=("${started[@]}")
 right_page='hello sesame 1 1 row row'
 
@@ -14,6 +16,7 @@ write_configurations() {
   local name join='["10.99.0.11", "10.99.0.12", "10.99.0.13"]'
   configure '' "enabled = true
   servers = $join"
+  printf 'logs {\n forward "all" {\n address = "tcp://%s"\n sources = ["tasks"]\n }\n}\n' "$node_ip" >>"$work/agent.hcl"
   cp "$work/agent.hcl" "$work/one.hcl"
   sed 's/up0/far0/' "$work/agent.hcl" >"$work/two.hcl"
 
@@ -133,6 +136,17 @@ stop_stack() {
   for name in proxy app db; do until_text "$name stops" '^complete$' status_of $name; done
   end TERM "${clients[@]}"
   end KILL "${servers[@]}"
+}
+
+# The database prints numbered lines. A line is repeated only if its agent is killed between sending it and saving that.
+ticks() { grep -o 'tick [0-9]*$' "$work/forwarded"; }
+check_forwarding() {
+  local printed; printed=$(cat "$work"/one/alloc/*/alloc/logs/t.stdout.0 | grep -c '^tick')
+  until_text "the log receiver catches up" "^tick $printed\$" ticks
+  expect "no line is lost or out of order" diff <(seq -f 'tick %g' "$printed") <(ticks | awk '!seen[$0]++' | head -n "$printed")
+
+  local repeats; repeats=$(ticks | awk '$2 <= last {n++} {last = $2} END {print n + 0}')
+  expect "of $printed lines, $repeats batches are repeated" test "$repeats" -le 1
 }
 
 marks=0

@@ -109,7 +109,8 @@ TEST_F(Feeds, TheKernelsLogResumesAndCountsGaps) {
 
 TEST(AgentFeed, DropsAndCountsTheOldestLines) {
   AgentFeed feed;
-  for (int i = 0; i < 2000; ++i) feed.write({{}, log::Level::kWarn, std::string(1000, 'x') + std::to_string(i), "", {}});
+  for (int i = 0; i < 2000; ++i)
+    feed.write({{}, log::Level::kWarn, std::string(1000, 'x') + std::to_string(i), "", {}});
 
   const Result<Batch> batch = feed.next();
   EXPECT_GT(batch->dropped, 0U);
@@ -120,11 +121,13 @@ TEST(AgentFeed, DropsAndCountsTheOldestLines) {
 TEST(Encoding, NamesAndLinesStayText) {
   const Receiver receiver{.labels = {{"job", "forged"}}};
   const LineGroup group{"a b/c", {{"job", "x\"]\n"}}, {{{1'000'001'999}, kSeverityError, "one\n<0>1 two"}}};
-  EXPECT_EQ(syslog_messages(receiver, "n", {group}).at(0),
-            R"(<27>1 1970-01-01T00:00:01.000001Z n a_b_c - - [steppe@32473 job="x\"\]\\x0a" node="n"] one\x0a<0>1 two)");
+  EXPECT_EQ(
+      syslog_messages(receiver, "n", {group}).at(0),
+      R"(<27>1 1970-01-01T00:00:01.000001Z n a_b_c - - [steppe@32473 job="x\"\]\\x0a" node="n"] one\x0a<0>1 two)");
 
   const LineGroup twice{"t", {{"job", "j"}}, {{{5}, 0, "\""}, {{5}, 0, "\""}}};
-  EXPECT_EQ(loki_push(receiver, "n", {twice}), R"({"streams":[{"stream":{"job":"j","node":"n"},"values":[["5","\""],["6","\""]]}]})");
+  EXPECT_EQ(loki_push(receiver, "n", {twice}),
+            R"({"streams":[{"stream":{"job":"j","node":"n"},"values":[["5","\""],["6","\""]]}]})");
 }
 
 TEST(Address, OnlyAllowedOriginsPass) {
@@ -133,7 +136,8 @@ TEST(Address, OnlyAllowedOriginsPass) {
     EXPECT_TRUE(node.allows(Address::parse(good).value())) << good;
   for (const char* other : {"udp://logs.example", "tcp://logs.example:515", "https://a.example:443@other.test"})
     EXPECT_FALSE(node.allows(Address::parse(other).value())) << other;
-  for (const char* bad : {"", "tcp", "tcp://", "unix:///x", "tcp://a:0", "http://a/v1/jobs", "http://a/x?y=/push", "http://a#.example"})
+  for (const char* bad :
+       {"", "tcp", "tcp://", "unix:///x", "tcp://a:0", "http://a/v1/jobs", "http://a/x?y=/push", "http://a#.example"})
     EXPECT_EQ(Address::parse(bad).error().code(), Code::kInvalid) << bad;
 }
 
@@ -142,7 +146,8 @@ TEST(Address, AnOriginParsesToItself) {
   for (int round = 0; round < 5000; ++round) {
     std::string text = rng.chance(1, 2) ? "tcp://" : "http://";
     for (uint64_t n = rng.below(8); n > 0; --n) text += "aB1.:[]@/"[rng.below(9)];
-    if (const auto address = Address::parse(text); address.ok()) EXPECT_EQ(Address::parse(address->origin()).value().origin(), address->origin());
+    if (const auto address = Address::parse(text); address.ok())
+      EXPECT_EQ(Address::parse(address->origin()).value().origin(), address->origin());
   }
 }
 

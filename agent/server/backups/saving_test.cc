@@ -17,7 +17,9 @@ class MemoryStore final : public SnapshotStore {
     co_return Result<>();
   }
 
-  io::Task<Result<std::string>> read_back(std::string name) override { co_return hex(upgrade::sha256(as_bytes(files.at(name)))); }
+  io::Task<Result<std::string>> read_back(std::string name) override {
+    co_return hex(upgrade::sha256(as_bytes(files.at(name))));
+  }
 
   io::Task<Result<std::vector<std::string>>> list(std::string prefix) override {
     std::vector<std::string> names;
@@ -39,7 +41,9 @@ class MemoryStore final : public SnapshotStore {
 class Saving : public ::testing::Test {
  protected:
   template <class T>
-  static io::Task<void> keep(io::Task<T> task, std::optional<T>& out) { out = co_await std::move(task); }
+  static io::Task<void> keep(io::Task<T> task, std::optional<T>& out) {
+    out = co_await std::move(task);
+  }
 
   template <class T>
   T finish(io::Task<T> task) {
@@ -55,7 +59,8 @@ class Saving : public ::testing::Test {
 };
 
 TEST_F(Saving, ASnapshotThatReadsBackDifferentlyIsRemoved) {
-  const SnapshotContent content{"ours", 7, [] { return [rest = std::string("state")]() mutable { return std::exchange(rest, {}); }; }};
+  const SnapshotContent content{
+      "ours", 7, [] { return [rest = std::string("state")]() mutable { return std::exchange(rest, {}); }; }};
   const std::string good = finish(save_verified(loop_, store_, content)).value().name;
 
   store_.damage = "!";
@@ -65,7 +70,10 @@ TEST_F(Saving, ASnapshotThatReadsBackDifferentlyIsRemoved) {
 
 TEST_F(Saving, RetentionSparesTheLatestAndWhatIsNotOurs) {
   const std::string latest = "steppe-ours-19700101T000000Z-9.snap";
-  store_.files = {{latest, ""}, {"steppe-ours-20260102T000000Z-2.snap", ""}, {"steppe-ours-before-upgrade.snap", ""}, {"steppe-other-20200101T000000Z-1.snap", ""}};
+  store_.files = {{latest, ""},
+                  {"steppe-ours-20260102T000000Z-2.snap", ""},
+                  {"steppe-ours-before-upgrade.snap", ""},
+                  {"steppe-other-20200101T000000Z-1.snap", ""}};
   const auto kept = store_.files;
   store_.files.insert({{"steppe-ours-20260101T000000Z-1.snap", ""}, {"steppe-ours-20260103T000000Z-3.snap.part", ""}});
 

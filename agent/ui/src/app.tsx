@@ -18,6 +18,7 @@ const SECTIONS = {
   clients: "Nodes",
   rollouts: "Rollouts",
   services: "Services",
+  logs: "Logs",
   storage: "Volumes",
   variables: "Variables",
   keys: "Keys",

@@ -29,6 +29,7 @@ const OTHERS = new Map<string, Shown>([
   ["services", lazy(() => import("./pages/services"))],
   ["health", lazy(() => import("./pages/health"))],
   ["keys", lazy(() => import("./pages/keys"))],
+  ["logs", lazy(() => import("./pages/log_search"))],
   ["storage", lazy(() => import("./pages/volumes"))],
   ["servers", lazy(() => import("./pages/servers"))],
   ["namespaces", lazy(() => import("./pages/namespaces"))],

@@ -129,6 +129,15 @@ const steps = {
     await tab("Logs");
     for (const alloc of await running()) await see(`${alloc.ID.slice(0, 8)} grüße`);
   },
+  async "its logs are searched"() {
+    await follow("Search older lines");
+    await page.getByLabel("Pattern").fill("^log .");
+    await press("Search");
+    await page.getByText("grüße").first().waitFor({ state: "detached" });
+    await see(`log ${MARKUP}`);
+    await noMarkup();
+    await page.goBack();
+  },
   async "it is broken, and the page says why"() {
     await press("Edit");
     await see('variable "script"');

@@ -90,6 +90,7 @@ const PAGES = {
   unplaced: ["jobs/train-model@default", "MiB of memory"],
   periodic: ["jobs/backup@default", "complete"],
   logs: ["jobs/storefront@default/logs", "GET /products"],
+  "logs-search": ["logs", "Last lines of failed tasks", () => see("GET /products")],
   versions: ["jobs/storefront@default/versions", "Count"],
   definition: ["jobs/storefront@default/definition", 'job "storefront"'],
   "job-services": ["jobs/search@default/services", "404 Not Found"],

@@ -16,7 +16,9 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::string archive_of(const ScratchDirectory& dir) { return TreeArchive::scan(dir.path()).value().read(0, 1 << 30).value(); }
+std::string archive_of(const ScratchDirectory& dir) {
+  return TreeArchive::scan(dir.path()).value().read(0, 1 << 30).value();
+}
 
 Result<> replace_with(const ScratchDirectory& dir, const std::string& archive) {
   const auto volume = kernel::Beneath::at(dir.path());
@@ -68,7 +70,8 @@ TEST(VolumeArchive, ACopyHasOwnersLinksAttributesAndHoles) {
 TEST(VolumeArchive, AnyRangeIsAPartOfTheWholeUntilAFileChanges) {
   SeededRng rng(5);
   const ScratchDirectory source;
-  for (char name = 'a'; name <= 'z'; ++name) source.append(std::string(1, name) + "/f", std::string(rng.below(3000), name));
+  for (char name = 'a'; name <= 'z'; ++name)
+    source.append(std::string(1, name) + "/f", std::string(rng.below(3000), name));
   const TreeArchive archive = TreeArchive::scan(source.path()).value();
   const std::string whole = archive_of(source);
 
@@ -105,10 +108,13 @@ TEST(VolumeArchive, NothingIsWrittenOutside) {
   const auto entry = [](char type, const std::string& name, const std::string& link = "") {
     return copy::tar_block({.type = type, .name = name, .link = link, .uid = ::geteuid(), .gid = ::getegid()});
   };
-  const std::string up = "../../../" + fs::path(outside.path()).filename().string(), door = entry('2', "door", outside.path());
+  const std::string up = "../../../" + fs::path(outside.path()).filename().string(),
+                    door = entry('2', "door", outside.path());
 
-  for (const std::string& entries : {entry('0', up + "/new"), entry('1', "x", up + "/kept"), door + entry('0', "door/kept"), door + entry('5', "door"),
-                                     door + entry('1', "x", "door/kept"), entry('2', "top", "../..") + entry('0', "top/a"), entry('3', "device")}) {
+  for (const std::string& entries :
+       {entry('0', up + "/new"), entry('1', "x", up + "/kept"), door + entry('0', "door/kept"),
+        door + entry('5', "door"), door + entry('1', "x", "door/kept"),
+        entry('2', "top", "../..") + entry('0', "top/a"), entry('3', "device")}) {
     EXPECT_FALSE(replace_with(target, entries + std::string(1024, '\0')).ok());
     EXPECT_EQ(listing(outside), "kept=whole ");
     EXPECT_EQ(listing(target), "a=old ");

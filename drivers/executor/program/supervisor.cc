@@ -189,8 +189,8 @@ void pump(int which) {
       return;
     }
     if (g.plan.log_dir_fd >= 0) {
-      g.logs[which].write(g_buffer, static_cast<size_t>(n), clock_ns(kRealtime));
-      g.times_waiting = true;
+      g.times_waiting = g.plan.times_dir_fd >= 0;
+      g.logs[which].write(g_buffer, static_cast<size_t>(n), g.times_waiting ? clock_ns(kRealtime) : 0);
     }
     if (static_cast<size_t>(n) < sizeof g_buffer) return;  // another read would find the pipe empty
   }

@@ -27,7 +27,7 @@ job "db" {
       kill_timeout = "100ms"
       config {
         image = "busybox:1"
-        args  = ["sh", "-c", "echo row >/data/table; exec httpd -f -h /data -p 127.0.0.1:5432"]
+        args  = ["sh", "-c", "echo row >/data/table; while sleep 0.2; do echo tick $((i += 1)); done & exec httpd -f -h /data -p 127.0.0.1:5432"]
       }
       volume_mount {
         volume      = "data"

@@ -56,7 +56,7 @@ export function LogLines({ lines, origin, empty, atEnd, setAtEnd }: LinesProps) 
     if (atEnd) view.current?.scrollTo(0, view.current.scrollHeight);
   });
 
-  const allocs = distinct(lines.map((line) => line.AllocID)).sort();
+  const allocs = distinct(lines.map((line) => line.AllocID));
   return (
     <div
       class="text logs"
