@@ -73,13 +73,12 @@ class Search {
     if (request_.search().follow()) {
       schema::OutputPosition& position = (*reply_.mutable_positions())[source.key(files.stream())];
       begin = files.offset_of({position.file(), position.offset()});
+      STEPPE_TRY(const uint64_t whole, line_start(files, begin, end));
 
-      // A line without its end yet is shown once it has rested for a round, unless a pattern has to see all of it.
-      const bool rests = position.unread() == end - begin && request_.search().pattern().empty();
-      if (!source.ended && !rests) {
-        STEPPE_TRY(end, line_start(files, begin, end));
-      }
-      position.set_unread(files.size() - end);
+      // An unfinished line is shown once it has waited for a round, unless a pattern has to see all of it.
+      const bool waited = position.lines() > 0 && whole == begin && request_.search().pattern().empty();
+      if (!source.ended && !waited) end = whole;
+      position.set_lines(end < files.size() ? 1 : 0);
       position.set_file(files.position_of(end).file);
       position.set_offset(files.position_of(end).offset);
     }

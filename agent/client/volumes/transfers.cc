@@ -5,6 +5,7 @@
 #include "agent/client/context/task_group.h"
 #include "agent/client/volumes/host_tools.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/replacement.h"
 #include "init/base/or_default.h"
 #include "init/io/backoff.h"
@@ -22,6 +23,8 @@ std::string transfer_file_name(const std::string& volume) { return url_base64(as
 // (blocks)
 Result<kernel::Beneath> open_for_import(const std::string& path, const schema::VolumeImportRequest& request) {
   STEPPE_TRY(kernel::Beneath volume, kernel::Beneath::at(path));
+  if (volume.stat(volumes::kStaging).ok())
+    return Error(Code::kExists, std::format("the volume holds {} of an earlier import: remove it", volumes::kStaging));
   if (request.replace()) return volume;
 
   STEPPE_TRY(const bool has_data, volumes::has_volume_data(volume));

@@ -6,7 +6,7 @@
 #include "agent/logs/forward/kernel_feed.h"
 #include "agent/logs/forward/task_feed.h"
 #include "agent/logs/search.h"
-#include "init/io/system_clock.h"
+#include "init/io/epoll_loop.h"
 #include "tests/support/scratch_directory.h"
 
 namespace steppe::logs {

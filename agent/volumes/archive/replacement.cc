@@ -135,6 +135,9 @@ Result<> move_data(const Beneath& from, const Beneath& to) {
   return sync_volume(to);
 }
 
+// What cannot be removed, such as an immutable file, must not keep the volume from its tasks. The next import names it.
+void remove_staging(const Beneath& volume) { (void)volume.remove_tree(kStaging); }
+
 Result<> unpack_whole(const Beneath& into, client::ByteSource& archive) {
   VolumeSink sink(into);
   UncutSource uncut(archive);
@@ -158,7 +161,6 @@ Result<bool> has_volume_data(const Beneath& volume) {
 }
 
 Result<> stage_replacement(const Beneath& volume, client::ByteSource& archive) {
-  STEPPE_TRY_VOID(settle_replacement(volume));
   STEPPE_TRY_VOID(volume.make_directories(staged("unpacking"), 0700));
   STEPPE_TRY(const Beneath unpacking, volume.sub(staged("unpacking")));
   STEPPE_TRY(const Attributes top, read_attributes(volume, "."));  // for an archive without an entry for its top
@@ -181,15 +183,16 @@ Result<> settle_replacement(const Beneath& volume) {
     const Result<Beneath> old = volume.sub(staged("old"));
     if (old.ok()) STEPPE_TRY_VOID(move_data(*old, volume));
     if (!old.ok() && old.error().code() != Code::kNotFound) return old.error();
-    return volume.remove_tree(kStaging);
+    remove_staging(volume);
+    return {};
   }
 
   // `old` goes before `new`, or a crash in between would bring a part of it back.
   STEPPE_TRY(const Attributes top, read_attributes(*fresh, "."));
   STEPPE_TRY_VOID(write_attributes(volume, ".", top));
-  STEPPE_TRY_VOID(volume.remove_tree(staged("old")));
+  if (volume.stat(staged("old")).ok()) STEPPE_TRY_VOID(volume.move(staged("old"), volume, staged("replaced")));
   STEPPE_TRY_VOID(move_data(*fresh, volume));
-  STEPPE_TRY_VOID(volume.remove_tree(kStaging));
+  remove_staging(volume);
 
   STEPPE_TRY_VOID(write_attributes(volume, ".", top));  // again for its time
   return sync_volume(volume);

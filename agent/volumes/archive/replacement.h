@@ -15,7 +15,8 @@ namespace steppe::volumes {
 
 Result<bool> has_volume_data(const kernel::Beneath& volume);
 
-// Steps 1 to 3. The tar archive is not trusted: nothing is written outside the volume or through a link.
+// Steps 1 to 3, in a volume without kStaging.
+// The tar archive is not trusted: nothing is written outside the volume or through a link.
 Result<> stage_replacement(const kernel::Beneath& volume, client::ByteSource& archive);
 
 // Step 4 if step 3 was reached; otherwise puts the old files back. Also after a crash, and may be repeated.
