@@ -124,7 +124,7 @@ TEST_F(TaskOutput, FollowingGivesEachLineOnceAndAPromptAfterAPause) {
 
 TEST_F(TaskOutput, TheMarksOfAnEarlierReleaseAreUsed) {
   dir_.append(kAlloc + "/t/private/log-times",
-              *kernel::Beneath::at(STEPPE_SOURCE_DIR)->read("tests/data/log-times-1", Bytes::kib(1)));
+              *kernel::Beneath::at("/src")->read("tests/data/log-times-1", Bytes::kib(1)));
   dir_.append(kAlloc + "/alloc/logs/t.stderr.0", "failed\n");
   EXPECT_EQ(find(), Texts{"1500 failed"});
 }
@@ -157,8 +157,7 @@ TEST_F(TaskOutput, TheNewestFilesAreKeptWithTheirTimes) {
 }
 
 TEST_F(TaskOutput, TheFixtureOfKeptLogsIsRead) {
-  std::filesystem::copy(STEPPE_SOURCE_DIR "/tests/data/logs-1/kept", dir_ / ".logs",
-                        std::filesystem::copy_options::recursive);
+  std::filesystem::copy("/src/tests/data/logs-1/kept", dir_ / ".logs", std::filesystem::copy_options::recursive);
   EXPECT_EQ(read_kept_logs(dir_.path())->at(kAlloc).job_id(), "web");
   EXPECT_EQ(find(), (Texts{"0 one", "250 two", "9000 three"}));
 }

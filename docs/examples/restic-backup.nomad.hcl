@@ -22,7 +22,7 @@ job "restic-backup" {
       driver = "docker"
 
       config {
-        image      = "restic/restic:0.18.0"
+        image      = "restic/restic:0.18.1"
         entrypoint = ["/bin/sh"]
         args = ["-ec", <<-SH
           restic cat config >/dev/null || restic init

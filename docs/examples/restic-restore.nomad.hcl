@@ -24,7 +24,7 @@ job "restic-restore" {
       driver = "docker"
 
       config {
-        image      = "restic/restic:0.18.0"
+        image      = "restic/restic:0.18.1"
         entrypoint = ["/bin/sh"]
         args = ["-ec", <<-SH
           restic restore --host '${var.volume}' --delete --verify --target /data "$NOMAD_META_snapshot:/data"

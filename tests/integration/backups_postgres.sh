@@ -64,6 +64,7 @@ kill_when server1 past 75
 kill_when client3 unpacking
 
 expect "the command follows the move to its end" wait $mover
+[ "$failures" = 0 ] || { cat move.log; exit; }
 expect_text "it resumed each time" '^[4-9]' grep -c 'move resumes' server1.log
 until_text "the job runs on the other node" '^client-3$' running_on db
 until_text "with every row" "^500000.${before#*|}\$" digest

@@ -16,6 +16,8 @@ mkdir weed tools
 jq -n '{identities: [{name: "backup", actions: ["Admin", "Read", "Write", "List"],
   credentials: [{accessKey: env.AWS_ACCESS_KEY_ID, secretKey: env.AWS_SECRET_ACCESS_KEY}]}]}' >s3.json
 weed -logtostderr server -ip 127.0.0.1 -dir weed -master.telemetry=false -master.volumeSizeLimitMB 64 -volume.max 32 -s3 -s3.config s3.json >weed.log 2>&1 &
+cp "$(command -v restic)" tools/
+mount --bind tools /usr/local/bin
 start_cluster
 until_text "a bucket is made" '^200$' s3 backups -X PUT -o /dev/null -w '%{http_code}' || exit
 until_text "it takes objects" '^200$' s3 backups/probe -T s3.json -o /dev/null -w '%{http_code}' || exit
@@ -25,8 +27,6 @@ expect "a volume is created" create_volume data 2
 data=$(volume_path data 2)
 [ -d "$data" ] || exit
 mkdir "$data/notes"; echo precious >"$data/notes/one"; chown -R 70:71 "$data/notes"
-cp "$(command -v restic)" tools/
-mount --bind tools /usr/local/bin
 for name in backup restore; do
   expect "$name is valid as written" steppe job validate "$checkout/docs/examples/restic-$name.nomad.hcl"
   sed 's/driver = "docker"/driver = "exec"\nuser = "root"/; /image  *=/d; s,entrypoint = \["/bin/sh"\],command = "/bin/sh",' \
@@ -37,12 +37,12 @@ for name in backup restore; do
 done
 runs() { query allocations 'map(.ClientStatus) | join(" ")'; }
 expect "a backup is forced" steppe job periodic force -detach restic-backup
-until_text "it completes" '^complete$' runs || steppe log search
+until_text "it completes" '^complete$' runs || { steppe log search; exit; }
 expect_text "its log is found by the periodic job's name" 'no errors were found' steppe log search -job restic-backup
 
 rm -r "${data:?}/notes"; touch "$data/stray"
 expect "a restore is dispatched" steppe job dispatch -detach restic-restore
-until_text "it completes" '^complete complete$' runs || steppe log search
+until_text "it completes" '^complete complete$' runs || { steppe log search; exit; }
 expect "the file is back with its owner, alone" test "$(cat "$data/notes/one") $(stat -c %u:%g "$data/notes/one") $(ls "$data")" = 'precious 70:71 notes'
 
 AWS_SECRET_ACCESS_KEY=wrong expect_text "a wrong key is refused" 'SignatureDoesNotMatch' schedule s3://backups/home

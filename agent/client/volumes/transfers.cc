@@ -1,5 +1,7 @@
 #include "agent/client/volumes/transfers.h"
 
+#include <bit>
+#include <cerrno>
 #include <format>
 
 #include "agent/client/context/task_group.h"
@@ -115,11 +117,13 @@ io::Task<Result<>> VolumeTransfers::read(const schema::VolumeExportRequest& requ
   reply.set_version(archive->version());
   reply.set_size(archive->size());
 
-  // The last range vouches for the whole archive being of one moment.
+  // The last range vouches for the whole archive being of one moment. A few earlier ones find a writer sooner.
   auto work = [archive, request]() -> Result<std::string> {
     auto answer = request.digest() ? archive->sha256(request.offset(), request.length())
                                    : archive->read(request.offset(), request.length());
-    if (request.offset() + request.length() >= archive->size()) STEPPE_TRY_VOID(archive->check_unchanged());
+    const bool last = request.offset() + request.length() >= archive->size();
+    if (last || (request.digest() && std::has_single_bit(request.offset())))
+      STEPPE_TRY_VOID(archive->check_unchanged());
     return answer;
   };
   std::string& into = request.digest() ? *reply.mutable_sha256() : *reply.mutable_data();
@@ -181,7 +185,10 @@ io::Task<void> VolumeTransfers::unpack(schema::VolumeImportRequest request, volu
     if (!request.moving()) STEPPE_TRY_VOID(upload.verify());
     STEPPE_TRY(const kernel::Beneath volume, open_for_import(path, request));
     STEPPE_TRY_VOID(write_record(records, upload.volume, request.name()));
-    return upload.stage_in(volume);
+
+    Result<> done = upload.stage_in(volume);
+    if (done.ok() || done.error().sys_errno() != ENOSPC) return done;
+    return std::move(done).wrap("the volume needs room for its old files and the new ones");
   };
 
   const std::stop_token stop = node_.client->stop;

@@ -13,6 +13,7 @@ using endpoint::Outcome;
 
 namespace {
 
+constexpr auto kExport = endpoint::Method::kClientHostVolumeExport, kImport = endpoint::Method::kClientHostVolumeImport;
 constexpr uint64_t kMovePiece = Bytes::mib(1).count, kComparedPiece = Bytes::mib(64).count;
 constexpr int kMostMoveFaults = 3;
 constexpr Duration kUsersPeriod = std::chrono::milliseconds(200);
@@ -42,6 +43,18 @@ schema::VolumeExportRequest reading_of(const schema::HostVolume& volume, const s
   request.set_version(version);
   request.set_unused(true);
   return request;
+}
+
+io::Task<void> keep_outcome(io::Task<Outcome<>> task, Outcome<>& outcome) { outcome = co_await std::move(task); }
+
+// The two nodes work at the same time, because the volume's jobs are down meanwhile.
+io::Task<Outcome<>> side_by_side(io::Loop& loop, io::Task<Outcome<>> first, io::Task<Outcome<>> second) {
+  Outcome<> of_first, of_second;
+  io::Scope scope(loop);
+  scope.spawn(keep_outcome(std::move(first), of_first));
+  scope.spawn(keep_outcome(std::move(second), of_second));
+  co_await scope.join();
+  co_return of_first.ok() ? of_second : of_first;
 }
 
 }  // namespace
@@ -119,8 +132,7 @@ Mover::Done Mover::try_once(schema::VolumeMove move, std::stop_token stop) {
 
   if (attempt.target.host_path().empty()) STEPPE_CO_TRY_VOID(co_await make_target(attempt));
   STEPPE_CO_TRY_VOID(co_await stop_users(attempt));
-  STEPPE_CO_TRY_VOID(
-      co_await call(endpoint::Method::kClientHostVolumeExport, reading_of(*source), attempt.archive, stop));
+  STEPPE_CO_TRY_VOID(co_await call(kExport, reading_of(*source), attempt.archive, stop));
 
   // An earlier attempt may have finished the copy.
   const Outcome<> equal = co_await compare(attempt);
@@ -183,7 +195,14 @@ Mover::Done Mover::copy(Attempt& attempt) {
 
   while (true) {
     schema::VolumeImportReply written;
-    STEPPE_CO_TRY_VOID(co_await call(endpoint::Method::kClientHostVolumeImport, write, written, attempt.stop));
+    schema::VolumeExportReply next;
+    read.set_offset(write.offset() + write.data().size());
+    if (read.offset() >= write.size()) {
+      STEPPE_CO_TRY_VOID(co_await call(kImport, write, written, attempt.stop));
+    } else {
+      STEPPE_CO_TRY_VOID(co_await side_by_side(core_.loop, call(kImport, write, written, attempt.stop),
+                                               call(kExport, read, next, attempt.stop)));
+    }
     if (written.done()) co_return Outcome<>();
 
     const bool whole = written.received() >= write.size();
@@ -191,11 +210,8 @@ Mover::Done Mover::copy(Attempt& attempt) {
     if (write.offset() == 0 && write.data().empty() && written.received() > 0)
       core_.log.info("a volume's move resumes", {{"volume", write.name()}, {"offset", written.received()}});
 
-    schema::VolumeExportReply piece;
-    read.set_offset(written.received());
-    if (!whole) STEPPE_CO_TRY_VOID(co_await call(endpoint::Method::kClientHostVolumeExport, read, piece, attempt.stop));
     write.set_offset(written.received());
-    write.set_data(std::move(*piece.mutable_data()));
+    write.set_data(read.offset() == written.received() ? std::move(*next.mutable_data()) : std::string());
   }
 }
 
@@ -205,24 +221,23 @@ Mover::Done Mover::compare(Attempt& attempt) {
       Code::kCorrupt,
       "the copy differs from the source; the new node's file system may lack attributes or exact times");
   schema::VolumeExportReply copied;
-  STEPPE_CO_TRY_VOID(
-      co_await call(endpoint::Method::kClientHostVolumeExport, reading_of(attempt.target), copied, attempt.stop));
+  STEPPE_CO_TRY_VOID(co_await call(kExport, reading_of(attempt.target), copied, attempt.stop));
   if (copied.size() != attempt.archive.size()) co_return differs;
 
   std::array sides{reading_of(attempt.target, copied.version()), reading_of(attempt.source, attempt.archive.version())};
   for (uint64_t offset = 0; offset < copied.size(); offset += kComparedPiece) {
     STEPPE_CO_TRY_VOID(report(attempt, "verifying", offset));
 
-    std::set<std::string> digests;
     for (schema::VolumeExportRequest& side : sides) {
       side.set_digest(true);
       side.set_offset(offset);
       side.set_length(kComparedPiece);
-      schema::VolumeExportReply reply;
-      STEPPE_CO_TRY_VOID(co_await call(endpoint::Method::kClientHostVolumeExport, side, reply, attempt.stop));
-      digests.insert(reply.sha256());
     }
-    if (digests.size() != 1) co_return differs;
+
+    schema::VolumeExportReply of_target, of_source;
+    STEPPE_CO_TRY_VOID(co_await side_by_side(core_.loop, call(kExport, sides[0], of_target, attempt.stop),
+                                             call(kExport, sides[1], of_source, attempt.stop)));
+    if (of_target.sha256() != of_source.sha256()) co_return differs;
   }
   co_return Outcome<>();
 }
