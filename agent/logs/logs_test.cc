@@ -124,7 +124,7 @@ TEST_F(TaskOutput, FollowingGivesEachLineOnceAndAPromptAfterAPause) {
 
 TEST_F(TaskOutput, TheMarksOfAnEarlierReleaseAreUsed) {
   dir_.append(kAlloc + "/t/private/log-times",
-              *kernel::Beneath::at("/src")->read("tests/data/log-times-1", Bytes::kib(1)));
+              *kernel::Beneath::at(".")->read("tests/data/log-times-1", Bytes::kib(1)));
   dir_.append(kAlloc + "/alloc/logs/t.stderr.0", "failed\n");
   EXPECT_EQ(find(), Texts{"1500 failed"});
 }
@@ -157,7 +157,7 @@ TEST_F(TaskOutput, TheNewestFilesAreKeptWithTheirTimes) {
 }
 
 TEST_F(TaskOutput, TheFixtureOfKeptLogsIsRead) {
-  std::filesystem::copy("/src/tests/data/logs-1/kept", dir_ / ".logs", std::filesystem::copy_options::recursive);
+  std::filesystem::copy("tests/data/logs-1/kept", dir_ / ".logs", std::filesystem::copy_options::recursive);
   EXPECT_EQ(read_kept_logs(dir_.path())->at(kAlloc).job_id(), "web");
   EXPECT_EQ(find(), (Texts{"0 one", "250 two", "9000 three"}));
 }
@@ -174,9 +174,9 @@ TEST(KeptLogs, TheOldestAndTheOversizedGo) {
 }
 
 TEST(Pattern, SelectsWhatRe2SelectsLineByLine) {
-  const Texts parts = {"ab",   "Ba",   "abc", "c",       "|",  ".",   ".*",  "^", "$",
-                       "(?i)", "[^a]", "\\s", "(ab|ca)", "b?", "\\A", "\\b", "é"};
-  const Texts letters = {"a", "b", "c", "B", " ", "\n", "É"};
+  const Texts parts = {"ab",   "Ba",  "abc",     "c",          "|",        ".",   ".*", "^",   "$",   "(?i)",
+                       "[^a]", "\\s", "(ab|ca)", "[a-c][a-c]", "[a-d]{3}", "\\d", "b?", "\\A", "\\b", "é"};
+  const Texts letters = {"a", "b", "c", "B", "1", " ", "\n", "É"};
   SeededRng rng(2);
   for (int round = 0; round < 2000; ++round) {
     std::string expression, text;

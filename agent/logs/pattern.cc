@@ -16,7 +16,7 @@ namespace {
 
 constexpr size_t kNowhere = std::string_view::npos;
 constexpr size_t kMostLiterals = 8, kMostAtoms = 256, kSampleBytes = 4096, kTextsPerSample = 32;
-constexpr int kShortestLiteral = 2, kLargestProgram = 5000;
+constexpr int kShortestLiteral = 1, kLargestProgram = 5000;
 constexpr unsigned char kCaseBit = 0x20;
 
 using ByteVector = unsigned char __attribute__((ext_vector_type(64)));
@@ -51,36 +51,75 @@ void collect_lines(std::string_view text, std::vector<std::string_view>& out, Fi
   }
 }
 
-// RE2 gives a condition over literal "atoms". Short atoms are assumed present for as long as the condition still fails,
-// which leaves a set of long ones that no match can do without.
-std::vector<std::string> required_literals(const std::string& pattern, const RE2::Options& options) {
-  re2::FilteredRE2 filter(kShortestLiteral);
-  int id = 0;
-  if (filter.Add(pattern, options, &id) != RE2::NoError) return {};
-  std::vector<std::string> atoms;
-  filter.Compile(&atoms);
-
-  std::vector<int> present;
-  const auto may_match = [&] {
-    std::vector<int> patterns;
-    filter.AllPotentials(present, &patterns);
-    return !patterns.empty();
-  };
-  if (atoms.size() > kMostAtoms || may_match()) return {};
-
-  std::vector<int> order(atoms.size());
-  std::iota(order.begin(), order.end(), 0);
-  std::ranges::sort(order, {}, [&](int atom) { return atoms[atom].size(); });
-
-  std::vector<std::string> required;
-  for (const int atom : order) {
-    present.push_back(atom);
-    if (!may_match()) continue;
-    present.pop_back();
-    required.push_back(atoms[atom]);
+// The longest beginning or end that all of `texts` share. Requires at least one.
+std::string shared_affix(const std::vector<std::string>& texts) {
+  std::string_view prefix = texts[0], suffix = texts[0];
+  for (const std::string& text : texts) {
+    while (!text.starts_with(prefix)) prefix.remove_suffix(1);
+    while (!text.ends_with(suffix)) suffix.remove_prefix(1);
   }
-  return required;
+  return std::string(prefix.size() >= suffix.size() ? prefix : suffix);
 }
+
+// RE2's condition over the literal "atoms" that a match must hold.
+class Atoms {
+ public:
+  Atoms(const std::string& pattern, const RE2::Options& options) {
+    int id = 0;
+    if (filter_.Add(pattern, options, &id) == RE2::NoError) filter_.Compile(&atoms_);
+  }
+
+  // A few texts of which each match holds one; empty if there are none.
+  std::vector<std::string> required() const {
+    if (atoms_.empty() || atoms_.size() > kMostAtoms || may_match({})) return {};
+    std::vector<std::string> texts = longest_required();
+    if (texts.size() <= kMostLiterals) return texts;
+
+    // A class multiplies atoms: "status=5\d" gives ten.
+    if (std::string shared = shared_affix(texts); !shared.empty()) return {std::move(shared)};
+    for (char byte = '!'; byte <= '~'; ++byte) {
+      if (needs(byte)) return {std::string(1, byte)};
+    }
+    return {};
+  }
+
+ private:
+  bool may_match(const std::vector<int>& present) const {
+    std::vector<int> patterns;
+    filter_.AllPotentials(present, &patterns);
+    return !patterns.empty();
+  }
+
+  std::vector<int> all() const {
+    std::vector<int> ids(atoms_.size());
+    std::iota(ids.begin(), ids.end(), 0);
+    return ids;
+  }
+
+  bool needs(char byte) const {
+    std::vector<int> others = all();
+    std::erase_if(others, [&](int atom) { return atoms_[atom].contains(byte); });
+    return !may_match(others);
+  }
+
+  // Short atoms are assumed present for as long as the condition still fails. No match can do without the rest.
+  std::vector<std::string> longest_required() const {
+    std::vector<int> order = all(), present;
+    std::ranges::sort(order, {}, [&](int atom) { return atoms_[atom].size(); });
+
+    std::vector<std::string> rest;
+    for (const int atom : order) {
+      present.push_back(atom);
+      if (!may_match(present)) continue;
+      present.pop_back();
+      rest.push_back(atoms_[atom]);
+    }
+    return rest;
+  }
+
+  re2::FilteredRE2 filter_{kShortestLiteral};
+  std::vector<std::string> atoms_;
+};
 
 bool is_ascii(std::string_view text) {
   return std::ranges::all_of(text, [](unsigned char byte) { return byte < 0x80; });
@@ -106,8 +145,8 @@ Result<Pattern> Pattern::compile(const std::string& text) {
   out.line_by_line_ = RE2::PartialMatch(text, R"(\\[ACz]|\(\?\w*-)");
 
   // Atoms are in Unicode's lower case, and the scan knows only ASCII's.
-  const std::vector<std::string> literals = required_literals(text, options);
-  if (literals.size() > kMostLiterals || !is_ascii(text) || !std::ranges::all_of(literals, is_ascii)) return out;
+  const std::vector<std::string> literals = Atoms(text, options).required();
+  if (!is_ascii(text) || !std::ranges::all_of(literals, is_ascii)) return out;
   for (const std::string& literal : literals) out.literals_.push_back({literal});
   return out;
 }

@@ -17,14 +17,14 @@ from services import api, statuses, until
 STEPPE, AGENT, WORK = sys.argv[2], int(sys.argv[3]), Path(sys.argv[4])
 SAMPLE = WORK / "sample"  # 10 MB
 ROUNDS = 9
-PATTERNS = ["connection refused", "(?i)timeout|refused|panic", r"status=5\d\d", r"\d{3}-\d{2}-\d{4}"]
+PATTERNS = ["connection refused", "(?i)timeout|refused|panic", r"status=5\d\d", r"\d{3}-\d{2}-\d{4}", r"\d{17}"]
 STEADY = "import os, time\nfor _ in range({}): os.write(1, b'x' * 99 + b'\\n'); time.sleep({})"
 
 
 def write_sample() -> None:
     chance = random.Random(1)
     with SAMPLE.open("w") as out:
-        out.write("level=error status=502 order=123-45-6789 connection refused\n")
+        out.write("level=error status=502 order=123-45-6789 trace=12345678901234567 connection refused\n")
         while out.tell() < 10_000_000:
             page = chance.choice(["products", "cart", "users/profile", "search", "checkout/confirm"])
             out.write(f"level=info method=GET path=/{page}/{chance.randrange(99999)} status=200 ")

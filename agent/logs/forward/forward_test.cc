@@ -84,7 +84,7 @@ TEST_F(Feeds, LongLinesAreSplitAndAnEndedTaskNeedsNoLineBreak) {
 }
 
 TEST_F(Feeds, TheFixturesPositionOutlastsAnAgentThatListsNoTasksYet) {
-  std::filesystem::copy("/src/tests/data/logs-1/forwarding", dir_ / "record");
+  std::filesystem::copy("tests/data/logs-1/forwarding", dir_ / "record");
   dir_.append(file(3), "old\nnew\n");
   const std::vector<Source> later = std::exchange(sources_, {});
   const auto feed = task_feed();
