@@ -87,7 +87,7 @@ def compare(name: str, ours: Callable[[], float], peer_name: str, peer: Callable
 def writing() -> None:
     writers = {
         "logging 200 MB at once": f"for i in $(seq 20); do cat {SAMPLE}; done",
-        "logging 2,000 lines, 1 ms apart": f'{sys.executable} -c "{STEADY.format(2000, 0.001)}"',
+        "logging 5,000 lines, 1 ms apart": f'{sys.executable} -c "{STEADY.format(5000, 0.001)}"',
     }
     for name, writer in writers.items():
         compare(name, partial(logging_cpu, writer, True), "without", partial(logging_cpu, writer, False), ROUNDS)

@@ -24,6 +24,8 @@ expect_text "-until and -n" '^two$' texts -until "$middle" -n 1
 expect_text "-node, asked of another client" '^one Three$' on 3 texts -node client-2
 expect_text "-stderr" '^two four$' texts -stderr
 expect "the log file is as the task wrote it" cmp client2/alloc/*/alloc/logs/t.stdout.0 <(printf 'one\nThree\n')
+marks_size() { stat -c %s client3/alloc/*/t/private/log-times.stderr.0 | awk '{print ($1 > 22 ? "both" : "one")}'; }
+until_text "the executor saves the last time without further output" both marks_size  # the header and one mark are 22 bytes
 expect_text "a bad pattern" 'not a regular expression: missing \)' steppe log search '('
 expect_text "a bad time" 'since must be a duration' steppe log search -since yesterday
 

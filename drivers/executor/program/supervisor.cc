@@ -21,7 +21,7 @@ using isolate::KillMode;
 using isolate::Mapped;
 using isolate::PlanHead;
 
-constexpr int kSigKill = 9, kSigChild = 17;
+constexpr int kSigKill = 9, kSigAlarm = 14, kSigChild = 17;
 constexpr int64_t kSweepLimitNs = 5'000'000'000;
 constexpr int64_t kTimesDelayNs = 1'000'000'000;  // for which the times of lines may wait in memory
 constexpr size_t kPumpBuffer = 16 * 1024;
@@ -55,7 +55,7 @@ struct Supervisor {
   int64_t kill_at = 0;    // CLOCK_BOOTTIME; 0: no deadline
   int64_t give_up_at = 0; // while sweeping
   int64_t times_due_at = 0;  // no flush before it
-  bool times_waiting = false;
+  bool times_waiting = false, alarm_set = false;
 };
 Supervisor g;
 char g_buffer[kPumpBuffer];
@@ -126,7 +126,7 @@ void reset_signals(uint64_t ignored) {
 }
 
 long open_signals() {
-  uint64_t mask = 1ull << (kSigChild - 1);
+  uint64_t mask = 1ull << (kSigChild - 1) | 1ull << (kSigAlarm - 1);
   return syscall(__NR_signalfd4, -1, pointer(&mask), sizeof mask, O_CLOEXEC | O_NONBLOCK);
 }
 
@@ -201,10 +201,19 @@ void flush_times() {
   g.times_waiting = false;
 }
 
+// An alarm wakes the loop. A timeout of ppoll would start a timer for each line.
 void flush_times_when_due(int64_t now) {
-  if (!g.times_waiting || now < g.times_due_at) return;
-  flush_times();
-  g.times_due_at = now + kTimesDelayNs;
+  if (!g.times_waiting) return;
+
+  if (now >= g.times_due_at) {
+    flush_times();
+    g.times_due_at = now + kTimesDelayNs;
+    g.alarm_set = false;
+  } else if (!g.alarm_set) {
+    const int64_t micros = (g.times_due_at - now) / 1000 + 1;
+    const int64_t once[4] = {0, 0, micros / 1'000'000, micros % 1'000'000};  // struct itimerval
+    g.alarm_set = syscall(__NR_setitimer, 0 /* ITIMER_REAL */, pointer(once), 0) == 0;
+  }
 }
 
 bool contains(const char* text, size_t size, const char* word, size_t word_size, size_t& at) {
@@ -335,7 +344,6 @@ long serve(const Request& request) {
 
 int poll_timeout_ms(int64_t now) {
   int64_t at = g.main_ended ? g.give_up_at : g.kill_at;
-  if (g.times_waiting && (at == 0 || g.times_due_at < at)) at = g.times_due_at;
   if (at == 0) return -1;
   int64_t ms = at <= now ? 0 : (at - now) / 1'000'000 + 1;
   return static_cast<int>(ms > 1'000'000 ? 1'000'000 : ms);

@@ -52,7 +52,12 @@ function SearchForm({ again }: { again: () => void }) {
         </label>
       </div>
       <div class="row tools">
-        <Choice name="namespace" label="Namespace" all="All namespaces" options={distinct(jobs.map((job) => job.Namespace))} />
+        <Choice
+          name="namespace"
+          label="Namespace"
+          all="All namespaces"
+          options={distinct(jobs.map((job) => job.Namespace))}
+        />
         <Choice name="job" label="Job" all="All jobs" options={distinct(jobs.map((job) => job.ID))} />
         <Select name="node" label="Node" options={{ "": "All nodes", ...nodes }} />
         <Choice name="type" label="Stream" all="Both streams" options={["stdout", "stderr"]} />
@@ -103,5 +108,7 @@ function Results() {
 
 export default function LogSearch() {
   const rights = useRights();
-  return <Page title="Logs">{rights.anywhere("read-logs", "read-fs") ? <Results /> : rights.known && <LogsDenied />}</Page>;
+  return (
+    <Page title="Logs">{rights.anywhere("read-logs", "read-fs") ? <Results /> : rights.known && <LogsDenied />}</Page>
+  );
 }
