@@ -9,7 +9,7 @@ expect "a variable is written" steppe var put nomad/jobs word=hello
 
 unfinished() { get "$STEPPE_ADDR/v1/jobs" | jq 'map(select(.Status != "dead")) | length'; }
 completed() { get "$STEPPE_ADDR/v1/jobs" | jq '[.[].JobSummary.Summary.g.Complete] | add'; }
-left_over() { steppe system gc; find "$data/alloc" -mindepth 1 -maxdepth 1 | wc -l; }
+left_over() { steppe system gc; find "$data/alloc" -mindepth 1 -maxdepth 1 -not -name .logs | wc -l; }
 # An agent saves its state and returns its free pages within half a minute of quiet.
 memory_kib() { sleep 35; awk '/^RssAnon/ {print $2}' "/proc/$agent_pid/status"; }
 

@@ -316,7 +316,7 @@ until_text "none of these commands is left" '^0$' sleeping
 serves "and all others are served"
 
 expect "the trap is stopped" steppe job stop -purge -detach trap
-gone() { steppe system gc; find "$work/data/alloc" -mindepth 1 | wc -l; }
+gone() { steppe system gc; find "$work/data/alloc" -mindepth 1 -name .logs -prune -o -print | wc -l; }
 until_text "its files are all gone" '^0$' gone
 expect_text "and what its links showed is not" 'root:' cat /etc/passwd
 [ -d "/proc/$agent_pid" ] && ok "the agent is the one that was started" || bad "the agent is the one that was started"

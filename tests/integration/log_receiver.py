@@ -1,7 +1,8 @@
-"""log_receiver.py syslog|loki HOST PORT: a stand-in receiver that prints each message on a line."""
+"""log_receiver.py syslog|loki HOST PORT [PEM]: a stand-in receiver that prints each message on a line."""
 
 import json
 import socketserver
+import ssl
 import sys
 from http.server import BaseHTTPRequestHandler
 
@@ -37,4 +38,10 @@ class Loki(BaseHTTPRequestHandler):
 if __name__ == "__main__":
     socketserver.ThreadingTCPServer.allow_reuse_address = True
     handler = Syslog if sys.argv[1] == "syslog" else Loki
-    socketserver.ThreadingTCPServer((sys.argv[2], int(sys.argv[3])), handler).serve_forever()
+    server = socketserver.ThreadingTCPServer((sys.argv[2], int(sys.argv[3])), handler)
+
+    if len(sys.argv) > 4:
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(sys.argv[4])
+        server.socket = tls.wrap_socket(server.socket, server_side=True)
+    server.serve_forever()

@@ -41,8 +41,10 @@ start() {
   started=("${others[@]}" ${probe_pid:+"$probe_pid"} "${pid_of[@]}")
 }
 # end SIGNAL NAME...
+kills_of_one=0
 end() {
   local name
+  [[ "$* " != KILL*" one "* ]] || kills_of_one=$((kills_of_one + 1))
   for name in "${@:2}"; do kill "-$1" "${pid_of[$name]}"; done
   for name in "${@:2}"; do wait "${pid_of[$name]}"; unset "pid_of[$name]"; done
 } 2>/dev/null
@@ -146,7 +148,8 @@ check_forwarding() {
   expect "no line is lost or out of order" diff <(seq -f 'tick %g' "$printed") <(ticks | awk '!seen[$0]++' | head -n "$printed")
 
   local repeats; repeats=$(ticks | awk '$2 <= last {n++} {last = $2} END {print n + 0}')
-  expect "of $printed lines, $repeats batches are repeated" test "$repeats" -le 1
+  expect "of $printed lines, $repeats batches are repeated" test "$repeats" -le "$kills_of_one"
+  expect_text "no agent has begun anew" '^1$' grep -c 'tick 1$' "$work/forwarded"
 }
 
 marks=0

@@ -42,7 +42,7 @@ function SearchForm({ again }: { again: () => void }) {
         <input
           type="search"
           aria-label="Pattern"
-          placeholder="Regular expression: (?i)error|panic"
+          placeholder="Text or regular expression"
           value={typed}
           onInput={(e) => type(e.currentTarget.value)}
         />
