@@ -45,7 +45,7 @@ job "$1" {
 HCL
   steppe job run -detach "$work/$1.hcl"
 }
-directories() { find "$work/allocs" -mindepth 1 -maxdepth 1 | wc -l; }
+directories() { find "$work/allocs" -mindepth 1 -maxdepth 1 -not -name .logs | wc -l; }
 # at_most N COMMAND: prints "yes" once the command prints no more than N.
 at_most() { local n; n=$("${@:2}"); if [ "$n" -le "$1" ]; then echo "yes: $n"; else echo "no: $n"; fi; }
 alloc_of() { steppe operator api "/v1/job/$1/allocations" | jq -r '.[0].ID // empty'; }

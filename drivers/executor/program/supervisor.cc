@@ -23,7 +23,7 @@ using isolate::PlanHead;
 
 constexpr int kSigKill = 9, kSigAlarm = 14, kSigChild = 17;
 constexpr int64_t kSweepLimitNs = 5'000'000'000;
-constexpr int64_t kTimesDelayNs = 1'000'000'000;  // for which the times of lines may wait in memory
+constexpr int64_t kTimesDelayNs = 1'000'000'000;  // between two flushes of the times of lines
 constexpr size_t kPumpBuffer = 16 * 1024;
 constexpr int kMaxPumpTurns = 16;  // reads of one pipe before requests get their turn
 
@@ -201,7 +201,8 @@ void flush_times() {
   g.times_waiting = false;
 }
 
-// An alarm wakes the loop. A timeout of ppoll would start a timer for each line.
+// Steady output flushes by itself, and moves the alarm on before it rings. A timeout of ppoll would start a timer for
+// each line.
 void flush_times_when_due(int64_t now) {
   if (!g.times_waiting) return;
 
@@ -210,7 +211,7 @@ void flush_times_when_due(int64_t now) {
     g.times_due_at = now + kTimesDelayNs;
     g.alarm_set = false;
   } else if (!g.alarm_set) {
-    const int64_t micros = (g.times_due_at - now) / 1000 + 1;
+    const int64_t micros = (g.times_due_at + kTimesDelayNs - now) / 1000;
     const int64_t once[4] = {0, 0, micros / 1'000'000, micros % 1'000'000};  // struct itimerval
     g.alarm_set = syscall(__NR_setitimer, 0 /* ITIMER_REAL */, pointer(once), 0) == 0;
   }
