@@ -347,7 +347,8 @@ TEST(Config, WhereItListensOnAMachine) {
 }
 
 TEST(Config, AppliancesBlocks) {
-  for (const char* fit : {"", "acl {\n  enabled = true\n}", "log_level = \"DEBUG\"", "data_dir = \"/data/agent\"", "client {\n  enabled = false\n}"}) EXPECT_TRUE(check_text("machine.hcl", fit).ok()) << fit;
+  for (const char* fit : {"", "acl {\n  enabled = true\n}", "log_level = \"DEBUG\"", "data_dir = \"/data/agent\"", "client {\n  enabled = false\n}",
+                          "server {\n  enabled = false\n}\nclient {\n  servers = [\"10.0.0.1\"]\n}", "server {\n  bootstrap_expect = 3\n}"}) EXPECT_TRUE(check_text("machine.hcl", fit).ok()) << fit;
   const std::pair<const char*, const char*> faulty[] = {{"clinet {}", "clinet"},
                                                         {"server {\n  encrypt = \"abc\"\n}", "server.encrypt"},
                                                         {"server {\n  suspect_after = 4\n}", "server.suspect_after"},
@@ -355,7 +356,6 @@ TEST(Config, AppliancesBlocks) {
                                                         {"server { identity_algorithm = \"HS256\" }", "expected EdDSA or RS256"},
                                                         {"log_level = \"LOUD\"", "LOUD"},
                                                         {"client {\n  enabled = false\n}\nserver {\n  enabled = false\n}", "either server, client"},
-                                                        {"server {\n  enabled = false\n}", "a client without a server"},
                                                         {"server {\n  retry_join = [\"10.0.0.1:x\"]\n}", "\"x\" is no port"},
                                                         {"data_dir = \"/opt/nomad/data\"", "data_dir \"/opt/nomad/data\" cannot be written on an appliance"},
                                                         {"client {\n  alloc_dir = \"/srv\"\n}", "client.alloc_dir"}};

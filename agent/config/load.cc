@@ -233,13 +233,6 @@ Result<> check(const AgentConfig& config, bool dev) {
   return Error(Code::kInvalid, std::move(faults));
 }
 
-Result<> check_alone(const AgentConfig& config) {
-  if (config.client.enabled && !config.server.enabled)
-    return {Code::kUnsupported, "a client without a server of its own needs the network RPC, which is not built yet: add -server, or use -dev"};
-  if (config.server.bootstrap_expect > 1) return {Code::kUnsupported, "bootstrap_expect: more than one server needs the network RPC, which is not built yet"};
-  return {};
-}
-
 Result<> prepare_joins(AgentConfig& config, const std::vector<device::Interface>* machine, std::vector<std::string>& warnings) {
   const std::pair<std::string_view, TextList*> lists[] = {{"server.start_join", &config.server.join.start_join},
                                                           {"server.retry_join", &config.server.join.retry_join},
@@ -311,7 +304,6 @@ Result<> check_text(const std::string& name, const std::string& text) {
   STEPPE_TRY_VOID(load({{"the image", kApplianceSettings}, {name, text}}, &config, &ignored));
   STEPPE_TRY_VOID(check(config, false).wrap(name + ", agent"));
   STEPPE_TRY_VOID(prepare_joins(config, nullptr, ignored).wrap(name + ", agent"));
-  STEPPE_TRY_VOID(check_alone(config).wrap(name + ", agent"));
   for (auto& [key, path] : std::initializer_list<std::pair<std::string_view, const std::string&>>{
            {"data_dir", config.data_dir}, {"server.data_dir", config.server.data_dir}, {"client.state_dir", config.client.state_dir}, {"client.alloc_dir", config.client.alloc_dir}}) {
     if (!path.empty() && !std::ranges::any_of(kApplianceWritable, [&](std::string_view top) { return path.starts_with(top); }))
