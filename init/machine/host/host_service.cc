@@ -238,7 +238,7 @@ io::Task<void> HostService::keep_guest_agent() {
 
 io::Task<void> HostService::keep_trimmed() {
   for (Duration pause = kFirstTrim; (co_await io::sleep_for(loop_, pause, scope_.token())).ok(); pause = kTrimPeriod) {
-    const Bytes trimmed = co_await io::run_blocking(loop_, [] { return trim_file_systems(); });
+    const Bytes trimmed = co_await io::run_blocking(loop_, [pause] { return trim_file_systems(pause == kTrimPeriod); });
     logger_.info("free blocks were trimmed", {{"mib", trimmed.count >> 20}});
   }
 }

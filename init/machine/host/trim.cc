@@ -12,10 +12,11 @@
 
 namespace steppe::host {
 
-Bytes trim_file_systems() {
+Bytes trim_file_systems(bool with_cards) {
   Bytes trimmed;
   std::set<std::string> devices;
   for (const kernel::MountEntry& mount : or_default(kernel::read_mountinfo())) {
+    if (!with_cards && mount.source.starts_with("/dev/mmcblk")) continue;
     // A loop device would give up the space that was set aside for its volume.
     const bool on_disk = mount.source.starts_with("/dev/") && !mount.source.starts_with("/dev/loop");
     if (!on_disk || !mount.options.starts_with("rw") || !devices.insert(mount.device).second) continue;
