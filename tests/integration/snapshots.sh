@@ -57,6 +57,13 @@ after=$(curl -sD - -o /dev/null "http://$net.1:4646/v1/jobs" | tr -d '\r' | sed 
 expect "indexes went on ($index, then $after)" test "$after" -gt "$index"
 job again
 until_text "and the cluster takes work" '^[0-9a-f-]{36}$' running 2 again
+on 1 steppe operator snapshot save "$work/again.snap" >/dev/null
+stopped=$(running 2 again)
+on 1 steppe job stop -detach again >/dev/null
+until_text "a job is stopped after a snapshot" 'Client Status += complete' on 1 steppe alloc status "$stopped"
+on 1 steppe operator snapshot restore "$work/again.snap" >/dev/null
+replacement() { running 2 again | grep -v "$stopped"; }
+until_text "the restore starts it again" '^[0-9a-f-]{36}$' replacement
 
 # Two of three are lost.
 end KILL server2; end KILL server3

@@ -135,7 +135,9 @@ class EnrollmentEndpoint {
 
   Done remove_member(const schema::ClusterChangeRequest& request, const Call&, schema::GenericReply& reply) {
     StoredMember member = request.id().empty() ? StoredMember() : find_member(core_.store.snapshot(), request.id());
-    if (member.index == 0 || member.row.removed()) co_return endpoint::not_found("member");
+    if (member.index == 0 || member.row.removed())
+      co_return endpoint::Failure(404, Code::kNotFound,
+                                  "member not found: give its whole ID, from `steppe cluster member list`");
 
     member.row.set_removed(true);
     STEPPE_CO_TRY(const uint64_t index, co_await store_member(core_, std::move(member)));

@@ -26,7 +26,7 @@ Outcome<int64_t> token_expiry(const std::string& ttl, WallTime now) {
 
   const Result<Duration> life = parse_duration(ttl.empty() ? "24h" : ttl);
   if (!life.ok() || *life < std::chrono::seconds(1) || *life > kLongestTokenTtl)
-    return endpoint::bad_request("a token's TTL is a duration from 1s to 8760h, or \"never\"");
+    return endpoint::bad_request("a token's TTL is a duration from 1s to 8760h (write days as hours), or \"never\"");
   return (now + *life).unix_ns;
 }
 

@@ -154,14 +154,17 @@ void UpdateBatcher::add_evals(schema::LogAllocClientUpdate* command) {
     if (!after.ok()) continue;
     const bool back = view->client_status() == ClientStatus::kUnknown && *after != ClientStatus::kUnknown;
     const bool failed = *after == ClientStatus::kFailed && view->client_status() != ClientStatus::kFailed;
-    if (!back && !failed) continue;
+    // A restore has brought back one that was stopped after the snapshot.
+    const bool outlived = *after == ClientStatus::kComplete && !view->terminal() && view->create_index() < snapshot.restored_index();
+    if (!back && !failed && !outlived) continue;
     const auto current = snapshot.job(view->ns(), view->job_id());
     if (!current || current->stop()) continue;
     const schema::Job job = current->decode();
-    if (!back && !reschedulable(*view, update, job, now)) continue;
+    if (!back && outlived && job.type() != "service" && job.type() != "system") continue;
+    if (!back && failed && !reschedulable(*view, update, job, now)) continue;
     const std::string key = state::job_key(view->ns(), view->job_id());
     if (evals.contains(key)) continue;
-    schema::Evaluation eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), back ? "reconnect" : "alloc-failure");
+    schema::Evaluation eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), back ? "reconnect" : failed ? "alloc-failure" : "alloc-stop");
     eval.set_job_modify_index(job.job_modify_index());
     evals.emplace(key, std::move(eval));
   }
