@@ -186,7 +186,7 @@ io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_tok
 io::Task<Outcome<std::vector<RackMachine::Extension>>> RackMachine::extensions_of(std::string image) {
   std::vector<Extension> out;
   STEPPE_CO_TRY(const std::string path, uploads_.find(image));
-  STEPPE_CO_TRY(const auto named, images::extensions_of_file(path, "x86-64"));
+  STEPPE_CO_TRY(const auto named, images::extensions_of_file(path, arch.c_str()));
   out.reserve(named.size());
   for (const upgrade::Extension& one : named) out.push_back({one.name, hex(one.digest), one.size});
   co_return out;
