@@ -70,7 +70,7 @@ kill_agent() { kill -KILL "$agent_pid"; wait "$agent_pid" 2>/dev/null; agent_pid
 
 at_end() {
   local pid
-  for pid in $(pgrep --ns $$ --nslist net '^steppe-exec') $(own_executors); do kill -KILL "$pid"; done 2>/dev/null
+  for pid in $(pgrep --ns $$ --nslist net '^steppe-(exec|dns)') $(own_executors); do kill -KILL "$pid"; done 2>/dev/null
   kill "${started[@]}" 2>/dev/null
   awk -v d="$work/" 'index($2, d) == 1 {print $2}' /proc/self/mounts | tac | xargs -r umount -l
 }
