@@ -473,9 +473,9 @@ TEST(Install, TheLayoutFollowsTheDisk) {
   EXPECT_EQ(sizes(1153, 512, 34), Sizes());
   EXPECT_EQ(sizes(1154, 512, 34), (Sizes{512, 128, 512}));
   EXPECT_EQ(sizes(3000, 4096, 34), (Sizes{512, 1024, 1462}));
-  EXPECT_EQ(sizes(100'000, 512, 34), (Sizes{1024, 1024, 97950}));
-  EXPECT_EQ(sizes(100'000, 512, 400), (Sizes{1219, 1024, 97755})) << "three images";
-  EXPECT_EQ(sizes(100'000, 512, 400, 300), (Sizes{1519, 1024, 97455})) << "and what they need";
+  EXPECT_EQ(sizes(100'000, 512, 34), (Sizes{1024, 16384, 82590}));
+  EXPECT_EQ(sizes(100'000, 512, 400), (Sizes{1219, 16384, 82395})) << "three images";
+  EXPECT_EQ(sizes(100'000, 512, 400, 300), (Sizes{1519, 16384, 82095})) << "and what they need";
 }
 
 // A disk where an installation was cut off is no disk of the machine's: nothing is laid out on it.
