@@ -9,14 +9,13 @@
 #include <cerrno>
 #include <condition_variable>
 #include <deque>
-#include <map>
 #include <mutex>
 #include <thread>
-#include <unordered_map>
 #include <vector>
 
 #include "init/base/assert.h"
 #include "init/io/spare_threads.h"
+#include "init/io/timer_queue.h"
 
 namespace steppe::io {
 namespace {
@@ -35,11 +34,12 @@ class Pool {
   }
 
   void submit(Work work) {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     queue_.push_back(std::move(work));
     if (idle_ < queue_.size() && threads_.size() < limit_) {
       threads_.emplace_back([this] { serve(); });
     }
+    lock.unlock();  // or the thread wakes only to wait for it
     wake_.notify_one();
   }
 
@@ -95,55 +95,45 @@ class Epoll final : public EpollLoop {
     if (wake) signal_event();
   }
 
-  TimerId start_timer(MonoTime at, Work work) override {
-    const TimerId id = ++last_id_;
-    timers_.emplace(std::pair(at.ns, id), std::move(work));
-    timer_at_.emplace(id, at.ns);
-    return id;
-  }
-
-  void cancel_timer(TimerId id) override {
-    const auto at = timer_at_.find(id);
-    if (at == timer_at_.end()) return;
-    timers_.erase({at->second, id});
-    timer_at_.erase(at);
-  }
+  TimerId start_timer(MonoTime at, Work work) override { return timers_.start(at, std::move(work)); }
+  void cancel_timer(TimerId id) override { timers_.cancel(id); }
 
   Result<WatchId> watch(int fd, Readiness readiness, Work work) override {
-    Watched& watched = watched_[fd];
+    if (fd < 0) return Error::from_errno(EBADF, "epoll_ctl");
+    Watched& watched = entry_of(fd);
     Slot& slot = readiness == Readiness::kReadable ? watched.read : watched.write;
     STEPPE_ASSERT(slot.id == 0);
-    slot.id = ++last_id_;
+    slot.id = ++watches_ << 32 | static_cast<uint32_t>(fd + 1);
     slot.work = std::move(work);
-    const WatchId id = slot.id;
     if (Result<> updated = update(fd, watched); !updated.ok()) {
       slot = {};
-      forget_unwatched(fd, watched);
+      forget_unwatched(watched);
       return std::move(updated).error();
     }
-    watch_fd_.emplace(id, fd);
-    return id;
+    return slot.id;
   }
 
   void unwatch(WatchId id) override {
-    const auto found = watch_fd_.find(id);
-    if (found == watch_fd_.end()) return;
-    const int fd = found->second;
-    watch_fd_.erase(found);
-    Watched& watched = watched_.at(fd);
-    (watched.read.id == id ? watched.read : watched.write) = {};
+    if (id == 0) return;
+    const int fd = static_cast<int>(id & UINT32_MAX) - 1;
+    Watched& watched = entry_of(fd);
+    if (watched.read.id != id && watched.write.id != id) return;
+
+    const Work dropped = take(watched.read.id == id ? watched.read : watched.write);
     static_cast<void>(update(fd, watched));
-    forget_unwatched(fd, watched);
+    forget_unwatched(watched);
   }
 
-  void keep(int fd) override { watched_[fd].kept = true; }
+  void keep(int fd) override {
+    if (fd >= 0) entry_of(fd).kept = true;
+  }
 
   void closing(int fd) override {
-    const auto found = watched_.find(fd);
-    if (found == watched_.end()) return;
-    found->second.kept = false;
-    static_cast<void>(update(fd, found->second));
-    forget_unwatched(fd, found->second);
+    if (static_cast<size_t>(fd) >= watched_.size()) return;
+    Watched& watched = watched_[fd];
+    watched.kept = false;
+    static_cast<void>(update(fd, watched));
+    forget_unwatched(watched);
   }
 
   void run_on_pool(Work work, Work done) override {
@@ -182,8 +172,14 @@ class Epoll final : public EpollLoop {
   // How long posted work may beget more before descriptors and timers have their turn.
   static constexpr Duration kChained = std::chrono::microseconds(200);
 
-  void forget_unwatched(int fd, const Watched& watched) {
-    if (watched.read.id == 0 && watched.write.id == 0 && !watched.kept) watched_.erase(fd);
+  // Valid until the next call.
+  Watched& entry_of(int fd) {
+    if (static_cast<size_t>(fd) >= watched_.size()) watched_.resize(static_cast<size_t>(fd) + 1);
+    return watched_[fd];
+  }
+
+  static void forget_unwatched(Watched& watched) {
+    if (watched.read.id == 0 && watched.write.id == 0 && !watched.kept) watched.events = 0;
   }
 
   void signal_event() const {
@@ -214,7 +210,7 @@ class Epoll final : public EpollLoop {
       if (!posted_.empty()) return 0;
     }
     if (timers_.empty()) return -1;
-    const int64_t left = timers_.begin()->first.first - now().ns;
+    const int64_t left = timers_.earliest().ns - now().ns;
     if (left <= 0) return 0;
     return static_cast<int>(std::min<int64_t>((left + 999'999) / 1'000'000, 60'000));
   }
@@ -238,60 +234,50 @@ class Epoll final : public EpollLoop {
   }
 
   void dispatch(int fd, uint32_t events) {
-    const auto found = watched_.find(fd);
-    if (found == watched_.end()) return;
+    Watched& watched = entry_of(fd);
     Work reader, writer;
     const bool broken = events & (EPOLLERR | EPOLLHUP);
-    if ((events & (EPOLLIN | EPOLLRDHUP) || broken) && found->second.read.id != 0) reader = take(found->second.read);
-    if ((events & EPOLLOUT || broken) && found->second.write.id != 0) writer = take(found->second.write);
+    if ((events & (EPOLLIN | EPOLLRDHUP) || broken) && watched.read.id != 0) reader = take(watched.read);
+    if ((events & EPOLLOUT || broken) && watched.write.id != 0) writer = take(watched.write);
     // Told of what nobody waits for: it would be told again and again.
-    static_cast<void>(update(fd, found->second, reader || writer ? Rest::kTold : Rest::kSilent));
-    forget_unwatched(fd, found->second);
+    static_cast<void>(update(fd, watched, reader || writer ? Rest::kTold : Rest::kSilent));
+    forget_unwatched(watched);
     if (reader) reader();
     if (writer) writer();
   }
 
-  Work take(Slot& slot) {
-    watch_fd_.erase(slot.id);
-    return std::exchange(slot, {}).work;
-  }
+  static Work take(Slot& slot) { return std::exchange(slot, {}).work; }
 
   void run_timers() {
-    const int64_t due = now().ns;
-    while (!timers_.empty() && timers_.begin()->first.first <= due) {
-      const auto first = timers_.begin();
-      Work work = std::move(first->second);
-      timer_at_.erase(first->first.second);
-      timers_.erase(first);
-      work();
-    }
+    const MonoTime due = now();
+    while (!timers_.empty() && timers_.earliest() <= due) timers_.take_earliest()();
   }
 
   // What is there now. Whether there was any.
   bool run_posted() {
-    std::deque<Work> batch;
     {
       const std::lock_guard lock(mutex_);
-      batch.swap(posted_);
+      if (posted_.empty()) return false;
+      running_.swap(posted_);
     }
-    for (Work& work : batch) {
+    for (Work& work : running_) {
       work();
       work = {};
     }
-    return !batch.empty();
+    running_.clear();
+    return true;
   }
 
   const int epoll_;
   const int event_;
   std::atomic<std::thread::id> thread_;
   std::atomic<bool> stopping_ = false;
-  uint64_t last_id_ = 0;
-  std::map<std::pair<int64_t, TimerId>, Work> timers_;
-  std::unordered_map<TimerId, int64_t> timer_at_;
-  std::unordered_map<int, Watched> watched_;
-  std::unordered_map<WatchId, int> watch_fd_;
+  TimerQueue timers_;
+  std::vector<Watched> watched_;  // by descriptor
+  uint64_t watches_ = 0;  // an id is this count above its descriptor plus one
   mutable std::mutex mutex_;
-  std::deque<Work> posted_;  // guarded by mutex_
+  std::vector<Work> posted_;  // guarded by mutex_
+  std::vector<Work> running_;
   std::unique_ptr<Pool> pool_;
   std::unique_ptr<SpareThreads> spare_;
 };

@@ -20,6 +20,7 @@
 #include "init/base/text.h"
 #include "init/io/links.h"
 #include "init/io/posix_sockets.h"
+#include "init/io/ready_wait.h"
 
 namespace steppe::io {
 
@@ -145,7 +146,7 @@ class FdStream final : public Stream {
 
   Task<Result<size_t>> read(ByteSpan into, Deadline deadline) override {
     while (true) {
-      if (std::exchange(drained_, false)) STEPPE_CO_TRY_VOID(co_await wait_ready(loop_, fd_, Readiness::kReadable, deadline));
+      if (std::exchange(drained_, false)) STEPPE_CO_TRY_VOID(co_await ReadyWait(loop_, fd_, Readiness::kReadable, deadline));
       const ssize_t count = recv(fd_, into.data(), into.size(), 0);
       if (count >= 0) {
         drained_ = static_cast<size_t>(count) < into.size();

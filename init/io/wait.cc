@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "init/io/ready_wait.h"
+
 namespace steppe::io {
 
 struct Waiter::Suspend {
@@ -64,20 +66,7 @@ Task<void> yield(Loop& loop) {
 }
 
 Task<Result<>> wait_ready(Loop& loop, int fd, Readiness readiness, Deadline deadline) {
-  Waiter waiter(loop);
-  Loop::WatchId id = 0;
-  Work arm = [&] {
-    auto watch = loop.watch(fd, readiness, [&waiter] { waiter.complete({}); });
-    if (watch.ok()) {
-      id = *watch;
-    } else {
-      waiter.complete(std::move(watch).error());
-    }
-  };
-  Work leave = [&] {
-    if (id != 0) loop.unwatch(id);
-  };
-  co_return co_await waiter.wait(std::move(deadline), std::move(arm), std::move(leave));
+  co_return co_await ReadyWait(loop, fd, readiness, deadline);
 }
 
 void Event::set() {
