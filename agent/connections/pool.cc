@@ -165,6 +165,11 @@ ConnectionPtr Pool::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::
     };
   }
   connection->session = std::make_shared<rpc::Session>(loop_, std::move(stream), side, limits, std::move(serve_it));
+  if (!connection->node.nil()) {
+    connection->session->on_heard([this, node = connection->node](MonoTime at) {
+      if (node_heard_) node_heard_(node, at);
+    });
+  }
   if (side == rpc::Session::Side::kOpens)
     connection->caller = std::make_shared<endpoint::Remote>(loop_, connection->session);
   return connection;
@@ -399,12 +404,14 @@ std::vector<ConnectionPtr> Pool::servers() const {
   return out;
 }
 
-void Pool::each_node(const std::function<void(const NodeId& node, MonoTime heard)>& visit) const {
-  if (!settings_.card.node_id.empty()) visit(NodeId::parse(settings_.card.node_id).value_or(NodeId()), loop_.now());
+void Pool::report_nodes_to(NodeHeard heard) {
+  node_heard_ = std::move(heard);
+  if (!node_heard_) return;
+
   for (const auto& [number, connection] : sessions_) {
     // A tunnel that this end has just begun has heard nothing yet.
     const bool spoke = connection->session->counters().bytes_in != 0;
-    if (spoke && !connection->node.nil()) visit(connection->node, connection->session->last_heard());
+    if (spoke && !connection->node.nil()) node_heard_(connection->node, connection->session->last_heard());
   }
 }
 

@@ -88,8 +88,9 @@ class Pool {
   ConnectionPtr server(std::string_view server_id) const;
   std::vector<ConnectionPtr> servers() const;
   ConnectionPtr node(std::string_view node_id);  // inside the connection that it holds to us
-  // When the node of each connection was last heard, and this agent's own.
-  void each_node(const std::function<void(const NodeId& node, MonoTime heard)>& visit) const;
+  // Tells `heard` when the node of each connection was last heard, and from then on whenever one is. Empty: nobody.
+  using NodeHeard = std::function<void(const NodeId& node, MonoTime at)>;
+  void report_nodes_to(NodeHeard heard);
   size_t incoming() const { return incoming_; }
   bool met_server() const { return met_server_; }  // another one, ever
   // One that knows this node, and takes only nodes that it knows.
@@ -137,6 +138,7 @@ class Pool {
   endpoint::Caller& target_;
   Settings settings_;
   std::map<std::string, Raw> raw_;
+  NodeHeard node_heard_;
   io::Scope scope_;
   io::Event changed_;
   std::map<std::string, std::shared_ptr<Held>> held_;  // by address

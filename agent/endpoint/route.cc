@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <array>
 #include <cstring>
 
 #include "init/base/text.h"
@@ -221,10 +222,27 @@ struct Found {
 
 bool match_greedy(std::string_view name, std::string_view rest, std::string_view path, Found& found);
 
-// "/v1/" and two letters, which every pattern begins with, tell most of them apart.
-constexpr size_t kStart = 6;
-static_assert(std::ranges::all_of(kRoutes, [](const HttpRoute& route) { return route.pattern.find(':') > kStart && route.pattern.size() > kStart; }));
-bool may_match(std::string_view pattern, std::string_view path) { return path.size() > kStart && std::memcmp(pattern.data(), path.data(), kStart) == 0; }
+// Every pattern begins with "/v1/" and three fixed characters, which tell most of them apart. 0 for a shorter text.
+constexpr uint32_t route_start(std::string_view text) {
+  constexpr size_t kFrom = 4, kTo = 7;
+  if (text.size() < kTo) return 0;
+
+  uint32_t start = 0;
+  for (size_t i = kFrom; i < kTo; ++i) start = start << 8 | static_cast<uint8_t>(text[i]);
+  return start;
+}
+
+constexpr bool has_fixed_start(std::string_view pattern) { return route_start(pattern.substr(0, pattern.find(':'))) != 0; }
+static_assert(std::ranges::all_of(kRoutes, has_fixed_start, &HttpRoute::pattern));
+static_assert(std::ranges::all_of(kFixed, has_fixed_start, &FixedAnswer::pattern));
+static_assert(std::ranges::all_of(kUnserved, has_fixed_start));
+
+// Apart from the routes: looking at all of those would cost each request hundreds of cache lines.
+constexpr auto kRouteStarts = [] {
+  std::array<uint32_t, std::size(kRoutes)> starts{};
+  std::ranges::transform(kRoutes, starts.begin(), route_start, &HttpRoute::pattern);
+  return starts;
+}();
 
 // Matches the rest of a path against the rest of a pattern. A parameter takes one segment, `:job_id` and
 // `:variable_path` as much as they can.
@@ -283,8 +301,10 @@ RouteMatch match_route(Verb verb, std::string_view path) {
   RouteMatch best;
   size_t best_literal = 0;
   bool known = false;
-  for (const HttpRoute& route : kRoutes) {
-    if (!may_match(route.pattern, path)) continue;
+  const uint32_t start = route_start(path);
+  for (size_t i = 0; i < kRouteStarts.size(); ++i) {
+    if (kRouteStarts[i] != start) continue;
+    const HttpRoute& route = kRoutes[i];
     Found found;
     if (!match_rest(route.pattern, path, found)) continue;
     if (known && found.literal < best_literal) continue;
@@ -300,7 +320,7 @@ RouteMatch match_route(Verb verb, std::string_view path) {
   }
   const auto unserved = [&](std::string_view pattern) {
     Found found;
-    return match_rest(pattern, path, found) && found.literal > best_literal;
+    return route_start(pattern) == start && match_rest(pattern, path, found) && found.literal > best_literal;
   };
   const auto unbuilt = [&](std::string_view top) { return is_within(path, top) && top.size() > best_literal; };
   const auto fixed = std::ranges::find_if(kFixed, [&](const FixedAnswer& answer) { return answer.verbs.has(verb) && unserved(answer.pattern); });

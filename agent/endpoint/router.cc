@@ -22,6 +22,8 @@ Failure too_far(const Row& row) {
           std::format("{} was passed on by {} agents and reached none that answers it", row.name, kMostHops)};
 }
 
+io::Task<Outcome<std::unique_ptr<Message>>> refuse_call(Failure why) { co_return std::move(why); }
+
 Failure no_path_to_node() { return {404, Code::kNotHere, "No path to node"}; }
 
 // The request's own options, of type QueryOptions or WriteRequest.
@@ -100,48 +102,70 @@ auto Router::ask_region(std::string region, Ask ask, io::Deadline deadline) -> s
 
 io::Task<Outcome<std::unique_ptr<Message>>> Router::call(Method method, const Message& request, CallContext context) {
   if (stays_here(row(method), request) || row(method).place == Place::kPeer)
-    co_return co_await here_.call(method, request, std::move(context));
+    return here_.call(method, request, std::move(context));
+  if (context.home == &loop_) return route(method, request, std::move(context));
+  return route_from_afar(method, request, std::move(context));
+}
+
+Router::Reply Router::route_from_afar(Method method, const Message& request, CallContext context) {
   io::Loop& home = *context.home;
-  if (&home == &loop_) co_return co_await route(method, request, std::move(context));
   // A stop that is asked on the caller's thread arrives here as a message.
   auto source = std::make_shared<std::stop_source>();
   const std::stop_callback relay(context.deadline.stop,
                                  [source, loop = &loop_] { loop->post([source] { source->request_stop(); }); });
   context.home = &loop_;
   context.deadline.stop = source->get_token();
-  co_return co_await io::call_on(loop_, home, route(method, request, std::move(context)));
+
+  co_await io::MoveTo{loop_};
+  auto reply = co_await route(method, request, std::move(context));
+  co_await io::MoveTo{home};
+  co_return reply;
 }
 
-io::Task<Outcome<std::unique_ptr<Message>>> Router::route(Method method, const Message& request, CallContext context) {
+// No coroutine: a long poll holds only the frame of the way that it takes.
+Router::Reply Router::route(Method method, const Message& request, CallContext context) {
   const Row& at = row(method);
-  if (context.hops > kMostHops) co_return too_far(at);
-  if (std::string region = other_region(method, request); !region.empty()) {
-    auto ask = [&](Caller& there) { return there.call(method, request, context); };
-    co_return co_await ask_region(std::move(region), ask, context.deadline);
+  if (context.hops > kMostHops) return refuse_call(too_far(at));
+  if (std::string region = other_region(method, request); !region.empty())
+    return call_region(std::move(region), method, request, std::move(context));
+  if (std::string region = reach_.authority_for(method, request); !region.empty())
+    return call_authority(std::move(region), method, request, std::move(context));
+  if (at.place == Place::kNode) return call_node(method, request, std::move(context));
+
+  const bool any_server = at.place == Place::kServer || takes_stale(request);
+  if (reach_.serves() && any_server) return here_.call(method, request, std::move(context));
+  return call_leader(method, request, std::move(context));
+}
+
+Router::Reply Router::call_region(std::string region, Method method, const Message& request, CallContext context) {
+  auto ask = [&](Caller& there) { return there.call(method, request, context); };
+  co_return co_await ask_region(std::move(region), ask, context.deadline);
+}
+
+Router::Reply Router::call_authority(std::string region, Method method, const Message& request, CallContext context) {
+  const std::unique_ptr<Message> addressed = addressed_to(region, request);
+  co_return co_await call_region(std::move(region), method, *addressed, std::move(context));
+}
+
+Router::Reply Router::call_leader(Method method, const Message& request, CallContext context) {
+  const Row& at = row(method);
+  if (reach_.serves() && at.place == Place::kFresh && !reach_.leads()) {
+    io::Deadline soon = context.deadline;
+    soon.at = std::min(soon.at, loop_.now() + kCatchUp);
+    context.fresh = (co_await reach_.catch_up(soon)).ok();
+    if (context.fresh) co_return co_await here_.call(method, request, std::move(context));
   }
-  if (std::string region = reach_.authority_for(method, request); !region.empty()) {
-    const std::unique_ptr<Message> addressed = addressed_to(region, request);
-    auto ask = [&](Caller& there) { return there.call(method, *addressed, context); };
-    co_return co_await ask_region(std::move(region), ask, context.deadline);
-  }
-  if (at.place != Place::kNode) {
-    const bool any_server = at.place == Place::kServer || takes_stale(request);
-    if (reach_.serves() && any_server) co_return co_await here_.call(method, request, std::move(context));
-    if (reach_.serves() && at.place == Place::kFresh && !reach_.leads()) {
-      io::Deadline soon = context.deadline;
-      soon.at = std::min(soon.at, loop_.now() + kCatchUp);
-      context.fresh = (co_await reach_.catch_up(soon)).ok();
-      if (context.fresh) co_return co_await here_.call(method, request, std::move(context));
-    }
-    const io::Deadline deadline = context.deadline;
-    auto ask = [&](Caller& leader) { return leader.call(method, request, context); };
-    auto reply = co_await ask_leader(ask, deadline);
-    // A blocking read also ends this way when the leader merely changes.
-    if (!reply.ok() && at.kind == Kind::kWrite && reply.error().message() == no_cluster_leader().message())
-      reach_.found_no_leader();
-    co_return reply;
-  }
-  STEPPE_CO_TRY(const Way way, co_await way_to_node(at, request, context));
+
+  auto ask = [&](Caller& leader) { return leader.call(method, request, context); };
+  auto reply = co_await (reach_.leads() ? ask(here_) : ask_leader(ask, context.deadline));
+  // A blocking read also ends this way when the leader merely changes.
+  if (!reply.ok() && at.kind == Kind::kWrite && reply.error().message() == no_cluster_leader().message())
+    reach_.found_no_leader();
+  co_return reply;
+}
+
+Router::Reply Router::call_node(Method method, const Message& request, CallContext context) {
+  STEPPE_CO_TRY(const Way way, co_await way_to_node(row(method), request, context));
   if (way.here != nullptr) co_return co_await way.here->call(method, request, std::move(context));
   for (const auto& caller : way.callers) {
     auto reply = co_await caller->call(method, request, context);

@@ -60,7 +60,13 @@ class Router final : public Caller {
   using Caller::call;
 
  private:
-  io::Task<Outcome<std::unique_ptr<Message>>> route(Method method, const Message& request, CallContext context);
+  using Reply = io::Task<Outcome<std::unique_ptr<Message>>>;
+  Reply route(Method method, const Message& request, CallContext context);  // on the router's loop
+  Reply route_from_afar(Method method, const Message& request, CallContext context);
+  Reply call_region(std::string region, Method method, const Message& request, CallContext context);
+  Reply call_authority(std::string region, Method method, const Message& request, CallContext context);
+  Reply call_leader(Method method, const Message& request, CallContext context);
+  Reply call_node(Method method, const Message& request, CallContext context);
   // Asks whoever leads, here or there, until one of them has taken the question.
   template <class Ask>
   auto ask_leader(Ask ask, io::Deadline deadline) -> std::invoke_result_t<Ask&, Caller&>;

@@ -16,6 +16,7 @@ void Session::close(Duration grace) { core_->close(grace); }
 bool Session::open_for_use() const { return core_->open_for_use(); }
 size_t Session::channels() const { return core_->channels(); }
 MonoTime Session::last_heard() const { return core_->last_heard(); }
+void Session::on_heard(Heard heard) { core_->on_heard(std::move(heard)); }
 const SessionCounters& Session::counters() const { return core_->counters(); }
 
 }  // namespace steppe::rpc

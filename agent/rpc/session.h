@@ -100,6 +100,9 @@ class Session {
   bool open_for_use() const;
   size_t channels() const;  // that are open now
   MonoTime last_heard() const;  // when the peer last said anything
+  // Called with each new value of last_heard().
+  using Heard = std::move_only_function<void(MonoTime)>;
+  void on_heard(Heard heard);
   const SessionCounters& counters() const;
 
  private:

@@ -16,7 +16,7 @@ namespace {
 constexpr size_t kFirstWindow = NGHTTP2_INITIAL_WINDOW_SIZE;  // 64 KiB - 1: what a peer may send before it knows better
 constexpr size_t kOneWrite = 64 << 10;  // about: more waits for its turn, so that what is urgent is not behind it
 constexpr size_t kLargestFrame = (16 << 10) + 9;
-constexpr size_t kSmallBuffer = 2 << 10;  // of a session with little to say
+constexpr size_t kSmallBuffer = 512;  // of a session with little to say
 constexpr size_t kLargeBuffer = 64 << 10;
 constexpr Duration kLastLook = std::chrono::milliseconds(100);
 constexpr Duration kLastWord = std::chrono::seconds(1);  // for saying to a peer what was wrong with it
@@ -51,13 +51,32 @@ constexpr nghttp2_mem kHeap{
     .realloc = [](void* block, size_t size,
                   void*) { return block == nullptr ? allocate_untouched(size) : std::realloc(block, size); }};
 
+// Rounded down to a grid, so that a server pings many clients in one wake-up.
+MonoTime ping_time(MonoTime heard, Duration keepalive) {
+  constexpr int64_t kSteps = 16;
+  const int64_t latest = (heard + keepalive).ns;
+  return {latest - latest % std::max<int64_t>(keepalive.count() / kSteps, 1)};
+}
+
+// Suspends a coroutine until unpark().
+struct Park : std::suspend_always {
+  explicit Park(std::coroutine_handle<>& place) : place(place) {}
+  void await_suspend(std::coroutine_handle<> parked) const { place = parked; }
+  std::coroutine_handle<>& place;
+};
+
+void unpark(io::Loop& loop, std::coroutine_handle<>& place) {
+  if (place) loop.post([parked = std::exchange(place, nullptr)] { parked.resume(); });
+}
+
 // As large as what comes: a session that is silent most of the time holds little memory.
 class ReadBuffer {
  public:
   ByteSpan span() { return {bytes_.get(), size_}; }
   void took(size_t count) {
-    few_ = count <= kSmallBuffer ? few_ + 1 : 0;
-    if (count == size_ && size_ < kLargeBuffer) resize(kLargeBuffer);
+    few_ = count <= kSmallBuffer / 2 ? few_ + 1 : 0;
+    // TLS takes its share of the buffer, which therefore may never be full.
+    if (count > size_ * 3 / 4 && size_ < kLargeBuffer) resize(std::min(4 * size_, kLargeBuffer));
     if (few_ >= kFew && size_ > kSmallBuffer) resize(kSmallBuffer);
   }
 
@@ -146,9 +165,7 @@ struct Session::Core::Callbacks {
         return 0;
       }
       case NGHTTP2_PING:
-        if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0 && self.ping_sent_) {
-          self.counters_.round_trip = self.heard_ - *std::exchange(self.ping_sent_, std::nullopt);
-        }
+        if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) self.ping_answered();
         return 0;
       case NGHTTP2_GOAWAY: self.told_to_go(frame->goaway); return 0;
       case NGHTTP2_SETTINGS:
@@ -334,8 +351,8 @@ Session::Core::Core(io::Loop& loop, std::unique_ptr<io::Stream> connection, Side
       serve_(std::move(serve)),
       peer_(connection_->peer().text()),
       http_(Callbacks::make(*this, side)),
+      boundary_(side == Side::kServes ? NGHTTP2_CLIENT_MAGIC_LEN : 0),
       scope_(loop),
-      over_(loop),
       heard_(loop.now()) {
   const auto channels = static_cast<uint32_t>(side == Side::kServes ? limits_.channels : 0);
   const std::array settings{
@@ -369,7 +386,13 @@ io::Task<Error> Session::Core::run() {
     scope_.spawn(write_all());
     watch_silence();
   }
-  static_cast<void>(co_await over_.wait());
+  if (!ended_) co_await Park{runner_};
+  co_await wind_up();
+  co_return *why_;
+}
+
+// Not inlined: the frame of run() lives as long as the connection.
+[[gnu::noinline]] io::Task<void> Session::Core::wind_up() {
   loop_.cancel_timer(silence_timer_);
   loop_.cancel_timer(grace_timer_);
   fail_all(Error(Code::kIo, "the connection ended: " + why_->message()));
@@ -378,7 +401,6 @@ io::Task<Error> Session::Core::run() {
   connection_.reset();
   http_.reset();
   running_ = false;
-  co_return *why_;
 }
 
 io::Task<void> Session::Core::read_all() {
@@ -397,12 +419,16 @@ io::Task<void> Session::Core::read_all() {
     counters_.bytes_in += *count;
     feed(into.first(*count));
     buffer.took(*count);
-    wake_writer();
+    // An end that is pinged need not wake up between the pings.
+    if (silence_at_ - heard_ < limits_.keepalive * 3 / 4) watch_silence_at(ping_time(heard_, limits_.keepalive));
+    if (on_heard_) on_heard_(heard_);
   }
 }
 
 void Session::Core::feed(ByteView bytes) {
-  if (broken_) return;
+  if (broken_ || take_ping(as_text(bytes))) return;
+
+  boundary_.pass(as_text(bytes));
   const auto* data = reinterpret_cast<const uint8_t*>(bytes.data());
   const nghttp2_ssize code = nghttp2_session_mem_recv2(http_.get(), data, bytes.size());
   if (code < 0) {
@@ -414,26 +440,46 @@ void Session::Core::feed(ByteView bytes) {
     end_after(kLastWord);
   }
   settle();
+  if (nghttp2_session_want_write(http_.get()) != 0 || nghttp2_session_want_read(http_.get()) == 0) wake_writer();
+}
+
+bool Session::Core::take_ping(std::string_view bytes) {
+  if (!peer_known_ || !boundary_.reached()) return false;
+  if (bytes == kPingFrame) return send_while_idle(kPongFrame);
+  if (bytes != kPongFrame) return false;
+
+  ping_answered();
+  return true;
+}
+
+bool Session::Core::send_while_idle(std::string_view frame) {
+  if (!writer_) return false;
+
+  out_ = frame;
+  unpark(loop_, writer_);
+  return true;
+}
+
+void Session::Core::ping_answered() {
+  if (ping_sent_) counters_.round_trip = heard_ - *std::exchange(ping_sent_, std::nullopt);
 }
 
 io::Task<void> Session::Core::write_all() {
   while (!ended_) {
-    collect();
-    io::Deadline until{.stop = stop_.get_token()};
+    const bool collects = !std::exchange(collected_, true);
+    if (collects) collect();
+    if (collects && !out_.empty()) collected_ = false;  // there may be more
     if (out_.empty()) {
-      if (nghttp2_session_want_read(http_.get()) == 0 && nghttp2_session_want_write(http_.get()) == 0) {
+      if (collects && nghttp2_session_want_read(http_.get()) == 0 && nghttp2_session_want_write(http_.get()) == 0) {
         end(Error(Code::kCancelled, "closed"));  // the reason is known already
         break;
       }
       if (out_.capacity() > kSmallBuffer) std::string().swap(out_);
-      io::Waiter waiter(loop_);
-      writer_ = &waiter;
-      static_cast<void>(co_await waiter.wait(std::move(until)));
-      writer_ = nullptr;
+      if (collected_) co_await Park{writer_};
       continue;
     }
     // An agent reads whatever else it does: one that takes nothing is as good as silent, though it may talk.
-    until.at = loop_.now() + limits_.silence;
+    io::Deadline until = io::Deadline::in(loop_, limits_.silence, stop_.get_token());
     const Result<> written = co_await connection_->write(as_bytes(out_), std::move(until));
     if (!written.ok()) {
       const bool late = written.error().code() == Code::kTimeout;
@@ -448,7 +494,7 @@ io::Task<void> Session::Core::write_all() {
 }
 
 void Session::Core::collect() {
-  if (buffered_ > kSmallBuffer) out_.reserve(std::min(buffered_, kOneWrite) + kLargestFrame);
+  if (buffered_ > kSmallBuffer) out_.reserve(std::min(buffered_ + kSmallBuffer, kOneWrite + kLargestFrame));
   while (out_.size() < kOneWrite) {
     const uint8_t* data = nullptr;
     const nghttp2_ssize size = nghttp2_session_mem_send2(http_.get(), &data);
@@ -460,20 +506,23 @@ void Session::Core::collect() {
 }
 
 void Session::Core::wake_writer() {
-  if (writer_ != nullptr) writer_->complete({});
+  collected_ = false;
+  unpark(loop_, writer_);
 }
 
 // The peer is asked for a word once it was silent for a while, and is gone when it does not answer in the time that is left.
 // Measured from the question: what came while this machine or its loop stood still counts as said in time.
 void Session::Core::watch_silence() {
   const MonoTime now = loop_.now();
-  if (ping_sent_ && heard_ > *ping_sent_ && now - heard_ >= limits_.keepalive) ping_sent_.reset();
+  MonoTime next = ping_time(heard_, limits_.keepalive);
+  if (ping_sent_ && heard_ > *ping_sent_ && next <= now) ping_sent_.reset();
   if (!ping_sent_ || heard_ > *ping_sent_) doubted_ = false;
-  MonoTime next = heard_ + limits_.keepalive;
   if (!ping_sent_ && next <= now) {
     ping_sent_ = now;
-    STEPPE_ASSERT(nghttp2_submit_ping(http_.get(), NGHTTP2_FLAG_NONE, nullptr) == 0);
-    wake_writer();
+    if (!send_while_idle(kPingFrame)) {
+      STEPPE_ASSERT(nghttp2_submit_ping(http_.get(), NGHTTP2_FLAG_NONE, nullptr) == 0);
+      wake_writer();
+    }
   }
   if (ping_sent_ && heard_ <= *ping_sent_) {
     next = *ping_sent_ + std::max(limits_.silence - limits_.keepalive, Duration(1));
@@ -484,9 +533,16 @@ void Session::Core::watch_silence() {
       end(Error(Code::kTimeout, std::format("{}: nothing heard for {} s", peer_, quiet.count())));
       return;
     }
-    next = std::min(next, now + limits_.keepalive);  // the answer may come at once, and the next silence begin
+    // The answer may come at once, and the next silence begin.
+    next = std::min(next, ping_time(now, limits_.keepalive));
   }
-  silence_timer_ = loop_.start_timer(next, [this] { watch_silence(); });
+  watch_silence_at(next);
+}
+
+void Session::Core::watch_silence_at(MonoTime at) {
+  loop_.cancel_timer(silence_timer_);
+  silence_at_ = at;
+  silence_timer_ = loop_.start_timer(at, [this] { watch_silence(); });
 }
 
 // ---- Ending ----
@@ -501,7 +557,8 @@ void Session::Core::end(Error why) {
   if (std::exchange(ended_, true)) return;
   note(std::move(why));
   stop_.request_stop();
-  over_.set();
+  wake_writer();
+  unpark(loop_, runner_);
 }
 
 void Session::Core::end_after(Duration grace) {

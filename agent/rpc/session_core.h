@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "agent/rpc/conversation.h"
+#include "agent/rpc/ping_frames.h"
 #include "agent/rpc/session.h"
 #include "init/io/scope.h"
 
@@ -37,6 +38,7 @@ class Session::Core {
   bool open_for_use() const;
   size_t channels() const { return live_.size(); }
   MonoTime last_heard() const { return heard_; }
+  void on_heard(Heard heard) { on_heard_ = std::move(heard); }
   const SessionCounters& counters() const { return counters_; }
 
  private:
@@ -50,11 +52,16 @@ class Session::Core {
   io::Task<void> read_all();
   io::Task<void> write_all();
   void feed(ByteView bytes);
+  bool take_ping(std::string_view bytes);  // false: they are for nghttp2
+  bool send_while_idle(std::string_view frame);  // false: the session is not
+  void ping_answered();
   void collect();  // what HTTP/2 has to say, into out_
   void wake_writer();
   void watch_silence();
+  void watch_silence_at(MonoTime at);
 
   // Ending (session_core.cc).
+  io::Task<void> wind_up();
   void note(Error why);
   void end(Error why);
   void end_after(Duration grace);
@@ -109,11 +116,13 @@ class Session::Core {
   size_t grown_ = 0;  // of all windows, beyond what each starts with
   size_t lent_ = 0;
 
+  FrameBoundary boundary_;  // of what was read
   std::string out_;
-  io::Waiter* writer_ = nullptr;  // waits for something to say
+  bool collected_ = false;  // nghttp2 has had nothing to send since the writer last asked
+  std::coroutine_handle<> writer_;  // waits for something to say
   io::Scope scope_;  // both coroutines, and the calls of serve_
   std::stop_source stop_;
-  io::Event over_;
+  std::coroutine_handle<> runner_;  // waits for the end
   std::optional<Error> why_;
   bool running_ = false;
   bool peer_known_ = false;  // its settings came
@@ -121,8 +130,10 @@ class Session::Core {
   bool broken_ = false;  // by the peer, which is not listened to any more
   bool ended_ = false;
   io::Loop::TimerId silence_timer_ = 0;
+  MonoTime silence_at_;
   io::Loop::TimerId grace_timer_ = 0;
   MonoTime heard_;
+  Heard on_heard_;
   std::optional<MonoTime> ping_sent_;
   bool doubted_ = false;  // the answer is late
   SessionCounters counters_;

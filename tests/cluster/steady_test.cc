@@ -24,8 +24,9 @@ std::string first_violation(Mutant mutant) {
 }
 
 TEST(SteadyCluster, PlantedFaultsAreFound) {
+  // A withdrawal that falls between two looks shows as the restart that its template causes.
   EXPECT_THAT(first_violation(Mutant::kRegisteringWithdrawsServices),
-              testing::MatchesRegex("on .*(instance|template).*"));
+              testing::MatchesRegex("on .*(instance|template).*|a task has restarted without a cause"));
   EXPECT_THAT(first_violation(Mutant::kWholeCopyLacksIntentions), testing::MatchesRegex("on .*a sidecar denies.*"));
 }
 

@@ -36,28 +36,25 @@ void FailureDetector::add_methods(endpoint::Dispatcher& dispatcher) {
 }
 
 io::Task<void> FailureDetector::listen(std::stop_token stop) {
-  while (after_ != Duration::zero() && !stop.stop_requested()) {
+  if (after_ == Duration::zero()) co_return;
+
+  conn_pool_.report_nodes_to([this](const NodeId& node, MonoTime at) { heard_.note(node, at); });
+  while (!stop.stop_requested()) {
     look();
     const MonoTime due = core_.loop.now() + kListenEvery;
     (void)co_await io::sleep_until(core_.loop, due, stop);
     // While this loop stood still it asked nobody: that is no silence of the nodes.
-    if (const Duration late = core_.loop.now() - due; late > kListenEvery) {
-      for (auto& [node, heard] : last_) heard = heard + late;
-    }
+    if (const Duration late = core_.loop.now() - due; late > kListenEvery) heard_.excuse(late, core_.loop.now());
   }
+  conn_pool_.report_nodes_to({});
 }
 
 void FailureDetector::look() {
   const MonoTime now = core_.loop.now();
-  const size_t before = last_.size();
-  conn_pool_.each_node([&](const NodeId& node, MonoTime heard) {
-    if (now - heard > after_) return;
-    MonoTime& last = last_[node];
-    last = std::max(last, heard);
-  });
-  const bool came = last_.size() != before;
-  const size_t went = std::erase_if(last_, [&](const auto& entry) { return now - entry.second > after_; });
-  if (!came && went == 0) return;
+  if (const std::string& own = conn_pool_.card().node_id; !own.empty())
+    heard_.note(NodeId::parse(own).value_or(NodeId()), now);
+  if (!heard_.sweep(now + -after_)) return;
+
   ++version_;
   changed_.pulse();
 }
@@ -66,7 +63,7 @@ io::Task<Outcome<>> FailureDetector::answer_leader(uint64_t version, io::Deadlin
                                                    schema::ServerHearingReply& reply) {
   while (version == version_) STEPPE_CO_TRY_VOID(co_await changed_.wait(deadline));
   reply.set_version(version_);
-  for (const auto& [node, heard] : last_) reply.mutable_nodes()->append(as_text(node.bytes));
+  for (const NodeId& node : heard_.nodes()) reply.mutable_nodes()->append(as_text(node.bytes));
   co_return Outcome<>();
 }
 
@@ -80,10 +77,9 @@ io::Task<void> FailureDetector::poll(connections::ConnectionPtr server, std::sha
     if (report->cannot_say) (void)co_await io::sleep_for(core_.loop, kAskAgain, stop);
     if (!reply.ok()) continue;
     const std::string& ids = (*reply)->nodes();
-    report->nodes.clear();
+    report->nodes = {};
     for (size_t at = 0; at + sizeof(Uuid) <= ids.size(); at += sizeof(Uuid))
-      report->nodes.emplace_back(load_le<Uuid>(ids.data() + at));
-    std::ranges::sort(report->nodes);
+      report->nodes.note(NodeId(load_le<Uuid>(ids.data() + at)), {});
     report->version = (*reply)->version();
     request.set_version(report->version);
   }
@@ -103,7 +99,7 @@ bool FailureDetector::gather(Reports& reports, io::Scope& polls) {
       report->asked = true;
       polls.spawn(poll(std::move(there), report, polls.token()));
     }
-    if (!report->asked && now - report->lost > after_) report->nodes.clear();
+    if (!report->asked && now - report->lost > after_) report->nodes = {};
     else if (report->version == 0 && !report->cannot_say) whole = false;
   }
   return whole;
@@ -114,6 +110,7 @@ std::vector<Suspects::Ready> FailureDetector::ready_nodes(const state::Snapshot&
   std::vector<Suspects::Ready> out;
   const state::NodeColumns columns = snapshot.node_columns();
   size_t left = snapshot.node_count();
+  out.reserve(left);
   for (uint32_t ordinal = 0; left > 0; ++ordinal) {
     const state::NodeFacts& facts = columns.facts(ordinal / state::kChunkRows);
     const uint32_t row = ordinal % state::kChunkRows;
@@ -121,8 +118,8 @@ std::vector<Suspects::Ready> FailureDetector::ready_nodes(const state::Snapshot&
     --left;
     if ((facts.flags[row] & state::kNodeReady) == 0) continue;
     const NodeId& id = facts.ids[row];
-    const bool heard = last_.contains(id) || std::ranges::any_of(reports, [&](const auto& entry) {
-                         return entry.second->cannot_say || std::ranges::binary_search(entry.second->nodes, id);
+    const bool heard = heard_.contains(id) || std::ranges::any_of(reports, [&](const auto& entry) {
+                         return entry.second->cannot_say || entry.second->nodes.contains(id);
                        });
     out.push_back({id, columns.datacenter(facts.datacenter[row]), heard});
   }

@@ -3,12 +3,12 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "agent/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
+#include "agent/server/nodes/heard_nodes.h"
 
 namespace steppe::server {
 
@@ -29,7 +29,7 @@ class FailureDetector {
 
  private:
   struct Report {
-    std::vector<NodeId> nodes;  // sorted
+    HeardNodes nodes;  // without times
     uint64_t version = 0;  // 0: it has not answered yet
     MonoTime lost;  // when it was last connected
     bool asked = false;
@@ -50,7 +50,7 @@ class FailureDetector {
   Core& core_;
   connections::Pool& conn_pool_;
   const Duration after_;
-  std::unordered_map<NodeId, MonoTime> last_;  // outlives a node's connection: an agent may restart unsuspected
+  HeardNodes heard_;  // outlives a node's connection: an agent may restart unsuspected
   uint64_t version_;  // of who is in there
   io::Event changed_;
 };
