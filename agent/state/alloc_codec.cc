@@ -10,7 +10,6 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/fit.h"
 #include "agent/schema/node.pb.h"
-#include "agent/state/record.h"
 #include "agent/state/score_pack.h"
 #include "agent/state/wire_fields.h"
 
@@ -104,7 +103,7 @@ struct AllocParts {
   using Alloc = schema::Allocation;
 
   std::array<WireField, Alloc::kModifyTimeFieldNumber + 1> single{};  // by number
-  std::string fixed, changing, scores;
+  WireOut &fixed, &changing, &scores;
 
   bool take(const WireField& field) {
     switch (field.number) {
@@ -112,7 +111,7 @@ struct AllocParts {
       case Alloc::kNodeNameFieldNumber:
       case Alloc::kAllocatedResourcesFieldNumber:
       case Alloc::kPreviousAllocationFieldNumber:
-      case Alloc::kPreemptedAllocationsFieldNumber: fixed += field.whole; return true;
+      case Alloc::kPreemptedAllocationsFieldNumber: fixed.raw(field.whole); return true;
       case Alloc::kDesiredDescriptionFieldNumber:
       case Alloc::kDesiredTransitionFieldNumber:
       case Alloc::kClientDescriptionFieldNumber:
@@ -123,7 +122,7 @@ struct AllocParts {
       case Alloc::kRescheduleTrackerFieldNumber:
       case Alloc::kNetworkStatusFieldNumber:
       case Alloc::kFollowupEvalIdFieldNumber:
-      case Alloc::kPreemptedByAllocationFieldNumber: changing += field.whole; break;
+      case Alloc::kPreemptedByAllocationFieldNumber: changing.raw(field.whole); break;
       default: break;
     }
     if (field.number >= std::ssize(single)) return false;
@@ -132,18 +131,18 @@ struct AllocParts {
   }
 
   bool take_metrics(const WireField& metrics) {
-    std::string rest;
+    const size_t begun = fixed.begin(metrics.number);
     size_t nodes = 0;
-    scores.assign(1, '\0');
+    scores.clear();
+    scores.extend(1);
     WireFields fields(metrics.content);
     for (WireField field; fields.next(field);) {
-      if (field.number != schema::AllocMetric::kScoreMetaDataFieldNumber) rest += field.whole;
+      if (field.number != schema::AllocMetric::kScoreMetaDataFieldNumber) fixed.raw(field.whole);
       else if (++nodes > UINT8_MAX || !pack_encoded_scores(field.content, scores)) return false;
     }
-    scores.front() = static_cast<char>(nodes);
+    *scores.at(0) = static_cast<char>(nodes);
     if (nodes == 0) scores.clear();
-    fixed += metrics.whole.front();  // its tag
-    fixed += RecordOut().text(rest).take();
+    fixed.end(begun);
     return fields.done();
   }
 
@@ -238,12 +237,10 @@ Placement* make_placement(schema::Allocation& alloc, JobSpec& spec, uint64_t cre
   return placement;
 }
 
-std::optional<EncodedAlloc> cut_alloc(std::string_view encoded, JobSpec& spec) {
+std::optional<EncodedAlloc> cut_alloc(std::string_view encoded, JobSpec& spec, CutBuffers& scratch) {
   using Alloc = schema::Allocation;
-  AllocParts parts;
-  parts.fixed.reserve(encoded.size());
-  parts.changing.reserve(encoded.size());
-  parts.scores.reserve(encoded.size());
+  for (WireOut& buffer : scratch) buffer.clear();
+  AllocParts parts{.fixed = scratch[0], .changing = scratch[1], .scores = scratch[2]};
   WireFields fields(encoded);
   for (WireField field; fields.next(field);) {
     if (!parts.take(field)) return std::nullopt;
@@ -266,15 +263,16 @@ std::optional<EncodedAlloc> cut_alloc(std::string_view encoded, JobSpec& spec) {
   }
   const std::string_view group = text_of(Alloc::kTaskGroupFieldNumber);
   const Naming naming = naming_of(spec, group, text_of(Alloc::kNameFieldNumber));
-  if (naming.index == Placement::kNoIndex) parts.fixed.insert(0, parts.single[Alloc::kNameFieldNumber].whole);
-  Placement* placement = new_placement(spec, naming, group, parts.fixed, parts.scores);
+  std::string named;
+  if (naming.index == Placement::kNoIndex) named.append(parts.single[Alloc::kNameFieldNumber].whole).append(parts.fixed.bytes());
+  Placement* placement = new_placement(spec, naming, group, named.empty() ? parts.fixed.bytes() : named, parts.scores.bytes());
   placement->id = AllocId(*id);
   placement->node_id = NodeId(*node);
   placement->eval_id = EvalId(*eval);
   placement->deployment_id = DeploymentId(*deployment);
   placement->create_index = value_of(Alloc::kCreateIndexFieldNumber);
   placement->create_time = static_cast<int64_t>(value_of(Alloc::kCreateTimeFieldNumber));
-  AllocRow* row = AllocRow::make(parts.changing);
+  AllocRow* row = AllocRow::make(parts.changing.bytes());
   row->modify_index = value_of(Alloc::kModifyIndexFieldNumber);
   row->alloc_modify_index = value_of(Alloc::kAllocModifyIndexFieldNumber);
   row->modify_time = static_cast<int64_t>(value_of(Alloc::kModifyTimeFieldNumber));
@@ -304,6 +302,11 @@ void take_changing_fields(const schema::Allocation& from, schema::Allocation& to
   if (from.has_network_status()) *to.mutable_network_status() = from.network_status();
   to.set_followup_eval_id(from.followup_eval_id());
   to.set_preempted_by_allocation(from.preempted_by_allocation());
+}
+
+StoredParts stored_parts(const Placement& placement) {
+  const std::string_view tail = placement.tail(), message = message_of(tail);
+  return {message, tail.substr(static_cast<size_t>(message.data() - tail.data()) + message.size())};
 }
 
 std::string_view task_group(const Placement& placement) {

@@ -5,10 +5,13 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/state/rows.h"
+#include "agent/state/wire_out.h"
 #include "init/base/result.h"
 
 // Between an alloc as a message and its rows. For the parts of state/ only.
 namespace steppe::state {
+
+using CutBuffers = std::array<WireOut, 3>;  // memory that cut_alloc() uses again for the next alloc
 
 // An alloc being changed: the fields that may change, decoded.
 struct AllocDraft {
@@ -45,7 +48,13 @@ struct EncodedAlloc {
 };
 // `encoded` is encode(decode_alloc(row)). Nested messages are copied unchecked: the caller must compare digests with the
 // original's before anything reads the rows. nullopt: it has a form that only the message's parser can judge.
-std::optional<EncodedAlloc> cut_alloc(std::string_view encoded, JobSpec& spec);
+std::optional<EncodedAlloc> cut_alloc(std::string_view encoded, JobSpec& spec, CutBuffers& scratch);
+
+// A placement's encoded fields, and its packed scores.
+struct StoredParts {
+  std::string_view message, scores;
+};
+StoredParts stored_parts(const Placement& placement);
 
 PortRange dynamic_ports(const schema::Node& node);
 

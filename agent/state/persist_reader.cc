@@ -1,11 +1,13 @@
 #include <algorithm>
 #include <format>
 #include <map>
+#include <unordered_map>
 
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/state/alloc_codec.h"
+#include "agent/state/alloc_loader.h"
 #include "agent/state/entry.h"
 #include "agent/state/persist.h"
 #include "agent/state/persist_sections.h"
@@ -99,8 +101,8 @@ struct AllocRecord {
 };
 
 // Null when the record has to be parsed.
-AllocRow* cut_row(const AllocRecord& record) {
-  const std::optional<EncodedAlloc> cut = cut_alloc(record.bytes, record.spec);
+AllocRow* cut_row(const AllocRecord& record, CutBuffers& scratch) {
+  const std::optional<EncodedAlloc> cut = cut_alloc(record.bytes, record.spec, scratch);
   if (!cut) return nullptr;
   cut->row->placement = Reclaimer::retain(record.complete(cut->placement));
   cut->row->digest = cut->row->compute_digest();
@@ -129,6 +131,8 @@ Result<AllocRow*> parse_row(const AllocRecord& record) {
 
 struct PersistReader::Progress {
   std::unique_ptr<Writer> writer = std::make_unique<Writer>(Writer::Start::kEmpty);
+  AllocLoader allocs{*writer};
+  CutBuffers scratch;
   Snapshot known;
   std::string buffer;
   uint64_t sequence = 0;
@@ -138,7 +142,7 @@ struct PersistReader::Progress {
   uint32_t cluster_version = 0;
   std::array<uint64_t, kTables> table_index{};
   std::array<uint64_t, kTables> digests{};
-  std::map<uint64_t, JobSpec*> specs;
+  std::unordered_map<uint64_t, JobSpec*> specs;
   std::map<std::string_view, std::pair<uint64_t, uint64_t>> counted;  // records and bytes, by their title
 
   ~Progress() {
@@ -173,6 +177,7 @@ Result<> PersistReader::Progress::read_chunk(std::string_view header, std::strin
   if (ended) return damaged("bytes after the end");
   if (sequence == 0 && section != static_cast<uint16_t>(Section::kMeta)) return damaged("the beginning is missing");
   ++sequence;
+  if (const auto kind = static_cast<Section>(section); kind != Section::kAllocs && kind != Section::kSpecs) allocs.flush();
   RecordIn records(payload);
   while (!records.done()) {
     std::string_view record = records.text();
@@ -180,7 +185,8 @@ Result<> PersistReader::Progress::read_chunk(std::string_view header, std::strin
     auto& [count, bytes] = counted[title_of(static_cast<Section>(section), record)];
     ++count;
     bytes += record.size();
-    STEPPE_TRY_VOID(read_record(static_cast<Section>(section), record).wrap(std::format("section {}", section)));
+    Result<> read = read_record(static_cast<Section>(section), record);
+    if (!read.ok()) return std::move(read).wrap(std::format("section {}", section));
   }
   return {};
 }
@@ -317,11 +323,11 @@ Result<> PersistReader::Progress::read_alloc(RecordIn in) {
   if (!in.done() || spec == specs.end()) return damaged("an alloc does not decode");
   const AllocRecord record{.spec = *spec->second, .usage = usage, .ports = ports, .bytes = bytes};
   // A server wrote this from rows that were valid, and finish() compares digests. A user's file is parsed whole.
-  AllocRow* row = known ? cut_row(record) : nullptr;
+  AllocRow* row = known ? cut_row(record, scratch) : nullptr;
   if (row == nullptr) {
     STEPPE_TRY(row, parse_row(record));
   }
-  writer->put_alloc(known ? share_known(row, known, writer->reclaimer()) : row);
+  allocs.add(known ? share_known(row, known, writer->reclaimer()) : row);
   writer->reclaimer().step(SIZE_MAX);
   return {};
 }
@@ -380,20 +386,23 @@ PersistReader::~PersistReader() = default;
 
 Result<> PersistReader::feed(ByteView bytes) {
   std::string& buffer = progress_->buffer;
-  buffer.append(as_text(bytes));
+  // Pieces are mostly whole chunks, which are read where they lie.
+  const bool buffered = !buffer.empty();
+  const std::string_view input = buffered ? std::string_view(buffer.append(as_text(bytes))) : as_text(bytes);
   size_t at = 0;
-  while (buffer.size() - at >= kChunkHeader) {
-    auto size = load_le<uint32_t>(buffer.data() + at);
+  while (input.size() - at >= kChunkHeader) {
+    auto size = load_le<uint32_t>(input.data() + at);
     if (size > kChunkLimit + kChunkTarget) return damaged("a chunk is larger than any may be");
-    if (buffer.size() - at < kChunkHeader + size) break;
-    std::string_view header = std::string_view(buffer).substr(at, kChunkHeader);
-    std::string_view payload = std::string_view(buffer).substr(at + kChunkHeader, size);
+    if (input.size() - at < kChunkHeader + size) break;
+    std::string_view header = input.substr(at, kChunkHeader);
+    std::string_view payload = input.substr(at + kChunkHeader, size);
     STEPPE_TRY_VOID(progress_->read_chunk(header, payload));
     // Change records are for entries; a restore has nobody to tell row by row.
     progress_->writer->take_changes();
     at += kChunkHeader + size;
   }
-  buffer.erase(0, at);
+  if (buffered) buffer.erase(0, at);
+  else buffer = input.substr(at);
   return {};
 }
 
@@ -402,10 +411,7 @@ Result<std::unique_ptr<Writer>> PersistReader::finish() {
   p.known = Snapshot();
   if (!p.buffer.empty() || !p.ended) return damaged("the end is missing");
   Root& root = p.writer->root();
-  for (auto c = root.jobs.keys.first(); c.valid(); c.next()) {
-    // Counts are derived and outside of the digest: the fresh row is changed where it lies.
-    count_rows(root, const_cast<JobRow&>(*root.jobs.at(c.value())));
-  }
+  p.allocs.count_for_jobs();
   root.index = p.index;
   root.cluster_version = p.cluster_version;
   root.table_index = p.table_index;

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "agent/state/alloc_codec.h"
+#include "agent/state/alloc_encoder.h"
+#include "agent/state/alloc_loader.h"
 #include "agent/state/row_facts.h"
 #include "agent/state/sample_test.h"
 #include "agent/state/writer.h"
@@ -91,15 +93,23 @@ TEST(PersistReader, CutsAllocsOfEveryShapeToTheSameRows) {
     schema::NodeScoreMeta& scores = *alloc.mutable_metrics()->add_score_meta_data();
     scores.set_node_id(sometimes() ? "no UUID" : node);
     (*scores.mutable_scores())["a new score"] = sometimes() ? 0 : -0.5;
+    if (sometimes()) (*scores.mutable_scores())[std::string(rng.below(256), 'n')] = 1;
+    if (sometimes()) scores.set_norm_score(-0.0);
   }
   ASSERT_FALSE(sample::apply(leader, 11, schema::LOG_PLAN_APPLY, plan)->refused);
   const std::string bytes = persisted_bytes(leader);
   ASSERT_TRUE(install_beside(follower, bytes).ok());
   EXPECT_EQ(persisted_bytes(follower), bytes);
+  const JobRow& counted = *follower.snapshot().root().jobs.find(job_key("default", "web"));
+  EXPECT_TRUE(counted.allocs == 500 && counted.live_allocs == 500);
   for (const schema::Allocation& alloc : plan.allocs_updated()) {
     const AllocId id = *AllocId::parse(alloc.id());
     const AllocRow& row = *follower.snapshot().root().allocs.find(id);
-    const std::optional<EncodedAlloc> cut = cut_alloc(encode(decode_alloc(row)), *row.placement->spec);
+    WireOut direct;
+    encode_alloc(row, direct);
+    EXPECT_EQ(direct.bytes(), encode(decode_alloc(row)));
+    CutBuffers scratch;
+    const std::optional<EncodedAlloc> cut = cut_alloc(direct.bytes(), *row.placement->spec, scratch);
     const auto& scores = alloc.metrics().score_meta_data();
     EXPECT_EQ(cut.has_value(), scores.empty() || scores.rbegin()->node_id() != "no UUID");
     const std::optional<AllocId> replaced = replaced_alloc(follower.snapshot(), id);
@@ -108,6 +118,50 @@ TEST(PersistReader, CutsAllocsOfEveryShapeToTheSameRows) {
     cut->row->placement = Reclaimer::retain(cut->placement);
     follower.writer().reclaimer().release(Reclaimer::retain(cut->row));
   }
+}
+
+std::vector<Posting> postings_in(const Postings& index) {
+  std::vector<Posting> out;
+  for (auto at = index.first(); at.valid(); at.next()) out.push_back(at.key());
+  return out;
+}
+
+TEST(AllocLoader, BuildsWhatSingleInsertsBuildAlsoOutOfOrder) {
+  SeededRng rng(3);
+  Store store;
+  schema::LogJobRegister job;
+  *job.mutable_job() = sample::job("web");
+  ASSERT_FALSE(sample::apply(store, 10, schema::LOG_JOB_REGISTER, job)->refused);
+  schema::LogPlanApply plan;
+  *plan.mutable_job() = store.snapshot().job("default", "web")->decode();
+  const std::array owners{sample::uuid(rng), sample::uuid(rng), sample::uuid(rng)};
+  for (uint64_t i = 0; i < 1500; ++i) {
+    schema::Allocation& alloc = *plan.add_allocs_updated();
+    alloc = sample::alloc(rng, "web", "group0", i, owners[i % 3], owners[i % 2]);
+    if (i % 5 == 0) alloc.set_deployment_id(owners[i % 3]);
+  }
+  ASSERT_FALSE(sample::apply(store, 11, schema::LOG_PLAN_APPLY, plan)->refused);
+
+  std::vector<AllocRow*> rows;
+  const auto& allocs = store.writer().root().allocs;
+  for (auto at = allocs.keys.first(); at.valid(); at.next())
+    rows.push_back(const_cast<AllocRow*>(allocs.at(at.value())));
+  std::swap(rows[1200], rows[1210]);
+  rows[1300] = rows[1299];
+
+  Writer single(Writer::Start::kEmpty), bulk(Writer::Start::kEmpty);
+  AllocLoader loader(bulk);
+  for (AllocRow* row : rows) {
+    single.put_alloc(row);
+    loader.add(row);
+  }
+  loader.flush();
+
+  EXPECT_EQ(bulk.root().digests, single.root().digests);
+  EXPECT_EQ(bulk.root().allocs.size(), 1499u);
+  for (const AllocRow* row : rows) EXPECT_EQ(bulk.root().allocs.find(row->placement->id), row);
+  for (auto index : {&Root::allocs_by_node, &Root::allocs_by_job, &Root::allocs_by_eval, &Root::allocs_by_deployment})
+    EXPECT_EQ(postings_in(bulk.root().*index), postings_in(single.root().*index));
 }
 
 }  // namespace

@@ -1,13 +1,30 @@
 #include <map>
 #include <unordered_map>
 
-#include "agent/state/alloc_codec.h"
+#include "agent/state/alloc_encoder.h"
 #include "agent/state/persist.h"
 #include "agent/state/persist_sections.h"
 #include "agent/state/record.h"
 #include "agent/state/root.h"
 
 namespace steppe::state {
+
+namespace {
+
+constexpr size_t kAllocsAhead = 16;
+
+// In the order of their ids, allocs lie all over the heap. Asked for together, their cache misses overlap.
+void prefetch_allocs(const Root& root, Tree<Uuid, uint32_t>::Cursor from) {
+  constexpr size_t kUsualRow = 128, kUsualPlacement = 512;  // bytes, with their tails
+  std::array<const AllocRow*, kAllocsAhead> rows{};
+  size_t count = 0;
+  for (; count < rows.size() && from.valid(); from.next()) rows[count++] = root.allocs.at(from.value());
+
+  for (size_t i = 0; i < count; ++i) prefetch(rows[i], kUsualRow);
+  for (size_t i = 0; i < count; ++i) prefetch(rows[i]->placement, kUsualPlacement);
+}
+
+}  // namespace
 
 struct PersistWriter::Progress {
   explicit Progress(Snapshot from) : snapshot(std::move(from)), root(snapshot.root()) {}
@@ -23,6 +40,8 @@ struct PersistWriter::Progress {
   uint64_t sequence = 0;
   Section chunk_section = Section::kMeta;
   std::string payload;
+  WireOut alloc;
+  uint64_t allocs = 0;
   std::string waiting;  // a chunk that must go out before the one being filled
 
   void add(Section to, std::string record);
@@ -52,7 +71,7 @@ void PersistWriter::Progress::close_chunk() {
   store_le(chunk.data() + 12, sequence++);
   uint32_t sum = crc32c(as_bytes(payload), crc32c(as_bytes(std::string_view(chunk).substr(0, 20))));
   store_le(chunk.data() + 20, sum);
-  waiting += chunk + payload;
+  waiting.append(chunk).append(payload);
   payload.clear();
 }
 
@@ -104,13 +123,16 @@ void PersistWriter::Progress::write_job(const JobRow& row) {
 }
 
 void PersistWriter::Progress::write_alloc(const AllocRow& row) {
+  if (allocs++ % kAllocsAhead == 0) prefetch_allocs(root, ids);
   const Placement& p = *row.placement;
   RecordOut out;
   out.number(spec_number(*p.spec));
   for (int32_t n : {p.usage.cpu, p.usage.memory, p.usage.memory_max, p.usage.disk, p.usage.cores}) {
     out.signed_number(n);
   }
-  out.number(p.ports).text(encode(decode_alloc(row)));
+  alloc.clear();
+  encode_alloc(row, alloc);
+  out.number(p.ports).text(alloc.bytes());
   add(Section::kAllocs, out.take());
 }
 

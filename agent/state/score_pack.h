@@ -3,6 +3,8 @@
 #include <string>
 #include <string_view>
 
+#include "agent/state/wire_out.h"
+
 namespace steppe::schema {
 class AllocMetric;
 }
@@ -19,7 +21,9 @@ namespace steppe::state {
 // Moves the scores out of `metric`; returns their packed form, or empty where they cannot be packed.
 std::string pack_scores(schema::AllocMetric& metric);
 // Appends to `out` one node of that form, from a NodeScoreMeta as encode() made it. False where it cannot be packed.
-bool pack_encoded_scores(std::string_view encoded, std::string& out);
+bool pack_encoded_scores(std::string_view encoded, WireOut& out);
+// The other way: appends the score_meta_data fields of an AllocMetric, as encode() writes them.
+bool encode_packed_scores(std::string_view packed, WireOut& out);
 // Requires what pack_scores() returned. False when the bytes are damaged.
 bool unpack_scores(std::string_view packed, schema::AllocMetric& metric);
 

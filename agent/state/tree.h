@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "agent/state/counted.h"
+#include "agent/state/key_order.h"
 
 namespace steppe::state {
 
@@ -155,6 +156,21 @@ class Tree {
     return added;
   }
 
+  // insert(), without a search when the key is after all others.
+  void append(Reclaimer& reclaimer, const K& key, V value = {}) {
+    Node* node = top_;
+    while (node != nullptr && !node->leaf && !node->shared()) node = static_cast<Inner*>(node)->children[node->count - 1];
+    auto* leaf = node != nullptr && !node->shared() ? static_cast<Leaf*>(node) : nullptr;
+    if (leaf == nullptr || leaf->count == kMax || !KeyOrder()(leaf->keys[leaf->count - 1], key)) {
+      insert(reclaimer, key, value);
+      return;
+    }
+
+    leaf->keys[leaf->count] = key;
+    store(*leaf, leaf->count++, value);
+    ++size_;
+  }
+
   // Returns false, and copies nothing, when the key is not there.
   bool erase(Reclaimer& reclaimer, const K& key) {
     if (!contains(key)) return false;
@@ -188,11 +204,12 @@ class Tree {
   };
 
   static int place_of(const Leaf& leaf, const K& key) {
-    return static_cast<int>(std::lower_bound(leaf.keys.begin(), leaf.keys.begin() + leaf.count, key) -
+    prefetch(&leaf, sizeof leaf);
+    return static_cast<int>(std::lower_bound(leaf.keys.begin(), leaf.keys.begin() + leaf.count, key, KeyOrder()) -
                             leaf.keys.begin());
   }
   static int child_of(const Inner& inner, const K& key) {
-    return static_cast<int>(std::upper_bound(inner.keys.begin() + 1, inner.keys.begin() + inner.count, key) -
+    return static_cast<int>(std::upper_bound(inner.keys.begin() + 1, inner.keys.begin() + inner.count, key, KeyOrder()) -
                             inner.keys.begin()) -
            1;
   }
@@ -205,7 +222,7 @@ class Tree {
     }
     *leaf = static_cast<const Leaf*>(node);
     int position = place_of(**leaf, key);
-    return position < (*leaf)->count && !(key < (*leaf)->keys[position]) ? position : -1;
+    return position < (*leaf)->count && !KeyOrder()(key, (*leaf)->keys[position]) ? position : -1;
   }
   Cursor edge(bool low) const {
     Cursor cursor;

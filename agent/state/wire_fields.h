@@ -21,7 +21,7 @@ class WireFields {
   explicit WireFields(std::string_view bytes) : rest_(bytes) {}
 
   // False at the end, and at bytes that are no field.
-  bool next(WireField& field) {
+  [[gnu::always_inline]] bool next(WireField& field) {
     const std::string_view from = rest_;
     if (from.empty()) return false;
     field = {};
@@ -35,7 +35,7 @@ class WireFields {
  private:
   enum Type : uint8_t { kVarint = 0, kFixed64 = 1, kLength = 2, kFixed32 = 5 };
 
-  bool read(WireField& field) {
+  [[gnu::always_inline]] bool read(WireField& field) {
     uint64_t tag = 0;
     if (!varint(tag) || tag > UINT32_MAX) return false;
     field.number = static_cast<int>(tag >> 3);
@@ -53,7 +53,14 @@ class WireFields {
       default: return false;
     }
   }
-  bool varint(uint64_t& value) {
+  [[gnu::always_inline]] bool varint(uint64_t& value) {
+    if (rest_.empty() || static_cast<uint8_t>(rest_.front()) >= 0x80) return long_varint(value);
+    value = static_cast<uint8_t>(rest_.front());
+    rest_.remove_prefix(1);
+    return true;
+  }
+  bool long_varint(uint64_t& value) {
+#pragma nounroll
     for (unsigned shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
       const auto byte = static_cast<uint8_t>(rest_.front());
       rest_.remove_prefix(1);

@@ -79,6 +79,8 @@ class Writer {
   void set_cluster_version(uint32_t version);
 
  private:
+  friend class AllocLoader;
+
   void touch(Table table, Change::Kind kind, const Uuid& id, std::string key);
   void wake(WatchKey key) {
     if (collect_keys_) keys_.push_back(std::move(key));

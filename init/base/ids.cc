@@ -16,6 +16,9 @@ constexpr auto kNibbles = [] {
   return table;
 }();
 
+// Where the two digits of each byte are in the text.
+constexpr std::array<uint8_t, 16> kDigitsAt{0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34};
+
 int nibble(char c) { return kNibbles[static_cast<uint8_t>(c)]; }
 
 }  // namespace
@@ -36,27 +39,26 @@ Result<Uuid> Uuid::parse(std::string_view text) {
   }
   // Ids are parsed many times per request: no allocation on the way.
   Uuid id;
-  size_t at = 0;
-  for (size_t i = 0; i < kLength; i += 2) {
-    if (text[i] == '-') ++i;
-    const int high = nibble(text[i]);
-    const int low = nibble(text[i + 1]);
-    if (high < 0 || low < 0) {
-      return Error(Code::kInvalid, "not a UUID (a character is no hexadecimal digit): " + std::string(text));
-    }
-    id.bytes[at++] = static_cast<std::byte>(high << 4 | low);
+  int all = 0;
+#pragma unroll
+  for (size_t i = 0; i < kDigitsAt.size(); ++i) {
+    const int value = nibble(text[kDigitsAt[i]]) * 16 | nibble(text[kDigitsAt[i] + 1]);
+    all |= value;
+    id.bytes[i] = static_cast<std::byte>(value);
   }
+  if (all < 0) return Error(Code::kInvalid, "not a UUID (a character is no hexadecimal digit): " + std::string(text));
   return id;
 }
 
 std::string Uuid::text() const {
   static constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  out.reserve(36);
-  for (size_t i = 0; i < bytes.size(); ++i) {
-    if (i == 4 || i == 6 || i == 8 || i == 10) out.push_back('-');
-    out.push_back(kDigits[std::to_integer<int>(bytes[i]) >> 4]);
-    out.push_back(kDigits[std::to_integer<int>(bytes[i]) & 15]);
+  std::string out(36, '-');
+  char* const to = out.data();
+#pragma unroll
+  for (size_t i = 0; i < kDigitsAt.size(); ++i) {
+    const int value = std::to_integer<int>(bytes[i]);
+    to[kDigitsAt[i]] = kDigits[value >> 4];
+    to[kDigitsAt[i] + 1] = kDigits[value & 15];
   }
   return out;
 }
