@@ -9,7 +9,8 @@ namespace steppe::raft {
 namespace {
 
 constexpr size_t kMaxSpares = 2;
-constexpr size_t kZeroChunk = 1 << 20;
+// The page cache keeps a file in folios as large as its first writes, and each sync walks all blocks of a dirty folio.
+constexpr size_t kZeroChunk = 64 << 10;
 
 std::string segment_name(uint64_t number) { return std::format("log-{:016x}.seg", number); }
 std::string spare_name(uint64_t number) { return std::format("spare-{:016x}.seg", number); }

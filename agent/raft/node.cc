@@ -32,7 +32,7 @@ constexpr Duration kSnapshotRetry = std::chrono::minutes(1);  // kSpaceRetry, wh
 constexpr Duration kFirstCampaign = std::chrono::milliseconds(10), kNextCampaign = std::chrono::milliseconds(60);
 // The engine holds the log since the last snapshot in memory, so a small state is saved long before the limits of its settings.
 constexpr Bytes kSmallLog = Bytes::kib(512), kSmallState = Bytes::mib(4);
-constexpr uint64_t kLogToState = 2;
+constexpr uint64_t kLogToState = 2, kStateToLog = 10;
 constexpr Duration kBetweenEarlySnapshots = std::chrono::seconds(10);
 constexpr const char* kSnapshotPart = "snapshot.part";
 
@@ -101,12 +101,14 @@ io::Task<Result<>> Node::restore_newest(const SnapshotPoint& point) {
   auto reader = co_await SnapshotReader::open(parts_.directory, SnapshotName{point.index, point.term}.text());
   if (!reader.ok()) co_return std::move(reader).error();
   restoring_ = true;
-  Result<> restored = co_await parts_.machine.restore(**reader);
+  const std::unique_ptr<StagedState> staged = std::move(staged_);
+  Result<> restored = co_await (staged ? staged->install() : parts_.machine.restore(**reader));
   restoring_ = false;
   STEPPE_CO_TRY_VOID(std::move(restored).wrap("restore the state from a snapshot"));
   applied_ = snapshot_index_ = point.index;
   applied_term_ = point.term;
   bytes_since_snapshot_ = 0;
+  if (!staged) snapshot_size_ = (*reader)->bytes_read();
   co_return {};
 }
 
@@ -117,6 +119,8 @@ io::Task<void> Node::stop() {
   end_waiters("this server is shutting down");
   kick();
   co_await scope_.join();
+  parts_.loop.cancel_timer(notice_timer_);
+  staged_.reset();
   if (!failed_) {
     const Result<> closed = co_await log_->close();
     if (!closed.ok()) parts_.logger.warn("raft log not closed in order", {{"error", closed.error()}});
@@ -205,8 +209,12 @@ bool Node::snapshot_due() const {
 
   const bool outweighs_state = bytes_since_snapshot_ >= std::max(kSmallLog.count, kLogToState * snapshot_size_);
   if (outweighs_state && snapshot_size_ <= kSmallState.count && parts_.loop.now() >= snapshot_at_ + kBetweenEarlySnapshots) return true;
-  return wanted || applied_ - snapshot_index_ >= settings_.snapshot_entries || bytes_since_snapshot_ >= settings_.snapshot_bytes.count ||
-         log_->counters().live_segments * settings_.segment.count > settings_.snapshot_bytes.count;
+
+  // A snapshot costs as much as the state is large, so the limits grow with it. A log is about ten times as dense.
+  const uint64_t times = std::max<uint64_t>(1, snapshot_size_ / settings_.large_state.count);
+  const uint64_t bytes = std::max(settings_.snapshot_bytes.count, snapshot_size_ / kStateToLog);
+  return wanted || (applied_ - snapshot_index_) / times >= settings_.snapshot_entries || bytes_since_snapshot_ >= bytes ||
+         log_->counters().live_segments * settings_.segment.count > bytes;
 }
 
 io::Task<Result<>> Node::persist(Ready& ready, io::Meanwhile meanwhile) {
@@ -506,13 +514,15 @@ io::Task<Result<>> Node::save_snapshot(SnapshotPoint point) {
   STEPPE_CO_TRY_VOID(co_await (*created)->finish());
   if (failed_ || point.index <= snapshot_index_) co_return {};  // a leader's snapshot overtook it
   STEPPE_CO_TRY_VOID(engine_->snapshot_taken(point.index, point.conf));
+  const uint64_t entry_size = std::max<uint64_t>(1, bytes / (point.index - snapshot_index_));  // on average
+  const uint64_t kept = std::min(settings_.keep_entries, settings_.keep_bytes.count / entry_size);
   snapshot_index_ = point.index;
   bytes_since_snapshot_ -= std::min(bytes, bytes_since_snapshot_);
   ++snapshots_taken_;
   snapshot_at_ = parts_.loop.now();
   const Index first = engine_->status().first_index;
   const bool alone = point.conf.voters.size() + point.conf.voters_outgoing.size() + point.conf.learners.size() == 1;
-  const Index keep_from = spare_for_peers(point.index - std::min(point.index, alone ? 0 : settings_.keep_entries), bytes);
+  const Index keep_from = spare_for_peers(point.index - std::min(point.index, alone ? 0 : kept), bytes);
   if (keep_from >= first) STEPPE_CO_TRY_VOID(engine_->compact(keep_from));
   // On disk nothing behind the snapshot is ever read again.
   STEPPE_CO_TRY_VOID(co_await log_->compact(point.index));

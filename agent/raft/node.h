@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/raft/commit_notices.h"
 #include "agent/raft/engine.h"
 #include "agent/raft/log.h"
 #include "agent/raft/snapshot.h"
@@ -41,6 +42,8 @@ struct NodeSettings {
   uint64_t snapshot_entries = 8192;        // applied since the last snapshot
   Bytes snapshot_bytes = Bytes::mib(64);   // of log since the last snapshot, or of its segments: each start begins one
   uint64_t keep_entries = 1024;            // behind a snapshot, for followers that are a little late
+  Bytes keep_bytes = Bytes::mib(32);       // of those, about
+  Bytes large_state = Bytes::mib(16);      // snapshot_entries counts once for each so much of the last snapshot
   Duration snapshot_chunk_timeout = std::chrono::seconds(2);
   SealFn seal = &position_seal;            // tests plant weaker ones
 };
@@ -161,11 +164,12 @@ class Node {
   io::Task<Result<>> restore_newest(const SnapshotPoint& point);
   Result<> apply(std::vector<Entry> committed);
   void send(std::vector<OutgoingMessage> messages);
+  void transmit(std::vector<OutgoingMessage> messages);
   io::Task<void> send_snapshot(OutgoingMessage message);
   Index spare_for_peers(Index compact_to, uint64_t log_bytes);
   io::Task<bool> send_chunks(PeerId to, Transfer& transfer, io::File& file, ChunkFrame head);
   io::Task<void> receive_chunks();
-  io::Task<Result<>> take_chunk(PeerId from, ChunkFrame frame);
+  io::Task<Result<>> take_chunk(PeerId from, const ChunkFrame& frame);
   void receive_message(std::string_view bytes);
   void note_message(const Message& message);
   void note_commit(Index index);
@@ -217,7 +221,7 @@ class Node {
   bool diverged_ = false;
   Index snapshot_index_ = 0;
   uint64_t bytes_since_snapshot_ = 0;
-  uint64_t snapshot_size_ = 0;  // of the last one that this process has taken
+  uint64_t snapshot_size_ = 0;  // of the last one that this process has taken or restored
   MonoTime snapshot_at_;
   bool snapshotting_ = false;
   std::optional<MonoTime> snapshot_failed_;  // when the last one did
@@ -231,6 +235,9 @@ class Node {
   std::map<PeerId, Transfer*> transfers_;
   uint64_t next_transfer_ = 1;
   std::unique_ptr<Incoming> incoming_;
+  std::unique_ptr<StagedState> staged_;  // of the snapshot that is being installed
+  CommitNotices notices_;
+  io::Loop::TimerId notice_timer_ = 0;
   uint64_t refused_messages_ = 0;
   uint64_t snapshots_taken_ = 0;
   uint64_t snapshots_installed_ = 0;

@@ -121,6 +121,25 @@ TEST(Node, RestartRestoresSnapshotAndLog) {
   solo.stop();
 }
 
+TEST(Node, ALargeStateIsSavedLessOften) {
+  const auto snapshots_with = [](Bytes large_state) {
+    Solo solo;
+    solo.settings.snapshot_entries = 20;
+    solo.settings.large_state = large_state;
+    EXPECT_TRUE(solo.start().ok());
+    EXPECT_TRUE(solo.loop.run_until([&] { return solo.node->leadership().established; }, std::chrono::seconds(5)));
+    for (uint64_t id = 1; id <= 400; ++id) EXPECT_TRUE(solo.run(solo.node->propose(Solo::write_of(id))).ok());
+
+    const uint64_t taken = solo.node->metrics().snapshots_taken;
+    solo.stop();
+    return taken;
+  };
+
+  const uint64_t large = snapshots_with({100});
+  EXPECT_GE(large, 2u);
+  EXPECT_LT(2 * large, snapshots_with(Bytes::mib(16)));
+}
+
 size_t log_segments(sim::SimDisk& disk) {
   return static_cast<size_t>(std::ranges::count_if(disk.files(), [](const auto& file) { return file.first.starts_with("log-"); }));
 }

@@ -9,6 +9,8 @@
 namespace steppe::raft {
 namespace {
 
+constexpr Duration kStagedFor = std::chrono::seconds(30);  // without a new piece
+
 // What a slow machine takes to check or install a snapshot: 4 MB a second.
 Duration time_to_read(uint64_t bytes) { return std::chrono::microseconds(bytes / 4); }
 
@@ -51,6 +53,16 @@ std::optional<ChunkAckFrame> decode_chunk_ack(std::string_view bytes) {
 }
 
 void Node::send(std::vector<OutgoingMessage> messages) {
+  if (messages.empty()) return;
+  notices_.filter(messages, parts_.loop.now());
+  transmit(std::move(messages));
+}
+
+void Node::transmit(std::vector<OutgoingMessage> messages) {
+  parts_.loop.cancel_timer(std::exchange(notice_timer_, 0));
+  if (const std::optional<MonoTime> due = notices_.next_due())
+    notice_timer_ = parts_.loop.start_timer(*due, [this] { transmit(notices_.take_due(parts_.loop.now())); });
+
   for (OutgoingMessage& message : messages) {
     if (message.snapshot_index != 0) {
       scope_.spawn(send_snapshot(std::move(message)));
@@ -219,8 +231,17 @@ void Node::receive_message(std::string_view bytes) {
 
 io::Task<void> Node::receive_chunks() {
   while (!scope_.token().stop_requested()) {
-    auto next = co_await incoming_->frames.pop({.stop = scope_.token()});
-    if (!next.ok()) co_return;
+    co_await io::yield(parts_.loop);  // staging a piece takes a millisecond
+    io::Deadline until{.stop = scope_.token()};
+    if (incoming_->receiver || incoming_->staged) until.at = parts_.loop.now() + kStagedFor;
+    auto next = co_await incoming_->frames.pop(until);
+    if (!next.ok()) {
+      // The leader may have gone. Should it go on after all, the state is restored from the file.
+      if (incoming_->receiver) incoming_->staged = incoming_->receiver->take_staged();
+      incoming_->staged.reset();
+      continue;
+    }
+
     const PeerId from = next->first;
     const auto frame = decode_chunk(next->second);
     if (!frame) {
@@ -230,13 +251,21 @@ io::Task<void> Node::receive_chunks() {
     const Result<> taken = co_await take_chunk(from, *frame);
     if (taken.ok()) continue;
     parts_.logger.warn("a snapshot from the leader was not installed", {{"index", frame->index}, {"error", taken.error()}});
-    incoming_->file.reset();
+    co_await incoming_->drop_receiver();
     incoming_->transfer = 0;
     parts_.transport.send(from, encode_frame(ChunkAckFrame{frame->transfer, ChunkAckFrame::kRefused}));
   }
+
+  incoming_->staged.reset();
+  co_await incoming_->drop_receiver();
 }
 
-io::Task<Result<>> Node::take_chunk(PeerId from, ChunkFrame frame) {
+io::Task<void> Node::Incoming::drop_receiver() {
+  if (receiver) co_await receiver->settle();
+  receiver.reset();
+}
+
+io::Task<Result<>> Node::take_chunk(PeerId from, const ChunkFrame& frame) {
   Incoming& incoming = *incoming_;
   const auto answer = [&](uint64_t next) { parts_.transport.send(from, encode_frame(ChunkAckFrame{frame.transfer, next})); };
   note_commit(frame.index);
@@ -244,31 +273,28 @@ io::Task<Result<>> Node::take_chunk(PeerId from, ChunkFrame frame) {
   if (incoming.transfer != frame.transfer || incoming.from != from) {
     if (frame.offset != 0) co_return {};  // of an attempt that was given up
     incoming.whole.reset();
-    incoming.file.reset();
+    incoming.staged.reset();
+    co_await incoming.drop_receiver();
     auto opened = co_await parts_.directory.open(kReceivePart, io::OpenMode::kCreate);
     if (!opened.ok()) co_return std::move(opened).error();
     STEPPE_CO_TRY_VOID(co_await (*opened)->truncate(0));
-    incoming.file = *std::move(opened);
+    incoming.receiver = std::make_unique<SnapshotReceiver>(parts_.loop, *std::move(opened), parts_.machine.stage());
     incoming.transfer = frame.transfer;
     incoming.from = from;
     incoming.received = 0;
   }
-  if (frame.offset != incoming.received || !incoming.file) {
+  if (frame.offset != incoming.received || !incoming.receiver) {
     answer(incoming.received);
     co_return {};
   }
-  STEPPE_CO_TRY_VOID(co_await incoming.file->write_at(frame.offset, as_bytes(frame.bytes)));
+  STEPPE_CO_TRY_VOID(co_await incoming.receiver->append(frame.bytes));
   incoming.received += frame.bytes.size();
-  if (frame.offset / kSyncedAtOnce != incoming.received / kSyncedAtOnce) STEPPE_CO_TRY_VOID(co_await incoming.file->sync());
   if (incoming.received == frame.total) {
-    STEPPE_CO_TRY_VOID(co_await incoming.file->sync());
-    incoming.file.reset();
-    auto reader = co_await SnapshotReader::open(parts_.directory, kReceivePart);
-    if (!reader.ok()) co_return std::move(reader).error();
-    STEPPE_CO_TRY_VOID(co_await (*reader)->verify());
-    const SnapshotPoint point = (*reader)->point();
+    STEPPE_CO_TRY(const SnapshotPoint point, co_await incoming.receiver->finish());
     if (point.index != frame.index || point.term != frame.term) co_return Error(Code::kCorrupt, "another snapshot than announced");
     incoming.whole = point;
+    incoming.staged = incoming.receiver->take_staged();
+    incoming.receiver.reset();
   }
   answer(incoming.received);
   co_return {};
@@ -283,6 +309,8 @@ io::Task<Result<>> Node::install(SnapshotPoint point) {
   STEPPE_CO_TRY_VOID(co_await parts_.directory.sync());
   // Only now may another transfer make a new file under the temporary name: opened before the rename, it
   // would write into this snapshot.
+  staged_ = std::move(incoming_->staged);
+  snapshot_size_ = incoming_->received;
   incoming_->whole.reset();
   incoming_->transfer = 0;
   incoming_->accepted = false;

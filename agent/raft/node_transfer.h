@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "agent/raft/node.h"
+#include "agent/raft/snapshot_receiver.h"
 
 namespace steppe::raft {
 
@@ -55,8 +56,11 @@ struct Node::Transfer {
 // A snapshot on its way from the leader, and the queue of its pieces.
 struct Node::Incoming {
   explicit Incoming(io::Loop& loop) : frames(loop, 64) {}
+  io::Task<void> drop_receiver();
+
   io::Channel<std::pair<PeerId, std::string>> frames;
-  std::unique_ptr<io::File> file;
+  std::unique_ptr<SnapshotReceiver> receiver;
+  std::unique_ptr<StagedState> staged;  // of `whole`
   uint64_t transfer = 0;
   PeerId from = 0;
   uint64_t received = 0;

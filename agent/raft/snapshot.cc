@@ -13,6 +13,7 @@ namespace {
 constexpr uint32_t kMagic = 0x4e535453;  // "STSN"
 constexpr uint32_t kVersion = 1;
 constexpr size_t kMaxHeader = 1 << 16;
+constexpr size_t kHeaderStart = 16, kChunkStart = 8;
 
 uint32_t chunk_seal(const SnapshotPoint& point, uint64_t number, std::string_view bytes) {
   const uint64_t place[3] = {point.index, point.term, number};
@@ -31,6 +32,30 @@ std::string encode_header(const SnapshotPoint& point) {
   header.put_u32(static_cast<uint32_t>(body.bytes().size()));
   header.put_u32(crc32c(as_bytes(body.bytes())));
   return header.take() + body.bytes();
+}
+
+// Of what follows the header's start.
+Result<uint32_t> header_length(std::string_view head) {
+  WireReader fields(head);
+  const uint32_t magic = fields.u32();
+  const uint32_t version = fields.u32();
+  const uint32_t length = fields.u32();
+  if (magic != kMagic || length > kMaxHeader) return Error(Code::kCorrupt, "its header is damaged");
+  if (version > kVersion) {
+    return Error(Code::kUnsupported,
+                 std::format("format {}, this program reads up to {}: start the newer version again", version, kVersion));
+  }
+  return length;
+}
+
+Result<SnapshotPoint> decode_point(std::string_view head, std::string_view body) {
+  const Error damaged(Code::kCorrupt, "its header is damaged");
+  if (crc32c(as_bytes(body)) != load_le<uint32_t>(head.data() + 12)) return damaged;
+
+  WireReader fields(body);
+  SnapshotPoint point{fields.u64(), fields.u64(), fields.conf()};
+  if (!fields.ok() || point.index == 0) return damaged;
+  return point;
 }
 
 // Freeing hundreds of megabytes in one call holds up the log's syncs on the same disk for tenths of a second.
@@ -111,30 +136,16 @@ io::Task<Result<std::unique_ptr<SnapshotReader>>> SnapshotReader::open(io::Direc
   auto opened = co_await directory.open(name, io::OpenMode::kRead);
   if (!opened.ok()) co_return std::move(opened).error();
   std::unique_ptr<SnapshotReader> reader(new SnapshotReader(std::move(name), *std::move(opened)));
-  STEPPE_CO_TRY(const std::string head, co_await reader->read_exactly(16));
-  WireReader fields(head);
-  const uint32_t magic = fields.u32();
-  const uint32_t version = fields.u32();
-  const uint32_t length = fields.u32();
-  const uint32_t checksum = fields.u32();
-  if (magic != kMagic || length > kMaxHeader) co_return reader->damaged("its header is damaged");
-  if (version > kVersion) {
-    co_return Error(Code::kUnsupported, std::format("snapshot {}: format {}, this program reads up to {}: start the newer "
-                                                    "version again", reader->name_, version, kVersion));
-  }
+  STEPPE_CO_TRY(const std::string head, co_await reader->read_exactly(kHeaderStart));
+  STEPPE_CO_TRY(const uint32_t length, header_length(head).wrap("snapshot " + reader->name_));
   STEPPE_CO_TRY(const std::string body, co_await reader->read_exactly(length));
-  if (crc32c(as_bytes(body)) != checksum) co_return reader->damaged("its header is damaged");
-  WireReader point(body);
-  reader->point_.index = point.u64();
-  reader->point_.term = point.u64();
-  reader->point_.conf = point.conf();
-  if (!point.ok() || reader->point_.index == 0) co_return reader->damaged("its header is damaged");
+  STEPPE_CO_TRY(reader->point_, decode_point(head, body).wrap("snapshot " + reader->name_));
   co_return reader;
 }
 
 io::Task<Result<std::string>> SnapshotReader::next() {
   if (ended_) co_return std::string();
-  STEPPE_CO_TRY(const std::string head, co_await read_exactly(8));
+  STEPPE_CO_TRY(const std::string head, co_await read_exactly(kChunkStart));
   const uint32_t length = load_le<uint32_t>(head.data());
   const uint32_t seal = load_le<uint32_t>(head.data() + 4);
   if (length > kMaxSnapshotChunk) co_return damaged(std::format("chunk {} is damaged", chunks_));
@@ -148,6 +159,43 @@ io::Task<Result<std::string>> SnapshotReader::next() {
 io::Task<Result<>> SnapshotReader::verify() {
   while (!ended_) STEPPE_CO_TRY_VOID(co_await next());
   co_return {};
+}
+
+void SnapshotParser::add(std::string_view bytes) {
+  buffer_.erase(0, std::exchange(at_, 0));
+  buffer_.append(bytes);
+}
+
+Result<std::string_view> SnapshotParser::next() {
+  const std::string_view all = buffer_, none;
+  if (!point_) {
+    if (all.size() < kHeaderStart) return none;
+    STEPPE_TRY(const uint32_t length, header_length(all));
+    if (all.size() < kHeaderStart + length) return none;
+    STEPPE_TRY(point_, decode_point(all, all.substr(kHeaderStart, length)));
+    at_ = kHeaderStart + length;
+  }
+
+  const std::string_view rest = all.substr(at_);
+  if (ended_ && !rest.empty()) return Error(Code::kCorrupt, "it has bytes after its end");
+  if (rest.size() < kChunkStart) return none;
+
+  const auto damaged = [this] { return Error(Code::kCorrupt, std::format("chunk {} is damaged", chunks_)); };
+  const auto length = load_le<uint32_t>(rest.data());
+  if (length > kMaxSnapshotChunk) return damaged();
+  const std::string_view chunk = rest.substr(kChunkStart, length);
+  if (chunk.size() < length) return none;
+  if (chunk_seal(*point_, chunks_, chunk) != load_le<uint32_t>(rest.data() + 4)) return damaged();
+
+  at_ += kChunkStart + length;
+  ++chunks_;
+  ended_ = length == 0;
+  return chunk;
+}
+
+Result<SnapshotPoint> SnapshotParser::finish() const {
+  if (!ended_ || at_ != buffer_.size()) return Error(Code::kCorrupt, "it does not end with its end mark");
+  return *point_;
 }
 
 io::Task<Result<std::vector<SnapshotName>>> list_snapshots(io::Directory& directory) {

@@ -56,6 +56,7 @@ class SnapshotWriter {
 class SnapshotReader final : public SnapshotSource {
  public:
   static io::Task<Result<std::unique_ptr<SnapshotReader>>> open(io::Directory& directory, std::string name);
+  uint64_t bytes_read() const { return at_; }
   const SnapshotPoint& point() const { return point_; }
   io::Task<Result<std::string>> next() override;
   // Reads to the end without keeping anything.
@@ -69,6 +70,23 @@ class SnapshotReader final : public SnapshotSource {
   std::unique_ptr<io::File> file_;
   SnapshotPoint point_;
   uint64_t at_ = 0;
+  uint64_t chunks_ = 0;
+  bool ended_ = false;
+};
+
+// The same checks for the bytes of a snapshot file that arrive in pieces of any size. No further calls after an error.
+class SnapshotParser {
+ public:
+  void add(std::string_view bytes);
+  // The next chunk, valid until add(). Empty: more bytes are needed, or the end has come.
+  Result<std::string_view> next();
+  // kCorrupt unless the bytes were one whole file.
+  Result<SnapshotPoint> finish() const;
+
+ private:
+  std::string buffer_;
+  size_t at_ = 0;
+  std::optional<SnapshotPoint> point_;
   uint64_t chunks_ = 0;
   bool ended_ = false;
 };

@@ -10,6 +10,16 @@
 
 namespace steppe::raft {
 
+// A state that is built beside the machine's own while its snapshot arrives. It may be dropped at any point.
+class StagedState {
+ public:
+  virtual ~StagedState() = default;
+  // The pieces of the image, in order. No further calls after an error.
+  virtual Result<> feed(std::string_view piece) = 0;
+  // StateMachine::restore() from all pieces.
+  virtual io::Task<Result<>> install() = 0;
+};
+
 // What the log drives. All members are called on the node's loop thread, in log order.
 class StateMachine {
  public:
@@ -23,6 +33,8 @@ class StateMachine {
   virtual std::unique_ptr<SnapshotSource> capture() = 0;
   // Replaces everything. On an error the node stops.
   virtual io::Task<Result<>> restore(SnapshotSource& image) = 0;
+  // Null: a leader's snapshot is restored from its file, too.
+  virtual std::unique_ptr<StagedState> stage() { return nullptr; }
 };
 
 }  // namespace steppe::raft

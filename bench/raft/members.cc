@@ -11,6 +11,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "init/base/text.h"
 #include "init/io/wait.h"
 
 namespace steppe::bench {
@@ -56,6 +57,9 @@ server {{
   std::string question(size_t which) const override {
     return std::format("GET /v1/status/leader HTTP/1.1\r\nHost: {}\r\n\r\n", address(which));
   }
+  std::pair<std::string, std::string_view> term_question(size_t which) const override {
+    return {std::format("GET /v1/agent/self HTTP/1.1\r\nHost: {}\r\n\r\n", address(which)), R"("term":")"};
+  }
   std::optional<size_t> named(size_t, const std::string& answer) override {
     for (size_t which = 0; which < kMembers; ++which) {
       if (answer.contains(std::format("\"{}:", address(which)))) return which;
@@ -97,6 +101,9 @@ class EtcdMembers final : public Members {
   std::string question(size_t which) const override {
     return std::format("POST /v3/maintenance/status HTTP/1.1\r\nHost: {}\r\nContent-Length: 2\r\n\r\n{{}}",
                        address(which));
+  }
+  std::pair<std::string, std::string_view> term_question(size_t which) const override {
+    return {question(which), R"("raftTerm":")"};
   }
   // Members are named by numbers, each of which says its own first.
   std::optional<size_t> named(size_t asked, const std::string& answer) override {
@@ -182,6 +189,20 @@ io::Task<std::optional<size_t>> Members::leader(size_t which) {
   const Result<std::string> answer = co_await exchange(**connection, question(which), soon);
   if (!answer.ok()) co_return std::nullopt;
   co_return named(which, *answer);
+}
+
+io::Task<Result<uint64_t>> Members::term() {
+  uint64_t highest = 0;
+  for (size_t which = 0; which < kMembers; ++which) {
+    const io::Deadline soon = io::Deadline::in(loop_, kSettling);
+    const io::Address to{.ip = address(which), .port = port()};
+    const auto [request, before] = term_question(which);
+    STEPPE_CO_TRY(const auto connection, co_await network_.connect(to, soon));
+    STEPPE_CO_TRY(const std::string answer, co_await exchange(*connection, std::string(request), soon));
+    STEPPE_CO_TRY(const uint64_t term, parse_uint(quoted_after(answer, before)).wrap("the term of " + to.ip));
+    highest = std::max(highest, term);
+  }
+  co_return highest;
 }
 
 io::Task<Result<size_t>> Members::settled() {

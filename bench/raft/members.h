@@ -35,12 +35,16 @@ class Members {
   io::Task<std::optional<size_t>> leader(size_t which);
   // Returns once all three follow one leader.
   io::Task<Result<size_t>> settled();
+  // The Raft term, which each election raises. An error unless all three answer.
+  io::Task<Result<uint64_t>> term();
 
  protected:
   virtual std::vector<std::string> command(size_t which) = 0;
   virtual uint16_t port() const = 0;
   virtual std::unique_ptr<Writer> writer(std::unique_ptr<io::Stream> connection) const = 0;
   virtual std::string question(size_t which) const = 0;  // the request by which leader() asks
+  // The request by which term() asks, and the text before the number in its answer.
+  virtual std::pair<std::string, std::string_view> term_question(size_t which) const = 0;
   virtual std::optional<size_t> named(size_t asked, const std::string& answer) = 0;
 
   std::string address(size_t which) const;

@@ -1,7 +1,7 @@
 // raft_snapshot_bench DIRECTORY [ALLOCS [MEGABYTES]]: how long writes wait while snapshots of ALLOCS allocs are taken,
 // beside writes without one in the same run. Then the state grows to MEGABYTES of heap (0: no further) and is sent to
-// a second member, once while that is empty and once after it fell behind. Both members live in this process, so the
-// memory is the sender's and the receiver's together.
+// a second member, once while that is empty and once after it fell behind. Each member has a thread in this process, so
+// the memory is the sender's and the receiver's together, and no socket or TLS is between them.
 #include <malloc.h>
 #include <unistd.h>
 
@@ -12,9 +12,11 @@
 #include <format>
 #include <fstream>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "agent/raft/node.h"
+#include "agent/server/membership/staged_store.h"
 #include "agent/server/membership/state_image.h"
 #include "agent/state/sample_test.h"
 #include "agent/state/store.h"
@@ -31,6 +33,7 @@ using namespace steppe;
 constexpr uint64_t kPlan = 1000;  // allocs of one job
 constexpr Duration kPause = std::chrono::microseconds(500);  // between writes
 constexpr double kLongest = 50;  // milliseconds that a write may wait
+constexpr double kLongestCatchUp = 8;  // seconds
 constexpr double kMostMemory = 256;  // MB that an install may take beyond the state
 
 double millis(Duration d) { return static_cast<double>(d.count()) / 1e6; }
@@ -48,17 +51,16 @@ double heap_mb() {
   return static_cast<double>(heap.uordblks + heap.hblkhd) / 1e6;
 }
 
-// To the other member, while there is one.
+// To the other member, while they are connected.
 struct Wire final : raft::Transport {
-  Wire(io::Loop& on, raft::PeerId own) : loop(on), from(own) {}
+  explicit Wire(raft::PeerId own) : from(own) {}
   void send(raft::PeerId, std::string bytes) override {
-    loop.post([this, bytes = std::move(bytes)]() mutable {
-      if (other != nullptr) other->receive(from, std::move(bytes));
-    });
+    if (connected) there->post([this, bytes = std::move(bytes)]() mutable { other->receive(from, std::move(bytes)); });
   }
-  io::Loop& loop;
   raft::PeerId from;
+  io::Loop* there = nullptr;
   raft::Node* other = nullptr;
+  bool connected = false;
 };
 
 // As servers have it: the state behind the log.
@@ -77,17 +79,9 @@ class Machine final : public raft::StateMachine {
     return std::make_unique<server::StateImage>(store.snapshot(), loop_);
   }
   io::Task<Result<>> restore(raft::SnapshotSource& image) override {
-    state::PersistReader reader(store.snapshot());
-    while (true) {
-      STEPPE_CO_TRY(const std::string piece, co_await image.next());
-      if (piece.empty()) break;
-      STEPPE_CO_TRY_VOID(reader.feed(as_bytes(piece)));
-    }
-    STEPPE_CO_TRY(std::unique_ptr<state::Writer> restored, reader.finish());
-    store.install(std::move(restored));
-    while (store.reclaim(4096)) co_await io::yield(loop_);
-    co_return Result<>();
+    return server::StagedStore::restore(store, loop_, image);
   }
+  std::unique_ptr<raft::StagedState> stage() override { return std::make_unique<server::StagedStore>(store, loop_); }
 
   // Not the log's: the store is filled past it.
   uint64_t next_index() { return store.writer().root().index + 1; }
@@ -192,18 +186,26 @@ raft::NodeSettings settings(raft::PeerId id) {
 
 struct Member {
   Member(io::Loop& loop, io::Directory& directory, raft::PeerId id)
-      : rng(id),
-        wire(loop, id),
+      : loop(loop),
+        rng(id),
+        wire(id),
         machine(loop),
         node({.loop = loop, .rng = rng, .directory = directory, .transport = wire, .machine = machine, .logger = {}},
              settings(id)) {}
+
+  void wire_to(Member& member) {
+    wire.there = &member.loop;
+    wire.other = &member.node;
+  }
+
+  io::Loop& loop;
   SeededRng rng;
   Wire wire;
   Machine machine;
   raft::Node node;
 };
 
-// Two snapshots, as the second removes the first one's file; then writes alone, for as long.
+// Two snapshots, as the second removes the first one's file; then writes alone.
 io::Task<Result<bench::Goal>> measure_waits(io::Loop& loop, Member& leader) {
   Waits alone, beside;
   io::Scope first(loop), second(loop);
@@ -211,14 +213,16 @@ io::Task<Result<bench::Goal>> measure_waits(io::Loop& loop, Member& leader) {
   const MonoTime began = loop.now();
   Result<> taken;
   for (int i = 0; i < 2 && taken.ok(); ++i) {
+    const MonoTime start = loop.now();
     taken = co_await leader.node.take_snapshot();
+    std::printf("a snapshot took %.1f s\n", millis(loop.now() - start) / 1000);
     (void)co_await io::sleep_for(loop, std::chrono::seconds(2), {});
   }
   const Duration took = loop.now() - began;
   first.request_stop();
   co_await first.join();
   second.spawn(keep_writing(loop, leader.node, alone, second.token()));
-  (void)co_await io::sleep_for(loop, took, {});
+  (void)co_await io::sleep_for(loop, std::min<Duration>(took, std::chrono::seconds(5)), {});
   second.request_stop();
   co_await second.join();
   STEPPE_CO_TRY_VOID(std::move(taken));
@@ -232,33 +236,71 @@ io::Task<Result<bench::Goal>> measure_waits(io::Loop& loop, Member& leader) {
   co_return goal;
 }
 
-// The highest resident memory on the way, less what there was before and what the state grew by.
-io::Task<Result<bench::Goal>> measure_install(io::Loop& loop, Member& leader, Member& other, std::string name) {
-  std::printf("%s: taking and sending a snapshot\n", name.c_str());
+struct Standing {
+  raft::NodeMetrics raft;
+  std::array<uint64_t, state::kTables> digests;
+};
+
+io::Task<Standing> standing_of(Member& member) {
+  co_return Standing{member.node.metrics(), member.machine.store.writer().root().digests};
+}
+
+// Until the other member has what the leader has now.
+io::Task<Result<Standing>> wait_for_other(Member& leader, Member& other) {
+  constexpr int kLooksASecond = 50, kSeconds = 600;
+  const raft::Index wanted = leader.node.applied();
+  for (int look = 1; look <= kLooksASecond * kSeconds; ++look) {
+    const Standing now = co_await io::call_on(other.loop, leader.loop, standing_of(other));
+    if (now.raft.applied >= wanted) co_return now;
+    if (look % (2 * kLooksASecond) == 0) std::printf("catching up: %lu MB resident\n", memory_kb("VmRSS:") / 1000);
+    (void)co_await io::sleep_for(leader.loop, std::chrono::milliseconds(1000 / kLooksASecond), {});
+  }
+  co_return Error(Code::kTimeout, "the other member did not catch up");
+}
+
+// The leader keeps writing meanwhile. Memory is the highest on the way, less what there was and what the state grew by.
+io::Task<Result<>> measure_install(Member& leader, Member& other, std::string name, std::vector<bench::Goal>& goals) {
+  io::Loop& loop = leader.loop;
+  std::printf("%s: taking a snapshot\n", name.c_str());
   schema::LogItems missed;
   missed.add_writes()->set_kind("bench");
   STEPPE_CO_TRY_VOID(co_await leader.node.propose(missed.SerializeAsString()));
   STEPPE_CO_TRY_VOID(co_await leader.node.take_snapshot());
+
   malloc_trim(0);
   std::ofstream("/proc/self/clear_refs") << "5";  // VmHWM starts anew
-  const uint64_t resident = memory_kb("VmRSS:"), installed = other.node.metrics().snapshots_installed;
+  const uint64_t resident = memory_kb("VmRSS:");
   const double heap = heap_mb();
+  const Standing before = co_await io::call_on(other.loop, loop, standing_of(other));
+
+  std::printf("%s: sending it\n", name.c_str());
+  Waits waits;
+  io::Scope writes(loop);
+  writes.spawn(keep_writing(loop, leader.node, waits, writes.token()));
   const MonoTime began = loop.now();
-  leader.wire.other = &other.node;
-  while (other.node.metrics().applied != leader.node.metrics().applied) {
-    if (loop.now() - began > std::chrono::minutes(10)) co_return Error(Code::kTimeout, "no snapshot was installed");
-    (void)co_await io::sleep_for(loop, std::chrono::milliseconds(50), {});
-  }
-  leader.wire.other = nullptr;
-  const Duration took = loop.now() - began;
-  (void)co_await io::sleep_for(loop, std::chrono::seconds(5), {});  // the leader finds it gone, and keeps no log for it
-  if (other.node.metrics().snapshots_installed == installed) co_return Error(Code::kInvalid, "it needed no snapshot");
-  if (other.machine.store.writer().root().digests != leader.machine.store.writer().root().digests)
+  leader.wire.connected = true;
+  Result<Standing> installed = co_await wait_for_other(leader, other);
+  writes.request_stop();
+  co_await writes.join();
+  STEPPE_CO_TRY_VOID(std::move(installed));
+  STEPPE_CO_TRY(const Standing after, co_await wait_for_other(leader, other));
+  const double seconds = millis(loop.now() - began) / 1000;
+  leader.wire.connected = false;
+
+  if (waits.failed) co_return Error(Code::kIo, "a write failed");
+  if (after.raft.snapshots_installed == before.raft.snapshots_installed)
+    co_return Error(Code::kInvalid, "it needed no snapshot");
+  if (after.digests != leader.machine.store.writer().root().digests)
     co_return Error(Code::kCorrupt, "the two states differ");
+
   const double peak = static_cast<double>(memory_kb("VmHWM:") - resident) * 1024 / 1e6, grown = heap_mb() - heap;
-  std::printf("%s: %zu allocs in %.1f s, %.0f MB more at the highest, of which %.0f MB stay as state\n", name.c_str(),
-              other.machine.store.snapshot().alloc_count(), millis(took) / 1000, peak, grown);
-  co_return bench::at_most(name + ", MB beyond it", std::max(0.0, peak - grown), kMostMemory);
+  const size_t allocs = leader.machine.store.snapshot().alloc_count();
+  std::printf("%s: %.0f MB more at the highest, of which %.0f MB stay as state; writes: %s\n", name.c_str(), peak,
+              grown, waits.text().c_str());
+  goals.push_back(bench::at_most(std::format("{}: has {} allocs after, s", name, allocs), seconds, kLongestCatchUp));
+  goals.push_back(bench::at_most(name + ": longest write meanwhile, ms", waits.at(1), kLongest));
+  goals.push_back(bench::at_most(name + ": MB beyond the state", std::max(0.0, peak - grown), kMostMemory));
+  co_return Result<>();
 }
 
 struct Sizes {
@@ -274,8 +316,9 @@ io::Task<Result<bool>> measure(io::Loop& loop, Member& leader, Member& other, Si
   }
   STEPPE_CO_TRY_VOID(co_await leader.node.start());
   while (!leader.node.leadership().established) (void)co_await io::sleep_for(loop, std::chrono::milliseconds(10), {});
+  const raft::Term term = leader.node.leadership().term;
   STEPPE_CO_TRY(const bench::Goal waits, co_await measure_waits(loop, leader));
-  if (sizes.megabytes == 0) co_return bench::report("snapshot", {waits});
+
   // mallinfo2 walks all free lists: it is asked a few times, and the jobs between are estimated.
   for (double heap = 0; (heap = heap_mb()) < sizes.megabytes;) {
     const auto jobs = static_cast<double>(leader.machine.store.snapshot().job_count());
@@ -283,20 +326,23 @@ io::Task<Result<bool>> measure(io::Loop& loop, Member& leader, Member& other, Si
     const auto more = static_cast<int>(std::clamp((sizes.megabytes - heap) * jobs / heap, 1.0, 500.0));
     for (int i = 0; i < more; ++i) filler.add_job();
   }
-  const std::string name = std::format("install {:.0f} MB", heap_mb());
-  STEPPE_CO_TRY_VOID(co_await other.node.start());
-  other.wire.other = &leader.node;
+
+  STEPPE_CO_TRY_VOID(co_await io::call_on(other.loop, loop, other.node.start()));
   const raft::ConfChange join{.changes = {{raft::ChangeType::kAddLearner, 2}}};
   STEPPE_CO_TRY_VOID(co_await leader.node.change_members(join));
-  STEPPE_CO_TRY(const bench::Goal empty, co_await measure_install(loop, leader, other, name + ", new server"));
+  std::vector<bench::Goal> goals{waits};
+  STEPPE_CO_TRY_VOID(co_await measure_install(leader, other, "new server", goals));
+
+  (void)co_await io::sleep_for(loop, std::chrono::seconds(3), {});  // the leader finds it gone, and keeps no log for it
   filler.change_one_in_twenty();
-  STEPPE_CO_TRY(const bench::Goal behind, co_await measure_install(loop, leader, other, name + ", 5 % behind"));
-  co_return bench::report("snapshot", {waits, empty, behind});
+  STEPPE_CO_TRY_VOID(co_await measure_install(leader, other, "5 % behind", goals));
+  if (leader.node.leadership().term != term) co_return Error(Code::kUnavailable, "there was an election");
+  co_return bench::report("snapshot", goals);
 }
 
 io::Task<void> run(io::Loop& loop, Member& leader, Member& other, Sizes sizes, Result<bool>& met) {
   met = co_await measure(loop, leader, other, sizes);
-  co_await other.node.stop();
+  co_await io::call_on(other.loop, loop, other.node.stop());
   co_await leader.node.stop();
 }
 
@@ -306,17 +352,26 @@ int main(int argc, char** argv) {
   if (argc < 2) return std::fprintf(stderr, "usage: raft_snapshot_bench DIRECTORY [ALLOCS [MEGABYTES]]\n"), 2;
   std::setvbuf(stdout, nullptr, _IOLBF, 0);  // progress shows through a pipe, too
   const Sizes sizes{argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1'000'000,
-                    argc > 3 ? std::strtod(argv[3], nullptr) : 2000};
+                    argc > 3 ? std::strtod(argv[3], nullptr) : 0};
   const std::string path = std::filesystem::absolute(argv[1]).string() + "/snapshot-bench";
   std::filesystem::remove_all(path);
   std::filesystem::create_directories(path);
   const auto loop = io::EpollLoop::create(4).value();
+  const auto other_loop = io::EpollLoop::create(4).value();
   const auto first = io::open_posix_directory(*loop, path + "/1", io::DiskCalls::kSyncWhileQuick).value();
-  const auto second = io::open_posix_directory(*loop, path + "/2", io::DiskCalls::kSyncWhileQuick).value();
-  Member leader(*loop, *first, 1), other(*loop, *second, 2);
+  const auto second = io::open_posix_directory(*other_loop, path + "/2", io::DiskCalls::kSyncWhileQuick).value();
+  Member leader(*loop, *first, 1), other(*other_loop, *second, 2);
+  leader.wire_to(other);
+  other.wire_to(leader);
+  other.wire.connected = true;
+
+  std::thread other_thread([&] { other_loop->run(); });
   Result<bool> met;
   io::start_root(*loop, run(*loop, leader, other, sizes, met), [&] { loop->stop(); });
   loop->run();
+  other_loop->stop();
+  other_thread.join();
+
   if (!met.ok()) std::fprintf(stderr, "%s\n", met.error().message().c_str());
   std::filesystem::remove_all(path);
   std::fflush(stdout);

@@ -9,6 +9,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/key_keeper.h"
 #include "agent/server/membership/shared_keys.h"
+#include "agent/server/membership/staged_store.h"
 #include "agent/server/membership/state_image.h"
 #include "agent/server/nodes/failure_detector.h"
 #include "agent/state/persist.h"
@@ -17,12 +18,6 @@
 
 namespace steppe::server {
 namespace {
-
-// A million rows in steps that hold nobody up.
-io::Task<void> free_replaced_state(state::Store& store, io::Loop& loop) {
-  constexpr size_t kStep = 4096;
-  while (store.reclaim(kStep)) co_await io::yield(loop);
-}
 
 // A copy of the directory is no way back: it has forgotten votes and acknowledged writes, and may win an election without them.
 Error with_way_back(const Error& error) {
@@ -56,18 +51,10 @@ class Replica::Machine final : public raft::StateMachine {
   }
 
   io::Task<Result<>> restore(raft::SnapshotSource& image) override {
-    state::PersistReader reader(server_.store().snapshot());
-    while (true) {
-      STEPPE_CO_TRY(const std::string piece, co_await image.next());
-      if (piece.empty()) break;
-      STEPPE_CO_TRY_VOID(reader.feed(as_bytes(piece)));
-      co_await io::yield(loop_);
-    }
-    STEPPE_CO_TRY(std::unique_ptr<state::Writer> restored, reader.finish());
-    server_.store().install(std::move(restored));
-    co_await free_replaced_state(server_.store(), loop_);
-    co_return Result<>();
+    return StagedStore::restore(server_.store(), loop_, image);
   }
+
+  std::unique_ptr<raft::StagedState> stage() override { return std::make_unique<StagedStore>(server_.store(), loop_); }
 
  private:
   Server& server_;
