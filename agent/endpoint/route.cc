@@ -237,11 +237,18 @@ static_assert(std::ranges::all_of(kRoutes, has_fixed_start, &HttpRoute::pattern)
 static_assert(std::ranges::all_of(kFixed, has_fixed_start, &FixedAnswer::pattern));
 static_assert(std::ranges::all_of(kUnserved, has_fixed_start));
 
-// Apart from the routes: looking at all of those would cost each request hundreds of cache lines.
-constexpr auto kRouteStarts = [] {
-  std::array<uint32_t, std::size(kRoutes)> starts{};
-  std::ranges::transform(kRoutes, starts.begin(), route_start, &HttpRoute::pattern);
-  return starts;
+// What a path must have to match a route. Apart from the routes, which would cost each request hundreds of cache lines.
+struct RouteSieve {
+  uint32_t start = 0;
+  char last = 0;  // 0: the pattern ends with a parameter
+};
+constexpr auto kRouteSieves = [] {
+  std::array<RouteSieve, std::size(kRoutes)> sieves{};
+  for (size_t i = 0; i < sieves.size(); ++i) {
+    const std::string_view pattern = kRoutes[i].pattern;
+    sieves[i] = {route_start(pattern), pattern.substr(pattern.rfind('/')).contains(':') ? '\0' : pattern.back()};
+  }
+  return sieves;
 }();
 
 // Matches the rest of a path against the rest of a pattern. A parameter takes one segment, `:job_id` and
@@ -302,8 +309,9 @@ RouteMatch match_route(Verb verb, std::string_view path) {
   size_t best_literal = 0;
   bool known = false;
   const uint32_t start = route_start(path);
-  for (size_t i = 0; i < kRouteStarts.size(); ++i) {
-    if (kRouteStarts[i] != start) continue;
+  for (size_t i = 0; i < kRouteSieves.size(); ++i) {
+    const RouteSieve& sieve = kRouteSieves[i];
+    if (sieve.start != start || (sieve.last != 0 && sieve.last != path.back())) continue;
     const HttpRoute& route = kRoutes[i];
     Found found;
     if (!match_rest(route.pattern, path, found)) continue;

@@ -455,6 +455,10 @@ bool Session::Core::take_ping(std::string_view bytes) {
 bool Session::Core::send_while_idle(std::string_view frame) {
   if (!writer_) return false;
 
+  // The writers of a batch of pings run after all its timers. Their cache misses can overlap until then.
+  __builtin_prefetch(writer_.address());
+  __builtin_prefetch(connection_.get());
+  __builtin_prefetch(&ended_);
   out_ = frame;
   unpark(loop_, writer_);
   return true;
