@@ -8,9 +8,9 @@ namespace steppe::state {
 
 void AllocLoader::add(AllocRow* row) {
   const Placement& placed = *row->placement;
-  tally(*row, +1);
   if (highest_ && placed.id <= *highest_) {
     if (const AllocRow* old = writer_.root().allocs.find(placed.id)) tally(*old, -1);
+    tally(*row, +1);
     flush();
     writer_.put_alloc(row);
     return;
@@ -23,10 +23,32 @@ void AllocLoader::add(AllocRow* row) {
   writer_.digest(Table::kAllocs) += row->digest;
   writer_.count_usage(*row, +1);
 
-  by_node_[owner_of(placed.node_id)].push_back(ordinal);
-  by_job_[owner_of(placed.spec->ns, placed.spec->id)].push_back(ordinal);
-  by_eval_[owner_of(placed.eval_id)].push_back(ordinal);
-  if (!placed.deployment_id.nil()) by_deployment_[owner_of(placed.deployment_id)].push_back(ordinal);
+  noted_.push_back({.spec = placed.spec,
+                    .node = owner_of(placed.node_id),
+                    .eval = owner_of(placed.eval_id),
+                    .deployment = owner_of(placed.deployment_id),
+                    .ordinal = ordinal,
+                    .deployed = !placed.deployment_id.nil(),
+                    .live = !row->terminal()});
+  constexpr size_t kAtOnce = 32 << 10;
+  if (noted_.size() == kAtOnce) gather();
+}
+
+// Many allocs for one map at a time: between single ones, the snapshot's bytes push the maps out of the cache.
+void AllocLoader::gather() {
+  for (const Noted& one : noted_) by_node_[one.node].push_back(one.ordinal);
+  for (const Noted& one : noted_) by_job_[owner_of(one.spec->ns, one.spec->id)].push_back(one.ordinal);
+  for (const Noted& one : noted_) by_eval_[one.eval].push_back(one.ordinal);
+  for (const Noted& one : noted_) {
+    if (one.deployed) by_deployment_[one.deployment].push_back(one.ordinal);
+  }
+
+  for (const Noted& one : noted_) {
+    Tally& sum = tallies_[one.spec];
+    ++sum.all;
+    if (one.live) ++sum.live;
+  }
+  noted_.clear();
 }
 
 void AllocLoader::tally(const AllocRow& row, int sign) {
@@ -52,6 +74,8 @@ void AllocLoader::count_for_jobs() {
 }
 
 void AllocLoader::flush() {
+  gather();
+
   Root& root = writer_.root();
   write_index(by_node_, root.allocs_by_node);
   write_index(by_job_, root.allocs_by_job);

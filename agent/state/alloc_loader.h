@@ -32,12 +32,22 @@ class AllocLoader {
     int64_t all = 0, live = 0;
   };
 
+  // What the indexes need of an alloc.
+  struct Noted {
+    const JobSpec* spec;
+    uint64_t node, eval, deployment;
+    uint32_t ordinal;
+    bool deployed, live;
+  };
+
   void tally(const AllocRow& row, int sign);
+  void gather();
   void write_index(Gathered& gathered, Postings& index);
 
   Writer& writer_;
   std::optional<AllocId> highest_;
   std::unordered_map<const JobSpec*, Tally> tallies_;
+  std::vector<Noted> noted_;  // and not gathered yet
   Gathered by_node_, by_job_, by_eval_, by_deployment_;
 };
 

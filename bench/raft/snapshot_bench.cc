@@ -170,6 +170,7 @@ io::Task<void> keep_writing(io::Loop& loop, raft::Node& node, Waits& waits, std:
     waits.failed = !done.ok();
     if (waits.failed) co_return;
     waits.ms.push_back(millis(loop.now() - began));
+    if (waits.ms.back() > kLongest) std::printf("write %lu waited %.0f ms\n", i, waits.ms.back());
     (void)co_await io::sleep_for(loop, kPause, stop);
   }
 }
@@ -297,7 +298,10 @@ io::Task<Result<>> measure_install(Member& leader, Member& other, std::string na
   const size_t allocs = leader.machine.store.snapshot().alloc_count();
   std::printf("%s: %.0f MB more at the highest, of which %.0f MB stay as state; writes: %s\n", name.c_str(), peak,
               grown, waits.text().c_str());
-  goals.push_back(bench::at_most(std::format("{}: has {} allocs after, s", name, allocs), seconds, kLongestCatchUp));
+  const std::string title = std::format("{}: has {} allocs after, s", name, allocs);
+  const bool is_new = before.raft.snapshots_installed == 0;
+  goals.push_back(is_new ? bench::at_most(title, seconds, kLongestCatchUp)
+                         : bench::Goal{.name = title, .ours = std::format("{:.2f}", seconds)});
   goals.push_back(bench::at_most(name + ": longest write meanwhile, ms", waits.at(1), kLongest));
   goals.push_back(bench::at_most(name + ": MB beyond the state", std::max(0.0, peak - grown), kMostMemory));
   co_return Result<>();

@@ -12,7 +12,8 @@ size_t HeardNodes::place_of(const NodeId& node) const {
   // Over all bytes: ids that come from firmware are not random.
   const size_t mask = index_.size() - 1;
   size_t place = std::hash<std::string_view>()(as_text(node.bytes)) & mask;
-  while (index_[place] != kNone && as_text(nodes_[index_[place]].bytes) != as_text(node.bytes)) place = (place + 1) & mask;
+  while (index_[place] != kNone && as_text(nodes_[index_[place]].bytes) != as_text(node.bytes))
+    place = (place + 1) & mask;
   return place;
 }
 
