@@ -2,14 +2,18 @@
 
 #include <malloc.h>
 
+#include <algorithm>
 #include <ctime>
 
 namespace steppe::io {
 namespace {
 
 constexpr Duration kBetweenLooksAtLoad = std::chrono::seconds(10);
-// Processor time: the most of a quiet interval, and the least between two trims.
+// Processor time: the most of a quiet interval, and enough between two trims.
 constexpr Duration kQuietLoad = std::chrono::milliseconds(500), kWorkBeforeTrim = std::chrono::milliseconds(500);
+// A small heap is trimmed after less work: this many times what its last trim took.
+constexpr int kWorkPerTrim = 100;
+constexpr Duration kLeastWorkBeforeTrim = std::chrono::milliseconds(50);
 constexpr int kKeptAtTop = 256 << 10, kSmallestMapped = 1 << 20;
 
 Duration processor_time() {
@@ -25,16 +29,17 @@ Task<void> return_free_memory(Loop& loop, std::stop_token stop) {
   ::mallopt(M_TRIM_THRESHOLD, kKeptAtTop);
   ::mallopt(M_MMAP_THRESHOLD, kSmallestMapped);
 
-  for (Duration trimmed_at{};;) {
+  for (Duration next_trim = kLeastWorkBeforeTrim;;) {
     const Duration before = processor_time();
     const Result<> slept = co_await sleep_for(loop, kBetweenLooksAtLoad, stop);
     if (!slept.ok()) co_return;
 
     const Duration now = processor_time();
-    if (now - before > kQuietLoad || now - trimmed_at < kWorkBeforeTrim) continue;
+    if (now - before > kQuietLoad || now < next_trim) continue;
 
     co_await run_blocking(loop, [] { return ::malloc_trim(0); });
-    trimmed_at = processor_time();
+    const Duration after = processor_time();
+    next_trim = after + std::clamp(kWorkPerTrim * (after - now), kLeastWorkBeforeTrim, kWorkBeforeTrim);
   }
 }
 

@@ -6,6 +6,7 @@
 #include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -29,20 +30,20 @@ Result<Address> Address::parse(std::string_view text) {
   if (text.starts_with("unix:")) {
     address.unix_path = text.substr(5);
     if (address.unix_path.starts_with("//")) address.unix_path.erase(0, 2);
-    if (!address.unix_path.starts_with('/')) return Error(Code::kInvalid, std::format("not an absolute socket path: \"{}\"", text));
+    if (!address.unix_path.starts_with('/')) return Error(Code::kInvalid, concat({"not an absolute socket path: \"", text, "\""}));
     return address;
   }
   const size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos) return Error(Code::kInvalid, std::format("address without a port: \"{}\"", text));
+  if (colon == std::string_view::npos) return Error(Code::kInvalid, concat({"address without a port: \"", text, "\""}));
   std::string_view ip = text.substr(0, colon);
   if (ip.starts_with('[') && ip.ends_with(']')) ip = ip.substr(1, ip.size() - 2);
   STEPPE_TRY(const uint64_t port, parse_uint(text.substr(colon + 1)).wrap("port"));
-  if (port > 65535) return Error(Code::kInvalid, std::format("port out of range: {}", port));
+  if (port > 65535) return Error(Code::kInvalid, concat({"port out of range: ", std::to_string(port)}));
   address.ip = ip;
   address.port = static_cast<uint16_t>(port);
   unsigned char binary[16];
   if (inet_pton(AF_INET, address.ip.c_str(), binary) != 1 && inet_pton(AF_INET6, address.ip.c_str(), binary) != 1) {
-    return Error(Code::kInvalid, std::format("not an IP address: \"{}\"", ip));
+    return Error(Code::kInvalid, concat({"not an IP address: \"", ip, "\""}));
   }
   return address;
 }
@@ -133,6 +134,12 @@ void tune_tcp(int fd) {
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+}
+
+// A connection to this host is usually made by the time that connect(2) returns.
+bool is_connected(int fd) {
+  pollfd asked{.fd = fd, .events = POLLOUT};
+  return poll(&asked, 1, 0) == 1 && asked.revents == POLLOUT;
 }
 
 class FdStream final : public Stream {
@@ -280,6 +287,8 @@ class PosixNetwork final : public Network {
     tune_tcp(fd);
     if (::connect(fd, kernel.get(), kernel.size) != 0) {
       if (errno != EINPROGRESS) co_return Error::from_errno(errno, "connect " + to.text());
+      if (!deadline.stop.stop_requested() && is_connected(fd)) co_return std::unique_ptr<Stream>(std::move(stream));
+
       Result<> ready = co_await wait_ready(loop_, fd, Readiness::kWritable, deadline);
       if (!ready.ok()) co_return std::move(ready).wrap("connect " + to.text()).error();
       int number = 0;
