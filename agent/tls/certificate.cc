@@ -10,10 +10,12 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstdio>
 #include <format>
 #include <span>
 
 #include "init/base/bytes.h"
+#include "init/base/concat.h"
 #include "init/base/text.h"
 
 namespace steppe::tls {
@@ -103,12 +105,14 @@ std::string openssl_text() {
   ERR_clear_error();
   if (code == 0) return "no reason given";
   const char* reason = ERR_reason_error_string(code);
-  return reason != nullptr ? reason : std::format("error {:x}", code);
+  if (reason != nullptr) return reason;
+
+  char text[32];
+  std::snprintf(text, sizeof text, "error %lx", code);
+  return text;
 }
 
-Error openssl_error(Code code, std::string_view what) {
-  return Error(code, std::format("{}: {}", what, openssl_text()));
-}
+Error openssl_error(Code code, std::string_view what) { return Error(code, concat({what, ": ", openssl_text()})); }
 
 Result<Key> make_key() {
   Key key(EVP_EC_gen("P-256"));
@@ -178,7 +182,7 @@ Result<std::vector<Certificate>> read_certificates(std::string_view pem, std::st
   const bool at_the_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
   if (out.empty() && at_the_end) {
     ERR_clear_error();
-    return Error(Code::kInvalid, std::format("{}: no certificate in PEM", what));
+    return Error(Code::kInvalid, concat({what, ": no certificate in PEM"}));
   }
   if (!at_the_end) return openssl_error(Code::kInvalid, what);
   ERR_clear_error();

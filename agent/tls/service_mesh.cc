@@ -6,6 +6,7 @@
 #include <format>
 
 #include "agent/tls/record_layer.h"
+#include "init/base/concat.h"
 #include "init/base/text.h"
 
 namespace steppe::tls {
@@ -89,8 +90,8 @@ class ServiceLink final : public MeshLink {
     const auto* ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
     auto& self = *static_cast<ServiceLink*>(SSL_get_app_data(ssl));
     if (X509_verify_cert(store) != 1) {
-      self.verdict_ = Error(Code::kDenied, std::format("its certificate is not a valid one of this cluster: {}",
-                                                       X509_verify_cert_error_string(X509_STORE_CTX_get_error(store))));
+      self.verdict_ = Error(Code::kDenied, concat({"its certificate is not a valid one of this cluster: ",
+                                                   X509_verify_cert_error_string(X509_STORE_CTX_get_error(store))}));
       return 0;
     }
     self.service_ = service_in_certificate(X509_STORE_CTX_get0_cert(store));

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <cstdio>
 #include <format>
 
 #include "init/base/concat.h"
@@ -197,7 +198,13 @@ std::string format_rfc3339(WallTime time) {
   using namespace std::chrono;
   const sys_time<nanoseconds> at{nanoseconds(time.unix_ns)};
   const auto seconds_part = floor<seconds>(at);
-  std::string out = std::format("{:%FT%T}", seconds_part);
+  const year_month_day day(floor<days>(seconds_part));
+  const auto second = static_cast<int>((seconds_part - sys_days(day)).count());
+
+  char text[64];  // without std::format, for the small programs
+  std::snprintf(text, sizeof text, "%04d-%02u-%02uT%02d:%02d:%02d", int(day.year()), unsigned(day.month()),
+                unsigned(day.day()), second / 3600, second / 60 % 60, second % 60);
+  std::string out = text;
   if (const int64_t ns = (at - seconds_part).count(); ns != 0) {
     std::string digits = std::to_string(ns + 1'000'000'000).substr(1);
     digits.erase(digits.find_last_not_of('0') + 1);

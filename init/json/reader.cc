@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <charconv>
 #include <cstring>
-#include <format>
 #include <limits>
 
+#include "init/base/bytes.h"
+#include "init/base/concat.h"
 #include "init/base/text.h"
 
 namespace steppe::json {
@@ -98,17 +99,19 @@ Error Reader::error() const {
       found = ", found the end of the text";
     } else {
       const auto byte = static_cast<unsigned char>(text[failure_offset_]);
-      found = byte > 0x20 && byte < 0x7F ? std::format(", found '{}'", static_cast<char>(byte))
-                                         : std::format(", found byte 0x{:02x}", byte);
+      const std::string character(1, static_cast<char>(byte));
+      found = byte > 0x20 && byte < 0x7F ? concat({", found '", character, "'"})
+                                         : ", found byte 0x" + hex(as_bytes(character));
     }
   }
-  return Error(failure_code_, std::format("line {}, column {}: {}{}", place.line, place.column,
-                                          failure_ ? failure_ : "no error", found));
+  return Error(failure_code_, concat({"line ", std::to_string(place.line), ", column ", std::to_string(place.column),
+                                      ": ", failure_ ? failure_ : "no error", found}));
 }
 
 Error Reader::error_here(std::string_view message) const {
   const Position place = position_of({begin_, static_cast<size_t>(end_ - begin_)}, token_offset_);
-  return Error(Code::kInvalid, std::format("line {}, column {}: {}", place.line, place.column, message));
+  return Error(Code::kInvalid,
+               concat({"line ", std::to_string(place.line), ", column ", std::to_string(place.column), ": ", message}));
 }
 
 void Reader::skip_white() {
