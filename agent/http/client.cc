@@ -11,6 +11,7 @@ namespace steppe::http {
 
 namespace {
 constexpr size_t kReadSize = 32 << 10;
+constexpr size_t kFirstReadSize = 1000;  // enough for a health check, of which many wait at once
 }
 
 io::Task<Result<std::unique_ptr<io::Stream>>> Client::send(const Request& request, uint64_t body_size, io::Deadline deadline) {
@@ -57,7 +58,7 @@ io::Task<Result<Response>> Client::upload(Request request, uint64_t size, BodySo
 io::Task<Result<Response>> Client::receive(io::Stream& connection, bool head_only, BodySink sink, io::Deadline deadline) {
   ResponseParser parser(limits_, head_only);
   Response response;
-  std::string bytes(kReadSize, '\0');
+  std::string bytes(kFirstReadSize, '\0');
   std::string pending;
   while (!parser.done()) {
     STEPPE_CO_TRY(const size_t count, co_await connection.read(std::as_writable_bytes(std::span(bytes)), deadline));
@@ -66,6 +67,7 @@ io::Task<Result<Response>> Client::receive(io::Stream& connection, bool head_onl
       break;
     }
     pending.append(bytes, 0, count);
+    if (count == bytes.size()) bytes.resize(kReadSize);
     STEPPE_CO_TRY(const size_t used, parser.feed(pending));
     pending.erase(0, used);
     if (parser.header_done() && parser.status() == 200 && sink) {

@@ -89,6 +89,24 @@ def checks(pid: str) -> str:
     return f"{busy[0] - idle[0]:.2f} {(busy[1] - idle[1]) / 1000:.1f}"
 
 
+def begin(pid: str) -> str:
+    """Processor milliseconds from submitting a group with 100, 300 and 500 checks until the catalogue has all passing."""
+    def cost(count: int) -> str:
+        name = f"begin{count}"
+        own = [http_check(f"c{n}", "/hosts", 60) for n in range(count)]
+        service = {"Name": name, "Address": NODE_IP, "PortLabel": "8081", "Checks": own}
+
+        before = cpu_seconds(pid)
+        run_job(name, 1, {"Services": [service]}, Update={"MaxParallel": 0})
+        until(lambda: ask(f"http://127.0.0.1:8500/v1/health/service/{name}?passing"), 1)
+        used = cpu_seconds(pid) - before
+
+        stop_job(name)
+        return f"{used * 1000:.0f}"
+
+    return " ".join(cost(count) for count in (100, 300, 500))
+
+
 def query(name: str) -> bytes:
     labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
     return bytes.fromhex("1234 0100 0001 0000 0000 0000") + labels + bytes.fromhex("00 0001 0001")
@@ -185,5 +203,6 @@ def spread(nodes: str, work: str) -> str:
 
 
 if __name__ == "__main__":
-    parts: dict[str, Callable[..., str]] = {"checks": checks, "dns": dns, "change": change, "spread": spread}
+    parts: dict[str, Callable[..., str]] = {
+        "checks": checks, "begin": begin, "dns": dns, "change": change, "spread": spread}
     print(parts[sys.argv[1]](*sys.argv[2:]))

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "agent/client/context/task_group.h"
+#include "agent/client/services/check_schedule.h"
 #include "agent/client/services/sidecar_routes.h"
 #include "agent/schema/alloc.pb.h"
 
@@ -13,9 +14,9 @@ namespace {
 
 using JobServices = google::protobuf::RepeatedPtrField<schema::Service>;
 
-// Until a check has first passed it is tried sooner than its interval, so that a deployment need not wait for that.
-constexpr Duration kEagerInterval = std::chrono::milliseconds(500), kEagerFor = std::chrono::seconds(10);
-constexpr Duration kShortestInterval = std::chrono::milliseconds(100), kUsualTimeout = std::chrono::seconds(10);
+constexpr Duration kUsualTimeout = std::chrono::seconds(10);
+// Publishing costs time for each check of the allocation, so the pause between two results' publications grows with them.
+constexpr Duration kPublishPausePerCheck = std::chrono::milliseconds(4);
 
 CheckPolicy policy_of(const schema::ServiceCheck& check) {
   const std::string& initial = check.initial_status();
@@ -31,20 +32,22 @@ CheckPolicy policy_of(const schema::ServiceCheck& check) {
 }
 
 struct RunningCheck {
-  CheckSpec spec;
+  std::shared_ptr<const CheckSpec> spec;
   std::string service, task;  // "": the group's
   CheckMachine machine;
+  CheckSchedule schedule;
   CheckMachine::Begin begin = CheckMachine::Begin::kFresh;
   ProbeResult last = {};
   std::string reported_output = {};
   int64_t at_s = 0;
   std::stop_source stop = {};
+  io::Loop::TimerId timer = 0;  // of its next run. A sleeping coroutine would take a kilobyte
 
   bool resumed() const { return begin == CheckMachine::Begin::kResumed; }
 
   // As its on_update asks.
   bool holds_up_deployment() const {
-    const std::string& on_update = spec.check.on_update();
+    const std::string& on_update = spec->check.on_update();
     if (on_update == "ignore") return false;
 
     const CheckStatus worst = on_update == "ignore_warnings" ? CheckStatus::kWarning : CheckStatus::kPassing;
@@ -53,12 +56,12 @@ struct RunningCheck {
 
   void add_state_to(schema::ServiceInstance& instance) const {
     schema::CheckState& state = *instance.add_checks();
-    state.set_id(spec.id);
-    state.set_name(spec.check.name());
-    state.set_type(spec.check.type());
+    state.set_id(spec->id);
+    state.set_name(spec->check.name());
+    state.set_type(spec->check.type());
     state.set_status(std::string(check_status_name(machine.status())));
     state.set_output(reported_output);
-    state.set_notes(spec.check.notes());
+    state.set_notes(spec->check.notes());
   }
 };
 
@@ -84,7 +87,10 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     registry_.enroll(id_, this);
   }
   ServicesHook(const ServicesHook&) = delete;
-  ~ServicesHook() override { registry_.enroll(id_, nullptr); }
+  ~ServicesHook() override {
+    stop_all();
+    registry_.enroll(id_, nullptr);
+  }
 
   void recover(const AllocInput& input) override {
     finished_ = input.phase == AllocInput::Phase::kFinished;
@@ -116,7 +122,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
 
     for (const auto& [id, check] : checks_) {
       if (!check->holds_up_deployment()) continue;
-      return {.unhealthy = std::format("check \"{}\" is {}: {}", check->spec.check.name(),
+      return {.unhealthy = std::format("check \"{}\" is {}: {}", check->spec->check.name(),
                                        check_status_name(check->machine.status()), check->last.output)};
     }
     return {};
@@ -138,11 +144,11 @@ class ServicesHook final : public AllocHook, private AllocChecks {
       const bool passes = check->machine.status() == CheckStatus::kPassing;
       schema::CheckResult& out = (*reply.mutable_results())[id];
       out.set_id(id);
-      out.set_check(check->spec.check.name());
+      out.set_check(check->spec->check.name());
       out.set_group(alloc_->name());
       out.set_task(check->task);
       out.set_service(check->service);
-      out.set_mode(check->spec.check.on_update() == "ignore" ? "readiness" : "healthiness");
+      out.set_mode(check->spec->check.on_update() == "ignore" ? "readiness" : "healthiness");
       out.set_status(!check->machine.has_run() ? "pending" : passes ? "success" : "failure");
       out.set_output(check->last.output);
       out.set_status_code(check->last.code);
@@ -221,20 +227,47 @@ class ServicesHook final : public AllocHook, private AllocChecks {
 
   void adjust_checks(CheckMachine::Begin begin) {
     std::map<std::string, std::shared_ptr<RunningCheck>> before = std::exchange(checks_, {});
-    for (const auto& [task, offer] : offers_) {
-      for (const ServiceSpec& service : offer.services) {
-        for (const CheckSpec& spec : service.checks) {
-          if (auto known = before.extract(spec.id)) checks_.insert(std::move(known));
-          if (checks_.contains(spec.id)) continue;
+    const MonoTime now = context_.loop.now();
+    size_t begun = 0;
+    for (auto& [task, offer] : offers_) {
+      for (ServiceSpec& service : offer.services) {
+        for (std::shared_ptr<const CheckSpec>& spec : service.checks) {
+          if (auto known = before.extract(spec->id)) checks_.insert(std::move(known));
+          std::shared_ptr<RunningCheck>& check = checks_[spec->id];
+          if (check) {
+            spec = check->spec;  // equal, as the id is its digest
+            continue;
+          }
 
-          const CheckMachine machine(policy_of(spec.check), begin, context_.loop.now());
-          checks_[spec.id] = std::make_shared<RunningCheck>(spec, service.instance.name(), task, machine, begin);
-          context_.scope.spawn(run_check(checks_[spec.id]));
+          const CheckMachine machine(policy_of(spec->check), begin, now);
+          const CheckSchedule schedule(Duration(spec->check.interval()), id_, begun++, begin, now);
+          check = std::make_shared<RunningCheck>(spec, service.instance.name(), task, machine, schedule, begin);
+          schedule_run(check);
         }
       }
     }
 
-    for (const auto& [id, check] : before) check->stop.request_stop();
+    for (const auto& [id, check] : before) stop_check(*check);
+  }
+
+  void schedule_run(const std::shared_ptr<RunningCheck>& check) {
+    if (context_.scope.token().stop_requested() || check->stop.stop_requested()) return;
+
+    const auto run = [this, check] { context_.scope.spawn(run_check(check)); };
+    check->timer = context_.loop.start_timer(check->schedule.next_run(), run);
+  }
+
+  void stop_check(RunningCheck& check) const {
+    if (check.stop.request_stop() && check.timer != 0) context_.loop.cancel_timer(check.timer);
+  }
+
+  void cancel_publication() {
+    if (publish_timer_ != 0) context_.loop.cancel_timer(std::exchange(publish_timer_, 0));
+  }
+
+  void stop_all() {
+    for (const auto& [id, check] : checks_) stop_check(*check);
+    cancel_publication();
   }
 
   io::Task<ProbeResult> probe(const CheckSpec& spec, std::stop_token stop) {
@@ -252,45 +285,57 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   void take_result(RunningCheck& check, ProbeResult result) {
     const CheckStatus before = check.machine.status();
     const bool first = !check.machine.has_run();
+    const bool held_up = check.holds_up_deployment();
     const bool restarts = check.machine.record(result.status, context_.loop.now());
     // A server that was still starting now answers 404: the cause has changed, though the status has not.
     const bool fails_otherwise = before == CheckStatus::kCritical && result.code != check.last.code;
     check.last = std::move(result);
     check.at_s = context_.loop.wall().unix_ns / 1'000'000'000;
 
-    if (check.spec.check.type() == "script")
-      registry_.script_has_run(check.spec.id, check_status_name(check.machine.status()), check.last.output);
+    if (check.spec->check.type() == "script")
+      registry_.script_has_run(check.spec->id, check_status_name(check.machine.status()), check.last.output);
     if (first || fails_otherwise || check.machine.status() != before) {
       check.reported_output = check.last.output;
-      publish();
-      context_.alloc.report_changed();
+      // A deployment must not go on before the catalogue has the result that lets it.
+      if (held_up && !check.holds_up_deployment() && !checks_hold_up_deployment()) publish_results();
+      else publish_results_soon();
+
+      // A failure ends the time for which the allocation has been healthy, however soon it is over.
+      if (!held_up && check.holds_up_deployment()) context_.alloc.report_changed();
     }
     if (!restarts) return;
 
-    const std::string& task = check.task.empty() ? check.spec.check.task_name() : check.task;
-    context_.alloc.restart_unhealthy(task, std::format("healthcheck: check \"{}\" unhealthy", check.spec.check.name()));
+    const std::string& task = check.task.empty() ? check.spec->check.task_name() : check.task;
+    context_.alloc.restart_unhealthy(task,
+                                     std::format("healthcheck: check \"{}\" unhealthy", check.spec->check.name()));
   }
 
   io::Task<void> run_check(std::shared_ptr<RunningCheck> check) {
     const std::stop_token stop = check->stop.get_token();
-    const std::stop_callback relay(context_.scope.token(), [&check] { check->stop.request_stop(); });
-    const Duration interval = std::max(Duration(check->spec.check.interval()), kShortestInterval);
-    const MonoTime began = context_.loop.now();
+    if (stop.stop_requested()) co_return;
 
-    bool eager = !check->resumed();
-    for (MonoTime due = began; !stop.stop_requested();) {
-      ProbeResult result = co_await probe(check->spec, stop);
-      if (stop.stop_requested()) co_return;
+    ProbeResult result = co_await probe(*check->spec, stop);
+    if (stop.stop_requested()) co_return;
 
-      // A failure between two intervals is not counted.
-      const MonoTime now = context_.loop.now();
-      eager = eager && result.status != CheckStatus::kPassing && now - began < kEagerFor;
-      if (now >= due || result.status == CheckStatus::kPassing) {
-        take_result(*check, std::move(result));
-        due = now + interval;
-      }
-      (void)co_await io::sleep_until(context_.loop, eager ? std::min(due, now + kEagerInterval) : due, stop);
-    }
+    if (check->schedule.ran(result.status, context_.loop.now())) take_result(*check, std::move(result));
+    schedule_run(check);
+  }
+
+  bool checks_hold_up_deployment() const {
+    return std::ranges::any_of(checks_, [](const auto& entry) { return entry.second->holds_up_deployment(); });
+  }
+
+  void publish_results() {
+    cancel_publication();
+    publish_results_at_ = context_.loop.now() + kPublishPausePerCheck * std::ssize(checks_);
+    publish();
+    context_.alloc.report_changed();
+  }
+
+  void publish_results_soon() {
+    if (context_.loop.now() >= publish_results_at_) return publish_results();
+    if (publish_timer_ == 0)
+      publish_timer_ = context_.loop.start_timer(publish_results_at_, [this] { publish_results(); });
   }
 
   void publish() {
@@ -303,7 +348,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
       services.insert(services.end(), offer.services.begin(), offer.services.end());
     for (size_t i = 0; i < services.size(); ++i) {
       if (services[i].is_sidecar && i > 0) add_alias_check(services[i].instance, services[i - 1].instance);
-      for (const CheckSpec& spec : services[i].checks) checks_.at(spec.id)->add_state_to(services[i].instance);
+      for (const auto& spec : services[i].checks) checks_.at(spec->id)->add_state_to(services[i].instance);
     }
 
     const Result<> listed = registry_.publish(id_, std::move(services));
@@ -318,10 +363,13 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   const std::string id_;
   std::shared_ptr<const schema::Allocation> alloc_;
   uint64_t version_ = 1;
-  std::map<std::string, Offer> offers_;                          // by task; "": the group's
+  std::map<std::string, Offer> offers_;  // by task; "": the group's
   std::map<std::string, std::shared_ptr<RunningCheck>> checks_;  // by id
-  std::string not_listed_;                                       // why
+  std::string not_listed_;  // why
   bool waits_for_network_ = false, published_ = false, finished_ = false;
+  MonoTime publish_results_at_;  // at the earliest
+  io::Loop::TimerId publish_timer_ = 0;
+  const std::stop_callback<std::function<void()>> at_stop_{context_.scope.token(), [this] { stop_all(); }};
 };
 
 }  // namespace

@@ -57,6 +57,15 @@ class ServicesHookTest : public AllocHookWorld {
     loop_.run_for(1s);
   }
 
+  void add_checks(int count) {
+    schema::Service& service = *task().mutable_services(0);
+    for (int i = 0; i < count; ++i) {
+      schema::ServiceCheck check = service.checks(0);
+      check.set_name(std::to_string(i));
+      *service.add_checks() = std::move(check);
+    }
+  }
+
   FakeRegistry registry_{loop_};
 };
 
@@ -135,6 +144,34 @@ TEST_F(ServicesHookTest, AStopWithdrawsTheServiceAndEndsItsChecks) {
 
   release();
   EXPECT_EQ(scope_->running(), 0u);
+  loop_.run_for(1min);
+  EXPECT_EQ(registry_.probes, 1);
+}
+
+TEST_F(ServicesHookTest, ManyResultsArePublishedTogetherAndBeforeADeploymentGoesOn) {
+  add_checks(299);
+  enter(TaskPhase::kRunning);
+  for (int i = 0; i < 500 && report().unhealthy; ++i) loop_.run_for(10ms);
+  EXPECT_GE(registry_.probes, 300);
+  EXPECT_LE(registry_.published.size(), 6u);
+  EXPECT_FALSE(registry_.published.back().contains("critical"));
+
+  registry_.result = {CheckStatus::kCritical, "connection refused"};
+  loop_.run_for(15s);
+  EXPECT_LE(registry_.published.size(), 12u);
+  EXPECT_FALSE(registry_.published.back().contains("passing"));
+}
+
+TEST_F(ServicesHookTest, NothingRunsOrIsPublishedOnceTheAgentLeaves) {
+  add_checks(299);
+  enter(TaskPhase::kRunning);
+  end_scope();
+
+  registry_.probes = 0;
+  registry_.published.clear();
+  loop_.run_for(1min);
+  EXPECT_EQ(registry_.probes, 0);
+  EXPECT_TRUE(registry_.published.empty());
 }
 
 }  // namespace

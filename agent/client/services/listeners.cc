@@ -9,6 +9,7 @@
 
 #include "agent/catalog/dns/message.h"
 #include "agent/client/containers/name_files.h"
+#include "agent/client/context/tick.h"
 #include "agent/http/server.h"
 #include "init/base/or_default.h"
 #include "init/sys/kernel/host_file.h"
@@ -18,7 +19,7 @@ namespace {
 
 using dns::kDnsPort;
 
-constexpr Duration kListenAgain = std::chrono::seconds(5);
+constexpr Duration kListenAgain = std::chrono::seconds(5), kLookWhileIdle = std::chrono::seconds(10);
 
 // A watch would otherwise keep its place for as long as it waits.
 io::Task<void> stop_at_hang_up(http::ResponseWriter& writer, io::Scope& exchange) {
@@ -243,7 +244,8 @@ io::Task<void> Listeners::run(std::stop_token stop) {
   while (true) {
     changed_.reset();
     co_await settle();
-    (void)co_await changed_.wait(io::Deadline::in(parts_.loop, kListenAgain, stop));
+    const bool idle = !dns_settings_.outlives_agent && taken_.empty();
+    (void)co_await changed_.wait({next_tick(parts_.loop.now(), idle ? kLookWhileIdle : kListenAgain), stop});
     if (stop.stop_requested()) break;
 
     const auto turn = co_await settling_.take();

@@ -13,17 +13,17 @@ constexpr io::Backoff::Steps kReportBackoff{2 * kBetweenReports, std::chrono::se
 
 }  // namespace
 
-void Reporter::set(schema::ServiceSet set) {
-  const std::string id = set.id();
+void Reporter::set(const schema::ServiceSet& set) {
+  const std::string& id = set.id();
   unsent_.insert(id);
   if (set.services().empty()) sets_.erase(id);
-  else sets_[id] = std::move(set);
+  else sets_[id] = set.SerializeAsString();
   changed_.set();
 }
 
-void Reporter::amend(schema::ServiceSet set) {
+void Reporter::amend(const schema::ServiceSet& set) {
   const auto reported = sets_.find(set.id());
-  if (reported != sets_.end() && !sending_ && !unsent_.contains(set.id())) reported->second = std::move(set);
+  if (reported != sets_.end() && !sending_ && !unsent_.contains(set.id())) reported->second = set.SerializeAsString();
 }
 
 void Reporter::repeat_all() {
@@ -54,7 +54,11 @@ io::Task<void> Reporter::run(std::function<const schema::Node&()> node, std::sto
     for (size_t bytes = 0; !unsent_.empty() && bytes < kLargestReport;) {
       const std::string id = unsent_.extract(unsent_.begin()).value();
       schema::ServiceSet& set = *request.add_sets();
-      if (sets_.contains(id)) set = sets_.at(id);
+      if (sets_.contains(id) && !set.ParseFromString(sets_.at(id))) {
+        logger_.warn("services are not reported: they contain text that is not UTF-8", {{"set", id}});
+        request.mutable_sets()->RemoveLast();
+        continue;
+      }
       set.set_id(id);
       bytes += set.ByteSizeLong();
     }

@@ -22,9 +22,9 @@ class Reporter {
   Reporter(io::Loop& loop, Rng& rng, endpoint::Caller& servers, log::Logger logger, std::string region)
       : loop_(loop), rng_(rng), servers_(servers), logger_(std::move(logger)), region_(std::move(region)) {}
 
-  void set(schema::ServiceSet set);
+  void set(const schema::ServiceSet& set);
   // Replaces a set that has been reported, without reporting it: the servers have changed it so.
-  void amend(schema::ServiceSet set);
+  void amend(const schema::ServiceSet& set);
   void repeat_all();
   // Returns when the servers have all that was set.
   io::Task<Result<>> flush(io::Deadline deadline);
@@ -37,7 +37,7 @@ class Reporter {
   endpoint::Caller& servers_;
   log::Logger logger_;
   const std::string region_;
-  std::map<std::string, schema::ServiceSet> sets_;
+  std::map<std::string, std::string> sets_;  // by id; encoded, which takes a quarter of the memory
   std::set<std::string> unsent_;
   bool sending_ = false;
   io::Event changed_{loop_}, sent_{loop_};

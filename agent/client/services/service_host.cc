@@ -109,15 +109,15 @@ struct ServiceHost::Parts {
       schema::ServiceSet rest = listed == nullptr ? schema::ServiceSet() : *listed;
       rest.set_id(id);
       catalog::drop_inherited_checks(rest);
-      reporter.amend(std::move(rest));
+      reporter.amend(rest);
     }
   }
 
   consul::Api::Settings api_settings(ServiceHost& host) {
     const auto self = [&host] { return host.consul_node(); };
-    const auto publish = [this, &host](schema::ServiceSet set) {
+    const auto publish = [this, &host](const schema::ServiceSet& set) {
       if (!std::exchange(host.has_outside_services_, true)) host.remember(kOutsideFile, "");
-      reporter.set(std::move(set));
+      reporter.set(set);
     };
     return {host.settings_.region,
             host.settings_.acls,
@@ -291,8 +291,8 @@ Result<> ServiceHost::publish(const std::string& alloc_id, std::vector<ServiceSp
   if (!set.services().empty()) (void)parts_->copy.get();  // by which a restore of the servers is noticed
 
   const Result<> fits = fit_to_limit(set);
-  offer_to_copy(set);
-  parts_->reporter.set(std::move(set));
+  parts_->reporter.set(set);
+  offer_to_copy(std::move(set));
   return fits;
 }
 

@@ -183,7 +183,8 @@ Result<ServiceSpec> service_spec(const schema::Service& service, const ServicePl
   instance.set_enable_tag_override(service.enable_tag_override());
   if (service.connect().native()) instance.set_connect_service(instance.name());
   for (const schema::ServiceCheck& check : service.checks()) {
-    STEPPE_TRY(out.checks.emplace_back(), check_spec(service, check, place, instance.id()).wrap(what));
+    STEPPE_TRY(const CheckSpec spec, check_spec(service, check, place, instance.id()).wrap(what));
+    out.checks.push_back(std::make_shared<const CheckSpec>(spec));  // a copy allocates no empty strings
   }
   return out;
 }
@@ -202,7 +203,7 @@ schema::ConsulRegistration consul_registration(const ServiceSpec& spec) {
   out.mutable_weights()->set_passing(instance.passing_weight());
   out.mutable_weights()->set_warning(instance.warning_weight());
   out.set_enable_tag_override(instance.enable_tag_override());
-  for (const CheckSpec& check : spec.checks) describe_for_consul(check, *out.add_checks());
+  for (const auto& check : spec.checks) describe_for_consul(*check, *out.add_checks());
   return out;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -24,7 +25,7 @@ struct CheckSpec {
 
 struct ServiceSpec {
   schema::ServiceInstance instance;  // without checks
-  std::vector<CheckSpec> checks;
+  std::vector<std::shared_ptr<const CheckSpec>> checks;
   bool is_sidecar = false;  // of the service before it, whose health it shares
 };
 

@@ -59,8 +59,8 @@ class ServiceSpecs : public testing::Test {
   std::string reached(std::string_view keys, std::string_view check_keys = "") {
     const auto made = spec(std::format(R"({{"Name":"web",{},"Checks":[{{"Type":"tcp"{}}}]}})", keys, check_keys));
     if (!made.ok()) return made.error().message();
-    return std::format("{}:{} {}:{}", made->instance.address(), made->instance.port(), made->checks[0].host,
-                       made->checks[0].port);
+    return std::format("{}:{} {}:{}", made->instance.address(), made->instance.port(), made->checks[0]->host,
+                       made->checks[0]->port);
   }
 
   schema::Allocation alloc;
