@@ -7,6 +7,7 @@
 #include "agent/client/containers/container_host.h"
 #include "agent/client/context/leftovers.h"
 #include "agent/client/context/node_volumes.h"
+#include "agent/client/context/tick.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
 #include "agent/model/alloc_status.h"
@@ -354,7 +355,7 @@ io::Task<void> Client::end_cut_off() {
 // An address may come after the agent has started, or change. What runs keeps the one that it was given.
 io::Task<void> Client::watch_network() {
   if (!config_.refresh_network) co_return;
-  while ((co_await io::sleep_for(loop_, config_.network_interval, scope_.token())).ok()) {
+  while ((co_await io::sleep_until(loop_, next_tick(loop_.now(), config_.network_interval), scope_.token())).ok()) {
     auto work = [this, before = context_->node]() -> std::shared_ptr<const schema::Node> {
       auto node = std::make_shared<schema::Node>(*before);
       return config_.refresh_network(*node) ? node : nullptr;

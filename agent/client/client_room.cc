@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/client/client.h"
+#include "agent/client/context/tick.h"
 #include "agent/schema/alloc.pb.h"
 #include "init/io/hang_guard.h"
 
@@ -90,7 +91,8 @@ io::Task<void> Client::keep_room() {
   Duration pause = std::min<Duration>(usual, std::chrono::seconds(1));
   uint64_t available = 0;
 
-  while ((co_await io::sleep_for(loop_, pause, scope_.token())).ok()) {
+  const auto next_look = [&] { return pause == usual ? next_tick(loop_.now(), usual) : loop_.now() + pause; };
+  while ((co_await io::sleep_until(loop_, next_look(), scope_.token())).ok()) {
     const Result<kernel::FileSystemUsage> disk = co_await look_at_disk();
     if (!disk.ok()) continue;
     const uint64_t before = std::exchange(available, disk->available);

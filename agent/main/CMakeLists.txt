@@ -1,5 +1,5 @@
 steppe_room(agent/main
-  ROOMS agent/joining agent/logging agent/routes agent/server_files agent/proxy drivers/sidecar
+  ROOMS agent/joining agent/logging agent/routes agent/server_files agent/proxy agent/proxy/launch drivers/sidecar
         agent/enrollment agent/server/enrollment init/machine
         agent/client/services agent/providers agent/resolver
         init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls

@@ -32,6 +32,7 @@
 #include "agent/main/service_notices.h"
 #include "agent/main/service_settings.h"
 #include "agent/main/signals.h"
+#include "agent/main/startup_pages.h"
 #include "agent/main/volume_settings.h"
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/access/acl_records.h"
@@ -137,6 +138,7 @@ class Agent {
   server::Routes routes_;
   endpoint::Router router_;  // before the dispatcher, for all callers
   io::Event failed_;
+  io::Event node_changed_{*loop_};  // pulsed for ClientRole::on_standing
   kernel::Fd lock_;  // of the data directory
   std::unique_ptr<ClusterRole> cluster_;
   std::optional<server::AclRecords> acl_records_;
@@ -151,6 +153,7 @@ class Agent {
   std::unique_ptr<http::Server> http_;
   std::optional<tls::ServerIdentity> identity_;  // of the API
   enrollment::CertificateLife certificate_;
+  io::Event certificate_changed_{*loop_};
   io::Address http_address_;
   bool failing_ = false;
   bool leaves_ = false;  // the cluster, by the signal that ends it
@@ -229,6 +232,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
     const ClientRole::Places places{settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run", forwarding_dir(), host_logs_};
     STEPPE_TRY(client_, ClientRole::create(settings_, places, host_environment(environment, settings_.options), logger_, router_).wrap("client"));
     client_->add_methods(dispatcher_);
+    client_->on_standing([this] { loop_->post([this] { node_changed_.pulse(); }); });
     client_->on_servers([this](std::vector<std::string> servers) {
       loop_->post([this, servers = std::move(servers)] { cluster_->hear_of_servers(servers); });
     });
@@ -326,7 +330,7 @@ void Agent::report(io::Scope& scope) {
     if (client_) standing.client_connected = client_->healthy();
     return standing;
   };
-  scope.spawn(tell_standing(*loop_, look, tell, scope.token()));
+  scope.spawn(tell_standing(*loop_, look, tell, scope.token(), cluster_->server() == nullptr ? &node_changed_ : nullptr));
 }
 
 void Agent::fail(const Error& error) {
@@ -354,13 +358,14 @@ Result<> Agent::renew_certificates(const Settings& fresh) {
   else if (of_api) identity_ = of_api;
   if ((identity_ && !of_api) || (!settings_.join.authority.empty() && !among_agents)) logger_.warn("tls stays on until the agent is restarted");
   if (among_agents || of_api) certificate_ = certificate_life(fresh);
+  certificate_changed_.pulse();
   return {};
 }
 
 io::Task<void> Agent::keep_certificates(std::stop_token stop) {
   certificate_ = certificate_life(settings_);
   return watch_certificates({*loop_, *network_, logger_, metrics_, router_, settings_, cluster_->server(), client_.get(), certificate_,
-                             std::bind_front(&Agent::renew_certificates, this)},
+                             certificate_changed_, std::bind_front(&Agent::renew_certificates, this)},
                             std::move(stop));
 }
 
@@ -498,7 +503,7 @@ io::Task<void> Agent::life(int& exit_code) {
     scope.spawn(advertise_to_consul(*loop_, *network_, logger_, settings_, scope.token()));
     scope.spawn(cluster_->watch_nodes(scope.token()));
     scope.spawn(cluster_->lose_patience([this](const Error& error) { fail(error); }, scope.token()));
-    scope.spawn(cluster_->introduce([this] { return client_ ? client_->standing() : ClientRole::Standing(); }, scope.token()));
+    scope.spawn(cluster_->introduce([this] { return client_ ? client_->standing() : ClientRole::Standing(); }, node_changed_, scope.token()));
     if (sd_notify(0, "READY=1") > 0) report(scope);
     scope.spawn(machine_->watch_trial([this] { return client_ ? std::optional(client_->healthy()) : std::nullopt; }, scope.token()));
     leases.spawn(follow_leases(leases.token()));
@@ -507,6 +512,7 @@ io::Task<void> Agent::life(int& exit_code) {
   }
   scope.spawn(watch_failure());
   scope.spawn(io::return_free_memory(*loop_, scope.token()));
+  scope.spawn(release_startup_pages(*loop_, scope.token()));
   co_await wait_for_the_end();
   leases.request_stop();
   co_await leases.join();

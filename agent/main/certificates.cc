@@ -19,7 +19,7 @@ namespace steppe::agent {
 namespace {
 
 constexpr Duration kJoinPatience = std::chrono::seconds(45);  // then whoever supervises the agent starts it again
-constexpr Duration kExpiryLook = std::chrono::seconds(2);
+constexpr Duration kExpiryLook = std::chrono::seconds(2), kLongestExpiryLook = std::chrono::seconds(30);
 constexpr Duration kExpiryWarnings = std::chrono::hours(12);
 constexpr Duration kOwnCall = std::chrono::seconds(10);
 
@@ -217,7 +217,20 @@ io::Task<void> keep_reporting(const CertificateParts& parts, std::stop_token sto
     if (reported != life.expires.unix_ns && !co_await report_expiry(parts, life, stop)) continue;
     reported = life.expires.unix_ns;
     backoff.reset();
+    if (reported == parts.life.expires.unix_ns) (void)co_await parts.life_changed.wait({.stop = stop});
   }
+}
+
+// False: stopped. The clock may be set meanwhile, so it never waits until the warning is due.
+io::Task<bool> await_next_look(const CertificateParts& parts, std::stop_token stop) {
+  io::Deadline next{.stop = stop};
+  if (parts.life.expires.unix_ns != 0) {
+    const Duration until_warning(parts.life.warn_from.unix_ns - parts.loop.wall().unix_ns);
+    next.at = parts.loop.now() + std::clamp(until_warning, kExpiryLook, kLongestExpiryLook);
+  }
+
+  (void)co_await parts.life_changed.wait(std::move(next));
+  co_return !stop.stop_requested();
 }
 
 }  // namespace
@@ -265,7 +278,7 @@ io::Task<void> watch_certificates(CertificateParts parts, std::stop_token stop) 
     next_warning = parts.loop.now() + kExpiryWarnings;
     parts.logger.warn(std::format("this agent's certificate {}: {}", left > 0 ? "expires soon" : "has expired", advice),
                       {{"expires", format_rfc3339(parts.life.expires)}});
-  } while ((co_await io::sleep_for(parts.loop, kExpiryLook, stop)).ok());
+  } while (co_await await_next_look(parts, stop));
   co_await beside.join();
 }
 

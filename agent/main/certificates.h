@@ -26,6 +26,7 @@ struct CertificateParts {
   server::Replica* server;  // these two may be null
   ClientRole* client;
   const enrollment::CertificateLife& life;  // of the certificate in use
+  io::Event& life_changed;  // pulsed
   std::function<Result<>(const Settings&)> use;  // takes the certificates of these settings
 };
 

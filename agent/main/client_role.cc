@@ -7,6 +7,8 @@
 #include <format>
 
 #include "agent/client/api/node_sampler.h"
+#include "agent/client/context/tick.h"
+#include "agent/main/observed_caller.h"
 #include "agent/node_logs/node_logs.h"
 #include "agent/container_tools/container_tools.h"
 #include "agent/client/docker_socket/node_containers.h"
@@ -113,7 +115,8 @@ Result<> ClientRole::open_drivers(const Settings& settings, const Places& places
   };
   drivers_.push_back(java::make_driver({host_, settings.java_plugin, settings.chroot_env, make_exec, programs}, path));
   drivers_.push_back(qemu::make_driver({host_, settings.exec_plugin, settings.chroot_env, make_exec, programs}, settings.qemu_plugin, path));
-  drivers_.push_back(sidecar::make_driver(raw_exec::make_driver(host_, {.enabled = true}, "connect"), settings.program, std::string(proxy::kSidecarCommand)));
+  drivers_.push_back(sidecar::make_driver(raw_exec::make_driver(host_, {.enabled = true}, "connect"), settings.program,
+                                          {std::string(proxy::kSidecarCommand), real_path(places.state_dir)}));
   if (settings.dev) drivers_.push_back(mock::make_driver(io::system_clock()));
   for (const auto& driver : drivers_) {
     drivers::Driver* used = driver.get();
@@ -157,6 +160,21 @@ client::LogKeeper* ClientRole::open_logs(const Settings& settings, const Places&
       client::NodeLogs::Parts{*loop_, io::system_rng(), io::system_clock(), logger_, servers, places.host_logs, settings.logs,
                               node_name_, places.alloc_dir, places.forwarding_dir, services_->catalog_lookup()});
   return logs_.get();
+}
+
+void ClientRole::open_link(const Settings& settings, endpoint::Caller& servers) {
+  call_ended_ = std::make_unique<io::Event>(*loop_);
+  observed_servers_ = std::make_unique<ObservedCaller>(servers, *call_ended_);
+  link_ = std::make_unique<client::EndpointLink>(*observed_servers_, *loop_, settings.region);
+
+  link_->introduction = Secret(settings.join.introduction_token);
+  if (!settings.join.key.empty()) {
+    link_->introduction_by_key = [key = settings.join.key](const schema::Node& node) {
+      return server::introduction_by_key(key, node.id(), node.secret_id());
+    };
+  }
+  link_->introduces_itself =
+      settings.server && settings.join.introduction.enforcement == server::Introduction::Enforcement::kStrict;
 }
 
 void ClientRole::open_endpoints(const Settings& settings) {
@@ -227,15 +245,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   artifact.alloc_dir = places.alloc_dir;
   artifact.catalog = role->services_->catalog_lookup();
   role->artifacts_ = client::make_artifact_fetcher(*role->loop_, settings.program, std::move(artifact));
-  role->link_ = std::make_unique<client::EndpointLink>(servers, *role->loop_, settings.region);
-  role->link_->introduction = Secret(settings.join.introduction_token);
-  if (!settings.join.key.empty()) {
-    role->link_->introduction_by_key = [key = settings.join.key](const schema::Node& node) {
-      return server::introduction_by_key(key, node.id(), node.secret_id());
-    };
-  }
-  role->link_->introduces_itself =
-      settings.server && settings.join.introduction.enforcement == server::Introduction::Enforcement::kStrict;
+  role->open_link(settings, servers);
   role->client_ = std::make_unique<client::Client>(*role->loop_, io::system_rng(), role->logger_, std::move(config), *role->link_, role->table_, *role->artifacts_, std::move(node));
   role->task_api_ = std::make_unique<TaskApi>(servers, *role->link_, *role->loop_, role->logger_, settings.region);
   role->task_api_->node_secret = [client = role->client_.get()] { return Secret(client->node().secret_id()); };
@@ -279,7 +289,16 @@ io::Task<void> ClientRole::update_metrics(io::Loop& home) const {
 
 ClientRole::Standing ClientRole::standing() const {
   const std::lock_guard lock(standing_mutex_);
-  return standing_;
+  Standing now = standing_;
+  now.since_heartbeat = loop_->now() - last_heartbeat_;
+  return now;
+}
+
+bool ClientRole::turned() {
+  if (turned_.exchange(false) || ended_.load()) return true;
+
+  loop_->post([this] { turned_ = true; });  // it may only be idle
+  return false;
 }
 
 void ClientRole::on_servers(std::function<void(std::vector<std::string>)> heard) {
@@ -292,21 +311,37 @@ void ClientRole::on_servers(std::function<void(std::vector<std::string>)> heard)
   };
 }
 
+void ClientRole::note_standing() {
+  const std::string node_id = client_->refused() ? "" : client_->node().id();
+  std::unique_lock lock(standing_mutex_);
+  const bool changed = standing_.node_id != node_id || heartbeating_ != client_->heartbeating();
+
+  turned_ = true;
+  heartbeating_ = client_->heartbeating();
+  last_heartbeat_ = client_->last_heartbeat();
+  standing_.node_id = node_id;
+  standing_.node_secret = Secret(client_->node().secret_id());
+  standing_.registered = client_->ready();
+  standing_.waiting = client_->waiting();
+  standing_.disk_trouble = client_->disk_trouble();
+  standing_.allocs = client_->allocs().size();
+  standing_.heartbeat_ttl = client_->heartbeat_ttl();
+
+  lock.unlock();
+  if (changed && standing_changed_) standing_changed_();
+}
+
+// The standing of a connected node changes with the end of a call to the servers, so it is seldom polled.
 io::Task<void> ClientRole::watch_health(std::stop_token stop) {
-  bool known = false;  // who this node is: servers may ask at the first greeting
-  while ((co_await io::sleep_for(*loop_, std::chrono::milliseconds(known ? 200 : 5), stop)).ok()) {
-    turned_ = true;
-    heartbeating_ = client_->heartbeating();
-    const std::lock_guard lock(standing_mutex_);
-    standing_.node_id = client_->refused() ? "" : client_->node().id();
-    standing_.node_secret = Secret(client_->node().secret_id());
-    known = !client_->node().id().empty();
-    standing_.registered = client_->ready();
-    standing_.waiting = client_->waiting();
-    standing_.disk_trouble = client_->disk_trouble();
-    standing_.allocs = client_->allocs().size();
-    standing_.heartbeat_ttl = client_->heartbeat_ttl();
-    standing_.since_heartbeat = loop_->now() - client_->last_heartbeat();
+  using namespace std::chrono_literals;
+
+  for (Duration period = 5ms; !stop.stop_requested();) {
+    (void)co_await call_ended_->wait({client::next_tick(loop_->now(), period), stop});
+    if (stop.stop_requested()) break;
+
+    note_standing();
+    // Until then it hurries: servers may ask who this node is at the first greeting.
+    if (!client_->node().id().empty()) period = heartbeating_ ? 5000ms : 200ms;
   }
 }
 

@@ -54,6 +54,8 @@ class ClientRole {
   void start(client::Client::Leave leave, std::function<void(const Error&)> failed);
   // Before start(): `heard` is called on the client's thread with the addresses of the servers, when they change.
   void on_servers(std::function<void(std::vector<std::string>)> heard);
+  // Before start(): `changed` is called on the client's thread when node_id() or healthy() has changed.
+  void on_standing(std::function<void()> changed) { standing_changed_ = std::move(changed); }
   // (blocks) Until the client has let go of its tasks, or ended them. `leave`: another way than start() was told. Calls of its
   // methods are still answered.
   void end(std::optional<client::Client::Leave> leave = {});
@@ -78,16 +80,18 @@ class ClientRole {
   io::Task<void> update_metrics(io::Loop& home) const;       // on the thread that called start(); comes back to `home`
   bool healthy() const { return heartbeating_.load(); }
   // Any thread, but one only. Whether the client's loop has turned since the last question, or has no more to do.
-  bool turned() { return turned_.exchange(false) || ended_.load(); }
+  bool turned();
 
  private:
   Result<> open_drivers(const Settings& settings, const Places& places);
   void open_devices(const Settings& settings, const Places& places, schema::Node& node, endpoint::Caller& servers);
   client::docker::NodeContainers* open_docker_sockets(const Settings& settings, const Places& places);
   client::LogKeeper* open_logs(const Settings& settings, const Places& places, endpoint::Caller& servers);
+  void open_link(const Settings& settings, endpoint::Caller& servers);
   void open_endpoints(const Settings& settings);
   ClientRole();
   io::Task<void> life(client::Client::Leave leave, std::function<void(const Error&)> failed);
+  void note_standing();
   io::Task<void> watch_health(std::stop_token stop);
 
   std::unique_ptr<io::EpollLoop> loop_;
@@ -101,6 +105,8 @@ class ClientRole {
   std::unique_ptr<drivers::DeviceHost> devices_;
   std::function<io::Task<void>(std::stop_token)> follow_profiles_;
   std::unique_ptr<client::ServiceHost> services_;
+  std::unique_ptr<io::Event> call_ended_;
+  std::unique_ptr<endpoint::Caller> observed_servers_;
   std::unique_ptr<client::EndpointLink> link_;
   std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::VolumeHost> volumes_;
@@ -118,6 +124,8 @@ class ClientRole {
   std::atomic<bool> turned_ = true, ended_ = false;
   mutable std::mutex standing_mutex_;
   Standing standing_;  // guarded by standing_mutex_
+  MonoTime last_heartbeat_;  // guarded by standing_mutex_
+  std::function<void()> standing_changed_;
   std::stop_source stop_;
   std::thread thread_;
 };

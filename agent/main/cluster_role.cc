@@ -24,6 +24,7 @@ namespace steppe::agent {
 namespace {
 
 constexpr Duration kLookAtAddress = std::chrono::seconds(10);
+constexpr Duration kLookWhenSettled = std::chrono::seconds(30);
 constexpr Duration kLookForNode = std::chrono::milliseconds(10);
 constexpr Duration kLookAtNodes = std::chrono::seconds(1);
 constexpr Duration kWrittenDown =
@@ -255,7 +256,8 @@ void ClusterRole::remember_introduction() {
     parts_.logger.warn("this node does not remember that it was introduced", {{"error", kept.error()}});
 }
 
-io::Task<void> ClusterRole::introduce(std::function<ClientRole::Standing()> node, std::stop_token stop) {
+io::Task<void> ClusterRole::introduce(std::function<ClientRole::Standing()> node, io::Event& node_changed,
+                                      std::stop_token stop) {
   const bool address_may_change =
       server_ != nullptr && settings_.advertise_rpc.empty() && any_address(settings_.join.rpc_bind);
   bool known = !settings_.client;
@@ -277,7 +279,10 @@ io::Task<void> ClusterRole::introduce(std::function<ClientRole::Standing()> node
       auto work = [this] { return rpc_address(); };
       server_->set_address(co_await io::run_blocking(parts_.loop, std::move(work)));
     }
-    (void)co_await io::sleep_for(parts_.loop, known ? kLookAtNodes : kLookForNode, stop);
+
+    const bool settled = server_ == nullptr && standing.registered && !ports_taken_;
+    const Duration pause = settled ? kLookWhenSettled : known ? kLookAtNodes : kLookForNode;
+    (void)co_await node_changed.wait(io::Deadline::in(parts_.loop, pause, stop));
   }
 }
 

@@ -50,7 +50,7 @@ class ClusterRole {
   // Recovers the server, then listens for other agents, or goes to the servers.
   io::Task<Result<>> start();
   // Until it is stopped: tells servers which node this agent's is once that is known, and others where this server is.
-  io::Task<void> introduce(std::function<ClientRole::Standing()> node, std::stop_token stop);
+  io::Task<void> introduce(std::function<ClientRole::Standing()> node, io::Event& node_changed, std::stop_token stop);
   // Until it is stopped: nodes that were purged lose their connections, where only those that were introduced have any.
   io::Task<void> watch_nodes(std::stop_token stop);
   // Until it is stopped: tells others on the same network where this server is, if it is to find them there.

@@ -33,13 +33,13 @@ std::string standing_text(const Standing& standing) {
   return text;
 }
 
-io::Task<void> tell_standing(io::Loop& loop, std::function<Standing()> look, Tell tell, std::stop_token stop) {
+io::Task<void> tell_standing(io::Loop& loop, std::function<Standing()> look, Tell tell, std::stop_token stop, io::Event* changed) {
   std::string told;
   while ((co_await io::sleep_for(loop, kLookInterval, stop)).ok()) {
     std::string text = standing_text(look());
-    if (text == told) continue;
+    if (text != told) tell("STATUS=" + text);
     told = std::move(text);
-    tell("STATUS=" + told);
+    if (changed != nullptr) (void)co_await changed->wait({.stop = stop});
   }
 }
 

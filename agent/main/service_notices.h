@@ -7,6 +7,7 @@
 
 #include "init/io/loop.h"
 #include "init/io/task.h"
+#include "init/io/wait.h"
 
 namespace steppe::agent {
 
@@ -26,7 +27,7 @@ struct Standing {
 };
 std::string standing_text(const Standing& standing);
 
-// The same in a line for the console, STATUS=, whenever it has changed.
-io::Task<void> tell_standing(io::Loop& loop, std::function<Standing()> look, Tell tell, std::stop_token stop);
+// The same in a line for the console, STATUS=, whenever it has changed. With `changed`, which is pulsed at each change, it does not poll.
+io::Task<void> tell_standing(io::Loop& loop, std::function<Standing()> look, Tell tell, std::stop_token stop, io::Event* changed = nullptr);
 
 }  // namespace steppe::agent

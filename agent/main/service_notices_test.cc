@@ -58,6 +58,21 @@ TEST_F(ServiceNotices, the_standing_is_told_when_it_changes) {
   EXPECT_EQ(told_, (std::vector<std::string>{"STATUS=server looks for a leader, client looks for servers", "STATUS=server leads the cluster, client is connected to this server"}));
 }
 
+TEST_F(ServiceNotices, a_standing_that_announces_its_changes_is_not_polled) {
+  io::Event changed(loop_);
+  int looks = 0;
+  const auto look = [&] { return Standing{.client_connected = ++looks > 1}; };
+  scope_.spawn(tell_standing(loop_, look, tell(), scope_.token(), &changed));
+  loop_.run_for(seconds(60));
+  changed.pulse();
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(looks, 2);
+  EXPECT_EQ(told_.back(), "STATUS=client is connected to a server");
+
+  scope_.request_stop();
+  loop_.run_for(seconds(1));
+}
+
 TEST(Standing, names_only_the_roles_that_there_are) {
   EXPECT_EQ(standing_text({.server_leads = true, .client_connected = {}}), "server leads the cluster");
   EXPECT_EQ(standing_text({.server_leads = {}, .client_connected = false}), "client looks for servers");

@@ -21,6 +21,7 @@
 #include "agent/main/settings.h"
 #include "agent/maintenance/maintenance_command.h"
 #include "agent/netboot/ask_command.h"
+#include "agent/proxy/launch/carried_program.h"
 #include "agent/proxy/sidecar_command.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
@@ -113,6 +114,17 @@ int run_agent(const std::string& program, const std::vector<std::string>& words,
   return *code;
 }
 
+// The portable program carries no steppe-proxy, which would hold OpenSSL a second time.
+int run_sidecar([[maybe_unused]] const std::vector<std::string>& words) {
+#ifndef STEPPE_PORTABLE
+  if (words.size() > 1) {
+    const steppe::Error why = steppe::proxy::execute_carried_program(words[1]).error();
+    std::fprintf(stderr, "This sidecar runs in the agent's program, with 1 MiB more memory: %s\n", why.message().c_str());
+  }
+#endif
+  return steppe::proxy::run_sidecar_command();
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -124,7 +136,7 @@ int main(int argc, char** argv) {
   std::vector<std::string> words(argv + (argc > 0 ? 1 : 0), argv + argc);
   if (!words.empty() && words[0] == steppe::client::kArtifactCommand) return steppe::client::run_artifact_command(words);
   if (!words.empty() && words[0] == steppe::registry::kPullCommand) return steppe::registry::run_pull_command();
-  if (!words.empty() && words[0] == steppe::proxy::kSidecarCommand) return steppe::proxy::run_sidecar_command();
+  if (!words.empty() && words[0] == steppe::proxy::kSidecarCommand) return run_sidecar(words);
   if (!words.empty() && words[0] == steppe::client::kStateReadCommand) return steppe::client::run_state_read(words);
   if (!words.empty() && words[0] == steppe::client::kDocumentCommand) return steppe::client::run_document_command(words);
   if (!words.empty() && words[0] == steppe::maintenance::kMaintenanceCommand) return steppe::maintenance::run_maintenance_command(words);

@@ -3,18 +3,17 @@
 #include <algorithm>
 #include <map>
 #include <tuple>
-
-#include "agent/schema/connect.pb.h"
+#include <utility>
 
 namespace steppe::proxy {
 
-void Balancer::replace(const schema::SidecarUpstream& upstream) {
+void Balancer::replace(const Routes::Upstream& upstream) {
   std::map<std::string, Choice> before;
   for (const Choice& instance : std::exchange(instances_, {})) before[instance->address] = instance;
-  for (const schema::SidecarEndpoint& endpoint : upstream.endpoints()) {
-    Choice& instance = before[endpoint.address()];
-    if (!instance) instance = std::make_shared<Instance>(endpoint.address());
-    instance->weight = std::max<int64_t>(endpoint.weight(), 1);
+  for (const Routes::Endpoint& endpoint : upstream.endpoints) {
+    Choice& instance = before[endpoint.address];
+    if (!instance) instance = std::make_shared<Instance>(endpoint.address);
+    instance->weight = std::max<int64_t>(endpoint.weight, 1);
     instances_.push_back(instance);
   }
 }

@@ -5,11 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "agent/proxy/sidecar_files.h"
 #include "init/base/clock.h"
-
-namespace steppe::schema {
-class SidecarUpstream;
-}
 
 namespace steppe::proxy {
 
@@ -27,7 +24,7 @@ class Balancer {
   using Choice = std::shared_ptr<Instance>;
 
   // Instances that stay keep their counts.
-  void replace(const schema::SidecarUpstream& upstream);
+  void replace(const Routes::Upstream& upstream);
   // Null when there is none but `tried`.
   Choice choose(const std::vector<Choice>& tried, MonoTime now);
   size_t size() const { return instances_.size(); }

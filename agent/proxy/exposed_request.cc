@@ -1,9 +1,9 @@
 #include "agent/proxy/exposed_request.h"
 
 #include <algorithm>
-#include <format>
 #include <vector>
 
+#include "init/base/concat.h"
 #include "init/base/text.h"
 
 namespace steppe::proxy {
@@ -43,7 +43,7 @@ Result<std::optional<ExposedRequest>> read_exposed_request(std::string_view rece
   if (words.size() != 3 || !is_http_token(words[0]) || !words[1].starts_with('/') || words[1].contains('\t') ||
       (words[2] != "HTTP/1.1" && words[2] != "HTTP/1.0"))
     return {Code::kInvalid, "this port takes HTTP/1 requests only"};
-  ExposedRequest out{std::string(words[1].substr(0, words[1].find('?'))), std::format("{}\r\n", lines[0])};
+  ExposedRequest out{std::string(words[1].substr(0, words[1].find('?'))), concat({lines[0], "\r\n"})};
   std::optional<uint64_t> length;
   for (size_t i = 1; i < lines.size(); ++i) {
     const size_t colon = lines[i].find(':');
@@ -55,14 +55,14 @@ Result<std::optional<ExposedRequest>> read_exposed_request(std::string_view rece
       const Result<uint64_t> number = parse_uint(trim(lines[i].substr(colon + 1)));
       if (length || !number.ok() || *number > kLargestExposedRequest) return {Code::kInvalid, "bad Content-Length"};
       length = *number;
-      out.text += std::format("Content-Length: {}\r\n", *number);
+      out.text += concat({"Content-Length: ", std::to_string(*number), "\r\n"});
     } else if (name != "connection" && name != "upgrade" && name != "expect" && name != "content_length") {
-      out.text += std::format("{}\r\n", lines[i]);
+      out.text += concat({lines[i], "\r\n"});
     }
   }
   const size_t body = end + 4, whole = body + length.value_or(0);
   if (whole > received.size() || whole > kLargestExposedRequest) return need_more(whole);
-  out.text += std::format("Connection: close\r\n\r\n{}", received.substr(body, whole - body));
+  out.text += concat({"Connection: close\r\n\r\n", received.substr(body, whole - body)});
   return std::optional(std::move(out));
 }
 

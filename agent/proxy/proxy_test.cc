@@ -20,30 +20,30 @@ using testing::IsEmpty;
 // Two real sidecars on loopback, "web" with the upstream "api", and an api that echoes.
 class Mesh : public testing::Test {
  protected:
-  schema::SidecarIdentity identity(const std::string& service, const tls::MeshAuthority& signer, Duration life = 1h) {
+  Identity identity(const std::string& service, const tls::MeshAuthority& signer, Duration life = 1h) {
     const tls::KeyPair key = *tls::make_key_pair();
     const int64_t now = loop_->wall().unix_ns;
-    schema::SidecarIdentity out;
-    out.set_key(key.private_key.reveal());
-    out.set_certificate(*tls::sign_service(signer, key.public_key, tls::service_uri("test.consul", "dc 1,x", service),
-                                           {{now - Duration(2h).count()}, {now + life.count()}}));
-    out.set_authority(authority_.certificate);
+    Identity out;
+    out.key = key.private_key;
+    out.certificate = *tls::sign_service(signer, key.public_key, tls::service_uri("test.consul", "dc 1,x", service),
+                                         {{now - Duration(2h).count()}, {now + life.count()}});
+    out.authority = authority_.certificate;
     return out;
   }
 
   void SetUp() override {
-    api_routes_.set_service("api");
-    api_routes_.set_listen("127.0.0.1:0");
-    api_routes_.set_local(echo_->local().text());
-    api_routes_.set_other_sources(true);
+    api_routes_.service = "api";
+    api_routes_.listen = "127.0.0.1:0";
+    api_routes_.local = echo_->local().text();
+    api_routes_.other_sources = true;
     ASSERT_TRUE(api_.open_ports(api_routes_).ok());
     ASSERT_TRUE(api_.set_identity(identity("api", authority_)).ok());
     api_.set_routes(api_routes_);
-    web_routes_.set_service("web");
-    web_routes_.set_listen("127.0.0.1:0");
-    web_routes_.add_upstreams()->set_service("api");
-    web_routes_.mutable_upstreams(0)->set_listen("127.0.0.1:0");
-    web_routes_.mutable_upstreams(0)->add_endpoints()->set_address(api_.bound(0).text());
+    web_routes_.service = "web";
+    web_routes_.listen = "127.0.0.1:0";
+    web_routes_.upstreams.emplace_back().service = "api";
+    web_routes_.upstreams[0].listen = "127.0.0.1:0";
+    web_routes_.upstreams[0].endpoints.emplace_back().address = api_.bound(0).text();
     ASSERT_TRUE(web_.open_ports(web_routes_).ok());
     ASSERT_TRUE(web_.set_identity(identity("web", authority_)).ok());
     web_.set_routes(web_routes_);
@@ -88,7 +88,7 @@ class Mesh : public testing::Test {
     std::array<std::byte, 2> echoed;
     EXPECT_TRUE((co_await stream->write(as_bytes("hi"), soon())).ok());
     EXPECT_TRUE((co_await io::read_exactly(*stream, echoed, soon())).ok());
-    (*api_routes_.mutable_sources())["web"] = false;
+    api_routes_.sources["web"] = false;
     api_.set_routes(api_routes_);
     answer = co_await read_all(*stream);
   }
@@ -121,7 +121,7 @@ class Mesh : public testing::Test {
   std::vector<std::string> problems_;
   Sidecar api_{*loop_, *network_, [this](const std::string& text) { problems_.push_back("api: " + text); }};
   Sidecar web_{*loop_, *network_, [this](const std::string& text) { problems_.push_back("web: " + text); }};
-  schema::SidecarRoutes api_routes_, web_routes_;
+  Routes api_routes_, web_routes_;
   io::Scope scope_{*loop_};
 };
 
@@ -134,7 +134,7 @@ TEST_F(Mesh, CarriesBothWaysAndPassesOnTheEndOfOne) {
 }
 
 TEST_F(Mesh, ADeniedSourceIsRefusedAndBothEndsSaySo) {
-  api_routes_.set_other_sources(false);
+  api_routes_.other_sources = false;
   api_.set_routes(api_routes_);
   EXPECT_EQ(answer_to("hello"), "");
   EXPECT_THAT(problems_,
@@ -169,20 +169,20 @@ TEST_F(Mesh, AnotherServiceAtTheAddressGetsNothing) {
 }
 
 TEST_F(Mesh, ADeadInstanceIsPassedOver) {
-  schema::SidecarUpstream& upstream = *web_routes_.mutable_upstreams(0);
-  upstream.add_endpoints()->set_address(api_.bound(0).text());
-  upstream.mutable_endpoints(0)->set_address("127.0.0.1:1");
+  Routes::Upstream& upstream = web_routes_.upstreams[0];
+  upstream.endpoints.emplace_back().address = api_.bound(0).text();
+  upstream.endpoints[0].address = "127.0.0.1:1";
   web_.set_routes(web_routes_);
   EXPECT_EQ(answer_to("hello"), "hello|end");
   EXPECT_THAT(problems_, Contains(HasSubstr("at 127.0.0.1:1")));
 }
 
 TEST(Balancer, SharesByWeightAndAvoidsWhatFailed) {
-  schema::SidecarUpstream upstream;
+  Routes::Upstream upstream;
   for (const auto& [address, weight] : {std::pair{"a", 3}, {"b", 1}}) {
-    schema::SidecarEndpoint& endpoint = *upstream.add_endpoints();
-    endpoint.set_address(address);
-    endpoint.set_weight(weight);
+    Routes::Endpoint& endpoint = upstream.endpoints.emplace_back();
+    endpoint.address = address;
+    endpoint.weight = weight;
   }
   Balancer balancer;
   balancer.replace(upstream);

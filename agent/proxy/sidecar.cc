@@ -1,10 +1,10 @@
 #include "agent/proxy/sidecar.h"
 
 #include <algorithm>
-#include <format>
 
 #include "agent/proxy/exposed_request.h"
 #include "agent/proxy/relay.h"
+#include "init/base/concat.h"
 #include "init/base/text.h"
 #include "init/io/posix_sockets.h"
 #include "init/json/writer.h"
@@ -28,8 +28,8 @@ std::string label_value(std::string_view text) {
 }
 
 std::string http_answer(std::string_view status, std::string_view body) {
-  return std::format("HTTP/1.1 {}\r\nContent-Type: text/plain\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{}",
-                     status, body.size(), body);
+  return concat({"HTTP/1.1 ", status, "\r\nContent-Type: text/plain\r\nContent-Length: ", std::to_string(body.size()),
+                 "\r\nConnection: close\r\n\r\n", body});
 }
 
 io::Task<Result<ExposedRequest>> receive_request(io::Stream& stream, io::Deadline deadline) {
@@ -45,55 +45,55 @@ io::Task<Result<ExposedRequest>> receive_request(io::Stream& stream, io::Deadlin
 
 }  // namespace
 
-Result<> Sidecar::open_ports(const schema::SidecarRoutes& routes) {
+Result<> Sidecar::open_ports(const Routes& routes) {
   const auto add = [this](Port::Kind kind, const std::string& address) -> Result<> {
     STEPPE_TRY(const io::Address at, io::Address::parse(address));
-    if (!at.unix_path.empty()) return {Code::kInvalid, std::format("{} is no IP address", address)};
+    if (!at.unix_path.empty()) return {Code::kInvalid, concat({address, " is no IP address"})};
     STEPPE_TRY(auto listener, network_.listen(at).wrap("open the sidecar's port"));
     ports_.push_back({kind, std::move(listener), address, upstreams_.size()});
     return {};
   };
-  STEPPE_TRY_VOID(add(Port::Kind::kPublic, routes.listen()));
-  for (const schema::SidecarUpstream& upstream : routes.upstreams()) {
-    STEPPE_TRY_VOID(add(Port::Kind::kUpstream, upstream.listen()));
-    upstreams_.push_back({upstream.service()});
+  STEPPE_TRY_VOID(add(Port::Kind::kPublic, routes.listen));
+  for (const Routes::Upstream& upstream : routes.upstreams) {
+    STEPPE_TRY_VOID(add(Port::Kind::kUpstream, upstream.listen));
+    upstreams_.push_back({upstream.service});
   }
-  for (const schema::SidecarExposedPath& exposed : routes.exposed()) {
+  for (const Routes::ExposedPath& exposed : routes.exposed) {
     const auto same = [&](const Port& port) {
-      return port.kind == Port::Kind::kExposed && port.address == exposed.listen();
+      return port.kind == Port::Kind::kExposed && port.address == exposed.listen;
     };
-    if (std::ranges::none_of(ports_, same)) STEPPE_TRY_VOID(add(Port::Kind::kExposed, exposed.listen()));
+    if (std::ranges::none_of(ports_, same)) STEPPE_TRY_VOID(add(Port::Kind::kExposed, exposed.listen));
   }
-  if (!routes.outbound().empty()) STEPPE_TRY_VOID(add(Port::Kind::kOutbound, routes.outbound()));
-  return routes.metrics().empty() ? Result<>() : add(Port::Kind::kMetrics, routes.metrics());
+  if (!routes.outbound.empty()) STEPPE_TRY_VOID(add(Port::Kind::kOutbound, routes.outbound));
+  return routes.metrics.empty() ? Result<>() : add(Port::Kind::kMetrics, routes.metrics);
 }
 
-Result<> Sidecar::set_identity(const schema::SidecarIdentity& identity) {
+Result<> Sidecar::set_identity(const Identity& identity) {
   STEPPE_TRY(credentials_,
-             tls::MeshCredentials::from_pem(identity.certificate(), identity.key(), identity.authority()));
+             tls::MeshCredentials::from_pem(identity.certificate, identity.key.reveal(), identity.authority));
   return {};
 }
 
 // Those that stay keep their counts. Open connections keep theirs alive.
-void Sidecar::set_virtual_upstreams(const schema::SidecarRoutes& routes) {
+void Sidecar::set_virtual_upstreams(const Routes& routes) {
   auto before = std::exchange(virtual_, {});
-  for (const schema::SidecarUpstream& listed : routes.virtual_upstreams()) {
-    const std::pair key(listed.listen(), listed.service());
+  for (const Routes::Upstream& listed : routes.virtual_upstreams) {
+    const std::pair key(listed.listen, listed.service);
     std::shared_ptr<Upstream>& upstream = virtual_[key] = std::move(before[key]);
-    if (!upstream) upstream = std::make_shared<Upstream>(listed.service());
+    if (!upstream) upstream = std::make_shared<Upstream>(listed.service);
 
-    upstream->denied = listed.denied();
+    upstream->denied = listed.denied;
     upstream->balancer.replace(listed);
   }
 }
 
-void Sidecar::set_routes(const schema::SidecarRoutes& routes) {
+void Sidecar::set_routes(const Routes& routes) {
   routes_ = routes;
-  routes_.clear_upstreams();
-  routes_.clear_virtual_upstreams();
+  routes_.upstreams.clear();
+  routes_.virtual_upstreams.clear();
   set_virtual_upstreams(routes);
-  for (int i = 0; i < routes.upstreams_size() && std::cmp_less(i, upstreams_.size()); ++i)
-    upstreams_[static_cast<size_t>(i)].balancer.replace(routes.upstreams(i));
+  for (size_t i = 0; i < std::min(routes.upstreams.size(), upstreams_.size()); ++i)
+    upstreams_[i].balancer.replace(routes.upstreams[i]);
   for (const Caller& caller : callers_) {
     if (!admit(caller.service).ok()) caller.connection->request_stop();
   }
@@ -101,9 +101,9 @@ void Sidecar::set_routes(const schema::SidecarRoutes& routes) {
 }
 
 Result<> Sidecar::admit(const std::string& source) const {
-  const auto found = routes_.sources().find(lower(source));
-  if (found == routes_.sources().end() ? routes_.other_sources() : found->second) return {};
-  return {Code::kDenied, std::format("intentions do not allow \"{}\" to connect to \"{}\"", source, routes_.service())};
+  const auto found = routes_.sources.find(lower(source));
+  if (found == routes_.sources.end() ? routes_.other_sources : found->second) return {};
+  return {Code::kDenied, concat({"intentions do not allow \"", source, "\" to connect to \"", routes_.service, "\""})};
 }
 
 void Sidecar::report(const std::string& problem) {
@@ -112,12 +112,12 @@ void Sidecar::report(const std::string& problem) {
 }
 
 io::Task<Result<Sidecar::Stream>> Sidecar::dial_local(std::string address, std::stop_token stop) {
-  if (address.empty()) co_return Error(Code::kInvalid, std::format("service \"{}\" has no port", routes_.service()));
+  if (address.empty()) co_return Error(Code::kInvalid, concat({"service \"", routes_.service, "\" has no port"}));
   STEPPE_CO_TRY(const io::Address at, io::Address::parse(address));
-  if (!at.unix_path.empty()) co_return Error(Code::kInvalid, std::format("{} is no IP address", address));
+  if (!at.unix_path.empty()) co_return Error(Code::kInvalid, concat({address, " is no IP address"}));
   Result<Stream> stream = co_await network_.connect(at, io::Deadline::in(loop_, kDialLimit, std::move(stop)));
   if (!stream.ok()) local_.failed += 1;
-  co_return std::move(stream).wrap(std::format("service \"{}\" does not take connections", routes_.service()));
+  co_return std::move(stream).wrap(concat({"service \"", routes_.service, "\" does not take connections"}));
 }
 
 io::Task<Result<>> Sidecar::serve_public(Stream stream, io::Scope& connection) {
@@ -127,7 +127,7 @@ io::Task<Result<>> Sidecar::serve_public(Stream stream, io::Scope& connection) {
                                         io::Deadline::in(loop_, kHandshakeLimit, connection.token()));
   if (!link.ok()) co_return std::move(link).error().wrap("Refused a connection from " + from);
   const auto caller = callers_.insert(callers_.end(), {(*link)->peer_service(), &connection});
-  const Result<Stream> local = co_await dial_local(routes_.local(), connection.token());
+  const Result<Stream> local = co_await dial_local(routes_.local, connection.token());
   if (local.ok()) {
     local_.total += 1;
     local_.active += 1;
@@ -145,7 +145,7 @@ io::Task<Result<Sidecar::Link>> Sidecar::dial(const Upstream& upstream, std::str
   STEPPE_CO_TRY(Stream stream, co_await network_.connect(at, deadline));
   const auto is_wanted = [&upstream](const std::string& service) -> Result<> {
     if (equals_ignoring_case(service, upstream.service)) return {};
-    return {Code::kDenied, std::format("its certificate is that of \"{}\"", service)};
+    return {Code::kDenied, concat({"its certificate is that of \"", service, "\""})};
   };
   co_return co_await credentials_.shake_hands(std::move(stream), Side::kCaller, is_wanted, deadline);
 }
@@ -156,20 +156,20 @@ io::Task<Result<>> Sidecar::serve_upstream(Upstream& upstream, Stream stream, io
     const Result<> changed = co_await routes_changed_.wait(patience);
     if (!changed.ok())
       co_return Error(Code::kUnavailable,
-                      std::format("Upstream \"{}\" has no healthy instance with a connect block", upstream.service));
+                      concat({"Upstream \"", upstream.service, "\" has no healthy instance with a connect block"}));
   }
   for (std::vector<Balancer::Choice> tried; tried.size() < kMostTries;) {
     const Balancer::Choice instance = upstream.balancer.choose(tried, loop_.now());
     if (!instance || connection.token().stop_requested()) break;
     tried.push_back(instance);
-    const std::string what = std::format("Upstream \"{}\" at {}", upstream.service, instance->address);
+    const std::string what = concat({"Upstream \"", upstream.service, "\" at ", instance->address});
     instance->connections += 1;
     const Result<Link> link = co_await dial(upstream, instance->address, connection.token());
     if (!link.ok()) {
       instance->connections -= 1;
       instance->avoided_until = loop_.now() + kAvoidFor;
       upstream.counts.failed += 1;
-      report(std::format("{}: {}", what, link.error().message()));
+      report(concat({what, ": ", link.error().message()}));
       continue;
     }
     upstream.counts.total += 1;
@@ -180,8 +180,8 @@ io::Task<Result<>> Sidecar::serve_upstream(Upstream& upstream, Stream stream, io
     instance->connections -= 1;
     if (ended.ok() || ended.error().code() != Code::kDenied) break;
     co_return Error(Code::kDenied,
-                    std::format("{} refuses \"{}\": see `steppe intention check {} {}` ({})", what, routes_.service(),
-                                routes_.service(), upstream.service, ended.error().message()));
+                    concat({what, " refuses \"", routes_.service, "\": see `steppe intention check ", routes_.service,
+                            " ", upstream.service, "` (", ended.error().message(), ")"}));
   }
   co_return Result<>();
 }
@@ -191,18 +191,16 @@ Result<std::shared_ptr<Sidecar::Upstream>> Sidecar::find_virtual(const std::stri
   for (auto at = virtual_.lower_bound({address, ""}); at != virtual_.end() && at->first.first == address; ++at) {
     if (found && !found->denied && !at->second->denied) {
       return {Code::kInvalid,
-              std::format("The services \"{}\" and \"{}\" have the same virtual address: rename one, or "
-                          "call them by upstreams blocks",
-                          found->service, at->second->service)};
+              concat({"The services \"", found->service, "\" and \"", at->second->service,
+                      "\" have the same virtual address: rename one, or call them by upstreams blocks"})};
     }
     if (!found || found->denied) found = at->second;
   }
 
-  if (!found) return {Code::kNotFound, std::format("No service with a connect block has the address {}", address)};
+  if (!found) return {Code::kNotFound, concat({"No service with a connect block has the address ", address})};
   if (!found->denied) return found;
-  return {Code::kDenied, std::format("Intentions do not allow \"{0}\" to connect to \"{1}\": see `steppe intention "
-                                     "check {0} {1}`",
-                                     routes_.service(), found->service)};
+  return {Code::kDenied, concat({"Intentions do not allow \"", routes_.service, "\" to connect to \"", found->service,
+                                 "\": see `steppe intention check ", routes_.service, " ", found->service, "`"})};
 }
 
 // DNS may know a new service a moment before this sidecar does.
@@ -230,15 +228,15 @@ std::string Sidecar::metrics() const {
                                     {"tx_bytes_total", &Counts::sent},
                                     {"rx_bytes_total", &Counts::received}}) {
     out +=
-        std::format("# TYPE envoy_cluster_upstream_cx_{} {}\n", name, count == &Counts::active ? "gauge" : "counter");
+        concat({"# TYPE envoy_cluster_upstream_cx_", name, " ", count == &Counts::active ? "gauge" : "counter", "\n"});
     std::map<std::string, uint64_t> by_cluster = {{"local_app", local_.*count}};
     for (const Upstream& upstream : upstreams_) by_cluster[upstream.service] += upstream.counts.*count;
     for (const auto& [key, upstream] : virtual_) {
       if (!upstream->denied) by_cluster[upstream->service] += upstream->counts.*count;
     }
     for (const auto& [cluster, value] : by_cluster) {
-      out += std::format("envoy_cluster_upstream_cx_{}{{local_cluster={},envoy_cluster_name={}}} {}\n", name,
-                         label_value(routes_.service()), label_value(cluster), value);
+      out += concat({"envoy_cluster_upstream_cx_", name, "{local_cluster=", label_value(routes_.service),
+                     ",envoy_cluster_name=", label_value(cluster), "} ", std::to_string(value), "\n"});
     }
   }
   return out;
@@ -249,15 +247,15 @@ io::Task<Result<>> Sidecar::serve_http(const Port& port, Stream stream, std::sto
   const Result<ExposedRequest> request =
       co_await receive_request(*stream, io::Deadline::in(loop_, kHandshakeLimit, stop));
   std::string answer = http_answer("404 Not Found", "This path is not exposed\n");
-  const auto matches = [&](const schema::SidecarExposedPath& one) {
-    return one.listen() == port.address && one.path() == request->path;
+  const auto matches = [&](const Routes::ExposedPath& one) {
+    return one.listen == port.address && one.path == request->path;
   };
   if (!request.ok()) {
     answer = http_answer("400 Bad Request", request.error().message() + "\n");
   } else if (port.kind == Port::Kind::kMetrics) {
     if (request->path == "/metrics") answer = http_answer("200 OK", metrics());
-  } else if (const auto found = std::ranges::find_if(routes_.exposed(), matches); found != routes_.exposed().end()) {
-    const Result<Stream> local = co_await dial_local(found->local(), stop);
+  } else if (const auto found = std::ranges::find_if(routes_.exposed, matches); found != routes_.exposed.end()) {
+    const Result<Stream> local = co_await dial_local(found->local, stop);
     answer = local.ok() ? "" : http_answer("503 Service Unavailable", local.error().message() + "\n");
     if (local.ok() && (co_await (*local)->write(as_bytes(request->text), deadline)).ok())
       (void)co_await copy_stream(loop_, **local, *stream, local_.received, deadline);
@@ -272,7 +270,7 @@ io::Task<void> Sidecar::serve(const Port& port, Stream stream, std::stop_token s
   Result<> served;
   connections_ += 1;
   if (connections_ > kMostConnections)
-    served = Error(Code::kExhausted, std::format("Refused a connection: {} are open", kMostConnections));
+    served = Error(Code::kExhausted, concat({"Refused a connection: ", std::to_string(kMostConnections), " are open"}));
   else if (port.kind == Port::Kind::kPublic) served = co_await serve_public(std::move(stream), connection);
   else if (port.kind == Port::Kind::kOutbound) served = co_await serve_outbound(std::move(stream), connection);
   else if (port.kind == Port::Kind::kUpstream)
@@ -290,7 +288,7 @@ io::Task<void> Sidecar::accept_all(const Port& port, io::Scope& scope) {
       scope.spawn(serve(port, *std::move(stream), scope.token()));
       co_await io::yield(loop_);
     } else if (!scope.token().stop_requested()) {
-      report(std::format("Port {}: {}", port.address, stream.error().message()));
+      report(concat({"Port ", port.address, ": ", stream.error().message()}));
       (void)co_await io::sleep_for(loop_, kAcceptPause, scope.token());
     }
   }

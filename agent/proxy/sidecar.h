@@ -8,7 +8,7 @@
 #include <string>
 
 #include "agent/proxy/balancer.h"
-#include "agent/schema/connect.pb.h"
+#include "agent/proxy/sidecar_files.h"
 #include "agent/tls/service_mesh.h"
 #include "init/io/scope.h"
 
@@ -29,9 +29,9 @@ class Sidecar {
   Sidecar(io::Loop& loop, io::Network& network, Tell tell) : loop_(loop), network_(network), tell_(std::move(tell)) {}
 
   // These three come before run(). The setters may be repeated: connections stay, but for those of a source that is denied.
-  Result<> open_ports(const schema::SidecarRoutes& routes);
-  Result<> set_identity(const schema::SidecarIdentity& identity);
-  void set_routes(const schema::SidecarRoutes& routes);
+  Result<> open_ports(const Routes& routes);
+  Result<> set_identity(const Identity& identity);
+  void set_routes(const Routes& routes);
 
   io::Task<void> run(std::stop_token stop);
 
@@ -67,7 +67,7 @@ class Sidecar {
   io::Task<Result<>> serve_upstream(Upstream& upstream, Stream stream, io::Scope& connection);
   io::Task<Result<>> serve_outbound(Stream stream, io::Scope& connection);
   Result<std::shared_ptr<Upstream>> find_virtual(const std::string& address) const;
-  void set_virtual_upstreams(const schema::SidecarRoutes& routes);
+  void set_virtual_upstreams(const Routes& routes);
   io::Task<Result<>> serve_http(const Port& port, Stream stream, std::stop_token stop);
   io::Task<Result<Link>> dial(const Upstream& upstream, std::string address, std::stop_token stop);
   io::Task<Result<Stream>> dial_local(std::string address, std::stop_token stop);
@@ -79,7 +79,7 @@ class Sidecar {
   io::Network& network_;
   const Tell tell_;
   tls::MeshCredentials credentials_;
-  schema::SidecarRoutes routes_;
+  Routes routes_;
   std::vector<Port> ports_;
   std::deque<Upstream> upstreams_;
   std::map<std::pair<std::string, std::string>, std::shared_ptr<Upstream>> virtual_;  // by address and name

@@ -10,7 +10,6 @@
 #include <cstdio>
 
 #include "agent/proxy/sidecar.h"
-#include "agent/schema/codec.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/posix_net.h"
@@ -35,12 +34,11 @@ struct TaskFile {
 
   // Absent when it is as it was at the last call.
   template <class Message>
-  Result<std::optional<Message>> read_if_changed() {
+  Result<std::optional<Message>> read_if_changed(Result<Message> (*parse)(std::string_view)) {
     STEPPE_TRY(const std::string text, directory.read(name, Bytes::mib(16)));
     const size_t now = std::hash<std::string>()(text);
     if (std::exchange(digest, now) == now) return std::optional<Message>();
-    Message out;
-    STEPPE_TRY_VOID(schema::read_json(text, &out).wrap(name));
+    STEPPE_TRY(Message out, parse(text).wrap(name));
     return std::optional(std::move(out));
   }
 };
@@ -67,9 +65,9 @@ void print_line(std::string_view text) {
 }
 
 Result<> reload(TaskFiles& files, Sidecar& sidecar) {
-  STEPPE_TRY(const auto routes, files.routes.read_if_changed<schema::SidecarRoutes>());
+  STEPPE_TRY(const auto routes, files.routes.read_if_changed(parse_routes));
   if (routes) sidecar.set_routes(*routes);
-  STEPPE_TRY(const auto identity, files.identity.read_if_changed<schema::SidecarIdentity>());
+  STEPPE_TRY(const auto identity, files.identity.read_if_changed(parse_identity));
   if (identity) STEPPE_TRY_VOID(sidecar.set_identity(*identity));
   if (routes || identity) ::malloc_trim(0);
   return {};
@@ -106,8 +104,8 @@ Result<> serve_as_sidecar() {
     print_line(problem);
     (void)files.problem.directory.write(files.problem.name, as_bytes(problem), 0644);
   });
-  STEPPE_TRY(const auto first, files.routes.read_if_changed<schema::SidecarRoutes>());
-  const schema::SidecarRoutes routes = first.value_or(schema::SidecarRoutes());
+  STEPPE_TRY(const auto first, files.routes.read_if_changed(parse_routes));
+  const Routes routes = first.value_or(Routes());
   STEPPE_TRY_VOID(sidecar.open_ports(routes));
   sidecar.set_routes(routes);
   STEPPE_TRY_VOID(reload(files, sidecar));

@@ -6,6 +6,7 @@
 // The sidecar as a process, and its contract with the agent. Paths are in the task's directory, where it starts.
 namespace steppe::proxy {
 
+// Its argument is a directory for launch/carried_program.h.
 inline constexpr std::string_view kSidecarCommand = "__connect-proxy";
 
 // The agent replaces these by rename, and the sidecar reads them again: SidecarIdentity and SidecarRoutes, as JSON.

@@ -90,7 +90,7 @@ def checks(pid: str) -> str:
 
 
 def begin(pid: str) -> str:
-    """Processor milliseconds from submitting a group with 100, 300 and 500 checks until the catalogue has all passing."""
+    """CPU milliseconds from submitting a group with 100, 300 and 500 checks until the catalogue has all passing."""
     def cost(count: int) -> str:
         name = f"begin{count}"
         own = [http_check(f"c{n}", "/hosts", 60) for n in range(count)]

@@ -51,7 +51,7 @@ def start_sidecar(program: str, work: Path, name: str, routes: dict[str, Any]) -
     identity = {key: (work / file).read_text() for key, file in files.items()}
     (work / name / "secrets/identity.json").write_text(json.dumps(identity))
     (work / name / "secrets/routes.json").write_text(json.dumps({"Service": name, "OtherSources": True, **routes}))
-    return subprocess.Popen([program, "__connect-proxy"], cwd=work / name)
+    return subprocess.Popen([program, "__connect-proxy", str(work)], cwd=work / name)
 
 
 def start_haproxy(work: Path, name: str, bind: str, server: str) -> subprocess.Popen[bytes]:

@@ -76,8 +76,8 @@ class SidecarDriver final : public drivers::Driver {
 }  // namespace
 
 std::unique_ptr<drivers::Driver> make_driver(std::unique_ptr<drivers::Driver> plain, std::string program,
-                                             std::string argument) {
-  drivers::ConfigMap command{{"command", std::move(program)}, {"args", drivers::ConfigList{std::move(argument)}}};
+                                             drivers::ConfigList arguments) {
+  drivers::ConfigMap command{{"command", std::move(program)}, {"args", std::move(arguments)}};
   return std::make_unique<SidecarDriver>(std::move(plain), std::move(command));
 }
 

@@ -12,6 +12,6 @@ namespace steppe::sidecar {
 // without isolation. That command starts as root and confines itself. So nothing that a job says reaches it: no config,
 // environment or user, and no other command can be run in its task.
 std::unique_ptr<drivers::Driver> make_driver(std::unique_ptr<drivers::Driver> plain, std::string program,
-                                             std::string argument);
+                                             drivers::ConfigList arguments);
 
 }  // namespace steppe::sidecar

@@ -77,6 +77,7 @@ expect_text "nothing of it is named as not acted on" '^0$' grep -c 'not acted' "
 expect_text "the sidecar is a task" '^Task "connect-proxy-web" \(prestart sidecar\) is "running"' steppe alloc status "$(alloc_of web)"
 expect_text "which takes no command" 'no command can be run in a Connect sidecar' steppe alloc exec -i=false -task connect-proxy-web "$(alloc_of web)" /bin/true
 proxy=$(pgrep --ns $$ --nslist mnt -n '^steppe-proxy')
+expect_text "runs a program of its own" '/client/steppe-proxy$|/portable/steppe$' readlink "/proc/$proxy/exe"
 expect_text "and is not root's" '^65534 65534 65534 65534 0000000000000000 2$' awk '/^Uid/ {u = $2 " " $3 " " $4 " " $5} /^CapEff/ {c = $2} /^Seccomp:/ {print u, c, $2}' "/proc/$proxy/status"
 
 call() { inside web /bin/busybox sh -c 'busybox wget -qO- http://$NOMAD_UPSTREAM_ADDR_api/word || echo failed'; }

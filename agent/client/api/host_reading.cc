@@ -24,14 +24,19 @@ Result<kernel::FileSystemUsage> usage_of(const std::string& path) {
 
 }  // namespace
 
+HostSample HostReader::sample() const {
+  HostSample now = read_sample();
+  now.at = loop_.now();
+  return now;
+}
+
 io::Task<HostReading> HostReader::read(std::string alloc_dir) {
   HostReading reading;
   auto ask = [alloc_dir = std::move(alloc_dir)] { return usage_of(alloc_dir); };
   const auto usage = co_await disk_.run(std::move(ask), io::Deadline::in(loop_, kDiskPatience));
   if (usage.ok()) reading.disk = *usage;
 
-  reading.sample = co_await io::run_blocking(loop_, &read_sample);
-  reading.sample.at = loop_.now();
+  reading.sample = sample();
   co_return reading;
 }
 

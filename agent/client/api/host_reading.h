@@ -16,6 +16,8 @@ class HostReader {
  public:
   explicit HostReader(io::Loop& loop) : loop_(loop), disk_(loop) {}
 
+  // From /proc, which waits for no disk.
+  HostSample sample() const;
   io::Task<HostReading> read(std::string alloc_dir);
 
  private:

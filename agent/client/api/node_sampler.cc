@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/client/context/tick.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
@@ -121,7 +122,10 @@ Labels NodeSampler::task_labels(const schema::Allocation& alloc, const std::stri
 }
 
 io::Task<void> NodeSampler::sample_host(Report& out) {
-  HostReading reading = co_await host_reader_.read(client_.alloc_dir());
+  HostReading reading;
+  if (options_.node_metrics) reading = co_await host_reader_.read(client_.alloc_dir());
+  else reading.sample = host_reader_.sample();
+
   schema::HostStats host;
   const auto& processors = client_.node().node_resources().cpu();
   const auto total_mhz = static_cast<double>(processors.cpu_shares());
@@ -246,13 +250,14 @@ io::Task<void> NodeSampler::run(std::stop_token stop) {
   io::Loop& loop = client_.loop();
   const bool publishes = options_.node_metrics || options_.allocation_metrics;
   const Duration interval = publishes ? options_.interval : UsageHistory::kStep;
-  Duration pause = std::chrono::seconds(1);
+  MonoTime next = loop.now() + std::chrono::seconds(1);
   while (true) {
-    const Result<> slept = co_await io::sleep_for(loop, pause, stop);
+    const Result<> slept = co_await io::sleep_until(loop, next, stop);
     if (!slept.ok()) co_return;
     const MonoTime began = loop.now();
     co_await sample();
-    pause = std::max(interval, std::min<Duration>(kPauseFactor * (loop.now() - began), std::chrono::seconds(30)));
+    const Duration rest = std::min<Duration>(kPauseFactor * (loop.now() - began), std::chrono::seconds(30));
+    next = next_tick(loop.now() + std::max(rest, interval / 2), interval);
   }
 }
 

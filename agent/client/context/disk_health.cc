@@ -1,10 +1,13 @@
 #include "agent/client/context/disk_health.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <format>
+#include <set>
 
+#include "agent/client/context/tick.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -12,8 +15,11 @@ namespace steppe::client {
 namespace {
 
 // Only whether it returns matters. statfs(2) reaches a file server, and fsync(2) a local device.
-Result<> touch_disk(const std::string& path) {
+Result<> touch_disk(const std::string& path, std::set<dev_t>& touched) {
   STEPPE_TRY(const kernel::Fd directory, kernel::open_host(path, O_RDONLY | O_DIRECTORY));
+  struct stat status{};
+  if (::fstat(directory.get(), &status) == 0 && !touched.insert(status.st_dev).second) return {};
+
   STEPPE_TRY_VOID(kernel::file_system_usage(directory));
   (void)::fsync(directory.get());
   return {};
@@ -24,17 +30,22 @@ Result<> touch_disk(const std::string& path) {
 io::Task<std::string> DiskHealth::look(std::stop_token stop) {
   if (state_.stalled_for() >= settings_.limit) co_return "the node's disk does not answer: its state cannot be written";
 
-  for (const std::string& path : settings_.directories) {
-    const io::Deadline deadline = io::Deadline::in(loop_, settings_.limit, stop);
-    const Result<> answer = co_await guard_.run([path] { return touch_disk(path); }, deadline);
-    if (!answer.ok() && answer.error().code() == Code::kTimeout)
-      co_return std::format("the node's disk does not answer at {}", path);
-  }
-  co_return "";
+  auto touch_all = [paths = settings_.directories, at = touching_]() -> Result<> {
+    std::set<dev_t> touched;
+    for (size_t i = 0; i < paths.size(); ++i) {
+      *at = i;
+      (void)touch_disk(paths[i], touched);
+    }
+    return {};
+  };
+  const Result<> answer = co_await guard_.run(std::move(touch_all), io::Deadline::in(loop_, settings_.limit, stop));
+  if (answer.ok() || answer.error().code() != Code::kTimeout || settings_.directories.empty()) co_return "";
+  co_return std::format("the node's disk does not answer at {}", settings_.directories[*touching_]);
 }
 
 io::Task<void> DiskHealth::run(std::function<void()> changed, std::stop_token stop) {
-  while ((co_await io::sleep_for(loop_, trouble_.empty() ? settings_.period : settings_.period / 10, stop)).ok()) {
+  const auto next_look = [this] { return next_tick(loop_.now(), settings_.period / (trouble_.empty() ? 1 : 10)); };
+  while ((co_await io::sleep_until(loop_, next_look(), stop)).ok()) {
     std::string now = co_await look(stop);
     if (stop.stop_requested() || now.empty() == trouble_.empty()) continue;
 

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -34,6 +36,7 @@ class DiskHealth {
   const StateWriter& state_;
   const Settings settings_;
   io::HangGuard guard_;
+  std::shared_ptr<std::atomic<size_t>> touching_ = std::make_shared<std::atomic<size_t>>();  // which directory
   std::string trouble_;
 };
 
