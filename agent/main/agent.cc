@@ -32,7 +32,6 @@
 #include "agent/main/service_notices.h"
 #include "agent/main/service_settings.h"
 #include "agent/main/signals.h"
-#include "agent/main/startup_pages.h"
 #include "agent/main/volume_settings.h"
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/access/acl_records.h"
@@ -512,7 +511,6 @@ io::Task<void> Agent::life(int& exit_code) {
   }
   scope.spawn(watch_failure());
   scope.spawn(io::return_free_memory(*loop_, scope.token()));
-  scope.spawn(release_startup_pages(*loop_, scope.token()));
   co_await wait_for_the_end();
   leases.request_stop();
   co_await leases.join();
