@@ -138,6 +138,11 @@ Step cluster_init(Context& context, const Flags& flags) {
                   "The administrator's token is saved in the context {}; `{} context env` prints it.",
                   saved.address(), saved.name(), context.program()));
   STEPPE_CO_TRY_VOID(co_await print_join_commands(context));
+  if (saved.address().starts_with("https://127.") || saved.address().starts_with("https://[::1]")) {
+    context.ui().warn(
+        "\nThis is a loopback address, so the tokens work on this host only. For other hosts, set `advertise` in the "
+        "configuration, restart the agent, and create new tokens.");
+  }
 
   // With the advertised address, the context also works on other computers.
   co_return save_context(context.environment(), saved);
