@@ -429,7 +429,9 @@ io::Task<void> Client::watch_allocs() {
     if (fetched.ok()) {
       std::set<std::string> listed;
       for (const auto& [id, modified] : changed->allocs) listed.insert(id);
-      done = co_await drop_gone(std::move(listed), *fetched || index == 0);
+      const bool holds_some = !seen_.empty() && !listed.empty();
+      done = co_await drop_gone(std::move(listed), (*fetched && !changed->same_history) || index == 0);
+      if (holds_some && seen_.empty()) changed->index = 0;  // another history was adopted: all is fetched again
     } else {
       done = fetched.error();
     }

@@ -1,5 +1,7 @@
 #include "agent/endpoint/remote.h"
 
+#include <google/protobuf/arena.h>
+
 #include <algorithm>
 #include <format>
 #include <optional>
@@ -176,9 +178,21 @@ io::Task<void> serve_stream(io::Loop& loop, Caller& target, const Row& at, const
 // Null when the caller went before it had asked for something.
 struct Asked {
   const Row* row = nullptr;
-  std::unique_ptr<Message> request;
+  std::shared_ptr<Message> request;
   CallContext context;
 };
+
+// A large request is thousands of small objects, which an arena keeps together and frees at once.
+std::shared_ptr<Message> room_for_request(Method method, size_t bytes) {
+  constexpr size_t kLarge = 1024, kBlock = 16 << 10;
+  std::unique_ptr<Message> request = new_request(method);
+  if (bytes < kLarge) return request;
+
+  google::protobuf::ArenaOptions blocks;
+  blocks.start_block_size = blocks.max_block_size = kBlock;
+  const auto arena = std::make_shared<google::protobuf::Arena>(blocks);
+  return {arena, request->New(arena.get())};
+}
 
 io::Task<Outcome<Asked>> read_request(io::Loop& loop, Peer peer, rpc::Channel& channel) {
   const io::Deadline soon = io::Deadline::in(loop, kFirstWords, channel.stop());
@@ -194,7 +208,7 @@ io::Task<Outcome<Asked>> read_request(io::Loop& loop, Peer peer, rpc::Channel& c
         co_return Failure(501, Code::kUnsupported, std::format("unknown method {}", channel.name()));
       // Here, not only where it is answered: an agent that passes a call on does so in its own role.
       if (asked.row->place == Place::kHere || peer.role < asked.row->certificate) co_return permission_denied();
-      asked.request = new_request(asked.row->method);
+      asked.request = room_for_request(asked.row->method, (*bytes)->size());
       part = asked.request.get();
     }
     if (!part->ParseFromString(**bytes)) co_return bad_request(std::format("{} does not decode", part->GetTypeName()));

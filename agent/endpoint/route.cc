@@ -30,6 +30,7 @@ constexpr HttpRoute kRoutes[] = {
     {kWrites, "/v1/jobs/parse", kJobParse, kJson, kField, "job"},
     {kWrites, "/v1/validate/job", kJobValidate, kJson},
     {kGet, "/v1/jobs/statuses", kJobStatuses, kNone, kField, "jobs", "", "include_children"},
+    {kGet, "/v1/jobs/overview", kJobStatuses, kNone, kReply, "", "", "include_children max_allocs"},
     {kPostOnly, "/v1/jobs/statuses", kJobStatuses, kOptional, kField, "jobs", "", "include_children"},
     {kGet, "/v1/job/:job_id", kJobGetJob, kNone, kField, "job", "job not found"},
     {kWrites, "/v1/job/:job_id", kJobRegister, kJson, kReply, "", "", "", "job.id"},

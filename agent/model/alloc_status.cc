@@ -33,7 +33,9 @@ std::optional<uint64_t> alloc_index(std::string_view alloc_name) {
 }
 
 std::string alloc_name(std::string_view job, std::string_view group, uint64_t index) {
-  return std::format("{}.{}[{}]", job, group, index);
+  std::string name(job);
+  name.append(".").append(group).append("[").append(std::to_string(index)).append("]");
+  return name;
 }
 
 std::optional<WallTime> last_finished(const schema::Allocation& alloc) {

@@ -32,7 +32,7 @@ constexpr Duration kSnapshotRetry = std::chrono::minutes(1);  // kSpaceRetry, wh
 constexpr Duration kFirstCampaign = std::chrono::milliseconds(10), kNextCampaign = std::chrono::milliseconds(60);
 // The engine holds the log since the last snapshot in memory, so a small state is saved long before the limits of its settings.
 constexpr Bytes kSmallLog = Bytes::kib(512), kSmallState = Bytes::mib(4);
-constexpr uint64_t kLogToState = 2, kStateToLog = 10;
+constexpr uint64_t kLogToState = 2, kStateToLog = 3;
 constexpr Duration kBetweenEarlySnapshots = std::chrono::seconds(10);
 constexpr const char* kSnapshotPart = "snapshot.part";
 
@@ -210,7 +210,7 @@ bool Node::snapshot_due() const {
   const bool outweighs_state = bytes_since_snapshot_ >= std::max(kSmallLog.count, kLogToState * snapshot_size_);
   if (outweighs_state && snapshot_size_ <= kSmallState.count && parts_.loop.now() >= snapshot_at_ + kBetweenEarlySnapshots) return true;
 
-  // A snapshot costs as much as the state is large, so the limits grow with it. A log is about ten times as dense.
+  // A snapshot costs as much as the state is large, so the limits grow with it. A log is about three times as dense.
   const uint64_t times = std::max<uint64_t>(1, snapshot_size_ / settings_.large_state.count);
   const uint64_t bytes = std::max(settings_.snapshot_bytes.count, snapshot_size_ / kStateToLog);
   return wanted || (applied_ - snapshot_index_) / times >= settings_.snapshot_entries || bytes_since_snapshot_ >= bytes ||

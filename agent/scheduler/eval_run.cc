@@ -1,11 +1,14 @@
 #include "agent/scheduler/eval_run.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/fit.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/preemption.h"
+#include "agent/state/encoding/carried_scores.h"
+#include "agent/state/row_facts.h"
 #include "init/base/assert.h"
 
 namespace steppe::scheduler {
@@ -72,13 +75,14 @@ AllocSet EvalRun::load_allocs() {
     const state::JobSpecView spec = view.job();
     auto [it, added] = decoded.try_emplace(spec.identity(), nullptr);
     if (added) it->second = &jobs_.emplace_back(spec.decode());
-    const schema::Allocation& alloc = allocs_.emplace_back(view.decode(state::WithJob::kNo));
+    const schema::Allocation& alloc = allocs_.emplace_back(options.carry_scores ? state::alloc_with_carried_scores(view) : view.decode(state::WithJob::kNo));
     views_.emplace(&alloc, view);
     set.push_back({&alloc, it->second});
   }
   sort_allocs(set);
   members_ = set;
   for (size_t i = 0; i < members_.size(); ++i) member_of_[members_[i].alloc->id()] = i;
+  for (const JobAlloc& item : members_) by_group_[item.alloc->task_group()].known.push_back(item.alloc);
   members_loaded_ = true;
   return set;
 }
@@ -132,34 +136,36 @@ std::optional<schema::AllocMetric> EvalRun::over_quota(const Chosen& chosen) {
   const std::vector<std::string> exhausted = quota_->exhausted_by(QuotaAmount::of(chosen.resources));
   if (exhausted.empty()) return std::nullopt;
   schema::AllocMetric metric = chosen.metrics;
+  state::expand_carried_scores(metric);
   metric.clear_score_meta_data();
   for (const std::string& dimension : exhausted) metric.add_quota_exhausted(dimension);
   out.eval.set_quota_limit_reached(quota_->name);
   return metric;
 }
 
+// Other groups matter only to constraints that keep the whole job's allocs apart.
+std::vector<JobMember> EvalRun::members_for(const GroupAsk& ask) const {
+  const bool job_wide = ask.distinct_hosts.job || std::ranges::any_of(ask.distinct_properties, [](const auto& one) { return one.job_wide; });
+  const auto [first, last] = job_wide ? std::pair(by_group_.begin(), by_group_.end()) : by_group_.equal_range(ask.group->name());
+
+  std::vector<JobMember> members;
+  for (const auto& [name, group] : std::ranges::subrange(first, last)) {
+    for (const schema::Allocation* alloc : group.known) {
+      const state::AllocView& view = view_of(*alloc);
+      if (view.terminal() || proposed.stopped(view.id())) continue;
+      if (const auto ordinal = cluster.columns().ordinal(view.node_id())) members.push_back({*ordinal, name});
+    }
+    for (const uint32_t ordinal : group.placed_on) members.push_back({ordinal, name});
+  }
+  return members;
+}
+
 GroupTable& EvalRun::table(const schema::Job& of, const schema::TaskGroup& group) {
   const TableKey key{&of, group.name()};
   if (const auto known = table_of_.find(key); known != table_of_.end()) return *known->second;
   STEPPE_ASSERT(members_loaded_);
-  std::vector<JobMember> members;
-  for (const JobAlloc& item : members_) {
-    const state::AllocView& view = view_of(*item.alloc);
-    if (model::terminal(*item.alloc) || proposed.stopped(view.id())) continue;
-    if (const auto ordinal = cluster.columns().ordinal(view.node_id())) {
-      members.push_back({*ordinal, item.alloc->task_group()});
-    }
-  }
-  for (const auto& [node_id, list] : out.plan.node_allocation()) {
-    const auto node = NodeId::parse(node_id);
-    const auto ordinal = node.ok() ? cluster.columns().ordinal(*node) : std::nullopt;
-    for (const auto& alloc : list.items()) {
-      // Updates of allocs that the snapshot knows were counted above.
-      if (ordinal && alloc.create_index() == 0) members.push_back({*ordinal, alloc.task_group()});
-    }
-  }
   const GroupAsk& ask = asks_.emplace_back(of, group);
-  tables_.emplace_back(key, std::make_unique<GroupTable>(proposed, checker, ask, rules, members, seed));
+  tables_.emplace_back(key, std::make_unique<GroupTable>(proposed, checker, ask, rules, members_for(ask), seed));
   table_of_.emplace(key, tables_.back().second.get());
   return *tables_.back().second;
 }
@@ -168,12 +174,13 @@ const schema::TaskGroup* EvalRun::group_of(const schema::Job& of, std::string_vi
   return groups_of_.try_emplace(&of, of).first->second.find(name);
 }
 
-void EvalRun::drop_table(const GroupTable& failed) {
-  if (tables_.back().second.get() != &failed) return;
-  dropped_.add(failed.feasible(), cluster);
-  table_of_.erase(tables_.back().first);
-  tables_.pop_back();
-  asks_.pop_back();
+void EvalRun::keep_tables_of(std::string_view group) {
+  while (!tables_.empty() && tables_.back().first.group != group) {
+    dropped_.add(tables_.back().second->feasible(), cluster);
+    table_of_.erase(tables_.back().first);
+    tables_.pop_back();
+    asks_.pop_back();
+  }
 }
 
 void EvalRun::Eligibility::add(const Feasible& feasible, const Cluster& cluster) {
@@ -201,6 +208,7 @@ schema::Allocation& EvalRun::place(schema::Allocation base, const schema::TaskGr
   if (quota_) quota_->used.add(QuotaAmount::of(chosen.resources));
   *base.mutable_allocated_resources() = std::move(chosen.resources);
   *base.mutable_metrics() = std::move(chosen.metrics);
+  if (!options.carry_scores) state::expand_carried_scores(*base.mutable_metrics());
   base.set_desired_status("run");
   base.set_client_status("pending");
   base.set_create_time(options.now.unix_ns);
@@ -212,6 +220,7 @@ schema::Allocation& EvalRun::place(schema::Allocation base, const schema::TaskGr
   }
   schema::Allocation& placed = plan.add(std::move(base));
   proposed.place(chosen.ordinal, placed, chosen.takes);
+  by_group_[group.name()].placed_on.push_back(chosen.ordinal);
   touch(chosen.ordinal, group.name(), 1);
   return placed;
 }

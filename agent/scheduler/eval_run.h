@@ -65,8 +65,8 @@ class EvalRun {
   std::optional<int64_t> preempt_below() const;
 
   void fail_group(const std::string& group, const schema::AllocMetric& metric);
-  // Frees the table of a group that has failed, if it is the newest: a job may have thousands.
-  void drop_table(const GroupTable& failed);
+  // Frees the tables of all other groups. A job may have thousands, and each placement is told to every table.
+  void keep_tables_of(std::string_view group);
   // Null when that job has no such group.
   const schema::TaskGroup* group_of(const schema::Job& of, std::string_view name);
   bool failed(const std::string& group) const { return out.eval.failed_tg_allocs().contains(group); }
@@ -78,6 +78,7 @@ class EvalRun {
 
  private:
   void fill_eligibility(schema::Evaluation& target) const;
+  std::vector<JobMember> members_for(const GroupAsk& ask) const;
   PlacementRules rules_of(const schema::Job* job) const;
 
   std::deque<schema::Allocation> allocs_;
@@ -100,6 +101,11 @@ class EvalRun {
   Eligibility dropped_;  // of the tables that are gone
   AllocSet members_;
   std::unordered_map<std::string, size_t> member_of_;
+  struct GroupMembers {
+    std::vector<const schema::Allocation*> known;  // to the snapshot
+    std::vector<uint32_t> placed_on;
+  };
+  std::map<std::string, GroupMembers> by_group_;
   bool members_loaded_ = false;
   std::optional<Quota> quota_ = options.quota;  // as the plan leaves it
 };

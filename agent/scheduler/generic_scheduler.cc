@@ -147,13 +147,13 @@ class GenericRun {
     }
     const schema::Job& job = ask.old_job != nullptr ? *ask.old_job : *run_.job;
     const schema::TaskGroup& group = *run_.group_of(job, ask.group);
+    run_.keep_tables_of(ask.group);
     GroupTable& table = run_.table(job, group);
     auto chosen = table.select(request_of(ask, group), run_.rng);
     run_.out.scored += table.candidates().size();
     const auto over_quota = chosen ? run_.over_quota(*chosen) : std::nullopt;
     if (!chosen || over_quota) {
       run_.fail_group(ask.group, over_quota ? *over_quota : table.failure());
-      run_.drop_table(table);
       return false;
     }
     schema::Allocation alloc;

@@ -1,12 +1,14 @@
 #include "agent/scheduler/group_table.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <format>
 #include <memory>
 
 #include "agent/model/fit.h"
 #include "agent/model/interpolate.h"
+#include "agent/state/encoding/carried_scores.h"
 #include "init/base/assert.h"
 
 namespace steppe::scheduler {
@@ -420,18 +422,15 @@ void GroupTable::describe(uint32_t position, Chosen& out) const {
     best.push_back(position);
   }
   Cluster& cluster = proposed_.cluster();
+  std::string packed;
   for (const uint32_t p : best) {
+    using enum state::ScoreName;
     const CandidateTable::Parts parts = table_.explain(p);
-    auto& meta = *out.metrics.add_score_meta_data();
-    meta.set_node_id(cluster.columns().id(table_.node(p)).text());
-    auto& scores = *meta.mutable_scores();
-    scores["binpack"] = parts.fit;
-    scores["job-anti-affinity"] = parts.anti_affinity;
-    scores["node-reschedule-penalty"] = parts.penalty;
-    scores["node-affinity"] = parts.fixed;
-    if (parts.boost != 0) scores["allocation-spread"] = parts.boost;
-    meta.set_norm_score(parts.final);
+    const std::array<state::NamedScore, 5> scores{
+        {{kSpread, parts.boost}, {kBinpack, parts.fit}, {kAntiAffinity, parts.anti_affinity}, {kAffinity, parts.fixed}, {kReschedulePenalty, parts.penalty}}};
+    state::add_node_scores(cluster.columns().id(table_.node(p)), parts.final, std::span(scores).subspan(parts.boost != 0 ? 0 : 1), packed);
   }
+  state::carry_scores(packed, out.metrics);
 }
 
 std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "agent/scheduler/volume_check.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/row_facts.h"
 
 namespace steppe::scheduler {
 namespace {
@@ -38,6 +40,13 @@ const schema::AllocationList& list_of(const google::protobuf::Map<std::string, s
   static const schema::AllocationList kNone;
   const auto it = lists.find(node);
   return it == lists.end() ? kNone : it->second;
+}
+
+// Ports, devices and cores, of which no two allocs may have the same.
+bool holds_named_resources(const schema::AllocatedResources& resources) {
+  return !resources.shared().ports().empty() || std::ranges::any_of(resources.tasks(), [](const auto& task) {
+    return !task.second.networks().empty() || !task.second.devices().empty() || !task.second.cpu().reserved_cores().empty();
+  });
 }
 
 class PlanCheck {
@@ -85,23 +94,51 @@ class PlanCheck {
       });
       return gone && ends ? "" : "node is " + std::string(state::text(node->status()));
     }
-    const auto existing = snapshot_.allocs_by_node(*id);
-    std::map<std::string, state::AllocView> here;
-    for (const state::AllocView& alloc : existing) here.emplace(alloc.id().text(), alloc);
-    const bool only_updates = std::ranges::all_of(placed.items(),
-                                                  [&](const schema::Allocation& a) { return here.contains(a.id()); });
+    bool any_update = false, only_updates = true, takes_nothing = true;
+    for (const schema::Allocation& alloc : placed.items()) {
+      const auto alloc_id = AllocId::parse(alloc.id());
+      const auto known = alloc_id.ok() ? snapshot_.alloc(*alloc_id) : std::nullopt;
+      const bool here = known && known->node_id() == *id;
+      any_update = any_update || here;
+      only_updates = only_updates && here;
+      takes_nothing = takes_nothing && here && same_resources(known->decode_resources(), alloc.allocated_resources());
+    }
     if ((!node->eligible() || node->draining()) && !only_updates) return "node is not eligible";
-    const bool takes_nothing = std::ranges::all_of(placed.items(), [&](const schema::Allocation& a) {
-      const auto it = here.find(a.id());
-      return it != here.end() && same_resources(it->second.decode_resources(), a.allocated_resources());
-    });
     if (takes_nothing) return {};
-    const schema::Node whole = node->decode();
-    if (std::string clash = host_volume_clash(snapshot_, plan_, whole); !clash.empty()) return clash;
-    return misfit(node_text, whole, placed, existing);
+
+    const schema::Node brief = state::brief_node(*node);
+    if (std::string clash = host_volume_clash(snapshot_, plan_, brief); !clash.empty()) return clash;
+    const std::optional<std::string> lacking = lacking_by_sums(*node, brief.node_max_allocs(), placed);
+    if (lacking && lacking->empty()) return {};
+
+    const auto existing = snapshot_.allocs_by_node(*id);
+    const auto is_stopping = [](const state::AllocView& alloc) { return alloc.terminal() && !alloc.client_terminal(); };
+    const bool frees_room = any_update || plan_.node_update().contains(node_text) || plan_.node_preemptions().contains(node_text) ||
+                            std::ranges::any_of(existing, is_stopping);
+    if (lacking && !frees_room) return *lacking;
+    return misfit(node_text, node->decode(), placed, existing);
   }
 
  private:
+  // What the node lacks for `placed` beside all that it holds, whatever their number; "": nothing. nullopt: sums cannot say.
+  std::optional<std::string> lacking_by_sums(const state::NodeView& node, int64_t max_allocs, const schema::AllocationList& placed) const {
+    const uint32_t row = node.ordinal() % state::kChunkRows;
+    const state::NodeFacts& facts = snapshot_.node_columns().facts(node.ordinal() / state::kChunkRows);
+    const state::NodeUsage& usage = snapshot_.node_columns().usage(node.ordinal() / state::kChunkRows);
+
+    model::FlatResources used{.cpu_shares = usage.cpu[row], .memory_mb = usage.memory[row], .disk_mb = usage.disk[row]};
+    for (const schema::Allocation& alloc : placed.items()) {
+      if (model::client_terminal(alloc) || holds_named_resources(alloc.allocated_resources())) return std::nullopt;
+      used.add(model::alloc_resources(alloc.allocated_resources()));
+    }
+    if (max_allocs > 0 && usage.allocs[row] + placed.items_size() > max_allocs) return "max allocs";
+
+    const model::FlatResources room{.cpu_shares = facts.cpu_total[row] - facts.cpu_reserved[row],
+                                    .memory_mb = facts.memory_total[row] - facts.memory_reserved[row],
+                                    .disk_mb = facts.disk_total[row] - facts.disk_reserved[row]};
+    return room.exceeded_by(used);
+  }
+
   void commit(const std::string& node) {
     const auto copy = [&](const auto& from, auto& to) {
       if (const auto it = from.find(node); it != from.end() && it->second.items_size() > 0) to[node] = it->second;
@@ -137,7 +174,8 @@ class PlanCheck {
     std::vector<const schema::Allocation*> staying, stopping;
     for (const state::AllocView& view : existing) {
       if (view.client_terminal() || leaving.contains(view.id().text())) continue;
-      (view.terminal() ? stopping : staying).push_back(&kept.emplace_back(view.decode(state::WithJob::kNo)));
+      *kept.emplace_back().mutable_allocated_resources() = view.decode_resources();
+      (view.terminal() ? stopping : staying).push_back(&kept.back());
     }
     const auto with_placed = [&](std::vector<const schema::Allocation*> allocs) {
       for (const auto& alloc : placed.items()) allocs.push_back(&alloc);
@@ -197,6 +235,11 @@ class PlanCheck {
 
 schema::PlanResult evaluate_plan(const state::Snapshot& snapshot, const schema::Plan& plan) {
   return PlanCheck(snapshot, plan).run();
+}
+
+bool plan_fits(const state::Snapshot& snapshot, const schema::Plan& plan) {
+  PlanCheck check(snapshot, plan);
+  return std::ranges::all_of(plan.node_allocation(), [&](const auto& node) { return check.refuse(node.first).empty(); });
 }
 
 std::string refusal_of(const state::Snapshot& snapshot, const schema::Plan& plan, const std::string& node_id) {

@@ -32,6 +32,20 @@ TEST(PlanCheck, TwoPlansForOneRoomCommitOnce) {
   EXPECT_TRUE(again.blocked);
 }
 
+TEST(PlanCheck, TheNodesSumsDecideToTheLastAlloc) {
+  for (const int64_t others : {4, 5}) {
+    TestCluster c;
+    const std::string node = c.add_node();
+    const Outcome half = c.schedule(c.submit(TestCluster::job("a", 4)));
+    c.run(c.submit(TestCluster::job("b", others)));
+    EXPECT_EQ(refusal_of(c.snapshot(), half.plan, node), others == 4 ? "" : "cpu");
+
+    schema::Plan making_room = half.plan;
+    *(*making_room.mutable_node_update())[node].add_items() = c.live("b").at(0);
+    EXPECT_EQ(refusal_of(c.snapshot(), making_room, node), "");
+  }
+}
+
 TEST(PlanCheck, PartialCommitKeepsTheGoodNodes) {
   for (const bool all_at_once : {false, true}) {
     TestCluster c;

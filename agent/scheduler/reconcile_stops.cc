@@ -6,13 +6,16 @@
 #include "agent/model/alloc_status.h"
 #include "agent/scheduler/reconciler.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/state/encoding/carried_scores.h"
 #include "init/base/ids.h"
 
 namespace steppe::scheduler {
 namespace {
 
 double score_on_node(const schema::Allocation& alloc) {
-  for (const auto& meta : alloc.metrics().score_meta_data()) {
+  schema::AllocMetric metrics = alloc.metrics();
+  state::expand_carried_scores(metrics);
+  for (const auto& meta : metrics.score_meta_data()) {
     if (meta.node_id() == alloc.node_id()) return meta.norm_score();
   }
   return 0;

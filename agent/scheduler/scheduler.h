@@ -25,6 +25,8 @@ struct Options {
   // Nodes that get no new alloc of a service or batch job, which could run elsewhere. What they have stays. Null: none.
   std::shared_ptr<const std::vector<NodeId>> silent;
   std::optional<Quota> quota;  // of the job's namespace, with what the snapshot's allocs use of it
+  // The plan's allocs have their node scores as agent/state/encoding/carried_scores.h has them, and not as ScoreMetaData.
+  bool carry_scores = false;
 };
 
 // What one look at the cluster came to. The caller, in this order:

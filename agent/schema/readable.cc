@@ -17,7 +17,9 @@ using google::protobuf::Message;
 using google::protobuf::Reflection;
 
 bool reads_back(const Message& type, std::string_view bytes) {
-  google::protobuf::Arena arena;
+  google::protobuf::ArenaOptions blocks;
+  blocks.max_block_size = 64 << 10;
+  google::protobuf::Arena arena(blocks);
   return type.New(&arena)->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 

@@ -184,12 +184,12 @@ void Leader::node_changed(const Snapshot& before, const Snapshot& after, const N
 
 // An alloc that the client is done with gives its part of the node back.
 void Leader::alloc_changed(const Snapshot& before, const Snapshot& after, const AllocId& id, uint64_t index) {
-  const auto was = before.alloc(id);
   const auto now = after.alloc(id);
   if (now) deployments_.note(now->deployment_id());
   drainer_.note_alloc();
-  if (!was || was->client_terminal()) return;
   if (now && !now->client_terminal()) return;
+  const auto was = before.alloc(id);
+  if (!was || was->client_terminal()) return;
   purged_.note(after, was->ns(), was->job_id());
   if (const auto node = after.node(was->node_id()); node && node->placeable()) free_capacity(*node, index);
 }

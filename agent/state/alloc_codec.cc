@@ -10,8 +10,9 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/fit.h"
 #include "agent/schema/node.pb.h"
-#include "agent/state/score_pack.h"
-#include "agent/state/wire_fields.h"
+#include "agent/state/encoding/carried_scores.h"
+#include "agent/state/encoding/score_pack.h"
+#include "agent/state/encoding/wire_fields.h"
 
 namespace steppe::state {
 namespace {
@@ -69,9 +70,10 @@ struct Naming {
 
 Naming naming_of(const JobSpec& spec, std::string_view group, std::string_view name) {
   Naming out;
-  const auto found = std::ranges::find(spec.groups, group);
-  if (found == spec.groups.end() || found - spec.groups.begin() >= Placement::kNoGroup) return out;
-  out.group = static_cast<uint16_t>(found - spec.groups.begin());
+  const auto name_at = [&](uint32_t at) { return std::string_view(spec.groups[at]); };
+  const auto found = std::ranges::lower_bound(spec.groups_by_name, group, {}, name_at);
+  if (found == spec.groups_by_name.end() || name_at(*found) != group || *found >= Placement::kNoGroup) return out;
+  out.group = static_cast<uint16_t>(*found);
   const std::optional<uint64_t> number = model::alloc_index(name);
   if (number.has_value() && *number < Placement::kNoIndex && model::alloc_name(spec.id, group, *number) == name) {
     out.index = static_cast<uint32_t>(*number);
@@ -153,26 +155,43 @@ struct AllocParts {
   }
 };
 
-schema::Allocation unpack_placement(std::string_view tail) {
+// Where the task states of an alloc that encode() wrote are, or belong: offset and size.
+std::pair<size_t, size_t> task_states_in(std::string_view encoded) {
+  constexpr int kNumber = schema::Allocation::kTaskStatesFieldNumber;
+  constexpr std::string_view kTag = "\xa2\x01";  // unknown fields come last, and may have any number
+  size_t begin = 0, size = 0;
+  WireFields fields(encoded);
+  for (WireField field; fields.next(field);) {
+    if (field.whole.starts_with(kTag)) size += field.whole.size();
+    else if (size == 0 && field.number < kNumber) begin += field.whole.size();
+    else break;
+  }
+  return {begin, size};
+}
+
+schema::Allocation unpack_placement(std::string_view tail, Scores scores = Scores::kExpanded) {
   auto group_size = load_le<uint32_t>(tail.data());
   auto size = load_le<uint32_t>(tail.data() + 4);
   auto fixed = decode<schema::Allocation>(tail.substr(kSizes + group_size, size));
   tail.remove_prefix(kSizes + group_size + size);
-  if (!tail.empty()) STEPPE_ASSERT(unpack_scores(tail, *fixed.mutable_metrics()));
+  if (tail.empty()) return fixed;
+
+  if (scores == Scores::kCarried) carry_scores(tail, *fixed.mutable_metrics());
+  else STEPPE_ASSERT(unpack_scores(tail, *fixed.mutable_metrics()));
   return fixed;
 }
 
 }  // namespace
 
 std::string encode(const google::protobuf::MessageLite& message) {
-  std::string bytes;
-  {
-    google::protobuf::io::StringOutputStream stream(&bytes);
+  std::string bytes(message.ByteSizeLong(), '\0');
+  auto* begin = reinterpret_cast<uint8_t*>(bytes.data());
+  google::protobuf::io::ArrayOutputStream stream(begin, static_cast<int>(bytes.size()));
+  if (!bytes.empty()) {
     google::protobuf::io::CodedOutputStream coded(&stream);
     coded.SetSerializationDeterministic(true);
-    STEPPE_ASSERT(message.SerializeToCodedStream(&coded));
+    message.SerializeWithCachedSizes(&coded);
   }
-  bytes.shrink_to_fit();
   return bytes;
 }
 
@@ -183,8 +202,21 @@ AllocDraft draft_of(const AllocRow& row) {
           row.modify_time};
 }
 
+AllocDraft draft_with_tasks_of(const AllocRow& row, const schema::Allocation& report) {
+  std::string others(row.tail());
+  const auto [old_begin, old_size] = task_states_in(others);
+  others.erase(old_begin, old_size);
+
+  std::string tasks = encode(report);
+  const auto [begin, size] = task_states_in(tasks);
+  tasks.erase(0, begin).resize(size);
+  return {row.placement, decode<schema::Allocation>(others), row.desired, row.client, row.modify_index, row.alloc_modify_index, row.modify_time, std::move(tasks)};
+}
+
 AllocRow* seal(const AllocDraft& draft) {
-  AllocRow* row = AllocRow::make(encode(draft.fields));
+  std::string tail = encode(draft.fields);
+  if (!draft.task_states.empty()) tail.insert(task_states_in(tail).first, draft.task_states);
+  AllocRow* row = AllocRow::make(tail);
   row->placement = Reclaimer::retain(draft.placement);
   row->modify_index = draft.modify_index;
   row->alloc_modify_index = draft.alloc_modify_index;
@@ -210,7 +242,8 @@ Result<> check_alloc(const schema::Allocation& alloc) {
 Placement* make_placement(schema::Allocation& alloc, JobSpec& spec, uint64_t create_index, int64_t create_time,
                           PortRange dynamic_ports) {
   const Naming naming = naming_of(spec, alloc.task_group(), alloc.name());
-  const std::string scores = alloc.has_metrics() ? pack_scores(*alloc.mutable_metrics()) : std::string();
+  std::string scores = alloc.has_metrics() ? take_carried_scores(*alloc.mutable_metrics()) : std::string();
+  if (scores.empty() && alloc.has_metrics()) scores = pack_scores(*alloc.mutable_metrics());
   schema::Allocation fixed;
   if (naming.index == Placement::kNoIndex) fixed.set_name(alloc.name());
   fixed.set_node_name(alloc.node_name());
@@ -328,9 +361,9 @@ std::string_view previous_allocation(const Placement& placement) {
   return wire_content(message_of(placement.tail()), schema::Allocation::kPreviousAllocationFieldNumber);
 }
 
-schema::Allocation decode_alloc(const AllocRow& row) {
+schema::Allocation decode_alloc(const AllocRow& row, Scores scores) {
   const Placement& p = *row.placement;
-  schema::Allocation alloc = unpack_placement(p.tail());
+  schema::Allocation alloc = unpack_placement(p.tail(), scores);
   STEPPE_ASSERT(alloc.MergeFromString(std::string(row.tail())));
   alloc.set_id(p.id.text());
   alloc.set_namespace_(p.spec->ns);

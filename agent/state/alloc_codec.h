@@ -5,7 +5,7 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/state/rows.h"
-#include "agent/state/wire_out.h"
+#include "agent/state/encoding/wire_out.h"
 #include "init/base/result.h"
 
 // Between an alloc as a message and its rows. For the parts of state/ only.
@@ -22,9 +22,12 @@ struct AllocDraft {
   uint64_t modify_index = 0;
   uint64_t alloc_modify_index = 0;
   int64_t modify_time = 0;
+  std::string task_states;  // encoded, where `fields` has none
 };
 
 AllocDraft draft_of(const AllocRow& row);
+// With the task states of `report`. They are most of a row, so the old ones are not decoded and the new ones not copied.
+AllocDraft draft_with_tasks_of(const AllocRow& row, const schema::Allocation& report);
 
 // The row of a draft, with its digest; it holds a reference to the placement.
 AllocRow* seal(const AllocDraft& draft);
@@ -62,7 +65,8 @@ PortRange dynamic_ports(const schema::Node& node);
 void take_changing_fields(const schema::Allocation& from, schema::Allocation& to);
 
 // The whole alloc, without its job.
-schema::Allocation decode_alloc(const AllocRow& row);
+enum class Scores : uint8_t { kExpanded, kCarried };  // carried_scores.h
+schema::Allocation decode_alloc(const AllocRow& row, Scores scores = Scores::kExpanded);
 schema::AllocatedResources decode_resources(const Placement& placement);
 std::string_view previous_allocation(const Placement& placement);  // empty: none
 std::string_view task_group(const Placement& placement);

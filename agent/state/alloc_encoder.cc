@@ -1,8 +1,8 @@
 #include "agent/state/alloc_encoder.h"
 
 #include "agent/state/alloc_codec.h"
-#include "agent/state/score_pack.h"
-#include "agent/state/wire_fields.h"
+#include "agent/state/encoding/score_pack.h"
+#include "agent/state/encoding/wire_fields.h"
 
 namespace steppe::state {
 namespace {
@@ -69,13 +69,16 @@ void encode_column(const AllocRow& row, int number, WireOut& out) {
 
 }  // namespace
 
-void encode_alloc(const AllocRow& row, WireOut& out) {
+void encode_alloc(const AllocRow& row, WireOut& out, WithMetrics metrics) {
   using Alloc = schema::Allocation;
   const auto [message, scores] = stored_parts(*row.placement);
   StoredFields fixed(message), changing(row.tail());
 
   for (int number = 1; number <= Alloc::kModifyTimeFieldNumber; ++number) {
-    if (number == Alloc::kMetricsFieldNumber && fixed.number() == number && !scores.empty()) {
+    const bool at_metrics = number == Alloc::kMetricsFieldNumber && fixed.number() == number;
+    if (at_metrics && metrics == WithMetrics::kNo) {
+      fixed.skip();
+    } else if (at_metrics && !scores.empty()) {
       encode_metrics(fixed.content(), scores, out);
       fixed.skip();
     }

@@ -55,6 +55,11 @@ Result<> Entry::check_plan_allocs(const schema::LogPlanApply& command) const {
     const schema::Job* job = alloc.has_job() ? &alloc.job() : command.has_job() ? &command.job() : nullptr;
     if (job != nullptr) {
       if (std::exchange(checked, job) == job) continue;
+      // A job without a type only names a version that the state has.
+      if (!job->has_type() && root().cluster_version >= kDenseLogVersion) {
+        if (find_spec({job->namespace_(), job->id(), job->version(), job->create_index(), job->job_modify_index()}) != nullptr) continue;
+        return refuse(Error(Code::kNotFound, "its version of the job is gone"));
+      }
       if (Result<> valid = check_job(*job); !valid.ok()) return refuse(std::move(valid));
       continue;
     }
@@ -198,10 +203,9 @@ Result<> Entry::run(const schema::LogAllocClientUpdate& command) {
 void Entry::update_from_client(const schema::Allocation& update) {
   const AllocRow* old = find_alloc(update.id());
   if (old == nullptr) return;  // collected meanwhile
-  AllocDraft draft = draft_of(*old);
+  AllocDraft draft = draft_with_tasks_of(*old, update);
   draft.client = *parse_client_status(update.client_status());
   draft.fields.set_client_description(update.client_description());
-  *draft.fields.mutable_task_states() = update.task_states();
   if (update.has_network_status()) *draft.fields.mutable_network_status() = update.network_status();
   if (update.alloc_states_size() > 0) *draft.fields.mutable_alloc_states() = update.alloc_states();
   if (update.has_deployment_status()) {

@@ -1,11 +1,12 @@
 #include <algorithm>
 #include <format>
+#include <numeric>
 
 #include "agent/model/validate.h"
 #include "agent/schema/job.pb.h"
 #include "agent/state/entry.h"
 #include "agent/state/job_key.h"
-#include "agent/state/wire_fields.h"
+#include "agent/state/encoding/wire_fields.h"
 
 namespace steppe::state {
 namespace {
@@ -69,6 +70,9 @@ JobSpec* make_spec(schema::Job&& job, uint64_t version, uint64_t create_index, u
   spec->periodic = job.has_periodic();
   spec->parameterized = job.has_parameterized_job() && !job.dispatched();
   for (const schema::TaskGroup& group : job.task_groups()) spec->groups.push_back(group.name());
+  spec->groups_by_name.resize(spec->groups.size());
+  std::iota(spec->groups_by_name.begin(), spec->groups_by_name.end(), 0);
+  std::ranges::stable_sort(spec->groups_by_name, {}, [&](uint32_t at) { return std::string_view(spec->groups[at]); });
   spec->bytes = encode(job);
   spec->digest = spec->compute_digest();
   return spec;

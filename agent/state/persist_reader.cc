@@ -8,10 +8,11 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/state/alloc_codec.h"
 #include "agent/state/alloc_loader.h"
+#include "agent/state/encoding/compression.h"
 #include "agent/state/entry.h"
 #include "agent/state/persist.h"
 #include "agent/state/persist_sections.h"
-#include "agent/state/record.h"
+#include "agent/state/encoding/record.h"
 #include "agent/state/writer.h"
 
 namespace steppe::state {
@@ -170,7 +171,7 @@ Result<> PersistReader::Progress::read_chunk(std::string_view header, std::strin
   uint32_t sum = crc32c(as_bytes(payload), crc32c(as_bytes(header.substr(0, 20))));
   if (sum != load_le<uint32_t>(header.data() + 20))
     return damaged(std::format("chunk {} fails its checksum", sequence));
-  if (format > kPersistFormat || section >= kSections) {
+  if (format > kCompressedChunkFormat || section >= kSections) {
     return Error(Code::kUnsupported, std::format("persisted state: format {} is newer than this program", format));
   }
   if (load_le<uint64_t>(header.data() + 12) != sequence) return damaged(std::format("chunk {} is missing", sequence));
@@ -178,6 +179,12 @@ Result<> PersistReader::Progress::read_chunk(std::string_view header, std::strin
   if (sequence == 0 && section != static_cast<uint16_t>(Section::kMeta)) return damaged("the beginning is missing");
   ++sequence;
   if (const auto kind = static_cast<Section>(section); kind != Section::kAllocs && kind != Section::kSpecs) allocs.flush();
+  Result<std::string> expanded = std::string();
+  if (format == kCompressedChunkFormat) {
+    expanded = expand(payload, kChunkLimit + kChunkTarget);
+    if (!expanded.ok()) return damaged(std::format("chunk {}: {}", sequence - 1, expanded.error().message()));
+    payload = *expanded;
+  }
   RecordIn records(payload);
   while (!records.done()) {
     std::string_view record = records.text();

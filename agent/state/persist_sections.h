@@ -4,6 +4,9 @@
 
 namespace steppe::state {
 
+// A chunk of this format has the payload of kPersistFormat, compressed (encoding/compression.h).
+inline constexpr uint16_t kCompressedChunkFormat = 2;
+
 // On disk: append only. A record of kSpecs may stand between the records of kJobs and kAllocs that use it.
 enum class Section : uint16_t {
   kMeta = 1,   // index, cluster version, index of each table

@@ -112,7 +112,7 @@ TEST(PersistReader, CutsAllocsOfEveryShapeToTheSameRows) {
     const std::optional<EncodedAlloc> cut = cut_alloc(direct.bytes(), *row.placement->spec, scratch);
     const auto& scores = alloc.metrics().score_meta_data();
     EXPECT_EQ(cut.has_value(), scores.empty() || scores.rbegin()->node_id() != "no UUID");
-    const std::optional<AllocId> replaced = replaced_alloc(follower.snapshot(), id);
+    const std::optional<AllocId> replaced = replaced_alloc(*follower.snapshot().alloc(id));
     EXPECT_EQ(replaced ? replaced->text() : "", alloc.previous_allocation());
     if (!cut) continue;
     cut->row->placement = Reclaimer::retain(cut->placement);

@@ -2,9 +2,10 @@
 #include <unordered_map>
 
 #include "agent/state/alloc_encoder.h"
+#include "agent/state/encoding/compression.h"
 #include "agent/state/persist.h"
 #include "agent/state/persist_sections.h"
-#include "agent/state/record.h"
+#include "agent/state/encoding/record.h"
 #include "agent/state/root.h"
 
 namespace steppe::state {
@@ -63,9 +64,13 @@ struct PersistWriter::Progress {
 
 void PersistWriter::Progress::close_chunk() {
   if (payload.empty()) return;
+  const bool dense = chunk_section == Section::kAllocs && root.cluster_version >= kDenseLogVersion;
+  const std::optional<std::string> frame = dense ? compress(payload) : std::nullopt;
+  if (frame) payload = *frame;
+
   std::string chunk(kChunkHeader, '\0');
   store_le(chunk.data(), static_cast<uint32_t>(payload.size()));
-  store_le(chunk.data() + 4, kPersistFormat);
+  store_le(chunk.data() + 4, frame ? kCompressedChunkFormat : kPersistFormat);
   store_le(chunk.data() + 6, static_cast<uint16_t>(chunk_section));
   store_le(chunk.data() + 8, root.cluster_version);
   store_le(chunk.data() + 12, sequence++);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "agent/state/counted.h"
+#include "agent/state/memory/row_heap.h"
 #include "agent/state/status.h"
 #include "agent/state/views.h"
 #include "init/base/bytes.h"
@@ -22,7 +23,7 @@ namespace steppe::state {
 template <class Self>
 struct Tailed : Counted {
   static Self* make(std::string_view tail) {
-    void* place = ::operator new(sizeof(Self) + tail.size());
+    void* place = allocate_row(sizeof(Self) + tail.size());
     auto* self = new (place) Self();
     self->tail_size_ = static_cast<uint32_t>(tail.size());
     if (!tail.empty()) std::memcpy(self->tail_begin(), tail.data(), tail.size());
@@ -32,7 +33,7 @@ struct Tailed : Counted {
     return {reinterpret_cast<const char*>(static_cast<const Self*>(this) + 1), tail_size_};
   }
   // Unsized: the tail is not in sizeof(Self).
-  static void operator delete(void* place) { ::operator delete(place); }
+  static void operator delete(void* place) { free_row(place); }
 
  private:
   char* tail_begin() { return reinterpret_cast<char*>(static_cast<Self*>(this) + 1); }
@@ -56,6 +57,7 @@ struct JobSpec final : Counted {
   bool periodic = false;
   bool parameterized = false;  // a template for dispatch, not a dispatched child
   std::vector<std::string> groups;
+  std::vector<uint32_t> groups_by_name;  // places in `groups`; derived
   std::string bytes;  // schema::Job
   uint64_t digest = 0;
 

@@ -33,7 +33,11 @@ void walk(const Rows<Row, Key>& rows, const Key& from, Order order, Visit visit)
 std::vector<AllocView> allocs_of(const Root& root, const Postings& postings, uint64_t owner,
                                  const std::function<bool(const AllocRow&)>& keep) {
   std::vector<AllocView> views;
-  each_of_owner(postings, root.allocs, owner, keep, [&](const AllocRow& row, uint32_t) { views.emplace_back(row); });
+  each_of_owner(postings, root.allocs, owner, [](const AllocRow&) { return true; }, [&](const AllocRow& row, uint32_t) { views.emplace_back(row); });
+
+  // In a large state each row and each placement is a miss of the cache. Short loops let the misses overlap.
+  for (const AllocView& view : views) __builtin_prefetch(&view.row().placement->node_id);
+  std::erase_if(views, [&](const AllocView& view) { return !keep(view.row()); });
   return views;
 }
 

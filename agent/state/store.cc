@@ -2,6 +2,7 @@
 
 #include <google/protobuf/arena.h>
 
+#include <algorithm>
 #include <format>
 #include <mutex>
 
@@ -57,12 +58,15 @@ class Retired {
 
 namespace {
 
-// How much an entry frees of what dropped snapshots held, beside what it replaced itself.
-constexpr size_t kFreedPerEntry = 512;
+// How much an entry frees of what dropped snapshots held, beside what it replaced itself. While a snapshot is held, a
+// changed row leaves its old version and the paths to it, which only later entries can free.
+constexpr size_t kFreedPerEntry = 512, kFreedPerChange = 16;
 
 template <class Command>
 Result<std::optional<Error>> run_as(Entry& entry, ByteView bytes) {
-  google::protobuf::Arena arena;
+  google::protobuf::ArenaOptions blocks;
+  blocks.start_block_size = blocks.max_block_size = std::clamp<size_t>(4 * bytes.size(), 1 << 10, 64 << 10);
+  google::protobuf::Arena arena(blocks);
   Command& command = *google::protobuf::Arena::CreateMessage<Command>(&arena);
   if (!command.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return Error(Code::kCorrupt,
@@ -132,6 +136,7 @@ Result<Outcome> Store::apply(uint64_t index, uint32_t log_type, ByteView command
   Outcome outcome;
   {
     Entry entry(*writer_, index, limits_, watches_.waiting() > 0);
+    writer_->collect_for(watches_);
     Result<std::optional<Error>> done = dispatch(entry, log_type, command);
     if (!done.ok()) return std::move(done).error().wrap(std::format("apply entry {}", index));
     outcome = std::move(entry.outcome());
@@ -142,7 +147,7 @@ Result<Outcome> Store::apply(uint64_t index, uint32_t log_type, ByteView command
   outcome.changes = writer_->take_changes();
   if (log_type == schema::LOG_ITEMS) stage(outcome.changes);
   size_t replaced = writer_->reclaimer().waiting() - waiting;
-  writer_->reclaimer().step(2 * replaced + kFreedPerEntry);
+  writer_->reclaimer().step(2 * replaced + kFreedPerChange * outcome.changes.size() + kFreedPerEntry);
   std::vector<WatchKey> keys = writer_->take_keys();
   watches_.fire(index, keys);
   return outcome;

@@ -15,7 +15,7 @@
 #include "agent/state/persist.h"
 #include "agent/state/root.h"
 #include "agent/state/sample_test.h"
-#include "agent/state/score_pack.h"
+#include "agent/state/encoding/score_pack.h"
 #include "agent/state/scrub.h"
 #include "agent/state/writer.h"
 

@@ -24,8 +24,10 @@ enum class Table : uint8_t {
 };
 inline constexpr size_t kTables = 12;
 // The newest cluster version that this program can serve: what it may propose and can apply. 2: the item table. 3: restoring a
-// saved state. A function, so that a test can link a program of the version after it.
+// saved state. 4: compressed log entries, and plans with packed scores. A function, so that a test can link a program of the
+// version after it.
 uint32_t newest_cluster_version();
+inline constexpr uint32_t kDenseLogVersion = 4;
 // How many of them a snapshot of that cluster version names: programs of its time refuse more.
 inline constexpr size_t tables_of(uint32_t cluster_version) { return cluster_version < 2 ? 11 : kTables; }
 

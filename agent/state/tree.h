@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "agent/state/counted.h"
+#include "agent/state/memory/row_heap.h"
 #include "agent/state/key_order.h"
 
 namespace steppe::state {
@@ -33,7 +34,7 @@ class Tree {
     void assign(int, const Values&, int) {}
   };
 
-  struct Node : Counted {
+  struct Node : Counted, InRowHeap {
     explicit Node(bool is_leaf) : leaf(is_leaf) {}
     uint16_t count = 0;
     bool leaf;

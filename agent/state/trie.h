@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "agent/state/counted.h"
+#include "agent/state/memory/row_heap.h"
 
 namespace steppe::state {
 
@@ -13,7 +14,7 @@ class Trie {
   static constexpr uint32_t kBits = 5;
   static constexpr uint32_t kWays = 1u << kBits;
 
-  struct Node final : Counted {
+  struct Node final : Counted, InRowHeap {
     std::array<Counted*, kWays> slots{};
 
    private:

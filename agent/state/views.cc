@@ -19,6 +19,7 @@ uint64_t JobSpecView::job_modify_index() const { return spec_->job_modify_index;
 JobType JobSpecView::type() const { return spec_->type; }
 int32_t JobSpecView::priority() const { return spec_->priority; }
 bool JobSpecView::stop() const { return spec_->stop; }
+std::string_view JobSpecView::encoded() const { return spec_->bytes; }
 schema::Job JobSpecView::decode() const { return state::decode<schema::Job>(spec_->bytes); }
 
 JobSpecView JobVersionView::spec() const { return JobSpecView(*row_->versions[position_].spec); }
@@ -45,6 +46,7 @@ uint64_t JobView::modify_index() const { return row_->modify_index; }
 uint64_t JobView::job_modify_index() const { return row_->spec().job_modify_index; }
 int64_t JobView::submit_time() const { return row_->spec().submit_time; }
 JobSpecView JobView::spec() const { return JobSpecView(row_->spec()); }
+size_t JobView::alloc_count() const { return row_->allocs; }
 uint64_t JobView::summary_modify_index() const { return row_->summary_modify_index; }
 uint64_t JobView::digest() const { return row_->digest; }
 schema::Job JobView::decode() const {

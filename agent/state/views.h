@@ -61,6 +61,7 @@ class JobSpecView {
   bool stop() const;
   // Whole, without what changes after registration: status, stable, modify index, tag.
   schema::Job decode() const;
+  std::string_view encoded() const;  // the same
 
  private:
   const JobSpec* spec_;
@@ -103,6 +104,7 @@ class JobView {
   schema::Job decode() const;
   schema::JobSummary summary() const;
   uint64_t summary_modify_index() const;
+  size_t alloc_count() const;  // with those of earlier jobs of the name
   uint64_t digest() const;  // of all that the row holds (digest.h)
 
  private:
@@ -132,6 +134,7 @@ class NodeView {
   uint64_t last_alloc_update_index() const;
   // With its SecretID: the writer that serves the API clears it.
   schema::Node decode() const;
+  const NodeRow& row() const { return *row_; }  // for the parts of state/ only
 
  private:
   const Root* root_;
@@ -172,6 +175,7 @@ class AllocView {
   // Ports, devices and cores of each task.
   schema::AllocatedResources decode_resources() const;
   schema::Allocation decode(WithJob with_job) const;
+  const AllocRow& row() const { return *row_; }  // for the parts of state/ only
 
  private:
   const AllocRow* row_;

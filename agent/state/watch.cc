@@ -56,18 +56,26 @@ Result<WatchToken> WatchHub::wait(std::vector<WatchKey> keys, Callback callback)
   auto repeated = std::ranges::unique(keys);
   keys.erase(repeated.begin(), repeated.end());
   uint64_t id = next_id_++;
-  for (const WatchKey& key : keys) by_key_[key].push_back(id);
+  for (const WatchKey& key : keys) waiters_like(key)[key.key].push_back(id);
   waits_.emplace(id, Wait{std::move(keys), std::move(callback)});
   return WatchToken(this, id);
+}
+
+WatchHub::Waiters& WatchHub::waiters_like(const WatchKey& key) {
+  return by_key_[static_cast<size_t>(key.table)][static_cast<size_t>(key.scope)];
+}
+
+bool WatchHub::watched(Table table, WatchKey::Scope scope) const {
+  return !by_key_[static_cast<size_t>(table)][static_cast<size_t>(scope)].empty();
 }
 
 void WatchHub::forget(uint64_t id) {
   auto found = waits_.find(id);
   if (found == waits_.end()) return;
   for (const WatchKey& key : found->second.keys) {
-    auto list = by_key_.find(key);
+    auto list = waiters_like(key).find(key.key);
     std::erase(list->second, id);
-    if (list->second.empty()) by_key_.erase(list);
+    if (list->second.empty()) waiters_like(key).erase(list);
   }
   waits_.erase(found);
 }
@@ -89,7 +97,7 @@ void WatchHub::fire(uint64_t index, const std::vector<WatchKey>& keys) {
   if (waits_.empty()) return;
   std::vector<uint64_t> ids;
   for (const WatchKey& key : keys) {
-    if (auto list = by_key_.find(key); list != by_key_.end()) {
+    if (auto list = waiters_like(key).find(key.key); list != waiters_like(key).end()) {
       ids.insert(ids.end(), list->second.begin(), list->second.end());
     }
   }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -8,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -79,6 +81,8 @@ class WatchHub {
   // Requires at least one key.
   Result<WatchToken> wait(std::vector<WatchKey> keys, Callback callback);
   size_t waiting() const { return waits_.size(); }
+  // Whether anybody waits for a key of this kind: the others need not be collected.
+  bool watched(Table table, WatchKey::Scope scope) const;
 
   // For the Store: an entry changed `keys`; or everything changed (a snapshot was restored).
   void fire(uint64_t index, const std::vector<WatchKey>& keys);
@@ -90,13 +94,17 @@ class WatchHub {
     std::vector<WatchKey> keys;
     Callback callback;
   };
+  using Waiters = std::unordered_map<std::string, std::vector<uint64_t>>;
+
+  Waiters& waiters_like(const WatchKey& key);
   void forget(uint64_t id);
   void run(uint64_t index, std::vector<uint64_t> ids);
 
   size_t limit_;
   uint64_t next_id_ = 1;
-  std::map<uint64_t, Wait> waits_;
-  std::map<WatchKey, std::vector<uint64_t>> by_key_;
+  std::unordered_map<uint64_t, Wait> waits_;
+  static constexpr size_t kScopes = static_cast<size_t>(WatchKey::Scope::kOfDeployment) + 1;
+  std::array<std::array<Waiters, kScopes>, kTables> by_key_;
 };
 
 }  // namespace steppe::state

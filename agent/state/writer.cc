@@ -46,16 +46,15 @@ std::unique_ptr<Writer> Writer::fork() {
 void Writer::begin(uint64_t index, bool collect_keys) {
   index_ = index;
   collect_keys_ = collect_keys;
+  hub_ = nullptr;
   changes_.clear();
   keys_.clear();
 }
 
 void Writer::touch(Table table, Change::Kind kind, const Uuid& id, std::string key) {
   root_.table_index[static_cast<size_t>(table)] = index_;
-  if (collect_keys_) {
-    keys_.push_back(WatchKey::whole(table));
-    keys_.push_back(key.empty() ? WatchKey::row(table, id) : WatchKey::row(table, key));
-  }
+  if (changes_.empty() || changes_.back().table != table) wake(WatchKey::whole(table));
+  if (watched(table, WatchKey::Scope::kRow)) wake(key.empty() ? WatchKey::row(table, id) : WatchKey::row(table, key));
   changes_.push_back({table, kind, id, std::move(key)});
 }
 
@@ -263,12 +262,12 @@ void Writer::erase_eval(const EvalRow& row) {
 // ---- allocs ----
 
 void Writer::wake_alloc(const AllocRow& row) {
-  if (!collect_keys_) return;
+  using enum WatchKey::Scope;
   const Placement& p = *row.placement;
-  wake(WatchKey::allocs_of_node(p.node_id));
-  wake_job(Table::kAllocs, *p.spec);
-  wake(WatchKey::allocs_of_eval(p.eval_id));
-  if (!p.deployment_id.nil()) wake(WatchKey::allocs_of_deployment(p.deployment_id));
+  if (watched(Table::kAllocs, kOfNode)) wake(WatchKey::allocs_of_node(p.node_id));
+  if (watched(Table::kAllocs, kOfJob)) wake_job(Table::kAllocs, *p.spec);
+  if (watched(Table::kAllocs, kOfEval)) wake(WatchKey::allocs_of_eval(p.eval_id));
+  if (watched(Table::kAllocs, kOfDeployment) && !p.deployment_id.nil()) wake(WatchKey::allocs_of_deployment(p.deployment_id));
 }
 
 void Writer::index_alloc(const AllocRow& row, uint32_t ordinal) {
@@ -294,10 +293,12 @@ void Writer::unindex_alloc(const AllocRow& row, uint32_t ordinal) {
 void Writer::put_alloc(AllocRow* row) {
   const uint32_t* known = root_.allocs.keys.find(row->placement->id);
   uint32_t ordinal = known != nullptr ? *known : alloc_ordinals_.take();
+  bool same_usage = false;
   if (known != nullptr) {
     const AllocRow* old = root_.allocs.at(ordinal);
     digest(Table::kAllocs) -= old->digest;
-    count_usage(*old, -1);
+    same_usage = old->placement == row->placement && client_terminal(old->client) == client_terminal(row->client);
+    if (!same_usage) count_usage(*old, -1);
     if (old->placement != row->placement) {
       unindex_alloc(*old, ordinal);
       index_alloc(*row, ordinal);
@@ -309,7 +310,7 @@ void Writer::put_alloc(AllocRow* row) {
   }
   digest(Table::kAllocs) += row->digest;
   root_.allocs.rows.set(reclaimer_, ordinal, row);
-  count_usage(*row, +1);
+  if (!same_usage) count_usage(*row, +1);
   touch(Table::kAllocs, Change::Kind::kUpsert, row->placement->id, {});
   wake_alloc(*row);
 }

@@ -48,6 +48,8 @@ class Writer {
 
   // Begins an entry. Watch keys are collected only when somebody waits.
   void begin(uint64_t index, bool collect_keys);
+  // Of this entry's keys for rows and allocs, only the kinds that `hub` has waiters for are collected.
+  void collect_for(const WatchHub& hub) { hub_ = &hub; }
   uint64_t index() const { return index_; }
   std::vector<Change> take_changes() { return std::move(changes_); }
   std::vector<WatchKey> take_keys() { return std::move(keys_); }
@@ -85,6 +87,9 @@ class Writer {
   void wake(WatchKey key) {
     if (collect_keys_) keys_.push_back(std::move(key));
   }
+  bool watched(Table table, WatchKey::Scope scope) const {
+    return collect_keys_ && (hub_ == nullptr || hub_->watched(table, scope));
+  }
   void wake_job(Table table, const JobSpec& spec);
   void wake_alloc(const AllocRow& row);
   uint64_t& digest(Table table) { return root_.digests[static_cast<size_t>(table)]; }
@@ -100,6 +105,7 @@ class Writer {
   Ordinals node_ordinals_, job_ordinals_, eval_ordinals_, alloc_ordinals_, deployment_ordinals_, pool_ordinals_, item_ordinals_;
   uint64_t index_ = 0;
   bool collect_keys_ = false;
+  const WatchHub* hub_ = nullptr;
   std::vector<Change> changes_;
   std::vector<WatchKey> keys_;
 };

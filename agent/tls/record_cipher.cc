@@ -29,7 +29,6 @@ constexpr std::array kCipherSuites{
 };
 
 unsigned char* octets(char* text) { return reinterpret_cast<unsigned char*>(text); }
-const unsigned char* octets(const char* text) { return reinterpret_cast<const unsigned char*>(text); }
 
 // The connections of a thread share one context, keyed anew for each record. That takes less time than fetching an idle
 // connection's own from memory, and saves 2 KiB for each.
@@ -152,7 +151,7 @@ Result<RecordCipher::Opened> RecordCipher::open(std::string_view record, char* s
     return Error(Code::kIo, "TLS: a record of a wrong length");
 
   const int inner = static_cast<int>(record.size() - kRecordHeader) - kTagSize;
-  const unsigned char* header = octets(record.data());
+  const unsigned char* header = reinterpret_cast<const unsigned char*>(record.data());
   const unsigned char* body = header + kRecordHeader;
   auto* tag = const_cast<unsigned char*>(body + inner);
   EVP_CIPHER_CTX* context = cipher_context(suite_);

@@ -8,6 +8,7 @@
 #include "agent/raft/node.h"
 #include "agent/scheduler/plan_check.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/state/store.h"
@@ -325,15 +326,19 @@ class StaleAllocs final : public Before {
  public:
   using Before::Before;
   io::Task<Reply> call(Method method, const Message& request, CallContext context) override {
-    if (method == Method::kNodeGetClientAllocs) return stale(real_, request, std::move(context));
+    if (method == Method::kNodeGetClientAllocs)
+      return stale<schema::NodeSpecificRequest>(real_, method, request, std::move(context));
+    if (method == Method::kNodeAllocChanges)
+      return stale<schema::AllocChangesRequest>(real_, method, request, std::move(context));
     return real_.call(method, request, std::move(context));
   }
 
  private:
-  static io::Task<Reply> stale(endpoint::Caller& real, const Message& request, CallContext context) {
-    const auto changed = copy_of<schema::NodeSpecificRequest>(request);
+  template <class Request>
+  static io::Task<Reply> stale(endpoint::Caller& real, Method method, const Message& request, CallContext context) {
+    const auto changed = copy_of<Request>(request);
     changed->mutable_query()->set_allow_stale(true);
-    co_return co_await real.call(Method::kNodeGetClientAllocs, *changed, std::move(context));
+    co_return co_await real.call(method, *changed, std::move(context));
   }
 };
 
@@ -342,7 +347,8 @@ class KeptIndex final : public Before {
  public:
   using Before::Before;
   io::Task<Reply> call(Method method, const Message& request, CallContext context) override {
-    if (method == Method::kNodeHistory) co_return Error(Code::kUnsupported, "no history");
+    if (method == Method::kNodeHistory || method == Method::kNodeAllocChanges)
+      co_return Error(Code::kUnsupported, "no history");
     if (method != Method::kNodeGetClientAllocs) co_return co_await real_.call(method, request, std::move(context));
     const auto changed = copy_of<schema::NodeSpecificRequest>(request);
     highest_ = std::max(highest_, changed->query().min_query_index());

@@ -103,8 +103,33 @@ io::Task<Result<ServerLink::Registered>> EndpointLink::update_status(std::string
   co_return heard(**reply);
 }
 
+// False: something has changed, and only the whole list says what.
+io::Task<Result<bool>> EndpointLink::await_changes(std::string node_id, std::string secret, io::Deadline deadline) {
+  schema::AllocChangesRequest request;
+  request.mutable_query()->set_region(region_);
+  request.mutable_query()->set_min_query_index(allocs_.listed().index);
+  request.mutable_query()->set_max_query_time_ns(kLongestQuery.count());
+  request.set_node_id(node_id);
+  request.set_secret_id(secret);
+  request.set_digest(allocs_.digest());
+  auto reply = co_await caller_.call<endpoint::Method::kNodeAllocChanges>(request, context(std::move(deadline), secret));
+  if (!reply.ok()) co_return Error(reply.error());
+  if (allocs_.apply(*std::move(reply))) co_return true;
+
+  allocs_ = {};
+  co_return false;
+}
+
 io::Task<Result<ServerLink::AllocIndexes>> EndpointLink::get_client_allocs(std::string node_id, std::string secret,
                                                                            uint64_t min_index, io::Deadline deadline) {
+  allocs_.drop_received();
+  if (min_index != 0 && min_index == allocs_.listed().index) {
+    const Result<bool> followed = co_await await_changes(node_id, secret, deadline);
+    if (followed.ok() && *followed) co_return allocs_.listed();
+    if (followed.ok()) min_index = 0;
+    else if (followed.error().code() != Code::kUnsupported) co_return followed.error();  // older servers have only the whole list
+  }
+
   schema::NodeSpecificRequest request;
   request.mutable_query()->set_region(region_);
   request.mutable_query()->set_min_query_index(min_index);
@@ -113,11 +138,8 @@ io::Task<Result<ServerLink::AllocIndexes>> EndpointLink::get_client_allocs(std::
   request.set_secret_id(secret);
   auto reply = co_await caller_.call<endpoint::Method::kNodeGetClientAllocs>(request, context(std::move(deadline), secret));
   if (!reply.ok()) co_return Error(reply.error());
-  AllocIndexes out;
-  out.index = (*reply)->meta().index();
-  for (const auto& [id, index] : (*reply)->allocs()) out.allocs[id] = index;
-  for (const auto& [id, token] : (*reply)->migrate_tokens()) out.disk_tokens[id] = token;
-  co_return out;
+  allocs_.replace(**reply);
+  co_return allocs_.listed();
 }
 
 io::Task<Result<std::vector<std::unique_ptr<schema::Allocation>>>> EndpointLink::get_allocs(std::string secret,
@@ -126,10 +148,15 @@ io::Task<Result<std::vector<std::unique_ptr<schema::Allocation>>>> EndpointLink:
   schema::AllocsGetRequest request;
   request.mutable_query()->set_region(region_);
   request.set_secret_id(secret);
-  for (std::string& id : ids) request.add_alloc_ids(std::move(id));
+  std::vector<std::unique_ptr<schema::Allocation>> out;
+  for (std::string& id : ids) {
+    if (auto alloc = allocs_.received(id)) out.push_back(std::move(alloc));
+    else request.add_alloc_ids(std::move(id));
+  }
+  if (request.alloc_ids().empty()) co_return out;
+
   auto reply = co_await caller_.call<endpoint::Method::kAllocGetAllocs>(request, context(std::move(deadline), secret));
   if (!reply.ok()) co_return Error(reply.error());
-  std::vector<std::unique_ptr<schema::Allocation>> out;
   for (schema::Allocation& alloc : *(*reply)->mutable_allocs()) {
     out.push_back(std::make_unique<schema::Allocation>(std::move(alloc)));
   }

@@ -2,6 +2,7 @@
 
 #include <functional>
 
+#include "agent/client/link/alloc_list.h"
 #include "agent/client/link/server_link.h"
 #include "agent/client/link/workload_link.h"
 #include "agent/endpoint/caller.h"
@@ -44,6 +45,7 @@ class EndpointLink final : public ServerLink, public WorkloadLink {
 
  private:
   io::Task<Result<>> introduce(const schema::Node& node, io::Deadline deadline);
+  io::Task<Result<bool>> await_changes(std::string node_id, std::string secret, io::Deadline deadline);
   Registered heard(const schema::NodeUpdateReply& reply);
   endpoint::CallContext context(io::Deadline deadline, const std::string& secret) const;
 
@@ -51,6 +53,7 @@ class EndpointLink final : public ServerLink, public WorkloadLink {
   io::Loop& home_;
   std::string region_;
   std::vector<std::string> servers_;
+  AllocList allocs_;
   std::string untold_;  // the status description of the last registration, until a heartbeat has made it a node event
 };
 

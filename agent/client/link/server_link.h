@@ -50,11 +50,13 @@ class ServerLink {
   virtual io::Task<Result<Registered>> update_status(std::string node_id, std::string secret, std::string status,
                                                      io::Deadline deadline) = 0;
 
-  // Ids of this node's allocs and when each last changed for the client. Waits while the index is `min_index` or less.
+  // Ids of this node's allocs and when each last changed for the client. `min_index` is that of the last answer, and
+  // waits for a change; 0 does not wait.
   struct AllocIndexes {
     uint64_t index = 0;
     std::map<std::string, uint64_t> allocs;
     std::map<std::string, std::string> disk_tokens = {};  // of those that are to fetch a disk from another node
+    bool same_history = false;  // the list has grown out of the last one, so history() would say nothing new
   };
   virtual io::Task<Result<AllocIndexes>> get_client_allocs(std::string node_id, std::string secret, uint64_t min_index,
                                                            io::Deadline deadline) = 0;

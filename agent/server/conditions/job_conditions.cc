@@ -11,6 +11,7 @@
 #include "agent/server/conditions/task_diagnosis.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/row_facts.h"
 
 namespace steppe::conditions {
 namespace {
@@ -88,7 +89,7 @@ class JobExamination {
     if (serves) ++serving_[std::string(view.task_group())];
     if (changed_at <= history_.index && !history_.suspects.contains(view.id())) return;
 
-    const schema::Allocation alloc = view.decode(state::WithJob::kNo);
+    const schema::Allocation alloc = state::alloc_with_carried_scores(view);
     const bool tasks_fail = examine_tasks(alloc);
     const bool checks_fail = serves && examine_checks(alloc);
     if (tasks_fail || checks_fail) suspects_.insert(view.id());

@@ -7,6 +7,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/options.pb.h"
 #include "agent/schema/readable.h"
+#include "agent/server/core/compressed_entry.h"
 #include "agent/server/core/off_loop.h"
 #include "init/base/assert.h"
 
@@ -52,6 +53,8 @@ io::Task<endpoint::Outcome<state::Outcome>> Commands::propose(uint32_t log_type,
   if (entry.size() > kMaxCommand.count) {
     co_return endpoint::too_large(std::format("the change needs {} bytes of log, at most {} are allowed", entry.size(), kMaxCommand.count));
   }
+  const bool of_allocs = log_type == schema::LOG_PLAN_APPLY || log_type == schema::LOG_ALLOC_CLIENT_UPDATE;
+  if (of_allocs && store_.snapshot().cluster_version() >= state::kDenseLogVersion) entry = compress_entry(std::move(entry));
   const MonoTime began = loop_.now();
   Waiting waiting;
   waiting_.emplace(id, &waiting);
@@ -86,14 +89,17 @@ Result<> Commands::apply(uint64_t log_index, ByteView entry) {
     progressed_.pulse();
     return {};
   }
-  if (entry.size() < kEntryHeader || load_le<uint32_t>(entry.data()) != kEntryFormat) {
+  const uint32_t format = entry.size() < kEntryHeader ? 0 : load_le<uint32_t>(entry.data());
+  if (format != kEntryFormat && format != kCompressedEntryFormat) {
     return Error(Code::kCorrupt, std::format("log entry {}: unknown format", index));
   }
+  Result<std::string> expanded = format == kEntryFormat ? Result<std::string>(std::string()) : command_of_compressed(entry);
+  if (!expanded.ok()) return std::move(expanded).error().wrap(std::format("log entry {}", index));
   const auto log_type = load_le<uint32_t>(entry.data() + 4);
   const auto id = load_le<uint64_t>(entry.data() + 8);
   const MonoTime began = loop_.now();
   const state::Snapshot before = store_.snapshot();
-  auto outcome = store_.apply(index, log_type, entry.subspan(kEntryHeader));
+  auto outcome = store_.apply(index, log_type, format == kEntryFormat ? entry.subspan(kEntryHeader) : as_bytes(*expanded));
   if (!outcome.ok()) return std::move(outcome).error().wrap(std::format("log entry {}", index));
   if (const uint32_t version = store_.snapshot().cluster_version(); version > state::newest_cluster_version()) {
     return Error(Code::kUnsupported, std::format("the cluster has version {}, this program knows {} at most: start a newer one", version, state::newest_cluster_version()));

@@ -46,6 +46,7 @@ class EventFilter {
   }
 
   bool wants(const StateEvent& event) const { return wants(event, "*") || wants(event, std::string(event.topic)); }
+  bool wants_allocs() const { return wanted_.contains("*") || wanted_.contains("Allocation"); }
 
   // One topic that the caller may read is enough: events of the others are left out.
   bool admits(const endpoint::Call& call) const {
@@ -121,7 +122,8 @@ std::string write_entry(const EventLog::Entry& entry, const EventFilter& filter,
   writer.unsigned_integer(entry.index);
   writer.key("Events");
   writer.begin_array();
-  for (const StateEvent& event : events_of(entry)) {
+  for (const StateEvent& event :
+       events_of(entry, filter.wants_allocs() ? AllocEvents::kIncluded : AllocEvents::kLeftOut)) {
     if (!may_see_event(call, event) || !filter.wants(event)) continue;
     write_event(entry, event, writer);
     any = true;

@@ -1,8 +1,10 @@
 #include "agent/server/events/event_log.h"
 
 #include <algorithm>
-#include <map>
+#include <memory_resource>
 #include <optional>
+#include <ranges>
+#include <unordered_set>
 #include <utility>
 
 #include "agent/catalog/catalog.h"
@@ -15,6 +17,7 @@
 #include "agent/server/core/stubs.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/server/tenancy/variable_rules.h"
+#include "agent/state/row_facts.h"
 #include "agent/volumes/rows.h"
 #include "init/base/or_default.h"
 
@@ -77,6 +80,25 @@ bool makes_events(const Change& change, uint32_t log_type) {
   if (log_type == schema::LOG_GC_REAP) return table == Table::kJobs && change.kind == Change::Kind::kDelete;
   return table == Table::kJobs || table == Table::kEvals || table == Table::kAllocs || table == Table::kDeployments ||
          table == Table::kNodes || table == Table::kNodePools;
+}
+
+// One change for each row that makes events, in the order of their last touches.
+std::vector<Change> last_touches(const state::Outcome& outcome) {
+  const auto hash = [](const Change* change) {
+    return std::hash<std::string_view>()(change->key.empty() ? as_text(change->id.bytes) : change->key);
+  };
+  const auto same_row = [](const Change* a, const Change* b) {
+    return a->table == b->table && a->id == b->id && a->key == b->key;
+  };
+  std::pmr::monotonic_buffer_resource memory;
+  std::pmr::unordered_set<const Change*, decltype(hash), decltype(same_row)> seen(outcome.changes.size(), &memory);
+
+  std::vector<Change> last;
+  for (const Change& change : outcome.changes | std::views::reverse) {
+    if (seen.insert(&change).second && makes_events(change, outcome.log_type)) last.push_back(change);
+  }
+  std::ranges::reverse(last);
+  return last;
 }
 
 template <class T>
@@ -247,18 +269,16 @@ void EventLog::applied(const state::Snapshot& before, const state::Snapshot& aft
   }
   const std::string_view type = type_of_command(outcome.log_type);
   if (type.empty() && outcome.log_type != schema::LOG_ITEMS) return;
-  auto entry = std::make_shared<Entry>(Entry{.index = outcome.index, .type = type, .before = before, .after = after});
-  std::map<std::pair<Table, std::pair<Uuid, std::string>>, size_t> last;
-  for (size_t i = 0; i < outcome.changes.size(); ++i) {
-    const Change& change = outcome.changes[i];
-    last[{change.table, {change.id, change.key}}] = i;
-  }
-  for (size_t i = 0; i < outcome.changes.size(); ++i) {
-    const Change& change = outcome.changes[i];
-    if (makes_events(change, outcome.log_type) && last.at({change.table, {change.id, change.key}}) == i)
-      entry->changes.push_back(change);
-  }
+  auto entry = std::make_shared<Entry>(Entry{.index = outcome.index, .type = type});
+  entry->changes = last_touches(outcome);
   if (entry->changes.empty()) return;
+
+  std::vector<AllocId> allocs;
+  for (const Change& change : entry->changes) {
+    if (change.table == Table::kAllocs) allocs.emplace_back(change.id);
+  }
+  entry->before = state::with_only_allocs(before, {});
+  entry->after = state::with_only_allocs(after, allocs);
   entries_.push_back(std::move(entry));
   if (entries_.size() > kept_) {
     dropped_ = entries_.front()->index;
@@ -273,9 +293,10 @@ std::shared_ptr<const EventLog::Entry> EventLog::next(uint64_t from_index, bool&
   return at == entries_.end() ? nullptr : *at;
 }
 
-std::vector<StateEvent> events_of(const EventLog::Entry& entry) {
+std::vector<StateEvent> events_of(const EventLog::Entry& entry, AllocEvents allocs) {
   std::vector<StateEvent> events;
   for (const Change& change : entry.changes) {
+    if (change.table == Table::kAllocs && allocs == AllocEvents::kLeftOut) continue;
     if (change.table == Table::kItems && state::kind_of_item(change.key) == kServiceItems)
       add_service_events(entry, change, events);
     else if (std::optional<StateEvent> event = event_of(entry, change)) events.push_back(*std::move(event));

@@ -27,8 +27,8 @@ class EventLog {
   struct Entry {
     uint64_t index = 0;
     std::string_view type;  // "JobRegistered"; empty: each event has its own
-    state::Snapshot before;
-    state::Snapshot after;
+    state::Snapshot before;  // without allocs
+    state::Snapshot after;  // with the allocs of `changes` only
     std::vector<state::Change> changes;  // one for each row, in the order of the last touch
   };
 
@@ -62,6 +62,7 @@ struct StateEvent {
 
 // The events of an entry. Of what garbage collection removes, only jobs make one. No event holds a
 // token's secret, a variable's items or the id of a lock.
-std::vector<StateEvent> events_of(const EventLog::Entry& entry);
+enum class AllocEvents : uint8_t { kIncluded, kLeftOut };  // one entry may have thousands
+std::vector<StateEvent> events_of(const EventLog::Entry& entry, AllocEvents allocs = AllocEvents::kIncluded);
 
 }  // namespace steppe::server

@@ -1,12 +1,15 @@
 #include <algorithm>
 #include <format>
+#include <map>
 #include <set>
+#include <unordered_map>
 #include <utility>
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/off_loop.h"
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
 #include "agent/server/jobs/job_endpoint.h"
@@ -21,6 +24,8 @@ using state::WatchKey;
 
 namespace {
 
+constexpr size_t kMostAllocsOnLoop = 20'000;
+
 // Keys that rise from the newest to the oldest.
 std::string newest_first(uint64_t modify_index) { return std::format("{:020}", UINT64_MAX - modify_index); }
 std::string newest_first_token(std::string_view token) { return newest_first(parse_uint(token).value_or(0)); }
@@ -28,7 +33,10 @@ std::string newest_first_token(std::string_view token) { return newest_first(par
 // A job's state in short. Notes the highest index that it is made of.
 class StatusWriter {
  public:
-  StatusWriter(const Snapshot& snapshot, uint64_t& index) : snapshot_(snapshot), index_(index) {}
+  StatusWriter(const Snapshot& snapshot, int64_t max_allocs, uint64_t& index)
+      : snapshot_(snapshot),
+        counts_only_(max_allocs > 0 && std::cmp_greater(snapshot.alloc_count(), max_allocs)),
+        index_(index) {}
 
   void write(const state::JobView& view, schema::JobStatusesJob& out) {
     const schema::Job job = view.decode();
@@ -57,15 +65,43 @@ class StatusWriter {
       }
       return;
     }
-    for (const state::AllocView& alloc : snapshot_.allocs_by_job(view.ns(), view.id(), state::Incarnation::kAny)) {
-      write(alloc, *out.add_allocs());
+    const auto allocs = snapshot_.allocs_by_job(view.ns(), view.id(), state::Incarnation::kAny);
+    if (counts_only_) {
+      count(allocs, out);
+    } else {
+      for (const state::AllocView& alloc : allocs) write(alloc, *out.add_allocs());
     }
     if (const auto latest = snapshot_.latest_deployment(view.ns(), view.id()))
       write(*latest, *out.mutable_latest_deployment());
   }
 
+  void write_nodes(schema::JobStatusesReply& reply) const {
+    reply.clear_node_allocs();
+    for (const auto& [node, live] : on_node_) (*reply.mutable_node_allocs())[node.text()] = live;
+  }
+
  private:
+  struct NodeHash {
+    size_t operator()(const NodeId& id) const { return std::hash<std::string_view>()(as_text(id.bytes)); }
+  };
+
   void note(uint64_t index) { index_ = std::max(index_, index); }
+
+  void count(const std::vector<state::AllocView>& allocs, schema::JobStatusesJob& out) {
+    std::map<std::pair<state::ClientStatus, uint64_t>, int64_t> counts;
+    for (const state::AllocView& alloc : allocs) {
+      note(alloc.modify_index());
+      ++counts[{alloc.client_status(), alloc.job().version()}];
+      if (!alloc.client_terminal()) ++on_node_[alloc.node_id()];
+    }
+
+    for (const auto& [kind, number] : counts) {
+      schema::JobAllocCount& one = *out.add_alloc_counts();
+      one.set_client_status(std::string(state::text(kind.first)));
+      one.set_job_version(kind.second);
+      one.set_count(number);
+    }
+  }
 
   void write(const state::AllocView& view, schema::JobStatusesAlloc& out) {
     note(view.modify_index());
@@ -101,12 +137,26 @@ class StatusWriter {
   }
 
   const Snapshot& snapshot_;
+  const bool counts_only_;
   uint64_t& index_;
+  std::unordered_map<NodeId, int64_t, NodeHash> on_node_;
 };
+
+// Returns the highest index of what it wrote.
+uint64_t write_statuses(const Snapshot& snapshot, const std::vector<state::JobView>& jobs, int64_t max_allocs,
+                        schema::JobStatusesReply& reply) {
+  uint64_t index = 0;
+  StatusWriter writer(snapshot, max_allocs, index);
+  reply.clear_jobs();
+  for (const state::JobView& job : jobs) writer.write(job, *reply.add_jobs());
+  writer.write_nodes(reply);
+  return index;
+}
 
 }  // namespace
 
-// Jobs that changed last come first. The answer's index is that of what it shows: changes of other jobs wake nobody.
+// Jobs that changed last come first. The answer's index is that of what it shows, so changes of other jobs wake nobody,
+// unless it shows too many allocs to look at after each change.
 io::Task<Outcome<>> JobEndpoint::statuses(const schema::JobStatusesRequest& request, const Call& call,
                                           schema::JobStatusesReply& reply) {
   std::set<std::pair<std::string, std::string>> only;
@@ -115,9 +165,9 @@ io::Task<Outcome<>> JobEndpoint::statuses(const schema::JobStatusesRequest& requ
   }
   const bool everywhere = call.space() == "*" || !only.empty();
   size_t shown = 0;
-  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {WatchKey::whole(Table::kJobs), WatchKey::whole(Table::kAllocs), WatchKey::whole(Table::kDeployments)};
-    reply.clear_jobs();
+  std::vector<state::JobView> paged;
+  const auto choose = [&](const Snapshot& snapshot) -> Outcome<> {
+    paged.clear();
     STEPPE_TRY(Page page, Page::open(request.query(), *schema::Job::descriptor(), newest_first_token));
     std::vector<state::JobView> jobs;
     snapshot.each_job("", state::Order::kForward, [&](const state::JobView& job) {
@@ -128,23 +178,36 @@ io::Task<Outcome<>> JobEndpoint::statuses(const schema::JobStatusesRequest& requ
     });
     std::ranges::stable_sort(jobs, std::greater(), &state::JobView::modify_index);
     if (page.reverse()) std::ranges::reverse(jobs);
-    uint64_t index = 0;
-    StatusWriter writer(snapshot, index);
     for (const state::JobView& job : jobs) {
       const std::string token = std::to_string(job.modify_index());
-      if (page.take(newest_first(job.modify_index()), token, [&] { return job.decode(); })) {
-        writer.write(job, *reply.add_jobs());
-      }
+      if (page.take(newest_first(job.modify_index()), token, [&] { return job.decode(); })) paged.push_back(job);
       if (page.done()) break;
     }
-    STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
-    const auto count = static_cast<size_t>(reply.jobs_size());
-    // A job that is gone shows in no other's index.
-    if (count < shown || count == 0) index = snapshot.table_index(Table::kJobs);
-    shown = count;
-    return index;
+    return page.finish(reply.mutable_meta());
   };
-  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+
+  Snapshot large;  // whose jobs are still to be written
+  auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {WatchKey::whole(Table::kJobs), WatchKey::whole(Table::kAllocs), WatchKey::whole(Table::kDeployments)};
+    STEPPE_TRY_VOID(choose(snapshot));
+    const size_t shown_before = std::exchange(shown, paged.size());
+
+    size_t allocs = 0;
+    for (const state::JobView& job : paged) allocs += job.alloc_count();
+    large = allocs > kMostAllocsOnLoop ? snapshot : Snapshot();
+    if (large)
+      return std::max({snapshot.table_index(Table::kJobs), snapshot.table_index(Table::kAllocs),
+                       snapshot.table_index(Table::kDeployments)});
+
+    const uint64_t index = write_statuses(snapshot, paged, request.max_allocs(), reply);
+    // A job that is gone shows in no other's index.
+    return shown < shown_before || shown == 0 ? snapshot.table_index(Table::kJobs) : index;
+  };
+  STEPPE_CO_TRY_VOID(co_await answer(core_, request.query(), call, reply.mutable_meta(), look));
+
+  auto write = [&] { return write_statuses(large, paged, request.max_allocs(), reply); };
+  if (large) (void)co_await run_by_size(core_, SIZE_MAX, write);
+  co_return Outcome<>();
 }
 
 }  // namespace steppe::server

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <format>
+#include <map>
 
+#include "agent/schema/api.pb.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/server/test_cluster.h"
 
@@ -55,6 +57,43 @@ TEST(LargeJob, WaitsForThePoolWhileSmallOnesGoOn) {
   cluster.add_node();
   cluster.run_for(std::chrono::seconds(5));
   EXPECT_FALSE(cluster.allocs("large").empty()) << "the blocked evaluation is woken";
+}
+
+TEST(LargeJob, StatusesCountItsAllocsWhenTheyAreTooManyToList) {
+  TestCluster cluster;
+  const std::string node = cluster.add_node();
+  cluster.call<Method::kJobRegister>(registration(test_job("many", 5, "batch")));
+  cluster.settle();
+  cluster.report(node, cluster.allocs("many").at(0).id(), "complete");
+
+  schema::JobStatusesRequest request;
+  request.set_max_allocs(5);
+  EXPECT_EQ(cluster.call<Method::kJobStatuses>(request).jobs(0).allocs_size(), 5);
+
+  request.set_max_allocs(4);
+  const auto reply = cluster.call<Method::kJobStatuses>(request);
+  std::map<std::string, int64_t> counts;
+  for (const auto& one : reply.jobs(0).alloc_counts()) counts[one.client_status()] = one.count();
+  EXPECT_EQ(counts, (std::map<std::string, int64_t>{{"complete", 1}, {"pending", 4}}));
+  EXPECT_TRUE(reply.jobs(0).allocs().empty());
+  EXPECT_EQ(reply.node_allocs().at(node), 4);
+}
+
+TEST(LargeJob, IsNotRepeatedInItsPlanWhichIsRefusedOnceTheJobIsGone) {
+  TestCluster cluster;
+  cluster.make_keys();
+  cluster.add_node();
+  cluster.call<Method::kJobRegister>(registration(job_of_groups(200)));
+  cluster.settle();
+  EXPECT_EQ(cluster.allocs("large").at(0).job().task_groups_size(), 200);
+
+  const auto plan = std::ranges::find_if(cluster.log.entries, [](const std::string& entry) {
+    return load_le<uint32_t>(entry.data() + 4) == schema::LOG_PLAN_APPLY;
+  });
+  TestCluster without_job;
+  without_job.make_keys();
+  ASSERT_TRUE(without_job.server->apply(1000, as_bytes(*plan)).ok());
+  EXPECT_EQ(without_job.snapshot().alloc_count(), 0U);
 }
 
 TEST(LargeJob, IsValidatedPlannedAndRegisteredLikeASmallOne) {

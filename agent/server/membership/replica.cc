@@ -19,6 +19,11 @@
 namespace steppe::server {
 namespace {
 
+// Entries free a little each. What a long reader has held would stay in a cluster that writes nothing.
+io::Task<void> free_old_versions(state::Store& store, io::Loop& loop, std::stop_token stop) {
+  while ((co_await io::sleep_for(loop, std::chrono::seconds(5), stop)).ok()) co_await free_replaced_state(store, loop);
+}
+
 // A copy of the directory is no way back: it has forgotten votes and acknowledged writes, and may win an election without them.
 Error with_way_back(const Error& error) {
   if (error.code() != Code::kCorrupt) return error;
@@ -258,6 +263,7 @@ io::Task<Result<>> Replica::begin() {
   scope_.spawn(keys_->fetch_missing(scope_.token()));
   scope_.spawn(watch_membership());
   scope_.spawn(watch_trouble());
+  scope_.spawn(free_old_versions(server_->store(), parts_.loop, scope_.token()));
   // What a machine joins are its like, perhaps thousands, and each of them asks by itself.
   if (!joining_.as_needed) scope_.spawn(invite_others());
   scope_.spawn(failure_detector_->listen(scope_.token()));

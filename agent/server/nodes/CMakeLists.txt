@@ -2,4 +2,4 @@
 steppe_room(agent/server/nodes
   ROOMS agent/volumes agent/connections agent/endpoint agent/model agent/schema agent/server/core agent/server/keyring agent/state
         init/base init/io
-  TEST_ROOMS agent/server agent/server/test_cluster)
+  TEST_ROOMS agent/client/link agent/server agent/server/test_cluster)

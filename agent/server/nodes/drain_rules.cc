@@ -10,6 +10,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/job_key.h"
+#include "agent/state/row_facts.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/rows.h"
 
@@ -75,7 +76,7 @@ DrainWorth drain_worth(const state::Snapshot& snapshot, const AllocView& alloc, 
   if (std::ranges::binary_search(unheard, alloc.node_id())) return DrainWorth::kUnheard;
   if (!alloc.healthy()) {
     // A node that judges by the migrate block says so with an empty status. Where nobody judges, running is healthy.
-    const bool judged = !alloc.deployment_id().nil() || alloc.decode(state::WithJob::kNo).has_deployment_status();
+    const bool judged = !alloc.deployment_id().nil() || state::has_deployment_status(alloc);
     return judged ? DrainWorth::kUndecided : DrainWorth::kHealthy;
   }
   if (*alloc.healthy()) return DrainWorth::kHealthy;
@@ -150,7 +151,8 @@ class Planner {
       } else {
         others_left = true;
         if (forced) mark(alloc);
-        else if (alloc.job().type() == JobType::kService) groups_.try_emplace(drain_group_key(alloc), alloc);
+        else if (alloc.job().type() == JobType::kService && !alloc.migrate() && !alloc.terminal())
+          groups_.try_emplace(drain_group_key(alloc), alloc);
       }
     }
     if (!forced) paced_.insert(view.id());

@@ -5,6 +5,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/off_loop.h"
 #include "agent/state/job_key.h"
 
 namespace steppe::server {
@@ -60,8 +61,11 @@ io::Task<Outcome<>> Drainer::step() {
     // A leader that was lost may have taken allocs with it.
     const bool unjudged = core_.servers.size() > 1 && !core_.suspects.judged() &&
                           now - led_since_ < kHearingPatience * core_.settings.suspects.after;
-    const DrainDoubts doubts{.unheard = *core_.suspects.nodes(), .of_all = unjudged};
-    step = plan_drains(snapshot, clock_, doubts, now);
+    const auto unheard = core_.suspects.nodes();
+    const DrainDoubts doubts{.unheard = *unheard, .of_all = unjudged};
+    // A look visits all allocs of each job on a draining node, at about the cost of a few encoded bytes each.
+    auto plan = [&, clock = clock_] { return plan_drains(snapshot, clock, doubts, now); };
+    step = co_await run_by_size(core_, 4 * snapshot.alloc_count(), std::move(plan));
     deadline_ = step.deadline;
     // No entry of the log says that a node is heard again.
     if (!clock_.drains().empty() && (doubts.of_all || !doubts.unheard.empty()))
@@ -73,7 +77,7 @@ io::Task<Outcome<>> Drainer::step() {
     std::set<std::string> jobs;
     for (const AllocId& id : step.migrate) {
       const auto alloc = snapshot.alloc(id);
-      if (!alloc) continue;
+      if (!alloc || !clock_.drains().contains(alloc->node_id())) continue;
       const state::JobSpecView job = alloc->job();
       schema::DesiredTransition& transition = (*command.mutable_transitions())[id.text()];
       transition.set_migrate(true);

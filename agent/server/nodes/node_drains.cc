@@ -160,7 +160,7 @@ std::string disk_token(const std::string& node_secret, std::string_view alloc_id
 
 std::string disk_token_for(const state::Snapshot& snapshot, const state::AllocView& alloc) {
   if (alloc.terminal() || alloc.client_status() != state::ClientStatus::kPending) return "";
-  const auto id = state::replaced_alloc(snapshot, alloc.id());
+  const auto id = state::replaced_alloc(alloc);
   const auto previous = id ? snapshot.alloc(*id) : std::nullopt;
   if (!previous || previous->node_id() == alloc.node_id()) return "";
   const auto source = snapshot.node(previous->node_id());

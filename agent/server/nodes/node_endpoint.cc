@@ -350,6 +350,7 @@ void NodeEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kNodeList>(&NodeEndpoint::list);
   add.operator()<Method::kNodeGetAllocs>(&NodeEndpoint::allocs);
   drains_.add_methods(dispatcher);
+  feed_.add_methods(dispatcher);
   identities_.add_methods(dispatcher);
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
+#include "agent/server/nodes/alloc_feed.h"
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_identities.h"
 
@@ -42,6 +43,7 @@ class NodeEndpoint {
   UpdateBatcher& updates_;
   NodeDrains drains_;
   NodeIdentities identities_;
+  AllocFeed feed_{core_};
 };
 
 // kDenied unless `secret` is the node's. An unknown node is 500 "node not found", which makes the client register again.

@@ -1,5 +1,7 @@
 #include "agent/server/nodes/update_batcher.h"
 
+#include <google/protobuf/arena.h>
+
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -29,8 +31,7 @@ constexpr size_t kMaxBatchBytes = size_t{2} << 20;
 constexpr int kSavedPeriods = 8;
 
 // What of an alloc a client may say.
-schema::Allocation reported(const schema::Allocation& from, int64_t now) {
-  schema::Allocation alloc;
+void copy_reported(const schema::Allocation& from, int64_t now, schema::Allocation& alloc) {
   alloc.set_id(from.id());
   alloc.set_node_id(from.node_id());
   alloc.set_client_status(from.client_status());
@@ -39,7 +40,6 @@ schema::Allocation reported(const schema::Allocation& from, int64_t now) {
   if (from.has_deployment_status()) *alloc.mutable_deployment_status() = from.deployment_status();
   if (from.has_network_status()) *alloc.mutable_network_status() = from.network_status();
   alloc.set_modify_time(now);
-  return alloc;
 }
 
 // A report that a connection has held up may arrive after its successor, which took another. Clocks jump, so it is known
@@ -77,7 +77,8 @@ bool reschedulable(const state::AllocView& view, const schema::Allocation& updat
 
 struct UpdateBatcher::Batch {
   explicit Batch(io::Loop& loop) : closed(loop), applied(loop) {}
-  schema::LogAllocClientUpdate command;
+  google::protobuf::Arena arena;
+  schema::LogAllocClientUpdate& command = *google::protobuf::Arena::CreateMessage<schema::LogAllocClientUpdate>(&arena);
   size_t bytes = 0;
   io::Event closed;   // takes no more: flush at once
   io::Event applied;
@@ -108,7 +109,7 @@ io::Task<Outcome<uint64_t>> UpdateBatcher::add(const schema::AllocUpdateRequest&
         core_.log.debug("update of an alloc that is not the node's", {{"alloc", alloc.id()}, {"node", request.node_id()}});
         continue;
       }
-      if (!is_overtaken(*known, alloc)) *batch->command.add_allocs() = reported(alloc, now);
+      if (!is_overtaken(*known, alloc)) copy_reported(alloc, now, *batch->command.add_allocs());
     }
   }
   core_.metrics.count(Metric::kClientUpdates, count);

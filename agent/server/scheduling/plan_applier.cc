@@ -1,5 +1,7 @@
 #include "agent/server/scheduling/plan_applier.h"
 
+#include <google/protobuf/unknown_field_set.h>
+
 #include <algorithm>
 #include <format>
 
@@ -19,6 +21,9 @@ using Reply = Outcome<std::unique_ptr<schema::PlanResult>>;
 namespace {
 
 constexpr Bytes kMaxPlanCommand = Bytes::mib(3);
+// A job with more groups is not repeated in its plan's commands, which can then be small.
+constexpr int kMostGroupsInCommand = 100;
+constexpr Bytes kCommandWithoutJob = Bytes::kib(512);
 
 std::set<std::string> touched_nodes(const schema::Plan& plan) {
   std::set<std::string> nodes;
@@ -59,6 +64,41 @@ std::map<std::string, schema::Evaluation> preemption_evals(Core& core, const sta
 
 namespace {
 
+schema::PlanResult take_whole(schema::Plan& plan) {
+  schema::PlanResult result;
+  result.mutable_node_allocation()->swap(*plan.mutable_node_allocation());
+  result.mutable_node_update()->swap(*plan.mutable_node_update());
+  result.mutable_node_preemptions()->swap(*plan.mutable_node_preemptions());
+  *result.mutable_deployment_updates() = plan.deployment_updates();
+  if (plan.has_deployment()) *result.mutable_deployment() = plan.deployment();
+  return result;
+}
+
+schema::Plan naming_its_job(const schema::Plan& plan) {
+  schema::Plan brief;
+  brief.set_eval_id(plan.eval_id());
+  schema::Job& job = *brief.mutable_job();
+  job.set_namespace_(plan.job().namespace_());
+  job.set_id(plan.job().id());
+  job.set_version(plan.job().version());
+  job.set_create_index(plan.job().create_index());
+  job.set_job_modify_index(plan.job().job_modify_index());
+  return brief;
+}
+
+std::string encode_placed(const schema::Plan& plan, const schema::Allocation& alloc) {
+  if (!alloc.has_job() || !plan.has_job() || alloc.job().version() != plan.job().version()) return alloc.SerializeAsString();
+
+  schema::Allocation without_job = alloc;
+  without_job.clear_job();
+  return without_job.SerializeAsString();
+}
+
+// On the wire this is the same as a copy of the message, which would cost several times as much to make and to free.
+void add_encoded(int field, std::string bytes, schema::LogPlanApply& command) {
+  *schema::LogPlanApply::GetReflection()->MutableUnknownFields(&command)->AddLengthDelimited(field) = std::move(bytes);
+}
+
 // Fills commands one after the other.
 class CommandList {
  public:
@@ -81,7 +121,7 @@ class CommandList {
  private:
   void begin() {
     schema::LogPlanApply& command = commands_.emplace_back();
-    if (plan_.has_job()) *command.mutable_job() = plan_.job();
+    if (plan_.has_job()) add_encoded(schema::LogPlanApply::kJobFieldNumber, job_, command);
     command.set_eval_id(plan_.eval_id());
     command.set_unix_ns(unix_ns_);
     base_ = size_ = command.ByteSizeLong();
@@ -89,6 +129,7 @@ class CommandList {
   }
 
   const schema::Plan& plan_;
+  const std::string job_ = plan_.job().SerializeAsString();
   int64_t unix_ns_;
   Bytes most_;
   size_t base_ = 0;
@@ -120,9 +161,10 @@ std::vector<schema::LogPlanApply> plan_commands(const schema::Plan& plan, const 
     }
   }
   for (const schema::AllocationList* list : by_node(result.node_allocation())) {
-    for (schema::Allocation alloc : list->items()) {
-      if (alloc.has_job() && plan.has_job() && alloc.job().version() == plan.job().version()) alloc.clear_job();
-      *commands.room_for(alloc.ByteSizeLong()).add_allocs_updated() = std::move(alloc);
+    for (const schema::Allocation& alloc : list->items()) {
+      std::string bytes = encode_placed(plan, alloc);
+      schema::LogPlanApply& command = commands.room_for(bytes.size());
+      add_encoded(schema::LogPlanApply::kAllocsUpdatedFieldNumber, std::move(bytes), command);
     }
   }
   return commands.take();
@@ -148,7 +190,7 @@ void PlanApplier::leave(const std::set<std::string>& nodes) {
   changed_.pulse();
 }
 
-io::Task<Reply> PlanApplier::submit(const schema::Plan& plan, io::Deadline deadline) {
+io::Task<Reply> PlanApplier::submit(schema::Plan& plan, io::Deadline deadline) {
   const auto id = EvalId::parse(plan.eval_id());
   const auto token = Uuid::parse(plan.eval_token());
   if (!id.ok() || !token.ok()) co_return Failure(Error(Code::kInvalid, "plan without evaluation or token"));
@@ -171,8 +213,9 @@ io::Task<Reply> PlanApplier::submit(const schema::Plan& plan, io::Deadline deadl
   co_return reply;
 }
 
-io::Task<Reply> PlanApplier::apply(const schema::Plan& plan, Turn turn, io::Deadline deadline) {
+io::Task<Reply> PlanApplier::apply(schema::Plan& plan, Turn turn, io::Deadline deadline) {
   const std::set<std::string> nodes = touched_nodes(plan);
+  const size_t bytes = bytes_of_plan(plan);
   const MonoTime began = core_.loop.now();
   while (!may_go(turn, nodes)) STEPPE_CO_TRY_VOID(co_await changed_.wait(deadline));
   if (!core_.leader) co_return endpoint::no_cluster_leader();
@@ -182,7 +225,7 @@ io::Task<Reply> PlanApplier::apply(const schema::Plan& plan, Turn turn, io::Dead
   std::map<std::string, schema::Evaluation> of_victims;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
-    *result = scheduler::evaluate_plan(snapshot, plan);
+    *result = scheduler::plan_fits(snapshot, plan) ? take_whole(plan) : scheduler::evaluate_plan(snapshot, plan);
     of_victims = preemption_evals(core_, snapshot, *result);
   }
   core_.metrics.sample(Metric::kPlanEvaluate, core_.loop.now() - checking);
@@ -198,8 +241,11 @@ io::Task<Reply> PlanApplier::apply(const schema::Plan& plan, Turn turn, io::Dead
   for (const std::string& node : nodes) ++busy_nodes_[node];
   changed_.pulse();
   const MonoTime proposing = core_.loop.now();
-  const size_t bytes = bytes_of_plan(plan);
-  auto build = [&, now = core_.loop.wall().unix_ns] { return plan_commands(plan, *result, of_victims, now, kMaxPlanCommand); };
+  const bool by_name = plan.job().task_groups_size() > kMostGroupsInCommand && core_.store.snapshot().cluster_version() >= state::kDenseLogVersion;
+  auto build = [&, now = core_.loop.wall().unix_ns] {
+    if (by_name) return plan_commands(naming_its_job(plan), *result, of_victims, now, kCommandWithoutJob);
+    return plan_commands(plan, *result, of_victims, now, kMaxPlanCommand);
+  };
   std::vector<schema::LogPlanApply> commands = co_await run_by_size(core_, bytes, build);
   Outcome<state::Outcome> done;
   for (const schema::LogPlanApply& command : commands) {

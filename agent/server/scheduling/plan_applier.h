@@ -29,8 +29,8 @@ class PlanApplier {
 
   // Checks and commits `plan` of a delivered evaluation. A PlanResult with refresh_index above 0 was cut: look again from
   // there. kDenied when the evaluation is not held with the plan's token; kExhausted when too many plans wait; kUnavailable
-  // when leadership goes. The evaluation's nack timer stands still meanwhile.
-  io::Task<endpoint::Outcome<std::unique_ptr<schema::PlanResult>>> submit(const schema::Plan& plan, io::Deadline deadline);
+  // when leadership goes. The evaluation's nack timer stands still meanwhile. A plan that is not cut gives its allocs to the result.
+  io::Task<endpoint::Outcome<std::unique_ptr<schema::PlanResult>>> submit(schema::Plan& plan, io::Deadline deadline);
 
   size_t depth() const { return waiting_.size(); }
   // Plans are not checked against quotas here. Whoever schedules under one holds this from its snapshot to its commit,
@@ -46,7 +46,7 @@ class PlanApplier {
     }
   };
 
-  io::Task<endpoint::Outcome<std::unique_ptr<schema::PlanResult>>> apply(const schema::Plan& plan, Turn turn, io::Deadline deadline);
+  io::Task<endpoint::Outcome<std::unique_ptr<schema::PlanResult>>> apply(schema::Plan& plan, Turn turn, io::Deadline deadline);
   bool may_go(const Turn& turn, const std::set<std::string>& nodes) const;
   void leave(const std::set<std::string>& nodes);
 
@@ -62,6 +62,7 @@ class PlanApplier {
 // preemptions before placements. One, unless it is larger than `most`: then each stands for a part, and a crash in between
 // leaves a part undone, which the evaluation's next delivery makes up for. Allocs of the plan's own job travel without it;
 // preemptions carry only what changes, and each command the evaluations, by preempted alloc, of whom it takes from.
+// The job and the placements are encoded already: they show when the command is serialised and parsed.
 std::vector<schema::LogPlanApply> plan_commands(const schema::Plan& plan, const schema::PlanResult& result, const std::map<std::string, schema::Evaluation>& of_victims,
                                                 int64_t unix_ns, Bytes most);
 

@@ -89,7 +89,7 @@ class ApplierTest : public ::testing::Test, public Proposer {
     endpoint::Outcome<std::unique_ptr<schema::PlanResult>> result = endpoint::no_cluster_leader();
     bool done = false;
   };
-  io::Task<void> submit(const schema::Plan& plan, Got& got) {
+  io::Task<void> submit(schema::Plan plan, Got& got) {
     got.result = co_await applier_.submit(plan, {});
     got.done = true;
   }
@@ -181,11 +181,16 @@ TEST(PlanCommandsTest, LargePlansAreSplitInOrder) {
       *placed.mutable_job() = plan.job();
     }
   }
-  const auto whole = plan_commands(plan, result, {}, 7, Bytes::mib(3));
+  const auto as_logged = [&](Bytes most) {
+    std::vector<schema::LogPlanApply> commands = plan_commands(plan, result, {}, 7, most);
+    for (schema::LogPlanApply& command : commands) EXPECT_TRUE(command.ParseFromString(command.SerializeAsString()));
+    return commands;
+  };
+  const auto whole = as_logged(Bytes::mib(3));
   ASSERT_EQ(whole.size(), 1U);
   EXPECT_EQ(whole[0].allocs_updated_size(), 200);
   EXPECT_FALSE(whole[0].allocs_updated(0).has_job());
-  const auto parts = plan_commands(plan, result, {}, 7, Bytes::kib(1));
+  const auto parts = as_logged(Bytes::kib(1));
   EXPECT_GT(parts.size(), 3U);
   int stopped = 0;
   int placed = 0;

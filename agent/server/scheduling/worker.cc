@@ -72,6 +72,7 @@ io::Task<scheduler::Outcome> Worker::schedule(const schema::Evaluation& eval, co
   const MonoTime began = core_.loop.now();
   auto work = [this, &eval, &options, snapshot = core_.store.snapshot(), leaving = core_.leaving] {
     scheduler::Options all = options;
+    all.carry_scores = snapshot.cluster_version() >= state::kDenseLogVersion;
     all.quota = quota_for(snapshot, eval.namespace_(), core_.settings.region);
     return schedule_to_stay(*scheduler_, eval, snapshot, all, leaving.get());
   };
@@ -96,10 +97,11 @@ io::Task<Outcome<>> Worker::process(const schema::Evaluation& eval, const Uuid& 
     if (outcome.plan_empty) co_return co_await finish(outcome);
     outcome.plan.set_eval_id(eval.id());
     outcome.plan.set_eval_token(token.text());
+    const size_t bytes = bytes_of_plan(outcome.plan);
     STEPPE_CO_TRY(std::unique_ptr<schema::PlanResult> result, co_await applier_.submit(outcome.plan, {.stop = stop}));
-    switch (attempts.after(outcome.plan, *result)) {
+    switch (result->rejected_nodes().empty() ? scheduler::Attempts::Next::kDone : attempts.after(outcome.plan, *result)) {
       case scheduler::Attempts::Next::kDone:
-        co_await free_by_size(core_, bytes_of_plan(outcome.plan), std::move(result));
+        co_await free_by_size(core_, bytes, std::move(result));
         co_return co_await finish(outcome);
       case scheduler::Attempts::Next::kRetry: {
         Result<> fresh = co_await core_.commands.wait_applied(result->refresh_index(), io::Deadline::in(core_.loop, kRefreshWait, stop));

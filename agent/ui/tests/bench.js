@@ -171,4 +171,27 @@ async function scrape(pid) {
   }
 }
 
-await { load, scale, scrape }[process.argv[2]](process.argv[3]);
+/** For bench/report/million: the seconds until the overview shows that so many run, the cluster's health and its map. */
+async function overview(running) {
+  const browser = await launch();
+  const { page } = await openPage(browser);
+  await page.addInitScript((count) => {
+    window.shown = new Promise((resolve) => {
+      const has = (selector, text) => document.querySelector(selector)?.textContent.includes(text);
+      const look = () =>
+        has(".figures", `${count} running`) &&
+        has(".columns .card", "Nothing needs attention") &&
+        has(".tiles, .nodes", "") &&
+        requestAnimationFrame(() => resolve(performance.now()));
+      new MutationObserver(look).observe(document, { childList: true, subtree: true, characterData: true });
+      setTimeout(resolve, 60_000, Infinity);
+    });
+  }, Number(running).toLocaleString("en"));
+
+  await page.goto(`${agent}/ui/`, { waitUntil: "commit" });
+  console.log((await page.evaluate(() => window.shown)) / 1000);
+  await page.screenshot({ path: "/src/build/screenshots/overview-million.png" });
+  await browser.close();
+}
+
+await { load, scale, scrape, overview }[process.argv[2]](process.argv[3]);

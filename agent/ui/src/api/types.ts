@@ -46,7 +46,7 @@ export interface Job extends JobName {
   Periodic: { Spec: string; Specs: List<string> } | null;
   ParameterizedJob: { Payload: string; MetaRequired: List<string>; MetaOptional: List<string> } | null;
 }
-/** A row of /v1/jobs/statuses. */
+/** A row of /v1/jobs/overview. */
 export interface JobStatus extends JobName {
   Name: string;
   Type: string;
@@ -59,6 +59,8 @@ export interface JobStatus extends JobName {
   GroupCountSum?: number;
   ChildStatuses?: List<string>;
   Allocs?: List<{ ID: string; NodeID: string; ClientStatus: string; JobVersion: number }>;
+  /** In place of Allocs in a large cluster. */
+  AllocCounts?: { ClientStatus: string; JobVersion: number; Count: number }[];
   LatestDeployment?: { IsActive: boolean; Status: string; JobVersion: number; RequiresPromotion: boolean } | null;
 }
 export interface Submission {

@@ -1,6 +1,6 @@
 import type { Condition } from "../api/conditions";
 import type { Allocation, JobStatus, Node } from "../api/types";
-import { groupBy } from "../format";
+import { groupBy, sum } from "../format";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 
@@ -27,9 +27,10 @@ export interface JobHealth {
 
 /** The API's own status is "running" for a job that is half down, and "pending" for one that cannot be placed. */
 function jobProgress(job: JobStatus): JobHealth {
-  const allocs = job.Allocs ?? [];
+  const allocs: { ClientStatus: string; JobVersion: number; Count?: number }[] = job.AllocCounts ?? job.Allocs ?? [];
+  const total = (some: typeof allocs) => sum(some.map((one) => one.Count ?? 1));
   const count = (status: string, version?: number) =>
-    allocs.filter((one) => one.ClientStatus === status && (version ?? one.JobVersion) === one.JobVersion).length;
+    total(allocs.filter((one) => one.ClientStatus === status && (version ?? one.JobVersion) === one.JobVersion));
   const running = count("running");
   if (job.Stop) return { status: "stopped", running };
   if (job.GroupCountSum === undefined) return { status: job.Status, running };
@@ -40,7 +41,7 @@ function jobProgress(job: JobStatus): JobHealth {
   const is = (status: string) => ({ status, running, wanted });
   if (job.Type.endsWith("batch")) {
     if (job.Status === "dead")
-      return { status: failed && count("complete") < (wanted ?? allocs.length) ? "failed" : "complete", running };
+      return { status: failed && count("complete") < (wanted ?? total(allocs)) ? "failed" : "complete", running };
     return is(running ? "running" : starting ? "starting" : failed ? "failing" : "unplaced");
   }
   if (wanted === 0) return is("scaled to zero");

@@ -1,5 +1,5 @@
 import { useMemo, useState } from "preact/hooks";
-import { useJobs, useNodes } from "../api/lists";
+import { useJobs, useNodeAllocs, useNodes } from "../api/lists";
 import type { Node } from "../api/types";
 import { distinct, groupBy, matches, plural } from "../format";
 import { isLive, nodeStatus } from "../model/status";
@@ -23,7 +23,8 @@ function NodeList({ nodes }: { nodes: Node[] }) {
     () => groupBy(jobs?.flatMap((job) => job.Allocs?.filter(isLive) ?? []) ?? [], (alloc) => alloc.NodeID),
     [jobs],
   );
-  const count = (node: Node) => placed.get(node.ID)?.length ?? 0;
+  const counted = useNodeAllocs();
+  const count = (node: Node) => counted?.[node.ID] ?? placed.get(node.ID)?.length ?? 0;
   const [search] = useParameter("search");
   const [status] = useParameter("status");
   const [datacenter] = useParameter("datacenter");

@@ -94,6 +94,7 @@ export default function Overview() {
   const health = useLive<ClusterHealth>(useRights().has("operator:read") ? HEALTH_PATH : null, { poll: 5000 }).data;
   const conditions = useConditions().data?.Conditions;
   const states = useMemo(() => jobs.data && withHealth(jobs.data, conditions), [jobs.data, conditions]);
+  const large = jobs.data?.some((job) => job.AllocCounts);
   const active = states?.filter((job) => !job.Stop && job.Status !== "dead");
   return (
     <Page title="Overview">
@@ -126,7 +127,7 @@ export default function Overview() {
       <div class="columns uneven">
         <div>
           <Attention jobs={states} />
-          <Card title="Cluster map" actions={<Search label="Find a node or job" />}>
+          <Card title="Cluster map" actions={<Search label={large ? "Find a node" : "Find a node or job"} />}>
             <Loaded live={nodes} what="nodes">
               {(all) =>
                 all.length > 0 ? (
@@ -142,9 +143,7 @@ export default function Overview() {
         </div>
         <div>
           <ClusterLoad nodes={nodes.data ?? []} />
-          <Card title="Recent events">
-            <RecentEvents />
-          </Card>
+          <Card title="Recent events">{(jobs.data || jobs.error) && <RecentEvents ofAllocations={!large} />}</Card>
         </div>
       </div>
     </Page>

@@ -1,5 +1,6 @@
 import { Component } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { useNodeAllocs } from "../api/lists";
 import type { JobStatus, Node } from "../api/types";
 import { groupBy, matches, plural } from "../format";
 import { isLive, nodeStatus, toneOf } from "../model/status";
@@ -40,12 +41,12 @@ class Tile extends Component<{ id: string; name: string; status: string; count: 
   }
 }
 
-function NodeCard({ node, placed }: { node: Node; placed: Placed[] }) {
+function NodeCard({ node, placed, count }: { node: Node; placed: Placed[]; count: number }) {
   const status = nodeStatus(node);
   return (
     <div class={`node ${toneOf(status)}`}>
       <a href={nodeLink(node.ID)}>{node.Name}</a>
-      <small>{status === "ready" ? plural(placed.length, "allocation") : status}</small>
+      <small>{status === "ready" ? plural(count, "allocation") : status}</small>
       <div class="squares">
         {placed.slice(0, MOST_SQUARES).map((one) => (
           <a
@@ -77,6 +78,8 @@ export function NodeMap({ nodes, jobs, search }: { nodes: Node[]; jobs?: JobStat
     [nodes],
   );
   const on = (node: Node) => placedOn.get(node.ID) ?? [];
+  const counted = useNodeAllocs();
+  const count = (node: Node) => counted?.[node.ID] ?? on(node).length;
   const shown = ordered.filter(
     (node) =>
       matches(search, node.Name, node.Datacenter, nodeStatus(node)) || on(node).some((one) => matches(search, one.job)),
@@ -98,13 +101,13 @@ export function NodeMap({ nodes, jobs, search }: { nodes: Node[]; jobs?: JobStat
             {shown.length > MOST_CARDS ? (
               <div class="tiles">
                 {members.map((node) => (
-                  <Tile key={node.ID} id={node.ID} name={node.Name} status={nodeStatus(node)} count={on(node).length} />
+                  <Tile key={node.ID} id={node.ID} name={node.Name} status={nodeStatus(node)} count={count(node)} />
                 ))}
               </div>
             ) : (
               <div class="nodes">
                 {members.map((node) => (
-                  <NodeCard key={node.ID} node={node} placed={on(node)} />
+                  <NodeCard key={node.ID} node={node} placed={on(node)} count={count(node)} />
                 ))}
               </div>
             )}

@@ -35,7 +35,7 @@ const DEPLOYMENT_WORDS: Record<string, string> = {
   successful: "is deployed",
   failed: "failed to deploy",
 };
-const TOPICS = "topic=Job&topic=Node&topic=Deployment&topic=Allocation";
+const TOPICS = "topic=Job&topic=Node&topic=Deployment";
 
 function describe({
   Job: job,
@@ -91,7 +91,7 @@ const newestFirst = (entries: [string, Entry][]) =>
   entries.reverse().sort(([, a], [, b]) => (b.order ?? 0) - (a.order ?? 0));
 
 /** Starts with the events that the server still has, so the list is full when the page opens. */
-function useEvents(): [string, Entry][] {
+function useEvents(topics: string): [string, Entry][] {
   const [shown, show] = useState<[string, Entry][]>([]);
   const secret = useSignal(token);
   useEffect(() => {
@@ -117,7 +117,7 @@ function useEvents(): [string, Entry][] {
     void (async () => {
       while (!abort.signal.aborted) {
         // The page's banner reports a lost connection.
-        await exchange(`/v1/event/stream?namespace=*&${TOPICS}&index=${index + 1}`, {
+        await exchange(`/v1/event/stream?namespace=*&${topics}&index=${index + 1}`, {
           signal: abort.signal,
           piece,
         }).catch(() => undefined);
@@ -132,12 +132,12 @@ function useEvents(): [string, Entry][] {
       abort.abort();
       clearInterval(timer);
     };
-  }, [secret]);
+  }, [secret, topics]);
   return shown;
 }
 
-export function RecentEvents() {
-  const events = useEvents();
+export function RecentEvents({ ofAllocations }: { ofAllocations: boolean }) {
+  const events = useEvents(ofAllocations ? `${TOPICS}&topic=Allocation` : TOPICS);
   if (events.length === 0)
     return <Empty title="No recent events">Changes to jobs, nodes and allocations appear here.</Empty>;
   return (

@@ -1,4 +1,4 @@
-#include "agent/state/score_pack.h"
+#include "agent/state/encoding/score_pack.h"
 
 #include <algorithm>
 #include <array>
@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "agent/schema/alloc.pb.h"
-#include "agent/state/wire_fields.h"
+#include "agent/state/encoding/wire_fields.h"
 #include "init/base/bytes.h"
 #include "init/base/ids.h"
 

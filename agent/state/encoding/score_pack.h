@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "agent/state/wire_out.h"
+#include "agent/state/encoding/wire_out.h"
 
 namespace steppe::schema {
 class AllocMetric;
