@@ -1,11 +1,10 @@
-// Clients of one server, as many as asked for: each has the connections, heartbeats and long polls of a real one, and
+// Clients of a cluster, as many as asked for: each has the connections, heartbeats and long polls of a real one, and
 // nothing to run. With the word "work" they fetch their allocs and report them running. Says "ready SECONDS" once all are, and goes on until its standard input ends.
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <cstdio>
 #include <format>
-#include <set>
 #include <string_view>
 #include <vector>
 
@@ -13,12 +12,13 @@
 #include "agent/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
-#include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/membership/routes.h"
+#include "bench/raft/instant_tasks.h"
 #include "init/base/ids.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
+#include "init/io/free_memory.h"
 #include "init/io/posix_net.h"
 #include "init/sys/kernel/process.h"
 
@@ -26,7 +26,6 @@ namespace steppe::bench {
 namespace {
 
 constexpr Duration kCall = std::chrono::seconds(60);
-constexpr Duration kLongPoll = std::chrono::minutes(6);
 
 enum class Work : uint8_t { kNone, kTaken };
 
@@ -66,7 +65,7 @@ class Client {
     link_ = std::make_unique<client::EndpointLink>(*router_, loop, "global");
   }
 
-  void connect(const connections::ServerAddress& server) { conn_pool_->hold_one({server}); }
+  void connect(const std::vector<connections::ServerAddress>& servers) { conn_pool_->hold_one(servers); }
 
   io::Task<void> beat(size_t& ready, std::stop_token stop) {
     Duration ttl{};
@@ -84,46 +83,18 @@ class Client {
                                    stop);
       auto beat = co_await link_->update_status(id_, secret_, "ready", io::Deadline::in(loop_, kCall, stop));
       if (beat.ok()) ttl = beat->heartbeat_ttl;
+      else ttl = std::chrono::seconds(2);  // tries again soon
     }
   }
 
   io::Task<void> poll(std::stop_token stop) {
-    uint64_t index = 0;
-    while (!stop.stop_requested()) {
-      const auto allocs =
-          co_await link_->get_client_allocs(id_, secret_, index, io::Deadline::in(loop_, kLongPoll, stop));
-      Result<> done = allocs.ok() ? Result<>() : Result<>(allocs.error());
-      if (done.ok()) done = co_await run_new(allocs->allocs, stop);
-      if (done.ok()) index = allocs->index;
-      else (void)co_await io::sleep_for(loop_, std::chrono::seconds(1), stop);
-    }
+    InstantTasks tasks(loop_, *router_, id_, secret_);
+    co_await tasks.run(std::move(stop));
   }
 
   io::Task<void> stop() { return conn_pool_->stop(); }
 
  private:
-  io::Task<Result<>> run_new(const std::map<std::string, uint64_t>& listed, std::stop_token stop) {
-    std::vector<std::string> ids;
-    for (const auto& [id, modified] : listed) {
-      if (!running_.contains(id)) ids.push_back(id);
-    }
-    if (ids.empty()) co_return Result<>();
-    const io::Deadline deadline = io::Deadline::in(loop_, kCall, stop);
-    STEPPE_CO_TRY_VOID(co_await link_->history(id_, secret_, {running_.begin(), running_.end()}, deadline));
-    STEPPE_CO_TRY(const auto allocs, co_await link_->get_allocs(secret_, ids, deadline));
-    std::vector<std::unique_ptr<schema::Allocation>> states;
-    for (const auto& alloc : allocs) {
-      schema::Allocation& state = *states.emplace_back(std::make_unique<schema::Allocation>());
-      state.set_id(alloc->id());
-      state.set_node_id(id_);
-      state.set_client_status("running");
-      (*state.mutable_task_states())["t"].set_state("running");
-    }
-    STEPPE_CO_TRY_VOID(co_await link_->update_allocs(id_, secret_, std::move(states), deadline));
-    for (const auto& alloc : allocs) running_.insert(alloc->id());
-    co_return Result<>();
-  }
-
   io::Loop& loop_;
   const std::string id_, secret_;
   std::shared_ptr<const schema::Node> node_;
@@ -133,23 +104,28 @@ class Client {
   std::unique_ptr<endpoint::Router> router_;
   std::unique_ptr<connections::Pool> conn_pool_;
   std::unique_ptr<client::EndpointLink> link_;
-  std::set<std::string> running_;
 };
 
-io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string address, Work work) {
+io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string addresses, Work work) {
   const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
   const auto credentials = tls::Credentials::generate("fleet");
-  const auto server = connections::ServerAddress::parse(address, 4647);
-  if (!credentials.ok() || !server.ok()) co_return;
+  if (!credentials.ok()) co_return;
+  std::vector<connections::ServerAddress> servers;
+  for (const std::string_view address : split(addresses, ',')) {
+    const auto server = connections::ServerAddress::parse(address, 4647);
+    if (!server.ok()) co_return;
+    servers.push_back(*server);
+  }
   constexpr size_t kAtOnce = 50;  // that are on their way in
   std::vector<std::unique_ptr<Client>> clients;
   io::Scope scope(loop);
+  scope.spawn(io::return_free_memory(loop, scope.token()));
   size_t ready = 0;
   const MonoTime begun = loop.now();
   while (ready < count) {
     while (clients.size() < count && clients.size() < ready + kAtOnce) {
       clients.push_back(std::make_unique<Client>(loop, *network, *credentials, clients.size() + 1, work));
-      clients.back()->connect(*server);
+      clients.back()->connect(servers);
       scope.spawn(clients.back()->beat(ready, scope.token()));
       scope.spawn(clients.back()->poll(scope.token()));
     }
@@ -169,7 +145,7 @@ int main_of(int count, char** words) {
   const size_t clients = count > 1 ? parse_uint(words[1]).value_or(0) : 0;
   const Work work = count == 4 && std::string_view(words[3]) == "work" ? Work::kTaken : Work::kNone;
   if ((count != 3 && work == Work::kNone) || clients == 0) {
-    std::fputs("raft-fleet CLIENTS SERVER:PORT [work]\n", stderr);
+    std::fputs("raft-fleet CLIENTS SERVER:PORT,... [work]\n", stderr);
     return 2;
   }
   if (!kernel::raise_open_files().ok()) return 1;

@@ -133,6 +133,7 @@ std::string Members::directory(size_t which) const { return std::format("{}/memb
 Result<> Members::start(size_t which) {
   const std::vector<std::string> words = command(which);
   std::vector<char*> arguments;
+  arguments.reserve(words.size());
   for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
   const std::string log = directory(which) + ".log";

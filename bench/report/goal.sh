@@ -8,3 +8,16 @@ goal() {
 }
 # holds A OP B: "true" or "false", for decimal numbers.
 holds() { awk -v a="$1" -v b="$3" -v op="$2" 'BEGIN {print ((op == "<=" ? a + 0 <= b + 0 : a + 0 >= b + 0) ? "true" : "false")}'; }
+# judged PART COMMAND...: passes the command's output on, with each "goal|NAME|OURS|PEER|GOAL|MET" as a line of the report.
+judged() (
+  set -o pipefail
+  "${@:2}" | {
+    missed=0
+    while IFS= read -r line; do
+      IFS='|' read -r kind name ours peer asked met <<<"$line"
+      if [ "$kind" = goal ]; then goal "$1" "$name" "$ours" "$peer" "" "" "$asked" "$met"; else echo "$line"; fi
+      [ "$kind:$met" != goal:false ] || missed=1
+    done
+    exit $missed
+  }
+)

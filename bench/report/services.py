@@ -1,6 +1,5 @@
 """The measurements of bench/report/services. Each prints its figures on one line."""
 
-import contextlib
 import json
 import os
 import socket
@@ -68,16 +67,6 @@ def stop_job(name: str) -> None:
 
 def http_check(name: str, path: str, interval: int) -> dict[str, Any]:
     return {"Name": name, "Type": "http", "Path": path, "Interval": interval * SECOND, "Timeout": 5 * SECOND}
-
-
-def answer() -> str:
-    """The target of all checks. It stands for many servers, so its backlog takes them all at once."""
-    with socket.create_server((NODE_IP, 8081), backlog=2048) as listener:
-        while True:
-            with listener.accept()[0] as link, contextlib.suppress(OSError):
-                link.settimeout(1)
-                link.recv(4096)
-                link.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 3\r\n\r\nok\n")
 
 
 def checks(pid: str) -> str:
@@ -215,5 +204,5 @@ def spread(nodes: str, work: str) -> str:
 
 if __name__ == "__main__":
     parts: dict[str, Callable[..., str]] = {
-        "answer": answer, "checks": checks, "begin": begin, "dns": dns, "change": change, "spread": spread}
+        "checks": checks, "begin": begin, "dns": dns, "change": change, "spread": spread}
     print(parts[sys.argv[1]](*sys.argv[2:]))

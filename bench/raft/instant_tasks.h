@@ -1,0 +1,35 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/client/link/alloc_list.h"
+#include "agent/endpoint/caller.h"
+
+namespace steppe::bench {
+
+// Follows a node's allocs with the calls of a real client, and reports each as started or stopped at once. Thousands of
+// these share the processors with the servers, so the jobs are received and not decoded.
+class InstantTasks {
+ public:
+  InstantTasks(io::Loop& loop, endpoint::Caller& servers, std::string node_id, std::string secret);
+
+  io::Task<void> run(std::stop_token stop);
+
+ private:
+  endpoint::CallContext context() const;
+  template <class Request>
+  Request from_this_node() const;
+
+  io::Task<Result<>> read_all();
+  io::Task<Result<>> follow();
+  io::Task<Result<>> fetch_and_report(std::vector<std::string> ids, std::vector<std::string> reports);
+
+  io::Loop& loop_;
+  endpoint::Caller& servers_;
+  const std::string node_id_, secret_;
+  std::stop_token stop_;
+  client::AllocList list_;
+};
+
+}  // namespace steppe::bench

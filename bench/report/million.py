@@ -1,0 +1,152 @@
+"""The measurements of bench/report/million."""
+
+import os
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from three_servers import ALLOCS_A_JOB, BIN, Cluster, goal, group, require, until
+
+ALLOCS_A_CLIENT = 300
+SETTLE_SECONDS = 25  # a server returns free memory after a quiet interval
+
+
+def start(cluster: Cluster, clients: int) -> None:
+    cluster.start_servers()
+    words = [str(BIN / "raft-fleet"), str(clients), ",".join(cluster.addresses), "work"]
+    fleet = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    cluster.others.append(fleet)
+    require(fleet.stdout is not None and b"ready" in fleet.stdout.readline(), "the clients came in")
+    time.sleep(1.5)  # those that asked for work before they were registered ask again
+
+
+def await_running(cluster: Cluster, total: int, began: float) -> None:
+    shown = time.monotonic()
+    while (running := cluster.allocs("Running")) < total:
+        if time.monotonic() - shown >= 10:
+            shown = time.monotonic()
+            print(f"{shown - began:4.0f} s: {running:,} run; MiB: {mebibytes(cluster, 'VmRSS')}", flush=True)
+        require(time.monotonic() - began < 60 + total / 1000, f"{total:,} run")
+        time.sleep(min(1, 0.05 + (total - running) / 50_000))
+
+
+def require_exactly(cluster: Cluster, total: int) -> None:
+    """Counts the allocations themselves, and not the jobs' summaries, on each server."""
+    until("no evaluation is left", lambda: all(one["Status"] != "pending" for one in cluster.api("/v1/evaluations")))
+    asked = cluster.asked
+    for address in cluster.servers:
+        cluster.asked = address
+        jobs = cluster.api("/v1/jobs/overview?max_allocs=1")["Jobs"]
+        counts = [(one["ClientStatus"], one["Count"]) for job in jobs for one in job["AllocCounts"]]
+        require(counts == [("running", ALLOCS_A_JOB)] * (total // ALLOCS_A_JOB), f"exactly {total:,} run")
+    cluster.asked = asked
+
+
+def mebibytes(cluster: Cluster, field: str) -> str:
+    return ", ".join(str(kib // 1024) for kib in cluster.memory_kib(field))
+
+
+def operate(cluster: Cluster, total: int) -> None:
+    environment = os.environ | {"STEPPE_ADDR": f"http://{cluster.asked}:4646"}
+    node = cluster.api("/v1/job/job-0/allocations")[0]["NodeID"]
+    overview = ["node", "/src/agent/ui/tests/bench.js", "overview", str(total)]
+    seconds = float(subprocess.check_output(overview, env=environment))
+    goal("the UI's overview", f"{seconds:.2f} s", "<= 2 s", seconds <= 2)
+
+    held = len(cluster.api(f"/v1/node/{node}/allocations"))
+    drain = "node drain -enable -yes -detach NODE"
+    for command in ("job status", "job status job-0", "node status", "node status NODE", drain):
+        words = [str(BIN / "steppe"), *command.replace("NODE", node).split()]
+        began = time.monotonic()
+        subprocess.check_output(words, env=environment, stderr=subprocess.STDOUT)
+        seconds = time.monotonic() - began
+        goal(command, f"{seconds:.2f} s", "<= 2 s", seconds <= 2)
+
+    until("the drain ends", lambda: not cluster.api(f"/v1/node/{node}")["Drain"])
+    await_running(cluster, total, began)
+    goal(f"its {held} allocations run elsewhere after", f"{time.monotonic() - began:.1f} s")
+
+
+def place(cluster: Cluster, jobs: int, clients: int) -> None:
+    total = jobs * ALLOCS_A_JOB
+    began, worked = time.monotonic(), cluster.cpu_seconds()
+    with ThreadPoolExecutor(4) as pool:
+        submitted = pool.map(cluster.submit, range(jobs))
+        await_running(cluster, total, began)
+        list(submitted)
+    seconds, cpu = time.monotonic() - began, cluster.cpu_seconds() - worked
+    require_exactly(cluster, total)
+    cluster.require_calm(clients)
+
+    rate, micros = total / seconds, 1e6 * cpu / total
+    goal(f"{total:,} on {clients:,} clients in {seconds:.1f} s", f"{rate:.0f}/s", ">= 7500/s", rate >= 7500)
+    goal(f"CPU time of the servers, {cpu:.1f} s: for each", f"{micros:.0f} us", "<= 120 us", micros <= 120)
+    goal("each server's peak memory, MiB", mebibytes(cluster, "VmHWM"))
+
+
+def whole(cluster: Cluster, jobs: int, clients: int) -> None:
+    idle = cluster.memory_kib("VmRSS")
+    place(cluster, jobs, clients)
+    time.sleep(SETTLE_SECONDS)
+    grown = max(now - before for now, before in zip(cluster.memory_kib("VmRSS"), idle, strict=True))
+    each = grown / (jobs * ALLOCS_A_JOB)
+    goal("a server's memory for each running allocation", f"{each:.2f} KiB", "<= 1 KiB", each <= 1)
+
+    operate(cluster, jobs * ALLOCS_A_JOB)
+    cluster.require_calm(clients)
+
+
+def failover(cluster: Cluster, jobs: int, clients: int) -> None:
+    total = jobs * ALLOCS_A_JOB
+    leader = cluster.leader()
+    cluster.asked = next(address for address in cluster.servers if address != leader)
+    began = time.monotonic()
+    with ThreadPoolExecutor(4) as pool:
+        submitted = pool.map(cluster.submit, range(jobs))
+        await_running(cluster, total // 2, began)
+        print(f"the leader is killed with {cluster.allocs('Running'):,} running", flush=True)
+        cluster.others.append(cluster.servers.pop(leader))
+        cluster.others[-1].kill()
+        await_running(cluster, total, began)
+        list(submitted)
+    seconds = time.monotonic() - began
+
+    require_exactly(cluster, total)
+    cluster.require_calm(clients, leaders=2)
+    goal(f"leader killed halfway: exactly {total:,} run", f"{seconds:.1f} s")
+
+
+def groups(cluster: Cluster, thousands: int, clients: int) -> None:
+    """One job of so many thousand groups. A pause shows as the time of a request that the leader's loop answers."""
+    count = 1000 * thousands
+    job = {"ID": "groups", "Type": "service", "TaskGroups": [group(f"g{n}", 1) for n in range(count)]}
+    if os.fork() == 0:  # so that this process's own work is not taken for a pause
+        try:
+            cluster.api("/v1/jobs", {"Job": job})
+            while cluster.allocs("Starting", "Running") < count:
+                time.sleep(0.5)
+        finally:
+            os._exit(0)
+
+    longest = 0.0
+    while os.waitpid(-1, os.WNOHANG) == (0, 0):
+        began = time.monotonic()
+        cluster.api("/v1/node/pool/default?stale")
+        longest = max(longest, time.monotonic() - began)
+        time.sleep(0.005)
+
+    require(cluster.allocs("Starting", "Running") == count, "all groups are placed")
+    cluster.require_calm(clients)
+    goal(f"{count:,} groups: the leader's longest pause", f"{1000 * longest:.0f} ms", "<= 100 ms", longest <= 0.1)
+
+
+def main(network: str, run: str, jobs: int, clients: int) -> None:
+    require(jobs * ALLOCS_A_JOB <= clients * ALLOCS_A_CLIENT, f"a client holds {ALLOCS_A_CLIENT} allocations")
+    with Cluster(network) as cluster:
+        start(cluster, clients)
+        {"place": place, "whole": whole, "failover": failover, "groups": groups}[run](cluster, jobs, clients)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4]))
