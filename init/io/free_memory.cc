@@ -1,8 +1,6 @@
 #include "init/io/free_memory.h"
 
 #include <malloc.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <ctime>
@@ -16,26 +14,12 @@ constexpr Duration kQuietLoad = std::chrono::milliseconds(500), kWorkBeforeTrim 
 // A small heap is trimmed after less work: this many times what its last trim took.
 constexpr int kWorkPerTrim = 100;
 constexpr Duration kLeastWorkBeforeTrim = std::chrono::milliseconds(50);
-// A server of thousands of nodes is never quiet: a quarter of a busy interval's load counts as quiet, too.
-constexpr Duration kBusyLoad = std::chrono::seconds(2);
 constexpr int kKeptAtTop = 256 << 10, kSmallestMapped = 1 << 20;
 
 Duration processor_time() {
   timespec used{};
   ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used);
   return std::chrono::seconds(used.tv_sec) + Duration(used.tv_nsec);
-}
-
-// A busy process with a large heap waits much for page tables, most of all in a virtual machine. Unlike MADV_HUGEPAGE this
-// acts once, so the kernel does not fill in what a later trim returns.
-int move_heap_to_huge_pages(char* begin) {
-  constexpr int kCollapse = 25;  // MADV_COLLAPSE, since Linux 6.1
-  constexpr ptrdiff_t kHugePage = 2 << 20, kLargeHeap = 32 << 20;
-  const char* end = static_cast<char*>(::sbrk(0));
-  if (end - begin < kLargeHeap) return 0;
-
-  begin += kHugePage - reinterpret_cast<uintptr_t>(begin) % kHugePage;
-  return ::madvise(begin, (end - begin) / kHugePage * kHugePage, kCollapse);
 }
 
 }  // namespace
@@ -47,7 +31,7 @@ Task<void> return_free_memory(Loop& loop, std::stop_token stop) {
   // Fast bins put off merging freed blocks until those have left the cache: a tenth of a busy server's time.
   ::mallopt(M_MXFAST, 0);
 
-  char* const heap = static_cast<char*>(::sbrk(0));
+  // A server of thousands of nodes is never quiet: a quarter of the load of its busiest interval counts as quiet, too.
   Duration busiest{};
   for (Duration next_trim = kLeastWorkBeforeTrim;;) {
     const Duration before = processor_time();
@@ -56,10 +40,6 @@ Task<void> return_free_memory(Loop& loop, std::stop_token stop) {
 
     const Duration now = processor_time();
     busiest = std::max(busiest, now - before);
-    if (now - before > kBusyLoad) {
-      co_await run_blocking(loop, [heap] { return move_heap_to_huge_pages(heap); });
-      continue;
-    }
     if (now - before > std::max(kQuietLoad, busiest / 4) || now < next_trim) continue;
     busiest = {};
 
