@@ -4,8 +4,8 @@ steppe_program(raft-cluster SOURCES cluster_main.cc floor.cc members.cc writer.c
                SYSTEM nghttp2)
 set_target_properties(raft_bench raft-cluster PROPERTIES EXCLUDE_FROM_ALL TRUE)
 set_target_properties(raft_bench PROPERTIES EXCLUDE_FROM_ALL TRUE)
-steppe_program(raft_snapshot_bench SOURCES snapshot_bench.cc ROOMS bench/report agent/raft agent/state init/io
-        init/base)
+steppe_program(raft_snapshot_bench SOURCES snapshot_bench.cc ROOMS bench/report agent/raft agent/state
+        agent/state/memory init/io init/base)
 set_target_properties(raft_snapshot_bench PROPERTIES EXCLUDE_FROM_ALL TRUE)
 # The same for raft-fleet.
 steppe_program(raft-fleet SOURCES fleet_main.cc instant_tasks.cc

@@ -18,6 +18,7 @@
 #include "agent/raft/node.h"
 #include "agent/server/membership/staged_store.h"
 #include "agent/server/membership/state_image.h"
+#include "agent/state/memory/row_heap.h"
 #include "agent/state/sample_test.h"
 #include "agent/state/store.h"
 #include "agent/state/writer.h"
@@ -48,7 +49,7 @@ uint64_t memory_kb(const std::string& name) {
 
 double heap_mb() {
   const struct mallinfo2 heap = mallinfo2();
-  return static_cast<double>(heap.uordblks + heap.hblkhd) / 1e6;
+  return static_cast<double>(heap.uordblks + heap.hblkhd + steppe::state::row_heap_bytes()) / 1e6;
 }
 
 // To the other member, while they are connected.

@@ -2,7 +2,7 @@
 //
 //   bench-state [--allocs N] [--updates N]
 //
-// Memory is what malloc has handed out (mallinfo2), next to the growth of the resident set: the one is exact, the other
+// Memory is what malloc and the row heap have handed out, next to the growth of the resident set: the one is exact, the other
 // is what the machine pays.
 #include <malloc.h>
 
@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/state/memory/row_heap.h"
 #include "agent/state/persist.h"
 #include "agent/state/sample_test.h"
 #include "agent/state/scrub.h"
@@ -39,7 +40,7 @@ Memory memory() {
   std::ifstream statm("/proc/self/statm");
   uint64_t total = 0, resident = 0;
   statm >> total >> resident;
-  return {static_cast<double>(info.uordblks + info.hblkhd) / 1e6, static_cast<double>(resident) * 4096 / 1e6};
+  return {static_cast<double>(info.uordblks + info.hblkhd + steppe::state::row_heap_bytes()) / 1e6, static_cast<double>(resident) * 4096 / 1e6};
 }
 
 double seconds() { return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count(); }

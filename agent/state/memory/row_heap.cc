@@ -110,4 +110,9 @@ void free_row(void* object) {
   ::operator delete(object);
 }
 
+size_t row_heap_bytes() {
+  const RowHeap* heap = shared_heap;
+  return heap == nullptr ? 0 : heap->pages_in_use() * RowHeap::kPage;
+}
+
 }  // namespace steppe::state

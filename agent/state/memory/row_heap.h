@@ -58,6 +58,8 @@ class RowHeap {
 // From the process's RowHeap once the state is large, else from malloc.
 void* allocate_row(size_t size);
 void free_row(void* object);
+// What that heap holds, which malloc's own counts leave out.
+size_t row_heap_bytes();
 
 struct InRowHeap {
   static void* operator new(size_t size) { return allocate_row(size); }
