@@ -44,7 +44,7 @@ io::Task<int> cluster_finalize(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
   Result<http::Response> done = co_await context.request("PUT", "/v1/operator/cluster/finalize", {});
   if (!done.ok()) co_return fail(context, "finalizing the cluster's upgrade", done.error());
-  context.ui().line("The upgrade is final: the program before cannot read the servers' data any more");
+  context.ui().line("The upgrade is final: the cluster has the newest version that its leader's program knows");
   co_return 0;
 }
 
