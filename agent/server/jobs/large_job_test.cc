@@ -96,6 +96,33 @@ TEST(LargeJob, IsNotRepeatedInItsPlanWhichIsRefusedOnceTheJobIsGone) {
   EXPECT_EQ(without_job.snapshot().alloc_count(), 0U);
 }
 
+// Enough for the row heap, and for statuses and drains to leave the loop.
+TEST(LargeJob, OfTwentyThousandAllocsIsPlacedCountedAndDrained) {
+  constexpr int kAllocs = 20'010;
+  TestCluster cluster(1, {.heartbeats = {.grace = std::chrono::hours(1)}});
+  cluster.make_keys();
+  for (int i = 0; i <= kAllocs / 10; ++i) cluster.add_node();
+  cluster.call<Method::kJobRegister>(registration(test_job("many", kAllocs)));
+  cluster.settle();
+
+  schema::JobStatusesRequest request;
+  request.set_max_allocs(1);
+  const auto before = cluster.call<Method::kJobStatuses>(request);
+  ASSERT_EQ(before.jobs_size(), 1);
+  EXPECT_EQ(before.jobs(0).alloc_counts(0).count(), kAllocs);
+
+  const auto& [node, held] = *before.node_allocs().begin();
+  schema::NodeUpdateDrainRequest drain;
+  drain.set_node_id(node);
+  drain.mutable_drain_spec()->set_deadline(Duration(std::chrono::hours(1)).count());
+  cluster.call<Method::kNodeUpdateDrain>(drain);
+  cluster.run_for(std::chrono::seconds(5));
+  cluster.obey(node);
+
+  EXPECT_FALSE(cluster.call<Method::kJobStatuses>(request).node_allocs().contains(node));
+  EXPECT_EQ(cluster.snapshot().alloc_count(), static_cast<size_t>(kAllocs + held));
+}
+
 TEST(LargeJob, IsValidatedPlannedAndRegisteredLikeASmallOne) {
   TestCluster cluster;
   schema::Job job = job_of_groups(2000);
