@@ -5,7 +5,6 @@
 
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
-#include "agent/server/volumes/volume_endpoint.h"
 #include "agent/volumes/access.h"
 
 namespace steppe::server {
@@ -23,47 +22,81 @@ std::string state_of_host_volume(const state::Snapshot& snapshot, const schema::
   return volume.state() == "pending" ? "pending" : "unavailable";
 }
 
-bool asks_for_sticky(const state::AllocView& alloc, const schema::HostVolume& volume) {
-  const schema::Job job = alloc.job().decode();
-  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+using DecodedJobs = std::map<const void*, schema::Job>;  // by identity; never iterated
+
+bool asks_for_sticky(const state::AllocView& alloc, const schema::HostVolume& volume, DecodedJobs& jobs) {
+  const auto [job, added] = jobs.try_emplace(alloc.job().identity());
+  if (added) job->second = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job->second, alloc.task_group());
   return group != nullptr &&
          std::ranges::any_of(volumes::requests_for(*group, alloc.name(), volumes::Type::kHost, volume.name()),
                              &schema::VolumeRequest::sticky);
+}
+
+// An operator may have deleted the claim of an older allocation, to move it. One that has ended counts: a short task
+// can write its data and end before the upkeep sees it.
+bool may_lack_claim(const state::Snapshot& snapshot, const Touched& touched, const state::AllocView& alloc) {
+  if (touched.new_allocs.contains(alloc.id())) return true;
+  if (alloc.client_status() == state::ClientStatus::kPending && !alloc.terminal()) return true;
+  return touched.everything && alloc.create_index() > snapshot.item_index(volumes::kStickyClaimItems);
+}
+
+struct WantedClaim {
+  uint64_t placed_at = 0;
+  schema::StickyClaim claim;
+};
+
+// By the claim's key. Of several allocations with one name, the newest counts.
+using WantedClaims = std::map<std::string, WantedClaim>;
+
+void add_wanted_claims(const state::Snapshot& snapshot, const Touched& touched, const schema::HostVolume& volume,
+                       DecodedJobs& jobs, WantedClaims& wanted) {
+  const auto node = NodeId::parse(volume.node_id());
+  if (!node.ok() || volume.state() == volumes::kMoved) return;
+
+  for (const state::AllocView& alloc : snapshot.allocs_by_node(*node)) {
+    if (alloc.ns() != volume.namespace_() || alloc.create_index() < volume.create_index()) continue;
+    if (!may_lack_claim(snapshot, touched, alloc) || !snapshot.job(alloc.ns(), alloc.job_id())) continue;
+    if (!asks_for_sticky(alloc, volume, jobs)) continue;
+
+    schema::StickyClaim claim;
+    claim.set_namespace_(volume.namespace_());
+    claim.set_job_id(std::string(alloc.job_id()));
+    claim.set_task_group_name(std::string(alloc.task_group()));
+    claim.set_alloc_id(alloc.id().text());
+    claim.set_alloc_name(alloc.name());
+    claim.set_volume_id(volume.id());
+    claim.set_volume_name(volume.name());
+
+    WantedClaim& newest = wanted[volumes::sticky_key(claim)];
+    if (alloc.create_index() > newest.placed_at)
+      newest = {.placed_at = alloc.create_index(), .claim = std::move(claim)};
+  }
 }
 
 }  // namespace
 
 std::vector<schema::ItemWrite> host_volume_upkeep(const state::Snapshot& snapshot, const Touched& touched, Rng& rng) {
   std::vector<schema::ItemWrite> writes;
-  std::set<std::string> claimed;
+  DecodedJobs jobs;
+  WantedClaims wanted;
   for (auto& volume : volumes::rows_of<schema::HostVolume>(snapshot, volumes::kHostVolumeItems)) {
     if (!touched.everything && !touched.nodes.contains(volume.node_id())) continue;
     if (std::string state = state_of_host_volume(snapshot, volume); state != volume.state()) {
       volume.set_state(std::move(state));
       writes.push_back(VolumeContext::put(volumes::kHostVolumeItems, volume.id(), volume, volume.modify_index()));
     }
-    if (!touched.everything && touched.new_allocs.empty()) continue;
-    for (const state::AllocView& alloc : host_volume_users(snapshot, volume)) {
-      // An operator may have deleted the claim of one that runs, to move it.
-      const bool fresh =
-          touched.new_allocs.contains(alloc.id()) || alloc.client_status() == state::ClientStatus::kPending;
-      if (!fresh || alloc.terminal() || !asks_for_sticky(alloc, volume)) continue;
-      schema::StickyClaim claim;
-      claim.set_namespace_(volume.namespace_());
-      claim.set_job_id(std::string(alloc.job_id()));
-      claim.set_task_group_name(std::string(alloc.task_group()));
-      claim.set_alloc_id(alloc.id().text());
-      claim.set_alloc_name(alloc.name());
-      claim.set_volume_id(volume.id());
-      claim.set_volume_name(volume.name());
-      const std::string key = volumes::sticky_key(claim);
-      const auto old = volumes::find_row<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems, key);
-      if (old && (old->volume_id() != volume.id() || old->alloc_id() == claim.alloc_id())) continue;
-      claim.set_id(old ? old->id() : Uuid::random(rng).text());
-      if (claimed.insert(key).second)
-        writes.push_back(VolumeContext::put(volumes::kStickyClaimItems, key, claim, old ? old->modify_index() : 0));
-    }
+    if (touched.everything || !touched.new_allocs.empty()) add_wanted_claims(snapshot, touched, volume, jobs, wanted);
   }
+
+  for (auto& [key, newest] : wanted) {
+    schema::StickyClaim& claim = newest.claim;
+    const auto old = volumes::find_row<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems, key);
+    if (old && (old->volume_id() != claim.volume_id() || old->alloc_id() == claim.alloc_id())) continue;
+    claim.set_id(old ? old->id() : Uuid::random(rng).text());
+    writes.push_back(VolumeContext::put(volumes::kStickyClaimItems, key, claim, old ? old->modify_index() : 0));
+  }
+
   for (const auto& claim : volumes::rows_of<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems)) {
     if (!snapshot.job(claim.namespace_(), claim.job_id()) ||
         !snapshot.item(volumes::kHostVolumeItems, claim.volume_id()))
