@@ -5,6 +5,7 @@
 #include <fstream>
 #include <iterator>
 
+#include "agent/schema/backups.pb.h"
 #include "agent/volumes/csi_messages.h"
 
 namespace steppe::volumes {
@@ -81,6 +82,16 @@ TEST(VolumeRecords, ThoseOfTheFirstReleaseStillRead) {
   ASSERT_TRUE(mount.ParseFromString(bytes("csi_mount")));
   EXPECT_EQ(mount.usage(), "rw-file-system-single-node-writer");
   EXPECT_TRUE(mount.staged());
+
+  schema::VolumeMove move;
+  ASSERT_TRUE(move.ParseFromString(bytes("volume_move")));
+  EXPECT_EQ(move.space() + "/" + move.name(), "default/data");
+  EXPECT_EQ(move.status(), "complete");
+  EXPECT_TRUE(move.delete_source());
+  EXPECT_TRUE(move.source_id().ends_with('1'));
+  EXPECT_TRUE(move.target_id().ends_with('2'));
+  EXPECT_TRUE(move.target_node_id().ends_with('3'));
+  EXPECT_EQ(move.leftover_id(), move.source_id());
 }
 
 }  // namespace
