@@ -5,4 +5,5 @@ steppe_room(agent/client/services
         agent/catalog agent/catalog/consul agent/catalog/dns agent/client/containers agent/client/context
         agent/client/dns agent/network agent/client/lifecycle agent/client/templates agent/endpoint agent/http agent/providers agent/resolver
         agent/schema agent/tls drivers/api init/base
-        init/io init/sys/kernel init/upgrade)
+        init/io init/sys/kernel init/upgrade
+  TEST_ROOMS tests/sim)

@@ -1,5 +1,7 @@
 #include "agent/client/services/reporter.h"
 
+#include <utility>
+
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/io/backoff.h"
@@ -39,8 +41,25 @@ io::Task<Result<>> Reporter::flush(io::Deadline deadline) {
   co_return Result<>();
 }
 
+void Reporter::add_unsent(schema::CatalogReportRequest& request) {
+  for (size_t bytes = 0; !unsent_.empty() && bytes < kLargestReport;) {
+    const std::string id = unsent_.extract(unsent_.begin()).value();
+    schema::ServiceSet& set = *request.add_sets();
+    if (sets_.contains(id) && !set.ParseFromString(sets_.at(id))) {
+      logger_.warn("services are not reported: they contain text that is not UTF-8", {{"set", id}});
+      request.mutable_sets()->RemoveLast();
+      continue;
+    }
+    set.set_id(id);
+    bytes += set.ByteSizeLong();
+  }
+}
+
 io::Task<void> Reporter::run(std::function<const schema::Node&()> node, std::stop_token stop) {
   io::Backoff backoff(loop_, rng_, kReportBackoff);
+  // A call waits seconds for a leader, and would bring it a failure that has ended meanwhile. So after a failed
+  // report, empty ones wait for the servers.
+  bool probing = false;
   while (!stop.stop_requested()) {
     changed_.reset();
     if (unsent_.empty()) {
@@ -51,17 +70,8 @@ io::Task<void> Reporter::run(std::function<const schema::Node&()> node, std::sto
     request.mutable_write()->set_region(region_);
     request.set_node_id(node().id());
     request.set_secret_id(node().secret_id());
-    for (size_t bytes = 0; !unsent_.empty() && bytes < kLargestReport;) {
-      const std::string id = unsent_.extract(unsent_.begin()).value();
-      schema::ServiceSet& set = *request.add_sets();
-      if (sets_.contains(id) && !set.ParseFromString(sets_.at(id))) {
-        logger_.warn("services are not reported: they contain text that is not UTF-8", {{"set", id}});
-        request.mutable_sets()->RemoveLast();
-        continue;
-      }
-      set.set_id(id);
-      bytes += set.ByteSizeLong();
-    }
+    if (!probing) add_unsent(request);
+
     sending_ = true;
     endpoint::CallContext context{.home = &loop_,
                                   .token = Secret(request.secret_id()),
@@ -69,6 +79,9 @@ io::Task<void> Reporter::run(std::function<const schema::Node&()> node, std::sto
                                   .deadline = io::Deadline::in(loop_, kReportLimit, stop)};
     const auto done = co_await servers_.call<endpoint::Method::kCatalogReport>(request, std::move(context));
     sending_ = false;
+
+    const bool probed = std::exchange(probing, !done.ok());
+    if (probed && done.ok()) continue;
 
     if (done.ok()) backoff.reset();
     else if (backoff.failures() == 8) logger_.warn("services are not reported", {{"error", done.error().message()}});

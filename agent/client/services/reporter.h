@@ -32,6 +32,8 @@ class Reporter {
   io::Task<void> run(std::function<const schema::Node&()> node, std::stop_token stop);
 
  private:
+  void add_unsent(schema::CatalogReportRequest& request);
+
   io::Loop& loop_;
   Rng& rng_;
   endpoint::Caller& servers_;
