@@ -14,6 +14,7 @@ namespace {
 constexpr size_t kRowsOnLoop = 8;  // cost less than the way to the pool and back
 constexpr size_t kRowsInTurn = 256;
 constexpr size_t kPieceBookkeeping = 256;  // bytes
+constexpr Duration kKeptUnused = std::chrono::seconds(30);
 
 constexpr std::string_view kGzipHead("\x1f\x8b\x08\0\0\0\0\0\0\x03", 10);
 constexpr std::string_view kLastBlock("\x01\x01\0\xfe\xff]", 6);  // final, stored, of one byte
@@ -106,6 +107,8 @@ io::Task<BodyParts> ListEncoder::encode(const endpoint::Listing& listing, Coding
   for (const endpoint::Listing::Run& run : listing.runs) {
     if (!pieces.emplace_back(find(run, coding))) missing_rows += run.end - run.begin;
   }
+  forget_unused();
+
   for (size_t run = 0; run < pieces.size(); ++run) {
     if (pieces[run]) continue;
     if (missing_rows > kRowsOnLoop) {
@@ -139,24 +142,30 @@ io::Task<void> ListEncoder::make_some(const endpoint::Listing& listing, Coding c
 
 std::shared_ptr<const ListEncoder::Piece> ListEncoder::find(const endpoint::Listing::Run& run, Coding coding) {
   const auto found = by_slot_.find(slot_of(run, coding));
-  if (found == by_slot_.end() || (*found->second)->name != run.name) return nullptr;
+  if (found == by_slot_.end() || found->second->piece->name != run.name) return nullptr;
   by_use_.splice(by_use_.begin(), by_use_, found->second);
-  return by_use_.front();
+  by_use_.front().used = loop_.now();
+  return by_use_.front().piece;
 }
 
 void ListEncoder::keep(const std::shared_ptr<const Piece>& piece) {
   forget(piece->slot);
   if (piece->cost() > limit_.count) return;
-  by_use_.push_front(piece);
+  by_use_.push_front({.piece = piece, .used = loop_.now()});
   by_slot_[piece->slot] = by_use_.begin();
   kept_ += piece->cost();
-  while (kept_ > limit_.count) forget(by_use_.back()->slot);
+  while (kept_ > limit_.count) forget(by_use_.back().piece->slot);
+}
+
+// No newer version takes the slot of rows that were deleted, so they would fill the limit even in a small cluster.
+void ListEncoder::forget_unused() {
+  while (!by_use_.empty() && loop_.now() - by_use_.back().used > kKeptUnused) forget(by_use_.back().piece->slot);
 }
 
 void ListEncoder::forget(uint64_t slot) {
   const auto found = by_slot_.find(slot);
   if (found == by_slot_.end()) return;
-  kept_ -= (*found->second)->cost();
+  kept_ -= found->second->piece->cost();
   by_use_.erase(found->second);
   by_slot_.erase(found);
 }

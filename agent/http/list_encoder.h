@@ -31,7 +31,11 @@ class ListEncoder {
  private:
   struct Piece;
   using Pieces = std::vector<std::shared_ptr<const Piece>>;
-  using ByUse = std::list<std::shared_ptr<const Piece>>;
+  struct Kept {
+    std::shared_ptr<const Piece> piece;
+    MonoTime used;
+  };
+  using ByUse = std::list<Kept>;
 
   static std::shared_ptr<const Piece> make(const endpoint::Listing& listing, size_t run, Coding coding);
   static BodyParts join(const Pieces& pieces, Coding coding);
@@ -40,6 +44,7 @@ class ListEncoder {
   std::shared_ptr<const Piece> find(const endpoint::Listing::Run& run, Coding coding);
   void keep(const std::shared_ptr<const Piece>& piece);
   void forget(uint64_t slot);
+  void forget_unused();
 
   io::Loop& loop_;
   io::Permits& pool_turns_;

@@ -97,6 +97,17 @@ TEST_P(KeptLists, AListBeyondTheLimitIsWholeAndKeptInPart) {
   EXPECT_EQ(without_room.kept().count, 0u);
 }
 
+TEST_P(KeptLists, DeletedRowsAreForgotten) {
+  ListEncoder encoder(loop_, turns_);
+  EXPECT_EQ(made_for(encoder, 1), 1000u);
+  const uint64_t kept = encoder.kept().count;
+
+  reply_.mutable_jobs()->DeleteSubrange(10, 990);
+  loop_.run_for(std::chrono::minutes(5));
+  EXPECT_EQ(made_for(encoder, 1), 0u);
+  EXPECT_LT(encoder.kept().count, kept / 50);
+}
+
 INSTANTIATE_TEST_SUITE_P(Codings, KeptLists, testing::Values(Coding::kIdentity, Coding::kGzip));
 
 }  // namespace
