@@ -13,7 +13,16 @@ traefik --entrypoints.web.address=127.0.0.1:8081 --providers.nomad.endpoint.addr
 started+=($!)
 until_text "Traefik routes by its nomad provider" '^hello from native' get http://127.0.0.1:8081/ok
 
-printf 'scrape_configs:\n- job_name: all\n  consul_sd_configs:\n  - server: 127.0.0.1:8500\n' >"$work/prometheus.yml"
+# Without the label, Prometheus merges the agent's services that share an address.
+cat >"$work/prometheus.yml" <<'YAML'
+scrape_configs:
+- job_name: all
+  consul_sd_configs:
+  - server: 127.0.0.1:8500
+  relabel_configs:
+  - source_labels: [__meta_consul_service]
+    target_label: service
+YAML
 prometheus --config.file "$work/prometheus.yml" --storage.tsdb.path "$work/tsdb" --web.listen-address 127.0.0.1:9090 >"$work/prometheus.log" 2>&1 &
 started+=($!)
 discovered() { get http://127.0.0.1:9090/api/v1/targets | jq -r '[.data.activeTargets[].discoveredLabels.__meta_consul_service] | sort | join(" ")'; }
