@@ -57,8 +57,8 @@ void Reporter::add_unsent(schema::CatalogReportRequest& request) {
 
 io::Task<void> Reporter::run(std::function<const schema::Node&()> node, std::stop_token stop) {
   io::Backoff backoff(loop_, rng_, kReportBackoff);
-  // A call waits seconds for a leader, and would bring it a failure that has ended meanwhile. So after a failed
-  // report, empty ones wait for the servers.
+  // The router holds a call for seconds while there is no leader, so a report can arrive outdated. After a failed
+  // call, send empty reports until one succeeds, and only then the current state.
   bool probing = false;
   while (!stop.stop_requested()) {
     changed_.reset();

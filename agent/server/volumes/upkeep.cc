@@ -33,8 +33,9 @@ bool asks_for_sticky(const state::AllocView& alloc, const schema::HostVolume& vo
                              &schema::VolumeRequest::sticky);
 }
 
-// An operator may have deleted the claim of an older allocation, to move it. One that has ended counts: a short task
-// can write its data and end before the upkeep sees it.
+// Only new allocations get a claim, because an operator may have deleted an older one's to move it. A new allocation
+// counts even if it has ended: a short task can write its data before the upkeep sees it. To a new leader, those
+// placed after the last change to any claim are new.
 bool may_lack_claim(const state::Snapshot& snapshot, const Touched& touched, const state::AllocView& alloc) {
   if (touched.new_allocs.contains(alloc.id())) return true;
   if (alloc.client_status() == state::ClientStatus::kPending && !alloc.terminal()) return true;
