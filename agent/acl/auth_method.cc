@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "agent/acl/jwt.h"
-#include "agent/filter/filter.h"
+#include "agent/lib/filter/filter.h"
 #include "agent/schema/codec.h"
 #include "init/base/text.h"
 

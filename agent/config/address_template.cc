@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/sockaddr/sockaddr.h"
+#include "agent/lib/sockaddr/sockaddr.h"
 #include "init/base/text.h"
 
 namespace steppe::config {

@@ -2,8 +2,8 @@
 
 #include <string>
 
+#include "agent/cluster/discover/provider.h"
 #include "agent/config/agent_config.h"
-#include "agent/discover/provider.h"
 
 namespace steppe::config {
 

@@ -7,7 +7,7 @@
 #include <format>
 #include <set>
 
-#include "agent/resolver/name_channel.h"
+#include "agent/lib/resolver/name_channel.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
 #include "init/sys/kernel/descriptor_io.h"

@@ -7,7 +7,7 @@
 
 #include "agent/fetch/artifact_child.h"
 #include "agent/fetch/fetcher.h"
-#include "agent/resolver/resolver.h"
+#include "agent/lib/resolver/resolver.h"
 #include "init/io/child.h"
 
 namespace steppe::client {

@@ -17,7 +17,7 @@
 #include <format>
 #include <set>
 
-#include "agent/resolver/name_channel.h"
+#include "agent/lib/resolver/name_channel.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/program_view.h"

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <format>
 
-#include "agent/resolver/name_channel.h"
+#include "agent/lib/resolver/name_channel.h"
 #include "agent/tls/tls_stream.h"
 #include "init/base/text.h"
 #include "init/io/resolve.h"

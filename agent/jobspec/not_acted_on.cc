@@ -4,8 +4,8 @@
 #include <format>
 #include <map>
 
-#include "agent/gotemplate/providers.h"
-#include "agent/gotemplate/render.h"
+#include "agent/lib/gotemplate/providers.h"
+#include "agent/lib/gotemplate/render.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
 

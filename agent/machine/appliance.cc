@@ -4,8 +4,8 @@
 #include <format>
 #include <set>
 
-#include "agent/images/fit.h"
 #include "agent/machine/failed_start.h"
+#include "agent/os/images/fit.h"
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
 #include "init/sys/device/pci.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "agent/endpoint/caller.h"
-#include "agent/images/neighbours.h"
+#include "agent/os/images/neighbours.h"
 #include "agent/schema/rollout.pb.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"

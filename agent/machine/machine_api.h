@@ -5,7 +5,7 @@
 #include <string>
 
 #include "agent/endpoint/dispatcher.h"
-#include "agent/images/store.h"
+#include "agent/os/images/store.h"
 #include "agent/machine/config_witness.h"
 #include "agent/machine/machine_view.h"
 #include "agent/machine/node_child.h"

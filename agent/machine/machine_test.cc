@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "agent/images/store.h"
+#include "agent/os/images/store.h"
 #include "agent/machine/config_change.h"
 #include "agent/machine/machine_view.h"
 #include "agent/machine/node_child.h"

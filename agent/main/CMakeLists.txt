@@ -1,19 +1,19 @@
 steppe_room(agent/main
-  ROOMS agent/joining agent/logging agent/routes agent/server_files agent/proxy agent/proxy/launch drivers/sidecar
-        agent/enrollment agent/server/enrollment init/machine
-        agent/client/services agent/providers agent/resolver
+  ROOMS agent/cluster/joining agent/telemetry/logging agent/http/routes agent/cli/server_files agent/services/proxy agent/services/proxy/launch drivers/sidecar
+        agent/cluster/enrollment agent/server/enrollment init/machine
+        agent/client/services agent/services/providers agent/lib/resolver
         init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
-        agent/rpc agent/discover agent/connections agent/http agent/machine agent/raft agent/acl agent/gossip
-        agent/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring
+        agent/cluster/rpc agent/cluster/discover agent/cluster/connections agent/http agent/machine agent/raft agent/acl agent/cluster/gossip
+        agent/lib/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring
         agent/server/conditions agent/server/notifications agent/server/restarts
-        agent/server/membership agent/server/nodes agent/rollout agent/netboot agent/client agent/client/alloc
+        agent/server/membership agent/server/nodes agent/os/rollout agent/os/netboot agent/client agent/client/alloc
         agent/client/api agent/client/context agent/client/fingerprint agent/client/link agent/client/store agent/fetch agent/maintenance
         agent/cli agent/cli/core agent/config agent/jobspec agent/telemetry drivers/api drivers/executor
         agent/ui agent/server/metrics agent/client/containers agent/fetch/registry drivers/oci
         agent/client/devices drivers/devices drivers/raw_exec drivers/exec drivers/mock
         drivers/java drivers/launcher drivers/qemu agent/client/volumes
-        agent/container_tools agent/client/docker_socket agent/copy
-        agent/node_logs agent/logs/forward agent/logs/settings agent/server/backups agent/server/logs
+        agent/client/container_tools agent/client/docker_socket agent/lib/copy
+        agent/client/node_logs agent/logs/forward agent/logs/settings agent/server/backups agent/server/logs
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)
 steppe_program(steppe SOURCES steppe_main.cc ROOMS agent/main)

@@ -4,9 +4,9 @@
 #include <cstdio>
 #include <format>
 
-#include "agent/enrollment/renewer.h"
-#include "agent/enrollment/server_api.h"
-#include "agent/gossip/keyring.h"
+#include "agent/cluster/enrollment/renewer.h"
+#include "agent/cluster/enrollment/server_api.h"
+#include "agent/cluster/gossip/keyring.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/server/enrollment/stored_authority.h"

@@ -2,7 +2,7 @@
 
 #include <functional>
 
-#include "agent/enrollment/certificate_life.h"
+#include "agent/cluster/enrollment/certificate_life.h"
 #include "agent/main/client_role.h"
 #include "agent/main/settings.h"
 #include "agent/server/membership/replica.h"

@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/discover/neighbours.h"
-#include "agent/discover/srv.h"
+#include "agent/cluster/discover/neighbours.h"
+#include "agent/cluster/discover/srv.h"
 #include "agent/main/server_settings.h"
-#include "agent/providers/provider_link.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/membership/federation.h"
+#include "agent/services/providers/provider_link.h"
 #include "agent/state/table.h"
 #include "init/base/assert.h"
 #include "init/base/bytes.h"

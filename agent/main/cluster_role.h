@@ -5,15 +5,15 @@
 #include <string>
 #include <vector>
 
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/main/client_role.h"
 #include "agent/main/health_duties.h"
 #include "agent/main/server_data.h"
 #include "agent/main/settings.h"
-#include "agent/netboot/service.h"
-#include "agent/rollout/service.h"
+#include "agent/os/netboot/service.h"
+#include "agent/os/rollout/service.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/routes.h"

@@ -3,7 +3,7 @@
 #include <format>
 
 #include "agent/config/load.h"
-#include "agent/providers/consul_agent.h"
+#include "agent/services/providers/consul_agent.h"
 #include "init/base/bytes.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/host_address.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/enrollment/server_api.h"
+#include "agent/cluster/enrollment/server_api.h"
 #include "agent/maintenance/setup_document.h"
 #include "agent/schema/codec.h"
 #include "agent/tls/certificate.h"

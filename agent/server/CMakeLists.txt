@@ -4,7 +4,7 @@ steppe_room(agent/server
         agent/endpoint agent/schema agent/server/access agent/server/core agent/server/events agent/server/jobs
         agent/server/keyring agent/server/nodes agent/server/scheduling agent/server/tenancy agent/state init/base
         init/io agent/server/volumes
-  TEST_ROOMS agent/cipher agent/model tests/sim)
+  TEST_ROOMS agent/lib/cipher agent/model tests/sim)
 
 # The one-server cluster of test_cluster.h, for the tests of other rooms.
 if(NOT CMAKE_CROSSCOMPILING)

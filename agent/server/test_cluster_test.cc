@@ -3,7 +3,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
-#include "agent/cipher/cipher.h"
+#include "agent/lib/cipher/cipher.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/state/table.h"
 

@@ -5,8 +5,8 @@
 #include <ctime>
 #include <format>
 
-#include "agent/cipher/cipher.h"
 #include "agent/endpoint/dispatcher.h"
+#include "agent/lib/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/server/access/acl_records.h"

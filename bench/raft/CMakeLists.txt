@@ -10,6 +10,6 @@ set_target_properties(raft_snapshot_bench PROPERTIES EXCLUDE_FROM_ALL TRUE)
 # The same for raft-fleet.
 steppe_program(raft-fleet SOURCES fleet_main.cc instant_tasks.cc
         ROOMS agent/client agent/client/link agent/server
-        agent/server/membership agent/connections agent/endpoint agent/schema agent/tls init/sys/kernel init/io
+        agent/server/membership agent/cluster/connections agent/endpoint agent/schema agent/tls init/sys/kernel init/io
         init/base)
 set_target_properties(raft-fleet PROPERTIES EXCLUDE_FROM_ALL TRUE)

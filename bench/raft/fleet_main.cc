@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "agent/client/link/endpoint_link.h"
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/schema/node.pb.h"

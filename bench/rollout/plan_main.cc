@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/rollout/forecast.h"
-#include "agent/rollout/rows.h"
+#include "agent/os/rollout/forecast.h"
+#include "agent/os/rollout/rows.h"
 #include "agent/scheduler/test_cluster.h"
 #include "bench/report/goal.h"
 #include "image/sign/authenticode.h"

@@ -8,7 +8,7 @@
 #include "init/base/result.h"
 #include "init/machine/kernel_arguments.h"
 
-// Whether a machine without a configuration asks a cluster to let it in (agent/netboot/README.md). Pure.
+// Whether a machine without a configuration asks a cluster to let it in (agent/os/netboot/README.md). Pure.
 namespace steppe::machine {
 
 // Where what the cluster has answered lies, below the run directory.

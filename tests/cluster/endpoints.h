@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "agent/catalog/node_copy.h"
+#include "agent/services/catalog/node_copy.h"
 #include "tests/cluster/world.h"
 
 namespace steppe::cluster {

@@ -1,9 +1,9 @@
 // Who knows whom at the greeting between a node and a server, when the cluster takes only nodes that were introduced.
-#include "agent/connections/node_proof.h"
+#include "agent/cluster/connections/node_proof.h"
 
 #include <gtest/gtest.h>
 
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
 #include "tests/cluster/servers.h"
 
 namespace steppe::cluster {

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "agent/acl/resolver.h"
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
-#include "agent/rollout/service.h"
+#include "agent/os/rollout/service.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/routes.h"

@@ -2,11 +2,11 @@
 
 #include <format>
 
-#include "agent/catalog/catalog.h"
 #include "agent/client/services/service_host.h"
-#include "agent/proxy/sidecar_command.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/services/catalog/catalog.h"
+#include "agent/services/proxy/sidecar_command.h"
 #include "init/base/assert.h"
 #include "tests/cluster/faults.h"
 #include "tests/cluster/whole_client.h"

@@ -1,8 +1,8 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "agent/gossip/engine.h"
-#include "agent/gossip/seal.h"
+#include "agent/cluster/gossip/engine.h"
+#include "agent/cluster/gossip/seal.h"
 
 // A datagram that anybody may send, and a packet and a state as a member may send them. The input is also laid over real
 // ones, as the engine's branches do not guide the search.

@@ -1,7 +1,7 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "agent/connections/hello.h"
+#include "agent/cluster/connections/hello.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/membership/founding.h"
 #include "init/io/scope.h"

@@ -1,7 +1,7 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "agent/discover/message.h"
+#include "agent/cluster/discover/message.h"
 
 // A packet that anybody on the network may send.
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

@@ -1,8 +1,8 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "agent/discover/cloud/cloud.h"
-#include "agent/discover/srv.h"
+#include "agent/cluster/discover/cloud/cloud.h"
+#include "agent/cluster/discover/srv.h"
 #include "init/base/text.h"
 
 namespace {

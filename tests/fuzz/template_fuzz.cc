@@ -3,9 +3,9 @@
 #include <string>
 #include <string_view>
 
-#include "agent/gotemplate/format.h"
-#include "agent/gotemplate/library/library.h"
-#include "agent/gotemplate/render.h"
+#include "agent/lib/gotemplate/format.h"
+#include "agent/lib/gotemplate/library/library.h"
+#include "agent/lib/gotemplate/render.h"
 
 namespace {
 

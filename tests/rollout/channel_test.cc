@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "agent/rollout/channel_index.h"
+#include "agent/os/rollout/channel_index.h"
 #include "agent/schema/codec.h"
 #include "agent/tls/certificate.h"
 #include "init/machine/signed_document.h"

@@ -2,8 +2,8 @@
 
 #include <format>
 
-#include "agent/rollout/leftovers.h"
-#include "agent/rollout/rows.h"
+#include "agent/os/rollout/leftovers.h"
+#include "agent/os/rollout/rows.h"
 #include "agent/server/nodes/node_holds.h"
 #include "tests/rollout/test_rack.h"
 

@@ -2,7 +2,7 @@
 #include <string>
 
 #include "agent/cli/rollout/rollout_settings.h"
-#include "agent/rollout/spec.h"
+#include "agent/os/rollout/spec.h"
 #include "init/base/assert.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/rollout/rules.h"
+#include "agent/os/rollout/rules.h"
 #include "init/base/rng.h"
 
 namespace steppe::rollout_sim {

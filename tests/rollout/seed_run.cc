@@ -5,7 +5,7 @@
 #include <format>
 #include <map>
 
-#include "agent/rollout/spec.h"
+#include "agent/os/rollout/spec.h"
 #include "init/base/assert.h"
 #include "init/base/bytes.h"
 

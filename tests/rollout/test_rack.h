@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/images/store.h"
 #include "agent/machine/lease_follower.h"
+#include "agent/os/images/store.h"
 #include "tests/cluster/nodes.h"
 
 namespace steppe::rollout_sim {

@@ -3,9 +3,9 @@
 #include <cstdlib>
 #include <format>
 
-#include "agent/images/fit.h"
-#include "agent/rollout/rows.h"
-#include "agent/rollout/rules.h"
+#include "agent/os/images/fit.h"
+#include "agent/os/rollout/rows.h"
+#include "agent/os/rollout/rules.h"
 #include "image/sign/authenticode.h"
 #include "image/uki/assemble.h"
 #include "init/io/path_file.h"

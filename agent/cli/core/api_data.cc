@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "agent/cli/core/api_types.h"
-#include "agent/gotemplate/library/library.h"
-#include "agent/gotemplate/render.h"
+#include "agent/lib/gotemplate/library/library.h"
+#include "agent/lib/gotemplate/render.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "init/json/reader.h"

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/gotemplate/value.h"
+#include "agent/lib/gotemplate/value.h"
 #include "init/base/result.h"
 
 namespace steppe::cli {

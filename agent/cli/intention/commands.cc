@@ -2,11 +2,11 @@
 
 #include <format>
 
-#include "agent/catalog/connect.h"
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/connect.pb.h"
+#include "agent/services/catalog/connect.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {

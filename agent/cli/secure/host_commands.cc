@@ -3,7 +3,7 @@
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/secure/commands.h"
 #include "agent/cli/secure/local_agent.h"
-#include "agent/enrollment/server_api.h"
+#include "agent/cluster/enrollment/server_api.h"
 #include "init/base/ids.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "agent/cli/core/context.h"
+#include "agent/cluster/enrollment/enrollment.h"
 #include "agent/config/agent_config.h"
-#include "agent/enrollment/enrollment.h"
 
 namespace steppe::cli {
 

@@ -11,7 +11,7 @@
 #include "agent/client/containers/name_files.h"
 #include "agent/client/containers/node_images.h"
 #include "agent/client/containers/node_networks.h"
-#include "agent/resolver/resolver.h"
+#include "agent/lib/resolver/resolver.h"
 #include "drivers/api/container_options.h"
 #include "drivers/api/driver.h"
 #include "init/base/log.h"

@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 
-#include "agent/network/attachment.h"
+#include "agent/client/network/attachment.h"
 #include "drivers/api/container_config.h"
 
 namespace steppe::schema {

@@ -1,6 +1,6 @@
 #include "agent/client/containers/port_conflicts.h"
 
-#include "agent/network/firewall.h"
+#include "agent/client/network/firewall.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
 #include "init/sys/ports/host_port.h"

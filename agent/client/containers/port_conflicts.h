@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/network/attachment.h"
+#include "agent/client/network/attachment.h"
 #include "init/io/loop.h"
 #include "init/io/task.h"
 

@@ -1,6 +1,6 @@
 # The agent carries the program steppe-dns in its own file.
 foreach(kind shared static)
-  set(folder ${CMAKE_BINARY_DIR}/agent/catalog/dns/${kind})
+  set(folder ${CMAKE_BINARY_DIR}/agent/services/catalog/dns/${kind})
   set(source ${CMAKE_CURRENT_BINARY_DIR}/embedded_${kind}.c)
   configure_file(program/embedded.c ${source} COPYONLY)
   set_source_files_properties(${source} PROPERTIES OBJECT_DEPENDS ${folder}/steppe-dns COMPILE_OPTIONS -Wa,-I${folder})
@@ -14,5 +14,5 @@ target_link_libraries(agent_client_dns_program INTERFACE
                       $<IF:$<BOOL:$<TARGET_PROPERTY:STEPPE_PORTABLE>>,agent_client_dns_static,agent_client_dns_shared>)
 
 # The agent's side of the DNS process: its start, its sockets, and what it is told.
-steppe_room(agent/client/dns ROOMS agent/catalog agent/catalog/dns agent/schema init/base init/io init/sys/kernel
+steppe_room(agent/client/dns ROOMS agent/services/catalog agent/services/catalog/dns agent/schema init/base init/io init/sys/kernel
             SYSTEM agent_client_dns_program)

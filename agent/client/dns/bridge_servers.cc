@@ -2,8 +2,8 @@
 
 #include <format>
 
-#include "agent/catalog/dns/control.h"
-#include "agent/catalog/dns/message.h"
+#include "agent/services/catalog/dns/control.h"
+#include "agent/services/catalog/dns/message.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/host_file.h"

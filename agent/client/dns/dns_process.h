@@ -6,8 +6,8 @@
 #include <set>
 #include <string>
 
-#include "agent/catalog/dns/control.h"
-#include "agent/catalog/node_copy.h"
+#include "agent/services/catalog/dns/control.h"
+#include "agent/services/catalog/node_copy.h"
 #include "init/sys/kernel/process.h"
 
 namespace steppe::client {

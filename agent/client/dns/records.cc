@@ -1,8 +1,8 @@
 #include "agent/client/dns/records.h"
 
-#include "agent/catalog/connect.h"
-#include "agent/catalog/dns/message.h"
-#include "agent/catalog/dns/zone.h"
+#include "agent/services/catalog/connect.h"
+#include "agent/services/catalog/dns/message.h"
+#include "agent/services/catalog/dns/zone.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/stream.h"

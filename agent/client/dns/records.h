@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/catalog/catalog.h"
-#include "agent/catalog/dns/table.h"
+#include "agent/services/catalog/catalog.h"
+#include "agent/services/catalog/dns/table.h"
 #include "init/base/rng.h"
 
 // The catalogue as DNS records. Pure.

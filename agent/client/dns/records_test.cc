@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/catalog/connect.h"
+#include "agent/services/catalog/connect.h"
 
 namespace steppe::client {
 namespace {

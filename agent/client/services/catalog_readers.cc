@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/catalog/consul/views.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/services/catalog/consul/views.h"
 #include "init/base/text.h"
 
 namespace steppe::client {

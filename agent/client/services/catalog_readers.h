@@ -2,10 +2,10 @@
 
 #include <functional>
 
-#include "agent/catalog/node_copy.h"
 #include "agent/client/services/service_settings.h"
 #include "agent/client/templates/catalog_reader.h"
 #include "agent/schema/consul.pb.h"
+#include "agent/services/catalog/node_copy.h"
 
 // How templates read the catalogue. The services of the `nomad` provider always come from the node's copy.
 namespace steppe::client {

@@ -1,6 +1,6 @@
 // One call of the gRPC health checking protocol (grpc/doc/health-checking.md).
 #include "agent/client/services/probes.h"
-#include "agent/grpc/call.h"
+#include "agent/lib/grpc/call.h"
 
 namespace steppe::client {
 namespace {

@@ -7,10 +7,10 @@
 #include <algorithm>
 #include <array>
 
-#include "agent/catalog/dns/message.h"
 #include "agent/client/containers/name_files.h"
 #include "agent/client/context/tick.h"
 #include "agent/http/server.h"
+#include "agent/services/catalog/dns/message.h"
 #include "init/base/or_default.h"
 #include "init/sys/kernel/host_file.h"
 

@@ -5,12 +5,12 @@
 #include <set>
 #include <string>
 
-#include "agent/catalog/consul/api.h"
 #include "agent/client/containers/container_host.h"
 #include "agent/client/dns/bridge_servers.h"
 #include "agent/client/dns/dns_process.h"
 #include "agent/client/services/service_settings.h"
 #include "agent/http/server.h"
+#include "agent/services/catalog/consul/api.h"
 #include "init/io/scope.h"
 
 namespace steppe::client {

@@ -1,7 +1,7 @@
 #pragma once
 
-#include "agent/catalog/consul/outside_check.h"
 #include "agent/client/services/service_registry.h"
+#include "agent/services/catalog/consul/outside_check.h"
 
 namespace steppe::client {
 

@@ -5,7 +5,7 @@
 #include <array>
 #include <format>
 
-#include "agent/providers/http_peer.h"
+#include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
 #include "init/io/resolve.h"
 

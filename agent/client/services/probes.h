@@ -4,7 +4,7 @@
 
 #include "agent/client/services/check_machine.h"
 #include "agent/client/services/service_specs.h"
-#include "agent/resolver/resolver.h"
+#include "agent/lib/resolver/resolver.h"
 #include "drivers/api/driver.h"
 #include "init/base/rng.h"
 #include "init/io/stream.h"

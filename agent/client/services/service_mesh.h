@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "agent/network/transparent_proxy.h"
+#include "agent/client/network/transparent_proxy.h"
 #include "agent/schema/connect.pb.h"
 #include "init/io/wait.h"
 

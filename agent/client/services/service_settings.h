@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/providers/http_vault.h"
+#include "agent/services/providers/http_vault.h"
 
 namespace steppe::client {
 

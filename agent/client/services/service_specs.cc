@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/catalog/consul/objects.h"
 #include "agent/client/context/task_group.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/services/catalog/consul/objects.h"
 #include "drivers/api/container_config.h"
 #include "init/base/text.h"
 #include "init/io/stream.h"

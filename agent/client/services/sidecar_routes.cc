@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/catalog/connect.h"
 #include "agent/client/context/task_group.h"
 #include "agent/model/connect.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
+#include "agent/services/catalog/connect.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/stream.h"

@@ -2,10 +2,10 @@
 
 #include <string>
 
-#include "agent/catalog/catalog.h"
 #include "agent/client/context/task_env.h"
-#include "agent/network/transparent_proxy.h"
+#include "agent/client/network/transparent_proxy.h"
 #include "agent/schema/connect.pb.h"
+#include "agent/services/catalog/catalog.h"
 
 namespace steppe::schema {
 class Service;

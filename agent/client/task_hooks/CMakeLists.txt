@@ -2,6 +2,6 @@
 steppe_room(agent/client/task_hooks
   ROOMS agent/client/containers agent/client/context agent/client/devices agent/client/hooks agent/client/lifecycle
         agent/client/link agent/client/services agent/client/task_sources agent/client/templates agent/fetch
-        agent/gotemplate agent/model agent/providers agent/proxy agent/schema drivers/api init/base init/io
+        agent/lib/gotemplate agent/model agent/services/providers agent/services/proxy agent/schema drivers/api init/base init/io
         init/sys/kernel
   TEST_ROOMS tests/sim)

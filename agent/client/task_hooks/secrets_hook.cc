@@ -3,7 +3,7 @@
 #include <format>
 
 #include "agent/client/templates/template_lookups.h"
-#include "agent/gotemplate/format.h"
+#include "agent/lib/gotemplate/format.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"

@@ -7,10 +7,10 @@
 #include "agent/client/services/sidecar_routes.h"
 #include "agent/client/task_sources/task_identities.h"
 #include "agent/model/connect.h"
-#include "agent/proxy/sidecar_command.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
+#include "agent/services/proxy/sidecar_command.h"
 
 namespace steppe::client {
 namespace {

@@ -3,8 +3,8 @@
 #include "agent/client/hooks/hook_test_world.h"
 #include "agent/client/services/service_mesh.h"
 #include "agent/model/connect.h"
-#include "agent/proxy/sidecar_command.h"
 #include "agent/schema/connect.pb.h"
+#include "agent/services/proxy/sidecar_command.h"
 
 namespace steppe::client::test {
 namespace {

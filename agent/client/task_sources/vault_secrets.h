@@ -6,7 +6,7 @@
 
 #include "agent/client/hooks/task_hook.h"
 #include "agent/client/templates/dependency.h"
-#include "agent/providers/vault.h"
+#include "agent/services/providers/vault.h"
 
 namespace steppe::client {
 

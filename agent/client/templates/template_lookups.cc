@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/gotemplate/format.h"
+#include "agent/lib/gotemplate/format.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 #include "init/json/reader.h"

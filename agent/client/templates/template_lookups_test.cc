@@ -2,9 +2,9 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/gotemplate/library/library.h"
-#include "agent/gotemplate/providers.h"
-#include "agent/gotemplate/render.h"
+#include "agent/lib/gotemplate/library/library.h"
+#include "agent/lib/gotemplate/providers.h"
+#include "agent/lib/gotemplate/render.h"
 
 namespace steppe::client {
 namespace {

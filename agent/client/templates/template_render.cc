@@ -4,10 +4,10 @@
 #include <format>
 
 #include "agent/client/templates/template_lookups.h"
-#include "agent/gotemplate/library/library.h"
-#include "agent/gotemplate/providers.h"
-#include "agent/gotemplate/render.h"
-#include "agent/sockaddr/sockaddr.h"
+#include "agent/lib/gotemplate/library/library.h"
+#include "agent/lib/gotemplate/providers.h"
+#include "agent/lib/gotemplate/render.h"
+#include "agent/lib/sockaddr/sockaddr.h"
 #include "init/base/text.h"
 #include "init/json/reader.h"
 

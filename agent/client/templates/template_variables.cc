@@ -4,8 +4,8 @@
 #include <format>
 
 #include "agent/client/templates/template_lookups.h"
-#include "agent/gotemplate/format.h"
-#include "agent/gotemplate/library/library.h"
+#include "agent/lib/gotemplate/format.h"
+#include "agent/lib/gotemplate/library/library.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "agent/client/templates/dependency.h"
-#include "agent/gotemplate/value.h"
+#include "agent/lib/gotemplate/value.h"
 #include "init/base/secret.h"
 
 namespace steppe::schema {

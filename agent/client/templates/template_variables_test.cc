@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "agent/client/templates/template_render.h"
-#include "agent/gotemplate/library/library.h"
-#include "agent/gotemplate/render.h"
+#include "agent/lib/gotemplate/library/library.h"
+#include "agent/lib/gotemplate/render.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/rng.h"

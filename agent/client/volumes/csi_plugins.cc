@@ -10,7 +10,7 @@
 
 #include "agent/client/context/task_group.h"
 #include "agent/client/volumes/host_tools.h"
-#include "agent/grpc/call.h"
+#include "agent/lib/grpc/call.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/csi_messages.h"
 #include "agent/volumes/rows.h"

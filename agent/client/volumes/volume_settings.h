@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/resolver/resolver.h"
+#include "agent/lib/resolver/resolver.h"
 #include "init/base/secret.h"
 
 namespace steppe::client {

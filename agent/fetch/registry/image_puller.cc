@@ -8,7 +8,7 @@
 
 #include "agent/fetch/registry/endpoints.h"
 #include "agent/fetch/registry/pull_child.h"
-#include "agent/resolver/name_channel.h"
+#include "agent/lib/resolver/name_channel.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"

@@ -11,7 +11,7 @@
 #include "agent/fetch/registry/image_store.h"
 #include "agent/fetch/registry/pull_order.h"
 #include "agent/fetch/registry/reference.h"
-#include "agent/resolver/resolver.h"
+#include "agent/lib/resolver/resolver.h"
 
 namespace steppe::registry {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/discover/cloud/document.h"
+#include "agent/cluster/discover/cloud/document.h"
 #include "drivers/api/container.h"
 #include "init/base/bytes.h"
 #include "init/base/result.h"

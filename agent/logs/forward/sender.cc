@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/logs/source.h"
-#include "agent/providers/http_peer.h"
+#include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 

@@ -2,9 +2,9 @@
 
 #include <memory>
 
+#include "agent/lib/resolver/resolver.h"
 #include "agent/logs/forward/counters.h"
 #include "agent/logs/forward/encoding.h"
-#include "agent/resolver/resolver.h"
 #include "agent/tls/tls_stream.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"

@@ -7,7 +7,7 @@
 #include <format>
 
 #include "agent/acl/auth_method.h"
-#include "agent/cipher/cipher.h"
+#include "agent/lib/cipher/cipher.h"
 #include "agent/schema/codec.h"
 #include "agent/server/access/acl_methods.h"
 #include "init/base/text.h"

@@ -3,7 +3,7 @@
 #include <format>
 
 #include "agent/fetch/s3_signature.h"
-#include "agent/providers/http_peer.h"
+#include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
 #include "init/upgrade/sha256.h"
 

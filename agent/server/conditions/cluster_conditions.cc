@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/model/node_class.h"
-#include "agent/rollout/rows.h"
+#include "agent/os/rollout/rows.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/server/backups/backup_state.h"

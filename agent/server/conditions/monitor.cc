@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "agent/rollout/channel_state.h"
+#include "agent/os/rollout/channel_state.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/conditions/cluster_conditions.h"
 #include "agent/server/conditions/stored_set.h"

@@ -1,4 +1,4 @@
-#include "agent/rollout/rows.h"
+#include "agent/os/rollout/rows.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/conditions/cluster_conditions.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "agent/acl/settings.h"
-#include "agent/gossip/keyring.h"
+#include "agent/cluster/gossip/keyring.h"
 #include "agent/raft/node.h"
 #include "agent/server/core/blocked_evals.h"
 #include "agent/server/core/commands.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/filter/expression.h"
+#include "agent/lib/filter/expression.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/state/job_key.h"
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "agent/endpoint/failure.h"
-#include "agent/filter/filter.h"
+#include "agent/lib/filter/filter.h"
 #include "agent/state/views.h"
 #include "init/base/ids.h"
 

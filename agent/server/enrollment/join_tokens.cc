@@ -2,8 +2,8 @@
 
 #include <format>
 
-#include "agent/cipher/cipher.h"
 #include "agent/endpoint/identity.h"
+#include "agent/lib/cipher/cipher.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "init/base/text.h"

@@ -2,8 +2,8 @@
 
 #include <optional>
 
+#include "agent/cluster/enrollment/authority.h"
 #include "agent/endpoint/failure.h"
-#include "agent/enrollment/authority.h"
 #include "agent/server/core/core.h"
 #include "agent/state/item_kinds.h"
 

@@ -7,7 +7,6 @@
 #include <unordered_set>
 #include <utility>
 
-#include "agent/catalog/catalog.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
@@ -17,6 +16,7 @@
 #include "agent/server/core/stubs.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/server/tenancy/variable_rules.h"
+#include "agent/services/catalog/catalog.h"
 #include "agent/state/row_facts.h"
 #include "agent/volumes/rows.h"
 #include "init/base/or_default.h"

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "agent/connections/node_proof.h"
+#include "agent/cluster/connections/node_proof.h"
 #include "agent/endpoint/failure.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/core.h"

@@ -4,7 +4,7 @@
 #include <format>
 #include <utility>
 
-#include "agent/cipher/cipher.h"
+#include "agent/lib/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/keyring/rsa_tokens.h"
 #include "init/frame/frame.h"

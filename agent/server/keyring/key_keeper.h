@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
 #include "agent/server/keyring/keyring.h"

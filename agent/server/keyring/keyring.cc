@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/cipher/cipher.h"
+#include "agent/lib/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/keyring/tokens.h"
 #include "init/base/ids.h"

@@ -29,7 +29,7 @@ inline constexpr std::string_view kRootKeyItems = state::declared_kind("root_key
 inline constexpr std::string_view kVariableItems = state::declared_kind("variable");  // SealedItem
 inline constexpr std::string_view kTokenItems = state::declared_kind("acl_token");  // SealedItem (acl_records.h)
 inline constexpr std::string_view kAuthMethodItems = state::declared_kind("acl_method");  // likewise
-// likewise (agent/netboot/rows.h)
+// likewise (agent/os/netboot/rows.h)
 inline constexpr std::string_view kNetbootSecretItems = state::declared_kind("netboot-secret");
 inline constexpr std::string_view kKvItems = state::declared_kind("kv");  // likewise (services/kv_endpoint.h)
 // likewise: CSISecrets, by the key of its volume

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/cipher/cipher.h"
+#include "agent/lib/cipher/cipher.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/keyring/tokens.h"

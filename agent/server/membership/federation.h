@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
+#include "agent/cluster/gossip/pool.h"
 #include "agent/endpoint/dispatcher.h"
-#include "agent/gossip/pool.h"
 #include "agent/server/core/core.h"
 
 namespace steppe::server {

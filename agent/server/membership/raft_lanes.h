@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
 #include "agent/raft/node.h"
 #include "agent/raft/transport.h"
 #include "agent/server/core/servers.h"

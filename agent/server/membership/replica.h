@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/raft/node.h"
 #include "agent/server/core/servers.h"

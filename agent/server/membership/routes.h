@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/connections/pool.h"
+#include "agent/cluster/connections/pool.h"
 #include "agent/endpoint/router.h"
 #include "agent/server/membership/replica.h"
 

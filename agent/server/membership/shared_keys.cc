@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/cipher/cipher.h"
+#include "agent/lib/cipher/cipher.h"
 #include "agent/server/core/record_file.h"
 
 namespace steppe::server {

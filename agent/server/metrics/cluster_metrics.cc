@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "agent/rollout/rows.h"
+#include "agent/os/rollout/rows.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/rollout.pb.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/connections/node_proof.h"
+#include "agent/cluster/connections/node_proof.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"

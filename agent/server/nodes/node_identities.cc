@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/connections/node_proof.h"
+#include "agent/cluster/connections/node_proof.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"

@@ -3,7 +3,7 @@
 #include <format>
 
 #include "agent/fetch/artifact_plan.h"
-#include "agent/providers/http_peer.h"
+#include "agent/services/providers/http_peer.h"
 
 namespace steppe::notifications {
 

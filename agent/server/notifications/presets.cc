@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/gotemplate/library/library.h"
-#include "agent/gotemplate/library/typed.h"
-#include "agent/gotemplate/render.h"
+#include "agent/lib/gotemplate/library/library.h"
+#include "agent/lib/gotemplate/library/typed.h"
+#include "agent/lib/gotemplate/render.h"
 #include "agent/schema/codec.h"
 #include "agent/server/conditions/findings.h"
 #include "init/base/text.h"

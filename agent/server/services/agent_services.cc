@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/catalog/node_checks.h"
+#include "agent/services/catalog/node_checks.h"
 #include "init/base/or_default.h"
 #include "init/io/host_address.h"
 

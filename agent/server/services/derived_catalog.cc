@@ -5,13 +5,13 @@
 #include <format>
 #include <ranges>
 
-#include "agent/catalog/node_checks.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/services/agent_services.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/services/catalog/node_checks.h"
 #include "init/base/text.h"
 
 namespace steppe::server {

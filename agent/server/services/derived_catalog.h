@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/catalog/catalog.h"
 #include "agent/server/core/servers.h"
+#include "agent/services/catalog/catalog.h"
 #include "agent/state/store.h"
 
 namespace steppe::server {

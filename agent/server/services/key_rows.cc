@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/catalog/key_names.h"
+#include "agent/services/catalog/key_names.h"
 
 namespace steppe::server {
 namespace {

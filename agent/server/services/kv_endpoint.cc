@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "agent/catalog/key_names.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/services/key_operations.h"
+#include "agent/services/catalog/key_names.h"
 
 namespace steppe::server {
 namespace {

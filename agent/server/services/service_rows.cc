@@ -1,6 +1,6 @@
 #include "agent/server/services/service_rows.h"
 
-#include "agent/catalog/catalog.h"
+#include "agent/services/catalog/catalog.h"
 
 namespace steppe::server {
 

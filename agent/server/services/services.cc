@@ -4,7 +4,6 @@
 
 #include <format>
 
-#include "agent/catalog/node_checks.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -12,6 +11,7 @@
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/query.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/services/catalog/node_checks.h"
 
 namespace steppe::server {
 namespace {

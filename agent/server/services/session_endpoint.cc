@@ -2,10 +2,10 @@
 
 #include <format>
 
-#include "agent/catalog/node_checks.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/services/session_rules.h"
+#include "agent/services/catalog/node_checks.h"
 #include "init/base/text.h"
 
 namespace steppe::server {

@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/catalog/node_checks.h"
+#include "agent/services/catalog/node_checks.h"
 #include "init/base/text.h"
 
 namespace steppe::server {

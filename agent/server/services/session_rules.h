@@ -2,8 +2,8 @@
 
 #include <string>
 
-#include "agent/catalog/catalog.h"
 #include "agent/server/services/key_draft.h"
+#include "agent/services/catalog/catalog.h"
 
 // What a session may be, when it is unhealthy, and what its end does to keys. The messages are Consul's. Pure.
 namespace steppe::server {

@@ -2,9 +2,9 @@
 
 #include <fstream>
 
-#include "agent/catalog/node_checks.h"
 #include "agent/server/services/key_rows.h"
 #include "agent/server/test_cluster.h"
+#include "agent/services/catalog/node_checks.h"
 
 namespace steppe::server {
 namespace {

@@ -3,7 +3,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "agent/copy/tar_header.h"
+#include "agent/lib/copy/tar_header.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/archive/tree_archive.h"
 #include "agent/volumes/archive/upload.h"

@@ -8,7 +8,7 @@
 #include <format>
 #include <ranges>
 
-#include "agent/copy/tar_header.h"
+#include "agent/lib/copy/tar_header.h"
 #include "agent/volumes/archive/attributes.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"

@@ -16,7 +16,7 @@ namespace steppe::node {
 machine::Started how_started(const std::string& root);
 
 struct Admission {
-  std::string program;  // the agent's (agent/netboot/ask_command.h)
+  std::string program;  // the agent's (agent/os/netboot/ask_command.h)
   std::string root, run;
   machine::BootServer server;
   std::function<void(const std::string& line)> show;  // on the console

@@ -1,4 +1,0 @@
-# The catalogue and its key-value store as Consul's HTTP API.
-steppe_room(agent/catalog/consul ROOMS agent/tls
-        agent/catalog agent/endpoint agent/filter agent/http agent/schema init/base init/io init/json)
-steppe_fuzz(fuzz_consul SOURCES consul_fuzz.cc ROOMS agent/catalog/consul)

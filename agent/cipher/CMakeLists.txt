@@ -1,2 +1,0 @@
-# Authenticated encryption of small texts: secrets in the state, gossip's packets.
-steppe_room(agent/cipher ROOMS init/base SYSTEM crypto)

@@ -1,0 +1,29 @@
+#include "agent/client/container_tools/volume_sizes.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr uint64_t kMostFilesCounted = 200'000;
+constexpr Duration kCountHolds = std::chrono::minutes(1), kCountWithin = std::chrono::seconds(5);
+
+}  // namespace
+
+io::Task<Result<kernel::Beneath::Usage>> VolumeSizes::of(std::string path, std::stop_token stop) {
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await turn_.take({.stop = std::move(stop)}));
+  std::erase_if(counted_, [&](const auto& entry) {
+    return loop_.now() - entry.second.at > kCountHolds && !entry.second.guard.stuck();
+  });
+
+  const auto [entry, fresh] = counted_.try_emplace(path, Counted{.guard = io::HangGuard(loop_), .at = loop_.now()});
+  Counted& counted = entry->second;
+  if (!fresh) co_return counted.usage;
+
+  auto count = [path]() -> Result<kernel::Beneath::Usage> {
+    STEPPE_TRY(const kernel::Beneath root, kernel::Beneath::at(path));
+    return root.usage("", kMostFilesCounted);
+  };
+  counted.usage = co_await counted.guard.run(std::move(count), io::Deadline::in(loop_, kCountWithin));
+  co_return counted.usage;
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,77 @@
+#include "agent/client/network/attachment.h"
+
+#include "agent/cluster/discover/cloud/document.h"
+#include "init/base/or_default.h"
+#include "init/base/text.h"
+#include "init/json/writer.h"
+
+namespace steppe::network {
+
+std::string Attachment::encode() const {
+  std::string text;
+  json::Writer out(&text);
+  const auto field = [&](std::string_view key, const auto& value) {
+    out.key(key);
+    if constexpr (std::is_integral_v<std::remove_cvref_t<decltype(value)>>) out.unsigned_integer(value);
+    else out.text(value);
+  };
+  const auto address = [&](std::string_view key, const kernel::IpAddress& ip) {
+    field(key, ip.size == 0 ? "" : ip.text());
+  };
+  out.begin_object();
+  field("version", 1U);
+  field("id", spec.id);
+  field("mode", static_cast<unsigned>(spec.mode));
+  out.key("ports");
+  out.begin_array();
+  for (const PortMap& port : spec.ports) {
+    out.begin_object();
+    address("host", port.host);
+    field("port", port.port);
+    field("to", port.to);
+    out.end_object();
+  }
+  out.end_array();
+  field("cni_name", spec.cni_name);
+  field("cni_arguments", spec.cni_arguments);
+  field("boot_id", boot_id);
+  field("inode", inode);
+  field("cookie", cookie);
+  address("ipv4", ipv4);
+  address("ipv6", ipv6);
+  field("cni_config", cni_config);
+  field("cni_result", cni_result);
+  out.end_object();
+  return text;
+}
+
+Result<Attachment> Attachment::decode(std::string_view text) {
+  STEPPE_TRY(const discover::Document in, discover::Document::parse(text));
+  const auto number = [](const discover::Document& from, const char* key) {
+    return parse_uint(from.first(key)).value_or(0);
+  };
+  const auto address = [](const discover::Document& from, const char* key) {
+    return or_default(kernel::IpAddress::parse(from.first(key)));
+  };
+  if (number(in, "version") != 1 || number(in, "mode") > static_cast<uint64_t>(Mode::kCni) || in.first("id").empty()) {
+    return {Code::kUnsupported, "it is no network record of version 1"};
+  }
+  Attachment out{.spec = {.id = in.first("id"),
+                          .mode = static_cast<Mode>(number(in, "mode")),
+                          .cni_name = in.first("cni_name"),
+                          .cni_arguments = in.first("cni_arguments")},
+                 .boot_id = in.first("boot_id"),
+                 .inode = number(in, "inode"),
+                 .cookie = number(in, "cookie"),
+                 .ipv4 = address(in, "ipv4"),
+                 .ipv6 = address(in, "ipv6"),
+                 .cni_config = in.first("cni_config"),
+                 .cni_result = in.first("cni_result")};
+  for (const discover::Document* port : in.all("ports")) {
+    out.spec.ports.push_back({address(*port, "host"), static_cast<uint16_t>(number(*port, "port")),
+                              static_cast<uint16_t>(number(*port, "to"))});
+  }
+  return out;
+}
+
+}  // namespace steppe::network

@@ -1,0 +1,150 @@
+#include "agent/client/network/bridge.h"
+
+#include <net/if.h>
+
+#include <algorithm>
+#include <format>
+
+#include "init/sys/kernel/network_namespace.h"
+
+namespace steppe::network {
+namespace {
+
+using kernel::IpAddress;
+using kernel::IpPrefix;
+
+int link_index(const std::string& name) { return static_cast<int>(::if_nametoindex(name.c_str())); }
+
+// As Docker makes them: neighbours' ARP caches stay right when an address is used again.
+std::array<uint8_t, 6> hardware_address(const IpAddress& ip) {
+  return {0x02, 0x42, ip.bytes[0], ip.bytes[1], ip.bytes[2], ip.bytes[3]};
+}
+
+bool overlap(const IpPrefix& a, const IpPrefix& b) { return a.contains(b.address) || b.contains(a.address); }
+
+uint32_t usable_addresses(const IpPrefix& subnet) {
+  return (1U << std::min(subnet.address.size * 8 - subnet.length, 24)) - 2;
+}
+
+Result<> configure_inside(const BridgeSettings& bridge, const Attachment& attachment) {
+  STEPPE_TRY(kernel::RouteSocket inside, kernel::RouteSocket::open());
+  const int link = link_index(kInterface);
+  // Nobody else has the address, and checking would keep it unusable for a second. A kernel may lack IPv6.
+  (void)kernel::set_sysctl(
+      std::format("net/ipv6/conf/{}/{}", kInterface, attachment.ipv6.size == 0 ? "disable_ipv6" : "accept_dad"),
+      attachment.ipv6.size == 0 ? "1" : "0");
+  STEPPE_TRY_VOID(inside.set_up(link, true));
+  for (const auto& [own, subnet] : {std::pair(attachment.ipv4, bridge.ipv4), std::pair(attachment.ipv6, bridge.ipv6)}) {
+    if (own.size == 0) continue;
+    STEPPE_TRY_VOID(inside.add_address(link, {own, subnet.length}));
+    STEPPE_TRY_VOID(
+        inside.add_route({.destination = {{.size = own.size}, 0}, .gateway = address_in(subnet, 1), .link = link}));
+  }
+  return {};
+}
+
+}  // namespace
+
+IpAddress address_in(const IpPrefix& subnet, uint32_t number) {
+  IpAddress out = subnet.address;
+  for (int i = out.size - 1; i >= 0; --i, number >>= 8) {
+    const auto network = static_cast<uint8_t>(0xff00 >> std::clamp(subnet.length - 8 * i, 0, 8));
+    out.bytes[i] = static_cast<uint8_t>((out.bytes[i] & network) | (number & ~network));
+  }
+  return out;
+}
+
+Result<IpPrefix> choose_subnet(const std::string& bridge, const IpPrefix& taken) {
+  STEPPE_TRY(kernel::RouteSocket host, kernel::RouteSocket::open());
+  STEPPE_TRY(const auto addresses, host.addresses());
+  STEPPE_TRY(const auto routes, host.routes());
+  const int own = link_index(bridge);
+  std::vector<IpPrefix> in_use = {taken};
+  for (const kernel::LinkAddress& address : addresses) {
+    if (address.link == own && address.prefix.address.size == 4)
+      return IpPrefix{address_in(address.prefix, 0), address.prefix.length};
+    in_use.push_back(address.prefix);
+  }
+  // Wider routes, such as a VPN's two halves of everything, are no neighbours to collide with.
+  for (const kernel::Route& route : routes) {
+    if (route.destination.length >= 12) in_use.push_back(route.destination);
+  }
+  for (uint8_t second = 17; second <= 31; ++second) {
+    const IpPrefix subnet{{4, {172, second}}, 16};
+    if (std::ranges::none_of(in_use, [&](const IpPrefix& other) { return overlap(subnet, other); })) return subnet;
+  }
+  return {Code::kUnsupported, "172.17.0.0 to 172.31.0.0 are all in use here: set bridge_subnet in plugin \"docker\""};
+}
+
+std::string veth_name(const Attachment& attachment) {
+  return std::format("vethst{:x}", attachment.cookie & 0xffffffff);
+}
+
+bool Bridge::exists() const { return link_index(settings_.name) != 0; }
+
+Result<> Bridge::bring_up(kernel::RouteSocket& host) {
+  STEPPE_TRY(const auto links, host.links());
+  STEPPE_TRY(const auto routes, host.routes());
+  for (const kernel::NetworkLink& link : links) {
+    if (link.name == settings_.name && link.kind != "bridge")
+      return {Code::kInvalid, link.name + " exists and is no bridge"};
+    // Packets that are too large for the way out would depend on ICMP getting through.
+    const auto leads_out = [&](const kernel::Route& route) {
+      return route.destination.length == 0 && route.link == link.index;
+    };
+    if (std::ranges::any_of(routes, leads_out)) mtu_ = std::clamp(link.mtu, 1280U, mtu_);
+  }
+  if (!exists()) STEPPE_TRY_VOID(host.add_bridge(settings_.name, hardware_address(address_in(settings_.ipv4, 1))));
+  const int link = link_index(settings_.name);
+  STEPPE_TRY_VOID(host.add_address(link, {address_in(settings_.ipv4, 1), settings_.ipv4.length}));
+  STEPPE_TRY_VOID(kernel::set_sysctl("net/ipv4/ip_forward", "1"));
+  // For mapped ports on 127.0.0.1. The firewall keeps the bridge from the host's own listeners there.
+  STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv4/conf/{}/route_localnet", settings_.name), "1"));
+  // A task must not become the host's IPv6 router.
+  (void)kernel::set_sysctl(std::format("net/ipv6/conf/{}/accept_ra", settings_.name), "0");
+  if (settings_.ipv6.address.size != 0) {
+    STEPPE_TRY_VOID(kernel::set_sysctl(std::format("net/ipv6/conf/{}/accept_dad", settings_.name), "0"));
+    STEPPE_TRY_VOID(host.add_address(link, {address_in(settings_.ipv6, 1), settings_.ipv6.length}));
+    STEPPE_TRY_VOID(kernel::set_sysctl("net/ipv6/conf/all/forwarding", "1"));
+  }
+  return host.set_up(link, true);
+}
+
+Result<> Bridge::take_address(Attachment& attachment) {
+  const bool ipv6 = settings_.ipv6.address.size != 0;
+  const uint32_t most =
+      std::min(usable_addresses(settings_.ipv4), usable_addresses(ipv6 ? settings_.ipv6 : settings_.ipv4));
+  for (uint32_t tried = 1; tried < most; ++tried) {
+    last_ = last_ >= most ? 2 : last_ + 1;
+    attachment.ipv4 = address_in(settings_.ipv4, last_);
+    if (ipv6) attachment.ipv6 = address_in(settings_.ipv6, last_);
+    if (used_.insert(attachment.ipv4.bytes).second) return {};
+  }
+  attachment.ipv4 = attachment.ipv6 = {};
+  return {Code::kExhausted, std::format("all addresses of {} are in use", settings_.ipv4.text())};
+}
+
+Result<> Bridge::borrow_address(Attachment& attachment) {
+  for (uint32_t number = usable_addresses(settings_.ipv4); number > 1; --number) {
+    const IpAddress address = address_in(settings_.ipv4, number);
+    if (!used_.insert(address.bytes).second) continue;
+
+    attachment.ipv4 = address;
+    return {};
+  }
+  return {Code::kExhausted, std::format("all addresses of {} are in use", settings_.ipv4.text())};
+}
+
+Result<> Bridge::connect(kernel::RouteSocket& host, const Attachment& attachment) {
+  const std::string name = veth_name(attachment);
+  STEPPE_TRY_VOID(host.add_veth({.name = name,
+                                 .master = link_index(settings_.name),
+                                 .mtu = mtu_,
+                                 .peer_name = kInterface,
+                                 .peer_namespace = attachment.space.get(),
+                                 .peer_address = hardware_address(attachment.ipv4)}));
+  if (settings_.hairpin) STEPPE_TRY_VOID(host.set_hairpin(link_index(name)));
+  return kernel::in_network_namespace(attachment.space, [&] { return configure_inside(settings_, attachment); });
+}
+
+}  // namespace steppe::network

@@ -1,0 +1,426 @@
+#include "agent/cluster/connections/pool.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/endpoint/remote.h"
+#include "init/base/assert.h"
+#include "init/io/backoff.h"
+#include "init/io/resolve.h"
+
+namespace steppe::connections {
+namespace {
+
+constexpr io::Backoff::Steps kConnectBackoff{std::chrono::milliseconds(300), std::chrono::seconds(7)};
+constexpr io::Backoff::Steps kAboutASecond{std::chrono::milliseconds(1200), std::chrono::milliseconds(1200)};
+// When no server has a leader, a client stays this long with each: thousands of handshakes would slow the election.
+constexpr Duration kStayWithoutLeader = std::chrono::seconds(15);
+constexpr Duration kNodeKnown = std::chrono::seconds(5);
+
+// `dialled` is the card of the end that did; `called` of the server at the other.
+enum class Ours : uint8_t { kDialled, kCalled };
+rpc::SessionLimits limits_between(const Card& dialled, const Card& called, Ours ours) {
+  rpc::SessionLimits limits;
+  if (!dialled.cluster_id.empty()) {
+    // Servers notice each other's silence soon: who asks one that is gone waits for as long.
+    const bool near = dialled.region == called.region;
+    limits.keepalive = std::chrono::seconds(near ? 1 : 3);
+    limits.silence = std::chrono::seconds(near ? 4 : 10);
+  } else if (called.pings != Duration::zero()) {
+    // The server asks. A node that misses this has found another server before its heartbeat is overdue.
+    limits.keepalive = ours == Ours::kCalled ? called.pings : called.pings * 3 / 2;
+    limits.silence = called.pings * (ours == Ours::kCalled ? 8 : 4);
+  }
+  return limits;
+}
+
+}  // namespace
+
+// A server that we stay connected to.
+struct Pool::Held {
+  ServerAddress address;
+  ConnectionPtr connection;
+  std::stop_source stop;
+};
+
+Pool::Pool(io::Loop& loop, io::Network& network, Rng& rng, log::Logger logger, endpoint::Caller& target,
+           Settings settings)
+    : loop_(loop),
+      network_(network),
+      rng_(rng),
+      logger_(std::move(logger)),
+      target_(target),
+      settings_(std::move(settings)),
+      scope_(loop),
+      changed_(loop) {}
+
+Pool::~Pool() { STEPPE_ASSERT(sessions_.empty()); }
+
+void Pool::set_node(std::string node_id, NodeStanding standing) {
+  // A server knows a connection by the node that greeted it.
+  if (one_ != nullptr && !settings_.card.node_id.empty() && settings_.card.node_id != node_id) one_->session->close({});
+  settings_.card.node_id = std::move(node_id);
+  settings_.trust.node = std::move(standing);
+  changed_.pulse();
+}
+
+void Pool::renew(tls::Credentials credentials, CertificateRules rules) {
+  settings_.credentials = std::move(credentials);
+  settings_.trust.certificates = rules;
+  if (!rules.authority || rules.upgrade_mode) return;
+  for (const auto& [number, connection] : std::map(sessions_)) {
+    if (!connection->peer.certified) connection->session->close({});
+  }
+}
+
+void Pool::drop_nodes(Duration age, const std::function<bool(const std::string& node_id)>& which) {
+  for (const auto& [number, connection] : std::map(sessions_)) {
+    const Peer& peer = connection->peer;
+    const bool judged = peer.role == endpoint::CertificateRole::kClient && loop_.now() - connection->since > age;
+    if (judged && which(peer.card.node_id)) connection->session->close({});
+  }
+}
+
+Result<io::Address> Pool::listen(const io::Address& at) {
+  STEPPE_TRY(std::unique_ptr<io::Listener> listener, network_.listen(at));
+  io::Address local = listener->local();
+  scope_.spawn(accept(std::move(listener)));
+  return local;
+}
+
+io::Task<void> Pool::accept(std::shared_ptr<io::Listener> listener) {
+  while (!scope_.token().stop_requested()) {
+    auto stream = co_await listener->accept({.stop = scope_.token()});
+    if (stream.ok()) {
+      scope_.spawn(receive(*std::move(stream)));
+      continue;
+    }
+    if (stream.error().code() == Code::kCancelled) co_return;
+    logger_.warn("a connection was not accepted", {{"error", stream.error()}});
+    (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(100), scope_.token());
+  }
+}
+
+io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream) {
+  const std::string ip = stream->peer().ip;
+  size_t& count = from_[ip];
+  const bool too_many = settings_.connections_per_address != 0 && count >= settings_.connections_per_address;
+  if (too_many) {
+    settings_.refused();
+    tell(ip, Error(Code::kExhausted,
+                   std::format("it has {} connections here already (limits.rpc_max_conns_per_client)", count)));
+    co_return;
+  }
+  ++count;
+  ++incoming_;
+  const Result<ConnectionPtr> met = co_await let_in(std::move(stream));
+  if (met.ok()) {
+    const Peer& peer = (*met)->peer;
+    const bool of_node = !peer.card.node_id.empty() && peer.role != endpoint::CertificateRole::kOtherRegion;
+    if (peer.purpose == Purpose::kCalled && of_node) nodes_[peer.card.node_id] = *met;
+    changed_.pulse();
+    co_await carry(*met);
+    changed_.pulse();
+  } else if (met.error().code() != Code::kExists && !scope_.token().stop_requested()) {
+    settings_.refused();
+    tell(ip, met.error());
+  }
+  --incoming_;
+  if (--from_[ip] == 0) from_.erase(ip);
+}
+
+io::Task<Result<ConnectionPtr>> Pool::let_in(std::unique_ptr<io::Stream> stream) {
+  std::string address = stream->peer().text();
+  const io::Deadline soon = io::Deadline::in(loop_, settings_.handshake, scope_.token());
+  STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, co_await settings_.credentials.accept(std::move(stream), soon));
+  STEPPE_CO_TRY(Peer peer, co_await welcome(*link, settings_.card, settings_.trust, soon));
+  const auto side = peer.purpose == Purpose::kCalled ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
+  const rpc::SessionLimits limits = limits_between(peer.card, settings_.card, Ours::kCalled);
+  co_return join_up(std::move(link), std::move(peer), std::move(address), side, limits);
+}
+
+// Said once for each address until something else is wrong with it, or nothing.
+void Pool::tell(const std::string& address, const Error& error) {
+  // Without its numbers: a port or a time in it is another one at each try.
+  std::string what = error.message();
+  std::erase_if(what, [](char c) { return c >= '0' && c <= '9'; });
+  if (std::exchange(told_[address], what) == what) return;
+  if (told_.size() > 1000) told_.clear();
+  logger_.warn("no connection with another agent", {{"address", address}, {"error", error}});
+}
+
+ConnectionPtr Pool::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, rpc::Session::Side side,
+                            const rpc::SessionLimits& limits) {
+  auto connection = std::make_shared<Connection>();
+  connection->peer = std::move(peer);
+  connection->address = std::move(address);
+  connection->since = loop_.now();
+  connection->node = NodeId::parse(connection->peer.card.node_id).value_or(NodeId());
+  met_server_ = met_server_ || connection->peer.role > endpoint::CertificateRole::kClient;
+  rpc::Session::Serve serve_it;
+  if (side == rpc::Session::Side::kServes) {
+    // carry() holds the connection for as long as any of its channels is served.
+    serve_it = [this, from = connection.get()](std::unique_ptr<rpc::Channel> channel) {
+      return serve(*from, std::move(channel));
+    };
+  }
+  connection->session = std::make_shared<rpc::Session>(loop_, std::move(stream), side, limits, std::move(serve_it));
+  if (!connection->node.nil()) {
+    connection->session->on_heard([this, node = connection->node](MonoTime at) {
+      if (node_heard_) node_heard_(node, at);
+    });
+  }
+  if (side == rpc::Session::Side::kOpens)
+    connection->caller = std::make_shared<endpoint::Remote>(loop_, connection->session);
+  return connection;
+}
+
+io::Task<void> Pool::serve(const Connection& from, std::unique_ptr<rpc::Channel> channel) {
+  if (channel->name() == kDoor) {
+    take_door(from, std::move(channel));
+  } else if (const auto raw = raw_.find(channel->name()); raw == raw_.end()) {
+    co_await endpoint::serve_call(loop_, target_, {.role = from.peer.role, .address = from.address},
+                                  std::move(channel));
+  } else if (from.peer.role == endpoint::CertificateRole::kServer) {
+    co_await raw->second(from.peer, std::move(channel));
+  }
+}
+
+io::Task<void> Pool::carry(ConnectionPtr connection) {
+  if (scope_.token().stop_requested()) connection->session->close({});
+  const uint64_t number = next_session_++;
+  sessions_.emplace(number, connection);
+  const Error end = co_await connection->session->run();
+  sessions_.erase(number);
+  forget_ways_over(*connection);
+  if (end.code() == Code::kCorrupt) {
+    settings_.refused();
+    tell(connection->peer.card.name, end);
+  }
+  logger_.debug("a connection ended",
+                {{"address", connection->address}, {"peer", connection->peer.card.name}, {"why", end}});
+}
+
+io::Task<Result<ConnectionPtr>> Pool::connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline) {
+  STEPPE_CO_TRY(std::vector<io::Address> places, co_await look_up(loop_, address, deadline.stop));
+  const bool several = places.size() > 1 || address.source != nullptr;
+  STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream,
+                co_await io::connect_any(loop_, network_, some_at_random(std::move(places), rng_), deadline));
+  const std::string dialled = several ? stream->peer().text() : address.text();
+  STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, co_await settings_.credentials.connect(std::move(stream), deadline));
+  STEPPE_CO_TRY(Peer peer, co_await greet(*link, settings_.card, purpose, settings_.trust, deadline));
+  if (peer.role <= endpoint::CertificateRole::kClient)
+    co_return Error(Code::kDenied, std::format("{} is no server", peer.card.name));
+  peer.purpose = purpose;
+  met_strict_server_ = met_strict_server_ || (peer.nodes_prove && peer.knows_node);
+  const auto side = purpose == Purpose::kCalls ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
+  const rpc::SessionLimits limits = limits_between(settings_.card, peer.card, Ours::kDialled);
+  co_return join_up(std::move(link), std::move(peer), dialled, side, limits);
+}
+
+io::Task<Result<ConnectionPtr>> Pool::connect_in_region(const ServerAddress& address, Purpose purpose,
+                                                        std::stop_token stop) {
+  const io::Deadline soon = io::Deadline::in(loop_, settings_.handshake, std::move(stop));
+  STEPPE_CO_TRY(ConnectionPtr made, co_await connect(address, purpose, soon));
+  if (made->peer.role == endpoint::CertificateRole::kServer) co_return made;
+  co_return Error(Code::kDenied, std::format("it is of region \"{}\", this agent of region \"{}\"",
+                                             made->peer.card.region, settings_.card.region));
+}
+
+io::Task<Result<ConnectionPtr>> Pool::dial(ServerAddress address, io::Deadline deadline) {
+  STEPPE_CO_TRY(ConnectionPtr connection, co_await connect(address, Purpose::kCalls, std::move(deadline)));
+  if (scope_.token().stop_requested()) co_return Error(Code::kCancelled, "the agent is stopping");
+  scope_.spawn(carry(connection));
+  co_await io::yield(loop_);  // it runs now
+  co_return connection;
+}
+
+void Pool::hold(std::vector<ServerAddress> addresses) {
+  std::set<std::string> wanted;
+  for (ServerAddress& address : addresses) {
+    const std::string text = address.text();
+    wanted.insert(text);
+    if (held_.contains(text)) continue;
+    auto held = std::make_shared<Held>();
+    held->address = std::move(address);
+    held_[text] = held;
+    scope_.spawn(keep(std::move(held)));
+  }
+  std::erase_if(held_, [&](auto& entry) {
+    if (wanted.contains(entry.first)) return false;
+    entry.second->stop.request_stop();
+    return true;
+  });
+}
+
+io::Task<void> Pool::keep(std::shared_ptr<Held> held) {
+  const std::stop_callback both(scope_.token(), [&] { held->stop.request_stop(); });
+  const std::stop_token stop = held->stop.get_token();
+  io::Backoff backoff(loop_, rng_, kConnectBackoff);
+  while (!stop.stop_requested()) {
+    auto made = co_await connect_in_region(held->address, Purpose::kCalls, stop);
+    if (stop.stop_requested()) co_return;
+    if (made.ok()) {
+      backoff.reset();
+      told_.erase(held->address.text());
+      held->connection = *made;
+      const std::stop_callback end(stop, [&] { held->connection->session->close(); });
+      changed_.pulse();
+      co_await carry(*made);
+      changed_.pulse();
+      if (stop.stop_requested()) co_return;
+      (void)co_await backoff.wait(stop);
+      continue;
+    }
+    if (made.error().code() == Code::kExists) co_return;  // ourselves: nobody to talk to
+    tell(held->address.text(), made.error());
+    (void)co_await backoff.wait(stop);
+  }
+}
+
+void Pool::hold_one(std::vector<ServerAddress> addresses) {
+  any_of_.clear();
+  for (ServerAddress& address : addresses) {
+    if (!std::ranges::contains(any_of_, address)) any_of_.push_back(std::move(address));
+  }
+  // An order of its own for each client: those of a failed server spread over the others.
+  for (size_t i = any_of_.size(); i > 1; --i) std::swap(any_of_[i - 1], any_of_[rng_.below(i)]);
+  if (!std::exchange(holds_one_, true)) scope_.spawn(keep_one(scope_.token()));
+}
+
+void Pool::try_another_server() {
+  if (one_ == nullptr || !one_->session->open_for_use() || any_of_.size() < 2) return;
+  const Duration age = loop_.now() - one_->since;
+  if (age >= 4 * kStayWithoutLeader) moves_ = 0;
+  if (moves_ >= any_of_.size() && age < kStayWithoutLeader) return;
+  ++moves_;
+  logger_.warn("the server has no leader: trying another one", {{"server", one_->peer.card.name}});
+  one_->session->close({});
+}
+
+size_t Pool::release_clients() {
+  size_t count = 0;
+  for (const auto& [number, connection] : std::map(sessions_)) {
+    if (!connection->peer.card.cluster_id.empty()) continue;
+    connection->session->close({});
+    ++count;
+  }
+  return count;
+}
+
+io::Task<void> Pool::keep_one(std::stop_token stop) {
+  size_t failures = 0;
+  io::Backoff backoff(loop_, rng_, kConnectBackoff);
+  // Servers may ask which node this is.
+  const io::Deadline known = io::Deadline::in(loop_, kNodeKnown, stop);
+  while (settings_.card.node_id.empty()) {
+    const Result<> changed = co_await changed_.wait(known);
+    if (!changed.ok()) break;
+  }
+  while (any_of_.empty()) {
+    if (!(co_await io::sleep_for(loop_, std::chrono::seconds(5), stop)).ok()) co_return;
+  }
+  ServerAddress address;
+  std::string cluster_id;  // of the last server
+  while (!stop.stop_requested()) {
+    // In turn, so the one that has just failed comes last: a dead machine takes seconds to say so.
+    const auto last = std::ranges::find(any_of_, address);
+    address = last == any_of_.end() || last + 1 == any_of_.end() ? any_of_.front() : *(last + 1);
+    auto made = co_await connect_in_region(address, Purpose::kCalls, stop);
+    if (stop.stop_requested()) co_return;
+    if (made.ok()) {
+      const Card& server = (*made)->peer.card;
+      // A machine that is a server as needed, or one that waits for others, has no cluster to work for.
+      if (server.cluster_id.empty()) {
+        made = Error(Code::kUnavailable, std::format("{} is in no cluster", server.name));
+      } else if (!cluster_id.empty() && server.cluster_id != cluster_id && failures + 1 < any_of_.size()) {
+        made = Error(Code::kUnavailable, std::format("{} is in another cluster: the others come first", server.name));
+      }
+    }
+    if (!made.ok()) {
+      tell(address.text(), made.error());
+      const bool looked_at_all = ++failures % any_of_.size() == 0;
+      if (looked_at_all) (void)co_await backoff.wait(stop);
+      continue;
+    }
+    failures = 0;
+    backoff.reset();
+    cluster_id = (*made)->peer.card.cluster_id;
+    told_.erase(address.text());
+    co_await work_for(*std::move(made), address, stop);
+    (void)co_await backoff.wait(stop);
+  }
+}
+
+io::Task<void> Pool::work_for(ConnectionPtr server, ServerAddress address, std::stop_token stop) {
+  logger_.info("connected to a server", {{"server", server->peer.card.name}, {"address", address.text()}});
+  one_ = server;
+  std::stop_source with_it;
+  const std::stop_callback end(stop, [&] { server->session->close(); });
+  io::Scope beside(loop_);
+  // To the same server, where the address stands for several.
+  const ServerAddress same = ServerAddress::parse(server->address, address.port).value_or(address);
+  beside.spawn(server->peer.takes_doors ? offer_doors(server, with_it.get_token())
+                                        : be_called(same, with_it.get_token()));
+  changed_.pulse();
+  co_await carry(server);
+  with_it.request_stop();
+  co_await beside.join();
+  if (!stop.stop_requested()) logger_.warn("the connection to the server ended", {{"server", server->peer.card.name}});
+  one_.reset();
+  changed_.pulse();
+}
+
+// A second connection with turned roles, for a server that takes no door: an older one, or one that was greeted before this
+// node had its id.
+io::Task<void> Pool::be_called(ServerAddress address, std::stop_token stop) {
+  while (!stop.stop_requested()) {
+    if (settings_.card.node_id.empty()) {
+      (void)co_await changed_.wait({.stop = stop});
+      continue;
+    }
+    auto made = co_await connect_in_region(address, Purpose::kCalled, stop);
+    if (made.ok() && !stop.stop_requested()) {
+      const std::stop_callback end(stop, [&] { (*made)->session->close({}); });
+      co_await carry(*made);
+    }
+    (void)co_await io::Backoff(loop_, rng_, kAboutASecond).wait(stop);
+  }
+}
+
+ConnectionPtr Pool::server(std::string_view server_id) const {
+  for (const ConnectionPtr& connection : servers()) {
+    if (connection->peer.card.server_id == server_id) return connection;
+  }
+  return nullptr;
+}
+
+std::vector<ConnectionPtr> Pool::servers() const {
+  std::vector<ConnectionPtr> out;
+  if (one_ != nullptr && one_->session->open_for_use()) out.push_back(one_);
+  for (const auto& [address, held] : held_) {
+    if (held->connection != nullptr && held->connection->session->open_for_use()) out.push_back(held->connection);
+  }
+  return out;
+}
+
+void Pool::report_nodes_to(NodeHeard heard) {
+  node_heard_ = std::move(heard);
+  if (!node_heard_) return;
+
+  for (const auto& [number, connection] : sessions_) {
+    // A tunnel that this end has just begun has heard nothing yet.
+    const bool spoke = connection->session->counters().bytes_in != 0;
+    if (spoke && !connection->node.nil()) node_heard_(connection->node, connection->session->last_heard());
+  }
+}
+
+io::Task<void> Pool::stop() {
+  scope_.request_stop();
+  for (const auto& [number, connection] : std::map(sessions_)) connection->session->close({});
+  co_await scope_.join();
+  held_.clear();
+  nodes_.clear();
+}
+
+}  // namespace steppe::connections

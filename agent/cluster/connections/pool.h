@@ -1,0 +1,160 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/cluster/connections/hello.h"
+#include "agent/cluster/connections/server_address.h"
+#include "agent/cluster/rpc/session.h"
+#include "agent/endpoint/caller.h"
+#include "init/base/ids.h"
+#include "init/base/log.h"
+#include "init/base/rng.h"
+#include "init/io/loop.h"
+#include "init/io/scope.h"
+#include "init/io/stream.h"
+
+namespace steppe::connections {
+
+// An agent that can be called. It stays usable as a value: once the connection has ended, calls on it are kNotHere.
+struct Connection {
+  Peer peer;
+  std::string address;  // as it was dialled, or where it came from
+  MonoTime since;
+  NodeId node;  // of the peer's card; nil: none
+  std::shared_ptr<rpc::Session> session;
+  std::shared_ptr<endpoint::Caller> caller;
+};
+using ConnectionPtr = std::shared_ptr<const Connection>;
+
+// The connections of one agent: those it holds to servers, and those that others hold to it. Loop thread only.
+//
+//   hold(addresses)      -> one connection to each, made again when it ends (servers)
+//   hold_one(addresses)  -> one connection to any, over which that server calls us, too (clients)
+//
+// Whoever calls us is served by `target`, with the role that hello.h found.
+class Pool {
+ public:
+  struct Settings {
+    tls::Credentials credentials;
+    Trust trust;
+    Card card;
+    size_t connections_per_address = 100;  // that others may have here; 0: as many as come
+    Duration handshake = std::chrono::seconds(5);
+    std::function<void()> refused = [] {};  // a connection that came in was, or it broke the protocol
+  };
+  // A channel that is no method call: RAFT frames. The peer is a server.
+  using Raw = std::function<io::Task<void>(const Peer& peer, std::unique_ptr<rpc::Channel> channel)>;
+
+  // Everything handed in outlives the connection pool.
+  Pool(io::Loop& loop, io::Network& network, Rng& rng, log::Logger logger, endpoint::Caller& target, Settings settings);
+  ~Pool();  // after stop()
+
+  Result<io::Address> listen(const io::Address& at);
+  // Channels of this name go to `handler`. Before listen().
+  void serve_raw(std::string name, Raw handler) { raw_[std::move(name)] = std::move(handler); }
+
+  void hold(std::vector<ServerAddress> addresses);
+  void hold_one(std::vector<ServerAddress> addresses);
+  // The server of hold_one() cannot serve this client: the next one is tried. While none can, each gets some time.
+  void try_another_server();
+  // This server cannot serve its clients: their connections are closed, and they go on to other servers. Returns how many.
+  size_t release_clients();
+  // A connection of its own, to a server of any region: whoever gets it closes its session.
+  io::Task<Result<ConnectionPtr>> dial(ServerAddress address, io::Deadline deadline);
+
+  // For new connections. Those that stand go on, unless certificates are required now and their peer has shown none.
+  void renew(tls::Credentials credentials, CertificateRules rules);
+  void set_keys(std::vector<Secret> keys) { settings_.trust.keys = std::move(keys); }
+  const std::vector<Secret>& keys() const { return settings_.trust.keys; }
+  void ping_nodes(Duration after) { settings_.card.pings = after; }
+  // What new connections are told.
+  void set_server(std::string server_id, std::string cluster_id) {
+    settings_.card.server_id = std::move(server_id);
+    settings_.card.cluster_id = std::move(cluster_id);
+  }
+  // Of the agent's client; hold_one() waits for it a moment.
+  void set_node(std::string node_id, NodeStanding standing = {});
+  // Ends the connections of those nodes that are older than `age`: they may come again, and are judged anew.
+  void drop_nodes(Duration age, const std::function<bool(const std::string& node_id)>& which);
+  const Card& card() const { return settings_.card; }
+
+  // Those that are held and stand now. Null: none.
+  ConnectionPtr server(std::string_view server_id) const;
+  std::vector<ConnectionPtr> servers() const;
+  ConnectionPtr node(std::string_view node_id);  // inside the connection that it holds to us
+  // Tells `heard` when the node of each connection was last heard, and from then on whenever one is. Empty: nobody.
+  using NodeHeard = std::function<void(const NodeId& node, MonoTime at)>;
+  void report_nodes_to(NodeHeard heard);
+  size_t incoming() const { return incoming_; }
+  bool met_server() const { return met_server_; }  // another one, ever
+  // One that knows this node, and takes only nodes that it knows.
+  bool met_strict_server() const { return met_strict_server_; }
+
+  // Pulses when one of them came or went.
+  io::Event& changed() { return changed_; }
+
+  io::Task<void> stop();
+
+ private:
+  struct Held;
+  struct Door {
+    const Connection* from = nullptr;
+    std::unique_ptr<rpc::Channel> channel;
+  };
+  static constexpr std::string_view kDoor = "door";
+
+  io::Task<void> accept(std::shared_ptr<io::Listener> listener);
+  io::Task<void> receive(std::unique_ptr<io::Stream> stream);
+  io::Task<Result<ConnectionPtr>> let_in(std::unique_ptr<io::Stream> stream);
+  io::Task<void> carry(ConnectionPtr connection);
+  io::Task<void> keep(std::shared_ptr<Held> held);
+  io::Task<void> keep_one(std::stop_token stop);
+  io::Task<void> work_for(ConnectionPtr server, ServerAddress address, std::stop_token stop);
+  io::Task<void> be_called(ServerAddress address, std::stop_token stop);
+  io::Task<Result<ConnectionPtr>> connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline);
+  io::Task<Result<ConnectionPtr>> connect_in_region(const ServerAddress& address, Purpose purpose,
+                                                    std::stop_token stop);
+  ConnectionPtr join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, rpc::Session::Side side,
+                        const rpc::SessionLimits& limits);
+  io::Task<void> serve(const Connection& from, std::unique_ptr<rpc::Channel> channel);
+  void tell(const std::string& address, const Error& error);
+
+  // reverse_sessions.cc
+  io::Task<void> offer_doors(ConnectionPtr server, std::stop_token stop);
+  void take_door(const Connection& from, std::unique_ptr<rpc::Channel> channel);
+  io::Task<void> carry_tunnel(ConnectionPtr connection);
+  void forget_ways_over(const Connection& ended);
+
+  io::Loop& loop_;
+  io::Network& network_;
+  Rng& rng_;
+  log::Logger logger_;
+  endpoint::Caller& target_;
+  Settings settings_;
+  std::map<std::string, Raw> raw_;
+  NodeHeard node_heard_;
+  io::Scope scope_;
+  io::Event changed_;
+  std::map<std::string, std::shared_ptr<Held>> held_;  // by address
+  std::vector<ServerAddress> any_of_;  // hold_one(), in the order in which this client tries them
+  size_t moves_ = 0;  // by try_another_server(), since a connection last held
+  bool holds_one_ = false;
+  ConnectionPtr one_;
+  std::map<std::string, ConnectionPtr, std::less<>> nodes_;  // that are called over connections which end here
+  std::map<std::string, Door, std::less<>> doors_;  // by node
+  std::map<uint64_t, ConnectionPtr> sessions_;  // as they came
+  uint64_t next_session_ = 0;
+  std::map<std::string, size_t> from_;  // connections by IP address
+  std::map<std::string, std::string> told_;  // the last error of an address: said once
+  size_t incoming_ = 0;
+  bool met_server_ = false;
+  bool met_strict_server_ = false;
+};
+
+}  // namespace steppe::connections

@@ -1,0 +1,142 @@
+#include "agent/cluster/enrollment/renewer.h"
+
+#include <algorithm>
+
+#include "agent/cluster/enrollment/server_api.h"
+#include "init/base/text.h"
+#include "init/io/backoff.h"
+#include "init/io/scope.h"
+
+namespace steppe::enrollment {
+namespace {
+
+using namespace std::chrono_literals;
+using endpoint::Method;
+
+constexpr Duration kLongestLook = 15s;  // addresses change, and clocks are set
+constexpr Duration kRpcPatience = 3s;
+constexpr Duration kLongestPoll = 6min;
+
+endpoint::CallContext as_agent(io::Loop& loop, Duration patience, std::stop_token stop) {
+  return {.home = &loop,
+          .peer = {.role = endpoint::CertificateRole::kClient},
+          .deadline = io::Deadline::in(loop, patience, std::move(stop))};
+}
+
+}  // namespace
+
+Renewer::Renewer(Parts parts, schema::Enrollment enrollment)
+    : parts_(std::move(parts)), enrollment_(std::move(enrollment)), news_(parts_.loop) {}
+
+void Renewer::forget_bootstrap_token() {
+  enrollment_.clear_bootstrap_token();
+  unsaved_ = true;
+  news_.set();
+}
+
+void Renewer::heard(const schema::ClusterAuthorityReply& reply) {
+  const schema::EnrollGrant& grant = enrollment_.grant();
+  if (reply.authority().id() != grant.authority().id()) return;
+
+  if (reply.authority().generation() > grant.authority().generation()) must_ask_ = true;
+  if (!reply.servers().rpc().empty() && reply.servers().SerializeAsString() != grant.servers().SerializeAsString()) {
+    *enrollment_.mutable_grant()->mutable_servers() = reply.servers();
+    unsaved_ = true;
+  }
+  news_.set();
+}
+
+io::Task<void> Renewer::follow_authority(std::stop_token stop) {
+  io::Backoff backoff(parts_.loop, parts_.rng, {500ms, 30s});
+  ServerApi api(parts_.loop, parts_.network, parts_.rng, stop);
+  schema::EmptyRequest request;
+  request.mutable_query()->set_allow_stale(true);
+
+  do {
+    const auto reply =
+        co_await parts_.cluster.call<Method::kClusterAuthority>(request, as_agent(parts_.loop, kLongestPoll, stop));
+    if (reply.ok()) {
+      request.mutable_query()->set_min_query_index((*reply)->meta().index());
+      heard(**reply);
+    }
+    if (reply.ok() && (*reply)->meta().known_leader()) {
+      backoff.reset();
+      continue;
+    }
+
+    // The root of this agent's certificate may have been retired while it was away.
+    request.mutable_query()->clear_min_query_index();
+    const auto by_https = co_await api.authority(enrollment_);
+    if (by_https.ok()) heard(*by_https);
+  } while ((co_await backoff.wait(stop)).ok());
+}
+
+io::Task<Result<schema::EnrollGrant>> Renewer::ask_servers(const Application& application, std::stop_token stop) {
+  auto reply = co_await parts_.cluster.call<Method::kClusterEnroll>(application.request,
+                                                                    as_agent(parts_.loop, kRpcPatience, stop));
+  if (reply.ok()) co_return std::move(**reply);
+
+  ServerApi api(parts_.loop, parts_.network, parts_.rng, stop);
+  co_return co_await api.renew(application);
+}
+
+Result<> Renewer::take(schema::Enrollment fresh) {
+  STEPPE_TRY_VOID(parts_.use(fresh));
+  fresh.set_bootstrap_token(enrollment_.bootstrap_token());
+  enrollment_ = std::move(fresh);
+  unsaved_ = true;
+
+  parts_.logger.info("certificate renewed", {{"expires", format_rfc3339({enrollment_.grant().expires()})}});
+  return {};
+}
+
+io::Task<Result<>> Renewer::renew_if_due(std::stop_token stop) {
+  const Applicant who = co_await io::run_blocking(parts_.loop, parts_.applicant);
+  const Urgency urgency = urgency_of(enrollment_.grant(), who, parts_.loop.wall());
+  if (urgency == Urgency::kNone && !must_ask_) co_return Result<>();
+
+  if (urgency == Urgency::kOverdue && !enrollment_.grant().authority_key().empty()) {
+    STEPPE_CO_TRY(schema::Enrollment own, renew_alone(who, enrollment_, parts_.loop.wall()));
+    STEPPE_CO_TRY_VOID(take(std::move(own)));
+  }
+
+  STEPPE_CO_TRY(Application application, renewal(who, enrollment_));
+  must_ask_ = false;  // what is heard from here on may be newer than the answer
+  STEPPE_CO_TRY(schema::EnrollGrant grant, co_await ask_servers(application, stop));
+  STEPPE_CO_TRY(schema::Enrollment fresh, accept_grant(std::move(application), std::move(grant)));
+  co_return take(std::move(fresh));
+}
+
+io::Task<Result<>> Renewer::save() {
+  if (!std::exchange(unsaved_, false)) co_return Result<>();
+
+  auto work = [directory = parts_.data_dir, copy = enrollment_] { return write_enrollment(directory, copy); };
+  Result<> written = co_await io::run_blocking(parts_.loop, std::move(work));
+  if (!written.ok()) unsaved_ = true;
+  co_return written;
+}
+
+io::Task<void> Renewer::run(std::stop_token stop) {
+  io::Scope beside(parts_.loop);
+  beside.spawn(follow_authority(stop));
+  io::Backoff backoff(parts_.loop, parts_.rng, {500ms, 1min});
+
+  while (!stop.stop_requested()) {
+    news_.reset();
+    const Result<> renewed = co_await renew_if_due(stop);
+    const Result<> saved = co_await save();
+    if (!renewed.ok()) must_ask_ = true;
+
+    const Duration often((enrollment_.grant().expires() - enrollment_.grant().issued()) / 20);
+    if (renewed.ok() && saved.ok()) backoff.reset();
+    const Duration pause = std::min(often, renewed.ok() && saved.ok() ? kLongestLook : backoff.next());
+    if (backoff.worth_logging()) {
+      if (!renewed.ok()) parts_.logger.warn("the certificate is not renewed", {{"error", renewed.error()}});
+      if (!saved.ok()) parts_.logger.warn("the certificate is not saved", {{"error", saved.error()}});
+    }
+    (void)co_await news_.wait(io::Deadline::in(parts_.loop, pause, stop));
+  }
+  co_await beside.join();
+}
+
+}  // namespace steppe::enrollment

@@ -1,0 +1,140 @@
+#include "agent/cluster/enrollment/server_api.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cluster/connections/server_address.h"
+#include "agent/http/client.h"
+#include "agent/schema/answer.h"
+#include "init/base/text.h"
+#include "init/io/host_address.h"
+
+namespace steppe::enrollment {
+namespace {
+
+constexpr Duration kOneServer = std::chrono::seconds(10);
+constexpr uint16_t kApiPort = 4646, kRpcPort = 4647;
+constexpr size_t kLongestRefusal = 300;
+constexpr const char* kAuthorityPath = "/v1/cluster/ca";
+constexpr const char* kEnrollPath = "/v1/cluster/enroll";
+
+// A token may name addresses that the servers do not know themselves, such as one before a NAT.
+schema::ClusterServers servers_of_token(const machine::JoinToken& token, schema::ClusterServers advertised) {
+  const auto first = io::HostAddress::parse(advertised.rpc().empty() ? "" : advertised.rpc(0), kRpcPort);
+  for (const std::string& address : token.addresses) {
+    const auto place = io::HostAddress::parse(address, kApiPort);
+    if (!place.ok() || std::ranges::contains(advertised.http(), place->text())) continue;
+
+    advertised.add_http(place->text());
+    advertised.add_rpc(io::HostAddress{place->host, first.ok() ? first->port : kRpcPort}.text());
+  }
+  return advertised;
+}
+
+}  // namespace
+
+io::Task<Result<>> ServerApi::ask(std::string address, tls::ClientTls trust, Exchange exchange) {
+  STEPPE_CO_TRY(const auto place, connections::ServerAddress::parse(address, kApiPort));
+  http::Target target{.host = "localhost"};  // every API answers to it; the certificate says whose it is
+  STEPPE_CO_TRY(target.addresses, co_await connections::look_up(loop_, place, stop_));
+  target.secure = [&](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
+    return tls::start_tls(std::move(stream), place.host, trust, std::move(deadline));
+  };
+
+  http::Request request;
+  request.method = exchange.body.empty() ? "GET" : "PUT";
+  request.path = exchange.path;
+  request.body = exchange.body;
+  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes::kib(256)});
+  const auto response = co_await client.call(std::move(request), io::Deadline::in(loop_, kOneServer, stop_));
+  if (!response.ok()) co_return Error(Code::kUnavailable, std::format("{}: {}", address, response.error().message()));
+  if (response->status == 200) co_return schema::read_answer(response->body, exchange.reply).wrap(address);
+
+  if (trust.verify == tls::Verify::kNo)
+    co_return Error(Code::kUnavailable, std::format("{} answers with status {}", address, response->status));
+  const bool refused = response->status == 400 || response->status == 403;
+  co_return Error(refused ? Code::kDenied : Code::kUnavailable,
+                  std::string(trim(response->body).substr(0, kLongestRefusal)));
+}
+
+io::Task<Result<>> ServerApi::ask_any(const schema::Enrollment& enrollment, Exchange exchange) {
+  const tls::ClientTls trust{.authority = trusted_roots(enrollment.grant().authority(), loop_.wall()),
+                             .server_name = role_name(machine::kServerRole, enrollment.grant().region())};
+  const schema::ClusterServers servers = known_servers(enrollment);
+
+  Result<> last = Error(Code::kUnavailable, "no server is known");
+  for (const std::string& address : servers.http()) {
+    last = co_await ask(address, trust, exchange);
+    if (last.ok() || last.error().code() == Code::kDenied) break;
+  }
+  co_return last;
+}
+
+// The roots are public, so they may come from anybody. The pin picks one, and the next connection is verified by it.
+io::Task<Result<tls::ClientTls>> ServerApi::trust_by_pin(std::string address, std::string pin) {
+  schema::ClusterAuthorityReply shown;
+  STEPPE_CO_TRY_VOID(co_await ask(address, {.verify = tls::Verify::kNo}, {kAuthorityPath, "", &shown}));
+
+  tls::ClientTls trust{.authority = pinned_root(shown.authority(), pin),
+                       .server_name = role_name(machine::kServerRole, shown.region())};
+  // With a zero byte in the region, OpenSSL would check only the beginning of the name.
+  if (trust.authority.empty() || trust.server_name.contains('\0'))
+    co_return Error(Code::kDenied, std::format("{} is not a server of the cluster that made this token", address));
+  co_return trust;
+}
+
+io::Task<Result<schema::EnrollGrant>> ServerApi::present(const machine::JoinToken& token,
+                                                         schema::EnrollRequest request) {
+  request.set_join_token(token.text());
+  std::vector<std::string> faults;
+  bool all_strangers = true;
+
+  for (const std::string& address : token.addresses) {
+    const Result<tls::ClientTls> trust = co_await trust_by_pin(address, token.pin);
+    if (trust.ok() || trust.error().code() != Code::kDenied) all_strangers = false;
+    if (!trust.ok()) {
+      faults.push_back(trust.error().message());
+      continue;
+    }
+
+    schema::EnrollGrant grant;
+    const Result<> asked = co_await ask(address, *trust, {kEnrollPath, schema::write_json(request), &grant});
+    if (asked.ok()) co_return grant;
+    if (asked.error().code() == Code::kDenied) co_return asked.error();
+    faults.push_back(asked.error().message());
+  }
+
+  if (all_strangers) co_return Error(Code::kDenied, steppe::join(faults, "; "));
+  co_return Error(Code::kUnavailable, "no server of the token is available: " + steppe::join(faults, "; "));
+}
+
+io::Task<Result<schema::Enrollment>> ServerApi::join(machine::JoinToken token, Applicant who) {
+  STEPPE_CO_TRY(Application application, first_application(who, token.role, kJoined, rng_));
+  STEPPE_CO_TRY(schema::EnrollGrant grant, co_await present(token, application.request));
+
+  application.enrollment.set_token_id(token.id);
+  *application.enrollment.mutable_first_servers() = servers_of_token(token, grant.servers());
+  co_return accept_grant(std::move(application), std::move(grant));
+}
+
+io::Task<Result<std::string>> ServerApi::check(machine::JoinToken token) {
+  STEPPE_CO_TRY(Application application, first_application({}, token.role, kJoined, rng_));
+  application.request.set_dry_run(true);
+  STEPPE_CO_TRY(const schema::EnrollGrant grant, co_await present(token, application.request));
+  co_return grant.region();
+}
+
+io::Task<Result<schema::EnrollGrant>> ServerApi::renew(Application application) {
+  schema::EnrollGrant grant;
+  const Exchange exchange{kEnrollPath, schema::write_json(application.request), &grant};
+  STEPPE_CO_TRY_VOID(co_await ask_any(application.enrollment, exchange));
+  co_return grant;
+}
+
+io::Task<Result<schema::ClusterAuthorityReply>> ServerApi::authority(schema::Enrollment enrollment) {
+  schema::ClusterAuthorityReply reply;
+  STEPPE_CO_TRY_VOID(co_await ask_any(enrollment, {kAuthorityPath, "", &reply}));
+  co_return reply;
+}
+
+}  // namespace steppe::enrollment

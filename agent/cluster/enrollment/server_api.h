@@ -1,0 +1,46 @@
+#pragma once
+
+#include <stop_token>
+#include <string>
+
+#include "agent/cluster/enrollment/enrollment.h"
+#include "agent/tls/tls_stream.h"
+#include "init/io/loop.h"
+#include "init/io/stream.h"
+#include "init/machine/join_token.h"
+
+namespace steppe::enrollment {
+
+// The servers' HTTPS API, for an agent that has no certificate which their RPC port would accept. A secret is sent only to
+// a peer whose certificate has the name of the server role. Errors: kDenied is final, all others may pass.
+class ServerApi {
+ public:
+  ServerApi(io::Loop& loop, io::Network& network, Rng& rng, std::stop_token stop = {})
+      : loop_(loop), network_(network), rng_(rng), stop_(std::move(stop)) {}
+
+  io::Task<Result<schema::Enrollment>> join(machine::JoinToken token, Applicant who);
+  // Whether join() would work. Changes nothing, and gives the cluster's region.
+  io::Task<Result<std::string>> check(machine::JoinToken token);
+
+  io::Task<Result<schema::EnrollGrant>> renew(Application application);
+  io::Task<Result<schema::ClusterAuthorityReply>> authority(schema::Enrollment enrollment);
+
+ private:
+  struct Exchange {
+    std::string path;
+    std::string body;  // empty: GET
+    google::protobuf::Message* reply = nullptr;
+  };
+
+  io::Task<Result<>> ask(std::string address, tls::ClientTls trust, Exchange exchange);
+  io::Task<Result<>> ask_any(const schema::Enrollment& enrollment, Exchange exchange);
+  io::Task<Result<tls::ClientTls>> trust_by_pin(std::string address, std::string pin);
+  io::Task<Result<schema::EnrollGrant>> present(const machine::JoinToken& token, schema::EnrollRequest request);
+
+  io::Loop& loop_;
+  io::Network& network_;
+  Rng& rng_;
+  std::stop_token stop_;
+};
+
+}  // namespace steppe::enrollment

@@ -1,2 +1,0 @@
-# Servers that no configuration names: the text of a provider, multicast DNS, SRV records.
-steppe_room(agent/discover ROOMS init/base init/io init/sys/kernel SYSTEM resolv)

@@ -1,2 +1,0 @@
-# Servers by the APIs of clouds. A room of its own, so that reading a configuration needs neither HTTP nor TLS.
-steppe_room(agent/discover/cloud ROOMS init/base init/io init/json agent/discover agent/http agent/tls SYSTEM crypto)

@@ -1,3 +1,0 @@
-steppe_room(agent/filter ROOMS agent/schema init/base SYSTEM re2)
-
-steppe_fuzz(fuzz_filter SOURCES filter_fuzz.cc ROOMS agent/filter)

@@ -1,2 +1,0 @@
-# Unary gRPC calls, for CSI plugins and health checks.
-steppe_room(agent/grpc ROOMS init/base init/io SYSTEM nghttp2)

@@ -1,0 +1,2 @@
+# Both ends of `alloc cp`: a file or directory as a tar stream, and the process that reads or writes it in a task.
+steppe_room(agent/lib/copy ROOMS agent/fetch drivers/api init/base init/sys/kernel)

@@ -1,0 +1,2 @@
+# Go's text/template, for `template` blocks and for `-t` of the commands.
+steppe_room(agent/lib/gotemplate ROOMS init/base)

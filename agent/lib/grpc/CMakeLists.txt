@@ -1,0 +1,2 @@
+# Unary gRPC calls, for CSI plugins and health checks.
+steppe_room(agent/lib/grpc ROOMS init/base init/io SYSTEM nghttp2)

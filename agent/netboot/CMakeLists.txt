@@ -1,8 +1,0 @@
-# Machines that start over the network: what servers answer them, and who is let in (docs/network-boot.md).
-steppe_room(agent/netboot
-  ROOMS init/base init/io init/hcl init/machine init/sys/kernel init/upgrade/verify agent/schema agent/state
-        agent/endpoint agent/cipher agent/http agent/images agent/server agent/server/core agent/server/keyring
-        agent/rollout agent/server/enrollment
-  SYSTEM crypto
-  TEST_ROOMS agent/server/test_cluster image/uki tests/sim)
-steppe_fuzz(fuzz_netboot SOURCES netboot_fuzz.cc ROOMS agent/netboot)

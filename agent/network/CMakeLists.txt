@@ -1,2 +1,0 @@
-# Bridges, network namespaces, port maps and CNI. It knows nothing of jobs.
-steppe_room(agent/network ROOMS agent/discover/cloud agent/schema init/base init/io init/json init/sys/kernel init/sys/ports init/sys/netfilter)

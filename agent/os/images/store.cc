@@ -1,0 +1,212 @@
+#include "agent/os/images/store.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <format>
+
+#include "init/sys/kernel/beneath.h"
+#include "init/sys/kernel/file_access.h"
+#include "init/sys/kernel/host_file.h"
+#include "init/upgrade/sha256.h"
+
+namespace steppe::images {
+
+using endpoint::bad_request;
+using endpoint::Failure;
+using endpoint::Outcome;
+using kernel::Beneath;
+
+namespace {
+
+// The last two directories of the path are ours to make: on a new machine nothing has been kept in the upper one yet.
+Result<Beneath> open_directory(const std::string& path) {
+  const size_t slash = path.rfind('/', path.rfind('/') - 1);
+  STEPPE_TRY(const Beneath parent, Beneath::at(path.substr(0, slash)));
+  STEPPE_TRY_VOID(parent.make_directories(path.substr(slash + 1), 0700));
+  return Beneath::at(path);
+}
+
+Result<uint64_t> size_of(const Beneath& directory, const std::string& name) {
+  Result<kernel::FileInfo> info = directory.stat(name);
+  if (!info.ok() && info.error().code() == Code::kNotFound) return uint64_t{0};
+  if (!info.ok()) return std::move(info).error();
+  return info->size.count;
+}
+
+// All but what belongs to these digests; "" is none.
+Result<> remove_others(const Beneath& directory, std::string_view digest, std::string_view keep) {
+  STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, directory.list(""));
+  for (const kernel::DirectoryEntry& entry : entries)
+    if (!entry.name.starts_with(digest) && (keep.empty() || !entry.name.starts_with(keep)))
+      STEPPE_TRY_VOID(directory.remove_tree(entry.name));
+  return {};
+}
+
+Result<std::string> digest_of(const Beneath& directory, const std::string& name) {
+  STEPPE_TRY(const kernel::Fd file, directory.open_file(name));
+  upgrade::Sha256 hash;
+  std::string piece(256 << 10, '\0');
+  for (uint64_t at = 0;;) {
+    STEPPE_TRY(const size_t got, kernel::read_at(file, at, std::as_writable_bytes(std::span(piece))));
+    if (got == 0) break;
+    hash.add(as_bytes(std::string_view(piece).substr(0, got)));
+    at += got;
+  }
+  STEPPE_TRY(const upgrade::Digest digest, hash.finish());
+  return hex(digest);
+}
+
+Result<std::string> read_piece(const kernel::Fd& file, uint64_t offset, size_t most) {
+  std::string piece(most, '\0');
+  STEPPE_TRY(const size_t got,
+             kernel::read_at(file, std::min(offset, Store::kMaxImage), std::as_writable_bytes(std::span(piece))));
+  piece.resize(got);
+  return piece;
+}
+
+// A file under its digest is never checked again: its bytes are on the disk before its name is.
+Result<> give_name(const Beneath& directory, const std::string& digest) {
+  const std::string part = digest + ".part";
+  STEPPE_TRY(const kernel::Fd file, directory.open_file(part));
+  if (fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + part);
+  return directory.move(part, directory, digest);
+}
+
+Result<kernel::FileSystemUsage> usage_of(const std::string& directory) {
+  STEPPE_TRY(const kernel::Fd opened, kernel::open_host(directory, O_PATH | O_DIRECTORY));
+  return kernel::file_system_usage(opened);
+}
+
+Outcome<> check_room(const std::string& directory, uint64_t size) {
+  STEPPE_TRY(const kernel::FileSystemUsage usage, usage_of(directory));
+  if (usage.available >= size + Store::kLeftFree) return {};
+  return Failure(
+      507, Code::kExhausted,
+      std::format(
+          "no room for the image: {} bytes and {} to spare are needed where the agent keeps its data, {} are free",
+          size, Store::kLeftFree, usage.available));
+}
+
+}  // namespace
+
+bool is_digest(std::string_view text) {
+  return text.size() == 64 &&
+         std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+}
+
+Outcome<uint64_t> Store::write(const std::string& digest, uint64_t offset, uint64_t size, ByteView data,
+                               const std::string& keep) {
+  if (!is_digest(digest) || (!keep.empty() && !is_digest(keep)))
+    return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
+  if (size == 0 || size > kMaxImage)
+    return bad_request(std::format("size {}: an image has 1 to {} bytes", size, kMaxImage));
+  if (offset > size || data.size() > size - offset)
+    return bad_request(std::format("{} bytes from {} on reach past the image's {}", data.size(), offset, size));
+  const std::lock_guard lock(mutex_);
+  STEPPE_TRY(const Beneath directory, open_directory(directory_));
+  STEPPE_TRY(const uint64_t whole, size_of(directory, digest));
+  if (whole == size) return size;
+  if (keeps_ == Keeps::kLast) STEPPE_TRY_VOID(remove_others(directory, digest, keep));
+  const std::string part = digest + ".part";
+  STEPPE_TRY(uint64_t have, size_of(directory, part));
+  if (have > size) {  // begun with another size
+    STEPPE_TRY_VOID(directory.remove_tree(part));
+    have = 0;
+  }
+  // One that is whole already was cut off before it had its name.
+  if (have < size) {
+    if (offset != have || data.empty()) return have;
+    if (have == 0) STEPPE_TRY_VOID(check_room(directory_, size));
+    const int durable = keeps_ == Keeps::kAll ? O_DSYNC : 0;
+    STEPPE_TRY(kernel::Fd file, directory.open(part, O_WRONLY | O_CREAT | O_APPEND | durable, 0600));
+    STEPPE_TRY_VOID(kernel::write_all(file, part, data));
+    STEPPE_TRY_VOID(file.close());
+    have += data.size();
+    if (have < size) return have;
+  }
+  STEPPE_TRY(const std::string found, digest_of(directory, part));
+  if (found != digest) {
+    STEPPE_TRY_VOID(directory.remove_tree(part));
+    return bad_request(std::format("the bytes that arrived have the digest {}, not {}: begin again", found, digest));
+  }
+  STEPPE_TRY_VOID(give_name(directory, digest));
+  return have;
+}
+
+Outcome<std::optional<Store::Place>> Store::begin(const std::string& digest) {
+  if (!is_digest(digest)) return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
+  const std::lock_guard lock(mutex_);
+  STEPPE_TRY(Beneath directory, open_directory(directory_));
+  if (directory.stat(digest).ok()) return std::optional<Place>();
+  if (keeps_ == Keeps::kLast) STEPPE_TRY_VOID(remove_others(directory, digest, ""));
+  const std::string part = digest + ".part";
+  STEPPE_TRY_VOID(directory.remove_tree(part));
+  STEPPE_TRY_VOID(check_room(directory_, 1));
+  STEPPE_TRY(const kernel::FileSystemUsage usage, usage_of(directory_));
+  const uint64_t most = std::min(kMaxImage, (usage.available - std::min(usage.available, kLeftFree)) / 2);
+  return std::optional<Place>(Place{.directory = std::move(directory), .name = part, .most = Bytes{most}});
+}
+
+Outcome<uint64_t> Store::finish(const std::string& digest) {
+  const std::lock_guard lock(mutex_);
+  STEPPE_TRY(const Beneath directory, open_directory(directory_));
+  STEPPE_TRY_VOID(give_name(directory, digest));
+  STEPPE_TRY(const uint64_t size, size_of(directory, digest));
+  return size;
+}
+
+Outcome<std::string> Store::find(const std::string& digest) {
+  if (!is_digest(digest)) return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
+  const std::lock_guard lock(mutex_);
+  STEPPE_TRY(const Beneath directory, open_directory(directory_));
+  if (!directory.stat(digest).ok())
+    return Failure(404, Code::kNotFound, std::format("no image {} was uploaded to this machine", digest));
+  return directory_ + "/" + digest;
+}
+
+Outcome<std::string> Store::read(const std::string& digest, uint64_t offset, size_t most) {
+  STEPPE_TRY(const std::string path, find(digest));
+  STEPPE_TRY(const kernel::Fd file, kernel::open_host(path, O_RDONLY));
+  STEPPE_TRY(std::string piece, read_piece(file, offset, most));
+  return piece;
+}
+
+std::string Store::read_so_far(const std::string& digest, uint64_t offset, size_t most) {
+  if (!is_digest(digest)) return {};
+  const std::lock_guard lock(mutex_);
+  for (const char* ending : {"", ".part"}) {
+    const Result<kernel::Fd> file = kernel::open_host(std::format("{}/{}{}", directory_, digest, ending), O_RDONLY);
+    if (file.ok()) return read_piece(*file, offset, most).value_or("");
+  }
+  return {};
+}
+
+Result<std::vector<Store::File>> Store::list() {
+  const std::lock_guard lock(mutex_);
+  std::vector<File> files;
+  const Result<Beneath> directory = Beneath::at(directory_);
+  if (!directory.ok() && directory.error().code() == Code::kNotFound) return files;
+  if (!directory.ok()) return directory.error();
+  STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, directory->list(""));
+  for (const kernel::DirectoryEntry& entry : entries) {
+    const std::string digest = entry.name.substr(0, entry.name.find('.'));
+    if (!is_digest(digest)) continue;
+    STEPPE_TRY(const uint64_t size, size_of(*directory, entry.name));
+    files.push_back({digest, entry.name == digest, size});
+  }
+  return files;
+}
+
+void Store::remove(const std::string& digest) {
+  if (!is_digest(digest)) return;
+  const std::lock_guard lock(mutex_);
+  // What stays is taken away by the next upload, or the next look at what is here.
+  const Result<Beneath> directory = Beneath::at(directory_);
+  if (!directory.ok()) return;
+  (void)directory->remove_tree(digest);
+  (void)directory->remove_tree(digest + ".part");
+}
+
+}  // namespace steppe::images

@@ -1,0 +1,67 @@
+#include "agent/os/netboot/image_files.h"
+
+#include <algorithm>
+#include <format>
+
+#include "init/base/text.h"
+#include "init/machine/kernel_arguments.h"
+#include "init/upgrade/verify/pe.h"
+
+namespace steppe::netboot {
+namespace {
+
+constexpr Duration kKeptLoaded = std::chrono::minutes(1);
+
+class LoadedBytes final : public verify::ImageBytes {
+ public:
+  explicit LoadedBytes(std::shared_ptr<const std::string> bytes) : bytes_(std::move(bytes)) {}
+  uint64_t size() const override { return bytes_->size(); }
+  Result<> read(uint64_t offset, ByteSpan into) override {
+    std::ranges::copy(as_bytes(*bytes_).subspan(offset, into.size()), into.begin());
+    return {};
+  }
+
+ private:
+  std::shared_ptr<const std::string> bytes_;
+};
+
+}  // namespace
+
+io::Task<Result<std::shared_ptr<const std::string>>> ImageFiles::open(schema::NetbootImage image) {
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await loading_.take());
+  if (!loaded_.contains(image.digest())) {
+    auto read = [&] { return store_.read(image.digest(), 0, image.size()); };
+    endpoint::Outcome<std::string> bytes = co_await io::run_blocking(loop_, read);
+    if (!bytes.ok() && bytes.error().code() != Code::kNotFound) co_return Error(bytes.error());
+    if (!bytes.ok() || bytes->size() != image.size()) {
+      co_return Error(Code::kUnavailable, std::format("this server has no copy of image {}", image.version()));
+    }
+    loaded_[image.digest()].bytes = std::make_shared<const std::string>(*std::move(bytes));
+  }
+  Loaded& loaded = loaded_[image.digest()];
+  loaded.asked = loop_.now();
+  co_return loaded.bytes;
+}
+
+io::Task<bool> ImageFiles::has(std::string digest) {
+  auto find = [&] { return store_.find(digest).ok(); };
+  co_return co_await io::run_blocking(loop_, find);
+}
+
+io::Task<Result<std::string>> ImageFiles::arguments_of(schema::NetbootImage image) {
+  STEPPE_CO_TRY(std::shared_ptr<const std::string> file, co_await open(std::move(image)));
+  LoadedBytes bytes(std::move(file));
+  STEPPE_CO_TRY(const verify::PeImage program, verify::read_pe(bytes));
+  const verify::PeSection* section = program.find(".cmdline");
+  if (section == nullptr) co_return Error(Code::kInvalid, "the image has no section .cmdline");
+  STEPPE_CO_TRY(const std::string text, verify::read_section(bytes, *section, machine::kMaxCommandLine));
+  co_return to_utf8(steppe::trim(std::string_view(text).substr(0, text.find('\0'))));
+}
+
+void ImageFiles::trim() {
+  std::erase_if(loaded_, [now = loop_.now()](const auto& one) {
+    return one.second.bytes.use_count() == 1 && now - one.second.asked >= kKeptLoaded;
+  });
+}
+
+}  // namespace steppe::netboot

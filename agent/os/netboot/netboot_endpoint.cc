@@ -1,0 +1,395 @@
+#include "agent/os/netboot/netboot_endpoint.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/lib/cipher/cipher.h"
+#include "agent/os/netboot/documents.h"
+#include "agent/os/netboot/exchange.h"
+#include "agent/os/netboot/machine_id.h"
+#include "agent/os/netboot/rows.h"
+#include "agent/os/rollout/rows.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/enrollment/join_tokens.h"
+#include "agent/server/enrollment/stored_authority.h"
+#include "agent/server/keyring/introduction.h"
+#include "agent/server/keyring/keyring.h"
+#include "init/sys/kernel/ip_prefix.h"
+
+namespace steppe::netboot {
+namespace {
+
+using endpoint::bad_request;
+using endpoint::Method;
+using endpoint::Outcome;
+using rollout::erase_row;
+using rollout::kOfferedItems;
+using rollout::put_row;
+
+constexpr int kMostNetworks = 32, kMostCards = 8;
+constexpr size_t kLongestHardware = 80;
+
+// All but the images.
+Outcome<schema::NetbootSettings> settings_of(const schema::NetbootEnableRequest& request) {
+  schema::NetbootSettings settings;
+  if (request.images().empty()) return bad_request("no image is named: `steppe image list` shows those that there are");
+  if (request.networks_size() > kMostNetworks) return bad_request(std::format("more than {} networks", kMostNetworks));
+  for (const std::string& text : request.networks()) {
+    const Result<kernel::IpPrefix> network = kernel::IpPrefix::parse(text);
+    if (!network.ok() || network->address.size != 4 || !text.contains('/')) {
+      return bad_request(std::format("network \"{}\": expected one of IPv4, as 10.0.0.0/24", text.substr(0, 64)));
+    }
+    settings.add_networks(network->text());
+  }
+  if (request.port() < 0 || request.port() > UINT16_MAX) return bad_request("the port is not one of 1 to 65535");
+  settings.set_port(request.port() == 0 ? kDefaultPort : request.port());
+  settings.set_unknown(request.unknown().empty() ? std::string(kUnknownWait) : request.unknown());
+  if (settings.unknown() != kUnknownWait && settings.unknown() != kUnknownRefused) {
+    return bad_request(R"(unknown machines either "wait" for approval, or the cluster is to "refuse" them)");
+  }
+  if (!request.identity().name().empty()) return bad_request("a name is for one machine, not for all");
+  STEPPE_TRY_VOID(check_identity(request.identity()));
+  *settings.mutable_identity() = request.identity();
+  if (!request.config().empty()) STEPPE_TRY_VOID(check_shared_config(request.config()));
+  return settings;
+}
+
+// The rows of the settings go; what is put behind them in the same command stays.
+schema::LogItems without_settings(const state::Snapshot& snapshot) {
+  schema::LogItems command;
+  snapshot.each_item(kOfferedItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+    erase_row(command, kOfferedItems, row.id());
+    return true;
+  });
+  erase_row(command, kSettingsItems, kSettingsId);
+  erase_row(command, server::kNetbootSecretItems, kConfigId);
+  return command;
+}
+
+// Hardware addresses first, as the machine has ordered them.
+Outcome<std::vector<std::string>> ids_of(const schema::NetbootAsk& ask) {
+  if (ask.macs().empty() || ask.macs_size() > kMostCards || ask.public_key().size() != kPublicKeyBytes) {
+    return bad_request(std::format("expected 1 to {} hardware addresses and a public key of X25519", kMostCards));
+  }
+  std::vector<std::string> ids;
+  for (const std::string& mac : ask.macs()) {
+    STEPPE_TRY(std::string id, machine_id("mac-" + mac));
+    ids.push_back(std::move(id));
+  }
+  if (Result<std::string> id = machine_id("uuid-" + ask.uuid()); id.ok()) ids.push_back(*std::move(id));
+  return ids;
+}
+
+// As a machine calls itself that nobody has named.
+std::string name_by_cards(const std::vector<std::string>& ids) {
+  std::string digits = std::ranges::min(ids).substr(4);
+  std::erase(digits, '-');
+  return "steppe-" + digits;
+}
+
+schema::NetbootAnswer answer_of(std::string_view status, std::string reason) {
+  schema::NetbootAnswer answer;
+  answer.set_status(std::string(status));
+  answer.set_reason(std::move(reason));
+  return answer;
+}
+
+}  // namespace
+
+io::Task<Outcome<>> NetbootEndpoint::commit(schema::LogItems command, schema::WriteMeta& meta) {
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  meta.set_index(done.index);
+  co_return Outcome<>();
+}
+
+Outcome<Secret> NetbootEndpoint::secret(std::string_view id) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto row = snapshot.item(server::kNetbootSecretItems, id);
+  if (!row) return Secret();
+  STEPPE_TRY(server::Keyring::Opened opened, core_.keyring->open_item(server::kNetbootSecretItems, *row));
+  return std::move(opened.secret);
+}
+
+io::Task<Outcome<>> NetbootEndpoint::status(const schema::EmptyRequest&, const Call&,
+                                            schema::NetbootStatusReply& reply) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  server::set_meta(core_, snapshot.item_index(kSettingsItems), reply.mutable_meta());
+  reply.set_has_key(snapshot.item(server::kNetbootSecretItems, kKeyId).has_value());
+  reply.set_has_config(snapshot.item(server::kNetbootSecretItems, kConfigId).has_value());
+  reply.set_server(core_.settings.name);
+  const std::optional<schema::NetbootSettings> settings = stored_settings(snapshot);
+  if (!settings) co_return Outcome<>();
+  *reply.mutable_settings() = *settings;
+  for (const schema::NetbootImage& image : settings->images()) {
+    const bool here = co_await files_.has(image.digest());
+    if (!snapshot.item(rollout::kImageItems, image.digest())) {
+      reply.add_warnings(std::format("image {} is not published any more: publish it again", image.version()));
+    } else if (!here) {
+      reply.add_warnings(std::format("this server has no copy of image {} yet", image.version()));
+    }
+  }
+  describe_(reply);
+  if (core_.settings.introduction.enforcement != server::Introduction::Enforcement::kStrict) {
+    reply.add_warnings(
+        "the servers take any node that reaches them, admitted or not: client_introduction { enforcement = "
+        "\"strict\" } in their server block ends that");
+  }
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<schema::NetbootImage>> NetbootEndpoint::image_to_offer(std::string name) {
+  STEPPE_CO_TRY(const schema::Image published, rollout::find_image(core_.store.snapshot(), name));
+  schema::NetbootImage image;
+  image.set_digest(published.digest());
+  image.set_version(published.version());
+  image.set_arch(published.arch());
+  image.set_size(published.size());
+  STEPPE_CO_TRY(*image.mutable_arguments(), co_await files_.arguments_of(image));
+  if (image.arguments().contains("steppe.netboot_key")) {
+    co_return bad_request(
+        std::format("image {} has steppe.netboot_key among its arguments, and would give it to whoever asks", name));
+  }
+  co_return image;
+}
+
+io::Task<Outcome<>> NetbootEndpoint::enable(const schema::NetbootEnableRequest& request, const Call& call,
+                                            schema::GenericReply& reply) {
+  STEPPE_CO_TRY(schema::NetbootSettings settings, settings_of(request));
+  for (const std::string& name : request.images()) {
+    STEPPE_CO_TRY(schema::NetbootImage image, co_await image_to_offer(name));
+    if (offered_image(settings, image.arch()) != nullptr) {
+      co_return bad_request(std::format("two images are for {}: name one for each processor", image.arch()));
+    }
+    *settings.add_images() = std::move(image);
+  }
+  schema::LogItems command = without_settings(core_.store.snapshot());
+  put_row(command, kSettingsItems, kSettingsId, settings.SerializeAsString());
+  for (const schema::NetbootImage& image : settings.images()) put_row(command, kOfferedItems, image.digest(), {});
+  if (!request.config().empty()) {
+    STEPPE_CO_TRY(*command.add_writes(),
+                  core_.keyring->seal_item(server::kNetbootSecretItems, kConfigId, {}, request.config()));
+  }
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), *reply.mutable_meta()));
+  core_.log.info("network boot is on", {{"version", settings.images(0).version()}, {"by", call.identity().name()}});
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> NetbootEndpoint::disable(const Change&, const Call& call, schema::GenericReply& reply) {
+  STEPPE_CO_TRY_VOID(co_await commit(without_settings(core_.store.snapshot()), *reply.mutable_meta()));
+  core_.log.info("network boot is off", {{"by", call.identity().name()}});
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> NetbootEndpoint::create_key(const Change&, const Call&, schema::NetbootKeyReply& reply) {
+  reply.set_key(hex(as_bytes(cipher::random_key(core_.rng, 20).reveal())));
+  schema::LogItems command;
+  STEPPE_CO_TRY(*command.add_writes(), core_.keyring->seal_item(server::kNetbootSecretItems, kKeyId, {}, reply.key()));
+  co_return co_await commit(std::move(command), *reply.mutable_meta());
+}
+
+io::Task<Outcome<>> NetbootEndpoint::remove_key(const Change&, const Call&, schema::GenericReply& reply) {
+  schema::LogItems command;
+  erase_row(command, server::kNetbootSecretItems, kKeyId);
+  co_return co_await commit(std::move(command), *reply.mutable_meta());
+}
+
+io::Task<Outcome<>> NetbootEndpoint::list(const schema::EmptyRequest&, const Call&, schema::NetbootListReply& reply) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  server::set_meta(core_, snapshot.item_index(kRuleItems), reply.mutable_meta());
+  for (WaitingRoom::Machine& machine : waiting_.find("", core_.loop.now())) {
+    const std::vector<std::string> ids(machine.shown.ids().begin(), machine.shown.ids().end());
+    if (!rule_for(snapshot, ids, machine.public_key)) *reply.add_waiting() = std::move(machine.shown);
+  }
+  for (schema::NetbootRule& rule : stored_rules(snapshot)) *reply.add_rules() = std::move(rule);
+  co_return Outcome<>();
+}
+
+Outcome<WaitingRoom::Machine> NetbootEndpoint::waiting_machine(const std::string& name) {
+  if (name.empty()) return bad_request("no machine is named");
+  std::vector<WaitingRoom::Machine> found = waiting_.find(machine_id(name).value_or(name), core_.loop.now());
+  if (found.size() == 1) return std::move(found.front());
+  if (found.empty()) {
+    return endpoint::Failure(
+        404, Code::kNotFound,
+        std::format("no machine \"{}\" waits: `steppe netboot machines` lists those that do", name.substr(0, 64)));
+  }
+  return bad_request(
+      std::format("{} machines that wait say they are {}: name one by the code on its console", found.size(), name));
+}
+
+io::Task<Outcome<>> NetbootEndpoint::decide(schema::NetbootRule rule, const Call& call,
+                                            schema::NetbootRuleReply& reply) {
+  STEPPE_CO_TRY_VOID(check_identity(rule.identity()));
+  // Its node would be one of two with that name.
+  for (const schema::NetbootRule& other :
+       rule.identity().name().empty() ? std::vector<schema::NetbootRule>() : stored_rules(core_.store.snapshot())) {
+    if (other.id() == rule.id() || other.identity().name() != rule.identity().name()) continue;
+    co_return bad_request(std::format("{0} has that name: `steppe netboot forget {0}` frees it", other.id()));
+  }
+  rule.set_modify_time(core_.loop.wall().unix_ns);
+  schema::LogItems command;
+  put_row(command, kRuleItems, rule.id(), rule.SerializeAsString());
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), *reply.mutable_meta()));
+  core_.log.info(
+      "a machine is decided on",
+      {{"machine", rule.id()}, {"verdict", rule.verdict()}, {"server", rule.server()}, {"by", call.identity().name()}});
+  *reply.mutable_rule() = std::move(rule);
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> NetbootEndpoint::allow(const Change& request, const Call& call, schema::NetbootRuleReply& reply) {
+  if (request.server() || request.once()) {
+    co_return bad_request("anybody can say an address: one start, or a server, is approved by the code on its console");
+  }
+  schema::NetbootRule rule;
+  STEPPE_CO_TRY(*rule.mutable_id(), machine_id(request.machine()));
+  rule.set_verdict(std::string(kAllowed));
+  *rule.mutable_identity() = request.identity();
+  co_return co_await decide(std::move(rule), call, reply);
+}
+
+io::Task<Outcome<>> NetbootEndpoint::approve(const Change& request, const Call& call, schema::NetbootRuleReply& reply) {
+  if (request.server() && machine_id(request.machine()).ok()) {
+    co_return bad_request("anybody can say an address: a server is approved by the code on its console");
+  }
+  STEPPE_CO_TRY(const WaitingRoom::Machine machine, waiting_machine(request.machine()));
+  schema::NetbootRule rule;
+  rule.set_id(machine_id(request.machine()).value_or(machine.shown.ids(0)));
+  // A server that came back as a client by the list would leave the quorum a voter short, and nobody would be asked.
+  rule.set_verdict(std::string(request.once() || request.server() ? kApproved : kAllowed));
+  *rule.mutable_identity() = request.identity();
+  rule.set_approved_key(machine.public_key);
+  rule.set_server(request.server());
+  co_return co_await decide(std::move(rule), call, reply);
+}
+
+io::Task<Outcome<>> NetbootEndpoint::deny(const Change& request, const Call& call, schema::NetbootRuleReply& reply) {
+  schema::NetbootRule rule;
+  rule.set_id(machine_id(request.machine()).value_or(""));
+  if (rule.id().empty()) {
+    STEPPE_CO_TRY(const WaitingRoom::Machine machine, waiting_machine(request.machine()));
+    rule.set_id(machine.shown.ids(0));
+  }
+  rule.set_verdict(std::string(kDenied));
+  co_return co_await decide(std::move(rule), call, reply);
+}
+
+io::Task<Outcome<>> NetbootEndpoint::forget(const Change& request, const Call&, schema::GenericReply& reply) {
+  STEPPE_CO_TRY(const std::string id, machine_id(request.machine()));
+  if (!core_.store.snapshot().item(kRuleItems, id)) co_return endpoint::not_found("machine");
+  schema::LogItems command;
+  erase_row(command, kRuleItems, id);
+  co_return co_await commit(std::move(command), *reply.mutable_meta());
+}
+
+Outcome<schema::NetbootAnswer> NetbootEndpoint::let_wait(const schema::NetbootAskRequest& request,
+                                                         const std::vector<std::string>& ids) {
+  WaitingRoom::Machine machine{.public_key = request.ask().public_key(), .asked = core_.loop.now()};
+  STEPPE_TRY(const std::string code, code_of(machine.public_key));
+  std::string hardware = request.ask().hardware().substr(0, kLongestHardware);
+  std::ranges::replace_if(hardware, [](unsigned char c) { return c < 0x20 || c >= 0x7f; }, '?');
+  machine.shown.set_code(code);
+  machine.shown.mutable_ids()->Assign(ids.begin(), ids.end());
+  machine.shown.set_hardware(std::move(hardware));
+  machine.shown.set_address(request.address());
+  machine.shown.set_since(core_.loop.wall().unix_ns);
+  const WaitingRoom::Entered entered = waiting_.enter(std::move(machine));
+  if (entered == WaitingRoom::Entered::kFull) return endpoint::too_many("too many machines wait for approval");
+  if (entered == WaitingRoom::Entered::kNew) {
+    core_.log.info("a machine waits for approval", {{"machine", ids[0]}, {"address", request.address()}});
+  }
+  return answer_of(kWaiting, "");
+}
+
+io::Task<Outcome<std::string>> NetbootEndpoint::document_for(const schema::NetbootIdentity& identity, bool as_server) {
+  machine::Join join;
+  for (const server::ServerInfo& one : core_.servers) join.servers.push_back(one.rpc_address);
+  if (join.servers.empty()) join.servers.push_back(core_.settings.rpc_address);
+  if (as_server && server_target_ % 2 == 1) join.server_target = static_cast<int64_t>(server_target_);
+
+  if (server::cluster_authority(core_.store.snapshot())) {
+    schema::JoinTokenRequest wanted;
+    wanted.set_role(as_server ? "server" : "client");
+    wanted.set_ttl("15m");
+    wanted.set_description("network boot");
+    STEPPE_CO_TRY(const schema::JoinTokenReply made, co_await server::create_join_token(core_, wanted));
+    join.token = made.token();
+  } else if (as_server) {
+    const std::vector<Secret>& keys = core_.shared_keys.keys();
+    if (!keys.empty()) join.key = base64(as_bytes(keys.front().reveal()));
+  } else {
+    STEPPE_CO_TRY(join.token, server::introduction_token(core_, identity.name(), identity.node_pool(), {}));
+  }
+  co_return machine_document({.hostname = identity.name(),
+                              .region = core_.settings.region,
+                              .datacenter = identity.datacenter(),
+                              .node_class = identity.node_class(),
+                              .node_pool = identity.node_pool()},
+                             join);
+}
+
+io::Task<Outcome<>> NetbootEndpoint::ask(const schema::NetbootAskRequest& request, const Call&,
+                                         schema::NetbootAnswer& reply) {
+  const schema::NetbootAsk& ask = request.ask();
+  STEPPE_CO_TRY(const std::vector<std::string> ids, ids_of(ask));
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const std::optional<schema::NetbootSettings> settings = stored_settings(snapshot);
+  const auto refuse = [&](std::string why) {
+    reply = answer_of(kRefused, std::move(why));
+    return Outcome<>();
+  };
+  if (!settings) co_return refuse("network boot is off");
+  Secret key;
+  if (!ask.proof().empty()) {
+    STEPPE_CO_TRY(key, secret(kKeyId));
+    STEPPE_CO_TRY(const std::string proof, proof_of(ask, key));
+    if (key.empty() || !equal_in_constant_time(proof, ask.proof())) {
+      co_return refuse("steppe.netboot_key is not this cluster's key");
+    }
+  }
+  const std::optional<schema::NetbootRule> rule = rule_for(snapshot, ids, ask.public_key());
+  if (rule ? rule->verdict() == kDenied : key.empty()) {
+    if (std::string why = refusal_to_start(snapshot, *settings, ids); !why.empty()) co_return refuse(std::move(why));
+    STEPPE_CO_TRY(reply, let_wait(request, ids));
+    co_return Outcome<>();
+  }
+  const bool approved = rule && rule->approved_key() == ask.public_key(), as_server = approved && rule->server();
+  schema::NetbootIdentity identity = settings->identity();
+  identity.set_name(name_by_cards(ids));
+  if (rule) identity.MergeFrom(rule->identity());
+  schema::NetbootDocuments documents;
+  STEPPE_CO_TRY(*documents.mutable_machine(), co_await document_for(identity, as_server));
+  STEPPE_CO_TRY(const Secret shared, secret(kConfigId));
+  documents.set_shared(shared.reveal());
+  STEPPE_CO_TRY(reply, seal_documents(documents, ask.public_key(), key, core_.rng));
+  waiting_.leave(ask.public_key());
+  const char* by = rule ? "the list" : "the key";
+  core_.log.info("a machine is admitted", {{"name", identity.name()},
+                                           {"address", request.address()},
+                                           {"by", approved ? "approval" : by},
+                                           {"server", as_server}});
+  co_return Outcome<>();
+}
+
+void NetbootEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
+  const auto add = [&]<Method M>(auto member) {
+    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
+      return server::led(core_, *this, member, request, call, reply);
+    });
+  };
+  add.operator()<Method::kNetbootStatus>(&NetbootEndpoint::status);
+  add.operator()<Method::kNetbootEnable>(&NetbootEndpoint::enable);
+  add.operator()<Method::kNetbootDisable>(&NetbootEndpoint::disable);
+  add.operator()<Method::kNetbootCreateKey>(&NetbootEndpoint::create_key);
+  add.operator()<Method::kNetbootRemoveKey>(&NetbootEndpoint::remove_key);
+  add.operator()<Method::kNetbootList>(&NetbootEndpoint::list);
+  add.operator()<Method::kNetbootAllow>(&NetbootEndpoint::allow);
+  add.operator()<Method::kNetbootApprove>(&NetbootEndpoint::approve);
+  add.operator()<Method::kNetbootDeny>(&NetbootEndpoint::deny);
+  add.operator()<Method::kNetbootForget>(&NetbootEndpoint::forget);
+  add.operator()<Method::kNetbootAsk>(&NetbootEndpoint::ask);
+}
+
+}  // namespace steppe::netboot

@@ -1,0 +1,430 @@
+// One server with its ports on the simulated network, and machines that ask it.
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+
+#include "agent/http/client.h"
+#include "agent/os/netboot/applicant.h"
+#include "agent/os/netboot/dhcp.h"
+#include "agent/os/netboot/documents.h"
+#include "agent/os/netboot/machine_id.h"
+#include "agent/os/netboot/service.h"
+#include "agent/os/netboot/tftp.h"
+#include "agent/os/netboot/waiting_room.h"
+#include "agent/os/rollout/leftovers.h"
+#include "agent/os/rollout/rows.h"
+#include "agent/server/test_cluster.h"
+#include "image/uki/assemble.h"
+#include "init/io/path_file.h"
+#include "tests/sim/sim_network.h"
+
+namespace steppe::netboot {
+namespace {
+
+using namespace std::chrono_literals;
+using namespace std::string_literals;
+using enum endpoint::Method;
+
+const std::string kServerIp = "10.0.0.1", kMachineIp = "10.0.0.9", kUrl = "http://10.0.0.1:4650";
+const std::string kDigest(64, 'a'), kOtherDigest(64, 'b'), kServersKey(32, 'k');
+const std::string kMac = "02:00:5e:10:00:01", kUuid = "00112233-4455-6677-8899-aabbccddeeff";
+
+// Two hosts, of which each hears the other's broadcasts.
+class Wire final : public io::Links {
+ public:
+  Wire(io::Network& network, std::string own, std::string other)
+      : network_(network), own_(std::move(own)), other_(std::move(other)) {}
+  Result<std::vector<io::Link>> list() override { return std::vector<io::Link>{{"eth0", own_}}; }
+  Result<std::unique_ptr<io::DatagramSocket>> bind(const io::Link& link, uint16_t port) override {
+    auto end = std::make_unique<End>();
+    STEPPE_TRY(end->socket, network_.bind_datagram({.ip = link.ip, .port = port}));
+    end->other = other_;
+    return std::unique_ptr<io::DatagramSocket>(std::move(end));
+  }
+
+ private:
+  struct End final : io::DatagramSocket {
+    io::Task<Result<Received>> receive(ByteSpan into, io::Deadline until) override {
+      return socket->receive(into, until);
+    }
+    io::Task<Result<>> send(ByteView bytes, io::Address to, io::Deadline until) override {
+      if (to.ip == "255.255.255.255") to.ip = other;
+      return socket->send(bytes, to, until);
+    }
+    io::Address local() const override { return socket->local(); }
+    std::unique_ptr<io::DatagramSocket> socket;
+    std::string other;
+  };
+  io::Network& network_;
+  std::string own_, other_;
+};
+
+template <class T>
+io::Task<void> keep(io::Task<T> task, std::optional<T>& out) {
+  out.emplace(co_await std::move(task));
+}
+
+std::string firmware_asks(char kind, const std::string& vendor, char arch, const std::string& more = "") {
+  std::string packet = "\x01\x01\x06\0XID!"s;
+  packet.resize(28);
+  packet += "\x02\x00\x5e\x10\x00\x01"s;
+  packet.resize(236);
+  packet += "\x63\x82\x53\x63\x35\x01"s + kind + "\x5d\x02\0"s + arch + '\x3c' + char(vendor.size()) + vendor;
+  return packet + "\x61\x11\0\x33\x22\x11\x00\x55\x44\x77\x66\x88\x99\xaa\xbb\xcc\xdd\xee\xff"s + more + '\xff';
+}
+
+schema::NetbootChangeRequest naming(const std::string& machine) {
+  schema::NetbootChangeRequest request;
+  request.set_machine(machine);
+  return request;
+}
+
+class Netboot : public testing::Test {
+ protected:
+  // A machine from its start on.
+  struct Started {
+    std::string console;
+    std::unique_ptr<Applicant> applicant;
+    std::optional<Result<schema::NetbootDocuments>> result;
+
+    std::string code() const { return console.substr(console.find("approve ") + 8, 14); }
+    machine::MachineConfig config() const {
+      hcl::Diagnostics faults;
+      auto read = machine::read_machine_config("x", result && result->ok() ? (*result)->machine() : "", faults);
+      EXPECT_EQ(faults.text(), "") << console;
+      return read;
+    }
+  };
+
+  Netboot() {
+    char name[] = "/tmp/steppe-netboot-XXXXXX";
+    directory = ::mkdtemp(name);
+    std::filesystem::create_directories(directory + "/data/images");
+    cluster.make_keys();
+    core.shared_keys = gossip::Keyring(Secret(kServersKey));
+    service.emplace(core, *cluster.dispatcher, *at_server, std::make_unique<Wire>(*at_server, kServerIp, kMachineIp),
+                    Service::Options{.images = directory + "/data/images", .bind = kServerIp});
+    service->add_methods(*cluster.dispatcher);
+    service->start();
+    publish(kOtherDigest, "2", "steppe.netboot_key=1");
+    publish(kDigest, "1", R"(quiet steppe.agent="a b" steppe.config=https://h/${mac} panic=30)");
+  }
+  ~Netboot() override {
+    machines.request_stop();
+    cluster.run(machines.join());
+    service->request_stop();
+    cluster.run(service->join());
+    std::filesystem::remove_all(directory);
+  }
+
+  template <class T>
+  T finish(io::Task<T> task) {
+    std::optional<T> out;
+    cluster.run(keep(std::move(task), out));
+    return *std::move(out);
+  }
+  void publish(const std::string& digest, const std::string& version, const std::string& arguments) {
+    const std::string stub = *io::read_path("/usr/lib/systemd/boot/efi/linuxx64.efi.stub", Bytes::mib(8));
+    std::string initrd(500'000, '\0');
+    cluster.rng.fill(std::as_writable_bytes(std::span(initrd)));
+    file = *uki::assemble(as_bytes(stub), {{".linux", stub}, {".initrd", initrd}, {".cmdline", arguments}});
+    std::ofstream(directory + "/data/images/" + digest) << file;
+    schema::Image image;
+    image.set_digest(digest);
+    image.set_version(version);
+    image.set_arch("x86-64");
+    image.set_size(file.size());
+    schema::LogItems command;
+    rollout::put_row(command, rollout::kImageItems, digest, image.SerializeAsString());
+    ASSERT_TRUE(finish(core.commands.request(schema::LOG_ITEMS, command)).ok());
+  }
+  static schema::NetbootEnableRequest settings() {
+    schema::NetbootEnableRequest request;
+    request.add_images("1");
+    request.add_networks("10.0.0.0/24");
+    return request;
+  }
+  void enable(const schema::NetbootEnableRequest& request = settings()) {
+    cluster.call<kNetbootEnable>(request);
+    cluster.run_for(1s);
+  }
+  // Status 0: nobody listens.
+  http::Response get(const std::string& path, const std::string& method = "GET") {
+    http::Client client(cluster.loop, *at_machine, cluster.rng, {{{.ip = kServerIp, .port = 4650}}, "10.0.0.1:4650"});
+    const auto answer = finish(client.call({.method = method, .path = path}, io::Deadline::in(cluster.loop, 10s)));
+    return answer.value_or(http::Response{.status = 0});
+  }
+  void send(io::DatagramSocket& socket, const std::string& packet, const io::Address& to) {
+    EXPECT_TRUE(finish(socket.send(as_bytes(packet), to, {})).ok());
+  }
+  // Empty: nothing comes.
+  std::string receive(io::DatagramSocket& socket, io::Address* from = nullptr) {
+    std::string packet(1500, '\0');
+    const auto got =
+        finish(socket.receive(std::as_writable_bytes(std::span(packet)), io::Deadline::in(cluster.loop, 5s)));
+    if (got.ok() && from != nullptr) *from = got->from;
+    return packet.substr(0, got.ok() ? got->size : 0);
+  }
+  std::string exchange(const std::string& packet, uint16_t port) {
+    const auto socket = *at_machine->bind_datagram({.ip = kMachineIp, .port = kDhcpClientPort});
+    send(*socket, packet, {.ip = kServerIp, .port = port});
+    return receive(*socket);
+  }
+  std::string told(const std::string& packet, uint16_t port = kDhcpServerPort) {
+    const std::string reply = exchange(packet, port);
+    return reply.empty() ? "nothing" : reply.c_str() + 108;
+  }
+  // As RFC 7440 has a reader do it.
+  std::string read_by_tftp(const std::string& options, size_t block_size, size_t window) {
+    const auto socket = *at_machine->bind_datagram({.ip = kMachineIp});
+    send(*socket, "\0\1amd64.efi\0octet\0"s + options, {.ip = kServerIp, .port = kTftpPort});
+    std::string bytes;
+    io::Address from;
+    for (size_t have = 0, in_window = 0;;) {
+      const std::string packet = receive(*socket, &from);
+      if (packet.size() < 4 || packet[1] == 5) return bytes;
+      cluster_network.weather = weather;
+      const bool next = packet.starts_with("\0\3"s + char((have + 1) >> 8) + char(have + 1));
+      if (next) {
+        bytes += packet.substr(4);
+        ++have;
+      }
+      const bool last = next && packet.size() - 4 < block_size;
+      if (next && !last && ++in_window < window) continue;
+      in_window = 0;
+      send(*socket, "\0\4"s + char(have >> 8) + char(have), from);
+      if (last) return bytes;
+    }
+  }
+  Started& start(const std::string& key = "", const std::string& url = "") {
+    Started& one = started.emplace_back();
+    Applicant::Options options{.url = url, .enrolment_key = Secret(key)};
+    options.ask.add_macs(kMac);
+    options.ask.set_uuid(kUuid);
+    options.say = [&one](const std::string& line) { one.console += line + "\n"; };
+    one.applicant = std::make_unique<Applicant>(cluster.loop, *at_machine, wire, cluster.rng, std::move(options));
+    machines.spawn(keep(one.applicant->run(machines.token()), one.result));
+    cluster.run_for(10s);
+    return one;
+  }
+
+  server::TestCluster cluster;
+  server::Core& core = cluster.server->core();
+  sim::SimNetwork cluster_network{cluster.loop};
+  sim::Weather weather{.jitter = 0s};  // once a transfer has begun
+  std::unique_ptr<io::Network> at_server = cluster_network.host(kServerIp);
+  std::unique_ptr<io::Network> at_machine = cluster_network.host(kMachineIp);
+  Wire wire{*at_machine, kMachineIp, kServerIp};
+  std::string directory, file;
+  std::optional<Service> service;
+  std::deque<Started> started;
+  io::Scope machines{cluster.loop};
+};
+
+TEST(MachineId, IsOneTextForEachWayToWriteIt) {
+  for (const char* text : {"02:00:5E:10:00:01", "02-00-5e-10-00-01", "mac-02-00-5e-10-00-01"})
+    EXPECT_EQ(machine_id(text).value_or(""), "mac-02-00-5e-10-00-01");
+  EXPECT_EQ(machine_id(kUuid).value_or(""), "uuid-" + kUuid);
+  for (const char* text : {"", "02:00:5e:10:00", "02:00:5e:10:00:0g", "00000000-0000-0000-0000-000000000000",
+                           "FFFFFFFF-FFFF-FFFF-FFFF-FFFFFFFFFFFF", "7K2Q-XM9Z-RB4T"})
+    EXPECT_FALSE(machine_id(text).ok()) << text;
+}
+
+TEST(Dhcp, AnOfferRepeatsWhoAskedAndGivesNoAddress) {
+  std::string packet = firmware_asks(1, "PXEClient:Arch:00007", 7);
+  packet.replace(24, 4, "\x0a\x01\x00\x01"s);
+  const auto request = parse_boot_request(packet);
+  ASSERT_TRUE(request);
+  EXPECT_EQ(request->ids, (std::vector<std::string>{"mac-02-00-5e-10-00-01", "uuid-" + kUuid}));
+  EXPECT_EQ(request->relay, "10.1.0.1");
+  const std::string offer = boot_reply(*request, kServerIp, "f");
+  EXPECT_EQ(hex(as_bytes(offer.substr(0, 34))),
+            "0201060058494421000080000000000000000000"
+            "0a0000010a01000102005e100001");
+  EXPECT_TRUE(offer.substr(240).starts_with("\x35\x01\x02\x36\x04\x0a\0\0\x01\x3c\x09PXEClient\x61\x11"s));
+  EXPECT_FALSE(parse_boot_request(offer));
+  EXPECT_FALSE(parse_boot_request(packet.substr(0, packet.size() - 2))) << "an option reaches past the end";
+  EXPECT_FALSE(parse_boot_request(packet.substr(0, 239)));
+}
+
+TEST(WaitingRoom, HasPlacesForSoManyAndForgetsThoseThatAreSilent) {
+  WaitingRoom room;
+  const auto enter = [&](size_t key, size_t address, Duration at) {
+    WaitingRoom::Machine machine{.public_key = std::to_string(key), .asked = MonoTime() + at};
+    machine.shown.set_address(std::to_string(address));
+    return room.enter(machine);
+  };
+  using enum WaitingRoom::Entered;
+  for (size_t key = 0; key < WaitingRoom::kPlaces; ++key) {
+    if (key == WaitingRoom::kPlacesOfOneAddress) EXPECT_EQ(enter(9999, 0, 0s), kFull);
+    ASSERT_EQ(enter(key, key / WaitingRoom::kPlacesOfOneAddress, 0s), kNew);
+  }
+  EXPECT_EQ(enter(9999, 9999, 0s), kFull);
+  EXPECT_EQ(enter(0, 0, 30s), kAgain);
+  EXPECT_EQ(room.find("", MonoTime() + WaitingRoom::kForgotten).size(), 1U);
+}
+
+TEST_F(Netboot, PortsAreOpenOnlyWhileItIsOn) {
+  EXPECT_EQ(get("/amd64.efi").status, 0);
+  enable();
+  EXPECT_TRUE(get("/amd64.efi").body == file);
+  EXPECT_TRUE(get("/image/" + kDigest + ".efi").body == file);
+  const http::Response head = get("/amd64.efi", "HEAD");
+  EXPECT_TRUE(std::ranges::contains(head.headers, std::pair("Content-Length"s, std::to_string(file.size()))));
+  for (const std::string& path : {"/image/" + kOtherDigest + ".efi", "/arm64.efi"s, "/v1/jobs"s, "/"s})
+    EXPECT_EQ(get(path).status, 404) << path;
+  EXPECT_EQ(get("/admission", "POST").status, 400);
+  EXPECT_EQ(cluster.call<kNetbootStatus>({}).links(0), "eth0 10.0.0.1");
+  cluster.call<kNetbootDisable>({});
+  cluster.run_for(1s);
+  EXPECT_EQ(get("/amd64.efi").status, 0);
+  EXPECT_EQ(told(firmware_asks(1, "PXEClient", 7)), "nothing");
+}
+
+TEST_F(Netboot, AnOfferedImageIsKeptHoweverOld) {
+  const auto collected = [&] {
+    const WallTime later = cluster.loop.wall() + rollout::kUnusedImageKept;
+    return rollout::find_leftovers(core.store.snapshot(), later).rows;
+  };
+  enable();
+  ASSERT_EQ(collected().writes_size(), 1);
+  EXPECT_EQ(collected().writes(0).id(), kOtherDigest);
+  cluster.call<kNetbootDisable>(schema::NetbootChangeRequest());
+  EXPECT_EQ(collected().writes_size(), 2);
+}
+
+TEST_F(Netboot, WrongSettingsAreRefusedInWords) {
+  using Request = schema::NetbootEnableRequest;
+  const auto refusal = [&](void (*change)(Request&)) {
+    Request request = settings();
+    change(request);
+    return cluster.failure<kNetbootEnable>(request).message();
+  };
+  EXPECT_TRUE(refusal([](Request& r) { r.set_images(0, "3"); }).contains("image publish"));
+  EXPECT_TRUE(refusal([](Request& r) { r.set_images(0, "2"); }).contains("whoever asks"));
+  EXPECT_TRUE(refusal([](Request& r) { r.add_images("1"); }).contains("two images"));
+  EXPECT_TRUE(refusal([](Request& r) { r.add_networks("fd00::/64"); }).contains("IPv4"));
+  EXPECT_TRUE(refusal([](Request& r) { r.add_networks("10.0.0.0"); }).contains("as 10.0.0.0/24"));
+  EXPECT_TRUE(refusal([](Request& r) { r.set_port(65536); }).contains("port"));
+  EXPECT_TRUE(refusal([](Request& r) { r.set_unknown("allow"); }).contains("refuse"));
+  EXPECT_TRUE(refusal([](Request& r) { r.set_config("version = 1\njoin {}\n"); }).contains("cluster writes"));
+  EXPECT_TRUE(refusal([](Request& r) { r.set_config("version = 1\nagent {}\n"); }).contains("signed"));
+}
+
+TEST_F(Netboot, EachFirmwareIsToldItsFile) {
+  enable();
+  EXPECT_EQ(told(firmware_asks(1, "PXEClient:Arch:00007", 7)), kDigest + ".efi");
+  EXPECT_EQ(told(firmware_asks(3, "PXEClient", 9), kBootServerPort), kDigest + ".efi");
+  EXPECT_EQ(told(firmware_asks(1, "HTTPClient", 16)), kUrl + "/image/" + kDigest + ".efi");
+  EXPECT_EQ(told(firmware_asks(1, "PXEClient", 7, "\x4d\x04iPXE")), kUrl + "/boot.ipxe");
+  for (const std::string& packet : {firmware_asks(3, "PXEClient", 7), firmware_asks(1, "PXEClient", 0),
+                                    firmware_asks(1, "PXEClient", 11), firmware_asks(1, "dhcpcd", 7)})
+    EXPECT_EQ(told(packet), "nothing");
+  EXPECT_TRUE(get("/ipxe/" + kMac).body.contains(".efi steppe.netboot=" + kUrl + " quiet panic=30 ||\n"));
+  cluster.call<kNetbootDeny>(naming(kUuid));
+  EXPECT_EQ(told(firmware_asks(1, "PXEClient", 7)), "nothing");
+  EXPECT_EQ(get("/ipxe/uuid-" + kUuid).body, refusing_script("this machine is denied"));
+  EXPECT_EQ(get("/ipxe/nobody").status, 400);
+}
+
+TEST_F(Netboot, TftpBringsTheImageWhole) {
+  enable();
+  EXPECT_EQ(exchange("\0\1amd64.efi\0OCTET\0tsize\0000\0blksize\0009000\0"s, kTftpPort),
+            "\0\6blksize\0001468\0tsize\0"s + std::to_string(file.size()) + '\0');
+  cluster.run_for(10s);
+  EXPECT_TRUE(exchange("\0\1../amd64.efi\0octet\0"s, kTftpPort).starts_with("\0\5\0\1"s));
+  EXPECT_TRUE(exchange("\0\2amd64.efi\0octet\0"s, kTftpPort).starts_with("\0\5\0\4"s));
+  EXPECT_TRUE(read_by_tftp("", 512, 1) == file);
+  ASSERT_GT(file.size() / 10, 65536U) << "the numbers of blocks begin anew";
+  EXPECT_TRUE(read_by_tftp("blksize\00010\0windowsize\00016\0"s, 10, 16) == file);
+  weather = {.loss_per_million = 50'000, .duplicates_per_million = 50'000};
+  EXPECT_TRUE(read_by_tftp("blksize\0001468\0windowsize\0004\0"s, 1468, 4) == file);
+}
+
+TEST_F(Netboot, AnUnknownMachineWaitsUntilItIsApproved) {
+  auto request = settings();
+  request.mutable_identity()->set_node_pool("rigs");
+  request.set_config("version = 1\nnetwork {}\n");
+  enable(request);
+  const Started& one = start();
+  ASSERT_FALSE(one.result);
+  EXPECT_EQ(cluster.call<kNetbootList>({}).waiting(0).code(), one.code());
+  EXPECT_EQ(cluster.failure<kNetbootApprove>(naming("0000-0000-0000")).http_status(), 404);
+  cluster.call<kNetbootApprove>(naming(one.code()));
+  cluster.run_for(10s);
+  const machine::MachineConfig config = one.config();
+  EXPECT_EQ(config.identity.hostname, "steppe-02005e100001");
+  EXPECT_EQ(config.identity.node_pool, "rigs");
+  EXPECT_EQ(config.join.key, "");
+  EXPECT_NE(config.join.token, "");
+  EXPECT_EQ((*one.result)->shared(), request.config());
+  EXPECT_TRUE(cluster.call<kNetbootList>({}).waiting().empty());
+  EXPECT_TRUE(start().result) << "at its next start it is known";
+  cluster.call<kNetbootForget>(naming(kMac));
+  EXPECT_FALSE(start().result);
+}
+
+TEST_F(Netboot, TheServersKeyGoesToTheApprovedStartAlone) {
+  enable();
+  const Started &real = start(), &same_address = start();
+  auto approval = naming(kMac);
+  EXPECT_TRUE(cluster.failure<kNetbootApprove>(approval).message().contains("2 machines"));
+  approval.set_server(true);
+  EXPECT_EQ(cluster.failure<kNetbootAllow>(approval).http_status(), 400);
+  EXPECT_EQ(cluster.failure<kNetbootApprove>(approval).http_status(), 400);
+  approval.set_machine(real.code());
+  cluster.call<kNetbootApprove>(approval);
+  cluster.run_for(10s);
+  EXPECT_EQ(real.config().join.key, base64(as_bytes(kServersKey)));
+  EXPECT_FALSE(same_address.result) << "its next start waits for approval again";
+}
+
+TEST_F(Netboot, AnApprovalForOneStartAdmitsNoOther) {
+  enable();
+  const Started &real = start(), &same_address = start();
+  auto approval = naming(real.code());
+  approval.set_once(true);
+  cluster.call<kNetbootApprove>(approval);
+  cluster.run_for(10s);
+  EXPECT_TRUE(real.result);
+  EXPECT_FALSE(same_address.result);
+}
+
+TEST_F(Netboot, TheListAndTheKeyAdmitWhereOthersAreRefused) {
+  auto request = settings();
+  request.set_unknown("refuse");
+  enable(request);
+  EXPECT_EQ(told(firmware_asks(1, "PXEClient", 7)), "nothing");
+  const Started& unknown = start();
+  EXPECT_TRUE(unknown.console.contains("not on the list")) << unknown.console;
+  EXPECT_TRUE(start("none yet").console.contains("not this cluster's key"));
+  const std::string key = cluster.call<kNetbootCreateKey>({}).key();
+  for (const std::string& entry : cluster.log.entries) EXPECT_FALSE(entry.contains(key));
+  EXPECT_TRUE(start("wrong").console.contains("not this cluster's key"));
+  EXPECT_EQ(start(key, kUrl).config().join.key, "");
+  auto listed = naming(kUuid);
+  listed.mutable_identity()->set_name("rig-7");
+  cluster.call<kNetbootAllow>(listed);
+  cluster.run_for(30s);
+  EXPECT_EQ(unknown.config().identity.hostname, "rig-7");
+  listed.set_machine("02:00:5e:10:00:02");
+  EXPECT_TRUE(cluster.failure<kNetbootAllow>(listed).message().contains("has that name"));
+  cluster.call<kNetbootDeny>(naming(kMac));
+  EXPECT_TRUE(start(key).console.contains("is denied"));
+}
+
+TEST(Exchange, OnlyWhoAskedOpensTheAnswer) {
+  SeededRng rng(1);
+  const KeyPair own = *KeyPair::draw(rng), other = *KeyPair::draw(rng);
+  schema::NetbootDocuments documents;
+  documents.set_machine("what is secret");
+  const schema::NetbootAnswer answer = *seal_documents(documents, own.public_key, Secret(), rng);
+  EXPECT_FALSE(answer.SerializeAsString().contains("secret"));
+  EXPECT_EQ(open_documents(answer, own, Secret())->machine(), "what is secret");
+  EXPECT_FALSE(open_documents(answer, {other.secret, own.public_key}, Secret()).ok());
+  EXPECT_FALSE(open_documents(answer, own, Secret("key")).ok()) << "a machine with a key takes no other cluster's";
+  EXPECT_FALSE(seal_documents(documents, std::string(kPublicKeyBytes, '\0'), Secret(), rng).ok());
+}
+
+}  // namespace
+}  // namespace steppe::netboot

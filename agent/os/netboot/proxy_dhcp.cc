@@ -1,0 +1,61 @@
+#include "agent/os/netboot/proxy_dhcp.h"
+
+#include <format>
+
+#include "agent/os/netboot/dhcp.h"
+#include "agent/os/netboot/rows.h"
+
+namespace steppe::netboot {
+namespace {
+
+constexpr Duration kDatagramLeaves = std::chrono::seconds(1);
+
+Result<std::string> file_for(const state::Snapshot& snapshot, const BootRequest& request, const std::string& http_ip) {
+  const std::optional<schema::NetbootSettings> settings = stored_settings(snapshot);
+  if (!settings) return Error(Code::kUnavailable, "network boot is off");
+  std::string url = std::format("http://{}:{}", http_ip, settings->port());
+  if (request.client == BootRequest::Client::kSteppe) return url;
+  if (std::string why = refusal_to_start(snapshot, *settings, request.ids); !why.empty()) {
+    return Error(Code::kDenied, std::move(why));
+  }
+  const schema::NetbootImage* image = offered_image(*settings, request.arch);
+  if (image == nullptr) return Error(Code::kNotFound, "it has a BIOS, or no image is offered for its processor");
+  if (request.client == BootRequest::Client::kIpxe) return url + "/boot.ipxe";
+  if (request.client == BootRequest::Client::kHttp) return std::format("{}/image/{}.efi", url, image->digest());
+  return image->digest() + ".efi";
+}
+
+// Who has no address yet hears broadcasts alone.
+io::Address way_back(const BootRequest& request, const io::Address& from) {
+  if (request.kind != BootRequest::Kind::kDiscover) return from;
+  if (!request.relay.empty()) return {.ip = request.relay, .port = kDhcpServerPort};
+  return {.ip = "255.255.255.255", .port = kDhcpClientPort};
+}
+
+}  // namespace
+
+io::Task<void> answer_boot_requests(server::Core& core, ProxyPort port, std::stop_token stop) {
+  std::string packet(1500, '\0');
+  while (!stop.stop_requested()) {
+    co_await io::yield(core.loop);
+    const auto got = co_await port.socket->receive(std::as_writable_bytes(std::span(packet)), {.stop = stop});
+    if (!got.ok()) {
+      (void)co_await io::sleep_for(core.loop, kDatagramLeaves, stop);
+      continue;
+    }
+    const std::optional<BootRequest> request = parse_boot_request(std::string_view(packet).substr(0, got->size));
+    // A REQUEST at port 67 is for the server that has offered an address.
+    if (!request || (request->kind == BootRequest::Kind::kDiscover) != (port.number == kDhcpServerPort)) continue;
+    const Result<std::string> file = file_for(core.store.snapshot(), *request, port.http_ip);
+    Result<> sent = file.ok() ? Result<>() : file.error();
+    if (file.ok()) {
+      const std::string reply = boot_reply(*request, port.ip, *file);
+      const io::Deadline soon = io::Deadline::in(core.loop, kDatagramLeaves, stop);
+      sent = co_await port.socket->send(as_bytes(reply), way_back(*request, got->from), soon);
+    }
+    if (sent.ok()) core.log.debug("a machine is told what to start", {{"machine", request->ids[0]}, {"file", *file}});
+    else core.log.debug("a machine is not answered", {{"machine", request->ids[0]}, {"why", sent.error()}});
+  }
+}
+
+}  // namespace steppe::netboot

@@ -1,0 +1,187 @@
+#include "agent/os/rollout/cluster_fleet.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/model/update_kind.h"
+#include "agent/os/rollout/rows.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/job.pb.h"
+#include "agent/server/nodes/node_holds.h"
+#include "init/base/text.h"
+
+namespace steppe::rollout {
+namespace {
+
+using state::AllocView;
+using state::ClientStatus;
+using state::JobType;
+
+constexpr size_t kJobsNamed = 3;
+
+NodeId node_id_of(const schema::RolloutNode& row) { return NodeId::parse(row.node_id()).value_or(NodeId()); }
+
+// Allocs outside a deployment may be watched by nobody: running is healthy then.
+bool serves_well(const AllocView& alloc) {
+  if (alloc.terminal() || alloc.migrate() || alloc.client_status() != ClientStatus::kRunning) return false;
+  return alloc.healthy().value_or(alloc.deployment_id().nil());
+}
+
+bool lasts(const AllocView& alloc) {
+  return alloc.job().type() == JobType::kService || alloc.job().type() == JobType::kSystem;
+}
+
+}  // namespace
+
+std::string check_job_id(const schema::Rollout& rollout, const schema::RolloutNode& node) {
+  return std::format("{}/rollout-{}-{}", rollout.spec().check_job(), rollout.id().substr(0, 8), node.node_id());
+}
+
+// A machine says which server it is; until it has, its name does.
+void ClusterFleet::look_at_seat(const std::string& name, Sight& sight) const {
+  auto own = sight.report == nullptr ? seats_.end() : std::ranges::find(seats_, report_.server_id(), &Seat::server_id);
+  if (own == seats_.end()) own = std::ranges::find(seats_, name, &Seat::name);
+  if (own == seats_.end()) return;
+  sight.seat = own->leads ? Sight::Seat::kLeader : Sight::Seat::kFollower;
+  const auto voters = std::ranges::count_if(seats_, &Seat::votes);
+  const auto others_well =
+      std::ranges::count_if(seats_, [&](const Seat& one) { return &one != &*own && one.votes && one.well; });
+  sight.spared = !own->votes || others_well >= std::min(voters / 2 + 1, voters - 1);
+  sight.has_successor = voters > 2;
+}
+
+Sight ClusterFleet::look(const Member& member) {
+  const auto node = snapshot_.node(node_id_of(member.row));
+  if (!node) return {};
+  Sight sight{.exists = true, .ready = node->status() == state::NodeStatus::kReady, .draining = node->draining()};
+  if (read_row(snapshot_, kMachineItems, member.row.node_id(), report_)) sight.report = &report_;
+  look_at_seat(member.row.name(), sight);
+  if (member.phase == Phase::kPending) return sight;
+  sight.held = server::holding_rollout(snapshot_, node->id()) == rollout_.id();
+  sight.empty =
+      !node->eligible() && std::ranges::all_of(snapshot_.allocs_by_node(node->id()), &AllocView::client_terminal);
+  return sight;
+}
+
+int64_t ClusterFleet::healthy_of(const schema::RolloutGroup& group) const {
+  const auto allocs = snapshot_.allocs_by_job(group.namespace_(), group.job_id(), state::Incarnation::kCurrent);
+  return std::ranges::count_if(
+      allocs, [&](const AllocView& one) { return one.task_group() == group.group() && serves_well(one); });
+}
+
+void ClusterFleet::before_drain(schema::RolloutNode& row) {
+  row.clear_groups();
+  std::set<std::array<std::string_view, 3>> groups;
+  for (const AllocView& alloc : snapshot_.allocs_by_node(node_id_of(row))) {
+    if (lasts(alloc) && serves_well(alloc)) groups.insert({alloc.ns(), alloc.job_id(), alloc.task_group()});
+  }
+  for (const auto& [space, job_id, name] : groups) {
+    schema::RolloutGroup& group = *row.add_groups();
+    group.set_namespace_(std::string(space));
+    group.set_job_id(std::string(job_id));
+    group.set_group(std::string(name));
+    group.set_healthy(healthy_of(group));
+  }
+}
+
+std::string ClusterFleet::drain_waits_for(const Member& member) {
+  std::set<std::string> jobs;
+  for (const AllocView& alloc : snapshot_.allocs_by_node(node_id_of(member.row))) {
+    if (!alloc.client_terminal()) jobs.emplace(alloc.job_id());
+  }
+  if (jobs.empty()) return "waits for the drain to end";
+  const size_t named = std::min(jobs.size(), kJobsNamed);
+  const std::string more = jobs.size() > named ? std::format(" and {} more", jobs.size() - named) : "";
+  return "waits for " + join({jobs.begin(), std::next(jobs.begin(), static_cast<ptrdiff_t>(named))}, ", ") + more;
+}
+
+Gates ClusterFleet::system_jobs(const schema::RolloutNode& row, const std::vector<AllocView>& here) const {
+  for (const schema::RolloutGroup& group : row.groups()) {
+    const auto job = snapshot_.job(group.namespace_(), group.job_id());
+    if (!job || job->stop() || job->type() != JobType::kSystem) continue;
+    const auto runs = [&](const AllocView& alloc) {
+      return alloc.ns() == group.namespace_() && alloc.job_id() == group.job_id() && serves_well(alloc);
+    };
+    if (std::ranges::none_of(here, runs)) {
+      return {Gates::Kind::kWaitForNode, std::format("system job {} does not run on it", group.job_id())};
+    }
+  }
+  return {};
+}
+
+Gates ClusterFleet::newcomers(const schema::RolloutNode& row, const std::vector<AllocView>& here) const {
+  for (const AllocView& alloc : here) {
+    if (alloc.create_index() <= row.soak_index() || !lasts(alloc)) continue;
+    if (alloc.job().type() == JobType::kSystem && rollout_.spec().ignore_system_jobs()) continue;
+    const bool unhealthy = !alloc.terminal() && !alloc.healthy().value_or(true);
+    if (alloc.client_status() != ClientStatus::kFailed && !unhealthy) continue;
+    if (const auto deployment = snapshot_.deployment(alloc.deployment_id());
+        deployment && deployment->modify_index() > row.soak_index()) {
+      continue;
+    }
+    if (!alloc.decode(state::WithJob::kNo).reschedule_tracker().events().empty()) continue;
+    return {Gates::Kind::kFailed, std::format("{} ({}) {} on the new image", alloc.name(), alloc.id().short_text(),
+                                              unhealthy ? "is unhealthy" : "failed")};
+  }
+  return {};
+}
+
+Gates ClusterFleet::check_job(const schema::RolloutNode& row) const {
+  const schema::RolloutSpec& spec = rollout_.spec();
+  if (spec.check_job().empty()) return {};
+  const std::string id = check_job_id(rollout_, row);
+  const auto job = snapshot_.job(spec.check_namespace(), id);
+  if (!job && !snapshot_.job(spec.check_namespace(), spec.check_job())) {
+    return {Gates::Kind::kWaitForJobs, std::format("the check job {} is gone", spec.check_job())};
+  }
+  if (!job) return {Gates::Kind::kWaitForCheck, "its check job has not run"};
+  const auto allocs = snapshot_.allocs_by_job(spec.check_namespace(), id, state::Incarnation::kCurrent);
+  for (const AllocView& alloc : allocs) {
+    if (alloc.client_status() == ClientStatus::kFailed) {
+      return {Gates::Kind::kFailed, std::format("its check job failed (alloc {})", alloc.id().short_text())};
+    }
+  }
+  if (allocs.empty()) return {Gates::Kind::kWaitForNode, "its check job finds no place on it"};
+  if (job->status() != state::JobStatus::kDead) return {Gates::Kind::kWaitForNode, "its check job has not ended"};
+  return {};
+}
+
+Gates ClusterFleet::moved_groups(const schema::RolloutNode& row) const {
+  for (const schema::RolloutGroup& group : row.groups()) {
+    const auto job = snapshot_.job(group.namespace_(), group.job_id());
+    if (!job || job->stop() || job->type() != JobType::kService) continue;
+    const int64_t healthy = healthy_of(group);
+    if (healthy >= group.healthy()) continue;
+    const schema::Job spec = job->decode();
+    const schema::TaskGroup* wanted = model::find_group(spec, group.group());
+    if (wanted == nullptr || healthy >= wanted->count()) continue;
+    const auto leaves = [&](const AllocView& alloc) {
+      const auto node = snapshot_.node(alloc.node_id());
+      return alloc.task_group() == group.group() && !alloc.client_terminal() && node && node->draining();
+    };
+    const int64_t floor = wanted->count() - (wanted->has_migrate() ? wanted->migrate().max_parallel() : 1);
+    const auto allocs = snapshot_.allocs_by_job(group.namespace_(), group.job_id(), state::Incarnation::kCurrent);
+    if (healthy >= floor && std::ranges::any_of(allocs, leaves)) continue;
+    return {Gates::Kind::kWaitForJobs, std::format("{}.{} has {} healthy instances, and had {}", group.job_id(),
+                                                   group.group(), healthy, group.healthy())};
+  }
+  return {};
+}
+
+Gates ClusterFleet::gates(const Member& member) {
+  const schema::RolloutSpec& spec = rollout_.spec();
+  const auto node = snapshot_.node(node_id_of(member.row));
+  const std::vector<AllocView> here = snapshot_.allocs_by_node(node_id_of(member.row));
+  // Nothing is placed on a node that an operator keeps work away from.
+  const bool takes_work = node && node->eligible();
+  Gates gates;
+  const auto hold = [&] { return gates.kind == Gates::Kind::kHold; };
+  if (!spec.ignore_job_health()) gates = newcomers(member.row, here);
+  if (hold() && takes_work && !spec.ignore_system_jobs()) gates = system_jobs(member.row, here);
+  if (hold() && takes_work) gates = check_job(member.row);
+  if (hold() && !spec.ignore_job_health()) gates = moved_groups(member.row);
+  return gates;
+}
+
+}  // namespace steppe::rollout

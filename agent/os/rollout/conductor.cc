@@ -1,0 +1,326 @@
+#include "agent/os/rollout/conductor.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/os/rollout/leftovers.h"
+#include "agent/os/rollout/rows.h"
+#include "agent/os/rollout/sources.h"
+#include "agent/schema/cluster.pb.h"
+#include "agent/schema/job.pb.h"
+#include "agent/schema/plan.pb.h"
+#include "agent/server/membership/raft_endpoint.h"
+#include "agent/server/nodes/node_holds.h"
+
+namespace steppe::rollout {
+namespace {
+
+using namespace std::chrono_literals;
+using endpoint::Outcome;
+
+constexpr Duration kLookAtRollout = 500ms;
+constexpr Duration kLookForRollout = 5s;  // a leader before this one may have left one open
+constexpr Duration kTidyEvery = 1min;
+constexpr size_t kShareKeyBytes = 32;
+
+NodeId node_of_member(const Member& member) { return NodeId::parse(member.row.node_id()).value_or(NodeId()); }
+
+schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode& row,
+                       const std::vector<std::string>& sources) {
+  schema::Lease lease;
+  lease.mutable_sources()->Assign(sources.begin(), sources.end());
+  lease.set_id(row.lease());
+  lease.set_rollout_id(rollout.id());
+  lease.set_order(row.order());
+  lease.set_digest(digest_for(rollout, row));
+  lease.set_version(rollout.version());
+  lease.set_size(row.digest().empty() ? rollout.size() : row.size());
+  lease.set_downgrade(rollout.spec().downgrade());
+  lease.set_bandwidth(rollout.spec().bandwidth());
+  lease.set_boot_id(row.boot_id());
+  return lease;
+}
+
+// A lease keeps the sources that it began with.
+Sources sources_in(const state::Snapshot& snapshot, const Rules& rules, const Step& step) {
+  if (rules.rollout().spec().servers_only()) return {};
+  Sources kept;
+  std::set<size_t> beginning;
+  schema::Lease lease;
+  for (const size_t at : step.members) {
+    const schema::RolloutNode& row = rules.members()[at].row;
+    if (row.order() != "fetch") continue;
+    if (!read_row(snapshot, kLeaseItems, row.node_id(), lease) || lease.id() != row.lease()) beginning.insert(at);
+    else kept[at].assign(lease.sources().begin(), lease.sources().end());
+  }
+  kept.merge(choose_sources(rules.members(), beginning));
+  return kept;
+}
+
+schema::ImageShare new_share(const schema::Rollout& rollout, Rng& rng) {
+  schema::ImageShare share;
+  share.set_rollout_id(rollout.id());
+  share.set_digest(rollout.digest());
+  share.mutable_key()->resize(kShareKeyBytes);
+  rng.fill(std::as_writable_bytes(std::span(*share.mutable_key())));
+  return share;
+}
+
+io::Task<Outcome<uint64_t>> store_rows(server::Core& core, schema::LogItems& command) {
+  command.set_unix_ns(core.loop.wall().unix_ns);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
+  command.Clear();
+  co_return done.index;
+}
+
+}  // namespace
+
+Conductor::Conductor(server::Replica& replica)
+    : replica_(replica), core_(replica.core()), turn_(core_.loop, 1), news_(core_.loop) {}
+
+std::vector<Seat> Conductor::seats() const {
+  const raft::ConfState members = replica_.members();
+  const raft::NodeMetrics metrics = replica_.metrics();
+  const uint64_t trailing =
+      server::autopilot_rules(core_.store.snapshot(), replica_.configured_autopilot()).max_trailing_logs;
+  std::vector<Seat> all;
+  for (const server::ServerInfo& one : replica_.servers()) {
+    Seat seat{.server_id = one.id, .name = one.name, .leads = one.id == replica_.identity().id};
+    seat.votes = std::ranges::contains(members.voters, one.raft_id);
+    const auto progress = std::ranges::find(metrics.peers, one.raft_id, &raft::PeerProgress::peer);
+    seat.well = seat.leads || (progress != metrics.peers.end() && progress->recently_active && replica_.reaches(one) &&
+                               progress->match + trailing >= metrics.engine.commit);
+    all.push_back(std::move(seat));
+  }
+  return all;
+}
+
+bool Conductor::load() {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  if (rules_ && is_open(rules_->rollout())) {
+    const auto row = snapshot.item(kRolloutItems, rules_->rollout().id());
+    if (row && row->modify_index() == stored_at_) return true;
+  }
+  rules_.reset();
+  if (std::optional<schema::Rollout> open = open_rollout(snapshot)) {
+    stored_at_ = open->modify_index();
+    std::vector<schema::RolloutNode> nodes = stored_members(snapshot, open->id());
+    rules_.emplace(*std::move(open), std::move(nodes), now());
+  }
+  tell_schedulers();
+  return rules_.has_value();
+}
+
+void Conductor::tell_schedulers() {
+  const size_t count = rules_ && rules_->rollout().status() == "running" ? rules_->pending().size() : 0;
+  if (count == 0) return core_.leaving.reset();
+  auto leaving = std::make_shared<std::vector<NodeId>>();
+  leaving->reserve(count);
+  for (const size_t at : rules_->pending()) leaving->push_back(node_of_member(rules_->members()[at]));
+  core_.leaving = std::move(leaving);
+}
+
+// A copy of the spec's job that can run on this node alone, once.
+io::Task<Outcome<>> Conductor::start_check(size_t member) {
+  const schema::Rollout& rollout = rules_->rollout();
+  const schema::RolloutNode& row = rules_->members()[member].row;
+  schema::LogJobRegister command;
+  schema::Job& job = *command.mutable_job();
+  {
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const auto parent = snapshot.job(rollout.spec().check_namespace(), rollout.spec().check_job());
+    const auto node = snapshot.node(node_of_member(rules_->members()[member]));
+    if (!parent || !node) co_return Outcome<>();
+    job = parent->spec().decode();
+    job.set_node_pool(std::string(node->pool()));
+    job.clear_datacenters();
+    job.add_datacenters(std::string(node->datacenter()));
+  }
+  job.set_parent_id(job.id());
+  job.set_id(check_job_id(rollout, row));
+  job.set_name(job.id());
+  job.set_dispatched(true);
+  job.set_stop(false);
+  job.set_submit_time(core_.loop.wall().unix_ns);
+  schema::Constraint& here = *job.add_constraints();
+  here.set_l_target("${node.unique.id}");
+  here.set_operand("=");
+  here.set_r_target(row.node_id());
+  for (schema::TaskGroup& group : *job.mutable_task_groups()) {
+    group.mutable_reschedule_policy()->set_attempts(0);
+    group.mutable_reschedule_policy()->set_unlimited(false);
+  }
+  *command.mutable_eval() =
+      server::new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), "job-register");
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_JOB_REGISTER, command));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Conductor::end_check(size_t member) {
+  schema::LogJobDeregister command;
+  command.set_namespace_(rules_->rollout().spec().check_namespace());
+  command.set_job_id(check_job_id(rules_->rollout(), rules_->members()[member].row));
+  {
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const auto job = snapshot.job(command.namespace_(), command.job_id());
+    if (!job || job->status() == state::JobStatus::kDead) co_return Outcome<>();
+    *command.mutable_eval() = server::new_eval(core_, job->ns(), job->id(), "batch", job->priority(), "job-deregister");
+  }
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  command.set_submit_time(command.unix_ns());
+  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_JOB_DEREGISTER, command));
+  co_return Outcome<>();
+}
+
+// Whoever takes over goes on with the rollout; where nobody does, the rules ask again.
+io::Task<Outcome<>> Conductor::hand_over() {
+  std::vector<Seat> fit = seats();
+  std::erase_if(fit, [](const Seat& seat) { return seat.leads || !seat.votes || !seat.well; });
+  if (fit.empty()) co_return Outcome<>();
+  const server::ServerInfo* next = server::find_server(replica_.servers(), fit[core_.rng.below(fit.size())].server_id);
+  core_.log.info("this server hands the lead over for its turn in a rollout", {{"to", next->name}});
+  const Outcome<> handed = co_await replica_.hand_over(*next);
+  if (!handed.ok()) core_.log.warn("no other server took the lead", {{"error", handed.error()}});
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Conductor::act(Act act) {
+  const schema::RolloutSpec& spec = rules_->rollout().spec();
+  const NodeId node = node_of_member(rules_->members()[act.member]);
+  switch (act.kind) {
+    case Act::Kind::kDrain:
+      return server::hold_node(core_, node, rules_->rollout().id(),
+                               Duration(spec.drain_force() ? spec.drain_deadline() : 0));
+    case Act::Kind::kRelease: return server::release_node(core_, node);
+    case Act::Kind::kFault: return server::fault_node(core_, node);
+    case Act::Kind::kCheck: return start_check(act.member);
+    case Act::Kind::kEndCheck: return end_check(act.member);
+    case Act::Kind::kHandOver: break;
+  }
+  return hand_over();
+}
+
+// The rollout's own row goes first, and with every entry: where a leader dies between two of them, what an operator said
+// is stored, and saying it again does the rest.
+io::Task<Outcome<>> Conductor::store(const Step& step) {
+  const schema::Rollout& rollout = rules_->rollout();
+  Sources sources = sources_in(core_.store.snapshot(), *rules_, step);
+  auto next = step.members.begin();
+  do {
+    schema::LogItems command;
+    put_row(command, kRolloutItems, rollout.id(), rollout.SerializeAsString()).set_expected_index(stored_at_);
+    for (size_t bytes = 0; next != step.members.end() && bytes < server::kMaxCommand.count / 2; ++next) {
+      const schema::RolloutNode& row = rules_->members()[*next].row;
+      bytes += put_row(command, kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString())
+                   .ByteSizeLong();
+      const auto stored = core_.store.snapshot().item(kLeaseItems, row.node_id());
+      const std::string lease = row.order().empty() ? "" : lease_of(rollout, row, sources[*next]).SerializeAsString();
+      if (lease.empty() && stored) erase_row(command, kLeaseItems, row.node_id());
+      if (!lease.empty() && (!stored || stored->value() != lease)) {
+        bytes += put_row(command, kLeaseItems, row.node_id(), lease).ByteSizeLong();
+        core_.log.info("a node has reached the next step of its rollout",
+                       {{"node", row.name()}, {"state", row.state()}, {"order", row.order()}});
+      }
+    }
+    STEPPE_CO_TRY(stored_at_, co_await store_rows(core_, command));
+  } while (next != step.members.end());
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> Conductor::carry_out(Step step) {
+  Outcome<> done;
+  // After a hand-over this server stores nothing any more.
+  const auto last = std::ranges::stable_partition(step.acts, [](Act one) { return one.kind != Act::Kind::kHandOver; });
+  for (auto one = step.acts.begin(); done.ok() && one != last.begin(); ++one) done = co_await act(*one);
+  if (done.ok() && (step.rollout || !step.members.empty())) done = co_await store(step);
+  if (done.ok() && step.rollout) tell_schedulers();
+  if (done.ok() && !last.empty()) done = co_await act(last.front());
+  if (!done.ok()) rules_.reset();
+  co_return done;
+}
+
+io::Task<Outcome<bool>> Conductor::turn() {
+  if (!load()) co_return false;
+  const std::string status = rules_->rollout().status();
+  Step step;
+  {
+    ClusterFleet fleet(core_.store.snapshot(), rules_->rollout(), seats());
+    step = rules_->step(fleet, now());
+  }
+  const bool changed = !step.members.empty();
+  STEPPE_CO_TRY_VOID(co_await carry_out(std::move(step)));
+  if (const schema::Rollout& rollout = rules_->rollout(); rollout.status() != status) {
+    core_.log.info("rollout " + rollout.status(), {{"rollout", rollout.id()}, {"why", rollout.status_description()}});
+  }
+  co_return changed;
+}
+
+io::Task<Outcome<>> Conductor::tidy_up() {
+  Leftovers left = find_leftovers(core_.store.snapshot(), core_.loop.wall());
+  for (const NodeId& node : left.held) STEPPE_CO_TRY_VOID(co_await server::release_node(core_, node));
+  if (!left.rows.writes().empty()) STEPPE_CO_TRY_VOID(co_await store_rows(core_, left.rows));
+  co_return Outcome<>();
+}
+
+io::Task<void> Conductor::run(std::stop_token stop) {
+  MonoTime tidy_at = core_.loop.now() + kTidyEvery;
+  while (!stop.stop_requested()) {
+    if (!core_.leader) {
+      core_.leaving.reset();
+      (void)co_await core_.leads.wait({.stop = stop});
+      continue;
+    }
+    Outcome<bool> changed = false;
+    {
+      const auto held = co_await turn_.take({.stop = stop});
+      if (held.ok() && core_.leader) changed = co_await turn();
+      if (held.ok() && core_.leader && core_.loop.now() >= tidy_at) {
+        tidy_at = core_.loop.now() + kTidyEvery;
+        const Outcome<> tidied = co_await tidy_up();
+        if (!tidied.ok()) changed = tidied.error();
+      }
+    }
+    if (!changed.ok() && core_.leader) core_.log.warn("a rollout's step is tried again", {{"error", changed.error()}});
+    if (changed.ok() && *changed) continue;
+    (void)co_await news_.wait(
+        io::Deadline::in(core_.loop, rules_ || !changed.ok() ? kLookAtRollout : kLookForRollout, stop));
+  }
+}
+
+// Its nodes first: those of a rollout that never came to be are leftovers.
+io::Task<Outcome<std::string>> Conductor::start(Selection selection, io::Deadline deadline) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held held, co_await turn_.take(std::move(deadline)));
+  if (load()) {
+    co_return endpoint::Failure(409, Code::kExists,
+                                std::format("rollout {} is {}: one goes at a time; `steppe rollout abort` ends it",
+                                            rules_->rollout().id().substr(0, 8), rules_->rollout().status()));
+  }
+  schema::Rollout& rollout = selection.rollout;
+  rollout.set_id(Uuid::random(core_.rng).text());
+  rollout.set_create_time(core_.loop.wall().unix_ns);
+  schema::LogItems command;
+  for (const schema::RolloutNode& row : selection.nodes) {
+    put_row(command, kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString());
+    if (command.writes_size() >= kWritesOfAnEntry) STEPPE_CO_TRY_VOID(co_await store_rows(core_, command));
+  }
+  put_row(command, kRolloutItems, rollout.id(), rollout.SerializeAsString());
+  if (!rollout.spec().servers_only())
+    put_row(command, kShareItems, kOpenShare, new_share(rollout, core_.rng).SerializeAsString());
+  STEPPE_CO_TRY_VOID(co_await store_rows(core_, command));
+  core_.log.info("rollout started", {{"rollout", rollout.id()}, {"version", rollout.version()}});
+  news_.pulse();
+  co_return rollout.id();
+}
+
+io::Task<Outcome<>> Conductor::tell(std::string id, Words words, io::Deadline deadline) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held held, co_await turn_.take(std::move(deadline)));
+  if (!load() || rules_->rollout().id() != id) {
+    co_return endpoint::bad_request(
+        std::format("rollout {} is over: `steppe rollout start` begins another", id.substr(0, 8)));
+  }
+  news_.pulse();
+  co_return co_await carry_out(words(*rules_, now()));
+}
+
+}  // namespace steppe::rollout

@@ -1,0 +1,111 @@
+#include "agent/os/rollout/forecast.h"
+
+#include <algorithm>
+#include <format>
+#include <map>
+
+#include "agent/os/rollout/rehearsal.h"
+#include "init/io/wait.h"
+
+namespace steppe::rollout {
+namespace {
+
+// Machines that do at once whatever they are told, in a cluster that otherwise stays as it is.
+class WillingFleet final : public Fleet {
+ public:
+  WillingFleet(ClusterFleet& cluster, std::string digest) : cluster_(cluster), digest_(std::move(digest)) {}
+
+  Sight look(const Member& member) override {
+    auto [known, first] = seen_.try_emplace(member.row.position());
+    if (first) known->second = cluster_.look(member);
+    Sight sight = known->second;
+    sight.held = member.phase < Phase::kSoaking;
+    sight.empty = true;
+    sight.draining = sight.has_successor = false;
+    sight.report = &report_;
+    report_.set_lease(member.row.lease());
+    report_.set_version(member.row.from_version());
+    report_.set_fetched(true);
+    const std::string& digest = member.row.digest().empty() ? digest_ : member.row.digest();
+    report_.set_next(digest);
+    report_.set_digest(member.phase >= Phase::kRebooting ? digest : "");
+    report_.set_boot_id(member.phase >= Phase::kRebooting ? "after" : "before");
+    return sight;
+  }
+  Gates gates(const Member&) override { return {}; }
+  void before_drain(schema::RolloutNode&) override {}
+  void before_soak(schema::RolloutNode&) override {}
+  std::string drain_waits_for(const Member&) override { return {}; }
+
+ private:
+  ClusterFleet& cluster_;
+  const std::string digest_;
+  std::map<int64_t, Sight> seen_;
+  schema::MachineReport report_;
+};
+
+// Turns take equally long here, so those that begin in one step go together.
+std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, Selection selection,
+                                              std::vector<Seat> seats, schema::RolloutPlanReply& reply) {
+  schema::RolloutSpec& spec = *selection.rollout.mutable_spec();
+  spec.clear_window();
+  spec.set_soak(0);
+  spec.set_wave_pause(0);
+  const Duration patience(spec.lease_deadline());
+  for (schema::RolloutHardware& hardware : *selection.rollout.mutable_hardware()) hardware.set_paused(false);
+  Rules::Now now;
+  Rules rules(std::move(selection.rollout), std::move(selection.nodes), now);
+  ClusterFleet cluster(snapshot, rules.rollout(), std::move(seats));
+  WillingFleet fleet(cluster, rules.rollout().digest());
+  std::vector<std::vector<NodeId>> batches;
+  while (rules.rollout().status() == "running") {
+    const Step step = rules.step(fleet, now);
+    if (step.idle()) now.mono = now.mono + patience;
+    bool first = true;
+    for (const size_t at : step.members) {
+      const Member& member = rules.members()[at];
+      if (member.phase != Phase::kLeased) continue;
+      if (std::exchange(first, false)) {
+        reply.add_batches()->set_wave(rules.rollout().wave());
+        batches.emplace_back();
+      }
+      reply.mutable_batches()->rbegin()->add_nodes(member.row.name());
+      batches.back().push_back(NodeId::parse(member.row.node_id()).value_or(NodeId()));
+    }
+  }
+  if (is_open(rules.rollout())) reply.add_warnings("it would pause: " + rules.rollout().status_description());
+  for (const Member& member : rules.members()) {
+    if (member.phase == Phase::kSkipped) *reply.add_skipped() = member.row;
+  }
+  return batches;
+}
+
+}  // namespace
+
+io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, state::Store& store,
+                                                               schema::RolloutSpec spec, std::vector<Seat> seats,
+                                                               scheduler::Options options) {
+  const state::Snapshot snapshot = store.snapshot();
+  Rehearsal rehearsal(loop, store, std::move(options));
+  schema::RolloutPlanReply reply;
+  auto order = [&]() -> endpoint::Outcome<std::vector<std::vector<NodeId>>> {
+    STEPPE_TRY(Selection selection, select_nodes(snapshot, std::move(spec)));
+    *reply.mutable_rollout() = selection.rollout;
+    reply.mutable_warnings()->Assign(selection.warnings.begin(), selection.warnings.end());
+    return find_batches(snapshot, std::move(selection), std::move(seats), reply);
+  };
+  STEPPE_CO_TRY(const auto batches, co_await io::run_blocking(loop, order));
+  std::vector<NodeId> leaving;  // the next ones last
+  for (auto batch = batches.rbegin(); batch != batches.rend(); ++batch)
+    leaving.insert(leaving.end(), batch->begin(), batch->end());
+  const size_t most = std::max<size_t>(1, kNodesScheduledOver / std::max<size_t>(1, snapshot.node_count()));
+  for (size_t i = 0; i < batches.size(); ++i) {
+    leaving.resize(leaving.size() - batches[i].size());
+    STEPPE_CO_TRY(const bool whole,
+                  co_await rehearsal.replace(batches[i], leaving, most, *reply.mutable_batches(static_cast<int>(i))));
+    if (!whole) break;
+  }
+  co_return reply;
+}
+
+}  // namespace steppe::rollout

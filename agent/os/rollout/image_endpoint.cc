@@ -1,0 +1,308 @@
+#include "agent/os/rollout/image_endpoint.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/os/images/fit.h"
+#include "agent/os/rollout/rows.h"
+#include "agent/os/rollout/rules.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/nodes/node_endpoint.h"
+
+namespace steppe::rollout {
+namespace {
+
+using namespace std::chrono_literals;
+using endpoint::Method;
+using endpoint::Outcome;
+
+constexpr uint64_t kLargestPiece = 512 << 10;
+constexpr Duration kPieceLimit = 1min;
+constexpr Duration kAskForCopy = 5s;
+constexpr Duration kLookAtFilesAgain = 5s;
+constexpr Duration kStrayKept = 1h;  // an upload that broke off goes on within it
+
+// The signer's name if any machine of the cluster trusts it.
+Outcome<std::string> signer_for_anybody(const state::Snapshot& snapshot, const schema::Image& image) {
+  Result<std::string> signer(Code::kNotFound, "");
+  snapshot.each_item(kCertificateItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+    signer = images::trusted_signer(image, {row.value()});
+    return !signer.ok();
+  });
+  if (signer.ok()) return *std::move(signer);
+  if (signer.error().code() == Code::kNotFound) {
+    return endpoint::bad_request(
+        "no machine of this cluster takes images: nodes on ordinary hosts do not, nor do those that started from an "
+        "unsigned one. Join one machine that has started from an image of this key, then publish it");
+  }
+  return endpoint::bad_request("no machine of this cluster trusts it: " + signer.error().message());
+}
+
+// The image's own file, and those of the extensions that were published with it.
+std::vector<images::Store::File> files_of(const schema::Image& image) {
+  std::vector<images::Store::File> files = {{.digest = image.digest(), .size = image.size()}};
+  for (const schema::ImageExtension& extension : image.extensions()) {
+    if (extension.size() > 0) files.push_back({.digest = extension.digest(), .size = extension.size()});
+  }
+  return files;
+}
+
+// A node gets the files of its lease's image, and those that network boot offers to everybody.
+bool may_fetch(const state::Snapshot& snapshot, const schema::Lease& lease, const std::string& digest) {
+  return lease.digest() == digest || std::ranges::any_of(stored_images(snapshot), [&](const schema::Image& image) {
+           return std::ranges::contains(image.extensions(), digest, &schema::ImageExtension::digest) &&
+                  (image.digest() == lease.digest() || snapshot.item(kOfferedItems, image.digest()));
+         });
+}
+
+}  // namespace
+
+io::Task<Outcome<>> ImageEndpoint::upload(const schema::ImageUploadRequest& request, const Call&,
+                                          schema::ImageUploadReply& reply) {
+  auto work = [&] {
+    return store_.write(request.digest(), request.offset(), request.size(), as_bytes(request.data()));
+  };
+  STEPPE_CO_TRY(const uint64_t have, co_await io::run_blocking(core_.loop, work));
+  strays_[request.digest()] = core_.loop.now();
+  reply.set_offset(have);
+  co_return Outcome<>();
+}
+
+// What is refused is not kept.
+io::Task<Outcome<schema::Image>> ImageEndpoint::judge(std::string digest) {
+  auto work = [this, &digest, snapshot = core_.store.snapshot()]() -> Outcome<schema::Image> {
+    const Outcome<std::string> path = store_.find(digest);
+    if (!path.ok()) {
+      return endpoint::Failure(404, Code::kNotFound, std::format("no file {} was uploaded to the leader", digest));
+    }
+    Result<schema::Image> image = images::describe_file(*path);
+    Outcome<std::string> signer = std::string();
+    if (image.ok()) signer = signer_for_anybody(snapshot, *image);
+    else signer = endpoint::bad_request(image.error().message());
+    if (!signer.ok()) {
+      store_.remove(digest);
+      return signer.error();
+    }
+    image->set_digest(digest);
+    image->set_signer(*signer);
+    return *std::move(image);
+  };
+  co_return co_await io::run_blocking(core_.loop, std::move(work));
+}
+
+// The servers that have all of the image's files.
+io::Task<int64_t> ImageEndpoint::count_copies(schema::Image image, io::Deadline deadline) {
+  const std::vector<std::shared_ptr<endpoint::Caller>> others = reach_.other_servers();
+  std::vector<bool> complete(others.size() + 1, true);
+  for (const images::Store::File& file : files_of(image)) {
+    schema::ImageReadRequest request;
+    request.set_digest(file.digest);
+    schema::ImageReadReply nothing;
+    const Outcome<> here = co_await read_here(request, nothing);
+    if (!here.ok()) complete.back() = false;
+    for (size_t i = 0; i < others.size(); ++i) {
+      if (!complete[i]) continue;
+      const endpoint::CallContext context{.home = &core_.loop,
+                                          .deadline = io::Deadline::in(core_.loop, kAskForCopy, deadline.stop)};
+      const auto there = co_await others[i]->call<Method::kImageCopy>(request, context);
+      complete[i] = there.ok();
+    }
+  }
+  co_return std::ranges::count(complete, true);
+}
+
+// The signed image names its extensions by their digests, so an upload with such a digest needs no other check. True: one
+// more of them is here now.
+io::Task<bool> ImageEndpoint::note_extensions(schema::Image& image) {
+  if (image.extensions().empty()) co_return false;
+  auto list_files = [this] { return store_.list().value_or(std::vector<images::Store::File>()); };
+  const std::vector<images::Store::File> files = co_await io::run_blocking(core_.loop, list_files);
+  bool more = false;
+  for (schema::ImageExtension& extension : *image.mutable_extensions()) {
+    const auto file = std::ranges::find(files, extension.digest(), &images::Store::File::digest);
+    if (extension.size() > 0 || file == files.end() || !file->whole) continue;
+    extension.set_size(file->size);
+    more = true;
+  }
+  co_return more;
+}
+
+io::Task<Outcome<schema::Image>> ImageEndpoint::admit(std::string digest, std::string by) {
+  schema::Image image;
+  const bool known = read_row(core_.store.snapshot(), kImageItems, digest, image);
+  if (!known) {
+    STEPPE_CO_TRY(image, co_await judge(digest));
+  }
+  const bool more = co_await note_extensions(image);
+  if (!known || more) {
+    image.set_publish_time(core_.loop.wall().unix_ns);
+    schema::LogItems command;
+    put_row(command, kImageItems, image.digest(), image.SerializeAsString());
+    command.set_unix_ns(image.publish_time());
+    STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+    core_.log.info("image published", {{"version", image.version()}, {"digest", image.digest()}, {"by", by}});
+  }
+  co_return image;
+}
+
+// May be repeated: it then says how many copies there are by now.
+io::Task<Outcome<>> ImageEndpoint::publish(const schema::ImageChangeRequest& request, const Call& call,
+                                           schema::ImagePublishReply& reply) {
+  STEPPE_CO_TRY(*reply.mutable_image(), co_await admit(request.image(), std::string(call.identity().name())));
+  reply.set_copies(co_await count_copies(reply.image(), call.deadline()));
+  reply.set_servers(static_cast<int64_t>(core_.servers.size()));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> ImageEndpoint::remove(const schema::ImageChangeRequest& request, const Call&,
+                                          schema::GenericReply& reply) {
+  STEPPE_CO_TRY(const schema::Image image, find_image(core_.store.snapshot(), request.image()));
+  if (const auto open = open_rollout(core_.store.snapshot()); open && rolls_out(*open, image.digest())) {
+    co_return endpoint::Failure(409, Code::kUnavailable,
+                                std::format("rollout {} needs this image", open->id().substr(0, 8)));
+  }
+  if (core_.store.snapshot().item(kOfferedItems, image.digest())) {
+    co_return endpoint::Failure(409, Code::kUnavailable,
+                                "network boot offers this image: `steppe netboot enable` another one, or `disable` it");
+  }
+  schema::LogItems command;
+  erase_row(command, kImageItems, image.digest());
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  reply.mutable_meta()->set_index(done.index);
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> ImageEndpoint::list(const schema::EmptyRequest& request, const Call& call,
+                                        schema::ImageListReply& reply) {
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    keys = {state::WatchKey::item(kImageItems, "")};
+    reply.clear_images();
+    for (schema::Image& image : stored_images(snapshot)) *reply.add_images() = std::move(image);
+    return snapshot.item_index(kImageItems);
+  };
+  co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+io::Task<Outcome<>> ImageEndpoint::read_here(const schema::ImageReadRequest& request, schema::ImageReadReply& reply) {
+  auto work = [&] { return store_.read(request.digest(), request.offset(), std::min(request.most(), kLargestPiece)); };
+  STEPPE_CO_TRY(*reply.mutable_data(), co_await io::run_blocking(core_.loop, work));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> ImageEndpoint::read_elsewhere(schema::ImageReadRequest request, io::Deadline deadline,
+                                                  schema::ImageReadReply& reply) {
+  request.clear_node_id();
+  request.clear_secret_id();
+  const std::vector<std::shared_ptr<endpoint::Caller>> others = reach_.other_servers();
+  for (const auto& other : others) {
+    const endpoint::CallContext context{.home = &core_.loop,
+                                        .deadline = io::Deadline::in(core_.loop, kPieceLimit, deadline.stop)};
+    auto there = co_await other->call<Method::kImageCopy>(request, context);
+    if (!there.ok()) continue;
+    reply = std::move(**there);
+    co_return Outcome<>();
+  }
+  co_return endpoint::Failure(404, Code::kNotFound, "no server that is reached has the image's file: publish it again");
+}
+
+// A node gets no other image than that of its lease: images may hold what is not for everybody who can be a node.
+io::Task<Outcome<>> ImageEndpoint::fetch(const schema::ImageReadRequest& request, const Call& call,
+                                         schema::ImageReadReply& reply) {
+  {
+    const state::Snapshot snapshot = core_.store.snapshot();
+    STEPPE_CO_TRY(const state::NodeView node,
+                  server::node_of_request(snapshot, request.node_id(), request.secret_id()));
+    schema::Lease lease;
+    (void)read_row(snapshot, kLeaseItems, node.id().text(), lease);
+    if (request.digest().empty() || !may_fetch(snapshot, lease, request.digest())) {
+      co_return endpoint::Failure(409, Code::kUnavailable, "this node has no lease for that image");
+    }
+  }
+  const Outcome<> here = co_await read_here(request, reply);
+  if (here.ok()) co_return here;
+  co_return co_await read_elsewhere(request, call.deadline(), reply);
+}
+
+io::Task<Outcome<>> ImageEndpoint::copy(images::Store::File file, std::stop_token stop) {
+  schema::ImageReadRequest request;
+  request.set_digest(file.digest);
+  request.set_most(kLargestPiece);
+  schema::ImageReadReply piece;
+  while (!stop.stop_requested()) {
+    auto work = [&] { return store_.write(file.digest, request.offset(), file.size, as_bytes(piece.data())); };
+    STEPPE_CO_TRY(const uint64_t have, co_await io::run_blocking(core_.loop, work));
+    if (have == file.size) break;
+    request.set_offset(have);
+    STEPPE_CO_TRY_VOID(co_await read_elsewhere(request, {.stop = stop}, piece));
+    if (piece.data().empty()) co_return Error(Code::kCorrupt, "another server's copy is too short");
+  }
+  co_return Outcome<>();
+}
+
+io::Task<bool> ImageEndpoint::look_at_files(std::stop_token stop) {
+  auto list_files = [this] { return store_.list(); };
+  const Result<std::vector<images::Store::File>> files = co_await io::run_blocking(core_.loop, list_files);
+  if (!files.ok()) co_return false;
+  std::vector<images::Store::File> published;
+  for (const schema::Image& image : stored_images(core_.store.snapshot()))
+    std::ranges::move(files_of(image), std::back_inserter(published));
+  std::map<std::string, MonoTime> strays;
+  std::vector<std::string> going;
+  for (const images::Store::File& file : *files) {
+    if (std::ranges::contains(published, file.digest, &images::Store::File::digest)) continue;
+    const MonoTime grew = strays_.try_emplace(file.digest, core_.loop.now()).first->second;
+    if (published_.contains(file.digest) || core_.loop.now() - grew >= kStrayKept) going.push_back(file.digest);
+    else strays.emplace(file.digest, grew);
+  }
+  strays_ = std::move(strays);
+  published_.clear();
+  for (const images::Store::File& wanted : published) published_.insert(wanted.digest);
+  auto remove_files = [&] {
+    for (const std::string& digest : going) store_.remove(digest);
+    return true;
+  };
+  if (!going.empty()) (void)co_await io::run_blocking(core_.loop, remove_files);
+  bool whole = true;
+  for (const images::Store::File& wanted : published) {
+    const auto is_it = [&](const images::Store::File& file) { return file.whole && file.digest == wanted.digest; };
+    if (std::ranges::any_of(*files, is_it)) continue;
+    const Outcome<> copied = co_await copy(wanted, stop);
+    if (copied.ok()) continue;
+    whole = false;
+    core_.log.debug("this server has no copy of an image yet", {{"digest", wanted.digest}, {"error", copied.error()}});
+  }
+  co_return whole;
+}
+
+io::Task<void> ImageEndpoint::keep_copies(std::stop_token stop) {
+  io::Event changed(core_.loop);
+  while (!stop.stop_requested()) {
+    changed.reset();
+    const auto watch =
+        core_.store.watches().wait({state::WatchKey::item(kImageItems, "")}, [&](uint64_t) { changed.set(); });
+    const bool settled = co_await look_at_files(stop);
+    (void)co_await changed.wait(
+        io::Deadline::in(core_.loop, settled && watch.ok() ? kStrayKept : kLookAtFilesAgain, stop));
+  }
+}
+
+void ImageEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
+  const auto add = [&]<Method M>(auto member) {
+    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
+      return server::led(core_, *this, member, request, call, reply);
+    });
+  };
+  add.operator()<Method::kImagePublish>(&ImageEndpoint::publish);
+  add.operator()<Method::kImageRemove>(&ImageEndpoint::remove);
+  add.operator()<Method::kImageList>(&ImageEndpoint::list);
+  dispatcher.add<Method::kImageUpload>(
+      core_.loop, [this](const auto& request, const Call& call, auto& reply) { return upload(request, call, reply); });
+  dispatcher.add<Method::kImageFetch>(
+      core_.loop, [this](const auto& request, const Call& call, auto& reply) { return fetch(request, call, reply); });
+  dispatcher.add<Method::kImageCopy>(
+      core_.loop, [this](const auto& request, const Call&, auto& reply) { return read_here(request, reply); });
+}
+
+}  // namespace steppe::rollout

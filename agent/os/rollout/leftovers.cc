@@ -1,0 +1,76 @@
+#include "agent/os/rollout/leftovers.h"
+
+#include <set>
+
+#include "agent/os/rollout/rows.h"
+#include "agent/os/rollout/rules.h"
+#include "agent/server/nodes/node_holds.h"
+
+namespace steppe::rollout {
+namespace {
+
+using Names = std::set<std::string, std::less<>>;
+
+void erase_unless(const state::Snapshot& snapshot, std::string_view kind, schema::LogItems& command,
+                  const std::function<bool(const state::ItemView&)>& needed) {
+  snapshot.each_item(kind, {}, state::Order::kForward, [&](const state::ItemView& row) {
+    if (needed(row) || command.writes_size() >= kWritesOfAnEntry) return true;
+    erase_row(command, kind, row.id());
+    command.mutable_writes()->rbegin()->set_expected_index(row.modify_index());
+    return true;
+  });
+}
+
+}  // namespace
+
+Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
+  Leftovers left;
+  const auto node_of = [](const state::ItemView& row) { return NodeId::parse(row.id()).value_or(NodeId()); };
+  Names images, keys, rollouts;
+  std::string open;
+  for (const schema::Rollout& rollout : stored_rollouts(snapshot)) {
+    if (is_open(rollout)) {
+      open = rollout.id();
+      images.insert(rollout.digest());
+      images.insert(rollout.other_digests().begin(), rollout.other_digests().end());
+    }
+    if (is_open(rollout) || rollouts.size() < kRolloutsKept) rollouts.insert(rollout.id());
+  }
+  const auto has_order = [&](std::string_view node_id) {
+    schema::RolloutNode row;
+    return read_row(snapshot, kMemberItems, member_key(open, node_id), row) && !row.order().empty();
+  };
+  schema::MachineReport report;
+  erase_unless(snapshot, kMachineItems, left.rows, [&](const state::ItemView& row) {
+    if (!snapshot.node(node_of(row)) || !report.ParseFromString(row.value())) return false;
+    images.insert(report.images().begin(), report.images().end());
+    keys.insert(report.keys().begin(), report.keys().end());
+    return true;
+  });
+  erase_unless(snapshot, kCertificateItems, left.rows,
+               [&](const state::ItemView& row) { return keys.contains(row.id()); });
+  snapshot.each_item(kOfferedItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+    images.emplace(row.id());
+    return true;
+  });
+  erase_unless(snapshot, kImageItems, left.rows, [&](const state::ItemView& row) {
+    schema::Image image;
+    return images.contains(row.id()) ||
+           (image.ParseFromString(row.value()) && now - WallTime{image.publish_time()} < kUnusedImageKept);
+  });
+  erase_unless(snapshot, kLeaseItems, left.rows, [&](const state::ItemView& row) { return has_order(row.id()); });
+  erase_unless(snapshot, kShareItems, left.rows, [&](const state::ItemView&) { return !open.empty(); });
+  erase_unless(snapshot, server::kHoldItems, left.rows, [&](const state::ItemView& row) {
+    if (!snapshot.node(node_of(row))) return false;
+    if (!server::holding_rollout(snapshot, node_of(row)).empty() && !has_order(row.id()))
+      left.held.push_back(node_of(row));
+    return true;
+  });
+  erase_unless(snapshot, kRolloutItems, left.rows,
+               [&](const state::ItemView& row) { return rollouts.contains(row.id()); });
+  erase_unless(snapshot, kMemberItems, left.rows,
+               [&](const state::ItemView& row) { return rollouts.contains(row.id().substr(0, row.id().find('/'))); });
+  return left;
+}
+
+}  // namespace steppe::rollout

@@ -1,0 +1,124 @@
+#include "agent/os/rollout/rehearsal.h"
+
+#include <algorithm>
+
+#include "agent/schema/log.pb.h"
+#include "agent/server/core/commands.h"
+#include "agent/server/scheduling/leaving_nodes.h"
+#include "agent/server/scheduling/plan_applier.h"
+#include "agent/state/writer.h"
+#include "init/io/wait.h"
+
+namespace steppe::rollout {
+
+Rehearsal::Rehearsal(io::Loop& loop, state::Store& origin, scheduler::Options options)
+    : loop_(loop), options_(std::move(options)) {
+  store_.install(origin.writer().fork());
+}
+
+Result<> Rehearsal::apply(uint32_t log_type, const google::protobuf::MessageLite& command) {
+  const uint64_t index = store_.snapshot().index() + 1;
+  STEPPE_TRY(const state::Outcome outcome, store_.apply(index, log_type, as_bytes(command.SerializeAsString())));
+  if (outcome.refused) return *outcome.refused;
+  return {};
+}
+
+io::Task<Result<>> Rehearsal::set_eligibility(const std::vector<NodeId>& nodes, std::string_view eligibility) {
+  for (const NodeId& node : nodes) {
+    schema::LogNodeEligibility command;
+    command.set_node_id(node.text());
+    command.set_eligibility(std::string(eligibility));
+    STEPPE_CO_TRY_VOID(apply(schema::LOG_NODE_ELIGIBILITY, command));
+    co_await io::yield(loop_);
+  }
+  co_return Result<>();
+}
+
+io::Task<Result<std::map<std::string, std::string>>> Rehearsal::evaluate(const JobName& job,
+                                                                         const std::vector<NodeId>& leaving) {
+  ++evals_;
+  const state::Snapshot snapshot = store_.snapshot();
+  schema::Evaluation eval;
+  eval.set_id(Uuid::random(rng_).text());
+  eval.set_namespace_(job.first);
+  eval.set_job_id(job.second);
+  eval.set_type("service");
+  eval.set_priority(snapshot.job(job.first, job.second)->priority());
+  eval.set_triggered_by("node-drain");
+  auto work = [&] { return server::schedule_to_stay(scheduler_, eval, snapshot, options_, &leaving); };
+  const scheduler::Outcome outcome = co_await io::run_blocking(loop_, work);
+  std::map<std::string, std::string> placed;
+  schema::PlanResult result;
+  *result.mutable_node_update() = outcome.plan.node_update();
+  *result.mutable_node_allocation() = outcome.plan.node_allocation();
+  *result.mutable_node_preemptions() = outcome.plan.node_preemptions();
+  schema::LogAllocClientUpdate told;
+  const auto tell = [&](const schema::Allocation& alloc, const std::string& node_id, const char* status) {
+    schema::Allocation& update = *told.add_allocs();
+    update.set_id(alloc.id());
+    update.set_node_id(node_id);
+    update.set_client_status(status);
+  };
+  for (auto& [node_id, list] : *result.mutable_node_allocation()) {
+    for (schema::Allocation& alloc : *list.mutable_items()) {
+      alloc.clear_deployment_id();
+      tell(alloc, node_id, "running");
+      if (!snapshot.alloc(AllocId::parse(alloc.id()).value_or(AllocId()))) placed[alloc.name()] = alloc.node_name();
+    }
+  }
+  for (const auto* ended : {&result.node_update(), &result.node_preemptions()}) {
+    for (const auto& [node_id, list] : *ended) {
+      for (const schema::Allocation& alloc : list.items()) tell(alloc, node_id, "complete");
+    }
+  }
+  if (told.allocs().empty()) co_return placed;
+  for (const schema::LogPlanApply& command :
+       server::plan_commands(outcome.plan, result, {}, options_.now.unix_ns, server::kMaxCommand)) {
+    STEPPE_CO_TRY_VOID(apply(schema::LOG_PLAN_APPLY, command));
+  }
+  STEPPE_CO_TRY_VOID(apply(schema::LOG_ALLOC_CLIENT_UPDATE, told));
+  co_return placed;
+}
+
+io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, const std::vector<NodeId>& leaving,
+                                          size_t most_evals, schema::RolloutBatch& batch) {
+  std::vector<NodeId> eligible;
+  std::map<JobName, std::map<std::string, std::string>> moving;  // the nodes of allocs, by their names
+  schema::LogAllocDesiredTransition marks;
+  const state::Snapshot before = store_.snapshot();
+  for (const NodeId& id : nodes) {
+    const state::NodeView node = *before.node(id);
+    if (node.eligible()) eligible.push_back(id);
+    for (const state::AllocView& alloc : before.allocs_by_node(id)) {
+      const auto job = before.job(alloc.ns(), alloc.job_id());
+      if (alloc.terminal() || !job || job->stop() || job->type() != state::JobType::kService) continue;
+      moving[JobName(alloc.ns(), alloc.job_id())][alloc.name()] = node.name();
+      (*marks.mutable_transitions())[alloc.id().text()].set_migrate(true);
+    }
+  }
+  if (moving.empty()) {
+    batch.set_scheduled(true);
+    co_return true;
+  }
+  STEPPE_CO_TRY_VOID(co_await set_eligibility(eligible, "ineligible"));
+  STEPPE_CO_TRY_VOID(apply(schema::LOG_ALLOC_DESIRED_TRANSITION, marks));
+  std::vector<JobName> homeless;
+  for (const auto& [job, allocs] : moving) {
+    if (evals_ >= most_evals) co_return false;
+    STEPPE_CO_TRY(auto placed, co_await evaluate(job, leaving));
+    for (const auto& [name, from] : allocs) {
+      schema::RolloutMove& move = *batch.add_moves();
+      move.set_namespace_(job.first);
+      move.set_name(name);
+      move.set_from(from);
+      move.set_to(placed[name]);
+      if (move.to().empty() && !std::ranges::contains(homeless, job)) homeless.push_back(job);
+    }
+  }
+  STEPPE_CO_TRY_VOID(co_await set_eligibility(eligible, "eligible"));
+  for (const JobName& job : homeless) STEPPE_CO_TRY_VOID(co_await evaluate(job, leaving));
+  batch.set_scheduled(true);
+  co_return true;
+}
+
+}  // namespace steppe::rollout

@@ -1,0 +1,247 @@
+// One node's turn: the table at the top of rules.h.
+#include <algorithm>
+#include <format>
+
+#include "agent/os/rollout/rules.h"
+#include "init/base/text.h"
+
+namespace steppe::rollout {
+namespace {
+
+std::string span_of(int64_t nanoseconds) { return format_duration(Duration(nanoseconds)); }
+
+}  // namespace
+
+// What the machine says, once it has seen its lease: whatever it said before may be of another start.
+const schema::MachineReport* Rules::answer(size_t at, const Sight& sight) const {
+  return sight.report != nullptr && sight.report->lease() == members_[at].row.lease() ? sight.report : nullptr;
+}
+
+bool Rules::is_goal(size_t at, const std::string& digest) const {
+  const bool is_new = digest == digest_for(rollout_, members_[at].row);
+  return members_[at].row.going_back() ? !digest.empty() && !is_new : is_new;
+}
+
+bool Rules::overdue(size_t at, int64_t nanoseconds) const {
+  return now_.mono - members_[at].since >= Duration(nanoseconds);
+}
+
+void Rules::order(size_t at, std::string_view what) {
+  if (members_[at].row.order() == what) return;
+  members_[at].row.set_order(std::string(what));
+  step_.members.insert(at);
+}
+
+// What it waits for, for people.
+void Rules::note(size_t at, std::string what) {
+  schema::RolloutNode& row = members_[at].row;
+  if (row.going_back() || row.reason() == what) return;
+  row.set_reason(std::move(what));
+  step_.members.insert(at);
+}
+
+void Rules::let_go(size_t at, Phase phase, std::string why) {
+  step_.acts.push_back({Act::Kind::kRelease, at});
+  enter(at, phase, std::move(why));
+}
+
+void Rules::lose(size_t at, const std::string& why) {
+  step_.acts.push_back({Act::Kind::kFault, at});
+  blame(at, why);
+  enter(at, Phase::kLost, why);
+}
+
+void Rules::send_back(size_t at, const std::string& why) {
+  schema::RolloutNode& row = members_[at].row;
+  step_.acts.push_back({Act::Kind::kEndCheck, at});  // a drain would wait for it
+  row.set_going_back(true);
+  row.set_lease(rollout_.id() + "/back");
+  enter(at, Phase::kLeased, why);
+}
+
+void Rules::advance(Fleet& fleet, size_t at) {
+  const Member& member = members_[at];
+  const Sight sight = fleet.look(member);
+  if (!sight.exists) return let_go(at, Phase::kSkipped, "the node is gone");
+  const bool forward = !member.row.going_back();
+  const bool untouched = member.phase <= Phase::kDraining && member.row.order() != "stage";
+  if (forward && untouched && (rollout_.aborting() || rollout_.turning_back())) {
+    return let_go(at, Phase::kSkipped, rollout_.aborting() ? "the rollout was aborted" : "the rollout turned back");
+  }
+  switch (member.phase) {
+    case Phase::kLeased: return leased(fleet, at, sight);
+    case Phase::kDraining: return draining(fleet, at, sight);
+    case Phase::kStaged: return staged(fleet, at, sight);
+    case Phase::kSoaking: return soaking(fleet, at, sight);
+    default: return restarting(fleet, at, sight);
+  }
+}
+
+// The file comes while the node still works: one that cannot get it is not drained.
+void Rules::leased(Fleet& fleet, size_t at, const Sight& sight) {
+  Member& member = members_[at];
+  const schema::MachineReport* report = answer(at, sight);
+  if (member.row.going_back() || (report != nullptr && report->fetched() && sight.ready)) {
+    fleet.before_drain(member.row);
+    return enter(at, Phase::kDraining);
+  }
+  const bool gave_up = report != nullptr && report->gave_up();
+  if (!gave_up && !overdue(at, rollout_.spec().lease_deadline())) {
+    return note(at, report != nullptr && !report->error().empty() ? report->error() : "fetches the image");
+  }
+  std::string why = "it did not get the image in " + span_of(rollout_.spec().lease_deadline());
+  if (report != nullptr && !report->error().empty()) why = (gave_up ? "" : why + ": ") + report->error();
+  if (sight.ready) blame(at, why);
+  let_go(at, Phase::kSkipped, sight.ready ? why : "it was offline");
+}
+
+void Rules::draining(Fleet& fleet, size_t at, const Sight& sight) {
+  Member& member = members_[at];
+  const schema::RolloutSpec& spec = rollout_.spec();
+  const std::string_view wanted = member.row.going_back() ? "revert" : "stage";
+  const bool emptied = sight.held && sight.empty && !sight.draining;
+  const bool ordered = member.row.order() == wanted;
+  if (!ordered && !emptied) {
+    // With drain_force the drainer ends what is left at the deadline, which takes its own time.
+    const int64_t limit = spec.drain_deadline() + (spec.drain_force() ? spec.lease_deadline() : 0);
+    const std::string waits = fleet.drain_waits_for(member);
+    if (overdue(at, limit)) {
+      const std::string why = std::format("its drain did not end in {}: it {}", span_of(limit), waits);
+      halt(std::format("{}: {}", member.row.name(), why));
+      return let_go(at, Phase::kSkipped, why);
+    }
+    note(at, waits);
+  }
+  if (!emptied && (!sight.held || !sight.draining)) step_.acts.push_back({Act::Kind::kDrain, at});
+  if (!ordered) {
+    if (!emptied) return;
+    member.since = now_.mono;
+    if (sight.report != nullptr) member.row.set_boot_id(sight.report->boot_id());
+    note(at, "writes its slot");
+    return order(at, wanted);
+  }
+  const schema::MachineReport* report = answer(at, sight);
+  if (report != nullptr && (is_goal(at, report->next()) || is_goal(at, report->digest()))) {
+    return enter(at, Phase::kStaged);
+  }
+  if (report != nullptr && report->gave_up()) {
+    const std::string why = report->error();
+    if (member.row.going_back())
+      return lose(at, std::format("{}; and it cannot go back: {}", member.row.reason(), why));
+    blame(at, why);
+    if (std::ranges::contains(report->refused(), digest_for(rollout_, members_[at].row)))
+      member.row.set_failed_start(report->failed_start());
+    return let_go(at, Phase::kSkipped, why);
+  }
+  if (!overdue(at, spec.lease_deadline())) return;
+  const bool said = report != nullptr && !report->error().empty();
+  const std::string why =
+      "it did not write its slot in " + span_of(spec.lease_deadline()) + (said ? ": " + report->error() : "");
+  if (!said || !sight.ready || member.row.going_back()) return lose(at, why);
+  blame(at, why);
+  let_go(at, Phase::kSkipped, why);
+}
+
+void Rules::staged(Fleet& fleet, size_t at, const Sight& sight) {
+  Member& member = members_[at];
+  const schema::MachineReport* report = answer(at, sight);
+  const bool late = overdue(at, rollout_.spec().lease_deadline());
+  if (report == nullptr || !sight.ready) {
+    if (late) lose(at, "it fell silent with the image in its slot");
+    return;
+  }
+  // A machine that lost its power meanwhile has tried the image by itself.
+  if (is_goal(at, report->digest()) || !is_goal(at, report->next())) {
+    member.row.clear_boot_id();
+    return enter(at, Phase::kRebooting);
+  }
+  if (!sight.held || !sight.empty) {
+    if (!sight.held || !sight.draining) step_.acts.push_back({Act::Kind::kDrain, at});
+    if (late) halt(member.row.name() + ": it has work again, and its drain does not end");
+    return;
+  }
+  const bool hands_over = sight.seat == Sight::Seat::kLeader && sight.has_successor;
+  const std::string boot_id = report->boot_id();
+  // A node may have become a server since it was leased.
+  const auto is_away = [&](size_t other) {
+    return members_[other].phase == Phase::kRebooting && fleet.look(members_[other]).seat != Sight::Seat::kNone;
+  };
+  const bool spared = sight.spared && (sight.seat == Sight::Seat::kNone || std::ranges::none_of(away_, is_away));
+  if (spared && !hands_over) {
+    member.row.set_boot_id(boot_id);
+    enter(at, Phase::kRebooting);
+    return order(at, "reboot");
+  }
+  if (spared) step_.acts.push_back({Act::Kind::kHandOver, at});
+  const char* why = spared ? "no other server has taken the lead yet" : "the quorum cannot spare this server";
+  note(at, why);
+  if (late) halt(std::format("{}: {}", member.row.name(), why));
+}
+
+// Rebooting, on trial, or lost.
+void Rules::restarting(Fleet& fleet, size_t at, const Sight& sight) {
+  Member& member = members_[at];
+  const schema::MachineReport* report = answer(at, sight);
+  const bool lost = member.phase == Phase::kLost;
+  const bool heard = report != nullptr && sight.ready && report->boot_id() != member.row.boot_id();
+  // It was out of reach before it had written its slot, or restarted for it: its turn goes on from there.
+  const bool waits = lost && report != nullptr && sight.ready && !report->gave_up() && !is_goal(at, report->digest());
+  if (waits && is_goal(at, report->next())) return enter(at, Phase::kStaged);
+  if (waits && !heard) {
+    enter(at, Phase::kDraining);
+    return order(at, member.row.going_back() ? "revert" : "stage");
+  }
+  if (heard && is_goal(at, report->digest())) {
+    if (report->trial()) {
+      // A lost one goes on once its image is good: it would be lost again and again otherwise.
+      if (member.phase == Phase::kRebooting) return enter(at, Phase::kTrial);
+    } else if (member.row.going_back()) {
+      return let_go(at, Phase::kReverted, "");
+    } else {
+      fleet.before_soak(member.row);
+      return let_go(at, Phase::kSoaking, "");
+    }
+  } else if (heard && !is_goal(at, report->next()) && !member.row.going_back()) {
+    const std::string why =
+        std::format("{} failed its trial, and the machine went back to {}", rollout_.version(), report->version());
+    const bool tried = std::ranges::contains(report->refused(), digest_for(rollout_, members_[at].row));
+    member.row.set_failed_start(report->failed_start());
+    if (!lost) blame(at, tried ? why : "it started its old image again");
+    return let_go(at, Phase::kReverted, tried ? why : "it started its old image again");
+  }
+  if (lost || !overdue(at, rollout_.spec().lease_deadline())) return;
+  lose(at, "it was not back on a good image after " + span_of(rollout_.spec().lease_deadline()));
+}
+
+void Rules::soaking(Fleet& fleet, size_t at, const Sight& sight) {
+  Member& member = members_[at];
+  const schema::RolloutSpec& spec = rollout_.spec();
+  if (sight.held) return step_.acts.push_back({Act::Kind::kRelease, at});
+  const schema::MachineReport* report = answer(at, sight);
+  if (report != nullptr && !is_goal(at, report->digest())) {
+    blame(at, "it left the image again");
+    return enter(at, Phase::kReverted, "it left the image again");
+  }
+  if (rollout_.turning_back()) return send_back(at, "the rollout turned back");
+  const Gates gates =
+      sight.ready ? fleet.gates(member) : Gates{Gates::Kind::kWaitForNode, "its heartbeats do not come"};
+  if (gates.kind == Gates::Kind::kHold) {
+    if (!member.fine_since) member.fine_since = now_.mono;
+    if (now_.mono - *member.fine_since >= Duration(spec.soak())) return enter(at, Phase::kDone);
+    return note(at, "");
+  }
+  member.fine_since.reset();
+  if (gates.kind != Gates::Kind::kFailed && !overdue(at, spec.soak() + spec.healthy_deadline())) {
+    if (gates.kind == Gates::Kind::kWaitForCheck) step_.acts.push_back({Act::Kind::kCheck, at});
+    return note(at, gates.why);
+  }
+  if (gates.kind == Gates::Kind::kWaitForJobs) {
+    halt(std::format("after {}: {}", member.row.name(), gates.why));
+    return enter(at, Phase::kDone);
+  }
+  const std::string why = gates.why;
+  blame(at, why);
+  send_back(at, why);
+}
+
+}  // namespace steppe::rollout

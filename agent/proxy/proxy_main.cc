@@ -1,4 +1,0 @@
-// steppe-proxy: the sidecar without the rest of the agent, which carries this program in its own file.
-#include "agent/proxy/sidecar_command.h"
-
-int main() { return steppe::proxy::run_sidecar_command(); }

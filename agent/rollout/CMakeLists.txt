@@ -1,7 +1,0 @@
-# Images in the cluster, and their way over its machines (docs/rollouts.md).
-steppe_room(agent/rollout
-  ROOMS init/base init/io init/upgrade init/upgrade/verify agent/schema agent/model agent/state agent/scheduler
-        agent/endpoint agent/raft agent/images agent/server agent/server/core agent/server/membership agent/server/nodes
-        agent/server/scheduling agent/fetch agent/tls init/machine init/sys/kernel
-  SYSTEM crypto)
-steppe_fuzz(fuzz_channel SOURCES channel_fuzz.cc ROOMS agent/rollout)

@@ -1,4 +1,0 @@
-# The command line's way to snapshots and to the data of a stopped server.
-steppe_room(agent/server_files
-  ROOMS agent/cli/core agent/filter agent/schema agent/server/keyring agent/server/membership agent/state init/base
-        init/io init/json init/sys/kernel)

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "agent/http/client.h"
+#include "agent/lib/resolver/resolver.h"
+#include "agent/tls/tls_stream.h"
+#include "init/io/loop.h"
+
+namespace steppe::providers {
+
+struct PeerSettings {
+  std::string url;  // "https://HOST:PORT", "http://HOST:PORT" or "unix://PATH"
+  tls::ClientTls tls;
+  http::Headers headers;  // of every request
+  resolver::CatalogLookup catalog = {};
+};
+
+enum class Redirects : uint8_t {
+  kNone,
+  kAsABrowser,        // 301 to 303 turn into GET; credentials stay with their host
+  kWithinOneService,  // the same request each time, as to Vault's leader; never from HTTPS to HTTP
+};
+
+// One HTTP server, asked on a new connection each time. Loop thread only.
+class HttpPeer {
+ public:
+  HttpPeer(io::Loop& loop, io::Network& network, Rng& rng, PeerSettings settings)
+      : loop_(loop), network_(network), rng_(rng), settings_(std::move(settings)) {}
+  const std::string& url() const { return settings_.url; }
+
+  // Any status is a success. `request.path` is sent as it is. With a sink, as http::Client::stream().
+  io::Task<Result<http::Response>> call(http::Request request, io::Deadline deadline, http::BodySink sink = {});
+  // The same, after ten redirects at most. One without a Location is an answer.
+  io::Task<Result<http::Response>> call_following(http::Request request, Redirects rule, io::Deadline deadline,
+                                                  http::BodySink sink = {});
+  // As call(), with a body of `size` bytes from `source`.
+  io::Task<Result<http::Response>> upload(http::Request request, uint64_t size, http::BodySource source,
+                                          io::Deadline deadline);
+
+ private:
+  Result<> complete(http::Request& request) const;
+  io::Task<Result<http::Target>> target(http::Request& request, io::Deadline deadline);
+
+  io::Loop& loop_;
+  io::Network& network_;
+  Rng& rng_;
+  const PeerSettings settings_;
+};
+
+// Percent-encodes all but the slashes.
+std::string encode_path(std::string_view path);
+
+}  // namespace steppe::providers
