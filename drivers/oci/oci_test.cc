@@ -1,4 +1,4 @@
-// The pure parts. tests/integration/container*.sh run containers.
+// The pure parts. The scripts in tests/integration/containers run containers.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

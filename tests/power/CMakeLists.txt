@@ -1,4 +1,4 @@
-# Power cuts: states of a disk rebuilt from the writes that a guest made (tests/integration/power_cuts.sh).
+# Power cuts: states of a disk rebuilt from the writes that a guest made (tests/integration/machines/power_cuts.sh).
 steppe_room(tests/power ROOMS init/base init/machine init/sys/fat init/upgrade tests/sim/slots)
 steppe_program(power-states SOURCES power_states_main.cc ROOMS tests/power)
 add_executable(steppe-power-probe probe_main.cc ${CMAKE_SOURCE_DIR}/tests/vm/probe/report.cc)

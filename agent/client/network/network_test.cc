@@ -1,4 +1,4 @@
-// The pure parts. tests/integration/container_networks.sh makes networks.
+// The pure parts. tests/integration/containers/container_networks.sh makes networks.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>

@@ -1,4 +1,4 @@
-// Names, documents, layers and the store. tests/integration/container_images.sh pulls from registries.
+// Names, documents, layers and the store. tests/integration/containers/container_images.sh pulls from registries.
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

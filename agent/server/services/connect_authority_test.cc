@@ -5,7 +5,7 @@
 namespace steppe::server {
 namespace {
 
-// tests/integration/steady.sh has the handshakes between generations.
+// tests/integration/outages/steady.sh has the handshakes between generations.
 TEST(ConnectAuthority, AFormerRootIsTrustedForACertificatesLife) {
   const WallTime now{1'000'000};
   const SigningAuthority first = first_authority("x.consul").value();

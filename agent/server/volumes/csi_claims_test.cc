@@ -1,7 +1,7 @@
 // A real server with simulated nodes and storage, from seeds: a single-writer volume never has two writers, and no claim
 // is stuck, whatever is lost, cut off or restarted. STEPPE_CSI_SEEDS=N runs more seeds.
 //
-// The nodes are a model of agent/client/volumes/csi_mounts.cc; tests/integration/csi.sh runs the real ones.
+// The nodes are a model of agent/client/volumes/csi_mounts.cc; tests/integration/data/csi.sh runs the real ones.
 #include <cstdlib>
 #include <format>
 #include <map>

@@ -1,4 +1,4 @@
-// A person's way through the UI, step by step. tests/integration/ui.sh starts the agents.
+// A person's way through the UI, step by step. tests/integration/ui/ui.sh starts the agents.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { accessibilityFindings, agent, call, launch, openPage, person, rootToken, runJob, until } from "./browser.js";

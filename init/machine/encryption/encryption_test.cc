@@ -1,4 +1,4 @@
-// With a real TPM emulator and cryptsetup: tests/integration/machine_encryption.sh.
+// With a real TPM emulator and cryptsetup: tests/integration/machines/machine_encryption.sh.
 #include <gtest/gtest.h>
 
 #include <algorithm>

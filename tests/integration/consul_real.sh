@@ -1,9 +1,0 @@
-#!/usr/bin/env bash
-# (long) (host) The checks of consul.sh against a real Consul, which shows that the fake behaves like one.
-peers=consul
-. "$(dirname "$0")/service_peers.sh"
-if grep -Eq '^Consul v(0\.|1\.[0-7]\.)' <<<"$(consul version)"; then
-  echo "SKIPPED ${0##*/}: jobs with services are placed only beside Consul 1.8 or later"
-  exit 0
-fi
-. /src/tests/integration/consul_checks.sh

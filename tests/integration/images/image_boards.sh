@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# (long) The arm64 images have drivers for the SD, USB and network controllers of the Raspberry Pis, and for their suppliers.
+. "$(dirname "$0")/../lib/image_guest.sh"
+echo none >"$work/init"
+
+# boards BOARD LOCK PACKAGE DEVICE-TREE...: builds the product's kernel block, with the device trees of the kernel's package whose name
+# begins so, and no programs.
+boards() {
+  local lock=/src/image/steppe.$2.lock trees
+  trees=$(sed -n "s/^package kernel \($3[^ ]*\) .*/\1/p" "$lock")
+  {
+    sed -n '/^variable /,/^}/p; /^image {/,/^}/p; /^kernel {/,/^}/p; /^hardening {/,/^}/p' /src/image/steppe.hcl
+    printf 'boot {\n  init = "init"\n  package = "systemd-boot-efi"\n}\ncompression { level = 1 }\nlimits { image = "96MiB" }\n'
+    printf 'root {\n  package "%s" { files = ["*/broadcom/bcm2*-rpi-*.dtb"] }\n}\n' "$trees"
+  } >"$work/boards.hcl"
+  {
+    grep -E '^steppe-lock|^asked kernel' "$lock"
+    printf 'asked root %s\nasked boot systemd-boot-efi\n' "$trees"
+    grep '^package kernel' "$lock"
+    sed -n "s/^package kernel $3/package root $3/p; /^package boot systemd/p" "$lock"
+  } >"$work/boards.$2.lock"
+
+  "$bin/steppe-image" build "$work/boards.hcl" -var arch=arm64 -var "board=$1" -netboot -o "$work/$1" >"$work/out" 2>&1 ||
+    { bad "the image for $1 is built"; cat "$work/out"; return; }
+  grep '^note: this kernel' "$work/out"
+  python3 "$(dirname "$0")/../programs/image_drivers.py" pi "$work/$1"/*.initrd "$work/$1"/*.vmlinuz "${@:4}" &&
+    ok "drivers for ${*:4}" || bad "drivers for ${*:4}"
+}
+boards any arm64 linux-image bcm2837-rpi-{3-b,3-b-plus,zero-2-w}.dtb bcm2711-rpi-{4-b,400}.dtb
+boards pi5 arm64.backports linux-base bcm2712-rpi-5-b.dtb bcm2711-rpi-4-b.dtb

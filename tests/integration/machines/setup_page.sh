@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# The set-up page in Chromium (agent/ui/tests/setup.js), on hosts whose installer is a stand-in. machine_setup.sh has real ones.
+. "$(dirname "$0")/../lib/secure.sh"
+
+# It "installs" the document's agent block or join token as this host's configuration.
+cat >"$work/installer" <<'SH'
+#!/bin/bash
+root=${0%/usr/bin/*}
+while read -r request; do
+  case $request in
+    hardware) tr -d '\n' <<'JSON'; echo ;;
+{"Name": "steppe-02005e100001", "CanEncrypt": true, "Cards": [{"Name": "eth0", "MAC": "02:00:5e:10:00:01"}],
+ "Extensions": [{"Name": "intel-gpu", "Suggested": true, "Available": true}, {"Name": "wifi", "Available": true}],
+ "Disks": [{"Name": "sda", "Model": "Flash Drive", "Size": 16e9, "Booted": true},
+           {"Name": "vda", "Size": 512e9, "Contents": [{"Label": "<b>Photos</b>", "Kind": "ext4", "Size": 511e9}]}]}
+JSON
+    'install vda -wipe') cat "$root/run/steppe/applied/steppe.hcl" >"$root/installed"; echo '{"Summary": "It is installed"}' ;;
+    reboot) echo '{}'; kill $PPID ;;
+    *) echo '{"Error": {"Message": "not expected"}}' ;;
+  esac
+done
+SH
+
+machine() {
+  local root=$work/$1/root
+  install -D "$work/installer" "$root/usr/bin/steppe-node"
+  on "$1" steppe maintenance -root "$root" -run "$root/run/steppe" >"$work/console-$1"
+  [ -e "$root/installed" ] || return
+  sed -n 's/^ *hostname/name/p; /^  cluster/,/^  }/p; s/^  token\(.*\)/cluster {\nenabled = true\njoin_token\1\n}/p
+    $a bind_addr = "0.0.0.0"' "$root/installed" >"$work/$1/etc/steppe.d/zz.hcl"
+  start_host "$1"
+}
+for n in 1 2; do
+  add_host $n
+  machine $n &
+  until_text "machine $n waits" '^code ' cat "$work/console-$n"
+done
+code() { sed -n 's/^code //p' "$work/console-$1"; }
+
+guess() { on 2 curl -sk -H "Authorization: Bearer $1" https://10.98.0.1:4646/v1/setup/hardware; }
+expect_text "the hardware is not shown without the code" 'its console shows a code' guess AAAAA-AAAAA
+until_text "guesses are limited" 'too many wrong codes' guess AAAAA-AAAAA
+
+node /src/agent/ui/tests/setup.js 10.98.0.1 "$(code 1)" 10.98.0.2 "$(code 2)" || bad "the set-up in a browser"
+expect_text "the suggested extension is configured" 'use = \["intel-gpu"\]' cat "$work/1/root/installed"
+expect "the sticks stay blank" test -z "$(find "$work"/?/root -name steppe.hcl)"
