@@ -36,3 +36,4 @@ early=$(memory_kib)
 for n in $(seq 5 20); do round "$n"; done
 late=$(memory_kib)
 expect "from $early KiB to $late KiB, the agent has grown by at most 10 %" test "$late" -le $((early * 11 / 10))
+end_test

@@ -96,3 +96,4 @@ expect_text "which stay out of the agent's log" '^0$' sh -c 'cat agent.log logs/
 stop_agent
 expect "the event stream ends in order" wait "$events"
 expect "and the monitor" wait "$monitor"
+end_test

@@ -36,3 +36,4 @@ expect_text "a change of eligibility says nothing of heartbeats" '^\["EvalCreate
 expect_text "no nodes are an empty object" '^\{\}$' put job/other/plan "${job/web/other}" .FailedTGAllocs.g.NodesAvailable
 expect "the job stops" steppe job stop -purge -detach web
 expect "the agent ends on SIGTERM" stop_agent
+end_test

@@ -325,3 +325,4 @@ expect_text "and what its links showed is not" 'root:' cat /etc/passwd
 [ -d "/proc/$agent_pid" ] && ok "the agent is the one that was started" || bad "the agent is the one that was started"
 expect_text "it noted no bug of its own" '^0$' sh -c "grep -c 'ASSERT\|assertion\|panic' '$work/agent.log' || true"
 expect "the agent ends on SIGTERM" stop_agent
+end_test

@@ -38,3 +38,4 @@ print(unread, beyond, status(upload("127.0.0.3", 9 << 20, 9 << 20)))
 PY
 }
 expect_text "too large: unread; one host gets its share; another is still heard" '^413 429 400$' uploads
+end_test

@@ -115,3 +115,4 @@ client {
 }
 HCL
 expect_text "a client that finds nobody ends after retry_max" "no server was found in the 1 s .*$net.7:4647" timeout 60 "$bin/steppe" agent -config "$work/lonely.hcl"
+end_test

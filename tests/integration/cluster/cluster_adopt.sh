@@ -54,3 +54,4 @@ add_host 5
 expect "a new server joins by a token" on 5 steppe cluster join "$(admin cluster token create -role server)"
 expect "the job is stopped" admin job stop -detach stay
 until_text "and ends" complete task
+end_test

@@ -147,3 +147,4 @@ kill "$capture_pid"; wait "$capture_pid" 2>/dev/null; capture_pid=
 size=$(stat -c %s "$work/frames")
 [ "$size" -gt 100000 ] && ok "the capture has what was said ($size bytes)" || bad "the capture has what was said: $size bytes"
 expect_text "none of the marked words is in it" '^0$' grep -a -c 'marked-' "$work/frames"
+end_test

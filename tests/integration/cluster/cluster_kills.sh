@@ -69,3 +69,4 @@ for n in 1 2 3; do
 done
 [ ! -e "$work/doubled" ] && ok "the job of one instance never had two" || bad "the job of one instance had two: $(wc -l <"$work/doubled") times"
 until_text "and it runs" '^1$' sh -c "STEPPE_ADDR=http://$net.4:4646 $bin/steppe operator api /v1/job/one/allocations | jq '[.[] | select(.ClientStatus == \"running\")] | length'"
+end_test

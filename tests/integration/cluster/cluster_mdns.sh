@@ -43,3 +43,4 @@ for n in 1 2 3 4; do ip -n "$tag-$n" address flush dev eth0 scope global; ip -n 
 for n in 1 2 3 4; do start $n; done
 until_text "they find each other at other addresses" '^3$' sh -c "ip netns exec $tag-2 env STEPPE_ADDR=http://127.0.0.1:4646 $bin/steppe operator raft list-peers | grep -c '10.32.9.*:4647.*true'"
 until_text "and the client them" 'ready' on 3 steppe node status
+end_test

@@ -22,3 +22,4 @@ curl -sf -o /dev/null -X PUT "$STEPPE_ADDR/v1/operator/scheduler/configuration" 
 for name in NodeIdentityTTL NodeLimitForFeasibilityChecks; do
   until_text "the leader warns of $name" "WARN.*$name is stored and has no effect" cat "$work"/server?.log
 done
+end_test

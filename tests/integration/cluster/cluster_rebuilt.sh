@@ -94,3 +94,4 @@ until_text "until a reload gives it one" '^new ' on 4 steppe job status
 sed -i 's/^tls { /tls { http = true, /' server1.hcl
 kill -HUP "${pids[server1]}"
 until_text "a reload turns HTTPS on" "$net.1:4647" curl -sk "https://$net.1:4646/v1/status/leader"
+end_test

@@ -98,3 +98,4 @@ fi
 if wait "$job_run"; then ok "the README's job is healthy"; else bad "the README's job is healthy"; cat "$work/job.out"; fi
 expect "it is stopped" admin job stop -detach example
 until_text "and ends" '^complete$' query job/example/allocations 'map(.ClientStatus) | unique | join(" ")'
+end_test

@@ -81,3 +81,4 @@ outlast 6
 expect_text "but no server" '^3$' query status/peers length
 echo "$root" >"$work/root.pem"
 expect "and it renews too" curl -sSf --cacert "$work/root.pem" https://10.98.0.6:4646/v1/cluster/ca
+end_test

@@ -27,3 +27,4 @@ until_text "the server notices" 'this server stood still|missed its heartbeat' c
 kill -CONT "${pids[client4]}"
 until_text "the node is still ready" ' ready' steppe node status
 expect_text "and was never down" '^0$' grep -c 'missed its heartbeat' "$work/server1.log"
+end_test

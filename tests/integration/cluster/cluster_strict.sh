@@ -30,3 +30,4 @@ expect "it is purged" steppe operator api -X PUT "/v1/node/$node/purge"
 until_text "and is out" 'the connection to the server ended' cat "$work/client4.log"
 sleep 3
 expect "and stays out" absent client-4
+end_test

@@ -52,3 +52,4 @@ start server1 steppe-next
 until_text "and its data is whole" '^true$' sh -c \
   "STEPPE_ADDR=http://$net.4:4646 $bin/steppe operator api /v1/operator/autopilot/health | jq '.Healthy and .FailureTolerance == 1'"
 [ "$(cat "$work/begun")" = begun ] && ok "the task ran through all of it" || bad "the task began $(wc -l <"$work/begun") times"
+end_test

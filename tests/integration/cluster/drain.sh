@@ -62,3 +62,4 @@ expect "it has started nothing" test -z "$(ls "$work/client6/alloc")"
 until_text "the node itself goes on" '^ *3 ' sums
 end TERM client6
 for n in 4 5; do end KILL client$n; done
+end_test

@@ -69,3 +69,4 @@ end KILL "server$other"
 until_text "one is gone" '"Healthy": *false' on "$first" sh -c "'$bin/steppe' operator api /v1/operator/autopilot/health 2>&1"
 end TERM "server$first"
 expect_text "then none leaves" 'has not left its cluster.*no quorum' cat "$work/server$first.log"
+end_test

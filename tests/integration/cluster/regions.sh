@@ -66,3 +66,4 @@ expect_text "and only its owner reads" '^600$' stat -c %a server2/server/gossip-
 for _ in 1 2 3; do echo "not gossip" >"/dev/udp/$net.1/4648"; done
 until_text "stray datagrams are counted" '^nomad_serf_refused 3' on 1 steppe operator api '/v1/metrics?format=prometheus'
 expect_text "and said once" '^1$' grep -c 'gossip datagram is refused' server1.log
+end_test

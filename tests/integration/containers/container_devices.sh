@@ -101,3 +101,4 @@ else
 fi
 restart_without cgroup,cgroup2
 check_devices none
+end_test

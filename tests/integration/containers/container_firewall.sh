@@ -78,3 +78,4 @@ steppe job stop -detach first >/dev/null
 web second 8001
 until_text "a stopped container's port is free for the next" '^second$' outside curl -s -m 1 http://$node_ip:8001/
 until_text "which has the node's name server again" '^172\.17\.0\.1$' servers second
+end_test

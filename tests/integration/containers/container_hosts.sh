@@ -129,3 +129,4 @@ iptables-legacy -A FORWARD -j REJECT
 until_text "node status says what iptables-legacy blocks" '^6$' complaints
 follow_advice iptables-legacy
 works_under iptables-legacy
+end_test

@@ -114,3 +114,4 @@ expect_text "nothing of the large layer is left" '^0$' sh -c "ls '$work/small/tm
 sed 's/"batch"/"service"/; s/attempts = 0/attempts = 1/; s/^  group "g" {/&\n    update { min_healthy_time = "1s" }/; s/odd.offline/odd\/cut/; s/"neighbour"/"told"/' \
   "$work/neighbour.hcl" >"$work/told.hcl"
 expect_text "job run shows the pull" 'task "t": Driver: Downloading image' steppe job run "$work/told.hcl"
+end_test

@@ -75,3 +75,4 @@ until_text "no rule" '^0$' sh -c 'nft list table inet steppe | grep -E "(tcp|udp
 for folder in network containers/{tmp,roots,uses}; do until_text "nothing in $folder" '^0$' sh -c "ls -A '$data/$folder' | wc -l"; done
 until_text "no mount" "^$mounts_before\$" grep -c "" /proc/self/mounts
 expect_text "each layer is whole" '^(0|300) ?(300)?$' sh -c "echo \$(for layer in '$data'/containers/layers/*; do ls \$layer/root/files 2>/dev/null | wc -l; done | sort -u)"
+end_test

@@ -118,3 +118,4 @@ for name in plain group old intruder lab private; do steppe job stop -detach $na
 until_text "no link is left" '^0$' sh -c 'ip -o link | grep -c veth[0-9a-fs]'
 until_text "no port" '^0$' sh -c 'nft list table inet steppe | grep -E "(tcp|udp) \. [0-9]+ :" | grep -vc " 53 : "'
 expect "and the CNI plugins have their address back" test -d "$work/leases/lab" -a ! -e "$work/leases/lab/10.98.0.2"
+end_test

@@ -102,3 +102,4 @@ else
   expect "$(wc -l <"$work/seen") lines of ${#rows[@]} jobs differ from Nomad's only as decision 0053 says" \
     diff <(sed -n 's/^    \([<>] \)/\1/p' /src/tools/decisions/0053-*.md) "$work/differences"
 fi
+end_test

@@ -75,3 +75,4 @@ prints "load honours the tag" load '^two$'
 fails "and names one that is missing" absent 'none is docker.io/library/app:three'
 prints "podman's oci-archive" archive '^one$'
 fails "is not read from the host unless the node allows that" outside 'volumes \{ enabled = true \}'
+end_test

@@ -143,3 +143,4 @@ until_text "alloc-exec may debug" '^uid=1234' debug -image busybox:1 "$bare" id
 refused "but not as another user" 'needs the capability alloc-node-exec' debug -user 0 "$bare"
 refused "nor exec" 'needs the capability alloc-node-exec' steppe alloc exec -i=false -user 0 "$bare" /sleep 0
 refused "nor copy" 'needs the capability alloc-node-exec' steppe alloc cp -user 0 "$bare:/note" got
+end_test

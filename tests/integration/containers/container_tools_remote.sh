@@ -35,3 +35,4 @@ expect_text "and sees them" '^ports' inside plain cat /local/server.hcl
 python3 /src/tests/integration/programs/tool_images.py "$storage" two
 expect "redeploy" steppe job redeploy -detach app
 until_text "runs the new image" '^two' inside app cat /version
+end_test

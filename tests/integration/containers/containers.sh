@@ -143,3 +143,4 @@ fails "a host path is never mapped into memory" memory 'is in memory, so the dat
 job socket "$(script true)
   volumes = [\"/var/run/dbus:/var/run/dbus\"]"
 fails "one that cannot persist is refused with the reason" socket 'keeps nothing there across a reboot'
+end_test

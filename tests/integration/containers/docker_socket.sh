@@ -93,3 +93,4 @@ reader daemon /run/docker.sock
 prints "a task starts beside a daemon" daemon '^up$'
 expect "and gets the daemon's socket" test "$(socket_of daemon)" -ef /run/docker.sock
 expect "the agent stops though streams are open" stop_agent
+end_test

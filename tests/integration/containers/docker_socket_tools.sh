@@ -81,3 +81,4 @@ until_text "and learns of a container from the next agent" '^wiki$' visit wiki
 until_text "it drops one that has stopped" '^404' visit blog
 until_text "so does Prometheus" '^\["shop","wiki"\]$' scraped
 no_match "neither was refused a route" refused <(events_of traefik; events_of prometheus)
+end_test

@@ -113,3 +113,4 @@ mv away saved
 expect_text "the next success clears the error" '"Error": ""' schedule run -json
 expect "the schedule is deleted" schedule delete
 expect_text "and is gone" 'no snapshots are scheduled' schedule run
+end_test

@@ -75,3 +75,4 @@ expect "the source is kept" test -s "$(volume_path pg 2)/PG_VERSION"
 steppe job stop -detach db >/dev/null
 until_text "the database stops" '^complete$' job_states db
 expect "its pages have their checksums" "$postgres_bin/pg_checksums" -D "$(volume_path pg 3)"
+end_test

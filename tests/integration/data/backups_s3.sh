@@ -75,3 +75,4 @@ until_text "the secret is back" '^sesame$' steppe var get -item word kept
 of_new_cluster() { snapshots | grep -cvFf old; }
 until_text "the schedule goes on" '^2$' of_new_cluster
 expect "and leaves the old cluster's snapshots alone" diff old <(snapshots | grep -Ff old)
+end_test

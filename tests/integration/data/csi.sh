@@ -193,3 +193,4 @@ if [ -x "${STEPPE_NOMAD:-/cache/nomad}" ]; then
 else
   echo "SKIPPED Nomad's own commands: no program at STEPPE_NOMAD or /cache/nomad"
 fi
+end_test

@@ -55,3 +55,4 @@ agent_pid=$!
 until_text "a new agent runs" '^2$' grep -c 'Steppe agent started' "$work/agent.log"
 touch "$share/data/fail"
 until_text "the task restarts without a server, and writes" '^2$' grep -c start "$share/data/notes"
+end_test

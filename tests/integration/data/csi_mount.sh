@@ -16,3 +16,4 @@ expect "five calls have failed once on the way" test -z "$(find "$work/plugin" -
 calls() { sed -n 's/^node \(.*\)Volume$/\1/p' "$work/plugin/calls" | uniq | paste -sd' '; }
 use='ControllerPublish NodeStage NodePublish NodeUnpublish NodeUnstage ControllerUnpublish'
 expect_text "the plugin was called in the order of the specification" "^Create $use $use Delete\$" calls
+end_test

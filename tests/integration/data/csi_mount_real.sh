@@ -7,3 +7,4 @@ plugin_command='exec /plugin/hostpathplugin --endpoint "$CSI_ENDPOINT" --nodeid 
 plugin_volumes='"/src/build/test/peers:/plugin:ro"'
 
 . /src/tests/integration/lib/csi_mount_checks.sh
+end_test

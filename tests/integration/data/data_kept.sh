@@ -42,3 +42,4 @@ git mv old new && git commit -m two
 site second
 prints "the next checkout replaces its own files and keeps the task's" site '^\.: new uploads uploads: first second$'
 steppe job stop -detach site >/dev/null
+end_test

@@ -157,3 +157,4 @@ until_text "an unused volume is deleted" 'Successfully deleted' steppe volume de
 for name in data outer known one 'shard[0]' 'shard[1]'; do until_text "so is $name" Successfully steppe volume delete -type host "$name"; done
 expect_text "their data is gone" '^mounts $' sh -c "ls '$data/host_volumes' | tr '\n' ' '"
 expect "a registered directory stays" test -d "$work/existing/later"
+end_test

@@ -14,3 +14,4 @@ expect_text "the member" 'fixture +server' steppe cluster member list
 expect_text "the token" 'diskless' steppe cluster token list
 expect_text "the channel" '^Version += 0.0.7' steppe channel status
 expect_text "the schedule" '^Target += /tmp/saved' steppe operator snapshot schedule status
+end_test

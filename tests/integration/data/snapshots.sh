@@ -83,3 +83,4 @@ until_text "both" 'recovered without it' cat "$work/server3.log"
 until_text "they join as new servers" '^3 alive, 3 vote$' sh -c "export STEPPE_ADDR=http://$net.1:4646; echo \$($bin/steppe server members | grep -c alive) alive, \$($bin/steppe operator raft list-peers | grep -c true) vote"
 expect_text "their old state is kept" '^Cluster ' sh -c "$bin/steppe operator snapshot inspect $work/server2/server/left-*.snap"
 expect_text "the job never stopped" "^$alloc\$" running 3 saved
+end_test

@@ -143,3 +143,4 @@ expect_text "a card that is missing after the restart is logged" 'GPU 0000:06:00
 expect "a report is written" steppe machine report "$work/report.txt"
 expect_text "it has the cards and their sensors" 'RTX 3080.*Temperature' tr -d '\n' <"$work/report.txt"
 expect_text "and no token or configuration" '^0$' grep -c -e "$NOMAD_TOKEN" -e "$work" "$work/report.txt"
+end_test

@@ -22,3 +22,4 @@ expect_text "the miner has not been restarted" '^1$' eval 'events_of miner | gre
 task=xmrig inside miner sh -c "$(summary 12.0)"
 until_text "it is when the rate falls" '^2$' eval 'events_of miner | grep -c ^Started'
 expect_text "by the check" '^Restart Signaled: .*check' events_of miner
+end_test

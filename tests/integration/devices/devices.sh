@@ -133,3 +133,4 @@ fails "reserved_only refuses a task without a device block" sneak 'only to tasks
 
 devices_plugin 'device "stick" { type = "usb" }' >"$work/wrong.hcl"
 expect_text "a rule that selects every USB device is refused" 'needs vendor, product, serial, port or node' steppe config validate "$work/agent.hcl" "$work/wrong.hcl"
+end_test

@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
 # The image builder: two builds are equal byte for byte, bad specs are refused with their place, budgets and the scan hold.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 bin=${STEPPE_BIN:-/src/build/release/bin}
 work=$(mktemp -d /tmp/steppe-image-XXXXXX)
-failures=0
-trap 'rm -rf "$work"; exit $((failures > 0))' EXIT
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
+on_exit 'rm -rf "$work"'
 expect() { local name=$1; shift; if "$@" >"$work/out" 2>&1; then ok "$name"; else bad "$name: $*"; head -c 3000 "$work/out"; fi; }
 # refused NAME PATTERN COMMAND...: it fails and says so.
 refused() {
@@ -263,3 +261,4 @@ sed -i 's|target = "one"|target = "two"|; s|0.0.7|0.0.8|' "$work/b.hcl"
 expect "another build" image build "$work/b.hcl" -o "$work/third"
 refused "the difference is named" 'root /etc/link: kind, owner, mode or target changed' image diff "$plain" "$work/third/steppe-0.0.8-amd64.efi"
 grep -q '^version: 0.0.7 -> 0.0.8' "$work/out" && ok "and the version" || bad "and the version"
+end_test

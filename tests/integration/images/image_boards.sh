@@ -28,3 +28,4 @@ boards() {
 }
 boards any arm64 linux-image bcm2837-rpi-{3-b,3-b-plus,zero-2-w}.dtb bcm2711-rpi-{4-b,400}.dtb
 boards pi5 arm64.backports linux-base bcm2712-rpi-5-b.dtb bcm2711-rpi-4-b.dtb
+end_test

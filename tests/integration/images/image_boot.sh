@@ -19,3 +19,4 @@ spec "$work/broken.hcl" '"overlay"'
 guest "$work/broken.log" -machine q35 -kernel "$work/broken/steppe-0.0.7-amd64.vmlinuz" -initrd "$work/broken/steppe-0.0.7-amd64.initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check"
 until_line "without loop and squashfs it cannot, and says so" "$work/broken.log" '^steppe: cannot boot: '
 if grep -aq '^steppe: ready' "$work/broken.log"; then bad "it was ready nevertheless"; fi
+end_test

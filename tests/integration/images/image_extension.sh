@@ -2,12 +2,10 @@
 # Extensions by the builder: two builds are equal, the hash tree is the one that sha256sum finds, the image names what was built, and
 # nothing that was changed afterwards is taken.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 bin=${STEPPE_BIN:-/src/build/release/bin}
 work=$(mktemp -d /tmp/steppe-extension-XXXXXX)
-failures=0
-trap 'rm -rf "$work"; exit $((failures > 0))' EXIT
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
+on_exit 'rm -rf "$work"'
 expect() { local name=$1; shift; if "$@" >"$work/out" 2>&1; then ok "$name"; else bad "$name: $*"; head -c 3000 "$work/out"; fi; }
 refused() {
   local name=$1 pattern=$2; shift 2
@@ -198,3 +196,4 @@ script -qec "'$bin/steppe-image' build '$work/a.hcl' -only-extensions -o '$work/
 grep -q 'extension tools *\[#########################\] 100 %' "$work/out" && ok "a bar on a terminal" || { bad "a bar on a terminal"; od -c "$work/out" | head -n 20; }
 expect "the same build without" image build "$work/a.hcl" -only-extensions -o "$work/shown"
 grep -q '%' "$work/out" && bad "has none" || ok "has none"
+end_test

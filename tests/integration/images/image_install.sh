@@ -148,3 +148,4 @@ console=$work/mutant
 machine "$disk"
 seen "without the last step firmware finds nothing" 1 'No bootable option|[Ff]ailed to (load|start)|Shell>|PXE|Not Found'
 [ "$(said '^steppe: ')" = 0 ] && ok "and nothing starts" || bad "it started nevertheless"
+end_test

@@ -142,3 +142,4 @@ virt-fw-vars -i /usr/share/OVMF/OVMF_VARS_4M.fd -o "$work/with-key" --add-db "$o
 asks_for_the_driver "key in db" signed "${uefi[@]:0:2}" -drive "if=pflash,format=raw,file=$work/with-key"
 finds_no_card "key in db"
 eventually "the agent loads the extension's NVML, which misses the driver" "0000:01:00.0.*NVIDIA's kernel module is not loaded" node_events
+end_test

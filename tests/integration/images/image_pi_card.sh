@@ -30,3 +30,4 @@ python3 "$here/../programs/pi_firmware.py" "$card" bcm2711-rpi-4-b "$work/loaded
 printf '\356' | dd of="$card" bs=1 seek=450 conv=notrunc status=none
 python3 "$here/../programs/pi_firmware.py" "$card" bcm2837-rpi-3-b "$work/loaded" 2>&1 | grep MBR >"$work/out"
 [ -s "$work/out" ] && ok "without FAT in the MBR a Pi 3 does not start" || bad "without FAT in the MBR a Pi 3 does not start"
+end_test

@@ -98,3 +98,4 @@ does "the next key's image starts, and takes the old key out" "$disk" 'loader\.e
 does "nothing of the old key is needed" "$disk" "Steppe agent started"
 put "$disk" "$image"
 refuses "what the old key signed is refused" "$disk"
+end_test

@@ -137,3 +137,4 @@ console=$work/uncounted
 machine "$work/one/steppe-1.0-amd64.raw"
 seen "without tries it panics a fourth time" 4 '\] Kernel panic - not syncing'
 [ "$(said '^steppe: ready$')" = 0 ] && ok "and nothing is ready" || bad "it fell back without tries"
+end_test

@@ -82,3 +82,4 @@ expect_text "which is pinned" '^package root word 1-2 ' cat "$work/a.lock"
 
 publish 1-1
 expect_text "an archive that is behind is refused" "word 1-1, which is older than the lock's 1-2" update -sign "$work/key"
+end_test

@@ -1,17 +1,14 @@
 #!/usr/bin/env bash
 # steppe-image write on real block devices (loop): what it refuses, what it writes, and in which state a failing device is left.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 bin=${STEPPE_BIN:-/src/build/release/bin}
-[ "$(id -u)" = 0 ] || { printf 'SKIPPED image_write: loop devices need root\n'; exit 0; }
+[ "$(id -u)" = 0 ] || skip_test "loop devices need root"
 [ "${1:-}" = inside ] || exec unshare --mount --propagation private "$0" inside
 work=$(mktemp -d /tmp/steppe-write-XXXXXX)
-failures=0
 loops=()
 end() { local one; umount "$work/mnt" 2>/dev/null; for one in "${loops[@]}"; do losetup -d "$one" 2>/dev/null; done; umount "$work/full" 2>/dev/null; rm -rf "$work"; }
-trap 'end; exit $((failures > 0))' EXIT
-trap 'failures=1; exit 1' INT TERM
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
+on_exit 'end'
 expect() { local name=$1; shift; if "$@" >"$work/out" 2>&1; then ok "$name"; else bad "$name: $*"; head -c 3000 "$work/out"; fi; }
 refused() {
   local name=$1 pattern=$2; shift 2
@@ -19,7 +16,7 @@ refused() {
 }
 write() { "$bin/steppe-image" write "$@"; }
 # attach FILE [LOSETUP-WORDS...]: a loop device over it, as $device.
-attach() { device=$(losetup -f --show "${@:2}" "$1") || { printf 'SKIPPED image_write: no loop device can be had here\n'; exit 0; }; loops+=("$device"); }
+attach() { device=$(losetup -f --show "${@:2}" "$1") || skip_test "no loop device can be had here"; loops+=("$device"); }
 no_table() { [ "$(head -c 1048576 "$1" | tr -d '\0' | wc -c)" = 0 ]; }
 
 # A disk image with a partition table and content that does not repeat.
@@ -86,3 +83,4 @@ mkdir "$work/full"; mount -t tmpfs -o size=4m tmpfs "$work/full"; truncate -s $s
 attach "$work/full/device"
 refused "a device that fails" '(Input/output error|No space left).*State: the device holds no whole image and no partition table' write "$work/disk.raw" "$device" -yes $size
 expect "it has no partition table, so that nothing starts from it" no_table "$device"
+end_test

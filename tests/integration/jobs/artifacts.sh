@@ -169,3 +169,4 @@ refused sixty "$http/sixty.gz" 'sixty.gz: the file unpacks to more than 51200 by
 expect "the agent ends on SIGTERM" stop_agent
 printf 'client {\n  artifact {\n    http_max_size = "a lot"\n  }\n}\n' >"$work/agent.hcl"
 expect_text "a limit that is none is said at the start" 'client.artifact.http_max_size: "a lot" is no size: expected a number and a unit, as in 100MB or 1.5GiB' timeout 20 "$bin/steppe" agent -dev -http-port "$port" -config "$work/agent.hcl"
+end_test

@@ -134,3 +134,4 @@ if [ -x "$minio" ]; then
 else
   echo "SKIPPED artifacts from S3: no MinIO at STEPPE_MINIO or /cache/minio"
 fi
+end_test

@@ -77,3 +77,4 @@ rm which.txt
 expect_text "else from beside the job file" '"WHICH": "beside"' steppe job run -output jobs/which.hcl
 run scaled true 'scaling "cpu" { max = 500 }' >/dev/null
 expect_text "a task's scaling policy is listed" '"Task": ?"t".*vertical_cpu|vertical_cpu.*"Task": ?"t"' steppe operator api /v1/scaling/policies
+end_test

@@ -101,3 +101,4 @@ for file in "$data"/*.nomad.hcl; do
   grep -Eq "^(runs|waits) $name\b|/$name\.nomad" "$0" && ok "$name was run" || bad "$name: this script does not run it"
 done
 expect "the agent ends on SIGTERM" stop_agent
+end_test

@@ -45,3 +45,4 @@ prints "a task's own file comes before the host's" own '^own$'
 prints "an exec task's alloc/ is the shared directory" shared '^shared$'
 prints "volumes are mounted below directories of the host, which stay read-only" site '^content content$'
 expect "the host is unchanged" test ! -e /usr/share/new-site
+end_test

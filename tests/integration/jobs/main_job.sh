@@ -105,3 +105,4 @@ expect "the agent ends on SIGTERM" stop_agent
 expect_text "its tasks ended with it" '^0$' pgrep -fc "^steppe-executor: ${alloc:0:8}"
 expect_text "their folders are gone" 'No such file' ls "$data/alloc"
 until_text "their control groups are gone" '^0$' bash -c "find /sys/fs/cgroup -path '*steppe.slice/$alloc*' | wc -l"
+end_test

@@ -172,3 +172,4 @@ HCL
 for part in 'node_pool "a b"' 'network_interface "nope0"' 'reserved_ports "80-"' 'host_volume "a": path "/no/such/folder"'; do
   expect_text "an agent does not start with $part" "$part" timeout 30 "$bin/steppe" agent -http-port $((port + 5)) -server -client -data-dir "$work/wrong" -bind 127.0.0.1 -config "$work/wrong.hcl"
 done
+end_test

@@ -1,11 +1,11 @@
 # Sourced by the integration tests: an agent of their own on a port of their own, and its end.
 set -uo pipefail
+. "$(dirname "${BASH_SOURCE[0]}")/verdict.sh"
 bin=${STEPPE_BIN:-/src/build/release/bin}
 work=$(mktemp -d /tmp/steppe-test-XXXXXX)
 . "$(dirname "${BASH_SOURCE[0]}")/slot.sh"
 agent_pid=
 files_pid=
-failures=0
 export STEPPE_ADDR=http://127.0.0.1:$port
 steppe() { "$bin/steppe" "$@"; }
 
@@ -17,7 +17,7 @@ start_agent() {
     [ -d "/proc/$agent_pid" ] || break
     sleep 0.1
   done
-  echo "the agent did not come up"; cat "$work/agent.log"; failures=1; exit 1
+  echo "the agent did not come up"; cat "$work/agent.log"; exit 1
 }
 start_files() {
   mkdir -p "$work/www"
@@ -47,11 +47,8 @@ finish() {
   if [ "$failures" != 0 ]; then echo "--- agent log"; tail -n ${STEPPE_TEST_LOG_LINES:-60} "$work/agent.log"; fi
   rm -rf "$work" 2>/dev/null
 }
-trap 'finish; exit $((failures > 0))' EXIT
-trap 'failures=1; exit 1' INT TERM
+on_exit 'finish'
 
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
 # expect NAME COMMAND...: the command succeeds.
 expect() { local name=$1; shift; if "$@" >"$work/out" 2>&1; then ok "$name"; else bad "$name: $*"; cat "$work/out"; fi; }
 # expect_text NAME PATTERN COMMAND...: its output matches.

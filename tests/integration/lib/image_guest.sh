@@ -1,15 +1,12 @@
 # Sourced by the tests that start images under QEMU: a small image over the build root's own kernel, and guests on UEFI firmware.
 # shellcheck disable=SC2034 # variables are shared with the script that sources this
 set -uo pipefail
+. "$(dirname "${BASH_SOURCE[0]}")/verdict.sh"
 bin=${STEPPE_BIN:-/src/build/release/bin}
 work=$(mktemp -d /tmp/steppe-boot-XXXXXX)
-failures=0
 guest_pid=
 end_guest() { [ -n "$guest_pid" ] && kill "$guest_pid" 2>/dev/null && wait "$guest_pid" 2>/dev/null; guest_pid=; }
-trap 'end_guest; rm -rf "$work"; exit $((failures > 0))' EXIT
-trap 'failures=1; exit 1' INT TERM
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
+on_exit 'end_guest; rm -rf "$work"'
 
 # spec FILE INITRD-MODULES [MORE-HCL [PROGRAM...]]: init, the agent and more programs, PATH or PATH=SOURCE, with what they link. What the caller has in
 # `version`, `classes` and `agent` takes the place of what stands here.

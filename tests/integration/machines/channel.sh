@@ -48,3 +48,4 @@ offer 1.3
 expect_text "but not an older one" 'older than one seen before' steppe channel import "$folder"
 expect_text "it leaves" 'follows no channel' steppe channel leave
 expect "the web UI follows it" node /src/agent/ui/tests/channel.js "$url" "$work/key.crt"
+end_test

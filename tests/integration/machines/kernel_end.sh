@@ -9,3 +9,4 @@ kernel_runs() {
 expect_text 'a reboot' '^reboots$' kernel_runs /sbin/reboot
 expect_text 'a power-off' '^powers off$' kernel_runs /proc/1/exe poweroff
 expect_text 'nothing by another name' '^ended with 2$' kernel_runs /sbin/halt
+end_test

@@ -3,7 +3,7 @@
 set -uo pipefail
 [ "${1:-}" = inside ] || exec unshare --net --mount --uts "$0" inside
 . "$(dirname "$0")/../lib/agent.sh"
-trap 'kill $(jobs -p) 2>/dev/null; wait 2>/dev/null; [ $failures = 0 ] || cat "$work"/*.log; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit 'kill $(jobs -p) 2>/dev/null; wait 2>/dev/null; [ $failures = 0 ] || cat "$work"/*.log; rm -rf "$work"'
 mount -t tmpfs tmpfs /run; mkdir -p /run/sources/{proc,sys/firmware/qemu_fw_cfg/by_name/opt/steppe/config}
 mount -t tmpfs tmpfs /var/lib; mkdir -p /var/lib/dhcpcd
 echo 'console=ttyS0' >/run/sources/proc/cmdline
@@ -38,3 +38,4 @@ until_text "and another one taken" 'inet 192\.168\.71\.5[1-9]/24' ip addr show e
 expect "the first is gone" test -z "$(ip addr show eth1 | grep '192\.168\.71\.50/')"
 expect_text "the other link has kept its own" 'inet 192\.168\.70\.50/24' ip addr show eth0
 expect "about which nothing was said" test "$(grep -c 'another machine has' "$work/node.log")" = 1
+end_test

@@ -49,3 +49,4 @@ expect_text "too many words" 'This command takes no arguments' steppe machine sl
 expect_text "the list of configuration commands" '^ +apply +replace it' steppe machine config -help
 expect_text "the list of commands" '^ +stage +put a signed image into a slot' steppe machine -help
 [ -d "/proc/$agent_pid" ] && ok "the agent runs on" || bad "the agent runs on"
+end_test

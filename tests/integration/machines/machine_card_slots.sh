@@ -56,3 +56,4 @@ replies "one try is left" '"Version":"2.0","State":"trial","Running":true,"Next"
 replies "it is blessed" 'version 2.0 is good' slots bless
 end_guest
 [ "$(mtype -i "$(at 1)" ::/autoboot.txt | grep -m1 boot_partition)" = boot_partition=3 ] && ok "autoboot.txt names its side" || bad "autoboot.txt names its side"
+end_test

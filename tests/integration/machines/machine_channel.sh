@@ -91,3 +91,4 @@ expect_text "with its extension" '^shares .*mounted' machine extension list
 expect_text "and without the earlier one" '^0$' grep -c "$earlier" <(machine extension list -json)
 expect_text "the cluster is current" '^State += current' steppe channel status
 expect "the web server is stopped" steppe job stop -namespace builder channel
+end_test

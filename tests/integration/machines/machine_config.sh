@@ -6,8 +6,8 @@ set -uo pipefail
 . "$(dirname "$0")/../lib/agent.sh"
 node='' told=
 quit() { [ -z "$node" ] || { kill -TERM "$node" 2>/dev/null; wait "$node" 2>/dev/null; node=; }; }
-trap 'quit; kill $(jobs -p) 2>/dev/null; wait 2>/dev/null; rm -rf "$work"; exit $((failures > 0))' EXIT
-[ "$(id -u)" = 0 ] || { printf 'SKIPPED machine_config: network namespaces need root\n'; exit 0; }
+on_exit 'quit; kill $(jobs -p) 2>/dev/null; wait 2>/dev/null; rm -rf "$work"'
+[ "$(id -u)" = 0 ] || skip_test "network namespaces need root"
 mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs /var/lib 2>/dev/null || true; mkdir -p /var/lib/dhcpcd
 ip link set lo up
 # What the machine has of a network: one end of a pair with an address of its own, and what answers there.
@@ -201,3 +201,4 @@ until_text "and started again" '^[0-9]+$' pgrep -P $node
 kill -TERM $node; wait $node; code=$?; node=
 [ $code = 0 ] && ok "it ends on SIGTERM" || bad "it ends on SIGTERM with $code"
 [ $failures = 0 ] || { tail -n 40 "$work"/*.log "$work/served"; tail -n 40 "$work/told"; }
+end_test

@@ -3,7 +3,7 @@
 set -uo pipefail
 . "$(dirname "$0")/../lib/agent.sh"
 waits=
-trap '[ -z "$waits" ] || kill "$waits" 2>/dev/null; wait 2>/dev/null; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit '[ -z "$waits" ] || kill "$waits" 2>/dev/null; wait 2>/dev/null; rm -rf "$work"'
 mkdir -p "$work/root/state/config" "$work/run/maintenance"
 printf 'version = 1\nidentity {\n  hostname = "rig-7"\n}\nagent {\n  bind_addr = "0.0.0.0"\n}\n' >"$work/steppe.hcl"
 wait_for_one() {
@@ -35,3 +35,4 @@ wait_for_one
 expect_text "scripts give both" 'has its configuration and goes on' told -pin "$pin" -code "$code" "127.0.0.1:$port" "$work/steppe.hcl"
 waits=
 [ $failures = 0 ] || cat "$work/console" "$work/maintenance.log"
+end_test

@@ -7,7 +7,7 @@ registry_port=$((api_port + 1))
 printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: "127.0.0.1:%s"}\n' "$storage" $registry_port >"$work/registry.yml"
 docker-registry serve "$work/registry.yml" >"$work/registry.log" 2>&1 &
 registry_pid=$!
-trap 'end_guest; kill $registry_pid 2>/dev/null; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit 'end_guest; kill $registry_pid 2>/dev/null; rm -rf "$work"'
 
 "$bin/steppe-image" build /src/image/steppe.hcl -var "bin=$bin" -o "$work/image" -disk 1GiB >"$work/image.log" 2>&1 || { bad "the image is built"; cat "$work/image.log"; exit; }
 grep 'MiB,' "$work/image.log"
@@ -110,3 +110,4 @@ seen "the machine starts again" 2 '^steppe: ready'
 eventually "the row is there after the reboot, with the registry gone" '^kept$' sql 'select * from notes'
 kill -KILL "$guest_pid"; wait "$guest_pid" 2>/dev/null; power_on
 eventually "and after a power cut" '^kept$' sql 'select * from notes'
+end_test

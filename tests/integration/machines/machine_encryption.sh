@@ -193,3 +193,4 @@ start refusing none "$medium" "${second[@]}"
 seen "a machine without a TPM is up" 1 '^steppe: ready$' || exit 1
 refuses "it does not install encrypted" 'was not changed: this machine has no TPM 2\.0' install -encrypt /dev/vdb
 check "and the disk is still blank" cmp -n 16M "$disk" /dev/zero
+end_test

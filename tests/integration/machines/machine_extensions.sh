@@ -21,8 +21,9 @@ server {
 }
 HCL
 "$bin/steppe" agent -config "$work/server.hcl" >"$work/server.log" 2>&1 &
+# shellcheck disable=SC2034 # on_exit uses it
 server_pid=$!
-trap 'end_guest; kill $server_pid; wait $server_pid; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit 'end_guest; kill $server_pid; wait $server_pid; rm -rf "$work"'
 cluster() { STEPPE_ADDR=http://127.0.0.1:$((api_port + 1)) "$bin/steppe" "$@"; }
 cat >"$work/steppe.hcl" <<HCL
 version = 1
@@ -70,3 +71,4 @@ pc 1024 -kernel "$gpu.vmlinuz" -initrd "$gpu.initrd" -append "$(sed -n 's/^kerne
 comes_up "a machine without a disk starts"
 eventually "it gets the extensions from the cluster" '^intel-gpu +0\.2\.0 +mounted' steppe machine extension list
 eventually "and loads amdgpu" 'amdgpu: Virtual CRAT table create' steppe machine dmesg -n 5000
+end_test

@@ -160,3 +160,4 @@ for want in '^sysctl kernel.sysrq: "[1-9][0-9]*", not "0"$' '^argument slab_nome
 done
 [ "$(wc -l <"$work/host.err")" = 2 ] && ok "and nothing else" || { bad "and nothing else"; cat "$work/host.err"; }
 cmp -s "$work/table" "$work/host" && bad "its table differs" || ok "its table differs"
+end_test

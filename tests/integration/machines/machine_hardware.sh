@@ -124,3 +124,4 @@ pc 512 -drive "if=none,id=disc,media=cdrom,file=$default.iso" -device ide-cd,dri
 seen "a BIOS starts the disc" $((starts + 1)) 'version 0\.1\.0 runs from no slot'
 pc 512 -drive "if=none,id=disk,format=raw,snapshot=on,file=$default.iso" -device qemu-xhci -device usb-storage,drive=disk,removable=on,bootindex=0
 seen "also from a stick" $((starts + 2)) 'version 0\.1\.0 runs from no slot'
+end_test

@@ -21,7 +21,7 @@ servers=($!)
 )
 python3 -m http.server -b 127.0.0.1 -d "$work/www" $git_port >/dev/null 2>&1 &
 servers+=($!)
-trap 'end_guest; kill "${servers[@]}"; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit 'end_guest; kill "${servers[@]}"; rm -rf "$work"'
 
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=machine -addext subjectAltName=IP:127.0.0.1 \
   -keyout "$work/key.pem" -out "$work/cert.pem" 2>/dev/null
@@ -186,3 +186,4 @@ grep -q hidden "$work/shown.hcl" && ! grep -q 'PRIVATE KEY' "$work/shown.hcl" &&
 answers "what is shown can be applied" 'nothing changes' config apply "$work/shown.hcl"
 eventually "free blocks are trimmed" 'free blocks were trimmed: mib=[1-9]' steppe machine logs -n 1000
 power_off "it powers off"
+end_test

@@ -3,8 +3,8 @@
 set -uo pipefail
 [ "${1:-}" = inside ] || exec unshare --net --mount --uts "$0" inside
 . "$(dirname "$0")/../lib/agent.sh"
-trap 'kill $(jobs -p) 2>/dev/null; wait 2>/dev/null; rm -rf "$work"; exit $((failures > 0))' EXIT
-[ "$(id -u)" = 0 ] || { printf 'SKIPPED machine_node: network namespaces need root\n'; exit 0; }
+on_exit 'kill $(jobs -p) 2>/dev/null; wait 2>/dev/null; rm -rf "$work"'
+[ "$(id -u)" = 0 ] || skip_test "network namespaces need root"
 mount -t tmpfs tmpfs /run; mkdir -p /run/server
 mount -t tmpfs tmpfs /var/lib 2>/dev/null || true; mkdir -p /var/lib/dhcpcd
 
@@ -104,3 +104,4 @@ until_text "and nothing else says where the machine belongs: it waits for a conf
 until_text "the network is served all the same" 'inet 192\.168\.70\.5[0-9]/24' ip addr show eth0
 kill -TERM $node; wait $node
 [ $failures = 0 ] || { cat "$work/node.log" "$work/again.log"; cat /run/server/log*; }
+end_test

@@ -2,7 +2,7 @@
 # (long) The card on QEMU's Raspberry Pi 3, from U-Boot on: the choice of a side, state on SD, and network over USB.
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/pi.sh"
-[[ $missing != *steppe-* ]] || { echo "SKIPPED: run tools/sdk/arm64 build first"; exit 0; }
+[[ $missing != *steppe-* ]] || skip_test "run tools/sdk/arm64 build first"
 . "$here/../lib/pi_board.sh"
 printf 'version = 1\nagent {\n  bind_addr = "0.0.0.0"\n  server {\n    enabled = true\n    bootstrap_expect = 1\n  }\n}\n' >"$work/machine.hcl"
 
@@ -29,3 +29,4 @@ is_ready
 end_guest
 mcopy -o -i "$first" "$work/flipped" ::/autoboot.txt
 loader_chooses "on the card as the machine left it, U-Boot follows autoboot.txt" 3
+end_test

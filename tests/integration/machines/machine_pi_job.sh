@@ -36,7 +36,7 @@ docker-registry serve "$work/registry.yml" >"$work/registry.log" 2>&1 &
 servers=($!)
 "$bin/steppe" agent -config "$work/server.hcl" >"$work/server.log" 2>&1 &
 servers+=($!)
-trap 'end_guest; kill "${servers[@]}"; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit 'end_guest; kill "${servers[@]}"; rm -rf "$work"'
 cluster() { STEPPE_ADDR=http://127.0.0.1:$http_port "$bin/steppe" "$@"; }
 
 cat >"$work/machine.hcl" <<HCL
@@ -85,3 +85,4 @@ job "hello" {
 }
 HCL
 eventually "and a container" '^hello from aarch64' cluster alloc logs -job hello
+end_test

@@ -87,3 +87,4 @@ timeout "${STEPPE_VM_DEADLINE:-420}" tail --pid="$guest_pid" -f /dev/null && ok 
 start
 eventually "the array comes back without one disk" '^mirrored$' on_host 'cat /data/host/mirror/note'
 power_off "it powers off"
+end_test

@@ -2,7 +2,7 @@
 # (long) The first section of docs/machines.md, its commands in its order as they stand there but for devices and addresses: the product on a stick, from
 # there on the machine's own disk, and the next image beside it, which is found good.
 . "$(dirname "$0")/../lib/image_guest.sh"
-[ "$(id -u)" = 0 ] || { printf 'SKIPPED machine_readme: loop devices need root\n'; exit 0; }
+[ "$(id -u)" = 0 ] || skip_test "loop devices need root"
 
 # A checkout of its own, with the spec and the programs.
 mkdir -p "$work/here/image" "$work/here/build/release"
@@ -13,8 +13,8 @@ section=$work/section
 sed -n '/^## Your first machine/,/^## Virtual/p' /src/docs/machines.md >"$section"
 sed -n '/^    version = 1$/,/^$/s/^    //p' "$section" >steppe.hcl
 truncate -s 4G "$work/stick"; truncate -s 4G "$work/disk"
-stick=$(losetup -f --show "$work/stick") || { printf 'SKIPPED machine_readme: no loop device can be had here\n'; exit 0; }
-trap 'end_guest; losetup -d "$stick" 2>/dev/null; rm -rf "$work"; exit $((failures > 0))' EXIT
+stick=$(losetup -f --show "$work/stick") || skip_test "no loop device can be had here"
+on_exit 'end_guest; losetup -d "$stick" 2>/dev/null; rm -rf "$work"'
 cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
 
 # follows [PATTERN]: the next command of the manual ends well and says that.
@@ -57,3 +57,4 @@ follows reboots
 seen "the next image is found good" 1 '^steppe: this image is good$' || exit 1
 answers "and runs" '^Image *= 0\.1\.1' info
 read -r -u 8 line && bad "manual: nothing is known of \"$line\"" || ok "that is all of it"
+end_test

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # (long) (host) The three machines of tools/run get blank disks one after the other; the job and a variable are still there.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 cd "$(dirname "$0")/../../.." || exit 1
 export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/replace-$$
-failures=0
-trap 'tools/run --stop >/dev/null 2>&1; [ "$failures" != 0 ] || rm -rf "$STEPPE_RUN_STATE"; exit $((failures > 0))' EXIT
+on_exit 'tools/run --stop >/dev/null 2>&1; [ "$failures" != 0 ] || rm -rf "$STEPPE_RUN_STATE"'
 steppe() { tools/sdk/sdk run env STEPPE_ADDR="http://127.0.0.1:$STEPPE_HTTP_PORT" "${STEPPE_RUN_TREE:-build/release}/bin/steppe" "$@"; }
 # says NAME PATTERN COMMAND...: its output matches, or the test ends.
 says() {
@@ -33,3 +33,4 @@ says "the variable is still there" '^precious' steppe var get -item word kept
 says "and the job" '^Status += running' steppe job status hello
 says "one machine loses its power" '^== whole again' tools/run --kill node-3
 refused "no second disk is erased then" 'no majority: its disk is not erased' tools/run --replace node-2
+end_test

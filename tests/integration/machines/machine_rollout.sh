@@ -5,20 +5,19 @@
 #
 # With STEPPE_RUN_STATE and STEPPE_HTTP_PORT it takes the machines that run there, and leaves them running.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 repo=$(cd "$(dirname "$0")/../../.." && pwd)
 cd "$repo" || exit 1
-failures=0 prober='' nodes=${STEPPE_ROLLOUT_NODES:-5}
+prober='' nodes=${STEPPE_ROLLOUT_NODES:-5}
 if [ -z "${STEPPE_RUN_STATE:-}" ]; then
   export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/rollout-$$
-  trap '[ -z "$prober" ] || kill "$prober"; tools/run --stop >/dev/null 2>&1; rm -rf "$state"; exit $((failures > 0))' EXIT
+  on_exit '[ -z "$prober" ] || kill "$prober"; tools/run --stop >/dev/null 2>&1; rm -rf "$state"'
 else
-  trap '[ -z "$prober" ] || kill "$prober"; exit $((failures > 0))' EXIT
+  on_exit '[ -z "$prober" ] || kill "$prober"'
 fi
 below=$STEPPE_RUN_STATE state=$repo/$STEPPE_RUN_STATE port=$STEPPE_HTTP_PORT tree=${STEPPE_RUN_TREE:-build/release}
 out=$state/out
 sdk() { tools/sdk/sdk run "$@"; }
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
 die() { bad "$*"; exit 1; }
 say() { printf '== %s\n' "$*"; }
 alive() { local pid; pid=$(cat "$state/$1.pid" 2>/dev/null) && [ -d "/proc/$pid" ]; }
@@ -152,3 +151,4 @@ if ! api /v1/jobs | grep -q '"answering"'; then
 fi
 [ $# -gt 0 ] || set -- doors refusals good panics unhealthy kills
 for part in "$@"; do say "$part"; "$part"; done
+end_test

@@ -1,18 +1,16 @@
 #!/usr/bin/env bash
 # (long) (host) tools/run --nodes 1 as a user types it: the product's image, from its disk under UEFI firmware to the example jobs' lines.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 repo=$(cd "$(dirname "$0")/../../.." && pwd)
 cd "$repo" || exit 1
 work=$(mktemp -d /tmp/steppe-machine-XXXXXX)
-failures=0
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
 says() { local name=$1 pattern=$2; shift 2; "$@" >"$work/out" 2>&1; code=$?; if grep -aEq -- "$pattern" "$work/out"; then ok "$name"; else bad "$name: no \"$pattern\" (exit code $code)"; tail -n 40 "$work/out"; fi; }
 ends() { local name=$1 want=$2; [ "$code" = "$want" ] && ok "$name ends with $want" || { bad "$name ends with $want, not $code"; tail -n 40 "$work/out"; }; }
 
 export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/machine-$$
 state=$repo/$STEPPE_RUN_STATE
-trap 'tools/run --stop >/dev/null 2>&1; rm -rf "$work" "$state"; exit $((failures > 0))' EXIT
+on_exit 'tools/run --stop >/dev/null 2>&1; rm -rf "$work" "$state"'
 
 # What an older image left: it is replaced, and that is said.
 mkdir -p "$state"; echo "another image's digest" >"$state/machine.image"; echo "its disk" >"$state/machine.raw"
@@ -63,3 +61,4 @@ pid=$(cat "$state/machine.pid")
 kill -STOP "$pid"
 says "a machine that does not answer is stopped all the same" 'power is cut' tools/run --stop; ends "that" 0
 [ -d "/proc/$pid" ] && bad "it is gone" || ok "it is gone"
+end_test

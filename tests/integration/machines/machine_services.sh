@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # (long) (host) On the machines of tools/run, a container reaches a service on another machine by name, and resolves it while cut off.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 cd "$(dirname "$0")/../../.." || exit 1
 # With STEPPE_RUN_STATE and STEPPE_HTTP_PORT set, it uses the machines that run there, and leaves them running.
-failures=0
 if [ -z "${STEPPE_RUN_STATE:-}" ]; then
   export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/services-$$
-  trap 'tools/run --stop >/dev/null 2>&1; [ "$failures" != 0 ] || rm -rf "$STEPPE_RUN_STATE"' EXIT
+  on_exit 'tools/run --stop >/dev/null 2>&1; [ "$failures" != 0 ] || rm -rf "$STEPPE_RUN_STATE"'
   tools/run || exit 1
 fi
 steppe() { tools/sdk/sdk run env STEPPE_ADDR="http://127.0.0.1:$STEPPE_HTTP_PORT" build/release/bin/steppe "$@"; }
@@ -35,3 +35,4 @@ says "node-3 is cut off" '^== whole again' tools/run --cut node-3
 says "the servers have given it up" 'node-3 .* down' steppe node status
 says "its container still resolves the name" "^Address: $address\$" on_third resolve
 says "the plug is back" '^== whole' tools/run --heal
+end_test

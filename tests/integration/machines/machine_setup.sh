@@ -51,3 +51,4 @@ done
 node /src/agent/ui/tests/setup.js 10.97.0.1 "$(code 1)" 10.97.0.2 "$(code 2)" web.hcl || { bad "the set-up in a browser"; exit; }
 until_text "the first machine's container answers" 'hello from first' curl -s -m 5 http://10.97.0.1:8080/
 until_text "and the second's" 'hello from second' curl -s -m 5 http://10.97.0.2:8080/
+end_test

@@ -73,8 +73,9 @@ ports { http = $((api_port + 1)), rpc = $((api_port + 2)), serf = $((api_port + 
 server { enabled = true, bootstrap_expect = 1 }
 HCL
 "$bin/steppe" agent -config "$work/server.hcl" >"$work/server.log" 2>&1 &
+# shellcheck disable=SC2034 # on_exit uses it
 server=$!
-trap 'end_guest; kill $server; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit 'end_guest; kill $server; rm -rf "$work"'
 client="server { enabled = false }
 client { servers = [\"10.0.2.2:$((api_port + 2))\"] }"
 document client '' "$client"
@@ -100,3 +101,4 @@ document lost 'network {
 }' "$client"
 answers "a route that loses the servers is applied" 'on trial' config apply -deadline 30s "$work/lost"
 eventually "and reverts, though DHCP works" 'reverted: the machine reached no server' configuration
+end_test

@@ -7,8 +7,9 @@ storage=$(/src/tools/stand_ins/images.py postgres nginx wireguard) && /src/tools
 registry_port=$((api_port + 1))
 printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: "127.0.0.1:%s"}\n' "$storage" $registry_port >"$work/registry.yml"
 docker-registry serve "$work/registry.yml" >"$work/registry.log" 2>&1 &
+# shellcheck disable=SC2034 # on_exit uses it
 registry_pid=$!
-trap 'end_guest; kill $registry_pid ${nfs_pid:-} 2>/dev/null; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit 'end_guest; kill $registry_pid ${nfs_pid:-} 2>/dev/null; rm -rf "$work"'
 
 # The standard image, compressed in less time.
 cp -r /src/image "$work/spec"; printf 'compression {\n  level = 1\n}\n' >>"$work/spec/steppe.hcl"
@@ -196,6 +197,8 @@ NFSV4 { Graceless = true; RecoveryRoot = $work; Only_Numeric_Owners = true; UseG
 EXPORT { Export_Id = 1; Path = $(realpath "$share"); Pseudo = /share; Access_Type = RO; Squash = None; SecType = sys; FSAL { Name = VFS; } }
 CONF
 LD_LIBRARY_PATH=$nfs/usr/lib/x86_64-linux-gnu:$nfs/usr/lib/x86_64-linux-gnu/libnfsidmap:$nfs/usr/lib/ganesha "$nfs/usr/bin/ganesha.nfsd" -F -f "$work/ganesha.conf" -L "$work/ganesha.log" -p "$work/ganesha.pid" &
+# shellcheck disable=SC2034 # on_exit uses it
 nfs_pid=$!
 eventually "and runs once the NFS server is there" '^by NFS' printed sharer
 rm -r "$share"
+end_test

@@ -85,3 +85,4 @@ until_line "a wrong passphrase is named" "$console" 'wifi: the passphrase for "t
 until_line "under WPA3, too" "$console" 'wifi: "the lab" refuses this machine: the passphrase may be wrong' || exit
 until_line "neither its logs nor its report have it" "$console" 'lab: the passphrase is in 0 of [0-9]{3,} lines'
 if grep -aq sesame "$console"; then bad "the console has the passphrase"; else ok "nor has its console"; fi
+end_test

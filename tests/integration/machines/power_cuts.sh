@@ -12,7 +12,7 @@ keep_record() {
   rm -rf "$kept"; mkdir -p "${kept%/*}"; cp -r --sparse=always "$record" "$kept"
   printf 'to repeat: STEPPE_POWER_RECORD=%s STEPPE_SEED=%s STEPPE_POWER_STATES=%s STEPPE_POWER_BOOTS=%s %s\n' "$kept" "$seed" "$states" "$boots" "$0"
 }
-trap 'end_guest; keep_record; rm -rf "$work"; exit $((failures > 0))' EXIT
+on_exit 'end_guest; keep_record; rm -rf "$work"'
 
 # image VERSION: signed, with the probe in the agent's place.
 image() {
@@ -156,3 +156,4 @@ while read -r part cut version; do
 done < <({ sed -n 's/^sample /2 /p' "$work/states2" | head -n $((boots / 2)); sed -n 's/^sample /1 /p' "$work/states1"; } | head -n "$boots")  # going back has fewer states than half of them
 [ -n "$previous" ] && note_end "$previous" "$previous_name"
 [ "$wrong" = 0 ] && [ "$booted" = "$boots" ] && ok "states booted: $booted" || bad "states booted: $booted of $boots, wrong: $wrong"
+end_test

@@ -44,3 +44,4 @@ until_text "guesses are limited" 'too many wrong codes' guess AAAAA-AAAAA
 node /src/agent/ui/tests/setup.js 10.98.0.1 "$(code 1)" 10.98.0.2 "$(code 2)" || bad "the set-up in a browser"
 expect_text "the suggested extension is configured" 'use = \["intel-gpu"\]' cat "$work/1/root/installed"
 expect "the sticks stay blank" test -z "$(find "$work"/?/root -name steppe.hcl)"
+end_test

@@ -67,3 +67,4 @@ until_text "the failure's end is sent" 'resolved. job mailer' posts /hook '.[1].
 until_text "heartbeats arrive" '^true$' posts /alive 'length > 1'
 until_text "the restart completes" '^complete$' restart_status
 expect_text "with each allocation restarted once" '^\[1,1\]$' restart_counts
+end_test

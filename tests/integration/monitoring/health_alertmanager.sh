@@ -66,3 +66,4 @@ expect_text "a server without a client knows no such allocation" 'Unknown alloca
 
 end KILL server3
 until_text "a lost server puts the quorum at risk" 'server-3.*stops if one more fails' steppe health
+end_test

@@ -73,3 +73,4 @@ accounted() { echo $(($(counter dropped_lines :603) + $(wc -l <"$work/got-603"))
 until_text "each line is delivered or counted" '^10240$' accounted
 until_text "syslog over TLS gets batch after batch" '^[0-9]{4}' grep -c 'job="flood"' "$work/got-6514"
 expect_text "without an error" '^0$' counter send_errors tls
+end_test

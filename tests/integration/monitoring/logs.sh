@@ -72,3 +72,4 @@ for command in search failures; do
   expect_text "log $command needs read-logs" 'Permission denied' as "$reader" log $command
   expect_text "in each namespace" '^No (lines|failed)' as "$reader" log $command -namespace '*'
 done
+end_test

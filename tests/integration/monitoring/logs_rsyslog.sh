@@ -50,3 +50,4 @@ end KILL client2
 start client2
 start_rsyslog
 until_text "nor does rsyslog's, with the agent killed meanwhile" '^same$' numbers_to 40000
+end_test

@@ -95,3 +95,4 @@ done 8< <(jq -r '.panels[].targets[]?.expr | gsub("\\$__rate_interval"; "1m") | 
 expect_text "all rules evaluate" "^$(grep -c -- '- alert:' "$shipped/alerts.yml")$" prometheus rules '' '[.data.groups[].rules[] | select(.health == "ok")] | length'
 echo 96000 >"$work/bus/pci/devices/0000:06:00.0/hwmon/hwmon3/temp1_input"
 until_text "a hot GPU raises its alert" 'SteppeGpuHot' prometheus alerts
+end_test

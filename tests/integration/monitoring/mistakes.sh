@@ -86,3 +86,4 @@ node /src/agent/ui/tests/mistakes.js "$work/mistakes.tsv" "$@" || bad "the jobs'
 
 steppe var put shop/bd password=x >/dev/null
 until_text "a condition ends with its cause" '^Nothing needs attention' steppe health -job variable
+end_test

@@ -115,3 +115,4 @@ until_text "waits: the one there is" '^host-2:running:run$' allocs waits
 until_text "returns: the first one stays" '^host-2:running:run host-3:complete:stop$' allocs returns
 until_text "moves: the second one stays" '^host-2:complete:stop host-3:running:run$' allocs moves
 for job in waits:2 returns:2 moves:3 ends:3; do until_text "one task of ${job%:*}" "^host-${job#*:}\$" tasks "${job%:*}"; done
+end_test

@@ -3,9 +3,9 @@
 . "$(dirname "$0")/../lib/agent.sh"
 small=$work/small
 mkdir "$small"
-mount -t tmpfs -o size=64m tmpfs "$small" || { echo "cannot mount a tmpfs here"; failures=1; exit 1; }
+mount -t tmpfs -o size=64m tmpfs "$small" || { echo "cannot mount a tmpfs here"; exit 1; }
 pid=
-trap 'finish; [ -n "$pid" ] && kill -KILL "$pid" 2>/dev/null; umount -l "$small" 2>/dev/null; rm -rf "$work" 2>/dev/null; exit $((failures > 0))' EXIT
+on_exit 'finish; [ -n "$pid" ] && kill -KILL "$pid" 2>/dev/null; umount -l "$small" 2>/dev/null; rm -rf "$work" 2>/dev/null'
 cat >"$work/agent.hcl" <<'HCL'
 plugin "raw_exec" {
   config {
@@ -146,3 +146,4 @@ expect "the periodic job is stopped" steppe job stop -purge -detach ticks
 expect "the job is stopped" steppe job stop -purge -detach steady
 until_text "its process is gone" gone sh -c "[ -d /proc/$pid ] || echo gone"
 expect "the agent ends on SIGTERM" stop_agent
+end_test

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/../lib/agent.sh"
 allocs_dir=$work/data/alloc
 mkdir -p "$allocs_dir"
-mount -t tmpfs -o size=96m,nr_inodes=4096 tmpfs "$allocs_dir" || { echo "cannot mount a tmpfs here"; failures=1; exit 1; }
+mount -t tmpfs -o size=96m,nr_inodes=4096 tmpfs "$allocs_dir" || { echo "cannot mount a tmpfs here"; exit 1; }
 at_end() { umount -l "$allocs_dir" 2>/dev/null; umount -l "$work/data/client" 2>/dev/null; pkill -KILL -f "^/bin/sh -c i=0; while .*$work" 2>/dev/null; true; }
 cat >"$work/agent.hcl" <<'HCL'
 plugin "raw_exec" {
@@ -200,3 +200,4 @@ expect "it is stopped" steppe job stop -purge -detach after
 expect "the first too" steppe job stop -detach before
 until_text "it ends" '^complete$' states before
 expect "the agent ends on SIGTERM" stop_agent
+end_test

@@ -122,3 +122,4 @@ start_agent "${config[@]}"
 until_text "what the old node ran is ended" 'ended a task that an earlier agent left' cat "$work/agent.log"
 until_text "nothing is left in the run directory" '^yes: 0$' at_most 0 leftover_runs
 expect "the agent ends on SIGTERM" stop_agent
+end_test

@@ -87,3 +87,4 @@ kill -CONT "$share_pid"
 umount -l "$data/alloc"
 job later "$(script 'echo later')"
 prints "until the disk answers again" later '^later$'
+end_test

@@ -165,3 +165,4 @@ echo "$(wc -l <"$work/probes") requests"
 check_forwarding
 stop_stack
 until_text "no DNS process outlives a node without tasks" '^0$' dns_count
+end_test

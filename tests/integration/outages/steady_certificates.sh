@@ -50,3 +50,4 @@ undisturbed "agents miss a rotation and their expiry" 100
 
 echo "$(wc -l <"$work/probes") requests, $(grep -c 'certificate renewed' "$work/agent.log") renewals"
 stop_stack
+end_test

@@ -201,3 +201,4 @@ if grep -q '^[^|/]*$' /proc/sys/kernel/core_pattern && ulimit -c unlimited; then
   expect_text "unless cores are asked for, which hold secrets" . grep -rlaFf ../marked .
   cd .. && rm -r cores
 fi
+end_test

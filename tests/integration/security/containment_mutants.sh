@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
 # (long) The main job's test fails, at the right check, when seccomp, namespaces or the change of root are taken out.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 bin=${STEPPE_BIN:-/src/build/release/bin}
 work=$(mktemp -d /tmp/steppe-mutants-XXXXXX)
-trap 'rm -rf "$work"' EXIT
-failures=0
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
+on_exit 'rm -rf "$work"'
 # mutant PART CHECK: main_job.sh with the program that lacks PART fails at CHECK.
 mutant() {
   local part=$1 check=$2 home=$work/$1
@@ -23,4 +21,4 @@ mutant() {
 mutant seccomp "it cannot gain privileges, and system calls are filtered"
 mutant namespaces "the task is in a pid namespace of its own"
 mutant pivot "its root is not the host's"
-exit $((failures > 0))
+end_test

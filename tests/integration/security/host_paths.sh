@@ -4,7 +4,7 @@
 . "$(dirname "$0")/../lib/container.sh"
 mkdir "$work/disk"
 mke2fs -q -t ext4 -m 0 "$work/disk.img" 200M >/dev/null
-mount -o loop "$work/disk.img" "$work/disk" || { echo "SKIPPED: no loop device"; exit 0; }
+mount -o loop "$work/disk.img" "$work/disk" || skip_test "no loop device"
 data=$work/disk/data
 host=$work/disk/host
 configure "allow_privileged = true
@@ -65,3 +65,4 @@ kill_agent
 "$bin/steppe" agent -http-port "$port" -server -acl-enabled -data-dir "$work/guarded" -bind 0.0.0.0 -config "$work/agent.hcl" >>"$work/agent.log" 2>&1 &
 agent_pid=$!
 until_text "and so does 0.0.0.0 with ACLs" '^200$' status_from 2001:db8::2
+end_test

@@ -88,3 +88,4 @@ stop_agent; sed -i 's/  http  .*//' agent.hcl
 STEPPE_ADDR=http://127.0.0.1:$port start_agent -config agent.hcl
 expect_text "and so is HTTPS where nobody speaks it" 'in place of https' "$bin/steppe" node status
 expect_text "a file that is missing is named" 'nowhere.pem' "$bin/steppe" node status -ca-cert nowhere.pem
+end_test

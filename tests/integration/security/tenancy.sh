@@ -162,3 +162,4 @@ expect_text "a purge is answered without a body" '^ 204$' code -X DELETE "$STEPP
 expect_text "a variable in a misspelt namespace is warned of" 'There is no namespace "shpo"' steppe var put -namespace shpo a k=v
 expect_text "and so is a lock" 'There is no namespace "shpo"' steppe var lock -namespace shpo l true
 expect_text "a path that is none comes with its rule" '^Hint: .* up to 128 ' steppe var put a.b k=v
+end_test

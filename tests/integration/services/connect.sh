@@ -156,3 +156,4 @@ dashboard() { steppe alloc logs -task dashboard "$(allocs_of countdash | jq -r '
 until_text "the example of job init runs" '^42$' dashboard
 steppe job stop -detach countdash >/dev/null
 until_text "and stops" '^complete complete$' status_of countdash
+end_test

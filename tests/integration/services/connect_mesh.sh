@@ -66,3 +66,4 @@ jq -r .CertPEM "$work/leaf.json" >"$work/leaf.pem"
 get "$authority/roots" | jq -r '.Roots[] | select(.Active) | .RootCert' >"$work/active.pem"
 expect "its certificate is of the new root" openssl verify -CAfile "$work/active.pem" "$work/leaf.pem"
 expect "and has a chain to the former" openssl verify -CAfile "$work/former.pem" -untrusted "$work/leaf.pem" "$work/leaf.pem"
+end_test

@@ -21,3 +21,4 @@ until_text "Traefik reaches it with its own certificate" '^hello through Connect
 steppe intention create -deny traefik hidden >/dev/null
 until_text "an intention keeps Traefik out" '^50[02]$' status_code http://127.0.0.1:8081/ok
 until_text "and the allocation says so" 'intentions do not allow "traefik"' events_of hidden
+end_test

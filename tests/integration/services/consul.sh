@@ -17,3 +17,4 @@ web changed 'tags = ["new"]'
 until_text "a change that Consul has refused with 500 is repeated" '"new"' instances changed
 expect_text "it was refused" '^404$' status_code "$consul_api/v1/kv/fake/refuse-next-change"
 no_match "the fake has understood every request" '^not implemented' "$work/consul.log"
+end_test

@@ -75,3 +75,4 @@ rm "$work/www/ok"
 until_text "the new agent runs the check, whose failure frees the lock" '^true 200' put "kv/leader?acquire=$second" second
 expect_text "the first session is gone" "^\[\"$second\"\]\$" show session/node/node 'map(.ID)'
 expect_text "and acquires nothing" 'invalid session.* 500' put "kv/other?acquire=$first"
+end_test

@@ -67,3 +67,4 @@ expect_text "the state is a key" '"value": ?"stored"' consul kv get tofu/state
 kill_agent
 start_node
 expect_text "which outlives the agent, and is unlocked" 'No changes' in_tofu plan -lock-timeout=60s
+end_test

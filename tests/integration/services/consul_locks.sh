@@ -56,3 +56,4 @@ end TERM client4
 start client4
 until_text "the first session has outlived the leaders and its agent" "\"ID\":\"$keeper\"" api "session/renew/$keeper" -X PUT
 until_text "and holds its lock" "\"Session\":\"$keeper\"" api kv/kept
+end_test

@@ -62,3 +62,4 @@ until_text "the leader is killed, and the replica takes its lock" "^pg$second\$"
 until_text "it is the only primary" "^543$second\$" ports_of primary
 until_text "takes writes" '^INSERT' sql $second "insert into notes values ('after')"
 expect_text "and has both rows" '^2$' sql $second 'select count(*) from notes'
+end_test

@@ -7,3 +7,4 @@ if grep -Eq '^Consul v(0\.|1\.[0-7]\.)' <<<"$(consul version)"; then
   exit 0
 fi
 . /src/tests/integration/lib/consul_checks.sh
+end_test

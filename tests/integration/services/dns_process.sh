@@ -75,3 +75,4 @@ until_text "and lists it again" "^$node_ip\$" dig +short shop.service.consul
 kill_agent
 find "$data" -name dns.sock -delete
 until_text "the process ends with its socket's file" '^0$' dns_count
+end_test

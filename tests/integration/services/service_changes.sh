@@ -59,3 +59,4 @@ exits "a watch of a missing key waits" 28 curl -s -m 1 "$consul_api/v1/kv/none?i
 until_text "and ends with its connection" '^0$' open_watches
 for name in pages member; do steppe job stop -detach -no-shutdown-delay $name >/dev/null; done
 for name in pages member; do until_text "$name stops" '^complete$' status_of $name; done
+end_test

@@ -162,3 +162,4 @@ until_text "a job that reserves port 8500 gets it" '^mine$' get "$consul_api/"
 expect_text "the catalogue stays the built-in one" '^Service Catalog += built-in' steppe node status -self
 steppe job stop -detach own-consul >/dev/null
 until_text "and takes the port back" '^1$' healthy_instances shop
+end_test

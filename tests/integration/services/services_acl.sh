@@ -82,3 +82,4 @@ printf 'service_catalog {\n  dns_port = 0\n  http_port = 5000\n}\n' >>"$work/age
 start_node
 until_text "a taken port is a warning" 'a port of the service catalogue is taken.*5000' cat "$work/agent.log"
 refused "a listener is turned off" 'connection refused' dig shop.service.consul
+end_test

@@ -30,3 +30,4 @@ until_text "the client finds another cluster" 'They keep running' cat "$work/age
 sleep 8  # the longest pause between two tries of a template
 expect_text "the name still resolves" "^$node_ip\$" dig +short shop.service.consul
 expect_text "and the template is as it was" '^1 kept' cat "$out"
+end_test

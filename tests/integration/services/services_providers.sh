@@ -192,3 +192,4 @@ for n in 1 2 3 4; do
   started+=($!)
 done
 STEPPE_ADDR=http://127.0.1.1:4646 until_text "three servers and a client find each other through Consul" ' a4 .* ready' steppe node status
+end_test

@@ -16,3 +16,4 @@ end_requests
 expect_text "both good versions have answered" '^2$' sh -c "sort -u $work/requests | wc -l"
 expect_text "the job is the second again" '^shop 2' get http://127.0.0.1:8080/
 expect_text "an event names the check" 'Alloc Unhealthy: check .* is critical: HTTP GET .*/missing: 404' events_of shop
+end_test

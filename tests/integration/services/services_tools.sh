@@ -68,3 +68,4 @@ for query in same.service.consul 'same.service.consul AAAA' 'same.service.consul
   # shellcheck disable=SC2086 # a name and a type
   expect "dig $query gets Consul's records" diff <(records $query) <(dns_port=18600 records $query)
 done
+end_test

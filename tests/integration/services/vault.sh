@@ -6,3 +6,4 @@ started+=($!)
 
 . /src/tests/integration/lib/vault_checks.sh
 no_match "the fake has understood every request" . "$work/vault.log"
+end_test

@@ -10,3 +10,4 @@ PYTHONPATH=/src/tests/integration python3 -c 'from fake_server import serve; ser
 started+=($!)
 
 . /src/tests/integration/lib/vault_checks.sh
+end_test

@@ -21,3 +21,4 @@ stop_agent
 cp "$work/vault.pem" "$work/authorities/more/"
 start_agent -dev -config "$work/agent.hcl"
 until_text "Vault's own does" '^vault.version += [0-9]' steppe node status -self -verbose
+end_test

@@ -4,13 +4,11 @@
 # Debian 12 and 11 are fetched. Others are taken from STEPPE_DISTRIBUTIONS, a folder with a root file system each, unpacked (NAME/) or as
 # its makers publish it (NAME.tar.gz, .tar.xz): Ubuntu's "base", Alpine's "minirootfs", Rocky's "Container-Minimal".
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 repo=$(cd "$(dirname "$0")/../../.." && pwd)
 cd "$repo" || exit 1
 work=$(mktemp -d /tmp/steppe-distributions-XXXXXX)
-trap 'rm -rf "$work"; exit $((failures > 0))' EXIT
-failures=0
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
+on_exit 'rm -rf "$work"'
 roots=$repo/build/test/roots
 version=$(sed -n 's/^project(steppe VERSION \([0-9.]*\).*/\1/p' CMakeLists.txt)
 archive=$repo/build/steppe_${version}_linux_amd64.tar.gz package=$repo/build/steppe_${version}_amd64.deb
@@ -202,3 +200,4 @@ said "an exec job" '^exec as process [0-9]+ on Debian GNU/Linux 12'
 said "it stops in order" '^stopped: success'
 if grep -q 'without limits' "$work/said"; then bad "$name: tasks have their limits"; wrong=1; else ok "$name: tasks have their limits"; fi
 [ $wrong = 0 ] || { tail "$work/log"; cat "$work/said"; }
+end_test

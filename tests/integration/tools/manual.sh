@@ -44,3 +44,4 @@ done 8<"$work/commands"
 while read -r -u 8 line; do
   expect_text "$line" 'State file written to backup.snap|Snapshot Restored' as_written "$line"
 done 8< <(commands_of /src/docs/disaster-recovery.md | grep -E 'snapshot (save|restore) backup.snap$')
+end_test

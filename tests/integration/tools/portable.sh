@@ -102,3 +102,4 @@ expect_text "and for OpenSSL's configuration" 'openssl.cnf' cat "$work/shared"
 looks_at "$portable" >"$work/own"
 expect_text "this one speaks TLS, too" 'TLS' cat "$work/own"
 expect_text "and asks for neither" '^0$' sh -c "grep -cE 'libnss_|openssl.cnf' '$work/own'"
+end_test

@@ -1,19 +1,17 @@
 #!/usr/bin/env bash
 # (long) (host) tools/run --host as a user types it: start, again, status, stop; the package; every command that the documents name.
 set -uo pipefail
+. "$(dirname "$0")/../lib/verdict.sh"
 repo=$(cd "$(dirname "$0")/../../.." && pwd)
 cd "$repo" || exit 1
 work=$(mktemp -d /tmp/steppe-tools-XXXXXX)
-failures=0
-ok() { printf 'ok      %s\n' "$1"; }
-bad() { printf 'FAILED  %s\n' "$1"; failures=$((failures + 1)); }
 says() { local name=$1 pattern=$2; shift 2; "$@" >"$work/out" 2>&1; code=$?; if grep -Eq -- "$pattern" "$work/out"; then ok "$name"; else bad "$name: no \"$pattern\" (exit code $code)"; tail -n 40 "$work/out"; fi; }
 ends() { local name=$1 want=$2; [ "$code" = "$want" ] && ok "$name ends with $want" || { bad "$name ends with $want, not $code"; tail -n 40 "$work/out"; }; }
 
 # A node of its own, beside one that a user of this checkout may have: port, folder.
 export STEPPE_HTTP_PORT=$((21000 + RANDOM % 8000)) STEPPE_RUN_STATE=build/test/run-$$
 state=$repo/$STEPPE_RUN_STATE
-trap 'tools/run --stop >/dev/null 2>&1; rm -rf "$work" "$state"; exit $((failures > 0))' EXIT
+on_exit 'tools/run --stop >/dev/null 2>&1; rm -rf "$work" "$state"'
 
 says "a word that it does not know gets the usage" 'tools/run --status' tools/run --wrong; ends "that" 2
 says "help is no error" 'tools/run --stop' tools/run --help; ends "that" 0
@@ -153,3 +151,4 @@ while read -r line; do
     *) bad "documents: nothing runs \"$line\"" ;;
   esac
 done <"$work/commands"
+end_test

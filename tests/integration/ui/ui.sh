@@ -17,3 +17,4 @@ DISPLAY=:9 PATH=$work/path:$PATH steppe ui -authenticate >/dev/null
 until_text "steppe ui opens a browser, with a one-time token" "^$STEPPE_ADDR\?ott=[0-9a-f-]{36}$" cat "$work/opened"
 
 SIGN_IN_URL=$(cat "$work/opened") PROVIDER=http://127.0.0.1:$port node /src/agent/ui/tests/journey.js || bad "the journey"
+end_test

@@ -6,3 +6,4 @@
 
 start_observed_cluster
 RECEIVER=$receiver node /src/agent/ui/tests/pages.js "$@" || bad "the pages"
+end_test
