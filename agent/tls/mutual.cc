@@ -10,7 +10,6 @@
 #include <optional>
 
 #include "agent/tls/certificate.h"
-#include "agent/tls/established_link.h"
 #include "agent/tls/record_layer.h"
 #include "agent/tls/vouched_time.h"
 #include "init/base/assert.h"
@@ -46,43 +45,51 @@ struct Verdict {
   bool only_dates() const { return fault == X509_V_OK && dates != X509_V_OK; }
 };
 
-// OpenSSL's part of a connection. It is freed once the handshake is over.
-class MutualHandshake {
+class SecureLink final : public Link {
  public:
-  MutualHandshake(std::unique_ptr<io::Stream> below, const Clock& clock, bool has_authority, bool takes_strangers)
+  SecureLink(std::unique_ptr<io::Stream> below, const Clock& clock, bool has_authority, bool takes_strangers)
       : records_(std::move(below)), clock_(clock), has_authority_(has_authority), takes_strangers_(takes_strangers) {}
 
   Result<> start(SSL_CTX* context) { return records_.start(context, this); }
-  io::Task<Result<std::unique_ptr<Link>>> shake_hands(bool dialled, io::Deadline deadline);
+  io::Task<Result<>> shake_hands(bool dialled, io::Deadline deadline);
 
-  static void note_secret(const SSL* ssl, const char* line) {
-    static_cast<MutualHandshake*>(SSL_get_app_data(ssl))->secrets_.note(line);
+  io::Task<Result<size_t>> read(ByteSpan into, io::Deadline deadline) override {
+    return records_.read(into, std::move(deadline));
   }
+  io::Task<Result<>> write(ByteView bytes, io::Deadline deadline) override {
+    renew_worn_key(bytes.size());
+    return records_.write(bytes, std::move(deadline));
+  }
+  Result<> shutdown_write() override { return records_.below().shutdown_write(); }
+  io::Address peer() const override { return records_.below().peer(); }
+  const PeerCertificate& peer_certificate() const override { return certificate_; }
+  Result<std::string> export_key(std::string_view label, size_t bytes) const override;
+
   static int verify(X509_STORE_CTX* store, void*);
 
  private:
   static int note_fault(int fine, X509_STORE_CTX* store);
 
-  io::Task<Result<>> greet(EstablishedLink& link, bool dialled, io::Deadline deadline) const;
-  Result<std::unique_ptr<EstablishedLink>> hand_over(bool dialled);
-  Error refusal(int reason, const std::string& text) const;  // why the handshake failed
+  io::Task<Result<>> greet(bool dialled, io::Deadline deadline);
+  Error refusal();  // why the handshake failed
   Result<> look_at_peer();
+  void renew_worn_key(size_t bytes);
 
   RecordLayer records_;
   const Clock& clock_;
   const bool has_authority_;
   const bool takes_strangers_;
   Verdict verdict_;
-  TrafficSecrets secrets_;
   PeerCertificate certificate_;
+  uint64_t records_under_key_ = 0;
 };
 
 // ---- OpenSSL's side ----
 
-int MutualHandshake::note_fault(int fine, X509_STORE_CTX* store) {
+int SecureLink::note_fault(int fine, X509_STORE_CTX* store) {
   if (fine == 1) return 1;
   const auto* ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
-  auto& self = *static_cast<MutualHandshake*>(SSL_get_app_data(ssl));
+  auto& self = *static_cast<SecureLink*>(SSL_get_app_data(ssl));
   Verdict& verdict = self.verdict_;
   const int code = X509_STORE_CTX_get_error(store);
   const bool dates = code == X509_V_ERR_CERT_HAS_EXPIRED || code == X509_V_ERR_CERT_NOT_YET_VALID;
@@ -107,9 +114,9 @@ int MutualHandshake::note_fault(int fine, X509_STORE_CTX* store) {
 }
 
 // In place of OpenSSL's own verdict: our clock, and no authority means that nobody is asked.
-int MutualHandshake::verify(X509_STORE_CTX* store, void*) {
+int SecureLink::verify(X509_STORE_CTX* store, void*) {
   const auto* ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
-  auto& self = *static_cast<MutualHandshake*>(SSL_get_app_data(ssl));
+  auto& self = *static_cast<SecureLink*>(SSL_get_app_data(ssl));
   if (!self.has_authority_) {
     self.verdict_ = {.fault = X509_V_ERR_CERT_UNTRUSTED, .text = "there is no authority here that could vouch for it"};
     X509_STORE_CTX_set_error(store, X509_V_OK);
@@ -136,9 +143,19 @@ int MutualHandshake::verify(X509_STORE_CTX* store, void*) {
   return self.takes_strangers_ ? 1 : 0;
 }
 
+// AES-GCM is good for about 2^24.5 records (RFC 8446, 5.5), and OpenSSL replaces a key only when it is asked to.
+void SecureLink::renew_worn_key(size_t bytes) {
+  constexpr uint64_t kMaxRecordsPerKey = 1 << 24;
+  records_under_key_ += bytes / SSL3_RT_MAX_PLAIN_LENGTH + 1;
+  if (records_under_key_ < kMaxRecordsPerKey) return;
+  if (SSL_key_update(records_.ssl(), SSL_KEY_UPDATE_NOT_REQUESTED) == 1) records_under_key_ = 0;
+}
+
 // ---- The handshake ----
 
-Error MutualHandshake::refusal(int reason, const std::string& text) const {
+Error SecureLink::refusal() {
+  const int reason = ERR_GET_REASON(ERR_peek_last_error());
+  const std::string text = openssl_text();
   if (!takes_strangers_ && has_authority_ && !verdict_.text.empty()) {
     return Error(verdict_.only_dates() ? Code::kUnavailable : Code::kDenied, "refused: " + verdict_.text);
   }
@@ -158,7 +175,7 @@ Error MutualHandshake::refusal(int reason, const std::string& text) const {
   }
 }
 
-io::Task<Result<std::unique_ptr<Link>>> MutualHandshake::shake_hands(bool dialled, io::Deadline deadline) {
+io::Task<Result<>> SecureLink::shake_hands(bool dialled, io::Deadline deadline) {
   constexpr size_t kFlight = 4 << 10;
   if (dialled) {
     SSL_set_connect_state(records_.ssl());
@@ -170,8 +187,7 @@ io::Task<Result<std::unique_ptr<Link>>> MutualHandshake::shake_hands(bool dialle
     const int code = SSL_do_handshake(records_.ssl());
     if (code == 1) break;
     if (SSL_get_error(records_.ssl(), code) != SSL_ERROR_WANT_READ) {
-      const int reason = ERR_GET_REASON(ERR_peek_last_error());
-      Error why = refusal(reason, openssl_text());
+      Error why = refusal();
       static_cast<void>(co_await records_.flush(deadline));  // the peer is told, if it listens
       co_return why;
     }
@@ -180,41 +196,28 @@ io::Task<Result<std::unique_ptr<Link>>> MutualHandshake::shake_hands(bool dialle
     if (!more) co_return Error(Code::kIo, "the peer cut the connection");
   }
   STEPPE_CO_TRY_VOID(look_at_peer());
-
-  // Records are counted from 0 after this, so OpenSSL must have used no traffic key. The dialling end's last flight is
-  // under the handshake's keys.
-  if (dialled) STEPPE_CO_TRY_VOID(co_await records_.flush(deadline));
-  if (!records_.flushed() || SSL_has_pending(records_.ssl()) == 1 || !secrets_.complete())
-    co_return Error(Code::kUnsupported, "OpenSSL did not hand the connection over after the handshake");
-
-  STEPPE_CO_TRY(std::unique_ptr<EstablishedLink> link, hand_over(dialled));
-  STEPPE_CO_TRY_VOID(co_await greet(*link, dialled, std::move(deadline)));
-  co_return std::unique_ptr<Link>(std::move(link));
+  co_return co_await greet(dialled, std::move(deadline));
 }
 
-Result<std::unique_ptr<EstablishedLink>> MutualHandshake::hand_over(bool dialled) {
-  const uint16_t number = SSL_CIPHER_get_protocol_id(SSL_get_current_cipher(records_.ssl()));
-  STEPPE_TRY(const CipherSuite* suite, find_cipher_suite(number));
-  EstablishedLink::Agreed agreed{.suite = *suite,
-                                 .sending = dialled ? secrets_.client : secrets_.server,
-                                 .receiving = dialled ? secrets_.server : secrets_.client,
-                                 .exporter = secrets_.exporter,
-                                 .certificate = certificate_};
-  return std::make_unique<EstablishedLink>(records_.release(), std::move(agreed), records_.unread());
-}
-
-io::Task<Result<>> MutualHandshake::greet(EstablishedLink& link, bool dialled, io::Deadline deadline) const {
+io::Task<Result<>> SecureLink::greet(bool dialled, io::Deadline deadline) {
   std::array<std::byte, 1> word{kWelcome};
-  if (!dialled) co_return co_await link.write(word, std::move(deadline));
-
-  const Result<> read = co_await io::read_exactly(link, word, std::move(deadline));
-  if (!read.ok() && link.alert()) co_return refusal(SSL_AD_REASON_OFFSET + *link.alert(), read.error().message());
-  if (!read.ok()) co_return read;
+  if (!dialled) co_return co_await write(word, std::move(deadline));
+  STEPPE_CO_TRY_VOID(co_await records_.flush(deadline));
+  while (true) {
+    size_t count = 0;
+    ERR_clear_error();
+    const int code = SSL_read_ex(records_.ssl(), word.data(), word.size(), &count);
+    if (code == 1) break;
+    if (SSL_get_error(records_.ssl(), code) != SSL_ERROR_WANT_READ) co_return refusal();
+    constexpr size_t kFew = 1 << 10;
+    STEPPE_CO_TRY(const bool more, co_await records_.fill(kFew, deadline));
+    if (!more) co_return Error(Code::kIo, "the peer cut the connection");
+  }
   if (word[0] != kWelcome) co_return Error(Code::kInvalid, "not one of our agents: an unknown greeting");
   co_return Result<>();
 }
 
-Result<> MutualHandshake::look_at_peer() {
+Result<> SecureLink::look_at_peer() {
   const unsigned char* protocol = nullptr;
   unsigned size = 0;
   SSL_get0_alpn_selected(records_.ssl(), &protocol, &size);
@@ -228,6 +231,15 @@ Result<> MutualHandshake::look_at_peer() {
   certificate_.trusted = verdict_.fault == X509_V_OK && verdict_.dates == X509_V_OK;
   certificate_.fault = verdict_.text;
   return {};
+}
+
+Result<std::string> SecureLink::export_key(std::string_view label, size_t bytes) const {
+  std::string out(bytes, '\0');
+  auto* into = reinterpret_cast<unsigned char*>(out.data());
+  if (SSL_export_keying_material(records_.ssl(), into, bytes, label.data(), label.size(), nullptr, 0, 0) != 1) {
+    return openssl_error(Code::kInvalid, std::format("export a key for \"{}\"", label));
+  }
+  return out;
 }
 
 // ---- What is shared by all connections ----
@@ -262,11 +274,10 @@ Result<std::shared_ptr<SSL_CTX>> make_context(const std::vector<Certificate>& ch
   SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr);
   SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-  // 32 KiB less for a handshake that waits; the peer has the authority's certificate itself.
+  // 32 KiB less for an idle connection; the peer has the authority's certificate itself.
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-  SSL_CTX_set_keylog_callback(context, MutualHandshake::note_secret);
-  SSL_CTX_set_cert_verify_callback(context, MutualHandshake::verify, nullptr);
+  SSL_CTX_set_cert_verify_callback(context, SecureLink::verify, nullptr);
   return out;
 }
 
@@ -327,10 +338,12 @@ io::Task<Result<std::unique_ptr<Link>>> Credentials::establish(std::shared_ptr<c
                                                                std::unique_ptr<io::Stream> below, bool dialled,
                                                                io::Deadline deadline) {
   const std::string peer = below->peer().text();
-  MutualHandshake handshake(std::move(below), *state->clock, state->has_authority, state->takes_strangers);
-  STEPPE_CO_TRY_VOID(handshake.start(state->context.get()));
-  Result<std::unique_ptr<Link>> link = co_await handshake.shake_hands(dialled, std::move(deadline));
-  co_return std::move(link).wrap("TLS with " + peer);
+  auto link =
+      std::make_unique<SecureLink>(std::move(below), *state->clock, state->has_authority, state->takes_strangers);
+  STEPPE_CO_TRY_VOID(link->start(state->context.get()));
+  Result<> done = co_await link->shake_hands(dialled, std::move(deadline));
+  if (!done.ok()) co_return std::move(done).error().wrap("TLS with " + peer);
+  co_return std::unique_ptr<Link>(std::move(link));
 }
 
 }  // namespace steppe::tls

@@ -31,11 +31,6 @@ class RecordLayer {
   io::Task<Result<bool>> fill(size_t size, io::Deadline deadline);
   io::Task<Result<>> flush(io::Deadline deadline);
 
-  // For going on without OpenSSL after the handshake: what it has not read, whether it has more to send, and the stream.
-  ByteView unread() const { return unread_; }
-  bool flushed() const { return out_.empty(); }
-  std::unique_ptr<io::Stream> release() { return std::move(below_); }
-
  private:
   static BIO_METHOD* method();
   static RecordLayer& of(BIO* bio) { return *static_cast<RecordLayer*>(BIO_get_data(bio)); }

@@ -34,7 +34,6 @@ set(rooms_sealed_key init/machine/encryption)
 set(rooms_snapshot_file agent/server/membership)
 set(rooms_state agent/state)
 set(rooms_template agent/lib/gotemplate/library)
-set(rooms_tls_traffic agent/tls)
 set(rooms_storage init/machine/storage init/machine/node)
 
 file(GLOB fuzz_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_fuzz.cc)
