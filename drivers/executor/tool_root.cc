@@ -4,11 +4,11 @@
 #include <sched.h>
 
 #include <cerrno>
-#include <thread>
 
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/mounts.h"
+#include "init/sys/kernel/own_thread.h"
 
 namespace steppe::executor {
 namespace {
@@ -75,9 +75,7 @@ Result<Fd> assemble(const kernel::Process& task, const Fd& tools) {
 }  // namespace
 
 Result<Fd> make_tool_namespace(const kernel::Process& task, const Fd& tools) {
-  Result<Fd> made;
-  std::thread([&] { made = assemble(task, tools); }).join();
-  return std::move(made).wrap("mount the debug image");
+  return kernel::on_own_thread([&] { return assemble(task, tools); }).wrap("mount the debug image");
 }
 
 }  // namespace steppe::executor

@@ -11,13 +11,13 @@
 #include <algorithm>
 #include <cerrno>
 #include <format>
-#include <thread>
 
 #include "drivers/isolate/writable_view.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/image_mount.h"
+#include "init/sys/kernel/own_thread.h"
 #include "init/sys/kernel/program_view.h"
 
 namespace steppe::isolate {
@@ -66,14 +66,6 @@ Result<> add_device(const Fd& dev, const DeviceNode& device) {
   STEPPE_TRY(Fd parent, tree.open(slash == std::string::npos ? "" : name.substr(0, slash), O_RDONLY | O_DIRECTORY));
   mode_t mode = (device.read ? 0444 : 0) | (device.write ? 0222 : 0);
   return make_node(parent, slash == std::string::npos ? name : name.substr(slash + 1), st.st_mode & S_IFMT, mode, st.st_rdev);
-}
-
-// Runs `work` on a thread of its own: the namespaces it changes are that thread's alone and end with it.
-template <class Work>
-Result<> on_own_thread(Work work) {
-  Result<> result;
-  std::thread([&] { result = work(); }).join();
-  return result;
 }
 
 // One chroot_env entry in the host's namespace: a detached read-only view, or a link to make.
@@ -310,7 +302,7 @@ class Assembly {
       if (::unshare(CLONE_FS) != 0 || ::setns(request_.base->namespace_fd(), CLONE_NEWNS) != 0) return failed("enter", "the template's namespace");
       return ::lstat((entry.slot + "/" + path).c_str(), &st) == 0 ? Result<>() : failed("stat", path);
     };
-    return on_own_thread(look).ok();
+    return kernel::on_own_thread(look).ok();
   }
 
   // A shared directory must not change, so the mount points that it lacks are made in an overlay of the task's own.
@@ -330,7 +322,7 @@ class Assembly {
 
   Result<> add_mount_point(const TemplateRoot::Entry& entry, const std::string& path, const drivers::Mount& mount) {
     if (!views_.contains(entry.destination)) {
-      STEPPE_TRY_VOID(entry.source.empty() ? on_own_thread([&] { return add_views_of_image({&entry}); }) : add_writable_view(entry));
+      STEPPE_TRY_VOID(entry.source.empty() ? kernel::on_own_thread([&] { return add_views_of_image({&entry}); }) : add_writable_view(entry));
     }
 
     Fd top(::openat(views_.at(entry.destination).fd(), ".", O_PATH | O_DIRECTORY | O_CLOEXEC));
@@ -348,7 +340,7 @@ class Assembly {
       else STEPPE_TRY_VOID(add_writable_view(entry));
     }
     if (of_image.empty()) return {};
-    return on_own_thread([&] { return add_views_of_image(of_image); });
+    return kernel::on_own_thread([&] { return add_views_of_image(of_image); });
   }
 
   // An overlay's layers must all be mounted where it is made, and the image is in the template's namespace alone: they
@@ -656,7 +648,7 @@ Result<> TemplateRoot::assemble(const RootSources& wanted) {
 
 Result<TemplateRoot> TemplateRoot::build(const RootSources& sources) {
   TemplateRoot out;
-  STEPPE_TRY_VOID(on_own_thread([&] { return out.assemble(sources); }).wrap("prepare the tasks' root"));
+  STEPPE_TRY_VOID(kernel::on_own_thread([&] { return out.assemble(sources); }).wrap("prepare the tasks' root"));
   return out;
 }
 

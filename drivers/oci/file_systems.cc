@@ -11,11 +11,11 @@
 #include <cerrno>
 #include <format>
 #include <ranges>
-#include <thread>
 
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/own_thread.h"
 
 namespace steppe::oci {
 namespace {
@@ -48,13 +48,11 @@ Result<DetachedMount> make_overlay_by_numbers(const std::vector<std::string>& to
   if (options.back().second.size() > 255) {
     return {Code::kUnsupported, std::format("an image of {} layers needs Linux 6.8", top_first.size())};
   }
-  Result<DetachedMount> out;
-  std::thread([&] {
+  return kernel::on_own_thread([&]() -> Result<DetachedMount> {
     if (::unshare(CLONE_FS) != 0 || ::chdir("/proc/self/fd") != 0)
-      out = Error::from_errno(errno, "enter /proc/self/fd");
-    else out = make_file_system("overlay", options, attributes);
-  }).join();
-  return out;
+      return Error::from_errno(errno, "enter /proc/self/fd");
+    return make_file_system("overlay", options, attributes);
+  });
 }
 
 Result<> copy_attributes(const struct stat& from, int directory, const char* name) {

@@ -15,6 +15,7 @@
 
 #include "init/base/assert.h"
 #include "init/io/spare_threads.h"
+#include "init/io/thread_start.h"
 #include "init/io/timer_queue.h"
 
 namespace steppe::io {
@@ -23,27 +24,40 @@ namespace {
 // Threads for blocking calls. Work that is queued when the pool is destroyed still runs.
 class Pool {
  public:
-  explicit Pool(size_t threads) : limit_(threads) {}
+  Pool(Loop& loop, size_t threads) : loop_(loop), limit_(threads) {}
   ~Pool() {
     {
       const std::lock_guard lock(mutex_);
       closing_ = true;
     }
     wake_.notify_all();
-    for (std::thread& thread : threads_) thread.join();
+    for (const pthread_t thread : threads_) pthread_join(thread, nullptr);
+    for (Work& work : queue_) work();  // left over if no thread could be started
   }
 
   void submit(Work work) {
     std::unique_lock lock(mutex_);
     queue_.push_back(std::move(work));
-    if (idle_ < queue_.size() && threads_.size() < limit_) {
-      threads_.emplace_back([this] { serve(); });
-    }
+    add_thread();
     lock.unlock();  // or the thread wakes only to wait for it
     wake_.notify_one();
   }
 
  private:
+  // Requires the lock. While the kernel refuses threads, work stays queued.
+  void add_thread() {
+    if (idle_ >= queue_.size() || threads_.size() >= limit_) return;
+    const Result<pthread_t> thread = start_thread([this] { serve(); });
+    if (thread.ok()) return threads_.push_back(*thread);
+    if (std::exchange(retrying_, true)) return;
+
+    loop_.start_timer(loop_.now() + std::chrono::milliseconds(50), [this] {
+      const std::lock_guard lock(mutex_);
+      retrying_ = false;
+      add_thread();
+    });
+  }
+
   void serve() {
     pthread_setname_np(pthread_self(), "steppe-pool");
     std::unique_lock lock(mutex_);
@@ -61,18 +75,19 @@ class Pool {
     }
   }
 
+  Loop& loop_;
   const size_t limit_;
   std::mutex mutex_;
   std::condition_variable wake_;
   std::deque<Work> queue_;
-  std::vector<std::thread> threads_;
+  std::vector<pthread_t> threads_;
   size_t idle_ = 0;
-  bool closing_ = false;
+  bool closing_ = false, retrying_ = false;
 };
 
 class Epoll final : public EpollLoop {
  public:
-  Epoll(int epoll, int event, size_t pool_threads) : epoll_(epoll), event_(event), pool_(std::make_unique<Pool>(pool_threads)), spare_(std::make_unique<SpareThreads>(*this, pool_threads)) {}
+  Epoll(int epoll, int event, size_t pool_threads) : epoll_(epoll), event_(event), pool_(std::make_unique<Pool>(*this, pool_threads)), spare_(std::make_unique<SpareThreads>(*this, pool_threads)) {}
 
   ~Epoll() override {
     spare_.reset();

@@ -7,9 +7,9 @@
 #include <deque>
 #include <list>
 #include <mutex>
-#include <thread>
 
 #include "init/io/epoll_loop.h"
+#include "init/io/thread_start.h"
 
 namespace steppe::io {
 namespace {
@@ -74,8 +74,10 @@ void SpareThreads::add_threads() {
   const size_t quick = shared.quick_calls();
   while (shared.queue.size() > shared.idle() && quick + shared.idle() < shared.at_a_time &&
          shared.threads < kMaxThreads) {
+    const Result<pthread_t> thread = start_thread([kept = shared_] { serve(kept); });
+    if (!thread.ok()) break;  // the timer below tries again
+    pthread_detach(*thread);
     ++shared.threads;
-    std::thread(serve, shared_).detach();
   }
   if (shared.queue.size() <= shared.idle() || std::exchange(timer_set_, true)) return;
 

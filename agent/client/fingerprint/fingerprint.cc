@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <format>
-#include <thread>
 
 #include "agent/model/fit.h"
 #include "agent/model/node_class.h"
@@ -14,6 +13,7 @@
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/mounts.h"
 #include "init/sys/kernel/own_root.h"
+#include "init/sys/kernel/own_thread.h"
 
 namespace steppe::client {
 namespace {
@@ -132,8 +132,7 @@ void set_http_addr(const std::string& address, schema::Node& node) {
 
 // What an artifact's process does without Landlock, on a thread of its own: its root ends with it.
 std::string try_own_root() {
-  Result<> entered;
-  std::thread([&entered] { entered = kernel::enter_own_root({}, {}); }).join();
+  const Result<> entered = kernel::on_own_thread([] { return kernel::enter_own_root({}, {}); });
   return entered.ok() ? "" : "the kernel has no Landlock, and no root of its own could be made: " + entered.error().message();
 }
 

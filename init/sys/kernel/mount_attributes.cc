@@ -1,5 +1,3 @@
-#include "init/sys/kernel/mount_attributes.h"
-
 #include <fcntl.h>
 #include <sched.h>
 #include <sys/mount.h>
@@ -10,10 +8,11 @@
 
 #include <cerrno>
 #include <set>
-#include <thread>
 
 #include "init/base/concat.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/mounts.h"
+#include "init/sys/kernel/own_thread.h"
 
 namespace steppe::kernel {
 namespace {
@@ -96,9 +95,7 @@ Result<> change_apart(Fd& mount, const Change& change) {
 }  // namespace
 
 Result<> set_attributes_by_remount(Fd& mount, uint64_t set, uint64_t clear, Depth depth) {
-  Result<> done;
-  std::thread([&] { done = change_apart(mount, {set, clear, depth}); }).join();
-  return done;
+  return on_own_thread([&] { return change_apart(mount, {set, clear, depth}); });
 }
 
 Result<> DetachedMount::set_attributes(uint64_t set, uint64_t clear, Depth depth) {

@@ -1,11 +1,11 @@
-#include "init/sys/kernel/mount_attributes.h"
-
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+
+#include "init/sys/kernel/mounts.h"
 
 namespace steppe::kernel {
 namespace {

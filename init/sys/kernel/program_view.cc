@@ -10,13 +10,13 @@
 #include <filesystem>
 #include <format>
 #include <map>
-#include <thread>
 
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/image_mount.h"
+#include "init/sys/kernel/own_thread.h"
 
 namespace steppe::kernel {
 namespace {
@@ -109,9 +109,7 @@ Result<DetachedMount> mount_program_root(const ProgramSources& sources) {
     return DetachedMount::clone(root.get(), "the task root", DetachedMount::Depth::kOne);
   };
 
-  Result<DetachedMount> made = DetachedMount();
-  std::thread([&] { made = make(); }).join();
-  return made;
+  return on_own_thread(make);
 }
 
 Result<> enter_program_view(const ProgramSources& sources) {
@@ -125,12 +123,11 @@ Result<> enter_program_view(const ProgramSources& sources) {
 }
 
 Result<> in_program_view(const ProgramSources& sources, const std::function<void()>& work) {
-  Result<> entered;
-  std::thread([&] {
-    entered = enter_program_view(sources);
+  return on_own_thread([&] {
+    Result<> entered = enter_program_view(sources);
     if (entered.ok()) work();
-  }).join();
-  return entered;
+    return entered;
+  });
 }
 
 Result<Fd> make_program_view(const ProgramSources& sources) {
