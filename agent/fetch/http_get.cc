@@ -4,6 +4,7 @@
 #include <array>
 #include <format>
 
+#include "agent/fetch/dialler.h"
 #include "init/base/text.h"
 
 namespace steppe::client {
@@ -170,13 +171,12 @@ Error status_error(int status, const std::string& reason) {
   return Error(code, std::format("the server answered {}{}{}", status, reason.empty() ? "" : ": ", reason));
 }
 
-std::string request_text(const HttpGetRequest& request, bool own_origin, bool whole_url) {
+std::string request_text(const HttpGetRequest& request, bool own_origin, const std::optional<Url>& relay) {
   const Url& url = request.url;
-  bool usual = url.port == (url.scheme == "https" ? 443 : 80);
-  std::string host = url.host.find(':') != url.host.npos ? "[" + url.host + "]" : url.host;
-  if (!usual) host += std::format(":{}", url.port);
-  const std::string target = whole_url ? std::format("{}://{}{}", url.scheme, host, url.target) : url.target;
+  const std::string host = host_header(url);
+  const std::string target = relay ? std::format("{}://{}{}", url.scheme, host, url.target) : url.target;
   std::string out = std::format("{} {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: steppe\r\n", request.method, target, host);
+  if (relay && !relay->authorization.empty()) out += "Proxy-Authorization: " + relay->authorization + "\r\n";
   if (request.connections == nullptr) out += "Connection: close\r\n";
   if (!request.public_headers.contains("Accept")) out += "Accept: */*\r\n";
   for (const auto& [key, value] : request.public_headers) out += key + ": " + value + "\r\n";
@@ -272,7 +272,7 @@ io::Task<Result<HttpAnswer>> http_get(Connector& connector, HttpGetRequest reque
   const Url first = request.url;
   for (int hop = 0; hop <= request.max_redirects; ++hop) {
     const std::string what = request.method + " " + request.url.shown();
-    std::string text = request_text(request, request.url.same_origin(first), connector.whole_url(request.url));
+    std::string text = request_text(request, request.url.same_origin(first), connector.relay_for(request.url));
     Result<Exchange> exchange = co_await begin_exchange(connector, request, std::move(text), deadline);
     if (!exchange.ok()) co_return std::move(exchange).error().wrap(what);
 

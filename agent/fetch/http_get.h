@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,8 +17,8 @@ class Connector {
  public:
   virtual ~Connector() = default;
   virtual io::Task<Result<std::unique_ptr<io::Stream>>> connect(Url url, bool insecure, io::Deadline deadline) = 0;
-  // The request names the whole URL, as a proxy in the way wants it (RFC 9112, 3.2.2).
-  virtual bool whole_url(const Url&) const { return false; }
+  // As Dialler::relay_for().
+  virtual std::optional<Url> relay_for(const Url&) const { return std::nullopt; }
 };
 
 using HttpHeaders = std::map<std::string, std::string, std::less<>>;  // names in lower case

@@ -1,7 +1,7 @@
 steppe_room(agent/main
   ROOMS agent/cluster/joining agent/telemetry/logging agent/http/routes agent/cli/server_files agent/services/proxy agent/services/proxy/launch drivers/sidecar
         agent/cluster/enrollment agent/server/enrollment init/machine
-        agent/client/services agent/services/providers agent/lib/resolver
+        agent/client/dns agent/client/services agent/services/providers agent/lib/resolver
         init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
         agent/cluster/rpc agent/cluster/discover agent/cluster/connections agent/http agent/machine agent/raft agent/acl agent/cluster/gossip
         agent/lib/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring

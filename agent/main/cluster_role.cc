@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/dns/records.h"
 #include "agent/cluster/discover/neighbours.h"
 #include "agent/cluster/discover/srv.h"
 #include "agent/main/server_settings.h"
@@ -70,6 +71,10 @@ server::Replica::Joining joining_of(const JoinSettings& join) {
   return joining;
 }
 
+io::Task<std::string> service_address(server::Core& core, std::string host) {
+  co_return client::catalog_address(core.services(), host, core.rng);
+}
+
 }  // namespace
 
 void ClusterRole::renew(tls::Credentials credentials, const JoinSettings& fresh) {
@@ -128,7 +133,10 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server.serf_port = settings_.serf_port;
   server.acl = settings_.acl;
   server.acl.reset_file = settings_.server_dir + "/acl-bootstrap-reset";
-  server.acl.fetch = std::bind_front(providers::ask_provider, std::ref(loop), std::ref(parts_.network));
+  const resolver::CatalogLookup find_service = [this](std::string host, const io::Deadline&) {
+    return service_address(server_->core(), std::move(host));
+  };
+  server.acl.fetch = std::bind_front(providers::ask_provider, std::ref(loop), std::ref(parts_.network), find_service);
   const JoinSettings& join = settings_.join;
   server.heartbeats = {join.min_heartbeat_ttl, join.heartbeat_grace, std::max(0.1, join.max_heartbeats_per_second),
                        join.failover_heartbeat_ttl};
@@ -149,6 +157,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server::Replica::Parts parts{loop,        io::system_rng(), parts_.logger, parts_.metrics,
                                *directory_, *raft_directory_, *conn_pool_};
   server_ = std::make_unique<server::Replica>(std::move(parts), std::move(server), std::move(own), joining_of(join));
+  server_->core().find_service = find_service;
   server_->on_failure = std::move(failed);
   server_->add_methods(parts_.dispatcher);
   operators_ = std::make_unique<server::RaftEndpoint>(*server_, loop);
@@ -158,7 +167,9 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   health_->add_methods(parts_.dispatcher);
   rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
   rollouts_->add_methods(parts_.dispatcher);
-  rollouts_->download_with(client::make_artifact_fetcher(loop, settings_.program, settings_.artifact),
+  auto downloads = settings_.artifact;
+  downloads.catalog = find_service;
+  rollouts_->download_with(client::make_artifact_fetcher(loop, settings_.program, downloads),
                            settings_.data_dir + "/channel");
   netboot::Service::Options netboot{.images = settings_.data_dir + "/images",
                                     .bind = join.rpc_bind,

@@ -13,9 +13,9 @@ class HealthDuties {
   HealthDuties(server::Replica& server, endpoint::Caller& nodes, io::Network& network)
       : core_(server.core()),
         monitor_(core_, [&server] { return server.member_health(); }),
-        notifier_(
-            core_, monitor_,
-            std::bind_front(notifications::send_post, std::ref(core_.loop), std::ref(network), std::ref(core_.rng))),
+        notifier_(core_, monitor_,
+                  std::bind_front(notifications::send_post, std::ref(core_.loop), std::ref(network),
+                                  std::ref(core_.rng), core_.find_service)),
         restarter_(core_, nodes) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher) {

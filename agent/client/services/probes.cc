@@ -5,9 +5,9 @@
 #include <array>
 #include <format>
 
+#include "agent/fetch/dialler.h"
 #include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
-#include "init/io/resolve.h"
 
 namespace steppe::client {
 namespace {
@@ -29,9 +29,12 @@ io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io:
   const schema::ServiceCheck& check = spec.check;
   const std::string url = std::format("{}://{}", check.protocol().empty() ? "http" : lower(check.protocol()),
                                       io::Address{.ip = spec.host, .port = spec.port}.text());
-  providers::HttpPeer peer(
-      with.loop, with.network, with.rng,
-      {url, tls_of(check), {{"User-Agent", "Steppe Health Check"}, {"Accept", "*/*"}}, with.catalog});
+  providers::HttpPeer peer(with.loop, with.network, with.rng,
+                           {.url = url,
+                            .tls = tls_of(check),
+                            .headers = {{"User-Agent", "Steppe Health Check"}, {"Accept", "*/*"}},
+                            .catalog = with.catalog,
+                            .direct = true});
   http::Request request{.method = check.method().empty() ? "GET" : check.method(), .body = check.body()};
   request.path = check.path().starts_with('/') ? check.path() : "/" + check.path();
   for (size_t at = 0; (at = request.path.find(' ', at)) != std::string::npos;) request.path.replace(at, 1, "%20");
@@ -56,15 +59,15 @@ io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io:
 
 io::Task<Result<ProbeResult>> probe_connection(Prober with, const CheckSpec& spec, io::Deadline deadline) {
   const std::string at = io::Address{.ip = spec.host, .port = spec.port}.text();
-  STEPPE_CO_TRY(auto addresses, co_await resolver::resolve(with.loop, spec.host, spec.port, deadline, {with.catalog}));
-  STEPPE_CO_TRY(auto stream, co_await io::connect_any(with.loop, with.network, std::move(addresses), deadline));
+  const Url url{spec.check.type() != "tcp" && spec.check.grpc_use_tls() ? "tcp+tls" : "tcp", spec.host, spec.port};
+  tls::ClientTls trust = tls_of(spec.check);
+  trust.offers_http2 = true;
+
+  const Dialler dialler(with.loop, with.network, with.catalog, {});
+  STEPPE_CO_TRY(const auto stream, co_await dialler.connect(url, std::move(trust), deadline));
   if (spec.check.type() == "tcp")
     co_return ProbeResult{CheckStatus::kPassing, std::format("TCP connect {}: Success", at)};
-  if (spec.check.grpc_use_tls()) {
-    tls::ClientTls settings = tls_of(spec.check);
-    settings.offers_http2 = true;
-    STEPPE_CO_TRY(stream, co_await tls::start_tls(std::move(stream), spec.host, std::move(settings), deadline));
-  }
+
   STEPPE_CO_TRY(const int serving, co_await ask_grpc_health(*stream, spec, deadline));
   co_return ProbeResult{serving == 1 ? CheckStatus::kPassing : CheckStatus::kCritical,
                         std::format("gRPC check {}: {}", at, serving == 1 ? "success" : "not serving")};

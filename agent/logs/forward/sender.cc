@@ -3,6 +3,7 @@
 #include <array>
 #include <format>
 
+#include "agent/fetch/dialler.h"
 #include "agent/logs/source.h"
 #include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
@@ -75,18 +76,13 @@ io::Task<Result<>> Sender::ensure_connected(io::Deadline deadline) {
     connection_.reset();
   }
 
-  STEPPE_CO_TRY(const std::vector<io::Address> addresses, co_await resolve(deadline));
-  Result<std::unique_ptr<io::Stream>> stream = Error(Code::kUnavailable, "its name has no address");
-  for (const io::Address& address : addresses) {
-    stream = co_await context_.network.connect(address, deadline);
-    if (stream.ok()) break;
+  const client::Url url{receiver_.address.scheme, receiver_.address.host, receiver_.address.port};
+  const client::Dialler dialler(context_.loop, context_.network, context_.catalog, {});
+  tls::ClientTls trust;
+  if (url.scheme == "tcp+tls") {
+    STEPPE_CO_TRY(trust, co_await tls_settings());
   }
-
-  if (stream.ok() && receiver_.address.scheme == "tcp+tls") {
-    STEPPE_CO_TRY(tls::ClientTls tls, co_await tls_settings());
-    stream = co_await tls::start_tls(std::move(*stream), receiver_.address.host, std::move(tls), deadline);
-  }
-  STEPPE_CO_TRY(connection_, std::move(stream));
+  STEPPE_CO_TRY(connection_, co_await dialler.connect(url, std::move(trust), deadline));
   co_return Result<>();
 }
 

@@ -108,6 +108,7 @@ class S3Store final : public SnapshotStore {
 }  // namespace
 
 Result<std::unique_ptr<SnapshotStore>> make_s3_store(io::Loop& loop, io::Network& network, Rng& rng,
+                                                     const resolver::CatalogLookup& catalog,
                                                      const schema::SnapshotSchedule& schedule, io::Deadline deadline) {
   S3Store::Place place;
   place.key = {schedule.region().empty() ? "us-east-1" : schedule.region(), schedule.access_key_id(),
@@ -130,7 +131,7 @@ Result<std::unique_ptr<SnapshotStore>> make_s3_store(io::Loop& loop, io::Network
     return Error(Code::kInvalid, "the endpoint must be http://HOST:PORT or https://HOST:PORT, without a path");
   place.endpoint = *endpoint;
 
-  const providers::HttpPeer peer(loop, network, rng, {url, {.authority = schedule.ca_certificate()}});
+  const providers::HttpPeer peer(loop, network, rng, {url, {.authority = schedule.ca_certificate()}, {}, catalog});
   return std::make_unique<S3Store>(loop, peer, std::move(place), std::move(deadline));
 }
 

@@ -120,7 +120,8 @@ Result<schema::SnapshotSchedule> ScheduledSnapshots::stored_schedule() {
 Result<std::unique_ptr<SnapshotStore>> ScheduledSnapshots::open_store(const schema::SnapshotSchedule& schedule,
                                                                       std::stop_token stop) {
   const io::Deadline deadline = io::Deadline::in(core_.loop, kSaveLimit, std::move(stop));
-  if (!schedule.target().starts_with('/')) return make_s3_store(core_.loop, network_, core_.rng, schedule, deadline);
+  if (!schedule.target().starts_with('/'))
+    return make_s3_store(core_.loop, network_, core_.rng, core_.find_service, schedule, deadline);
 
   io::HangGuard& guard = directories_.try_emplace(schedule.target(), core_.loop).first->second;
   return make_directory_store(guard, schedule.target(), server_dir_, deadline);

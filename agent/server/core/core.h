@@ -26,6 +26,10 @@
 #include "init/io/scope.h"
 #include "init/io/wait.h"
 
+namespace steppe::catalog {
+class Catalog;
+}
+
 namespace steppe::endpoint {
 class Caller;
 }
@@ -117,6 +121,9 @@ struct Core {
   HeartbeatTable heartbeats;
   Suspects suspects;
   Keyring* keyring = nullptr;  // set by whoever owns this, before any method is called
+  std::function<const catalog::Catalog&()> services;  // the catalogue as it is now
+  // Resolves service names for outgoing requests, as a resolver::CatalogLookup. May be empty.
+  std::function<io::Task<std::string>(std::string, io::Deadline)> find_service;
   gossip::Keyring shared_keys;  // shared_keys.h; a node whose agent has one needs no introduction
 
   bool leader = false;        // the leader's duties run here

@@ -2,19 +2,20 @@
 
 #include <format>
 
-#include "agent/fetch/artifact_plan.h"
+#include "agent/fetch/dialler.h"
 #include "agent/services/providers/http_peer.h"
 
 namespace steppe::notifications {
 
-io::Task<Result<>> send_post(io::Loop& loop, io::Network& network, Rng& rng, Post post, std::stop_token stop) {
+io::Task<Result<>> send_post(io::Loop& loop, io::Network& network, Rng& rng, resolver::CatalogLookup catalog, Post post,
+                             std::stop_token stop) {
   STEPPE_CO_TRY(const client::Url url, client::Url::parse(post.url));
   const std::string address = io::Address{.ip = url.host, .port = url.port}.text();
   providers::PeerSettings settings{std::format("{}://{}", url.scheme, address),
-                                   {.authority = std::move(post.authority)}};
+                                   {.authority = std::move(post.authority)},
+                                   {{"Host", client::host_header(url)}},
+                                   std::move(catalog)};
   if (!url.authorization.empty()) settings.headers.emplace_back("Authorization", url.authorization);
-  if (url.port == (url.scheme == "https" ? 443 : 80))
-    settings.headers.emplace_back("Host", address.substr(0, address.rfind(':')));
 
   providers::HttpPeer peer(loop, network, rng, std::move(settings));
   http::Request request{

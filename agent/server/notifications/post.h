@@ -4,6 +4,7 @@
 #include <string>
 
 #include "agent/http/message.h"
+#include "agent/lib/resolver/resolver.h"
 #include "init/base/rng.h"
 #include "init/io/stream.h"
 #include "init/io/wait.h"
@@ -21,6 +22,7 @@ struct Post {
 using Sender = std::function<io::Task<Result<>>(Post post, std::stop_token stop)>;
 
 // A Sender. It waits ten seconds and follows no redirect.
-io::Task<Result<>> send_post(io::Loop& loop, io::Network& network, Rng& rng, Post post, std::stop_token stop);
+io::Task<Result<>> send_post(io::Loop& loop, io::Network& network, Rng& rng, resolver::CatalogLookup catalog, Post post,
+                             std::stop_token stop);
 
 }  // namespace steppe::notifications

@@ -15,7 +15,9 @@ namespace steppe::server {
 // The methods of the catalogue, and the leader's duty to erase the rows whose owners are gone.
 class Services {
  public:
-  explicit Services(Core& core) : core_(core), connect_(core), duties_(core.loop), garbage_found_(core.loop) {}
+  explicit Services(Core& core) : core_(core), connect_(core), duties_(core.loop), garbage_found_(core.loop) {
+    core.services = [this]() -> const catalog::Catalog& { return catalog_.at(core_.store.snapshot()); };
+  }
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);

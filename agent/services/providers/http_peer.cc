@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "agent/fetch/artifact_plan.h"
+#include "agent/fetch/dialler.h"
 #include "init/base/text.h"
 
 namespace steppe::providers {
@@ -56,17 +56,16 @@ io::Task<Result<http::Target>> HttpPeer::target(http::Request& request, io::Dead
   if (settings_.url.starts_with("unix://"))
     co_return http::Target{{{.unix_path = settings_.url.substr(7)}}, "localhost"};
   STEPPE_CO_TRY(const client::Url url, client::Url::parse(settings_.url));
-  http::Target out{.host = io::Address{.ip = url.host, .port = url.port}.text()};
-  STEPPE_CO_TRY(out.addresses,
-                co_await resolver::resolve(loop_, url.host, url.port, std::move(deadline), {settings_.catalog}));
+  const client::Dialler dialler(loop_, network_, settings_.catalog,
+                                settings_.direct ? client::Proxies() : client::proxies_of_environment());
+  STEPPE_CO_TRY(client::Dialler::Route route, co_await dialler.route(url, settings_.tls, std::move(deadline)));
+  dialler.address(url, request);
 
+  http::Target out{std::move(route.addresses), io::Address{.ip = url.host, .port = url.port}.text(),
+                   std::move(route.handshake)};
   const auto is_host = [](const auto& header) { return equals_ignoring_case(header.first, "Host"); };
   if (const std::string* host = http::find_header(request.headers, "Host")) out.host = *host;
   std::erase_if(request.headers, is_host);
-  if (url.scheme != "https") co_return out;
-  out.secure = [this, host = url.host](std::unique_ptr<io::Stream> stream, io::Deadline until) {
-    return tls::start_tls(std::move(stream), host, settings_.tls, std::move(until));
-  };
   co_return out;
 }
 

@@ -15,6 +15,7 @@ struct PeerSettings {
   tls::ClientTls tls;
   http::Headers headers;  // of every request
   resolver::CatalogLookup catalog = {};
+  bool direct = false;  // ignores the agent's proxy
 };
 
 enum class Redirects : uint8_t {

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/acl/jwt.h"
+#include "agent/fetch/dialler.h"
 #include "agent/http/client.h"
 #include "agent/lib/resolver/resolver.h"
 #include "agent/schema/codec.h"
@@ -80,20 +81,18 @@ std::string redirected(const ProviderPlace& from, const acl::WebRequest& asked, 
   return url;
 }
 
-io::Task<Result<http::Response>> ask_once(io::Loop& loop, io::Network& network, ProviderPlace place,
-                                          const acl::WebRequest& asked, io::Deadline deadline) {
+io::Task<Result<http::Response>> ask_once(io::Loop& loop, io::Network& network, const client::Dialler& dialler,
+                                          ProviderPlace place, const acl::WebRequest& asked, io::Deadline deadline) {
   if (asked.authorization.reveal().find_first_of("\r\n") != std::string::npos)
     co_return Error(Code::kInvalid, "the provider's access token has a line break");
-  STEPPE_CO_TRY(std::vector<io::Address> addresses, co_await resolver::resolve(loop, place.host, place.port, deadline));
-  http::Target target{std::move(addresses), place.authority};
-  if (place.secure) {
-    target.secure = [host = place.host, pem = asked.authority](std::unique_ptr<io::Stream> stream, io::Deadline until) {
-      tls::ClientTls trust;
-      trust.authority = pem;
-      return tls::start_tls(std::move(stream), host, std::move(trust), std::move(until));
-    };
-  }
+
+  const client::Url url{place.secure ? "https" : "http", place.host, place.port};
+  const tls::ClientTls trust{.authority = asked.authority};
+  STEPPE_CO_TRY(client::Dialler::Route route, co_await dialler.route(url, trust, deadline));
+  http::Target target{std::move(route.addresses), place.authority, std::move(route.handshake)};
+
   http::Request& request = place.request;
+  dialler.address(url, request);
   request.method = asked.form.empty() ? "GET" : "POST";
   request.body = asked.form.reveal();
   request.headers.emplace_back("Accept", "application/json");
@@ -106,11 +105,13 @@ io::Task<Result<http::Response>> ask_once(io::Loop& loop, io::Network& network, 
 
 }  // namespace
 
-io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network, acl::WebRequest asked) {
+io::Task<Result<std::string>> ask_provider(io::Loop& loop, io::Network& network, resolver::CatalogLookup catalog,
+                                           acl::WebRequest asked) {
   const io::Deadline deadline = io::Deadline::in(loop, kProviderAnswersWithin);
+  const client::Dialler dialler(loop, network, std::move(catalog), client::proxies_of_environment());
   for (int redirects = 0;; ++redirects) {
     STEPPE_CO_TRY(const ProviderPlace place, place_of_provider(asked.url));
-    STEPPE_CO_TRY(http::Response response, co_await ask_once(loop, network, place, asked, deadline));
+    STEPPE_CO_TRY(http::Response response, co_await ask_once(loop, network, dialler, place, asked, deadline));
     if (response.status == 200) co_return std::move(response.body);
     asked.url = redirected(place, asked, response);
     if (asked.url.empty() || redirects == kMostRedirects) co_return provider_refusal(place, response);

@@ -1,31 +1,12 @@
 // EC2's DescribeInstances, API version 2016-11-15.
-#include <openssl/hmac.h>
-#include <openssl/sha.h>
-
-#include <array>
 #include <format>
-#include <map>
 
 #include "agent/cluster/discover/cloud/search.h"
-#include "init/base/assert.h"
+#include "agent/lib/sigv4/signer.h"
 #include "init/base/text.h"
 
 namespace steppe::discover {
 namespace {
-
-std::string sha256_hex(std::string_view text) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  STEPPE_ASSERT(SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data()) != nullptr);
-  return hex(std::as_bytes(std::span(digest)));
-}
-
-std::string hmac(std::string_view key, std::string_view text) {
-  std::string out(SHA256_DIGEST_LENGTH, '\0');
-  STEPPE_ASSERT(HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
-                     reinterpret_cast<const unsigned char*>(text.data()), text.size(),
-                     reinterpret_cast<unsigned char*>(out.data()), nullptr) != nullptr);
-  return out;
-}
 
 // The instance metadata service, version 2: a token first.
 class Instance {
@@ -107,29 +88,10 @@ Result<std::string> find_region(Search& search, Instance& instance) {
 }  // namespace
 
 void sign_for_aws(WebRequest& request, const AwsKey& key, const AwsScope& scope) {
-  std::string stamp = format_rfc3339(scope.time).substr(0, 19) + "Z";
-  std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
-  request.headers.emplace_back("X-Amz-Date", stamp);
-  if (!key.token.empty()) request.headers.emplace_back("X-Amz-Security-Token", key.token.reveal());
-  std::map<std::string, std::string> sorted{{"host", request.origin.substr(request.origin.rfind('/') + 1)}};
-  for (const auto& [name, value] : request.headers) sorted[lower(name)] = value;
-  std::string lines, names;
-  for (const auto& [name, value] : sorted) {
-    lines += std::format("{}:{}\n", name, value);
-    names += (names.empty() ? "" : ";") + name;
-  }
-  const size_t mark = request.target.find('?');
-  const std::string query = mark == std::string::npos ? "" : request.target.substr(mark + 1);
-  const std::string canonical = std::format("{}\n{}\n{}\n{}\n{}\n{}", request.method, request.target.substr(0, mark),
-                                            query, lines, names, sha256_hex(request.body));
-  const std::string reach = std::format("{}/{}/{}/aws4_request", stamp.substr(0, 8), scope.region, scope.service);
-  std::string derived = "AWS4" + key.secret.reveal();
-  for (const std::string_view part : split(reach, '/')) derived = hmac(derived, part);
-  const std::string signature =
-      hmac(derived, std::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", stamp, reach, sha256_hex(canonical)));
-  request.headers.emplace_back(
-      "Authorization", std::format("AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}", key.id, reach,
-                                   names, hex(as_bytes(signature))));
+  const std::string host = request.origin.substr(request.origin.rfind('/') + 1);
+  const sigv4::Request plain{request.method, host, request.target, request.headers, sigv4::sha256_hex(request.body)};
+  const sigv4::Credentials credentials{key.id, key.secret, key.token, scope.region, scope.service};
+  for (auto& header : sigv4::sign(plain, credentials, scope.time)) request.headers.push_back(std::move(header));
 }
 
 Result<> search_aws(Search& search) {

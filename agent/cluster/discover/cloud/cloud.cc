@@ -4,13 +4,12 @@
 #include <cstdlib>
 
 #include "agent/cluster/discover/cloud/search.h"
+#include "agent/fetch/dialler.h"
 #include "agent/http/client.h"
-#include "agent/tls/tls_stream.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/host_address.h"
 #include "init/io/path_file.h"
 #include "init/io/posix_net.h"
-#include "init/io/resolve.h"
 #include "init/io/scope.h"
 
 namespace steppe::discover {
@@ -18,23 +17,27 @@ namespace {
 
 constexpr Duration kMetadataPatience = std::chrono::seconds(5);  // outside a cloud nothing answers there
 
-io::Task<void> exchange(http::Client& client, http::Request request, io::Deadline deadline,
-                        Result<http::Response>& out) {
-  out = co_await client.call(std::move(request), std::move(deadline));
+io::Task<Result<http::Response>> call_origin(io::Loop& loop, const WebRequest& request, io::Deadline deadline) {
+  const bool secure = !request.origin.starts_with("http://");
+  const std::string authority = request.origin.substr(request.origin.rfind('/') + 1);
+  STEPPE_CO_TRY(const io::HostAddress address, io::HostAddress::parse(authority, secure ? 443 : 80));
+  const client::Url url{secure ? "https" : "http", address.host, address.port};
+
+  const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
+  const client::Dialler dialler(loop, *network, client::proxies_of_environment());
+  STEPPE_CO_TRY(const client::Dialler::Route route, co_await dialler.route(url, request.tls, deadline));
+
+  http::Request sent{
+      .method = request.method, .path = request.target, .headers = request.headers, .body = request.body};
+  sent.headers.emplace_back("User-Agent", "steppe");
+  dialler.address(url, sent);
+  http::Client origin(loop, *network, io::system_rng(), {route.addresses, authority, route.handshake},
+                      {.body = kLargestAnswer});
+  co_return co_await origin.call(std::move(sent), std::move(deadline));
 }
 
-Result<http::Target> target_of(std::string_view origin, const tls::ClientTls& trust) {
-  const bool secure = !origin.starts_with("http://");
-  const std::string_view authority = origin.substr(origin.rfind('/') + 1);
-  STEPPE_TRY(const io::HostAddress address, io::HostAddress::parse(authority, secure ? 443 : 80));
-  http::Target target{.host = std::string(authority)};
-  STEPPE_TRY(target.addresses, io::resolve(address.host, address.port));
-  if (secure) {
-    target.secure = [host = address.host, trust](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
-      return tls::start_tls(std::move(stream), host, trust, std::move(deadline));
-    };
-  }
-  return target;
+io::Task<void> exchange(io::Loop& loop, const WebRequest& request, io::Deadline deadline, Result<http::Response>& out) {
+  out = co_await call_origin(loop, request, std::move(deadline));
 }
 
 class HostSurroundings final : public Surroundings {
@@ -44,20 +47,15 @@ class HostSurroundings final : public Surroundings {
 
   Result<http::Response> send(const WebRequest& request) override {
     if (stop_.stop_requested()) return Error(Code::kCancelled, "the agent is stopping");
-    STEPPE_TRY(http::Target target, target_of(request.origin, request.tls));
     STEPPE_TRY(const std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(1));
-    const std::unique_ptr<io::Network> network = io::make_posix_network(*loop);
-    http::Client client(*loop, *network, io::system_rng(), std::move(target), {.body = kLargestAnswer});
-    http::Request sent{
-        .method = request.method, .path = request.target, .headers = request.headers, .body = request.body};
-    sent.headers.emplace_back("User-Agent", "steppe");
+
     // A wait is stopped on its own loop's thread.
     std::stop_source here;
     const std::stop_callback relay(stop_, [&] { loop->post([&] { here.request_stop(); }); });
     const Duration left =
         std::min(end_ - clock_.now(), request.origin == kMetadata ? kMetadataPatience : kLongestSearch);
     Result<http::Response> out;
-    io::start_root(*loop, exchange(client, std::move(sent), io::Deadline::in(*loop, left, here.get_token()), out),
+    io::start_root(*loop, exchange(*loop, request, io::Deadline::in(*loop, left, here.get_token()), out),
                    [&] { loop->stop(); });
     loop->run();
     return out;

@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Outgoing requests pass the agent's proxy and reach services by name. Health checks use no proxy.
+. "$(dirname "$0")/../lib/site.sh"
+/src/tests/integration/programs/request_log.py "$gateway" 3128 >requests 2>/dev/null &
+disown
+HTTP_PROXY=http://user:word@$gateway:3128 NO_PROXY=$gateway:5000 form_cluster s1
+proxied="Basic $(printf user:word | base64)"
+
+must steppe job run -detach - <<HCL
+job "receiver" {
+  group "g" {
+    network {
+      port "http" { static = 3128 }
+    }
+    service {
+      name    = "receiver"
+      address = "$gateway"
+      port    = "http"
+      check {
+        type     = "http"
+        path     = "/ready"
+        interval = "1s"
+        timeout  = "5s"
+      }
+    }
+    task "t" {
+      driver = "docker"
+      artifact { source = "http://files.test/artifact" }
+      config {
+        image = "busybox:1"
+        args  = ["sleep", "1000"]
+      }
+    }
+  }
+}
+HCL
+until_text "an artifact passes the proxy" "^GET http://files.test/artifact $proxied" cat requests
+until_text "a check does not" '^GET /ready direct' cat requests
+
+notify() { steppe notify set -type ntfy phone "$1" && steppe notify test phone; cat requests; }
+expect_text "a notification passes the proxy" "^POST http://ntfy.test/topic $proxied" notify http://ntfy.test/topic
+until_text "and reaches a service" '^POST /topic direct' notify http://receiver.service.consul:3128/topic
+
+upload() { AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b steppe operator snapshot schedule set -s3-endpoint "$1" s3://bucket; cat requests; }
+expect_text "a snapshot passes the proxy" "^PUT http://s3.test/bucket/.* $proxied" upload http://s3.test
+expect_text "and reaches a service" '^PUT /bucket/.* direct' upload http://receiver.service.consul:3128
+end_test
