@@ -2,3 +2,9 @@
 steppe_room(agent/cli/secure
   ROOMS agent/cli/core agent/config agent/cluster/enrollment agent/http agent/schema agent/tls init/base init/io init/machine
         init/sys/device init/sys/kernel)
+
+# `cluster init` and `cluster join` install the package's systemd unit.
+set(unit_file ${CMAKE_SOURCE_DIR}/tools/package/steppe.service)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${unit_file})
+file(READ ${unit_file} unit)
+file(CONFIGURE OUTPUT steppe_service.inc CONTENT "R\"unit(@unit@)unit\"\n" @ONLY)

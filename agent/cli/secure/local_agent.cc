@@ -28,28 +28,15 @@ constexpr std::string_view kUsualConfigDir = "/etc/steppe.d";
 constexpr std::string_view kSettingsFile = "zz-cluster.hcl";
 constexpr const char* kOwnUnit = "/etc/systemd/system/steppe.service";
 
-// For a program that no package installed. tools/package/steppe.service explains the settings.
-constexpr std::string_view kUnit = R"([Unit]
-Description=Steppe agent
-Wants=network-online.target
-After=network-online.target
-
-[Service]
-Type=notify
-ExecStart="{}" agent -config /etc/steppe.d
-ExecReload=/bin/kill -HUP $MAINPID
-KillMode=process
-Delegate=yes
-WatchdogSec=3min
-Restart=on-failure
-RestartSec=2
-LimitNOFILE=65536
-TasksMax=infinity
-OOMScoreAdjust=-1000
-
-[Install]
-WantedBy=multi-user.target
-)";
+// Returns the package's unit, adapted to a program that no package installed.
+std::string unit_for(const std::string& program) {
+  constexpr std::string_view kUnit =
+#include "agent/cli/secure/steppe_service.inc"
+      ;
+  constexpr std::string_view kPackaged = "/usr/bin/steppe";
+  static_assert(kUnit.contains(kPackaged));
+  return std::string(kUnit).replace(kUnit.find(kPackaged), kPackaged.size(), std::format("\"{}\"", program));
+}
 
 bool is_there(const std::string& path) { return io::kind_of_path(path) != io::PathKind::kMissing; }
 
@@ -202,7 +189,7 @@ io::Task<Result<std::string>> LocalAgent::start(Context& context) const {
 
   if (is_service(directory_)) {
     const Result<> known = co_await run_script(context, "systemctl cat steppe.service >/dev/null 2>&1");
-    if (!known.ok()) STEPPE_CO_TRY_VOID(io::create_path(kOwnUnit, std::format(kUnit, program)));
+    if (!known.ok()) STEPPE_CO_TRY_VOID(io::create_path(kOwnUnit, unit_for(program)));
     STEPPE_CO_TRY_VOID(
         co_await run_script(context, "systemctl daemon-reload && systemctl enable --quiet --now steppe.service"));
     co_return "journalctl -u steppe";
