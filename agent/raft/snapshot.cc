@@ -120,44 +120,38 @@ io::Task<Result<>> SnapshotWriter::finish() {
   co_return co_await directory_.sync();
 }
 
-Error SnapshotReader::damaged(std::string_view what) const {
-  return {Code::kCorrupt, std::format("snapshot {}: {}", name_, what)};
-}
+io::Task<Result<>> SnapshotReader::feed(size_t count) {
+  const auto bytes = std::make_unique_for_overwrite<char[]>(count);
+  STEPPE_CO_TRY(const size_t got, co_await file_->read_at(at_, std::as_writable_bytes(std::span(bytes.get(), count))));
+  if (got == 0) co_return Error(Code::kCorrupt, std::format("snapshot {}: it ends at byte {}", name_, at_));
 
-io::Task<Result<std::string>> SnapshotReader::read_exactly(size_t count) {
-  std::string bytes(count, '\0');
-  STEPPE_CO_TRY(const size_t got, co_await file_->read_at(at_, std::as_writable_bytes(std::span(bytes))));
-  if (got != count) co_return damaged(std::format("it ends at byte {}", at_ + got));
-  at_ += count;
-  co_return bytes;
+  at_ += got;
+  parser_.add({bytes.get(), got});
+  co_return {};
 }
 
 io::Task<Result<std::unique_ptr<SnapshotReader>>> SnapshotReader::open(io::Directory& directory, std::string name) {
   auto opened = co_await directory.open(name, io::OpenMode::kRead);
   if (!opened.ok()) co_return std::move(opened).error();
   std::unique_ptr<SnapshotReader> reader(new SnapshotReader(std::move(name), *std::move(opened)));
-  STEPPE_CO_TRY(const std::string head, co_await reader->read_exactly(kHeaderStart));
-  STEPPE_CO_TRY(const uint32_t length, header_length(head).wrap("snapshot " + reader->name_));
-  STEPPE_CO_TRY(const std::string body, co_await reader->read_exactly(length));
-  STEPPE_CO_TRY(reader->point_, decode_point(head, body).wrap("snapshot " + reader->name_));
-  co_return reader;
+  while (true) {
+    STEPPE_CO_TRY_VOID(co_await reader->feed(kMaxHeader));
+    STEPPE_CO_TRY(const bool whole, reader->parser_.read_header().wrap("snapshot " + reader->name_));
+    if (whole) co_return reader;
+  }
 }
 
 io::Task<Result<std::string>> SnapshotReader::next() {
-  if (ended_) co_return std::string();
-  STEPPE_CO_TRY(const std::string head, co_await read_exactly(kChunkStart));
-  const uint32_t length = load_le<uint32_t>(head.data());
-  const uint32_t seal = load_le<uint32_t>(head.data() + 4);
-  if (length > kMaxSnapshotChunk) co_return damaged(std::format("chunk {} is damaged", chunks_));
-  STEPPE_CO_TRY(std::string chunk, co_await read_exactly(length));
-  if (chunk_seal(point_, chunks_, chunk) != seal) co_return damaged(std::format("chunk {} is damaged", chunks_));
-  ++chunks_;
-  ended_ = length == 0;
-  co_return chunk;
+  while (!parser_.ended()) {
+    STEPPE_CO_TRY(const std::string_view chunk, parser_.next().wrap("snapshot " + name_));
+    if (!chunk.empty()) co_return std::string(chunk);
+    if (!parser_.ended()) STEPPE_CO_TRY_VOID(co_await feed(kMaxSnapshotChunk));
+  }
+  co_return std::string();
 }
 
 io::Task<Result<>> SnapshotReader::verify() {
-  while (!ended_) STEPPE_CO_TRY_VOID(co_await next());
+  while (!parser_.ended()) STEPPE_CO_TRY_VOID(co_await next());
   co_return {};
 }
 
@@ -166,15 +160,22 @@ void SnapshotParser::add(std::string_view bytes) {
   buffer_.append(bytes);
 }
 
+Result<bool> SnapshotParser::read_header() {
+  if (point_) return true;
+
+  const std::string_view all = buffer_;
+  if (all.size() < kHeaderStart) return false;
+  STEPPE_TRY(const uint32_t length, header_length(all));
+  if (all.size() < kHeaderStart + length) return false;
+  STEPPE_TRY(point_, decode_point(all, all.substr(kHeaderStart, length)));
+  at_ = kHeaderStart + length;
+  return true;
+}
+
 Result<std::string_view> SnapshotParser::next() {
   const std::string_view all = buffer_, none;
-  if (!point_) {
-    if (all.size() < kHeaderStart) return none;
-    STEPPE_TRY(const uint32_t length, header_length(all));
-    if (all.size() < kHeaderStart + length) return none;
-    STEPPE_TRY(point_, decode_point(all, all.substr(kHeaderStart, length)));
-    at_ = kHeaderStart + length;
-  }
+  STEPPE_TRY(const bool begun, read_header());
+  if (!begun) return none;
 
   const std::string_view rest = all.substr(at_);
   if (ended_ && !rest.empty()) return Error(Code::kCorrupt, "it has bytes after its end");

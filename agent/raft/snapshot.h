@@ -52,32 +52,14 @@ class SnapshotWriter {
   uint64_t chunks_ = 0;
 };
 
-// Reads a snapshot file and checks every byte on the way: kCorrupt says which chunk is damaged.
-class SnapshotReader final : public SnapshotSource {
- public:
-  static io::Task<Result<std::unique_ptr<SnapshotReader>>> open(io::Directory& directory, std::string name);
-  uint64_t bytes_read() const { return at_; }
-  const SnapshotPoint& point() const { return point_; }
-  io::Task<Result<std::string>> next() override;
-  // Reads to the end without keeping anything.
-  io::Task<Result<>> verify();
-
- private:
-  SnapshotReader(std::string name, std::unique_ptr<io::File> file) : name_(std::move(name)), file_(std::move(file)) {}
-  io::Task<Result<std::string>> read_exactly(size_t count);
-  Error damaged(std::string_view what) const;
-  std::string name_;
-  std::unique_ptr<io::File> file_;
-  SnapshotPoint point_;
-  uint64_t at_ = 0;
-  uint64_t chunks_ = 0;
-  bool ended_ = false;
-};
-
-// The same checks for the bytes of a snapshot file that arrive in pieces of any size. No further calls after an error.
+// Checks the bytes of a snapshot file, which arrive in pieces of any size. No further calls after an error.
 class SnapshotParser {
  public:
   void add(std::string_view bytes);
+  // Whether the header is whole. point() requires that.
+  Result<bool> read_header();
+  const SnapshotPoint& point() const { return *point_; }
+  bool ended() const { return ended_; }
   // The next chunk, valid until add(). Empty: more bytes are needed, or the end has come.
   Result<std::string_view> next();
   // kCorrupt unless the bytes were one whole file.
@@ -89,6 +71,25 @@ class SnapshotParser {
   std::optional<SnapshotPoint> point_;
   uint64_t chunks_ = 0;
   bool ended_ = false;
+};
+
+// Reads a snapshot file and checks every byte on the way: kCorrupt says which chunk is damaged.
+class SnapshotReader final : public SnapshotSource {
+ public:
+  static io::Task<Result<std::unique_ptr<SnapshotReader>>> open(io::Directory& directory, std::string name);
+  uint64_t bytes_read() const { return at_; }
+  const SnapshotPoint& point() const { return parser_.point(); }
+  io::Task<Result<std::string>> next() override;
+  // Reads to the end without keeping anything.
+  io::Task<Result<>> verify();
+
+ private:
+  SnapshotReader(std::string name, std::unique_ptr<io::File> file) : name_(std::move(name)), file_(std::move(file)) {}
+  io::Task<Result<>> feed(size_t count);
+  std::string name_;
+  std::unique_ptr<io::File> file_;
+  SnapshotParser parser_;
+  uint64_t at_ = 0;
 };
 
 // All snapshot files, newest first.
