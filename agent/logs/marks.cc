@@ -41,13 +41,6 @@ void decode_run(std::string_view run, std::vector<FileMark>& out) {
 
 }  // namespace
 
-std::string encode_marks(const LogMarks& marks) {
-  std::string out(kAgentHeader);
-  for (const LogMark& mark : marks)
-    out += std::format("{} {} {} {}\n", mark.stream, mark.file, mark.end, mark.at.unix_ns);
-  return out;
-}
-
 LogMarks decode_marks(std::string_view text) {
   LogMarks out;
   if (!text.starts_with(kAgentHeader)) return out;

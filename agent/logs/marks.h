@@ -9,7 +9,7 @@
 // Log files hold no times. A mark says how far a file had grown at a time, and a line has the time of the first mark
 // behind it. Marks are in the task's private/, in files that begin with "log-times VERSION\n":
 //
-//   1  log-times           by the agent, for Docker's socket: a line "STREAM FILE END NANOSECONDS" for each mark
+//   1  log-times           by agents of earlier releases: a line "STREAM FILE END NANOSECONDS" for each mark
 //   2  log-times.STREAM.N  by the executor, for log file N: two LEB128 numbers for each mark, the bytes and the
 //                          microseconds since the mark before. Neither is 0. A zero byte drops an unfinished mark and
 //                          makes the next one count from 0, so a writer can go on after a restart or a torn write
@@ -27,7 +27,6 @@ struct LogMark {
 using LogMarks = std::vector<LogMark>;  // by time; those of one stream also by position
 
 // Version 1. Decoding stops at the first damaged line.
-std::string encode_marks(const LogMarks& marks);
 LogMarks decode_marks(std::string_view text);
 
 struct FileMark {

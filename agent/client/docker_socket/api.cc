@@ -120,17 +120,18 @@ bool Api::runs(const Container& container) {
 }
 
 io::Task<Result<>> Api::follow_logs(const Request& request, const Container& container, const kernel::Beneath& alloc,
-                                    LogTimes& times, http::ResponseWriter& writer) {
+                                    http::ResponseWriter& writer) {
   LogReader reader(alloc, container.task, request);
+  bool last = false;
   const auto read_on = [&]() -> Result<std::string> { return reader.next(); };
   const auto look_and_read = [&]() -> Result<std::string> {
-    STEPPE_TRY(LogMarks marks, times.look(alloc, loop_.wall()));
-    reader.extend(std::move(marks));
+    using enum logs::LineCursor::Unfinished;
+    STEPPE_TRY_VOID(reader.look(last ? kTake : kHold));
     return reader.next();
   };
 
   for (;;) {
-    const bool last = !request.follow || !runs(container) || (request.until && loop_.wall() > *request.until);
+    last = !request.follow || !runs(container) || (request.until && loop_.wall() > *request.until);
     STEPPE_CO_TRY(std::string piece, co_await run_in_turn(loop_, readings_, look_and_read));
     while (!piece.empty()) {
       if (writer.stop().stop_requested()) co_return Error(Code::kCancelled, "the socket closes");
@@ -143,8 +144,6 @@ io::Task<Result<>> Api::follow_logs(const Request& request, const Container& con
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, kLogLook, writer.stop()));
   }
 
-  const std::string rest = reader.finish();
-  if (!rest.empty()) STEPPE_CO_TRY_VOID(co_await writer.write(rest));
   co_return co_await writer.finish();
 }
 
@@ -158,17 +157,12 @@ io::Task<Result<>> Api::send_logs(const Request& request, http::ResponseWriter& 
   }
 
   // No link is followed: a task could put one to its secrets into the log directory.
-  const std::shared_ptr<LogTimes> times = containers_.log_times(*container);
   const std::string path = containers_.settings().alloc_dir + "/" + container->alloc_id;
   const auto alloc = co_await run_in_turn(loop_, readings_, [&] { return kernel::Beneath::at(path); });
   if (!alloc.ok()) co_return Error(alloc.error().code(), "the logs of " + container->name + " are not available");
 
   STEPPE_CO_TRY_VOID(co_await writer.start(200, content_type("application/vnd.docker.multiplexed-stream")));
-  Result<> sent = co_await follow_logs(request, *container, *alloc, *times, writer);
-  co_return co_await run_in_turn(loop_, readings_, [&] {
-    times->save(*alloc);
-    return sent;
-  });
+  co_return co_await follow_logs(request, *container, *alloc, writer);
 }
 
 io::Task<Result<>> Api::send_stats(const Request& request, http::ResponseWriter& writer) {

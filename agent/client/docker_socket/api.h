@@ -5,6 +5,7 @@
 #include "agent/client/docker_socket/node_containers.h"
 #include "agent/client/docker_socket/request.h"
 #include "agent/http/server.h"
+#include "init/sys/kernel/beneath.h"
 
 namespace steppe::client::docker {
 
@@ -30,7 +31,7 @@ class Api {
   io::Task<Result<>> send_events(const Request& request, http::ResponseWriter& writer);
   io::Task<Result<>> send_logs(const Request& request, http::ResponseWriter& writer);
   io::Task<Result<>> follow_logs(const Request& request, const Container& container, const kernel::Beneath& alloc,
-                                 LogTimes& times, http::ResponseWriter& writer);
+                                 http::ResponseWriter& writer);
   io::Task<Result<>> send_stats(const Request& request, http::ResponseWriter& writer);
   bool runs(const Container& container);
 

@@ -6,6 +6,7 @@
 
 #include "agent/client/docker_socket/documents.h"
 #include "agent/client/docker_socket/log_reader.h"
+#include "drivers/executor/program/log_file.h"
 #include "init/base/rng.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -13,6 +14,7 @@ namespace steppe::client::docker {
 namespace {
 
 using testing::HasSubstr;
+using Unfinished = logs::LineCursor::Unfinished;
 
 constexpr int64_t kSecond = 1'000'000'000;
 
@@ -106,10 +108,19 @@ class DockerLogs : public testing::Test {
   }
   void TearDown() override { std::filesystem::remove_all(base_); }
 
-  // The files' times are in this clock's future, so each mark gets the next second.
-  LogMarks append(const std::string& file, const std::string& text) {
-    std::ofstream(base_ + "/alloc/logs/t." + file, std::ios::app) << text;
-    return *times_.look(*alloc_, {++seconds_ * kSecond});
+  // Writes by the executor's own code, a second after the last time.
+  void append(size_t stream, const std::string& text) {
+    streams_[stream].write(text.data(), text.size(), ++seconds_ * kSecond);
+    streams_[stream].times().flush();
+  }
+
+  void start(uint64_t file_size, uint32_t files = 1000) {
+    logs_ = *alloc_->open_directory("alloc/logs");
+    private_ = *alloc_->open_directory("t/private");
+    for (const int i : {0, 1}) {
+      streams_[i].times().place(private_.get(), i == 0 ? "log-times.stdout." : "log-times.stderr.");
+      ASSERT_EQ(streams_[i].open(logs_.get(), i == 0 ? "t.stdout." : "t.stderr.", 0, files, file_size), 0);
+    }
   }
 
   static std::string drain(LogReader& reader) {
@@ -127,24 +138,25 @@ class DockerLogs : public testing::Test {
 
   // As a new agent would.
   std::string read(std::string_view query) {
-    times_.save(*alloc_);
     const Request request = *get("/containers/a/logs", query);
     LogReader reader(*alloc_, "t", request);
-    reader.extend(*LogTimes("t").look(*alloc_, {1'000'000 * kSecond}));
+    EXPECT_TRUE(reader.look(Unfinished::kTake).ok());
     return drain(reader);
   }
 
   std::string base_ = "/tmp/docker-logs-XXXXXX";
   std::optional<kernel::Beneath> alloc_;
-  LogTimes times_{"t"};
+  kernel::Fd logs_, private_;
+  executor::LogFile streams_[2];
   int64_t seconds_ = 0;
 };
 
 TEST_F(DockerLogs, MergesStreamsAndSelectsByTimeAndTail) {
-  append("stdout.0", "a\nb\n");
-  append("stderr.0", "c\n");
-  append("stdout.0", "d");
-  append("stdout.1", "e\n");
+  start(5);
+  append(0, "a\nb\n");
+  append(1, "c\n");
+  append(0, "d");
+  append(0, "e\n");
 
   EXPECT_EQ(read("stdout=1&stderr=1"), "a\nb\nc\nde\n");
   EXPECT_EQ(read("stdout=1&stderr=1&tail=3"), "b\nc\nde\n");
@@ -155,19 +167,34 @@ TEST_F(DockerLogs, MergesStreamsAndSelectsByTimeAndTail) {
 TEST_F(DockerLogs, AFollowerGetsEveryByteOnce) {
   const Request request = *get("/containers/a/logs", "stdout=1");
   LogReader reader(*alloc_, "t", request);
+  start(100'000);
   SeededRng rng(2);
   std::string written, got;
   for (int round = 0; round < 800; ++round) {
     const std::string text = std::string(rng.below(rng.chance(1, 50) ? 90'000 : 50), 'x') + std::format("{}\n", round);
     written += text;
-    const LogMarks marks = append(std::format("stdout.{}", round / 100), text);
-    ASSERT_LE(marks.size(), LogTimes::kMaxMarks);
+    append(0, text);
 
-    reader.extend(marks);
+    ASSERT_TRUE(reader.look(Unfinished::kHold).ok());
     if (rng.chance(1, 20)) got += drain(reader);
   }
   EXPECT_TRUE(got + drain(reader) == written);
   EXPECT_TRUE(read("stdout=1") == written);
+}
+
+TEST_F(DockerLogs, SkipsWhatIsRotatedAwayAndHoldsAnUnfinishedLine) {
+  const Request request = *get("/containers/a/logs", "stdout=1");
+  LogReader reader(*alloc_, "t", request);
+  start(2, 2);
+  append(0, "a\n");
+  ASSERT_TRUE(reader.look(Unfinished::kHold).ok());
+  for (const char* text : {"b\n", "c\n", "d"}) append(0, text);
+  EXPECT_EQ(drain(reader), "");
+
+  ASSERT_TRUE(reader.look(Unfinished::kHold).ok());
+  EXPECT_EQ(drain(reader), "c\n");
+  ASSERT_TRUE(reader.look(Unfinished::kTake).ok());
+  EXPECT_EQ(drain(reader), "d");
 }
 
 TEST_F(DockerLogs, FollowsNoLink) {
@@ -178,9 +205,8 @@ TEST_F(DockerLogs, FollowsNoLink) {
 
 TEST(DockerLogMarks, ReadsVersionOne) {
   const std::string text = *kernel::read_host_file("tests/data/log-times-1");
-  EXPECT_EQ(decode_marks(text).at(1), (LogMark{1, 0, 7, {1'700'000'001'500'000'000}}));
-  EXPECT_EQ(encode_marks(decode_marks(text)), text);
-  EXPECT_EQ(decode_marks(text.substr(0, text.size() - 1)).size(), 2U);
+  EXPECT_EQ(logs::decode_marks(text).at(1), (logs::LogMark{1, 0, 7, {1'700'000'001'500'000'000}}));
+  EXPECT_EQ(logs::decode_marks(text.substr(0, text.size() - 1)).size(), 2U);
 }
 
 }  // namespace

@@ -14,7 +14,6 @@ constexpr Duration kRecoveryLimit = std::chrono::seconds(10), kRecoveryLook = st
 
 void NodeContainers::expire() {
   const std::vector<std::string> dropped = list_.expire(loop_.wall());
-  for (const std::string& id : dropped) log_times_.erase(id);
   if (!dropped.empty()) changed_.pulse();
 }
 
@@ -35,12 +34,6 @@ io::Task<void> NodeContainers::await_recovery(std::stop_token stop) {
     const Result<> slept = co_await io::sleep_for(loop_, kRecoveryLook, stop);
     if (!slept.ok()) co_return;
   } while (loop_.now() < limit && (expected_ > 0 || settings_.recovering()));
-}
-
-std::shared_ptr<LogTimes> NodeContainers::log_times(const Container& container) {
-  std::shared_ptr<LogTimes>& times = log_times_[container.id];
-  if (!times) times = std::make_shared<LogTimes>(container.task);
-  return times;
 }
 
 io::Task<Sample> NodeContainers::sample(ContainerRef container) {

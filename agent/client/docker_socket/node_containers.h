@@ -1,12 +1,10 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 
 #include "agent/client/docker_socket/container_list.h"
 #include "agent/client/docker_socket/documents.h"
-#include "agent/client/docker_socket/log_times.h"
 #include "drivers/api/container_options.h"
 #include "init/io/wait.h"
 
@@ -39,7 +37,6 @@ class NodeContainers {
   // After an agent's start, a partial list would make a proxy drop routes. Waits at most 10 s for the whole one.
   io::Task<void> await_recovery(std::stop_token stop);
 
-  std::shared_ptr<LogTimes> log_times(const Container& container);
   io::Task<Sample> sample(ContainerRef container);  // all zero for one that does not run
 
  private:
@@ -49,7 +46,6 @@ class NodeContainers {
   const Settings settings_;
   ContainerList list_;
   io::Event changed_;  // pulsed
-  std::map<std::string, std::shared_ptr<LogTimes>> log_times_;
   size_t expected_ = 0;
 };
 
