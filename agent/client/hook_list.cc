@@ -28,13 +28,19 @@
 namespace steppe::client {
 namespace {
 
+// A hook is null where it has nothing to do.
+template <class Hooks>
+void add_hook(Hooks& hooks, const char* name, typename Hooks::value_type hook) {
+  if (hook == nullptr) return;
+  hook->set_hook_name(name);
+  hooks.push_back(std::move(hook));
+}
+
 AllocHooks alloc_hooks(const NodeFeatures& node, const AllocHookContext& context, const AllocInput& input) {
   AllocHooks hooks;
-  hooks.push_back(make_image_use_hook(input, node.containers));
-  hooks.push_back(make_group_network_hook(input, node.networks));
-  hooks.push_back(make_services_hook(context, input, node.services, node.networks));
-
-  std::erase(hooks, nullptr);
+  add_hook(hooks, "image_use", make_image_use_hook(input, node.containers));
+  add_hook(hooks, "group_network", make_group_network_hook(input, node.networks));
+  add_hook(hooks, "services", make_services_hook(context, input, node.services, node.networks));
   return hooks;
 }
 
@@ -49,27 +55,25 @@ TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, c
   const ArtifactLimit limit = node.context.hold_to_disk ? ArtifactLimit::kEphemeralDisk : ArtifactLimit::kNode;
 
   TaskHooks hooks;
-  hooks.push_back(make_vault_hook(context, input, sources));
-  hooks.push_back(make_secrets_hook(context, input, sources));
-  hooks.push_back(make_validation_hook(driver, node.users));
-  hooks.push_back(make_device_hook(context, input, node.devices));
-  hooks.push_back(make_dispatch_hook(context, input));
-  hooks.push_back(make_identity_hook(context, input, sources, node.workloads));
-  hooks.push_back(make_consul_hook(context, input, sources, catalog));
-  hooks.push_back(make_artifact_hook(context, input, node.artifacts, limit));
-  hooks.push_back(make_template_hook(context, input, sources, node.templates));
-  hooks.push_back(make_csi_plugin_hook(context, input, node.plugins));
-  hooks.push_back(make_container_config_hook(input, driver));
-  if (node.logs != nullptr) hooks.push_back(node.logs->make_hook(context, input));
-  hooks.push_back(docker::make_listing_hook(context, input, node.docker_sockets, node.containers));
-  hooks.push_back(docker::make_socket_hook(context, input, node.docker_sockets));
-  hooks.push_back(make_volume_hook(context, input, node.volumes));
-  hooks.push_back(make_sidecar_hook(context, input, node.services));
-  hooks.push_back(make_image_hook(context, input, node.containers));
-  hooks.push_back(make_network_hook(context, node.networks));
-  hooks.push_back(make_device_grant_hook(input, node.devices));
-
-  std::erase(hooks, nullptr);
+  add_hook(hooks, "vault", make_vault_hook(context, input, sources));
+  add_hook(hooks, "secrets", make_secrets_hook(context, input, sources));
+  add_hook(hooks, "validation", make_validation_hook(driver, node.users));
+  add_hook(hooks, "device", make_device_hook(context, input, node.devices));
+  add_hook(hooks, "dispatch", make_dispatch_hook(context, input));
+  add_hook(hooks, "identity", make_identity_hook(context, input, sources, node.workloads));
+  add_hook(hooks, "consul", make_consul_hook(context, input, sources, catalog));
+  add_hook(hooks, "artifact", make_artifact_hook(context, input, node.artifacts, limit));
+  add_hook(hooks, "template", make_template_hook(context, input, sources, node.templates));
+  add_hook(hooks, "csi_plugin", make_csi_plugin_hook(context, input, node.plugins));
+  add_hook(hooks, "container_config", make_container_config_hook(input, driver));
+  if (node.logs != nullptr) add_hook(hooks, "logs", node.logs->make_hook(context, input));
+  add_hook(hooks, "docker_listing", docker::make_listing_hook(context, input, node.docker_sockets, node.containers));
+  add_hook(hooks, "docker_socket", docker::make_socket_hook(context, input, node.docker_sockets));
+  add_hook(hooks, "volume", make_volume_hook(context, input, node.volumes));
+  add_hook(hooks, "sidecar", make_sidecar_hook(context, input, node.services));
+  add_hook(hooks, "image", make_image_hook(context, input, node.containers));
+  add_hook(hooks, "network", make_network_hook(context, node.networks));
+  add_hook(hooks, "device_grant", make_device_grant_hook(input, node.devices));
   return hooks;
 }
 

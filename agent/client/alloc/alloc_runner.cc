@@ -159,7 +159,12 @@ void AllocRunner::notify_hooks() {
 
 io::Task<Result<>> AllocRunner::prepare_for_task() {
   const AllocInput input = hook_input();
-  for (const std::unique_ptr<AllocHook>& hook : hooks_) STEPPE_CO_TRY_VOID(co_await hook->prepare(input));
+  for (const std::unique_ptr<AllocHook>& hook : hooks_) {
+    const MonoTime began = context_.loop.now();
+    const Result<> prepared = co_await hook->prepare(input);
+    hook->log_prepare(logger_, context_.loop.now() - began, prepared);
+    if (!prepared.ok()) co_return prepared;
+  }
 
   if (!detached_) notify_hooks();  // one may have waited for another
   co_return Result<>();

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/client/context/task_env.h"
+#include "agent/client/hooks/named_hook.h"
 #include "agent/client/lifecycle/task_machine.h"
 #include "drivers/api/driver.h"
 #include "init/io/scope.h"
@@ -69,7 +70,7 @@ struct AllocHookContext {
   io::Scope& scope;  // stopped and joined before the hook is destroyed
 };
 
-class AllocHook {
+class AllocHook : public NamedHook {
  public:
   virtual ~AllocHook() = default;
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/client/hooks/named_hook.h"
 #include "agent/client/hooks/task_files.h"
 #include "agent/client/hooks/task_input.h"
 #include "agent/client/lifecycle/task_machine.h"
@@ -63,7 +64,7 @@ struct TaskHookContext {
   io::Scope& scope;  // for work that outlasts an attempt. It is stopped and joined before the hook is destroyed
 };
 
-class TaskHook {
+class TaskHook : public NamedHook {
  public:
   virtual ~TaskHook() = default;
 

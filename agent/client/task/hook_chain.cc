@@ -47,8 +47,10 @@ io::Task<std::expected<HookOutput, HookChain::Failure>> HookChain::prepare(std::
     TaskInput now = input();
     now.container = merged.container;
 
+    const MonoTime began = clock_.now();
     Result<HookOutput> output = Error(Code::kCancelled, "the task was stopped");
     if (!stop.stop_requested()) output = co_await link.hook->prepare(now, stop);
+    link.hook->log_prepare(logger_, clock_.now() - began, output);
     if (!output.ok()) co_return std::unexpected(Failure{link.hook->failure_event(output.error()), output.error()});
 
     link.env = std::move(output->env);

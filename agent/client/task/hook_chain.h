@@ -16,7 +16,8 @@ class HookChain {
   };
 
   // `facts` gives the task as it is now, without the results of these hooks.
-  HookChain(io::Loop& loop, std::function<TaskInput()> facts) : facts_(std::move(facts)), env_changed_(loop) {}
+  HookChain(io::Loop& loop, const log::Logger& logger, std::function<TaskInput()> facts)
+      : clock_(loop), logger_(logger), facts_(std::move(facts)), env_changed_(loop) {}
   void set_hooks(TaskHooks hooks);
 
   TaskInput input() const;
@@ -37,6 +38,8 @@ class HookChain {
     HookEnv env = {};
   };
 
+  const Clock& clock_;
+  const log::Logger& logger_;
   std::function<TaskInput()> facts_;
   std::vector<Link> links_;
   io::Event env_changed_;  // pulsed

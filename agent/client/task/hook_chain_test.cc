@@ -55,7 +55,8 @@ class HookChainTest : public HookLoop {
 
   std::vector<std::string> calls_;
   std::vector<NotingHook*> hooks_;
-  HookChain chain_{loop_, [] { return TaskInput(); }};
+  log::Logger silent_;
+  HookChain chain_{loop_, silent_, [] { return TaskInput(); }};
 };
 
 TEST_F(HookChainTest, EachHookSeesThoseBeforeItAndNothingOfTheLastAttempt) {

@@ -46,7 +46,7 @@ TaskRunner::TaskRunner(ClientContext& context, const TaskHookFactory& make_hooks
       machine_(task_policy(*alloc_, task, context.max_kill_timeout), context.rng),
       process_(context.loop, driver_named(context.drivers, task.driver())),
       files_(context.loop, parent_.directory),
-      hooks_(context.loop, [this] { return facts(); }),
+      hooks_(context.loop, logger_, [this] { return facts(); }),
       changed_(context.loop) {
   if (const drivers::Driver* driver = driver_named(context.drivers, task.driver())) {
     driver_ = driver->capabilities();
@@ -157,7 +157,6 @@ io::Task<void> TaskRunner::prepare() {
 
   if (!output) {
     HookChain::Failure& failure = output.error();
-    logger_.info("hooks failed", {{"event", failure.event.type}, {"why", failure.event.display()}});
     apply(machine_.prepare_failed(std::move(failure.event), worth_retrying(failure.error), now()));
     co_return;
   }
