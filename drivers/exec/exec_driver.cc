@@ -41,10 +41,11 @@ bool good_root_name(std::string_view name) {
 }
 
 // From among the host's processes a task can signal PID 1 and the agent, and read what other tasks of its user hold.
-std::string read_mode(drivers::ConfigReader& read, std::string_view key, const std::string& usual, const Options& options) {
+Result<std::string> read_mode(drivers::ConfigReader& read, std::string_view key, const std::string& usual, const Options& options) {
   std::string mode = read.choice(key, {"private", "host"}, usual);
   if (mode == "host" && usual != "host" && !options.allow_host_modes) {
-    read.reject(key, "\"host\" is not allowed on this node (plugin \"exec\" { config { allow_host_modes = true } } allows it)");
+    return Error(Code::kDenied, std::format("driver exec: config key \"{}\": \"host\" is not allowed on this node "
+                                            "(plugin \"exec\" {{ config {{ allow_host_modes = true }} }} allows it)", key));
   }
   return mode;
 }
@@ -55,8 +56,8 @@ Result<Config> parse_config(const ConfigMap& map, const Options& options) {
   out.command = read.required_text("command");
   out.args = read.text_list("args");
   out.work_dir = read.text("work_dir");
-  out.pid_mode = read_mode(read, "pid_mode", options.default_pid_mode, options);
-  out.ipc_mode = read_mode(read, "ipc_mode", options.default_ipc_mode, options);
+  STEPPE_TRY(out.pid_mode, read_mode(read, "pid_mode", options.default_pid_mode, options));
+  STEPPE_TRY(out.ipc_mode, read_mode(read, "ipc_mode", options.default_ipc_mode, options));
   out.cap_add = read.text_list("cap_add");
   out.cap_drop = read.text_list("cap_drop");
   const bool writable = read.boolean("writable_root", false);

@@ -45,7 +45,8 @@ Result<> add_sysctls(const Start& start, isolate::PlanBuilder& plan) {
     const bool own =
         name.starts_with("net.") ? start.task.network_namespace.has_value() : ipc && !start.config.host_ipc;
     if (!own || name.contains('/') || name.contains("..")) {
-      return {Code::kDenied, std::format("sysctl {}: it does not belong to a namespace of this container's own", name)};
+      return {Code::kInvalid,
+              std::format("sysctl {}: it does not belong to a namespace of this container's own", name)};
     }
     std::string path = "root/proc/sys/" + name;
     std::ranges::replace(path, '.', '/');

@@ -147,7 +147,9 @@ AllocReport AllocRunner::hook_report() const {
     AllocReport report = hook->report(input);
     merged.env.merge(report.env);
     if (!merged.network) merged.network = std::move(report.network);
-    if (!merged.unhealthy) merged.unhealthy = std::move(report.unhealthy);
+    if (merged.unhealthy) continue;
+    merged.unhealthy = std::move(report.unhealthy);
+    merged.unhealthy_cause = std::move(report.unhealthy_cause);
   }
   return merged;
 }
@@ -282,7 +284,8 @@ void AllocRunner::step_health() {
   restarts.reserve(tasks_.size());
   for (const std::unique_ptr<TaskRunner>& task : tasks_) restarts.push_back(task->snapshot().restarts);
 
-  const std::optional<std::string> trouble = hook_report().unhealthy;
+  const AllocReport report = hook_report();
+  const std::optional<std::string>& trouble = report.unhealthy;
   const auto checks = trouble ? HealthMachine::Checks::kFail : HealthMachine::Checks::kPass;
   const std::optional<bool> verdict = health_->step(views(), restarts, context_.loop.now(), checks);
   if (!verdict) {
@@ -290,7 +293,8 @@ void AllocRunner::step_health() {
     return;
   }
 
-  if (!*verdict && trouble) emit_event("", event::with_message(event::kAllocUnhealthy, *trouble));
+  if (!*verdict && trouble)
+    emit_event("", event::with_cause(event::with_message(event::kAllocUnhealthy, *trouble), report.unhealthy_cause));
   healthy_ = verdict;
   healthy_at_ = context_.loop.wall();
   logger_.info(*verdict ? "alloc is healthy" : "alloc is unhealthy");

@@ -54,6 +54,14 @@ struct RunningCheck {
     return !machine.has_run() || machine.status() > worst;
   }
 
+  AllocReport failure_report() const {
+    const std::string& name = spec->check.name();
+    const std::string verdict = std::format("check \"{}\" is {}", name, check_status_name(machine.status()));
+    const std::string observed = last.observed_bytes == 0 ? "" : ": " + last.output.substr(0, last.observed_bytes);
+    return {.unhealthy = verdict + ": " + last.output,
+            .unhealthy_cause = {TaskCause::Kind::kCheckFails, name, verdict + observed}};
+  }
+
   void add_state_to(schema::ServiceInstance& instance) const {
     schema::CheckState& state = *instance.add_checks();
     state.set_id(spec->id);
@@ -121,9 +129,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     }
 
     for (const auto& [id, check] : checks_) {
-      if (!check->holds_up_deployment()) continue;
-      return {.unhealthy = std::format("check \"{}\" is {}: {}", check->spec->check.name(),
-                                       check_status_name(check->machine.status()), check->last.output)};
+      if (check->holds_up_deployment()) return check->failure_report();
     }
     return {};
   }

@@ -1,7 +1,5 @@
 #include "agent/client/context/task_volumes.h"
 
-#include <format>
-
 #include "init/io/backoff.h"
 
 namespace steppe::client {
@@ -25,7 +23,7 @@ io::Task<VolumeWait::Acquired> VolumeWait::until_acquired(std::function<io::Task
 
     if (loop.now() - began >= kWaitWithoutEvent && mount.error().message() != reported) {
       reported = mount.error().message();
-      request.emit_event(std::format("Waiting for volume {}: {}", source, reported));
+      request.report_wait(source, reported);
     }
     STEPPE_CO_TRY_VOID(co_await backoff.wait(stop));
   }

@@ -25,7 +25,7 @@ class TaskVolumes {
     std::shared_ptr<const schema::Allocation> alloc;
     std::shared_ptr<const schema::Task> task;  // each of its volume_mounts names a volume of the group
     std::vector<std::string> bound_paths = {};  // of the host, that a container's config binds
-    std::function<void(const std::string&)> emit_event;
+    std::function<void(const std::string& volume, const std::string& reason)> report_wait;
   };
   // One for each volume that the task mounts, by the label of its `volume` block, without a destination.
   using Opened = std::map<std::string, drivers::Mount>;

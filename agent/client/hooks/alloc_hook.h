@@ -48,6 +48,7 @@ struct AllocReport {
   EnvMap env = {};
   std::optional<Network> network = {};
   std::optional<std::string> unhealthy = {};  // why a deployment must not count the allocation as healthy
+  TaskCause unhealthy_cause = {};
 };
 
 // All that a hook can do to its allocation. A task is named; "" is the group, or each of its tasks.

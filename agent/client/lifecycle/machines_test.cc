@@ -367,7 +367,7 @@ TEST(TaskMachineProperty, RandomLivesEndAndNeverRestartOnceKilled) {
       switch (rng.below(9)) {
         case 0: case 1:
           if (preparing) { preparing = false; apply(rng.chance(3, 4) ? lives->prepared(now) : lives->prepare_failed(event::plain(event::kHookFailed), true, now)); }
-          else if (starting) { starting = false; bool ok = rng.chance(3, 4); alive = ok; apply(ok ? lives->started(now) : lives->start_failed("no", true, now)); }
+          else if (starting) { starting = false; bool ok = rng.chance(3, 4); alive = ok; apply(ok ? lives->started(now) : lives->start_failed({Code::kIo, "no"}, true, now)); }
           break;
         case 2: case 3: if (alive) { alive = false; apply(lives->exited({static_cast<int>(rng.below(2)), 0, false, ""}, now)); } break;
         case 4: case 5: if (timer) { timer = false; apply(lives->timer(now)); } break;

@@ -172,6 +172,21 @@ TaskEvent with_detail(std::string_view type, std::string key, std::string value)
   return out;
 }
 
+TaskEvent with_cause(TaskEvent event, const TaskCause& cause) {
+  cause.write_to(event.details);
+  return event;
+}
+
+TaskEvent waiting(std::string_view type, const std::string& subject, const std::string& reason) {
+  const std::string text = std::format("Waiting{}{}: {}", subject.empty() ? "" : " for ", subject, reason);
+  return with_cause(with_message(type, text), {TaskCause::Kind::kWaiting, subject, reason});
+}
+
+TaskEvent with_driver_cause(TaskEvent event, const Error& error) {
+  if (error.code() != Code::kDenied || error.sys_errno() != 0) return event;
+  return with_cause(std::move(event), {TaskCause::Kind::kNodeForbids});
+}
+
 TaskEvent terminated(int exit_code, int signal, bool oom_killed, std::string_view error) {
   TaskEvent out = plain(kTerminated);
   out.details["exit_code"] = std::to_string(exit_code);

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/schema/task_cause.h"
 #include "init/base/clock.h"
 #include "init/base/error.h"
 
@@ -13,6 +14,8 @@ class TaskEvent;
 }
 
 namespace steppe::client {
+
+using schema::TaskCause;
 
 // What happened to a task, for people and for programs that match on the type. The types and the texts are those of
 // Nomad's API (semantics of a task event: type, time, details, and the sentence shown for it).
@@ -65,6 +68,11 @@ inline constexpr std::string_view kSkippingShutdownDelay = "Skipping shutdown de
 TaskEvent plain(std::string_view type);
 TaskEvent with_message(std::string_view type, std::string message);
 TaskEvent with_detail(std::string_view type, std::string key, std::string value);
+TaskEvent with_cause(TaskEvent event, const TaskCause& cause);
+// Says that the task cannot start yet. `subject` is what it waits for, and may be empty.
+TaskEvent waiting(std::string_view type, const std::string& subject, const std::string& reason);
+// Adds the cause of a driver's error: kDenied that does not come from the kernel is the node's policy.
+TaskEvent with_driver_cause(TaskEvent event, const Error& error);
 TaskEvent terminated(int exit_code, int signal, bool oom_killed, std::string_view error);
 TaskEvent restarting(Duration delay, std::string_view reason);
 TaskEvent not_restarting(std::string_view reason);  // fails the task

@@ -160,10 +160,10 @@ TaskEffects TaskMachine::started(Moment now) {
   return out;
 }
 
-TaskEffects TaskMachine::start_failed(std::string why, bool recoverable, Moment now) {
+TaskEffects TaskMachine::start_failed(const Error& why, bool recoverable, Moment now) {
   STEPPE_ASSERT(now_.phase == TaskPhase::kStarting);
   TaskEffects out;
-  note(event::with_detail(event::kDriverFailure, "driver_error", std::move(why)), now);
+  note(event::with_driver_cause(event::with_detail(event::kDriverFailure, "driver_error", why.message()), why), now);
   if (now_.asked.kill) {
     note(killed_event(), now);
     die(out, now_.asked.kill_fails, now);
@@ -311,14 +311,14 @@ TaskEffects TaskMachine::kill(TaskEvent why, KillMode mode, KillMeaning meaning,
 TaskEffects TaskMachine::restart_unhealthy(std::string reason, Moment now) {
   if (now_.phase != TaskPhase::kRunning) return {};
   unhealthy_ = true;
-  return restart(std::move(reason), now);
+  return restart(std::move(reason), now, {TaskCause::Kind::kCheckRestart});
 }
 
-TaskEffects TaskMachine::restart(std::string reason, Moment now) {
+TaskEffects TaskMachine::restart(std::string reason, Moment now, const TaskCause& cause) {
   TaskEffects out;
   if (now_.asked.kill || now_.phase == TaskPhase::kDead || now_.phase == TaskPhase::kWaiting) return out;
   if (now_.phase == TaskPhase::kPreparing) return out;  // it is about to start anyway
-  note(event::with_detail(event::kRestartSignaled, "restart_reason", std::move(reason)), now);
+  note(event::with_cause(event::with_detail(event::kRestartSignaled, "restart_reason", std::move(reason)), cause), now);
   out.push_back({TaskEffect::Kind::kChanged});
   if (now_.phase == TaskPhase::kBackoff) {
     prepare(out);

@@ -118,7 +118,7 @@ class TaskMachine {
   TaskEffects prepared(Moment now);
   TaskEffects prepare_failed(TaskEvent why, bool recoverable, Moment now);
   TaskEffects started(Moment now);
-  TaskEffects start_failed(std::string why, bool recoverable, Moment now);
+  TaskEffects start_failed(const Error& why, bool recoverable, Moment now);
   TaskEffects exited(const TaskExit& exit, Moment now);
   TaskEffects timer(Moment now);
 
@@ -127,7 +127,7 @@ class TaskMachine {
   // `why`: recorded first when it has a type ("Sibling Task Failed"). May be repeated; kNoDelay cuts a delay short.
   TaskEffects kill(TaskEvent why, KillMode mode, KillMeaning meaning, Moment now);
   // Asked for by a person, a template or a check. No effect on a task that is dead or on its way there.
-  TaskEffects restart(std::string reason, Moment now);
+  TaskEffects restart(std::string reason, Moment now, const TaskCause& cause = {});
   // Of a running task whose check fails. It counts as a failure, unless the agent restarts before the task has exited.
   TaskEffects restart_unhealthy(std::string reason, Moment now);
   // A dead task back to waiting, for "restart all tasks".

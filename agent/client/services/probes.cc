@@ -3,9 +3,11 @@
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 #include <format>
 
 #include "agent/fetch/dialler.h"
+#include "agent/schema/task_cause.h"
 #include "agent/services/providers/http_peer.h"
 #include "init/base/text.h"
 
@@ -17,6 +19,13 @@ constexpr Duration kOutputLook = std::chrono::milliseconds(20);
 tls::ClientTls tls_of(const schema::ServiceCheck& check) {
   return {.server_name = check.tls_server_name(),
           .verify = check.tls_skip_verify() ? tls::Verify::kNo : tls::Verify::kYes};
+}
+
+// Returns a result whose output has nothing that the task wrote.
+ProbeResult observation(CheckStatus status, std::string_view text, int code = 0) {
+  ProbeResult result{status, to_utf8(text.substr(0, kLongestCheckOutput)), code};
+  result.observed_bytes = static_cast<uint16_t>(result.output.size());
+  return result;
 }
 
 // The body of a 200 decides nothing, and may be endless.
@@ -52,9 +61,10 @@ io::Task<Result<ProbeResult>> probe_http(Prober with, const CheckSpec& spec, io:
   const CheckStatus status = code < (spec.passes_on_3xx ? 400 : 300) ? CheckStatus::kPassing
                              : code == 429                           ? CheckStatus::kWarning
                                                                      : CheckStatus::kCritical;
-  std::string output = std::format("{}: {} {}", asked, code, http::reason_phrase(code));
-  if (code >= 400 && !response->body.empty()) output += " Output: " + response->body.substr(0, kLongestCheckOutput);
-  co_return ProbeResult{status, std::move(output), code};
+  ProbeResult result = observation(status, std::format("{}: {} {}", asked, code, http::reason_phrase(code)), code);
+  if (code >= 400 && !response->body.empty())
+    result.output.append(schema::kCheckBodyMark).append(response->body, 0, kLongestCheckOutput);
+  co_return result;
 }
 
 io::Task<Result<ProbeResult>> probe_connection(Prober with, const CheckSpec& spec, io::Deadline deadline) {
@@ -66,11 +76,11 @@ io::Task<Result<ProbeResult>> probe_connection(Prober with, const CheckSpec& spe
   const Dialler dialler(with.loop, with.network, with.catalog, {});
   STEPPE_CO_TRY(const auto stream, co_await dialler.connect(url, std::move(trust), deadline));
   if (spec.check.type() == "tcp")
-    co_return ProbeResult{CheckStatus::kPassing, std::format("TCP connect {}: Success", at)};
+    co_return observation(CheckStatus::kPassing, std::format("TCP connect {}: Success", at));
 
   STEPPE_CO_TRY(const int serving, co_await ask_grpc_health(*stream, spec, deadline));
-  co_return ProbeResult{serving == 1 ? CheckStatus::kPassing : CheckStatus::kCritical,
-                        std::format("gRPC check {}: {}", at, serving == 1 ? "success" : "not serving")};
+  co_return observation(serving == 1 ? CheckStatus::kPassing : CheckStatus::kCritical,
+                        std::format("gRPC check {}: {}", at, serving == 1 ? "success" : "not serving"));
 }
 
 void gather_output(const drivers::ExecSession& session, std::string& into) {
@@ -89,7 +99,9 @@ io::Task<ProbeResult> probe_network(Prober with, const CheckSpec& spec, io::Dead
   auto probe = spec.check.type() == "http" ? probe_http(with, spec, std::move(deadline))
                                            : probe_connection(with, spec, std::move(deadline));
   Result<ProbeResult> result = co_await std::move(probe);
-  ProbeResult out = result.ok() ? *std::move(result) : ProbeResult{.output = result.error().message()};
+  const bool refused = !result.ok() && result.error().sys_errno() == ECONNREFUSED;
+  ProbeResult out = result.ok() ? *std::move(result) : observation(CheckStatus::kCritical, result.error().message());
+  out.refused = refused;
   out.output = to_utf8(std::string_view(out.output).substr(0, kLongestCheckOutput));
   co_return out;
 }
@@ -102,10 +114,10 @@ io::Task<ProbeResult> probe_script(io::Loop& loop, drivers::ExecSession& session
     ended = (co_await io::wait_ready(loop, session.wait_fd(), io::Readiness::kReadable, look)).ok();
     gather_output(session, output);
     if (!ended && (loop.now() >= deadline.at || deadline.stop.stop_requested()))
-      co_return ProbeResult{.output = "the script has timed out"};
+      co_return observation(CheckStatus::kCritical, "the script has timed out");
   }
   const Result<drivers::ExitResult> exit = session.reap();
-  if (!exit.ok()) co_return ProbeResult{.output = to_utf8(exit.error().message())};
+  if (!exit.ok()) co_return observation(CheckStatus::kCritical, to_utf8(exit.error().message()));
   co_return ProbeResult{exit->success()   ? CheckStatus::kPassing
                         : exit->code == 1 ? CheckStatus::kWarning
                                           : CheckStatus::kCritical,

@@ -18,6 +18,8 @@ struct ProbeResult {
   CheckStatus status = CheckStatus::kCritical;
   std::string output;
   int code = 0;  // HTTP's
+  uint16_t observed_bytes = 0;  // the start of `output` that is the agent's. The task wrote the rest
+  bool refused = false;  // nothing listens on the check's port
 };
 
 struct Prober {

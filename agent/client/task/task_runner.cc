@@ -211,8 +211,7 @@ io::Task<void> TaskRunner::start() {
     process_.take();
     co_return;
   }
-  if (!started.ok())
-    co_return apply(machine_.start_failed(started.error().message(), worth_retrying(started.error()), now()));
+  if (!started.ok()) co_return apply(machine_.start_failed(started.error(), worth_retrying(started.error()), now()));
 
   for (const std::string& warning : process_.warnings()) (void)machine_.record(driver_message(warning), now());
   apply(machine_.started(now()));

@@ -32,7 +32,9 @@ class ContainerConfigHook final : public TaskHook {
     co_return output;
   }
 
-  TaskEvent failure_event(const Error& error) const override { return driver_failure(error); }
+  TaskEvent failure_event(const Error& error) const override {
+    return event::with_driver_cause(driver_failure(error), error);
+  }
 
  private:
   const drivers::Driver& driver_;

@@ -58,7 +58,8 @@ class DeviceHook final : public TaskHook {
       if (verdict.failed) co_return failure;
 
       if (devices_.settled() && !std::exchange(announced, true))
-        context_.task.emit_event(setup_message(verdict.why + "; waiting for it"));
+        context_.task.emit_event(event::with_cause(setup_message(verdict.why + "; waiting for it"),
+                                                   {TaskCause::Kind::kWaiting, "a device", verdict.why}));
       const Result<> changed = co_await devices_.changed().wait(verdict.unplugged ? io::Deadline{.stop = stop} : limit);
       if (!changed.ok()) co_return failure;
     }

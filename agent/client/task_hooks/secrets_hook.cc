@@ -46,8 +46,8 @@ Result<> check_readable(const Dependency& source, const KnownVariable& known) {
           std::format("Permission denied: the task may not read {}@{}", variable.path, variable.namespace_name)};
 }
 
-// kNotFound names the secrets that do not exist yet.
-Result<EnvMap> secret_items(const SecretBlocks& blocks, const KnownVariables& known) {
+// kNotFound names the secrets that do not exist yet, and `cause` is set for the first of them.
+Result<EnvMap> secret_items(const SecretBlocks& blocks, const KnownVariables& known, TaskCause& cause) {
   EnvMap items;
   std::vector<std::string> missing;
   for (const auto& [name, source] : blocks) {
@@ -57,6 +57,7 @@ Result<EnvMap> secret_items(const SecretBlocks& blocks, const KnownVariables& kn
       all = secret_items_of(source, found->second);
     }
     if (all.map() == nullptr) {
+      if (missing.empty()) cause = missing_cause(source);
       missing.push_back(describe(source));
       continue;
     }
@@ -140,12 +141,13 @@ class SecretsHook final : public TaskHook {
   io::Task<Result<EnvMap>> await_items(const SecretBlocks& blocks, std::stop_token stop) {
     std::string reported;
     while (true) {
-      Result<EnvMap> items = secret_items(blocks, *sources_->known());
+      TaskCause cause;
+      Result<EnvMap> items = secret_items(blocks, *sources_->known(), cause);
       if (items.ok() || items.error().code() != Code::kNotFound) co_return items;
 
       if (items.error().message() != reported) {
         reported = items.error().message();
-        context_.task.emit_event(event::with_message(event::kTemplate, reported));
+        context_.task.emit_event(event::with_cause(event::with_message(event::kTemplate, reported), cause));
       }
       STEPPE_CO_TRY_VOID(co_await sources_->fetch_patiently(Wait::kChange, stop));
     }

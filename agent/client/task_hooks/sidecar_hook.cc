@@ -50,7 +50,9 @@ class SidecarHook final : public TaskHook {
         co_return HookOutput();
       }
 
-      if (backoff.failures() == 2) context_.task.emit_event(setup_message("Waiting for " + error.message()));
+      if (backoff.failures() == 2)
+        context_.task.emit_event(event::with_cause(setup_message("Waiting for " + error.message()),
+                                                   {TaskCause::Kind::kWaiting, "", error.message()}));
       STEPPE_CO_TRY_VOID(co_await pause_for_servers(context_, backoff, error, stop));
     }
   }

@@ -51,7 +51,7 @@ TemplateChanges scripts_of_first_render(const schema::Task& task) {
 }
 
 TaskEvent missing_event(const VariableReads& reads) {
-  return event::with_message(event::kTemplate, "Missing: " + join(reads.missing, ", "));
+  return event::with_cause(event::with_message(event::kTemplate, "Missing: " + join(reads.missing, ", ")), reads.cause);
 }
 
 class TemplateHook final : public TaskHook {
@@ -162,7 +162,7 @@ class TemplateHook final : public TaskHook {
       auto work = [job = std::move(job)] { return Result<Rendered>(job.run()); };
       Result<Rendered> out =
           co_await reading_.run(std::move(work), io::Deadline::in(context_.loop, kRenderLimit, stop));
-      if (stop.stop_requested()) co_return Error(Code::kCancelled, "the task needs it no more");
+      if (stop.stop_requested()) co_return Error(Code::kCancelled, "cancelled: the task has stopped");
       if (!out.ok()) co_return Error(Code::kTimeout, "a file that it reads does not answer");
 
       out->reads.recalled = std::ranges::any_of(known->by_key, [&](const auto& value) {
@@ -182,7 +182,7 @@ class TemplateHook final : public TaskHook {
     TaskFile file = context_.task.input().locate(entry.dest_path());
     STEPPE_CO_TRY(const bool changed,
                   co_await context_.files.write(std::move(file), Secret(*rendered.text), access_of(entry)));
-    if (stop.stop_requested()) co_return Error(Code::kCancelled, "the task needs it no more");
+    if (stop.stop_requested()) co_return Error(Code::kCancelled, "cancelled: the task has stopped");
 
     add_env(rendered.env);
     context_.task.update_env(*this, {.variables = env_});  // the templates after it may read it

@@ -18,7 +18,7 @@ class ValidationHook final : public TaskHook {
     const TaskEnv env = input.env();
     const std::string user = env.replace(input.task->user());
     if (!users_.allows(driver, user))
-      co_return Error(Code::kInvalid, std::format("running as user \"{}\" is disabled", user));
+      co_return Error(Code::kDenied, std::format("running as user \"{}\" is disabled", user));
 
     // A container's is checked after the templates, whose variables it may use (container_config_hook.h).
     if (!input.is_container()) STEPPE_CO_TRY_VOID(driver_->validate(env.config(*input.task)));
@@ -26,7 +26,8 @@ class ValidationHook final : public TaskHook {
   }
 
   TaskEvent failure_event(const Error& error) const override {
-    return event::with_detail(event::kFailedValidation, "validation_error", error.message());
+    return event::with_driver_cause(event::with_detail(event::kFailedValidation, "validation_error", error.message()),
+                                    error);
   }
 
  private:

@@ -28,7 +28,7 @@ TEST_F(ValidationHookTest, PrepareLeavesAContainersBlockToALaterHook) {
 TEST_F(ValidationHookTest, ADeniedUserIsRefusedByNameAndByNumber) {
   for (const char* user : {"root", "0", "00:users"}) {
     task().set_user(user);
-    EXPECT_TRUE(fails_with(prepare(), Code::kInvalid, "is disabled")) << user;
+    EXPECT_TRUE(fails_with(prepare(), Code::kDenied, "is disabled")) << user;
   }
 }
 
@@ -48,7 +48,7 @@ TEST_F(ValidationHookTest, NewRulesSpareARecoveredTaskUntilItsNextStart) {
   EXPECT_TRUE(failures_.empty());
 
   release();
-  EXPECT_TRUE(fails_with(prepare(), Code::kInvalid, "is disabled"));
+  EXPECT_TRUE(fails_with(prepare(), Code::kDenied, "is disabled"));
 }
 
 }  // namespace

@@ -84,7 +84,7 @@ class VaultHook final : public TaskHook {
     Secret identity = sources_->identities().token(names[0]);
     STEPPE_CO_TRY(providers::Vault::Login login,
                   co_await vault_->login(std::move(identity), block_.role(), block_.namespace_(), stop));
-    if (stop.stop_requested()) co_return Error(Code::kCancelled, "the task needs it no more");
+    if (stop.stop_requested()) co_return Error(Code::kCancelled, "cancelled: the task has stopped");
 
     term_ = login.lease.term;
     end_ = DueTime::in(context_.loop, term_);

@@ -47,7 +47,9 @@ class VolumeHook final : public TaskHook {
         .alloc = input.alloc,
         .task = input.task,
         .bound_paths = bound_host_paths(input),
-        .emit_event = [this](const std::string& text) { context_.task.emit_event(setup_message(text)); }};
+        .report_wait = [this](const std::string& volume, const std::string& reason) {
+          context_.task.emit_event(event::waiting(event::kTaskSetup, "volume " + volume, reason));
+        }};
     const Result<TaskVolumes::Opened> opened = co_await volumes_.open(std::move(request), std::move(stop));
     if (!opened.ok()) co_return from_outside(opened.error());
 

@@ -27,7 +27,7 @@ class VolumeHookTest : public TaskHookWorld, public TaskVolumes {
     ++opens_;
     bound_paths_ = request.bound_paths;
     if (hangs_) {
-      request.emit_event("the share does not answer");
+      request.report_wait("data", "the share does not answer");
       STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop_, 24h, stop));
     }
 

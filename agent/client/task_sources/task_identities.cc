@@ -17,7 +17,7 @@ io::Task<Result<>> TaskIdentities::sign(std::vector<std::string> names, std::sto
   WorkloadLink::Signing what{Secret(input.node->secret_id()), input.alloc->id(), input.name(), names};
   const io::Deadline deadline = io::Deadline::in(context_.loop, kSigningLimit, stop);
   STEPPE_CO_TRY(std::vector<Secret> tokens, co_await servers_->sign_identities(std::move(what), deadline));
-  if (stop.stop_requested()) co_return Error(Code::kCancelled, "the task needs it no more");
+  if (stop.stop_requested()) co_return Error(Code::kCancelled, "cancelled: the task has stopped");
 
   for (size_t i = 0; i < names.size(); ++i) tokens_[names[i]] = std::move(tokens[i]);
   co_return Result<>();
@@ -48,7 +48,7 @@ io::Task<Result<>> pause_for_servers(const TaskHookContext& context, io::Backoff
 io::Task<Result<>> pause_with_event(const TaskHookContext& context, io::Backoff& backoff, Error why,
                                     std::stop_token stop) {
   if (backoff.failures() == 0 && !stop.stop_requested())
-    context.task.emit_event(setup_message("Waiting: " + why.message()));
+    context.task.emit_event(event::waiting(event::kTaskSetup, "", why.message()));
   return pause_for_servers(context, backoff, std::move(why), std::move(stop));
 }
 

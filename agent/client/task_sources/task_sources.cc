@@ -55,7 +55,7 @@ io::Task<Result<>> TaskSources::await_lookups(std::stop_token stop) {
   if (known.ok() || stop.stop_requested() || known.error().message() == reported_trouble_) co_return known;
 
   reported_trouble_ = known.error().message();
-  context_.task.emit_event(event::with_message(event::kTemplate, "Waiting: " + reported_trouble_));
+  context_.task.emit_event(event::waiting(event::kTemplate, "", reported_trouble_));
   co_return known;
 }
 

@@ -39,4 +39,13 @@ std::string describe(const Dependency& dependency) {
   return std::visit([](const auto& one) { return notation_of(one); }, dependency);
 }
 
+schema::TaskCause missing_cause(const Dependency& dependency) {
+  using Kind = schema::TaskCause::Kind;
+  if (const auto* variable = std::get_if<VariableRead>(&dependency); variable != nullptr && !variable->list)
+    return {.kind = Kind::kVariableMissing, .subject = variable->path, .space = variable->namespace_name};
+  if (const auto* key = std::get_if<KeyRead>(&dependency); key != nullptr && !key->recurse)
+    return {Kind::kKeyMissing, key->key};
+  return {Kind::kDependencyMissing, describe(dependency)};
+}
+
 }  // namespace steppe::client

@@ -6,6 +6,8 @@
 #include <string>
 #include <variant>
 
+#include "agent/schema/task_cause.h"
+
 // What a template or a `secret` block reads from outside its task.
 namespace steppe::client {
 
@@ -56,5 +58,7 @@ using Dependency = std::variant<VariableRead, KeyRead, CatalogQuery, NomadServic
 
 // For task events, in consul-template's notation: "kv.block(app/port)".
 std::string describe(const Dependency& dependency);
+// Returns the cause for a task that waits until `dependency` exists.
+schema::TaskCause missing_cause(const Dependency& dependency);
 
 }  // namespace steppe::client

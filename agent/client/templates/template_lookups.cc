@@ -106,7 +106,9 @@ Result<Value> look_up_or_nil(const VariableScope& scope, const Dependency& depen
   return found.value_or(Value());
 }
 
-void wait_for(const VariableScope& scope, std::string what) {
+void wait_for(const VariableScope& scope, const Dependency& dependency) {
+  if (scope.reads.missing.empty()) scope.reads.cause = missing_cause(dependency);
+  std::string what = describe(dependency);
   if (!std::ranges::contains(scope.reads.missing, what)) scope.reads.missing.push_back(std::move(what));
 }
 
@@ -131,7 +133,7 @@ Result<Value> one_key(const VariableScope& scope, const Words& words, KeyUse use
   }
   const List pairs = items_in(found.value_or(Value()));
   if (use == KeyUse::kExists) return Value(!pairs.empty());
-  if (use == KeyUse::kNeeded && found && pairs.empty()) wait_for(scope, describe(key));
+  if (use == KeyUse::kNeeded && found && pairs.empty()) wait_for(scope, key);
   const Value value = pairs.empty() ? Value("") : value_of_pair(pairs[0]);
   return use == KeyUse::kOrDefault && !value.truth() ? Value(words[1]) : value;
 }
@@ -157,7 +159,7 @@ Result<Value> keys_below(const VariableScope& scope, const Words& words, bool de
                              {"Flags", at(pair, "Flags")},
                              {"Session", text_at(pair, "Session")}}});
   }
-  if (needed && found && out.empty()) wait_for(scope, describe(prefix));
+  if (needed && found && out.empty()) wait_for(scope, prefix);
   return Value(std::move(out));
 }
 
@@ -340,7 +342,7 @@ Result<Value> vault_answer(const VariableScope& scope, const Words& words, std::
   }
 
   STEPPE_TRY(const std::optional<Value> found, look_up(scope, request));
-  if (found && found->is_nil() && query.empty()) wait_for(scope, describe(request));
+  if (found && found->is_nil() && query.empty()) wait_for(scope, request);
   return found.value_or(Value());
 }
 

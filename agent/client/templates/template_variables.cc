@@ -129,6 +129,7 @@ Result<gotemplate::Value> read_variable(const VariableScope& scope, std::span<co
   const std::string name =
       std::format("nomad.var.{}({}@{}.{})", list ? "list" : "block", key.path, key.namespace_name, scope.region);
   const bool lacks = absent == WhenAbsent::kWait && (list ? !value.truth() : value.is_nil());
+  if (lacks && scope.reads.missing.empty()) scope.reads.cause = missing_cause(key);
   if (lacks && (first || !std::ranges::contains(scope.reads.missing, name))) scope.reads.missing.push_back(name);
   return value;
 }

@@ -42,6 +42,7 @@ struct VariableReads {
   bool files_changed = false;                   // set by whoever looked at them again
   bool recalled = false;                        // one of its values was
 
+  schema::TaskCause cause;  // of the first of `missing`
   std::string missing_item;  // describes the first item that was printed although its variable lacks it
 
   bool any() const { return !versions.empty() || !files.empty(); }

@@ -6,11 +6,13 @@
 #include <set>
 
 #include "agent/schema/alloc.pb.h"
-#include "agent/server/conditions/check_diagnosis.h"
+#include "agent/server/conditions/reported_causes.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
 namespace {
+
+using EventCause = schema::TaskCause::Kind;
 
 constexpr std::string_view kFailureEvents[] = {"Driver Failure", "Setup Failure", "Failed Validation",
                                                "Failed Artifact Download", "Failed Restoring Task"};
@@ -18,10 +20,6 @@ constexpr std::string_view kFailureEvents[] = {"Driver Failure", "Setup Failure"
 std::string event_detail(const schema::TaskEvent& event, const std::string& key) {
   const auto found = event.details().find(key);
   return found == event.details().end() ? "" : found->second;
-}
-
-const std::string& event_text(const schema::TaskEvent& event) {
-  return event.display_message().empty() ? event.message() : event.display_message();
 }
 
 std::string alloc_argument(const schema::Allocation& alloc) {
@@ -62,54 +60,39 @@ const schema::TaskEvent* request_before(const schema::TaskState& state, int posi
   return nullptr;
 }
 
-// `missing` is a list such as "nomad.var.block(nomad/jobs/shop@default.global), kv.block(a/b)".
-Diagnosis missing_diagnosis(const schema::Allocation& alloc, std::string_view missing) {
-  const size_t open = missing.find('('), close = missing.find(')');
-  const bool is_call = open < close && close != std::string_view::npos;
-  const std::string_view argument = is_call ? missing.substr(open + 1, close - open - 1) : "";
-  const std::string_view name = argument.substr(0, argument.find('@'));
-
-  if (missing.starts_with("nomad.var.block(")) {
-    return {std::format("the variable {}, which does not exist", name),
-            std::format("create it with `steppe var put {}{} KEY=VALUE`", namespace_flag(alloc.namespace_()), name)};
-  }
-  if (missing.starts_with("kv.block("))
-    return {std::format("the key {}, which does not exist", name), "create the key, or read it with `keyOrDefault`"};
-  return {std::format("{}, which is missing", missing), "create it, or correct the template"};
-}
-
 std::optional<Diagnosis> waiting_diagnosis(const schema::Allocation& alloc, const std::string& task,
                                            const schema::TaskEvent& event) {
-  constexpr std::string_view kMissing = "Missing: ", kWaiting = "Waiting";
-  if (event.type() != "Template" && event.type() != "Task Setup") return std::nullopt;
+  const schema::TaskCause cause = cause_of(event);
+  const auto diagnosis = [&](const std::string& what, std::string step) {
+    return Diagnosis{std::format("task \"{}\" {}", task, what), std::move(step), alloc.id()};
+  };
 
-  const std::string& text = event_text(event);
-  Diagnosis out{.next_step = "provide what it waits for; it then starts by itself"};
-  if (text.starts_with(kMissing)) {
-    out = missing_diagnosis(alloc, std::string_view(text).substr(kMissing.size()));
-    out.cause = std::format("task \"{}\" waits for {}", task, out.cause);
-  } else if (text.starts_with(kWaiting)) {
-    out.cause = std::format("task \"{}\" waits{}", task, text.substr(kWaiting.size()));
-  } else if (event.type() == "Template" || text.ends_with("waiting for it")) {
-    out.cause = std::format("task \"{}\" cannot start yet: {}", task, text);
-  } else {
-    return std::nullopt;
+  switch (cause.kind) {
+    case EventCause::kVariableMissing:
+      return diagnosis(
+          std::format("waits for the variable {}, which does not exist", cause.subject),
+          std::format("create it with `steppe var put {}{} KEY=VALUE`", namespace_flag(cause.space), cause.subject));
+    case EventCause::kKeyMissing:
+      return diagnosis(std::format("waits for the key {}, which does not exist", cause.subject),
+                       "create the key, or read it with `keyOrDefault`");
+    case EventCause::kDependencyMissing:
+      return diagnosis(std::format("waits for {}, which is missing", cause.subject),
+                       "create it, or correct the template");
+    case EventCause::kWaiting:
+      return diagnosis(
+          (cause.subject.empty() ? "cannot start yet" : "waits for " + cause.subject) + ": " + cause.reason,
+          "provide what it waits for; it then starts by itself");
+    default: return std::nullopt;
   }
-
-  out.alloc_id = alloc.id();
-  return out;
 }
 
-// The event reads: check "NAME" is STATUS: OUTPUT.
-Diagnosis unhealthy_diagnosis(const schema::Allocation& alloc, const std::string& text) {
-  Diagnosis out{text, "correct the job or its check, and run it again", alloc.id()};
-  const size_t colon = text.find(": ", text.find("\" is "));
-  if (!text.starts_with("check \"") || colon == std::string::npos) return out;
+Diagnosis unhealthy_diagnosis(const schema::Allocation& alloc, const schema::TaskEvent& verdict) {
+  Diagnosis out{event_text(verdict), "correct the job or its check, and run it again", alloc.id()};
+  const schema::TaskCause cause = cause_of(verdict);
+  if (cause.kind != EventCause::kCheckFails) return out;
 
-  const std::string output = text.substr(colon + 2);
-  const CheckAnswer answer = split_check_output(output.starts_with("HTTP ") ? "http" : "script", output);
-  out.cause = text.substr(0, colon) + (answer.result.empty() ? "" : ": " + answer.result);
-  out.check_output = answer.body;
+  out.cause = cause.reason;
+  out.check_output = check_body(event_text(verdict), cause.reason.size());
   return out;
 }
 
@@ -123,7 +106,7 @@ std::optional<Diagnosis> why_task_failed(const schema::Allocation& alloc, const 
                                    alloc_argument(alloc));
 
     // `job run` of an unchanged job would only show this failure again.
-    if (text.contains("not allowed on this node")) {
+    if (cause_of(event).kind == EventCause::kNodeForbids) {
       step = std::format(
           "change the job, or allow it, restart the node's agent and run `steppe job eval -force-reschedule {}{}`",
           namespace_flag(alloc.namespace_()), alloc.job_id());
@@ -144,7 +127,7 @@ std::optional<Diagnosis> why_task_failed(const schema::Allocation& alloc, const 
     if (event.type() != "Terminated") continue;
 
     if (const schema::TaskEvent* request = request_before(state, at)) {
-      if (event_text(*request).starts_with("healthcheck:")) return quoting("was restarted", *request);
+      if (cause_of(*request).kind == EventCause::kCheckRestart) return quoting("was restarted", *request);
       return std::nullopt;
     }
 
@@ -187,7 +170,7 @@ std::optional<Diagnosis> why_unhealthy(const schema::Allocation& alloc) {
   for (const std::string& task : tasks) {
     const auto& events = alloc.task_states().at(task).events();
     const auto verdict = std::ranges::find(events, "Alloc Unhealthy", &schema::TaskEvent::type);
-    if (verdict != events.end()) return unhealthy_diagnosis(alloc, event_text(*verdict));
+    if (verdict != events.end()) return unhealthy_diagnosis(alloc, *verdict);
   }
   return std::nullopt;
 }

@@ -101,7 +101,12 @@ io::Task<Result<http::Response>> HttpPeer::call_following(http::Request request,
   PeerSettings next = settings_;
   for (int followed = 0; followed <= kMostPeerRedirects; ++followed) {
     HttpPeer peer(loop_, network_, rng_, next);
-    STEPPE_CO_TRY(http::Response response, co_await peer.call(request, deadline, sink));
+    Result<http::Response> answer = co_await peer.call(request, deadline, sink);
+    // The errno is dropped, because it says nothing about the peer that the caller named.
+    if (!answer.ok() && followed > 0)
+      co_return Error(answer.error().code(), "after a redirect: " + answer.error().message());
+
+    STEPPE_CO_TRY(http::Response response, std::move(answer));
     const std::string* location = http::find_header(response.headers, "Location");
     if (rule == Redirects::kNone || !is_redirect(response.status) || location == nullptr) co_return response;
 

@@ -76,6 +76,8 @@ while IFS=$'\t' read -r name cause; do
     until_text "$name: job status" "^\* .*$cause" steppe job status "$name"
 done <"$work/mistakes.tsv"
 
+for name in privileged host-path; do expect_text "$name: the node could allow it" 'or allow it' steppe health -job $name; done
+expect_text "the log names the hook that failed" 'hook failed.* hook=artifact took=[0-9]' cat "$work/agent.log"
 until_text "job run quotes stderr" '\| cannot reach the database' cat "$work/exit.out"
 expect_text "and the check's answer" '\| .*404 Not Found' cat "$work/deadline.out"
 expect_text "service info has the health" ' critical$' steppe service info path

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <string>
+
+#include "agent/schema/task_cause.h"
+
+namespace steppe::schema {
+class TaskEvent;
+}  // namespace steppe::schema
+
+// Reads the causes that nodes report. Agents of earlier releases report none, so a few of their sentences are recognised
+// here, and nowhere else. Add none: a new cause travels as data.
+namespace steppe::conditions {
+
+const std::string& event_text(const schema::TaskEvent& event);
+schema::TaskCause cause_of(const schema::TaskEvent& event);
+
+// Returns what the task wrote in a check's `text`, whose first `observed` bytes are the agent's.
+std::string check_body(std::string_view text, size_t observed);
+
+}  // namespace steppe::conditions
