@@ -22,40 +22,40 @@ constexpr double kMostJudgingUs = 5;
 
 size_t heap_bytes() { return mallinfo2().uordblks + mallinfo2().hblkhd; }
 
-void apply(server::Core& core, schema::LogItems& command) {
+void apply(server::Core& core, server::ItemBatch& batch) {
   const uint64_t index = core.store.snapshot().index() + 1;
-  const bool applied = core.store.apply(index, schema::LOG_ITEMS, as_bytes(command.SerializeAsString())).ok();
+  const bool applied = core.store.apply(index, schema::LOG_ITEMS, as_bytes(batch.command().SerializeAsString())).ok();
   STEPPE_ASSERT(applied);
   core.store.reclaim(SIZE_MAX);
-  command.Clear();
+  batch = {};
 }
 
 void make_keys(server::Core& core) {
-  schema::LogItems command;
+  server::ItemBatch batch;
   const std::string recovery = core.keyring->learn(cipher::random_key(core.rng)).value();
-  *command.add_writes() = core.keyring->new_root_key(recovery, server::root_key::kActive, core.loop.wall()).value();
-  apply(core, command);
+  batch.add(core.keyring->new_root_key(recovery, server::root_key::kActive, core.loop.wall()).value());
+  apply(core, batch);
 }
 
 // Each gives the bytes of their JSON.
 size_t add_policies(server::Core& core) {
   size_t bytes = 0;
-  schema::LogItems command;
+  server::ItemBatch batch;
   for (int i = 1; i <= kPolicies; ++i) {
     schema::ACLPolicy policy;
     policy.set_name(std::format("team-{}", i));
     policy.set_rules(std::format("namespace \"team-{}-*\" {{\n  policy = \"write\"\n}}\n", i) +
                      "namespace \"default\" {\n  policy = \"read\"\n}\nnode {\n  policy = \"read\"\n}\n");
     bytes += schema::write_json(policy).size();
-    server::put_acl_item(command, server::kPolicyItems, policy.name(), policy.SerializeAsString());
-    if (i % kAtOnce == 0) apply(core, command);
+    batch.put(server::kPolicyItems, policy.name(), policy.SerializeAsString());
+    if (i % kAtOnce == 0) apply(core, batch);
   }
   return bytes;
 }
 
 size_t add_tokens(server::Core& core, std::vector<endpoint::CallContext>& in_use) {
   size_t bytes = 0;
-  schema::LogItems command;
+  server::ItemBatch batch;
   for (int i = 1; i <= kTokens; ++i) {
     schema::ACLToken token;
     token.set_secret_id(Uuid::random(core.rng).text());
@@ -66,9 +66,9 @@ size_t add_tokens(server::Core& core, std::vector<endpoint::CallContext>& in_use
     token.add_policies(std::format("team-{}", 1 + i % kPolicies));
     token.set_create_time(core.loop.wall().unix_ns + i);
     bytes += schema::write_json(token).size();
-    server::put_token(*core.keyring, command, token, token.secret_id()).value();
+    server::put_token(*core.keyring, batch, token, token.secret_id()).value();
     if (i <= kInUse) in_use.push_back({.home = &core.loop, .token = Secret(token.secret_id()), .peer = {}});
-    if (i % kAtOnce == 0) apply(core, command);
+    if (i % kAtOnce == 0) apply(core, batch);
   }
   return bytes;
 }

@@ -317,9 +317,9 @@ TEST(AclRegions, TheAuthorityKeepsWhatAllShare) {
   SimServers& servers = cluster.servers;
   const auto global = cluster.token(kReadsDefault, R"(, "Global": true)"), local = cluster.token(kReadsDefault);
   // More than a page.
-  schema::LogItems many;
-  for (int i = 0; i < 1500; ++i) server::put_acl_item(many, server::kPolicyItems, std::format("many-{}", i), "");
-  ASSERT_TRUE(finish(servers.loop, server::commit_acl(servers[0].replica().core(), many)).ok());
+  server::ItemBatch many;
+  for (int i = 0; i < 1500; ++i) many.put(server::kPolicyItems, std::format("many-{}", i), "");
+  ASSERT_TRUE(finish(servers.loop, many.commit(servers[0].replica().core())).ok());
   options.region = "west";
   options.acl.replication_token = Secret(cluster.root);
   ASSERT_TRUE(servers[1].start(options));

@@ -9,6 +9,7 @@
 #include "agent/os/netboot/machine_id.h"
 #include "agent/os/netboot/rows.h"
 #include "agent/os/rollout/rows.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/enrollment/join_tokens.h"
@@ -23,9 +24,7 @@ namespace {
 using endpoint::bad_request;
 using endpoint::Method;
 using endpoint::Outcome;
-using rollout::erase_row;
 using rollout::kOfferedItems;
-using rollout::put_row;
 
 constexpr int kMostNetworks = 32, kMostCards = 8;
 constexpr size_t kLongestHardware = 80;
@@ -56,15 +55,15 @@ Outcome<schema::NetbootSettings> settings_of(const schema::NetbootEnableRequest&
 }
 
 // The rows of the settings go; what is put behind them in the same command stays.
-schema::LogItems without_settings(const state::Snapshot& snapshot) {
-  schema::LogItems command;
+server::ItemBatch without_settings(const state::Snapshot& snapshot) {
+  server::ItemBatch batch;
   snapshot.each_item(kOfferedItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
-    erase_row(command, kOfferedItems, row.id());
+    batch.erase(kOfferedItems, row.id());
     return true;
   });
-  erase_row(command, kSettingsItems, kSettingsId);
-  erase_row(command, server::kNetbootSecretItems, kConfigId);
-  return command;
+  batch.erase(kSettingsItems, kSettingsId);
+  batch.erase(server::kNetbootSecretItems, kConfigId);
+  return batch;
 }
 
 // Hardware addresses first, as the machine has ordered them.
@@ -96,13 +95,6 @@ schema::NetbootAnswer answer_of(std::string_view status, std::string reason) {
 }
 
 }  // namespace
-
-io::Task<Outcome<>> NetbootEndpoint::commit(schema::LogItems command, schema::WriteMeta& meta) {
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  meta.set_index(done.index);
-  co_return Outcome<>();
-}
 
 Outcome<Secret> NetbootEndpoint::secret(std::string_view id) {
   const state::Snapshot snapshot = core_.store.snapshot();
@@ -164,14 +156,15 @@ io::Task<Outcome<>> NetbootEndpoint::enable(const schema::NetbootEnableRequest& 
     }
     *settings.add_images() = std::move(image);
   }
-  schema::LogItems command = without_settings(core_.store.snapshot());
-  put_row(command, kSettingsItems, kSettingsId, settings.SerializeAsString());
-  for (const schema::NetbootImage& image : settings.images()) put_row(command, kOfferedItems, image.digest(), {});
+  server::ItemBatch batch = without_settings(core_.store.snapshot());
+  batch.put(kSettingsItems, kSettingsId, settings.SerializeAsString());
+  for (const schema::NetbootImage& image : settings.images()) batch.put(kOfferedItems, image.digest(), {});
   if (!request.config().empty()) {
-    STEPPE_CO_TRY(*command.add_writes(),
+    STEPPE_CO_TRY(schema::ItemWrite sealed_row,
                   core_.keyring->seal_item(server::kNetbootSecretItems, kConfigId, {}, request.config()));
+    batch.add(std::move(sealed_row));
   }
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), *reply.mutable_meta()));
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core_, *reply.mutable_meta()));
   core_.log.info("network boot is on", {{"version", settings.images(0).version()}, {"by", call.identity().name()}});
   co_return Outcome<>();
 }
@@ -184,15 +177,15 @@ io::Task<Outcome<>> NetbootEndpoint::disable(const Change&, const Call& call, sc
 
 io::Task<Outcome<>> NetbootEndpoint::create_key(const Change&, const Call&, schema::NetbootKeyReply& reply) {
   reply.set_key(hex(as_bytes(cipher::random_key(core_.rng, 20).reveal())));
-  schema::LogItems command;
-  STEPPE_CO_TRY(*command.add_writes(), core_.keyring->seal_item(server::kNetbootSecretItems, kKeyId, {}, reply.key()));
-  co_return co_await commit(std::move(command), *reply.mutable_meta());
+  STEPPE_CO_TRY(schema::ItemWrite sealed_row,
+                core_.keyring->seal_item(server::kNetbootSecretItems, kKeyId, {}, reply.key()));
+  co_return co_await server::ItemBatch().add(std::move(sealed_row)).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NetbootEndpoint::remove_key(const Change&, const Call&, schema::GenericReply& reply) {
-  schema::LogItems command;
-  erase_row(command, server::kNetbootSecretItems, kKeyId);
-  co_return co_await commit(std::move(command), *reply.mutable_meta());
+  co_return co_await server::ItemBatch()
+      .erase(server::kNetbootSecretItems, kKeyId)
+      .commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NetbootEndpoint::list(const schema::EmptyRequest&, const Call&, schema::NetbootListReply& reply) {
@@ -229,9 +222,9 @@ io::Task<Outcome<>> NetbootEndpoint::decide(schema::NetbootRule rule, const Call
     co_return bad_request(std::format("{0} has that name: `steppe netboot forget {0}` frees it", other.id()));
   }
   rule.set_modify_time(core_.loop.wall().unix_ns);
-  schema::LogItems command;
-  put_row(command, kRuleItems, rule.id(), rule.SerializeAsString());
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), *reply.mutable_meta()));
+  server::ItemBatch batch;
+  batch.put(kRuleItems, rule.id(), rule.SerializeAsString());
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core_, *reply.mutable_meta()));
   core_.log.info(
       "a machine is decided on",
       {{"machine", rule.id()}, {"verdict", rule.verdict()}, {"server", rule.server()}, {"by", call.identity().name()}});
@@ -279,9 +272,7 @@ io::Task<Outcome<>> NetbootEndpoint::deny(const Change& request, const Call& cal
 io::Task<Outcome<>> NetbootEndpoint::forget(const Change& request, const Call&, schema::GenericReply& reply) {
   STEPPE_CO_TRY(const std::string id, machine_id(request.machine()));
   if (!core_.store.snapshot().item(kRuleItems, id)) co_return endpoint::not_found("machine");
-  schema::LogItems command;
-  erase_row(command, kRuleItems, id);
-  co_return co_await commit(std::move(command), *reply.mutable_meta());
+  co_return co_await server::ItemBatch().erase(kRuleItems, id).commit(core_, *reply.mutable_meta());
 }
 
 Outcome<schema::NetbootAnswer> NetbootEndpoint::let_wait(const schema::NetbootAskRequest& request,

@@ -50,7 +50,6 @@ class NetbootEndpoint {
   Done ask(const schema::NetbootAskRequest& request, const Call& call, schema::NetbootAnswer& reply);
 
   io::Task<endpoint::Outcome<schema::NetbootImage>> image_to_offer(std::string name);
-  Done commit(schema::LogItems command, schema::WriteMeta& meta);
   Done decide(schema::NetbootRule rule, const Call& call, schema::NetbootRuleReply& reply);
   endpoint::Outcome<WaitingRoom::Machine> waiting_machine(const std::string& name);
   endpoint::Outcome<Secret> secret(std::string_view id);  // empty: there is none

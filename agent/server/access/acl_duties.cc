@@ -6,6 +6,7 @@
 
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/access/acl_methods.h"
+#include "agent/server/core/item_batch.h"
 
 namespace steppe::server {
 
@@ -36,7 +37,7 @@ bool is_shared_row(std::string_view kind, const state::ItemView& item) {
 io::Task<Outcome<>> sweep_tokens(Core& core, std::stop_token stop) {
   std::string from;
   do {
-    schema::LogItems command;
+    ItemBatch batch;
     size_t seen = 0;
     const int64_t before = core.loop.wall().unix_ns - core.settings.acl.keep_expired.count();
     const std::string first = std::exchange(from, {});
@@ -47,22 +48,22 @@ io::Task<Outcome<>> sweep_tokens(Core& core, std::stop_token stop) {
       }
       const auto token = acl_row<schema::ACLToken>(kTokenItems, item);
       const bool ours = !token.global() || !follows_authority(core);
-      if (ours && token.expiration_time() != 0 && token.expiration_time() < before) erase_token(command, token);
+      if (ours && token.expiration_time() != 0 && token.expiration_time() < before) erase_token(batch, token);
       return true;
     });
-    if (!command.writes().empty()) STEPPE_CO_TRY_VOID(co_await commit_acl(core, std::move(command)));
+    if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
     co_await io::yield(core.loop);
   } while (!from.empty() && !stop.stop_requested());
   co_return Outcome<>();
 }
 
 // What makes the own rows from `from` up to the page's end equal to it. Erasures come first: a secret may have moved.
-Result<schema::LogItems> writes_for_page(Core& core, std::string_view kind, const std::string& from,
-                                         const schema::ACLReply& page) {
+Result<ItemBatch> writes_for_page(Core& core, std::string_view kind, const std::string& from,
+                                  const schema::ACLReply& page) {
   std::map<std::string_view, const schema::ACLCopy*> wanted;
   for (const schema::ACLCopy& copy : page.copies()) wanted[copy.id()] = &copy;
   const std::string& end = page.meta().next_token();
-  schema::LogItems command;
+  ItemBatch batch;
   const state::Snapshot snapshot = core.store.snapshot();
   snapshot.each_item(kind, from, state::Order::kForward, [&](const state::ItemView& item) {
     if (!end.empty() && item.id() >= end) return false;
@@ -70,11 +71,11 @@ Result<schema::LogItems> writes_for_page(Core& core, std::string_view kind, cons
     if (copy != wanted.end() && copy->second->shown() == shown_part(kind, item)) {
       wanted.erase(copy);
     } else if (copy != wanted.end() || is_shared_row(kind, item)) {
-      erase_acl_item(command, kind, item.id());
+      batch.erase(kind, item.id());
       const auto found = kind == kTokenItems
                              ? snapshot.item(kDigestItems, acl_row<schema::ACLToken>(kind, item).digest())
                              : std::nullopt;
-      if (found && found->value() == item.id()) erase_acl_item(command, kDigestItems, found->id());
+      if (found && found->value() == item.id()) batch.erase(kDigestItems, found->id());
     }
     return true;
   });
@@ -83,14 +84,15 @@ Result<schema::LogItems> writes_for_page(Core& core, std::string_view kind, cons
       schema::ACLToken token;
       if (!token.ParseFromString(copy->shown())) return Error(Code::kCorrupt, "a token does not decode");
       token.set_accessor_id(copy->id());
-      STEPPE_TRY_VOID(put_token(*core.keyring, command, std::move(token), copy->secret_part()));
+      STEPPE_TRY_VOID(put_token(*core.keyring, batch, std::move(token), copy->secret_part()));
     } else if (is_sealed_kind(kind)) {
-      STEPPE_TRY(*command.add_writes(), core.keyring->seal_item(kind, id, copy->shown(), copy->secret_part()));
+      STEPPE_TRY(schema::ItemWrite sealed_row, core.keyring->seal_item(kind, id, copy->shown(), copy->secret_part()));
+      batch.add(std::move(sealed_row));
     } else {
-      put_acl_item(command, kind, id, copy->shown());
+      batch.put(kind, id, copy->shown());
     }
   }
-  return command;
+  return batch;
 }
 
 io::Task<Outcome<std::unique_ptr<schema::ACLReply>>> ask_authority(Core& core, schema::ACLReadRequest request,
@@ -114,14 +116,14 @@ io::Task<Outcome<>> copy_kind(Core& core, std::string_view kind, uint64_t& copie
     STEPPE_CO_TRY(const auto page, co_await ask_authority(core, request, stop));
     if (began_at == 0) began_at = page->meta().index();
     if (began_at == copied) co_return Outcome<>();
-    STEPPE_CO_TRY(const schema::LogItems all, writes_for_page(core, kind, request.query().next_token(), *page));
+    STEPPE_CO_TRY(ItemBatch all, writes_for_page(core, kind, request.query().next_token(), *page));
     // There may be more to erase than an entry holds. What is written comes last, and whole, with the erasures before it.
-    for (int end = 0; end < all.writes_size();) {
+    for (int end = 0; end < all.size();) {
       const int begin = std::exchange(end, end + 8 * static_cast<int>(kAclRowsAtOnce));
-      if (all.writes_size() - end < 4 * static_cast<int>(kAclRowsAtOnce)) end = all.writes_size();
-      schema::LogItems command;
-      command.mutable_writes()->Add(all.writes().begin() + begin, all.writes().begin() + end);
-      STEPPE_CO_TRY_VOID(co_await commit_acl(core, std::move(command)));
+      if (all.size() - end < 4 * static_cast<int>(kAclRowsAtOnce)) end = all.size();
+      ItemBatch batch;
+      for (int at = begin; at < end; ++at) batch.add(std::move(all.write(at)));
+      STEPPE_CO_TRY_VOID(co_await batch.commit(core));
     }
     request.mutable_query()->set_next_token(page->meta().next_token());
   } while (!request.query().next_token().empty());

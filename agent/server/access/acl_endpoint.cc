@@ -7,6 +7,7 @@
 #include "agent/model/validate.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/access/acl_methods.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/introduction.h"
@@ -63,10 +64,8 @@ Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) 
   return {};
 }
 
-AclMethods::Done AclMethods::commit(schema::LogItems command, Reply& reply) {
-  STEPPE_CO_TRY(const uint64_t index, co_await commit_acl(core_, std::move(command)));
-  reply.mutable_meta()->set_index(index);
-  co_return Outcome<>();
+AclMethods::Done AclMethods::commit(ItemBatch batch, Reply& reply) {
+  return batch.commit(core_, *reply.mutable_meta());
 }
 
 AclMethods::Done AclMethods::read(const Read& request, const Call& call, Reply& reply) {
@@ -83,32 +82,32 @@ AclMethods::Done AclMethods::remove(const schema::ACLDeleteRequest& request, con
   const std::string& id = request.id();
   if (id.empty()) co_return bad_request("must specify what to delete");
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await naming_.take(call.deadline()));
-  schema::LogItems command;
+  ItemBatch batch;
   const state::Snapshot snapshot = core_.store.snapshot();
   const Method method = call.row().method;
   if (method == Method::kACLDeleteTokens) {
     const auto token = acl_row<schema::ACLToken>(snapshot, kTokenItems, id);
     if (!token) co_return bad_request("Cannot delete nonexistent tokens: " + id);
-    erase_token(command, *token);
+    erase_token(batch, *token);
   } else if (method == Method::kACLDeletePolicies) {
-    erase_acl_item(command, kPolicyItems, id);
+    batch.erase(kPolicyItems, id);
   } else if (method == Method::kACLDeleteRolesByID) {
     if (!snapshot.item(kRoleItems, id)) co_return endpoint::not_found("ACL role");
-    erase_acl_item(command, kRoleItems, id);
+    batch.erase(kRoleItems, id);
   } else if (method == Method::kACLDeleteBindingRules) {
     if (!snapshot.item(kBindingItems, id)) co_return endpoint::not_found("ACL binding rule");
-    erase_acl_item(command, kBindingItems, id);
+    batch.erase(kBindingItems, id);
   } else {
     if (!snapshot.item(kAuthMethodItems, id)) co_return endpoint::not_found("ACL auth method");
-    erase_acl_item(command, kAuthMethodItems, id);
+    batch.erase(kAuthMethodItems, id);
     // A later method of that name must not inherit them.
     each_acl_item(snapshot, kBindingItems, [&](const state::ItemView& item) {
       if (acl_row<schema::ACLBindingRule>(kBindingItems, item).auth_method() == id)
-        erase_acl_item(command, kBindingItems, item.id());
+        batch.erase(kBindingItems, item.id());
       return true;
     });
   }
-  co_return co_await commit(std::move(command), reply);
+  co_return co_await commit(std::move(batch), reply);
 }
 
 AclMethods::Done AclMethods::put_policy(const schema::ACLPolicyRequest& request, const Call&, Reply& reply) {
@@ -128,9 +127,9 @@ AclMethods::Done AclMethods::put_policy(const schema::ACLPolicyRequest& request,
   policy.clear_rules_json();
   policy.clear_create_index();
   policy.clear_modify_index();
-  schema::LogItems command;
-  put_acl_item(command, kPolicyItems, policy.name(), policy.SerializeAsString());
-  co_return co_await commit(std::move(command), reply);
+  ItemBatch batch;
+  batch.put(kPolicyItems, policy.name(), policy.SerializeAsString());
+  co_return co_await commit(std::move(batch), reply);
 }
 
 AclMethods::Done AclMethods::put_role(const schema::ACLRoleRequest& request, const Call& call, Reply& reply) {
@@ -157,9 +156,9 @@ AclMethods::Done AclMethods::put_role(const schema::ACLRoleRequest& request, con
       role.add_policies()->set_name(link.name());
   }
   if (!before) role.set_id(Uuid::random(core_.rng).text());
-  schema::LogItems command;
-  put_acl_item(command, kRoleItems, role.id(), role.SerializeAsString());
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), reply));
+  ItemBatch batch;
+  batch.put(kRoleItems, role.id(), role.SerializeAsString());
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   role.set_modify_index(reply.meta().index());
   role.set_create_index(before ? before->create_index() : role.modify_index());
   co_return Outcome<>();

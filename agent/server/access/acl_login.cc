@@ -10,6 +10,7 @@
 #include "agent/lib/cipher/cipher.h"
 #include "agent/schema/codec.h"
 #include "agent/server/access/acl_methods.h"
+#include "agent/server/core/item_batch.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -150,10 +151,11 @@ AclMethods::Done AclMethods::put_method(const schema::ACLAuthMethodRequest& requ
     secret = std::move(opened.secret);
   }
   if (!secret.empty()) method.mutable_config()->set_client_secret(std::string(kRedactedSecret));
-  schema::LogItems command;
-  STEPPE_CO_TRY(*command.add_writes(),
+  STEPPE_CO_TRY(schema::ItemWrite sealed_row,
                 core_.keyring->seal_item(kAuthMethodItems, method.name(), method.SerializeAsString(), secret.reveal()));
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), reply));
+  ItemBatch batch;
+  batch.add(std::move(sealed_row));
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   method.set_modify_index(reply.meta().index());
   method.set_create_index(before ? before->create_index() : method.modify_index());
   co_return Outcome<>();
@@ -180,9 +182,9 @@ AclMethods::Done AclMethods::put_rule(const schema::ACLBindingRuleRequest& reque
   if (!before) rule.set_id(Uuid::random(core_.rng).text());
   rule.set_modify_time(core_.loop.wall().unix_ns);
   rule.set_create_time(before ? before->create_time() : rule.modify_time());
-  schema::LogItems command;
-  put_acl_item(command, kBindingItems, rule.id(), rule.SerializeAsString());
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), reply));
+  ItemBatch batch;
+  batch.put(kBindingItems, rule.id(), rule.SerializeAsString());
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   rule.set_modify_index(reply.meta().index());
   rule.set_create_index(before ? before->create_index() : rule.modify_index());
   co_return Outcome<>();

@@ -8,6 +8,7 @@
 #include "agent/acl/jwt.h"
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/access/acl_records.h"
+#include "agent/server/core/item_batch.h"
 
 namespace steppe::server {
 
@@ -43,7 +44,7 @@ class AclMethods {
   Done remove(const schema::ACLDeleteRequest& request, const Call& call, Reply& reply);
   Done put_policy(const schema::ACLPolicyRequest& request, const Call& call, Reply& reply);
   Done put_role(const schema::ACLRoleRequest& request, const Call& call, Reply& reply);
-  Done commit(schema::LogItems command, Reply& reply);
+  Done commit(ItemBatch batch, Reply& reply);
 
   // acl_reads.cc
   endpoint::Outcome<uint64_t> look(const state::Snapshot& snapshot, const Read& request, const Call& call,
@@ -60,8 +61,8 @@ class AclMethods {
   Done upsert_token(const schema::ACLTokenRequest& request, const Call& call, Reply& reply);
   io::Task<uint64_t> asked_reset_index();
   Done wait_for_keys(io::Deadline deadline);
-  // Gives a token its ids where it has none, and stores it together with `command`.
-  Done store_token(schema::ACLToken token, schema::LogItems command, Reply& reply);
+  // Gives a token its ids where it has none, and stores it together with `batch`.
+  Done store_token(schema::ACLToken token, ItemBatch batch, Reply& reply);
 
   // acl_one_time.cc
   Done make_one_time(const schema::ACLOneTimeRequest& request, const Call& call, Reply& reply);

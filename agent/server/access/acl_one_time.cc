@@ -1,5 +1,6 @@
 // A one-time token hands a token on through a place that is not secret for long, such as a link. A token has one at most.
 #include "agent/server/access/acl_methods.h"
+#include "agent/server/core/item_batch.h"
 
 namespace steppe::server {
 
@@ -10,11 +11,9 @@ namespace {
 constexpr Duration kOneTimeLasts = std::chrono::minutes(10);
 constexpr int kOneTimeWritesAtOnce = 2048;
 
-void erase_one_time(schema::LogItems& command, const state::ItemView& item, const std::string& accessor) {
-  schema::ItemWrite& write = put_acl_item(command, kOneTimeItems, item.id(), {});
-  write.set_erase(true);
-  write.set_expected_index(item.modify_index());
-  erase_acl_item(command, kOneTimeOwnerItems, accessor);
+void erase_one_time(ItemBatch& batch, const state::ItemView& item, const std::string& accessor) {
+  batch.erase(kOneTimeItems, item.id()).if_index(item.modify_index());
+  batch.erase(kOneTimeOwnerItems, accessor);
 }
 
 }  // namespace
@@ -32,12 +31,12 @@ AclMethods::Done AclMethods::make_one_time(const schema::ACLOneTimeRequest& /*re
   made.set_token_digest(token->digest());
   const std::string secret = Uuid::random(core_.rng).text();
   const std::string digest = endpoint::token_digest(secret);
-  schema::LogItems command;
+  ItemBatch batch;
   if (const auto earlier = snapshot.item(kOneTimeOwnerItems, made.accessor_id()))
-    erase_acl_item(command, kOneTimeItems, earlier->value());
-  put_acl_item(command, kOneTimeItems, digest, made.SerializeAsString());
-  put_acl_item(command, kOneTimeOwnerItems, made.accessor_id(), digest);
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), reply));
+    batch.erase(kOneTimeItems, earlier->value());
+  batch.put(kOneTimeItems, digest, made.SerializeAsString());
+  batch.put(kOneTimeOwnerItems, made.accessor_id(), digest);
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   made.clear_token_digest();
   made.set_secret_id(secret);
   made.set_create_index(reply.meta().index());
@@ -66,9 +65,9 @@ AclMethods::Done AclMethods::exchange_one_time(const schema::ACLOneTimeRequest& 
   const bool expired = token.expiration_time() != 0 && now >= token.expiration_time();
   if (expired || token.digest() != once.token_digest()) co_return endpoint::permission_denied();
   STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(kTokenItems, *row));
-  schema::LogItems command;
-  erase_one_time(command, *item, once.accessor_id());
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), reply));
+  ItemBatch batch;
+  erase_one_time(batch, *item, once.accessor_id());
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   token.set_secret_id(opened.secret.reveal());
   show_role_links(snapshot, token);
   *reply.mutable_once()->mutable_token() = std::move(token);
@@ -78,15 +77,15 @@ AclMethods::Done AclMethods::exchange_one_time(const schema::ACLOneTimeRequest& 
 
 io::Task<Outcome<>> sweep_one_time(Core& core) {
   while (true) {
-    schema::LogItems command;
+    ItemBatch batch;
     const int64_t now = core.loop.wall().unix_ns;
     each_acl_item(core.store.snapshot(), kOneTimeItems, [&](const state::ItemView& item) {
       const auto once = acl_row<schema::ACLOneTimeToken>(kOneTimeItems, item);
-      if (once.expires_at() <= now) erase_one_time(command, item, once.accessor_id());
-      return command.writes_size() < kOneTimeWritesAtOnce;
+      if (once.expires_at() <= now) erase_one_time(batch, item, once.accessor_id());
+      return batch.size() < kOneTimeWritesAtOnce;
     });
-    if (command.writes().empty()) co_return Outcome<>();
-    STEPPE_CO_TRY_VOID(co_await commit_acl(core, std::move(command)));
+    if (batch.empty()) co_return Outcome<>();
+    STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   }
 }
 

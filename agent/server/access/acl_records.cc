@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/workload_identity.h"
 
 namespace steppe::server {
@@ -60,40 +61,21 @@ uint64_t acl_version(const state::Snapshot& snapshot) {
                    snapshot.restored_index()});
 }
 
-schema::ItemWrite& put_acl_item(schema::LogItems& command, std::string_view kind, std::string_view id,
-                                std::string value) {
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kind));
-  write.set_id(std::string(id));
-  write.set_value(std::move(value));
-  return write;
-}
-
-void erase_acl_item(schema::LogItems& command, std::string_view kind, std::string_view id) {
-  put_acl_item(command, kind, id, {}).set_erase(true);
-}
-
-Result<> put_token(Keyring& keyring, schema::LogItems& command, schema::ACLToken token, std::string_view secret) {
+Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, std::string_view secret) {
   const std::string accessor = token.accessor_id();
   token.clear_accessor_id();
   token.clear_secret_id();
   token.clear_create_index();
   token.clear_modify_index();
   STEPPE_TRY(schema::ItemWrite row, keyring.seal_item(kTokenItems, accessor, token.SerializeAsString(), secret));
-  *command.add_writes() = std::move(row);
-  if (accessor != derived_accessor(token.digest())) put_acl_item(command, kDigestItems, token.digest(), accessor);
+  batch.add(std::move(row));
+  if (accessor != derived_accessor(token.digest())) batch.put(kDigestItems, token.digest(), accessor);
   return {};
 }
 
-void erase_token(schema::LogItems& command, const schema::ACLToken& token) {
-  erase_acl_item(command, kTokenItems, token.accessor_id());
-  erase_acl_item(command, kDigestItems, token.digest());
-}
-
-io::Task<endpoint::Outcome<uint64_t>> commit_acl(Core& core, schema::LogItems command) {
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
-  co_return done.index;
+void erase_token(ItemBatch& batch, const schema::ACLToken& token) {
+  batch.erase(kTokenItems, token.accessor_id());
+  batch.erase(kDigestItems, token.digest());
 }
 
 uint64_t AclRecords::version() {

@@ -10,6 +10,7 @@
 #include "agent/acl/resolver.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/server/core/core.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/state/item_kinds.h"
 
@@ -65,14 +66,9 @@ std::set<std::string> policies_of_token(const state::Snapshot& snapshot, const s
 // Changes with every row that judging reads.
 uint64_t acl_version(const state::Snapshot& snapshot);
 
-schema::ItemWrite& put_acl_item(schema::LogItems& command, std::string_view kind, std::string_view id,
-                                std::string value);
-void erase_acl_item(schema::LogItems& command, std::string_view kind, std::string_view id);
 // Its row, then the digest's where it needs one. `token` has its digest; its secret and its indexes are not stored with it.
-Result<> put_token(Keyring& keyring, schema::LogItems& command, schema::ACLToken token, std::string_view secret);
-void erase_token(schema::LogItems& command, const schema::ACLToken& token);
-// Gives the entry's index.
-io::Task<endpoint::Outcome<uint64_t>> commit_acl(Core& core, schema::LogItems command);
+Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, std::string_view secret);
+void erase_token(ItemBatch& batch, const schema::ACLToken& token);
 
 class AclRecords final : public acl::Records {
  public:

@@ -3,6 +3,7 @@
 
 #include "agent/acl/auth_method.h"
 #include "agent/server/access/acl_methods.h"
+#include "agent/server/core/item_batch.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
@@ -91,7 +92,7 @@ AclMethods::Done AclMethods::wait_for_keys(io::Deadline deadline) {
   co_return Outcome<>();
 }
 
-AclMethods::Done AclMethods::store_token(schema::ACLToken token, schema::LogItems command, Reply& reply) {
+AclMethods::Done AclMethods::store_token(schema::ACLToken token, ItemBatch batch, Reply& reply) {
   const bool drawn = token.secret_id().empty();
   if (drawn) token.set_secret_id(Uuid::random(core_.rng).text());
   token.set_digest(endpoint::token_digest(token.secret_id()));
@@ -100,12 +101,12 @@ AclMethods::Done AclMethods::store_token(schema::ACLToken token, schema::LogItem
   const bool is_new = token.modify_index() == 0;
   if (is_new && token_by_digest(core_.store.snapshot(), token.digest()))
     co_return bad_request("another token has this secret");
-  const int row = command.writes_size();
-  STEPPE_CO_TRY_VOID(put_token(*core_.keyring, command, token, token.secret_id()));
+  const int row = batch.size();
+  STEPPE_CO_TRY_VOID(put_token(*core_.keyring, batch, token, token.secret_id()));
   // An update must not bring back a token that was deleted meanwhile.
-  command.mutable_writes(row)->set_expected_index(token.modify_index());
-  if (is_new && row + 1 < command.writes_size()) command.mutable_writes(row + 1)->set_expected_index(0);
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(command), reply));
+  batch.write(row).set_expected_index(token.modify_index());
+  if (is_new && row + 1 < batch.size()) batch.write(row + 1).set_expected_index(0);
+  STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   token.set_modify_index(reply.meta().index());
   if (is_new) token.set_create_index(token.modify_index());
   token.clear_digest();
@@ -146,9 +147,9 @@ AclMethods::Done AclMethods::bootstrap(const schema::ACLTokenRequest& request, c
   token.set_type("management");
   token.set_global(true);
   token.set_create_time(core_.loop.wall().unix_ns);
-  schema::LogItems command;
-  put_acl_item(command, kBootstrapItems, kBootstrapRow, {}).set_expected_index(done_at);
-  co_return co_await store_token(std::move(token), std::move(command), reply);
+  ItemBatch batch;
+  batch.put(kBootstrapItems, kBootstrapRow, {}).if_index(done_at);
+  co_return co_await store_token(std::move(token), std::move(batch), reply);
 }
 
 AclMethods::Done AclMethods::upsert_token(const schema::ACLTokenRequest& request, const Call&, Reply& reply) {

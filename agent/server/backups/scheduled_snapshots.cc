@@ -5,6 +5,7 @@
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/backups/directory_store.h"
 #include "agent/server/backups/s3_store.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/keyring.h"
 #include "init/base/text.h"
@@ -28,16 +29,6 @@ Result<> check_schedule(const schema::SnapshotSchedule& schedule) {
   if (!(schedule.endpoint() + schedule.region() + schedule.access_key_id() + schedule.ca_certificate()).empty())
     return {Code::kInvalid, "an endpoint, region, key or certificate needs an s3:// target"};
   return {};
-}
-
-// Erases the row without a value.
-schema::ItemWrite backup_row(std::string_view kind, const endpoint::Message* value) {
-  schema::ItemWrite write;
-  write.set_kind(std::string(kind));
-  write.set_id(std::string(kBackupRow));
-  if (value == nullptr) write.set_erase(true);
-  else write.set_value(value->SerializeAsString());
-  return write;
 }
 
 // Returns the row's modify index; 0 without one.
@@ -83,14 +74,14 @@ ScheduledSnapshots::Done ScheduledSnapshots::set(const Request& request, const e
     co_return endpoint::bad_request(
         std::format("the schedule is unchanged: save to {}: {}", schedule.target(), saved.error().message()));
 
-  std::vector writes{backup_row(kBackupStatusItems, &status)};
+  std::vector writes{item_put(kBackupStatusItems, kBackupRow, status.SerializeAsString())};
   STEPPE_CO_TRY(writes.emplace_back(),
                 core_.keyring->seal_item(kBackupScheduleItems, kBackupRow, "", schedule.SerializeAsString()));
   co_return co_await commit(std::move(writes));
 }
 
 ScheduledSnapshots::Done ScheduledSnapshots::erase(const Request&, const endpoint::Call&, Reply&) {
-  return commit({backup_row(kBackupScheduleItems, nullptr), backup_row(kBackupStatusItems, nullptr)});
+  return commit({item_erase(kBackupScheduleItems, kBackupRow), item_erase(kBackupStatusItems, kBackupRow)});
 }
 
 ScheduledSnapshots::Done ScheduledSnapshots::run_now(const Request&, const endpoint::Call& call, Reply& reply) {
@@ -98,10 +89,9 @@ ScheduledSnapshots::Done ScheduledSnapshots::run_now(const Request&, const endpo
 }
 
 ScheduledSnapshots::Done ScheduledSnapshots::commit(std::vector<schema::ItemWrite> writes) {
-  schema::LogItems command;
-  command.mutable_writes()->Assign(writes.begin(), writes.end());
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+  ItemBatch batch;
+  for (schema::ItemWrite& write : writes) batch.add(std::move(write));
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
   co_return endpoint::Outcome<>();
 }
 
@@ -159,7 +149,7 @@ ScheduledSnapshots::Done ScheduledSnapshots::save_as_scheduled(Status& status, s
   if (saved.ok()) status.clear_failing_since();
   else if (status.failing_since() == 0) status.set_failing_since(core_.loop.wall().unix_ns);
 
-  std::vector writes{backup_row(kBackupStatusItems, &status)};
+  std::vector writes{item_put(kBackupStatusItems, kBackupRow, status.SerializeAsString())};
   writes[0].set_expected_index(read_at);  // the schedule may have been replaced or deleted meanwhile
   STEPPE_CO_TRY_VOID(co_await commit(std::move(writes)));
   if (!saved.ok()) co_return endpoint::rpc_error(status.error());

@@ -1,34 +1,27 @@
 #include "agent/server/conditions/stored_set.h"
 
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 
 namespace steppe::conditions {
 namespace {
 
 constexpr int kRowsPerEntry = 500;
 
-schema::LogItems set_difference(const state::Snapshot& snapshot, const StoredSet& set, const ConditionMap& wanted) {
-  schema::LogItems command;
-  const auto write = [&](std::string id) {
-    schema::ItemWrite* row = command.add_writes();
-    row->set_kind(std::string(set.kind));
-    row->set_id(std::move(id));
-    return row;
-  };
-
+server::ItemBatch set_difference(const state::Snapshot& snapshot, const StoredSet& set, const ConditionMap& wanted) {
+  server::ItemBatch batch;
   snapshot.each_item(set.kind, set.prefix, state::Order::kForward, [&](const state::ItemView& item) {
     if (!item.id().starts_with(set.prefix)) return false;
-    if (!wanted.contains(std::string(item.id().substr(set.prefix.size()))))
-      write(std::string(item.id()))->set_erase(true);
-    return command.writes_size() < kRowsPerEntry;
+    if (!wanted.contains(std::string(item.id().substr(set.prefix.size())))) batch.erase(set.kind, item.id());
+    return batch.size() < kRowsPerEntry;
   });
 
   for (const auto& [id, condition] : wanted) {
-    if (command.writes_size() >= kRowsPerEntry) break;
+    if (batch.size() >= kRowsPerEntry) break;
     if (!snapshot.item(set.kind, set.prefix + id))
-      write(set.prefix + id)->set_value(without_output(condition).SerializeAsString());
+      batch.put(set.kind, set.prefix + id, without_output(condition).SerializeAsString());
   }
-  return command;
+  return batch;
 }
 
 }  // namespace
@@ -45,11 +38,10 @@ ConditionMap load_set(const state::Snapshot& snapshot, const StoredSet& set) {
 
 io::Task<endpoint::Outcome<>> store_set(server::Core& core, StoredSet set, const ConditionMap& wanted) {
   while (true) {
-    schema::LogItems command = set_difference(core.store.snapshot(), set, wanted);
-    if (command.writes().empty()) co_return endpoint::Outcome<>();
+    server::ItemBatch batch = set_difference(core.store.snapshot(), set, wanted);
+    if (batch.empty()) co_return endpoint::Outcome<>();
 
-    command.set_unix_ns(core.loop.wall().unix_ns);
-    STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+    STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/certificate_expiry.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/enrollment/join_tokens.h"
@@ -191,13 +192,10 @@ class EnrollmentEndpoint {
     const auto stored = snapshot.item(kCertificateItems, id);
     if (value == (stored ? stored->value() : "")) co_return Outcome<>();
 
-    schema::LogItems command;
-    schema::ItemWrite& write = *command.add_writes();
-    write.set_kind(std::string(kCertificateItems));
-    write.set_id(id);
-    write.set_value(value);
-    write.set_erase(value.empty());
-    STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+    ItemBatch batch;
+    if (value.empty()) batch.erase(kCertificateItems, id);
+    else batch.put(kCertificateItems, id, value);
+    STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
     co_return Outcome<>();
   }
 

@@ -5,6 +5,7 @@
 #include "agent/endpoint/identity.h"
 #include "agent/lib/cipher/cipher.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "init/base/text.h"
 #include "init/machine/join_token.h"
@@ -50,24 +51,17 @@ Outcome<JoinToken> new_join_token(Core& core, const schema::JoinTokenRequest& re
   return token;
 }
 
-schema::ItemWrite& add_token_write(schema::LogItems& command, const std::string& id) {
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kJoinTokenItems));
-  write.set_id(id);
-  return write;
-}
-
-Outcome<schema::LogItems> make_room_for_token(const state::Snapshot& snapshot, WallTime now) {
+Outcome<ItemBatch> make_room_for_token(const state::Snapshot& snapshot, WallTime now) {
   const std::vector<schema::JoinTokenRecord> tokens = join_tokens(snapshot);
   const bool full = tokens.size() >= kMostJoinTokens;
   const int64_t before = now.unix_ns - (full ? 0 : kKeepExpired.count());
 
-  schema::LogItems command;
+  ItemBatch batch;
   for (const schema::JoinTokenRecord& token : tokens) {
-    if (token.expires() != 0 && token.expires() < before) add_token_write(command, token.id()).set_erase(true);
+    if (token.expires() != 0 && token.expires() < before) batch.erase(kJoinTokenItems, token.id());
   }
-  if (full && command.writes().empty()) return endpoint::too_many("there are 10,000 join tokens: revoke some");
-  return command;
+  if (full && batch.empty()) return endpoint::too_many("there are 10,000 join tokens: revoke some");
+  return batch;
 }
 
 endpoint::Failure token_refused(std::string_view why) {
@@ -104,24 +98,19 @@ io::Task<Outcome<schema::JoinTokenReply>> create_join_token(Core& core, schema::
   record.set_expires(expires);
   record.set_secret_digest(endpoint::token_digest(token.secret.reveal()));
 
-  STEPPE_CO_TRY(schema::LogItems command, make_room_for_token(core.store.snapshot(), core.loop.wall()));
-  schema::ItemWrite& write = add_token_write(command, token.id);
-  write.set_value(record.SerializeAsString());
-  write.set_expected_index(0);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
+  STEPPE_CO_TRY(ItemBatch batch, make_room_for_token(core.store.snapshot(), core.loop.wall()));
+  batch.put(kJoinTokenItems, token.id, record.SerializeAsString()).if_index(0);
+  STEPPE_CO_TRY(const uint64_t index, co_await batch.commit(core));
 
   reply.set_token(token.text());
-  reply.mutable_meta()->set_index(done.index);
+  reply.mutable_meta()->set_index(index);
   co_return reply;
 }
 
 io::Task<Outcome<uint64_t>> revoke_join_token(Core& core, std::string id) {
   if (id.empty() || !core.store.snapshot().item(kJoinTokenItems, id)) co_return endpoint::not_found("join token");
 
-  schema::LogItems command;
-  add_token_write(command, id).set_erase(true);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
-  co_return done.index;
+  co_return co_await ItemBatch().erase(kJoinTokenItems, id).commit(core);
 }
 
 Outcome<> check_join_token(Core& core, std::string_view text, std::string_view role) {

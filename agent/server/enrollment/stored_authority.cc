@@ -2,6 +2,7 @@
 
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
 #include "init/io/host_address.h"
 
@@ -36,14 +37,13 @@ endpoint::Outcome<enrollment::Authority> open_cluster_authority(Core& core) {
 }
 
 io::Task<endpoint::Outcome<uint64_t>> store_cluster_authority(Core& core, enrollment::Authority authority) {
-  schema::LogItems command;
-  STEPPE_CO_TRY(*command.add_writes(),
+  STEPPE_CO_TRY(schema::ItemWrite sealed_row,
                 core.keyring->seal_item(kClusterAuthorityItems, kRootRow, authority.shown.SerializeAsString(),
                                         authority.key.reveal()));
-  command.mutable_writes(0)->set_expected_index(authority_index(core.store.snapshot()));
+  ItemBatch batch;
+  batch.add(std::move(sealed_row)).if_index(authority_index(core.store.snapshot()));
 
-  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
-  co_return done.index;
+  co_return co_await batch.commit(core);
 }
 
 io::Task<endpoint::Outcome<>> assert_authority(Core& core, enrollment::Authority own) {

@@ -7,6 +7,7 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/state/item_kinds.h"
 #include "agent/state/items.h"
@@ -43,23 +44,19 @@ template <class T, class Change>
 io::Task<Outcome<uint64_t>> change_job_item(Core& core, std::string_view kind, std::string ns, std::string job_id,
                                             Change change) {
   for (int i = 0; i < kTries; ++i) {
-    schema::LogItems command;
+    ItemBatch batch;
     {
       const Snapshot snapshot = core.store.snapshot();
       const auto job = snapshot.job(ns, job_id);
       if (!job) co_return endpoint::not_found("job");
       T item = read_job_item<T>(snapshot, kind, *job);
       STEPPE_CO_TRY_VOID(change(snapshot, *job, item));
-      schema::ItemWrite& write = *command.add_writes();
-      write.set_kind(std::string(kind));
-      write.set_id(state::job_key(ns, job_id));
-      write.set_value(item.SerializeAsString());
-      const auto row = snapshot.item(kind, write.id());
-      write.set_expected_index(row ? row->modify_index() : 0);
+      const std::string id = state::job_key(ns, job_id);
+      const auto row = snapshot.item(kind, id);
+      batch.put(kind, id, item.SerializeAsString()).if_index(row ? row->modify_index() : 0);
     }
-    command.set_unix_ns(core.loop.wall().unix_ns);
-    const Outcome<state::Outcome> done = co_await core.commands.request(schema::LOG_ITEMS, command);
-    if (done.ok()) co_return done->index;
+    const Outcome<uint64_t> done = co_await batch.commit(core);
+    if (done.ok()) co_return *done;
     if (i + 1 == kTries) co_return done.error();
   }
   co_return rpc_error("");

@@ -8,6 +8,7 @@
 
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/keyring/tokens.h"
@@ -53,17 +54,13 @@ io::Task<Outcome<>> write_down(Core& core, const schema::Node& node) {
   schema::IntroducedNodeRecord record;
   record.set_secret_digest(connections::node_key(node.secret_id()).reveal());
   record.set_introduced_at(core.loop.wall().unix_ns);
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kIntroducedNodes));
-  write.set_id(node.id());
-  write.set_value(record.SerializeAsString());
-  command.set_unix_ns(record.introduced_at());
+  ItemBatch batch;
+  batch.put(kIntroducedNodes, node.id(), record.SerializeAsString());
 
   // A new cluster raises its version in its first moments, while its first server's own node registers.
-  for (int tries = 0; tries < 20 && !core.commands.allowed(command).ok(); ++tries)
+  for (int tries = 0; tries < 20 && !core.commands.allowed(batch.command()).ok(); ++tries)
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(core.loop, std::chrono::milliseconds(25), {}));
-  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }
 
@@ -147,13 +144,7 @@ std::string keyed_digest(const Secret& key, std::string_view text) {
 
 io::Task<Outcome<>> forget_introduction(Core& core, const std::string& node_id) {
   if (!core.store.snapshot().item(kIntroducedNodes, node_id)) co_return Outcome<>();
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kIntroducedNodes));
-  write.set_id(node_id);
-  write.set_erase(true);
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(kIntroducedNodes, node_id).commit(core));
   co_return Outcome<>();
 }
 

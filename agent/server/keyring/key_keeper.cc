@@ -6,6 +6,7 @@
 
 #include "agent/lib/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/rsa_tokens.h"
 #include "init/frame/frame.h"
 
@@ -115,10 +116,9 @@ io::Task<size_t> KeyKeeper::give_to_others(Secret key) {
 }
 
 io::Task<Outcome<>> KeyKeeper::write(std::vector<schema::ItemWrite> writes) {
-  schema::LogItems command;
-  for (schema::ItemWrite& one : writes) *command.add_writes() = std::move(one);
-  command.set_unix_ns(parts_.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await parts_.core.commands.propose(schema::LOG_ITEMS, command));
+  ItemBatch batch;
+  for (schema::ItemWrite& one : writes) batch.add(std::move(one));
+  STEPPE_CO_TRY_VOID(co_await batch.commit(parts_.core, Proposer::Patience::kWait));
   co_return Outcome<>();
 }
 
@@ -141,10 +141,7 @@ io::Task<Outcome<>> KeyKeeper::found_keyring() {
   if (!row || !cluster.ParseFromString(row->value()) || !cluster.recovery_key().empty()) co_return Outcome<>();
   STEPPE_CO_TRY(const std::string id, cipher::fingerprint(*key));
   cluster.set_recovery_key(id);
-  schema::ItemWrite named;
-  named.set_kind(std::string(state::kClusterItems));
-  named.set_id("cluster");
-  named.set_value(cluster.SerializeAsString());
+  schema::ItemWrite named = item_put(state::kClusterItems, "cluster", cluster.SerializeAsString());
   named.set_expected_index(row->modify_index());
   std::vector<schema::ItemWrite> writes{std::move(named)};
   if (!ring_.active()) {

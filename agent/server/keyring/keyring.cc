@@ -5,6 +5,7 @@
 
 #include "agent/lib/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/tokens.h"
 #include "init/base/ids.h"
 
@@ -119,11 +120,7 @@ Result<schema::ItemWrite> Keyring::seal_item(std::string_view kind, std::string_
   schema::SealedItem item;
   STEPPE_TRY(*item.mutable_sealed(), seal(secret, place_of(kind, id)));
   item.set_shown(std::move(shown));
-  schema::ItemWrite write;
-  write.set_kind(std::string(kind));
-  write.set_id(std::string(id));
-  write.set_value(item.SerializeAsString());
-  return write;
+  return item_put(kind, id, item.SerializeAsString());
 }
 
 Result<Keyring::Opened> Keyring::open_item(std::string_view kind, const state::ItemView& item) {
@@ -194,9 +191,7 @@ Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key,
   schema::RootKeySecrets secrets;
   secrets.set_cipher(cipher::random_key(rng_).reveal());
   secrets.set_signing(cipher::random_key(rng_).reveal());
-  schema::ItemWrite write;
-  write.set_kind(std::string(kRootKeyItems));
-  write.set_id(Uuid::random(rng_).text());
+  schema::ItemWrite write = item_put(kRootKeyItems, Uuid::random(rng_).text(), {});
   write.set_expected_index(0);
   schema::RootKeyRecord record;
   record.set_state(std::string(state));
@@ -213,13 +208,10 @@ Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key,
 }
 
 schema::ItemWrite Keyring::with_state(const RootKey& key, std::string_view state) {
-  schema::ItemWrite write;
-  write.set_kind(std::string(kRootKeyItems));
-  write.set_id(key.id);
   schema::RootKeyRecord record = key.record;
   record.set_state(std::string(state));
   if (state == root_key::kActive) record.clear_publish_time();
-  write.set_value(record.SerializeAsString());
+  schema::ItemWrite write = item_put(kRootKeyItems, key.id, record.SerializeAsString());
   write.set_expected_index(key.modify_index);
   return write;
 }

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/introduction.h"
@@ -49,23 +50,22 @@ io::Task<Outcome<>> KeyringEndpoint::rotate(const schema::KeyringRotateRequest& 
   STEPPE_CO_TRY(const schema::ItemWrite next,
                 ring.new_root_key(ring.recovery_key(), later ? root_key::kPrepublished : root_key::kActive, now,
                                   later ? request.publish_time() : 0));
-  schema::LogItems command;
-  *command.add_writes() = next;
+  ItemBatch batch;
+  batch.add(next);
   const std::optional<RootKey> before = ring.active();
   if (!later && before)
-    *command.add_writes() = Keyring::with_state(*before, request.full() ? root_key::kRekeying : root_key::kInactive);
+    batch.add(Keyring::with_state(*before, request.full() ? root_key::kRekeying : root_key::kInactive));
   for (const RootKey& key : ring.root_keys()) {
     // One that nobody here can open would stay rekeying for good.
     const bool readable = ring.has(key.record.recovery_key());
     if (request.full() && key.record.state() == root_key::kInactive && readable && ring.in_use(key.id))
-      *command.add_writes() = Keyring::with_state(key, root_key::kRekeying);
+      batch.add(Keyring::with_state(key, root_key::kRekeying));
   }
-  command.set_unix_ns(now.unix_ns);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
+  STEPPE_CO_TRY(const uint64_t index, co_await batch.commit(core_));
   for (const RootKey& key : ring.root_keys()) {
     if (key.id == next.id()) show(key, *reply.mutable_key());
   }
-  reply.mutable_meta()->set_index(done.index);
+  reply.mutable_meta()->set_index(index);
   co_return Outcome<>();
 }
 
@@ -83,16 +83,9 @@ io::Task<Outcome<>> KeyringEndpoint::remove(const schema::KeyringDeleteRequest& 
   const bool in_use = core_.keyring->in_use(found->id) ||
                       (has_signed && workloads_signed_before(core_.store.snapshot(), found->modify_index));
   if (!request.force() && in_use) co_return rpc_error("root key in use, cannot delete");
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kRootKeyItems));
-  write.set_id(found->id);
-  write.set_erase(true);
-  write.set_expected_index(found->modify_index);
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  ItemBatch batch;
+  batch.erase(kRootKeyItems, found->id).if_index(found->modify_index);
+  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> KeyringEndpoint::introduce(const schema::ClientIntroductionRequest& request, const Call&,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/introduction.h"
 
 namespace steppe::server {
@@ -35,15 +36,10 @@ std::vector<StoredMember> present_members(const state::Snapshot& snapshot) {
 }
 
 io::Task<endpoint::Outcome<uint64_t>> store_member(Core& core, StoredMember member) {
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kMemberItems));
-  write.set_id(member.row.id());
-  write.set_value(member.row.SerializeAsString());
-  write.set_expected_index(member.index);
+  ItemBatch batch;
+  batch.put(kMemberItems, member.row.id(), member.row.SerializeAsString()).if_index(member.index);
 
-  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
-  co_return done.index;
+  co_return co_await batch.commit(core);
 }
 
 endpoint::Failure not_a_member() {

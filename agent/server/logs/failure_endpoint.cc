@@ -5,6 +5,7 @@
 
 #include "agent/logs/source.h"
 #include "agent/schema/logs.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/logs/failure_output.h"
@@ -36,9 +37,8 @@ std::vector<schema::TaskFailure> stored_failures(const state::Snapshot& snapshot
   return out;
 }
 
-schema::LogItems erase_surplus(const state::Snapshot& snapshot, WallTime now) {
-  schema::LogItems command;
-  command.set_unix_ns(now.unix_ns);
+ItemBatch erase_surplus(const state::Snapshot& snapshot, WallTime now) {
+  ItemBatch batch;
 
   std::map<std::string, size_t> of_job;
   size_t kept = 0;
@@ -51,12 +51,9 @@ schema::LogItems erase_surplus(const state::Snapshot& snapshot, WallTime now) {
       continue;
     }
 
-    schema::ItemWrite& write = *command.add_writes();
-    write.set_kind(std::string(kTaskFailureItems));
-    write.set_id(failure_key(failure));
-    write.set_erase(true);
+    batch.erase(kTaskFailureItems, failure_key(failure));
   }
-  return command;
+  return batch;
 }
 
 // Without the output. Whose failure it is comes from the state, not from the node.
@@ -107,13 +104,9 @@ FailureEndpoint::Done FailureEndpoint::report(const schema::TaskFailureReport& r
   failure.set_standard_output(logs::failure_excerpt(request.failure().standard_output()));
   failure.set_standard_error(logs::failure_excerpt(request.failure().standard_error()));
 
-  schema::LogItems command;
-  command.set_unix_ns(failure.stored_at());
-  STEPPE_CO_TRY(*command.add_writes(), core_.keyring->seal_item(kTaskFailureItems, failure_key(failure),
-                                                                std::move(shown), failure.SerializeAsString()));
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return endpoint::Outcome<>();
+  STEPPE_CO_TRY(schema::ItemWrite sealed_row, core_.keyring->seal_item(kTaskFailureItems, failure_key(failure),
+                                                                       std::move(shown), failure.SerializeAsString()));
+  co_return co_await ItemBatch().add(std::move(sealed_row)).commit(core_, *reply.mutable_meta());
 }
 
 FailureEndpoint::Done FailureEndpoint::list(const schema::TaskFailureListRequest& request, const endpoint::Call& call,
@@ -148,8 +141,8 @@ io::Task<void> FailureEndpoint::run(std::stop_token stop) {
     stored_since_trim_ = 0;
     if (!core_.leader) continue;
 
-    const schema::LogItems command = erase_surplus(core_.store.snapshot(), core_.loop.wall());
-    if (!command.writes().empty()) (void)co_await core_.commands.request(schema::LOG_ITEMS, command);  // or next time
+    ItemBatch batch = erase_surplus(core_.store.snapshot(), core_.loop.wall());
+    if (!batch.empty()) (void)co_await batch.commit(core_);  // or next time
   }
 }
 

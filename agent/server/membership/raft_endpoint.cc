@@ -8,6 +8,7 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/core.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/membership/federation.h"
 #include "init/base/text.h"
 #include "init/base/version.h"
@@ -141,14 +142,10 @@ io::Task<Outcome<>> RaftEndpoint::set_autopilot(const schema::AutopilotSetReques
   }
   config.clear_create_index();
   config.clear_modify_index();
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(state::kClusterItems));
-  write.set_id(std::string(kAutopilot));
-  write.set_value(config.SerializeAsString());
-  if (request.has_cas()) write.set_expected_index(request.cas());
-  command.set_unix_ns(loop_.wall().unix_ns);
-  auto done = co_await replica_.request(schema::LOG_ITEMS, command);
+  ItemBatch batch;
+  batch.put(state::kClusterItems, kAutopilot, config.SerializeAsString());
+  if (request.has_cas()) batch.if_index(request.cas());
+  auto done = co_await batch.commit(replica_.core());
   // Only one that was compared can fail by it.
   if (!done.ok() && !request.has_cas()) co_return std::move(done).error();
   reply.set_updated(done.ok());

@@ -7,6 +7,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/commands.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/membership/state_image.h"
 #include "agent/state/writer.h"
 
@@ -77,24 +78,17 @@ Result<> StoppedServer::replay(const raft::Saved& saved) {
 
 // As an entry behind the log's last: the rows then say what Raft's configuration says.
 Result<> StoppedServer::drop_other_servers() {
-  schema::LogItems command;
-  const auto write = [&](std::string_view kind, std::string_view id) -> schema::ItemWrite& {
-    schema::ItemWrite& out = *command.add_writes();
-    out.set_kind(std::string(kind));
-    out.set_id(std::string(id));
-    return out;
-  };
+  ItemBatch batch;
   for (const ServerInfo& server : stored_servers(snapshot())) {
-    if (server.id != identity_.id) write(state::kServerItems, server.id).set_erase(true);
+    if (server.id != identity_.id) batch.erase(state::kServerItems, server.id);
   }
   schema::ClusterRecord cluster;
   const state::Snapshot state = snapshot();
   if (const auto known = state.item(state::kClusterItems, "cluster")) (void)cluster.ParseFromString(known->value());
   if (cluster.id() != identity_.cluster_id) cluster.add_replaces(cluster.id());
   cluster.set_id(identity_.cluster_id);
-  write(state::kClusterItems, "cluster").set_value(cluster.SerializeAsString());
-  command.set_unix_ns(loop_.wall().unix_ns);
-  return server_.apply(last_.index + 1, as_bytes(encode_entry(schema::LOG_ITEMS, 0, command)));
+  batch.put(state::kClusterItems, "cluster", cluster.SerializeAsString());
+  return server_.apply(last_.index + 1, as_bytes(encode_entry(schema::LOG_ITEMS, 0, batch.command())));
 }
 
 io::Task<Result<>> StoppedServer::write_state() {

@@ -5,6 +5,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/core.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/key_keeper.h"
 #include "agent/server/membership/replica.h"
@@ -23,14 +24,11 @@ constexpr Duration kHurry = std::chrono::seconds(1);  // after a change of the s
 constexpr Duration kWaitsForPlace = std::chrono::minutes(3);  // a machine that does asks each minute
 constexpr Duration kAnnounce = std::chrono::seconds(2);
 
-void put_server(schema::LogItems& command, const ServerInfo& server) {
+void put_server(ItemBatch& batch, const ServerInfo& server) {
   schema::ServerRecord record;
   fill_record(server, record);
   if (server.raft_id >= kFirstAssignedRaftId) record.clear_raft_id();  // the row's index says it
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(state::kServerItems));
-  write.set_id(server.id);
-  write.set_value(record.SerializeAsString());
+  batch.put(state::kServerItems, server.id, record.SerializeAsString());
 }
 
 }  // namespace
@@ -67,17 +65,12 @@ io::Task<Outcome<>> Replica::write_founders() {
   Core& core = server_->core();
   if (core.store.snapshot().item(state::kClusterItems, "cluster")) co_return Outcome<>();
   STEPPE_CO_TRY_VOID(co_await raise_version());
-  schema::LogItems command;
+  ItemBatch batch;
   schema::ClusterRecord cluster;
   cluster.set_id(identity_.cluster_id);
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(state::kClusterItems));
-  write.set_id("cluster");
-  write.set_value(cluster.SerializeAsString());
-  write.set_expected_index(0);
-  for (const ServerInfo& founder : identity_.servers) put_server(command, founder);
-  command.set_unix_ns(parts_.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+  batch.put(state::kClusterItems, "cluster", cluster.SerializeAsString()).if_index(0);
+  for (const ServerInfo& founder : identity_.servers) put_server(batch, founder);
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }
 
@@ -213,10 +206,9 @@ io::Task<Outcome<>> Replica::answer_join(const schema::ServerJoinRequest& reques
   if (known != nullptr) server.raft_id = known->raft_id;
   else server.raft_id = 0;
   if (known == nullptr || *known != server) {
-    schema::LogItems command;
-    put_server(command, server);
-    command.set_unix_ns(parts_.loop.wall().unix_ns);
-    STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+    ItemBatch batch;
+    put_server(batch, server);
+    STEPPE_CO_TRY_VOID(co_await batch.commit(core));
     parts_.logger.info(known == nullptr ? "a server joins" : "a server has changed",
                        {{"server", server.name}, {"address", server.rpc_address}});
   }
@@ -241,9 +233,9 @@ io::Task<void> Replica::announce() {
     fill_record(own_, *request.mutable_server());
     const io::Deadline soon = io::Deadline::in(parts_.loop, std::chrono::seconds(10), scope_.token());
     if (leader->id == own_.id) {
-      schema::LogItems command;
-      put_server(command, own_);
-      (void)co_await server_->core().commands.request(schema::LOG_ITEMS, command);
+      ItemBatch batch;
+      put_server(batch, own_);
+      (void)co_await batch.commit(server_->core());
     } else if (const connections::ConnectionPtr there = parts_.conn_pool.server(leader->id); there != nullptr) {
       (void)co_await there->caller->call<Method::kServerJoin>(request, {.home = &parts_.loop, .deadline = soon});
     }
@@ -264,13 +256,7 @@ io::Task<Outcome<>> Replica::strike_out(ServerInfo server) {
   if (server.id == identity_.id)
     co_return endpoint::rpc_error(
         "it is the leader: hand the leadership over first (operator raft transfer-leadership)");
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(state::kServerItems));
-  write.set_id(server.id);
-  write.set_erase(true);
-  command.set_unix_ns(parts_.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await server_->core().commands.request(schema::LOG_ITEMS, command));
+  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(state::kServerItems, server.id).commit(server_->core()));
   parts_.logger.warn("a server is removed", {{"server", server.name}, {"id", server.id}});
   co_return Outcome<>();
 }

@@ -1,6 +1,7 @@
 // A saved state takes the cluster's place: agent/state/restore.h has how.
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/core.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/membership/replica.h"
 
 namespace steppe::server {
@@ -32,18 +33,14 @@ io::Task<void> Replica::forget_slices() {
   constexpr int kAtOnce = 1000;
   const uint64_t now = snapshot().index();
   while (true) {
-    schema::LogItems command;
+    ItemBatch batch;
     snapshot().each_item(state::kRestoreItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
       if (item.create_index() > now) return true;
-      schema::ItemWrite& write = *command.add_writes();
-      write.set_kind(std::string(state::kRestoreItems));
-      write.set_id(std::string(item.id()));
-      write.set_erase(true);
-      return command.writes().size() < kAtOnce;
+      batch.erase(state::kRestoreItems, item.id());
+      return batch.size() < kAtOnce;
     });
-    if (command.writes().empty()) co_return;
-    command.set_unix_ns(parts_.loop.wall().unix_ns);
-    const auto done = co_await server_->core().commands.request(schema::LOG_ITEMS, command);
+    if (batch.empty()) co_return;
+    const auto done = co_await batch.commit(server_->core());
     if (done.ok()) continue;
     parts_.logger.warn("temporary data of a restore could not be removed yet", {{"error", done.error()}});
     co_return;

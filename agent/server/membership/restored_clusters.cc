@@ -1,6 +1,7 @@
 #include "agent/server/membership/restored_clusters.h"
 
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/state/items.h"
 
 namespace steppe::server {
@@ -13,13 +14,10 @@ constexpr std::string_view kRestoredFrom = "restored-from/";  // and the cluster
 io::Task<void> note_restored_cluster(Core& core, std::string cluster_id) {
   if (cluster_id.empty()) co_return;
 
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(state::kClusterItems));
-  write.set_id(std::string(kRestoredFrom) + cluster_id);
-  write.set_value(cluster_id);
+  ItemBatch batch;
+  batch.put(state::kClusterItems, std::string(kRestoredFrom) + cluster_id, cluster_id);
 
-  const auto done = co_await core.commands.request(schema::LOG_ITEMS, command);
+  const auto done = co_await batch.commit(core);
   if (done.ok()) co_return;
   core.log.warn("the snapshot's cluster is not recorded: nodes whose tasks are all newer need `steppe node rejoin`",
                 {{"error", done.error()}});

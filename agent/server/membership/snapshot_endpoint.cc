@@ -6,6 +6,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/core.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/membership/restored_clusters.h"
 #include "agent/server/membership/snapshot_file.h"
@@ -84,13 +85,9 @@ struct SnapshotEndpoint::Upload {
 };
 
 io::Task<Outcome<>> SnapshotEndpoint::store_slice(const Upload& upload, uint32_t number, std::string packed) {
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(state::kRestoreItems));
-  write.set_id(state::restore_slice_id(upload.attempt, number));
-  write.set_value(std::move(packed));
-  command.set_unix_ns(loop_.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+  ItemBatch batch;
+  batch.put(state::kRestoreItems, state::restore_slice_id(upload.attempt, number), std::move(packed));
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
   co_return Outcome<>();
 }
 

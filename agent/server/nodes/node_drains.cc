@@ -9,6 +9,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/introduction.h"
@@ -41,15 +42,6 @@ void show_drain_waits(const Core& core, const state::Snapshot& snapshot, const s
     shown.set_space(std::string(wait.alloc.ns()));
     shown.set_reason(wait.reason);
   }
-}
-
-schema::LogItems shutdown_drain_row(const Core& core, const NodeId& node) {
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kShutdownDrains));
-  write.set_id(node.text());
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  return command;
 }
 
 }  // namespace
@@ -90,9 +82,10 @@ io::Task<Outcome<>> NodeDrains::begin(const schema::NodeDrainSelfRequest& reques
     if (!eligible && std::ranges::all_of(snapshot.allocs_by_node(id), &state::AllocView::client_terminal))
       co_return Outcome<>();
   }
-  const schema::LogItems row = shutdown_drain_row(core_, id);
-  if (eligible && core_.commands.allowed(row).ok()) {
-    STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, row));
+  ItemBatch row;
+  row.put(kShutdownDrains, id.text(), {});
+  if (eligible && core_.commands.allowed(row.command()).ok()) {
+    STEPPE_CO_TRY_VOID(co_await row.commit(core_));
   }
   schema::LogNodeDrain command = drain_command(core_, id, "Node drains itself: its agent ends");
   (*command.mutable_meta())["message"] = kShutdownMessage;
@@ -148,9 +141,7 @@ io::Task<Outcome<>> end_shutdown_drain(Core& core, NodeId node) {
 
 io::Task<Outcome<>> forget_shutdown_drain(Core& core, NodeId node) {
   if (!core.store.snapshot().item(kShutdownDrains, node.text())) co_return Outcome<>();
-  schema::LogItems command = shutdown_drain_row(core, node);
-  command.mutable_writes(0)->set_erase(true);
-  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(kShutdownDrains, node.text()).commit(core));
   co_return Outcome<>();
 }
 

@@ -5,6 +5,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rollout.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_evals.h"
 
@@ -30,14 +31,10 @@ bool drains_for_a_rollout(const state::Snapshot& snapshot, const NodeId& node) {
 
 // nullopt erases it.
 io::Task<Outcome<>> store_hold(Core& core, NodeId node, std::optional<schema::NodeHold> hold) {
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kHoldItems));
-  write.set_id(node.text());
-  if (hold) write.set_value(hold->SerializeAsString());
-  else write.set_erase(true);
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+  ItemBatch batch;
+  if (hold) batch.put(kHoldItems, node.text(), hold->SerializeAsString());
+  else batch.erase(kHoldItems, node.text());
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }
 

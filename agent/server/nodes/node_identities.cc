@@ -7,6 +7,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/introduction.h"
@@ -34,18 +35,14 @@ std::optional<Record> identity_row(const state::Snapshot& snapshot, std::string_
 }
 
 // Null erases the row.
-void add_identity_write(schema::LogItems& command, std::string_view kind, std::string_view id,
+void add_identity_write(ItemBatch& batch, std::string_view kind, std::string_view id,
                         const google::protobuf::Message* record) {
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kind));
-  write.set_id(std::string(id));
-  if (record == nullptr) write.set_erase(true);
-  else write.set_value(record->SerializeAsString());
+  if (record == nullptr) batch.erase(kind, id);
+  else batch.put(kind, id, record->SerializeAsString());
 }
 
-io::Task<Outcome<>> write_identity_rows(Core& core, schema::LogItems command) {
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  if (!command.writes().empty()) STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ITEMS, command));
+io::Task<Outcome<>> write_identity_rows(Core& core, ItemBatch batch) {
+  if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }
 
@@ -142,7 +139,7 @@ io::Task<Outcome<>> NodeIdentities::change_secret(NodeId id, const std::string& 
 // An approval is for the first machine that asks. That one may ask again: an answer can be lost.
 io::Task<Outcome<>> NodeIdentities::succeed(const schema::Node& node, const schema::NodeHello& hello,
                                             schema::NodeWelcome& welcome) {
-  schema::LogItems command;
+  ItemBatch batch;
   NodeId id;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
@@ -154,11 +151,11 @@ io::Task<Outcome<>> NodeIdentities::succeed(const schema::Node& node, const sche
     if (approval->taken_by().empty()) {
       if (holder_of(id, hello.run()) != Holder::kGone) co_return wait_for_holder(id);
       approval->set_taken_by(asker.reveal());
-      add_identity_write(command, kNodeReplacements, node.name(), &*approval);
-      command.mutable_writes(0)->set_expected_index(snapshot.item(kNodeReplacements, node.name())->modify_index());
+      add_identity_write(batch, kNodeReplacements, node.name(), &*approval);
+      batch.if_index(snapshot.item(kNodeReplacements, node.name())->modify_index());
     }
   }
-  const Outcome<> taken = co_await write_identity_rows(core_, std::move(command));
+  const Outcome<> taken = co_await write_identity_rows(core_, std::move(batch));
   if (!taken.ok()) co_return endpoint::Failure(503, Code::kUnavailable, taken.error().message());
   STEPPE_CO_TRY_VOID(co_await change_secret(id, node.secret_id()));
   welcome.set_node_id(id.text());
@@ -190,9 +187,9 @@ io::Task<Outcome<>> NodeIdentities::hold(const schema::Node& node, const schema:
   }
   holder.set_run(hello.run());
   if (!hello.hardware().empty()) holder.set_hardware(hello.hardware());
-  schema::LogItems command;
-  add_identity_write(command, kNodeHolders, id.text(), &holder);
-  STEPPE_CO_TRY_VOID(co_await write_identity_rows(core_, std::move(command)));
+  ItemBatch batch;
+  add_identity_write(batch, kNodeHolders, id.text(), &holder);
+  STEPPE_CO_TRY_VOID(co_await write_identity_rows(core_, std::move(batch)));
   if (elsewhere) co_await tell_of_identity(core_, id, "Node runs on other hardware than before");
   co_return Outcome<>();
 }
@@ -232,7 +229,7 @@ io::Task<Outcome<>> NodeIdentities::meet(const schema::Node& node, const schema:
 io::Task<Outcome<>> NodeIdentities::replace(const schema::NodeReplaceRequest& request, const endpoint::Call&,
                                             schema::NodeReplaceReply& reply) {
   STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
-  schema::LogItems command;
+  ItemBatch batch;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     const auto node = snapshot.node(NodeId(id));
@@ -247,16 +244,16 @@ io::Task<Outcome<>> NodeIdentities::replace(const schema::NodeReplaceRequest& re
     }
     if (request.cancel()) {
       if (snapshot.item(kNodeReplacements, node->name()))
-        add_identity_write(command, kNodeReplacements, node->name(), nullptr);
+        add_identity_write(batch, kNodeReplacements, node->name(), nullptr);
     } else if (reply.successor_id().empty()) {
       schema::NodeReplacementRecord approval;
       approval.set_node_id(id.text());
       approval.set_expires_at(core_.loop.wall().unix_ns + kReplacementLasts.count());
-      add_identity_write(command, kNodeReplacements, node->name(), &approval);
+      add_identity_write(batch, kNodeReplacements, node->name(), &approval);
       reply.set_expires_at(approval.expires_at());
     }
   }
-  STEPPE_CO_TRY_VOID(co_await write_identity_rows(core_, std::move(command)));
+  STEPPE_CO_TRY_VOID(co_await write_identity_rows(core_, std::move(batch)));
   reply.mutable_meta()->set_index(core_.commands.applied_index());
   co_return Outcome<>();
 }
@@ -269,23 +266,23 @@ void NodeIdentities::add_methods(endpoint::Dispatcher& dispatcher) {
 }
 
 io::Task<Outcome<>> forget_nodes(Core& core, std::vector<std::string> ids) {
-  schema::LogItems command;
+  ItemBatch batch;
   {
     const state::Snapshot snapshot = core.store.snapshot();
     for (const std::string& id : ids) {
       for (const std::string_view kind : {kNodeHolders, kShutdownDrains}) {
-        if (snapshot.item(kind, id)) add_identity_write(command, kind, id, nullptr);
+        if (snapshot.item(kind, id)) add_identity_write(batch, kind, id, nullptr);
       }
     }
     snapshot.each_item(kNodeReplacements, "", state::Order::kForward, [&](const state::ItemView& row) {
       schema::NodeReplacementRecord approval;
       const bool good = approval.ParseFromString(row.value()) && approval.expires_at() > core.loop.wall().unix_ns;
       if (!good || std::ranges::contains(ids, approval.node_id()))
-        add_identity_write(command, kNodeReplacements, row.id(), nullptr);
+        add_identity_write(batch, kNodeReplacements, row.id(), nullptr);
       return true;
     });
   }
-  co_return co_await write_identity_rows(core, std::move(command));
+  co_return co_await write_identity_rows(core, std::move(batch));
 }
 
 }  // namespace steppe::server

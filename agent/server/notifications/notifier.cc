@@ -4,6 +4,7 @@
 
 #include "agent/schema/agent.pb.h"
 #include "agent/server/conditions/stored_set.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/keyring.h"
@@ -16,16 +17,6 @@ using endpoint::Method;
 using endpoint::Outcome;
 
 constexpr size_t kMostTargets = 32;
-
-io::Task<Outcome<>> commit_target(server::Core& core, schema::ItemWrite write, schema::GenericReply& reply) {
-  schema::LogItems command;
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  *command.add_writes() = std::move(write);
-
-  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
-}
 
 // A template must render for a beginning and for an end.
 Outcome<> try_template(const Target& target, const std::string& region, WallTime now) {
@@ -85,18 +76,15 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
   STEPPE_CO_TRY(schema::ItemWrite write,
                 core_.keyring->seal_item(kTargetItems, request.name(), target.settings.SerializeAsString(),
                                          target.secrets.SerializeAsString()));
-  co_return co_await commit_target(core_, std::move(write), reply);
+  co_return co_await server::ItemBatch().add(std::move(write)).commit(core_, *reply.mutable_meta());
 }
 
 Notifier::Done Notifier::remove(const schema::NotificationRequest& request, const endpoint::Call&,
                                 schema::GenericReply& reply) {
   if (!core_.store.snapshot().item(kTargetItems, request.name())) co_return endpoint::not_found("notification target");
 
-  schema::ItemWrite write;
-  write.set_kind(std::string(kTargetItems));
-  write.set_id(request.name());
-  write.set_erase(true);
-  STEPPE_CO_TRY_VOID(co_await commit_target(core_, std::move(write), reply));
+  STEPPE_CO_TRY_VOID(
+      co_await server::ItemBatch().erase(kTargetItems, request.name()).commit(core_, *reply.mutable_meta()));
 
   const conditions::ConditionMap nothing;
   co_return co_await conditions::store_set(core_, announced_set(request.name()), nothing);

@@ -5,6 +5,7 @@
 
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 
@@ -84,18 +85,14 @@ uint64_t Restarter::row_index(const schema::RollingRestart& restart) {
 }
 
 Restarter::Done Restarter::store(schema::RollingRestart restart, uint64_t index) {
-  schema::LogItems command;
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  restart.set_modify_time(command.unix_ns());
+  restart.set_modify_time(core_.loop.wall().unix_ns);
+  const std::string id = restart_key(restart.namespace_(), restart.job_id());
 
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kRestartItems));
-  write.set_id(restart_key(restart.namespace_(), restart.job_id()));
-  write.set_expected_index(index);
-  if (core_.store.snapshot().job(restart.namespace_(), restart.job_id())) write.set_value(restart.SerializeAsString());
-  else write.set_erase(true);
-
-  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+  server::ItemBatch batch;
+  if (core_.store.snapshot().job(restart.namespace_(), restart.job_id()))
+    batch.put(kRestartItems, id, restart.SerializeAsString());
+  else batch.erase(kRestartItems, id);
+  STEPPE_CO_TRY_VOID(co_await batch.if_index(index).commit(core_));
   co_return Outcome<>();
 }
 

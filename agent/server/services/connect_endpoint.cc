@@ -9,6 +9,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/keyring.h"
@@ -31,16 +32,13 @@ constexpr Duration kKeysPause = std::chrono::milliseconds(100);
 constexpr size_t kLongestDescription = 256;
 constexpr int kMostIntentions = 5000;
 
-Outcome<schema::ItemWrite> intention_row(const schema::IntentionWriteRequest& request) {
+Outcome<std::string> intention_id(const schema::IntentionWriteRequest& request) {
   for (const std::string& name : {request.source(), request.destination()}) {
     if (name != "*" && !is_connect_name(name))
       return endpoint::bad_request(std::format(
           "an intention's source and destination are each a service's name or \"*\", not {}", model::go_quoted(name)));
   }
-  schema::ItemWrite write;
-  write.set_kind(std::string(kIntentionItems));
-  write.set_id(lower(std::format("{}/{}", request.destination(), request.source())));
-  return write;
+  return lower(std::format("{}/{}", request.destination(), request.source()));
 }
 
 void add_stored_intentions(const state::Snapshot& snapshot,
@@ -90,13 +88,11 @@ Outcome<StoredAuthority> open_authority(Core& core) {
 }
 
 // Of two that replace the row of that index at once, the first wins.
-io::Task<Outcome<state::Outcome>> store_authority(Core& core, const StoredAuthority& stored) {
+io::Task<Outcome<uint64_t>> store_authority(Core& core, const StoredAuthority& stored) {
   const auto& [shown, key] = stored.authority;
-  schema::LogItems command;
-  STEPPE_CO_TRY(*command.add_writes(),
+  STEPPE_CO_TRY(schema::ItemWrite sealed_row,
                 core.keyring->seal_item(kConnectAuthorityItems, kAuthorityId, shown.SerializeAsString(), key.reveal()));
-  command.mutable_writes(0)->set_expected_index(stored.index);
-  co_return co_await core.commands.request(schema::LOG_ITEMS, command);
+  co_return co_await ItemBatch().add(std::move(sealed_row)).if_index(stored.index).commit(core);
 }
 
 // Whoever may submit a job could name a service as it likes, unless names are bound.
@@ -138,13 +134,12 @@ io::Task<Outcome<>> ConnectEndpoint::list(const schema::IntentionListRequest& re
 
 io::Task<Outcome<>> ConnectEndpoint::apply(const schema::IntentionWriteRequest& request, const Call&,
                                            schema::GenericReply& reply) {
-  schema::LogItems command;
-  STEPPE_CO_TRY(*command.add_writes(), intention_row(request));
+  STEPPE_CO_TRY(const std::string id, intention_id(request));
   if (request.action() != "allow" && request.action() != "deny")
     co_return endpoint::bad_request("an intention's Action is \"allow\" or \"deny\"");
   if (request.description().size() > kLongestDescription)
     co_return endpoint::bad_request("an intention's description has at most 256 bytes");
-  if (!core_.store.snapshot().item(kIntentionItems, command.writes(0).id()) &&
+  if (!core_.store.snapshot().item(kIntentionItems, id) &&
       intentions(core_.store.snapshot()).intentions_size() >= kMostIntentions)
     co_return endpoint::too_large("there are 5,000 intentions, which is the limit");
   schema::Intention intention;
@@ -152,21 +147,16 @@ io::Task<Outcome<>> ConnectEndpoint::apply(const schema::IntentionWriteRequest& 
   intention.set_destination(lower(request.destination()));
   intention.set_action(request.action());
   intention.set_description(request.description());
-  command.mutable_writes(0)->set_value(intention.SerializeAsString());
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  ItemBatch batch;
+  batch.put(kIntentionItems, id, intention.SerializeAsString());
+  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> ConnectEndpoint::remove(const schema::IntentionWriteRequest& request, const Call&,
                                             schema::GenericReply& reply) {
-  schema::LogItems command;
-  STEPPE_CO_TRY(*command.add_writes(), intention_row(request));
-  if (!core_.store.snapshot().item(kIntentionItems, command.writes(0).id())) co_return endpoint::not_found("intention");
-  command.mutable_writes(0)->set_erase(true);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  STEPPE_CO_TRY(const std::string id, intention_id(request));
+  if (!core_.store.snapshot().item(kIntentionItems, id)) co_return endpoint::not_found("intention");
+  co_return co_await ItemBatch().erase(kIntentionItems, id).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> ConnectEndpoint::found_authority(const Call& call) {
@@ -179,7 +169,7 @@ io::Task<Outcome<>> ConnectEndpoint::found_authority(const Call& call) {
 
   StoredAuthority first;
   STEPPE_CO_TRY(first.authority, first_authority(Uuid::random(core_.rng).text() + ".consul"));
-  const Outcome<state::Outcome> done = co_await store_authority(core_, first);
+  const Outcome<uint64_t> done = co_await store_authority(core_, first);
   if (!done.ok() && !core_.store.snapshot().item(kConnectAuthorityItems, kAuthorityId)) co_return done.error();
   co_return Outcome<>();
 }
@@ -211,12 +201,12 @@ io::Task<Outcome<>> ConnectEndpoint::sign(const schema::ConnectSignRequest& requ
 
 // After a lost race the name has its owner, who may be this namespace.
 io::Task<Outcome<>> ConnectEndpoint::claim(const std::string& service, std::string space) {
-  STEPPE_CO_TRY(schema::LogItems command, claim_name(core_.store.snapshot(), service, space));
-  if (command.writes().empty()) co_return Outcome<>();
+  STEPPE_CO_TRY(ItemBatch batch, claim_name(core_.store.snapshot(), service, space));
+  if (batch.empty()) co_return Outcome<>();
 
-  const Outcome<state::Outcome> done = co_await core_.commands.request(schema::LOG_ITEMS, command);
-  STEPPE_CO_TRY(command, claim_name(core_.store.snapshot(), service, space));
-  if (!done.ok() && !command.writes().empty()) co_return done.error();
+  const Outcome<uint64_t> done = co_await batch.commit(core_);
+  STEPPE_CO_TRY(batch, claim_name(core_.store.snapshot(), service, space));
+  if (!done.ok() && !batch.empty()) co_return done.error();
   co_return Outcome<>();
 }
 
@@ -284,18 +274,16 @@ io::Task<Outcome<>> ConnectEndpoint::change_authority(const schema::ConnectAutho
     STEPPE_CO_TRY(stored.authority, rotated(stored.authority, core_.loop.wall()));
   }
 
-  STEPPE_CO_TRY(const state::Outcome done, co_await store_authority(core_, stored));
+  STEPPE_CO_TRY(const uint64_t index, co_await store_authority(core_, stored));
   core_.log.info("Connect's authority was changed", {{"action", request.action()}});
-  reply.mutable_meta()->set_index(done.index);
+  reply.mutable_meta()->set_index(index);
   co_return Outcome<>();
 }
 
 io::Task<Outcome<>> ConnectEndpoint::bind_name(const schema::ConnectBindRequest& request, const Call&,
                                                schema::GenericReply& reply) {
-  STEPPE_CO_TRY(const schema::LogItems command, change_bindings(core_.store.snapshot(), request));
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  STEPPE_CO_TRY(ItemBatch batch, change_bindings(core_.store.snapshot(), request));
+  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 void ConnectEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {

@@ -7,6 +7,7 @@
 
 #include "agent/model/quoted.h"
 #include "agent/schema/tenancy.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/services/service_rows.h"
 #include "init/base/text.h"
@@ -20,13 +21,9 @@ constexpr std::string_view kBindingSwitch = "*";
 constexpr size_t kLongestServiceName = 63;
 
 // An empty value erases the row.
-schema::ItemWrite& add_binding(schema::LogItems& command, std::string_view name, std::string_view value) {
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kConnectNameItems));
-  write.set_id(lower(name));
-  write.set_value(std::string(value));
-  write.set_erase(value.empty());
-  return write;
+ItemBatch& add_binding(ItemBatch& batch, std::string_view name, std::string_view value) {
+  if (value.empty()) return batch.erase(kConnectNameItems, lower(name));
+  return batch.put(kConnectNameItems, lower(name), std::string(value));
 }
 
 std::map<std::string, std::set<std::string>> namespaces_by_running_name(const state::Snapshot& snapshot) {
@@ -43,7 +40,7 @@ std::map<std::string, std::set<std::string>> namespaces_by_running_name(const st
   return found;
 }
 
-Outcome<> bind_running_names(const state::Snapshot& snapshot, schema::LogItems& command) {
+Outcome<> bind_running_names(const state::Snapshot& snapshot, ItemBatch& batch) {
   for (const auto& [name, spaces] : namespaces_by_running_name(snapshot)) {
     if (namespace_of_name(snapshot, name)) continue;
     if (spaces.size() > 1) {
@@ -52,7 +49,7 @@ Outcome<> bind_running_names(const state::Snapshot& snapshot, schema::LogItems& 
           "NAMESPACE`",
           name, join({spaces.begin(), spaces.end()}, " and ")));
     }
-    add_binding(command, name, *spaces.begin());
+    add_binding(batch, name, *spaces.begin());
   }
   return {};
 }
@@ -83,10 +80,9 @@ void list_bindings(const state::Snapshot& snapshot, schema::ConnectStatusReply& 
   });
 }
 
-Outcome<schema::LogItems> claim_name(const state::Snapshot& snapshot, std::string_view service,
-                                     std::string_view space) {
-  schema::LogItems command;
-  if (!binds_names(snapshot) || !is_connect_name(service)) return command;
+Outcome<ItemBatch> claim_name(const state::Snapshot& snapshot, std::string_view service, std::string_view space) {
+  ItemBatch batch;
+  if (!binds_names(snapshot) || !is_connect_name(service)) return batch;
 
   const std::optional<std::string> owner = namespace_of_name(snapshot, service);
   if (owner && *owner != space) {
@@ -96,19 +92,19 @@ Outcome<schema::LogItems> claim_name(const state::Snapshot& snapshot, std::strin
         service, space));
   }
 
-  if (!owner) add_binding(command, service, space).set_expected_index(0);
-  return command;
+  if (!owner) add_binding(batch, service, space).if_index(0);
+  return batch;
 }
 
-Outcome<schema::LogItems> change_bindings(const state::Snapshot& snapshot, const schema::ConnectBindRequest& request) {
+Outcome<ItemBatch> change_bindings(const state::Snapshot& snapshot, const schema::ConnectBindRequest& request) {
   if (request.has_enabled() == !request.service().empty())
     return endpoint::bad_request("give either Enabled, or a Service and its Owner");
 
-  schema::LogItems command;
+  ItemBatch batch;
   if (request.has_enabled()) {
-    if (request.enabled()) STEPPE_TRY_VOID(bind_running_names(snapshot, command));
-    add_binding(command, kBindingSwitch, request.enabled() ? "on" : "");
-    return command;
+    if (request.enabled()) STEPPE_TRY_VOID(bind_running_names(snapshot, batch));
+    add_binding(batch, kBindingSwitch, request.enabled() ? "on" : "");
+    return batch;
   }
 
   if (!is_connect_name(request.service()))
@@ -116,8 +112,8 @@ Outcome<schema::LogItems> change_bindings(const state::Snapshot& snapshot, const
   if (request.owner().empty() && !namespace_of_name(snapshot, request.service())) return endpoint::not_found("binding");
   if (!request.owner().empty() && !find_namespace(snapshot, request.owner())) return endpoint::not_found("namespace");
 
-  add_binding(command, request.service(), request.owner());
-  return command;
+  add_binding(batch, request.service(), request.owner());
+  return batch;
 }
 
 }  // namespace steppe::server

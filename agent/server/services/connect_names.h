@@ -6,6 +6,7 @@
 #include "agent/endpoint/failure.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 
@@ -23,10 +24,10 @@ std::optional<std::string> namespace_of_name(const state::Snapshot& snapshot, st
 void list_bindings(const state::Snapshot& snapshot, schema::ConnectStatusReply& reply);
 
 // What must be committed before a workload in `space` gets that certificate. Refuses the name of another namespace.
-endpoint::Outcome<schema::LogItems> claim_name(const state::Snapshot& snapshot, std::string_view service,
-                                               std::string_view space);
+endpoint::Outcome<ItemBatch> claim_name(const state::Snapshot& snapshot, std::string_view service,
+                                        std::string_view space);
 // What an operator's request writes. Turning binding on also binds the names that run.
-endpoint::Outcome<schema::LogItems> change_bindings(const state::Snapshot& snapshot,
-                                                    const schema::ConnectBindRequest& request);
+endpoint::Outcome<ItemBatch> change_bindings(const state::Snapshot& snapshot,
+                                             const schema::ConnectBindRequest& request);
 
 }  // namespace steppe::server

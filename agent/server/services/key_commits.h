@@ -3,6 +3,7 @@
 #include <functional>
 
 #include "agent/server/core/core.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/services/key_draft.h"
 
 namespace steppe::server {
@@ -26,7 +27,7 @@ class KeyCommits {
   io::Task<endpoint::Outcome<uint64_t>> commit(Edit edit, io::Deadline deadline);
 
  private:
-  endpoint::Outcome<schema::LogItems> decide(const Edit& edit);
+  endpoint::Outcome<ItemBatch> decide(const Edit& edit);
 
   Core& core_;
   io::Permits turn_;

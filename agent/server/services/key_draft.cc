@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "agent/server/core/item_batch.h"
+
 namespace steppe::server {
 namespace {
 
@@ -74,30 +76,25 @@ void KeyDraft::erase(const std::string& key) {
 }
 
 void KeyDraft::put_row(std::string_view kind, const std::string& id, std::string value) {
-  schema::ItemWrite& write = *command_.add_writes();
-  write.set_kind(std::string(kind));
-  write.set_id(id);
-  write.set_value(std::move(value));
+  batch_.put(kind, id, std::move(value));
 }
 
-void KeyDraft::erase_row(std::string_view kind, const std::string& id) {
-  put_row(kind, id, "");
-  command_.mutable_writes()->rbegin()->set_erase(true);
-}
+void KeyDraft::erase_row(std::string_view kind, const std::string& id) { batch_.erase(kind, id); }
 
 void KeyDraft::discard() {
   changed_.clear();
-  command_.Clear();
+  batch_ = {};
 }
 
 Result<> KeyDraft::write_key(const std::string& key, const std::optional<schema::KvPair>& pair) {
   if (pair) {
-    STEPPE_TRY(*command_.add_writes(), keyring_.seal_item(kKvItems, key, record_of_pair(*pair), pair->value()));
+    STEPPE_TRY(schema::ItemWrite sealed_row, keyring_.seal_item(kKvItems, key, record_of_pair(*pair), pair->value()));
+    batch_.add(std::move(sealed_row));
   } else {
     erase_row(kKvItems, key);
   }
   const auto stored = snapshot_.item(kKvItems, key);
-  command_.mutable_writes()->rbegin()->set_expected_index(stored ? stored->modify_index() : 0);
+  batch_.if_index(stored ? stored->modify_index() : 0);
 
   const std::string old_holder = stored ? describe_key(*stored).session() : "";
   const std::string new_holder = pair ? pair->session() : "";
@@ -107,17 +104,17 @@ Result<> KeyDraft::write_key(const std::string& key, const std::optional<schema:
   return {};
 }
 
-Result<schema::LogItems> KeyDraft::finish() && {
+Result<ItemBatch> KeyDraft::finish() && {
   for (const auto& [key, pair] : changed_) STEPPE_TRY_VOID(write_key(key, pair));
-  if (command_.writes().empty()) return std::move(command_);
+  if (batch_.empty()) return std::move(batch_);
 
   put_row(kKvFenceItems, kFenceId, "");
   const auto is_written = [this](const std::string& key) { return changed_.contains(key); };
   if (read_more_ || !std::ranges::all_of(read_keys_, is_written)) {
     const auto fence = snapshot_.item(kKvFenceItems, kFenceId);
-    command_.mutable_writes()->rbegin()->set_expected_index(fence ? fence->modify_index() : 0);
+    batch_.if_index(fence ? fence->modify_index() : 0);
   }
-  return std::move(command_);
+  return std::move(batch_);
 }
 
 }  // namespace steppe::server

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/server/core/item_batch.h"
 #include "agent/server/services/key_rows.h"
 
 namespace steppe::server {
@@ -34,7 +35,7 @@ class KeyDraft {
   size_t changed_keys() const { return changed_.size(); }
 
   // Without writes if nothing changes.
-  Result<schema::LogItems> finish() &&;
+  Result<ItemBatch> finish() &&;
 
  private:
   Result<> write_key(const std::string& key, const std::optional<schema::KvPair>& pair);
@@ -44,7 +45,7 @@ class KeyDraft {
   std::map<std::string, std::optional<schema::KvPair>> changed_;
   std::vector<std::string> read_keys_;
   bool read_more_ = false;  // than single keys
-  schema::LogItems command_;
+  ItemBatch batch_;
 };
 
 }  // namespace steppe::server

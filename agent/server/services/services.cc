@@ -7,6 +7,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/query.h"
@@ -22,14 +23,11 @@ using endpoint::Outcome;
 constexpr int kMostErasedAtOnce = 1000;
 constexpr Duration kGarbagePause = std::chrono::milliseconds(50), kGarbageRetry = std::chrono::seconds(1);
 
-void add_services_write(schema::LogItems& command, schema::ServiceSet set) {
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kServiceItems));
-  write.set_id(set.id());
-  write.set_erase(set.services().empty());
+void add_services_write(ItemBatch& batch, schema::ServiceSet set) {
   set.clear_create_index();
   set.clear_modify_index();
-  if (!write.erase()) write.set_value(set.SerializeAsString());
+  if (set.services().empty()) batch.erase(kServiceItems, set.id());
+  else batch.put(kServiceItems, set.id(), set.SerializeAsString());
 }
 
 // A node says which services there are. Whose they are, the state says.
@@ -71,7 +69,7 @@ io::Task<Outcome<>> Services::allow_probe(const schema::CatalogAccess& request, 
 io::Task<Outcome<>> Services::report(const schema::CatalogReportRequest& request, const Call&,
                                      schema::GenericReply& reply) {
   STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.node_id()));
-  schema::LogItems command;
+  ItemBatch batch;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     const auto node = snapshot.node(NodeId(node_id));
@@ -84,18 +82,16 @@ io::Task<Outcome<>> Services::report(const schema::CatalogReportRequest& request
       set->set_create_index(old ? old->create_index() : 0);
       set->set_modify_index(old ? old->modify_index() : 0);
       if (old ? google::protobuf::util::MessageDifferencer::Equals(*old, *set) : set->services().empty()) continue;
-      add_services_write(command, *std::move(set));
+      add_services_write(batch, *std::move(set));
     }
   }
-  if (command.writes().empty()) co_return Outcome<>();
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  if (batch.empty()) co_return Outcome<>();
+  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> Services::remove(const schema::ServiceDeleteRequest& request, const Call& call,
                                      schema::GenericReply& reply) {
-  schema::LogItems command;
+  ItemBatch batch;
   for (const catalog::Endpoint& endpoint : catalog_.at(core_.store.snapshot()).named(request.name())) {
     if (endpoint.service->id() != request.id() || endpoint.set->namespace_() != call.space()) continue;
     if (endpoint.set->of_agent()) co_return endpoint::bad_request("an agent's own service ends with that agent");
@@ -106,13 +102,11 @@ io::Task<Outcome<>> Services::remove(const schema::ServiceDeleteRequest& request
     rest.clear_node_address();
     auto& services = *rest.mutable_services();
     services.erase(std::ranges::find(services, request.id(), &schema::ServiceInstance::id));
-    add_services_write(command, std::move(rest));
-    command.mutable_writes()->rbegin()->set_expected_index(endpoint.set->modify_index());
+    add_services_write(batch, std::move(rest));
+    batch.if_index(endpoint.set->modify_index());
   }
-  if (command.writes().empty()) co_return endpoint::not_found("service registration");
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  if (batch.empty()) co_return endpoint::not_found("service registration");
+  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 void Services::find_garbage(const state::Snapshot& snapshot, std::string_view prefix) {
@@ -146,17 +140,17 @@ io::Task<void> Services::erase_garbage(std::stop_token stop) {
   while ((co_await garbage_found_.wait({.stop = stop})).ok() && !stop.stop_requested()) {
     (void)co_await io::sleep_for(core_.loop, kGarbagePause, stop);
     garbage_found_.reset();
-    schema::LogItems command;
-    while (!garbage_.empty() && command.writes_size() < kMostErasedAtOnce) {
+    ItemBatch batch;
+    while (!garbage_.empty() && batch.size() < kMostErasedAtOnce) {
       schema::ServiceSet empty;
       empty.set_id(garbage_.extract(garbage_.begin()).value());
       const state::Snapshot snapshot = core_.store.snapshot();
       if (snapshot.item(kServiceItems, empty.id()) && !has_owner(snapshot, empty.id()))
-        add_services_write(command, empty);
+        add_services_write(batch, empty);
     }
     if (!garbage_.empty()) garbage_found_.set();
-    if (command.writes().empty() || stop.stop_requested()) continue;
-    const auto done = co_await core_.commands.request(schema::LOG_ITEMS, command);
+    if (batch.empty() || stop.stop_requested()) continue;
+    const auto done = co_await batch.commit(core_);
     if (done.ok()) continue;
     (void)co_await io::sleep_for(core_.loop, kGarbageRetry, stop);
     find_garbage(core_.store.snapshot(), "");

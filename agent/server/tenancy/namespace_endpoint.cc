@@ -6,6 +6,7 @@
 #include "agent/model/quoted.h"
 #include "agent/model/validate.h"
 #include "agent/schema/codec.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/page.h"
@@ -120,16 +121,10 @@ io::Task<Outcome<>> NamespaceEndpoint::get(const schema::NamespaceRequest& reque
 
 io::Task<Outcome<>> NamespaceEndpoint::store(std::string_view kind, std::string name, std::optional<std::string> value,
                                              schema::GenericReply& reply) {
-  schema::LogItems command;
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kind));
-  write.set_id(std::move(name));
-  write.set_erase(!value);
-  write.set_value(std::move(value).value_or(""));
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  ItemBatch batch;
+  if (value) batch.put(kind, name, *std::move(value));
+  else batch.erase(kind, name);
+  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NamespaceEndpoint::upsert(const schema::NamespaceUpsertRequest& request, const Call& call,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/page.h"
@@ -207,15 +208,12 @@ io::Task<Outcome<>> VariableEndpoint::carry_out(Order order, const Call& call, s
   while (!call.deadline().stop.stop_requested() && core_.loop.now() < call.deadline().at) {
     STEPPE_CO_TRY(std::optional<schema::ItemWrite> write, judge(order, call, reply));
     if (!write) co_return Outcome<>();
-    schema::LogItems command;
-    *command.add_writes() = *std::move(write);
-    command.set_unix_ns(core_.loop.wall().unix_ns);
-    const Outcome<state::Outcome> done = co_await core_.commands.request(schema::LOG_ITEMS, command);
+    const Outcome<uint64_t> done = co_await ItemBatch().add(*std::move(write)).commit(core_);
     if (!done.ok() && done.error().code() == Code::kExists) continue;
     if (!done.ok()) co_return done.error();
-    reply.mutable_meta()->set_index(done->index);
-    reply.mutable_variable()->set_modify_index(done->index);
-    if (reply.variable().create_index() == 0) reply.mutable_variable()->set_create_index(done->index);
+    reply.mutable_meta()->set_index(*done);
+    reply.mutable_variable()->set_modify_index(*done);
+    if (reply.variable().create_index() == 0) reply.mutable_variable()->set_create_index(*done);
     co_return Outcome<>();
   }
   co_return Error(Code::kTimeout, "the variable was not written: others changed it again and again");
@@ -250,10 +248,7 @@ VariableEndpoint::Verdict VariableEndpoint::judge(const Order& order, const Call
   }
   reply.set_http_status(204);
   if (!row) return std::optional<schema::ItemWrite>();
-  schema::ItemWrite write;
-  write.set_kind(std::string(kVariableItems));
-  write.set_id(variable_id(space, path));
-  write.set_erase(true);
+  schema::ItemWrite write = item_erase(kVariableItems, variable_id(space, path));
   write.set_expected_index(row->item.modify_index());
   return std::optional(std::move(write));
 }

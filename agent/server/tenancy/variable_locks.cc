@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "agent/server/core/item_batch.h"
+
 namespace steppe::server {
 namespace {
 
@@ -18,10 +20,7 @@ schema::ItemWrite without_lock(const VariableRow& row) {
   schema::SealedItem sealed;
   (void)sealed.ParseFromString(row.item.value());
   sealed.set_shown(record.SerializeAsString());
-  schema::ItemWrite write;
-  write.set_kind(std::string(kVariableItems));
-  write.set_id(std::string(row.item.id()));
-  write.set_value(sealed.SerializeAsString());
+  schema::ItemWrite write = item_put(kVariableItems, row.item.id(), sealed.SerializeAsString());
   write.set_expected_index(row.item.modify_index());
   return write;
 }
@@ -55,7 +54,7 @@ bool VariableLocks::renew(std::string_view id) {
 }
 
 io::Task<void> VariableLocks::release(std::string id, std::string lock_id) {
-  schema::LogItems command;
+  ItemBatch batch;
   {
     const auto found = held_.find(id);
     const bool due = found != held_.end() && found->second.until <= core_.loop.now();
@@ -65,10 +64,9 @@ io::Task<void> VariableLocks::release(std::string id, std::string lock_id) {
     const state::Snapshot snapshot = core_.store.snapshot();
     const auto item = snapshot.item(kVariableItems, id);
     if (!item || VariableRow{*item}.record().lock_id() != lock_id) co_return note(snapshot, id);
-    *command.add_writes() = without_lock({*item});
+    batch.add(without_lock({*item}));
   }
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  const auto done = co_await core_.commands.propose(schema::LOG_ITEMS, command);
+  const auto done = co_await batch.commit(core_, Proposer::Patience::kWait);
   std::ranges::replace(id, '\0', ' ');
   if (done.ok()) core_.log.info("a lock was not renewed, and is free again", {{"variable", id}});
 }
