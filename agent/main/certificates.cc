@@ -19,7 +19,7 @@ namespace steppe::agent {
 namespace {
 
 constexpr Duration kJoinPatience = std::chrono::seconds(45);  // then whoever supervises the agent starts it again
-constexpr Duration kExpiryLook = std::chrono::seconds(2), kLongestExpiryLook = std::chrono::seconds(30);
+constexpr Duration kExpiryPollInterval = std::chrono::seconds(2), kMaxExpiryPollInterval = std::chrono::seconds(30);
 constexpr Duration kExpiryWarnings = std::chrono::hours(12);
 constexpr Duration kOwnCall = std::chrono::seconds(10);
 
@@ -176,12 +176,12 @@ io::Task<void> keep_issued(const CertificateParts& parts, std::stop_token stop) 
   io::Scope beside(parts.loop);
   beside.spawn(renewer.run(stop));
 
-  io::Backoff backoff(parts.loop, io::system_rng(), {std::chrono::milliseconds(200), kExpiryLook});
+  io::Backoff backoff(parts.loop, io::system_rng(), {std::chrono::milliseconds(200), kExpiryPollInterval});
   while (parts.server != nullptr && (co_await parts.server->core().leads.wait({.stop = stop})).ok()) {
     const Result<> led = co_await lead_enrollment(parts, renewer, stop);
     if (led.ok()) backoff.reset();
     else if (backoff.worth_logging()) parts.logger.warn("the authority is not stored", {{"error", led.error()}});
-    if (!(co_await io::sleep_for(parts.loop, led.ok() ? kExpiryLook : backoff.next(), stop)).ok()) break;
+    if (!(co_await io::sleep_for(parts.loop, led.ok() ? kExpiryPollInterval : backoff.next(), stop)).ok()) break;
   }
   co_await beside.join();
 }
@@ -209,7 +209,7 @@ io::Task<bool> report_expiry(const CertificateParts& parts, enrollment::Certific
 
 // An agent without a certificate says so once: it may have had one before.
 io::Task<void> keep_reporting(const CertificateParts& parts, std::stop_token stop) {
-  io::Backoff backoff(parts.loop, io::system_rng(), {kExpiryLook, std::chrono::minutes(10)});
+  io::Backoff backoff(parts.loop, io::system_rng(), {kExpiryPollInterval, std::chrono::minutes(10)});
   std::optional<int64_t> reported;
 
   while ((co_await backoff.wait(stop)).ok()) {
@@ -226,7 +226,7 @@ io::Task<bool> await_next_look(const CertificateParts& parts, std::stop_token st
   io::Deadline next{.stop = stop};
   if (parts.life.expires.unix_ns != 0) {
     const Duration until_warning(parts.life.warn_from.unix_ns - parts.loop.wall().unix_ns);
-    next.at = parts.loop.now() + std::clamp(until_warning, kExpiryLook, kLongestExpiryLook);
+    next.at = parts.loop.now() + std::clamp(until_warning, kExpiryPollInterval, kMaxExpiryPollInterval);
   }
 
   (void)co_await parts.life_changed.wait(std::move(next));

@@ -159,7 +159,6 @@ class Supervisor {
   ServiceState state(uint8_t service) const { return services_[service].state; }
   uint64_t crashes(uint8_t service) const { return services_[service].crashes; }  // since boot
   Duration delay(uint8_t service) const;                                          // before the next start, after `crashes`
-  size_t service_count() const { return count_; }
 
  private:
   struct Service {

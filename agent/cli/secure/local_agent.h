@@ -27,7 +27,7 @@ class LocalAgent {
   std::string settings_for(std::string_view role, std::string_view origin, const std::string& region) const;
   // Whether the agent would accept its configuration with this added.
   Result<> check_settings(const std::string& text) const;
-  // Into a file of its own, which is read last.
+  // Writes `text` to zz-cluster.hcl, which overrides the other files.
   Result<> write_settings(const std::string& text) const;
 
   // As a service where systemd runs, otherwise in the background. Says where its log is.

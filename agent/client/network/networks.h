@@ -46,7 +46,6 @@ class Networks {
 
   // For containers on the host's network, which may bind to the bridge's address.
   io::Task<Result<>> raise_container_bridge();
-  kernel::IpAddress container_gateway() const { return address_in(container_bridge_.settings().ipv4, 1); }
 
   // The bridges that exist and are this agent's.
   std::vector<BridgeSettings> bridges() const;

@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 using endpoint::Method;
 
 constexpr Duration kLongestLook = 15s;  // addresses change, and clocks are set
-constexpr Duration kRpcPatience = 3s;
+constexpr Duration kRpcTimeout = 3s;
 constexpr Duration kLongestPoll = 6min;
 
 endpoint::CallContext as_agent(io::Loop& loop, Duration patience, std::stop_token stop) {
@@ -73,7 +73,7 @@ io::Task<void> Renewer::follow_authority(std::stop_token stop) {
 
 io::Task<Result<schema::EnrollGrant>> Renewer::ask_servers(const Application& application, std::stop_token stop) {
   auto reply = co_await parts_.cluster.call<Method::kClusterEnroll>(application.request,
-                                                                    as_agent(parts_.loop, kRpcPatience, stop));
+                                                                    as_agent(parts_.loop, kRpcTimeout, stop));
   if (reply.ok()) co_return std::move(**reply);
 
   ServerApi api(parts_.loop, parts_.network, parts_.rng, stop);

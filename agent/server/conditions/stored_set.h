@@ -21,7 +21,7 @@ ConditionMap load_set(const state::Snapshot& snapshot, const StoredSet& set);
 // Adds and erases rows until they have the ids of `wanted`, which may change meanwhile. A row is never rewritten.
 io::Task<endpoint::Outcome<>> store_set(server::Core& core, StoredSet set, const ConditionMap& wanted);
 
-// Without what a task has written.
+// Removes task and check output, which may contain secrets.
 schema::Condition without_output(schema::Condition condition);
 
 }  // namespace steppe::conditions

@@ -52,7 +52,6 @@ class SnapshotFileReader {
   // To be called when there are no more bytes: kCorrupt when the end is missing.
   Result<> finish() const;
   const schema::SnapshotFileHead& head() const { return head_; }  // once something was fed that has it
-  bool has_head() const { return has_head_; }
 
  private:
   Result<size_t> take_frame(ByteView bytes, std::vector<std::string>& slices);

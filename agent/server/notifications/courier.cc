@@ -36,9 +36,9 @@ uint64_t Courier::target_index() const {
   return item ? item->modify_index() : 0;
 }
 
-bool Courier::in_office() const { return monitor_.ready() && monitor_.epoch() == epoch_ && target_index() == index_; }
+bool Courier::is_current() const { return monitor_.ready() && monitor_.epoch() == epoch_ && target_index() == index_; }
 
-schema::Notification Courier::news() const {
+schema::Notification Courier::pending_changes() const {
   const conditions::ConditionMap& active = monitor_.tracker().active();
   schema::Notification out;
   for (const auto& [id, condition] : active) {
@@ -68,9 +68,9 @@ io::Task<Result<>> Courier::deliver(schema::Notification message, std::stop_toke
 io::Task<Result<>> Courier::announce(std::stop_token stop) {
   while (target_.type() != kHeartbeat && announced_version_ != monitor_.tracker().version()) {
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kGatherNews, stop));
-    if (!in_office()) break;
+    if (!is_current()) break;
 
-    const schema::Notification message = news();
+    const schema::Notification message = pending_changes();
     if (message.begun().empty() && message.ended().empty()) {
       const auto is_active = [&](const auto& entry) { return monitor_.tracker().active().contains(entry.first); };
       if (std::ranges::all_of(announced_, is_active)) announced_version_ = monitor_.tracker().version();
@@ -92,7 +92,7 @@ io::Task<Result<>> Courier::announce(std::stop_token stop) {
 // Alertmanager keeps alerts in memory and expects them again. It does not pass the repeats on.
 io::Task<Result<>> Courier::repeat(std::stop_token stop) {
   const MonoTime now = core_.loop.now();
-  if (now < repeat_at_ || !in_office()) co_return Result<>();
+  if (now < repeat_at_ || !is_current()) co_return Result<>();
   if (!stored_) stored_ = (co_await conditions::store_set(core_, announced_set(target_.name()), announced_)).ok();
 
   schema::Notification message;
@@ -110,7 +110,7 @@ io::Task<void> Courier::run(std::stop_token stop) {
   io::Backoff backoff(core_.loop, core_.rng, {std::chrono::seconds(1), std::chrono::minutes(1)});
   MonoTime retry_at = core_.loop.now();
 
-  while (in_office() && !stop.stop_requested()) {
+  while (is_current() && !stop.stop_requested()) {
     if (core_.loop.now() >= retry_at) {
       Result<> done = co_await announce(stop);
       if (done.ok()) done = co_await repeat(stop);

@@ -26,8 +26,8 @@ class Courier {
 
  private:
   uint64_t target_index() const;
-  bool in_office() const;
-  schema::Notification news() const;
+  bool is_current() const;
+  schema::Notification pending_changes() const;
   io::Task<Result<>> deliver(schema::Notification message, std::stop_token stop);
   io::Task<Result<>> announce(std::stop_token stop);
   io::Task<Result<>> repeat(std::stop_token stop);

@@ -16,7 +16,7 @@ namespace {
 using endpoint::Method;
 using endpoint::Outcome;
 
-constexpr size_t kMostTargets = 32;
+constexpr size_t kMaxTargets = 32;
 
 // A template must render for a beginning and for an end.
 Outcome<> try_template(const Target& target, const std::string& region, WallTime now) {
@@ -65,8 +65,8 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
 
   const state::Snapshot snapshot = core_.store.snapshot();
   if (!snapshot.item(kTargetItems, request.name())) {
-    if (stored_targets(snapshot).size() >= kMostTargets)
-      co_return endpoint::bad_request(std::format("a cluster has at most {} targets: delete one", kMostTargets));
+    if (stored_targets(snapshot).size() >= kMaxTargets)
+      co_return endpoint::bad_request(std::format("a cluster has at most {} targets: delete one", kMaxTargets));
 
     // A leader may have died while it deleted an earlier target of this name.
     const conditions::ConditionMap nothing;

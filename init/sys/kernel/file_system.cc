@@ -34,11 +34,4 @@ Result<> grow_ext4(const std::string& target, Bytes size) {
   return Error::from_errno(errno, std::format("grow the file system on {} to {} MiB", target, size.count >> 20));
 }
 
-Result<Space> space_of(const std::string& target) {
-  struct statfs st;
-  if (::statfs(target.c_str(), &st) != 0) return Error::from_errno(errno, "ask for the space on " + target);
-  const auto block = static_cast<uint64_t>(st.f_bsize);
-  return Space{static_cast<uint64_t>(st.f_blocks) * block, static_cast<uint64_t>(st.f_bavail) * block};
-}
-
 }  // namespace steppe::kernel

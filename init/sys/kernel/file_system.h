@@ -21,9 +21,4 @@ Result<> mount_device(const MountRequest& request);
 // Grows a mounted ext4 to `size` (whole blocks of its own; the rest is left). Fine when it is that large already.
 Result<> grow_ext4(const std::string& target, Bytes size);
 
-struct Space {
-  uint64_t total = 0, free = 0;
-};
-Result<Space> space_of(const std::string& target);
-
 }  // namespace steppe::kernel

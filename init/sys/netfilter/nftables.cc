@@ -369,13 +369,6 @@ Result<> Netfilter::commit(Batch batch) {
   return {};
 }
 
-bool Netfilter::has_chain(uint8_t family, const std::string& table, const std::string& chain) {
-  Message m = request(NFNL_SUBSYS_NFTABLES, NFT_MSG_GETCHAIN, 0, family);
-  text(m, NFTA_CHAIN_TABLE, table);
-  text(m, NFTA_CHAIN_NAME, chain);
-  return socket_.ask(std::move(m), "look for a chain").ok();
-}
-
 Result<std::vector<ListedChain>> Netfilter::chains() {
   std::vector<ListedChain> out;
   const auto note = [&](ByteView body) {

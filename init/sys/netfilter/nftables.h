@@ -117,7 +117,6 @@ class Netfilter {
   static Result<Netfilter> open();
 
   Result<> commit(Batch batch);
-  bool has_chain(uint8_t family, const std::string& table, const std::string& chain);
   Result<std::vector<ListedChain>> chains();  // of all tables
   Result<std::vector<ListedRule>> rules(uint8_t family, const std::string& table);  // in each chain's order
   // The entries of an IPv4 table that is by address.
