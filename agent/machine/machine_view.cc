@@ -12,6 +12,7 @@
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
 #include "init/machine/storage/content.h"
+#include "init/machine/storage/device_reader.h"
 #include "init/sys/device/disks.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/block_device.h"
@@ -97,23 +98,10 @@ Result<std::pair<std::string, bool>> tail_of(const std::string& path) {
 
 using MountedOn = std::map<std::string, std::string>;  // "8:1" -> "/efi"
 
-class Blocks final : public machine::BlockReader {
- public:
-  explicit Blocks(const kernel::BlockDevice& device) : device_(device) {}
-  uint32_t block_bytes() const override { return device_.block_bytes(); }
-  uint64_t blocks() const override { return device_.bytes() / device_.block_bytes(); }
-  Result<> read(uint64_t first, ByteSpan into) override { return device_.read(first * block_bytes(), into); }
-
- private:
-  const kernel::BlockDevice& device_;
-};
-
 // `ext4 "photos"`, for an owner who has to tell one disk from another; "" for nothing, and for what cannot be read.
 std::string content_of(const std::string& device) {
-  const Result<kernel::BlockDevice> opened = kernel::BlockDevice::open(device, kernel::BlockDevice::Access::kRead);
-  if (!opened.ok()) return "";
-  Blocks blocks(*opened);
-  return storage::description_of(blocks).value_or("");
+  Result<storage::DeviceReader> reader = storage::DeviceReader::open(device);
+  return reader.ok() ? to_utf8(storage::description_of(*reader).value_or("")) : "";
 }
 
 // `device`: its file.

@@ -19,6 +19,13 @@ class BlockReader {
   virtual uint64_t blocks() const = 0;
   // All of them or an error. Requires first + into.size() / block_bytes() <= blocks().
   virtual Result<> read(uint64_t first, ByteSpan into) = 0;
+
+  // Says where the blocks are, for libraries that read by themselves. The reader owns the descriptor; -1: it has none.
+  struct Backing {
+    int fd = -1;
+    uint64_t offset = 0;
+  };
+  virtual Backing backing() { return {}; }
 };
 
 using Guid = std::array<std::byte, 16>;  // as on disk: the first three groups little-endian

@@ -7,6 +7,7 @@
 #include "init/machine/gpt_write.h"
 #include "init/machine/node/machine_hardware.h"
 #include "init/machine/storage/content.h"
+#include "init/machine/storage/test_disk_file.h"
 #include "init/supervise/end_record.h"
 
 namespace {
@@ -32,6 +33,11 @@ class Disk final : public machine::BlockWriter {
     return {};
   }
   Result<> flush() override { return {}; }
+  Backing backing() override {
+    file = storage::file_of_blocks({{0, bytes}}, blocks());
+    return {file.get()};
+  }
+  kernel::Fd file;
   // What the checksums would keep out: a table whose mistakes are meant.
   void make_sums_right() {
     const uint64_t entries = load_le<uint32_t>(bytes.data() + kBlock + 80), size = load_le<uint32_t>(bytes.data() + kBlock + 84), at = load_le<uint64_t>(bytes.data() + kBlock + 72);

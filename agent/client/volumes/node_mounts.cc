@@ -162,8 +162,12 @@ io::Task<Result<>> NodeMounts::mount_disk(const std::string& name, std::stop_tok
                                 "partitions, name one by label or device",
                                 request.source, request.type));
   }
+
+  const std::string content = request.type;
   if (request.type == "ntfs") request.type = "ntfs3";
-  const Result<> mounted = co_await guarded(name, [request] { return kernel::mount_device(request); }, stop);
+  Result<> mounted = co_await guarded(name, [request] { return kernel::mount_device(request); }, stop);
+  if (mounted.ok()) node_.logger.info("using a disk", {{"device", request.source}, {"holds", content}});
+  else mounted = mounted.error().wrap(std::format("{} holds {}, which stays as it is", request.source, content));
   if (mounted.ok() || mounted.error().code() != Code::kUnsupported || node_.settings.host_path_root.empty())
     co_return mounted;
   co_return Error(Code::kUnsupported,

@@ -9,6 +9,7 @@
 #include "init/machine/applied_document.h"
 #include "init/machine/gpt_write.h"
 #include "init/machine/layout.h"
+#include "init/machine/storage/content.h"
 #include "init/machine/storage/disk_facts.h"
 #include "init/machine/storage/storage.h"
 #include "init/upgrade/slot_name.h"
@@ -121,6 +122,7 @@ class Installation {
     for (const device::DiskPartition& partition : target_.known) STEPPE_TRY_VOID(hardware_.forget_partition(disk(), partition.number));
     STEPPE_TRY(std::unique_ptr<BlockWriter> writer, hardware_.open(disk(), Hardware::Access::kWrite));
     STEPPE_TRY_VOID(new_gpt(*writer, machine::random_guid(hardware_.rng())));
+    STEPPE_TRY_VOID(storage::erase_signatures(*writer));
     // An older installation's ESP began at the same place: its loader and images must not come back with the new table.
     const std::string nothing(1 << 20, '\0');
     const uint64_t piece = nothing.size() / writer->block_bytes();

@@ -14,6 +14,7 @@
 #include "init/machine/install/reset.h"
 #include "init/machine/layout.h"
 #include "init/machine/storage/disk_facts.h"
+#include "init/machine/storage/test_disk_file.h"
 #include "init/sys/fat/mounted_directory.h"
 
 namespace steppe::install {
@@ -48,6 +49,11 @@ class SparseDisk final : public BlockWriter {
     return {};
   }
   Result<> flush() override { return {}; }
+  Backing backing() override {
+    file = storage::file_of_blocks(blocks_, count_);
+    return {file.get()};
+  }
+  kernel::Fd file;
 
  private:
   std::map<uint64_t, std::string>& blocks_;
@@ -434,7 +440,8 @@ TEST(Install, Refusals) {
       {"another system's table", [](Scene& s) { make_table(s.disk(), {{.type = Guid{std::byte{7}}}}); }, Code::kExists, "1 partition, not all of them Steppe's: say -wipe", false},
       {"an installation", [](Scene& s) { make_table(s.disk(), {{.type = kEsp, .label = "STEPPE-ESP"}, {.type = kState}}); }, Code::kExists, "an installation of Steppe", false},
       {"a cut-off one that was used", [](Scene& s) { make_table(s.disk(), {{.type = kEsp, .attributes = kUnfinished, .label = "STEPPE-ESP"}, {.type = kState}}); }, Code::kExists, "an installation of Steppe", false},
-      {"a file system", [](Scene& s) { s.disk().blocks[0] = "XFSB" + std::string(508, '\0'); }, Code::kExists, "holds xfs", false},
+      {"a signature behind zeros", [](Scene& s) { s.disk().blocks[storage::kVmfsBlock] = storage::vmfs_magic(); }, Code::kExists, "holds VMFS", false},
+      {"one behind an empty table", [](Scene& s) { make_table(s.disk(), {}), s.disk().blocks[storage::kVmfsBlock] = storage::vmfs_magic(); }, Code::kExists, "holds VMFS", false},
       {"something", [](Scene& s) { s.disk().blocks[3] = std::string(512, 'x'); }, Code::kExists, "holds unknown data", false},
       {"a damaged table", [](Scene& s) { s.disk().blocks[1] = "EFI PART" + std::string(504, 'x'); }, Code::kExists, "table that is damaged", false},
   };

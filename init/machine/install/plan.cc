@@ -24,7 +24,7 @@ bool is_ours(const Partition& partition) {
 // What of the disk would be lost; "": nothing.
 std::string held(const DiskFacts& disk) {
   if (disk.gpt_damaged) return "a partition table that is damaged";
-  if (!disk.gpt) return disk.content;
+  if (!disk.gpt || !disk.content.empty()) return disk.content;
   const std::vector<Partition>& partitions = disk.gpt->partitions;
   if (std::ranges::all_of(partitions, [](const Partition& one) { return is_ours(one) && (one.attributes & machine::kUnfinished) != 0; })) return "";
   if (std::ranges::all_of(partitions, is_ours)) return "an installation of Steppe";

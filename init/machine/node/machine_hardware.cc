@@ -27,6 +27,7 @@ class Blocks final : public machine::BlockWriter {
   uint32_t block_bytes() const override { return device_.block_bytes(); }
   uint64_t blocks() const override { return device_.bytes() / device_.block_bytes(); }
   Result<> read(uint64_t first, ByteSpan into) override { return device_.read(first * block_bytes(), into); }
+  Backing backing() override { return {device_.fd()}; }
   Result<> write(uint64_t first, ByteView from) override { return device_.write(first * block_bytes(), from); }
   Result<> flush() override { return device_.flush(); }
 

@@ -3,15 +3,23 @@
 #include <optional>
 #include <string>
 
-#include "init/machine/gpt.h"
+#include "init/machine/gpt_write.h"
 
 namespace steppe::storage {
 
-// What a disk or partition holds, by what stands where file systems have their names: "ext4", "vfat", "xfs", "btrfs", "crypto_LUKS",
-// "LVM2_member", "swap", "squashfs", "iso9660", "dos" (a partition table of old); "" when its first 128 KiB are nothing but zeros, else
-// "unknown data". Also "ext4" when only the copy of its superblock at 128 MiB is there: such a one is damaged, not blank. Pure over the
-// reader, which has blocks of `disk.block_bytes()`.
+// Returns what a disk or partition holds, in libblkid's words: "xfs", "crypto_LUKS", "linux_raid_member", or a partition table such as "dos".
+// ext2 and ext3 count as "ext4", and so does one that has only the copy of its superblock at 128 MiB. Several signatures are joined by " and ".
+// "" means blank: there is no signature, and the first 128 KiB are zeros. Otherwise it is "unknown data", as on some encrypted disks.
 Result<std::string> content_of(machine::BlockReader& disk);
+
+// The same for a partition of the machine's own. What the disk held in an earlier life does not hide its ext4, LUKS or vfat.
+Result<std::string> own_content_of(machine::BlockReader& partition);
+
+// Returns only the signatures, without a partition table or unknown data.
+Result<std::string> signatures_of(machine::BlockReader& disk);
+
+// Zeroes the magic bytes of each signature, as wipefs(8) does. The partition table stays.
+Result<> erase_signatures(machine::BlockWriter& disk);
 
 // The name of the file system there; "" without one, and for kinds that have none. A vfat's is the one in its root directory, which is all that
 // Windows writes; else the boot sector's, where formatting leaves it.

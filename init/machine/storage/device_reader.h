@@ -18,6 +18,7 @@ class DeviceReader final : public machine::BlockReader {
   uint32_t block_bytes() const override { return device_.block_bytes(); }
   uint64_t blocks() const override { return device_.bytes() / block_bytes(); }
   Result<> read(uint64_t first, ByteSpan into) override { return device_.read(first * block_bytes(), into); }
+  Backing backing() override { return {device_.fd()}; }
 
  private:
   explicit DeviceReader(kernel::BlockDevice device) : device_(std::move(device)) {}

@@ -28,10 +28,14 @@ machine::DiskFacts facts_of(Hardware& hardware, const device::Disk& disk, const 
   }
   facts.gpt_damaged = !gpt.ok();
   if (!gpt.ok()) return facts;
+  if (gpt->partitions.empty()) {  // a member of an array may have kept an empty table
+    Result<std::string> content = signatures_of(**reader);
+    facts.content = content.ok() ? *content : "what cannot be read: " + content.error().message();
+  }
   for (const machine::Partition& partition : gpt->partitions) {
     facts.booted |= !booted.empty() && equals_ignoring_case(machine::guid_text(partition.unique), booted);
     PartitionReader part(**reader, partition);
-    Result<std::string> content = (partition.attributes & machine::kUnfinished) != 0 ? Result<std::string>("") : content_of(part);
+    Result<std::string> content = (partition.attributes & machine::kUnfinished) != 0 ? Result<std::string>("") : own_content_of(part);
     facts.filesystems.push_back(content.ok() ? *content : "what cannot be read");
   }
   facts.gpt = std::move(*gpt);

@@ -15,6 +15,10 @@ class PartitionReader final : public machine::BlockReader {
   uint32_t block_bytes() const override { return disk_.block_bytes(); }
   uint64_t blocks() const override { return blocks_; }
   Result<> read(uint64_t first, ByteSpan into) override { return disk_.read(first_ + first, into); }
+  Backing backing() override {
+    const Backing whole = disk_.backing();
+    return {whole.fd, whole.offset + first_ * block_bytes()};
+  }
 
  private:
   machine::BlockReader& disk_;

@@ -118,7 +118,7 @@ class SetUp {
     STEPPE_TRY(const Partition partition, partition_now(action));
     STEPPE_TRY(std::unique_ptr<BlockWriter> disk, hardware_.open(action.device, Access::kRead));
     PartitionReader part(*disk, partition);
-    STEPPE_TRY(const std::string content, content_of(part));
+    STEPPE_TRY(const std::string content, own_content_of(part));
     return content == machine::kEncryptedContent;
   }
 
@@ -279,6 +279,7 @@ class SetUp {
     }
     STEPPE_TRY(std::unique_ptr<BlockWriter> disk, hardware_.open(action.device, Access::kWrite));
     STEPPE_TRY_VOID(new_gpt(*disk, random_guid(hardware_.rng())));
+    STEPPE_TRY_VOID(erase_signatures(*disk));
     speech_.say(action.device + " has a new, empty partition table");
     return {};
   }

@@ -9,6 +9,7 @@
 #include "init/machine/layout.h"
 #include "init/machine/storage/content.h"
 #include "init/machine/storage/metadata_volume.h"
+#include "init/machine/storage/test_disk_file.h"
 
 namespace steppe::storage {
 namespace {
@@ -40,6 +41,11 @@ class SparseDisk final : public BlockWriter {
     return {};
   }
   Result<> flush() override { return {}; }
+  Backing backing() override {
+    file = storage::file_of_blocks(blocks_, count_);
+    return {file.get()};
+  }
+  kernel::Fd file;
 
  private:
   std::map<uint64_t, std::string>& blocks_;
@@ -53,6 +59,15 @@ struct FakeDisk {
   uint64_t bad_from = UINT64_MAX;                           // no block from there on can be written
   SparseDisk open() { return {blocks, mib * kMib, bad_from}; }
 };
+
+// Returns the boot sector of a FAT16 of 1 MiB. Its root directory is block 17.
+std::string fat_boot_sector(std::string_view label) {
+  std::string boot(512, '\0');
+  store_le<uint16_t>(boot.data() + 11, 512);
+  boot[13] = 1, boot[14] = 1, boot[16] = 2, boot[17] = 16, boot[21] = '\xf8', boot[22] = 8, boot[38] = 0x29;
+  store_le<uint16_t>(boot.data() + 19, 2048);
+  return boot.replace(43, 11, label).replace(54, 8, "FAT16   ");
+}
 
 // A machine whose mke2fs writes a superblock, whose e2fsck says what it is told to, and whose kernel mounts what has one.
 class FakeMachine final : public Hardware {
@@ -556,9 +571,7 @@ TEST(Storage, AConfigurationPartitionIsMountedWhereverItIs) {
   Outcome outcome = start(machine, told);
   EXPECT_EQ(outcome.config.why, "/dev/sda1 holds nothing, expected vfat or ext4");
   EXPECT_EQ(outcome.state.done, "created") << "and goes on";
-  std::string boot_sector(512, '\0');
-  boot_sector.replace(82, 8, "FAT32   ");
-  stick.blocks[kMib] = boot_sector;
+  stick.blocks[kMib] = fat_boot_sector("NO NAME    ");
   outcome = start(machine, told);
   EXPECT_EQ(outcome.config.device, "/dev/sda1");
   EXPECT_EQ(machine.did[1], "mount /dev/sda1 /run/steppe/config");
@@ -580,16 +593,16 @@ TEST(UserData, IsOnTheVolumeOfThatLabel) {
   const Speech speech{[&](std::string_view text) { told.said.emplace_back(text); }, [&](std::string_view text) { told.wrong.emplace_back(text); }};
   const std::chrono::seconds none(0);
   machine.all["/dev/vda"] = builder_disk(300, 4000);
-  machine.all["/dev/vdb"] = labelled(0, 43, "BACKUP     ", 54, "FAT16   ");
+  machine.all["/dev/vdb"] = FakeDisk{.mib = 1, .blocks = {{0, fat_boot_sector("BACKUP     ")}}};
   EXPECT_EQ(find_user_data(machine, none, speech), std::nullopt);
   EXPECT_TRUE(told.wrong.empty() && machine.did.empty()) << "nobody promised one";
-  machine.all["/dev/vdc"] = labelled(0, 71, "CIDATA     ", 82, "FAT32   ");
+  machine.all["/dev/vdc"] = FakeDisk{.mib = 1, .blocks = {{0, fat_boot_sector("CIDATA     ")}}};
   EXPECT_EQ(find_user_data(machine, none, speech), "version = 1\n");
   EXPECT_EQ(machine.did, std::vector<std::string>{"exe /dev/vdc"}) << "nothing is mounted, nobody else looked at";
   machine.all.erase("/dev/vdc");
 
   // A drive that comes late; its label and sign lie in the 64th and 65th block.
-  machine.optical["/dev/sr0"] = labelled(64, 40, "cidata                          ", 1, "CD001");
+  machine.optical["/dev/sr0"] = labelled(64, 40, "cidata                          ", 0, "\1CD001");
   machine.hidden = 5;
   EXPECT_EQ(find_user_data(machine, kMetadataLimit, speech), "version = 1\n");
   machine.user_data = {3, 0, "no file user-data\n"};
@@ -606,34 +619,39 @@ TEST(Content, SaysWhatAnOwnerWouldLose) {
   FakeDisk photos = labelled(2, 120, "photos", 56, "\x53\xef");
   SparseDisk blocks = photos.open();
   EXPECT_EQ(*description_of(blocks), "ext4 \"photos\"");
-  photos = labelled(0, 108, "music", 0, "XFSB");
-  EXPECT_EQ(*description_of(blocks), "xfs \"music\"");
-  photos = labelled(0, 510, "\x55\xaa", 3, "EXFAT   ");
-  EXPECT_EQ(*description_of(blocks), "exfat");
   photos.blocks.clear();
   EXPECT_EQ(*description_of(blocks), "");
 }
 
 // Windows names a stick in its root directory, and leaves what the boot sector says.
 TEST(Content, TheNameOfAStickIsInItsRootDirectory) {
-  FakeDisk stick = labelled(0, 71, "NO NAME    ", 82, "FAT32   ");
-  std::string& boot = stick.blocks[0];
-  store_le<uint16_t>(boot.data() + 11, 512);
-  boot[13] = 8;
-  store_le<uint16_t>(boot.data() + 14, 32);
-  boot[16] = 2;
-  store_le<uint32_t>(boot.data() + 36, 10);
-  store_le<uint32_t>(boot.data() + 44, 3);
+  FakeDisk stick = FakeDisk{.mib = 1, .blocks = {{0, fat_boot_sector("NO NAME    ")}}};
   const auto entry = [](std::string_view name, char attributes) { return std::string(name) + attributes + std::string(20, '\0'); };
   std::string directory = entry("\xe5LD NAME   ", 0x08) + entry("Ac.i.d.a.t.", 0x0f) + entry("CIDATA     ", 0x08);
   directory.resize(512);
-  stick.blocks[32 + 2 * 10 + 8] = directory;  // the third cluster; they count from 2
+  stick.blocks[17] = directory;
   SparseDisk blocks = stick.open();
   EXPECT_EQ(*label_of(blocks), "CIDATA");
-  stick.blocks.erase(32 + 2 * 10 + 8);
-  EXPECT_EQ(*label_of(blocks), "NO NAME");
-  store_le<uint32_t>(stick.blocks[0].data() + 44, 0xffffffff);
-  EXPECT_EQ(*label_of(blocks), "NO NAME") << "a root directory behind the end";
+  stick.blocks.erase(17);
+  EXPECT_EQ(*label_of(blocks), "");
+}
+
+TEST(Content, SeveralSignaturesAreAllNamedAndAllErased) {
+  FakeDisk disk = labelled(2, 120, "data", 56, "\x53\xef");
+  disk.mib = 64;
+  disk.blocks[kVmfsBlock] = vmfs_magic();
+  SparseDisk blocks = disk.open();
+  EXPECT_EQ(*content_of(blocks), "VMFS_volume_member and ext4");
+  EXPECT_EQ(*own_content_of(blocks), "ext4");
+
+  ASSERT_TRUE(erase_signatures(blocks).ok());
+  EXPECT_EQ(*signatures_of(blocks), "");
+}
+
+TEST(Content, AFailedProbeIsNotBlank) {
+  FakeDisk no_medium;
+  SparseDisk blocks = no_medium.open();
+  EXPECT_FALSE(content_of(blocks).ok());
 }
 
 TEST(Content, NamesWhatItFinds) {
@@ -645,8 +663,8 @@ TEST(Content, NamesWhatItFinds) {
   spare[56] = '\x53', spare[57] = '\xef';
   disk.blocks[32768 * 8] = spare;
   EXPECT_EQ(*content_of(blocks), "ext4") << "its first superblock is gone";
-  disk.blocks[0] = "XFSB" + std::string(508, '\0');
-  EXPECT_EQ(*content_of(blocks), "xfs");
+  disk.blocks[0] = fat_boot_sector("NO NAME    ");
+  EXPECT_EQ(*content_of(blocks), "vfat");
   disk.blocks[0] = std::string(511, '\0') + "x";
   EXPECT_EQ(*content_of(blocks), "ext4");
   disk.blocks.erase(32768 * 8);

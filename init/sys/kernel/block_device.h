@@ -20,6 +20,7 @@ class BlockDevice {
   static Result<BlockDevice> open(const std::string& path, Access access);
 
   const std::string& path() const { return path_; }
+  int fd() const { return fd_.get(); }
   uint64_t bytes() const { return bytes_; }
   uint32_t block_bytes() const { return block_bytes_; }
 
