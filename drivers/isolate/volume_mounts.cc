@@ -10,6 +10,7 @@
 #include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/mounts.h"
 
 namespace steppe::isolate {
 namespace {
@@ -29,10 +30,10 @@ Result<bool> is_on_shared_mount(const kernel::Fd& fd) {
   struct statx about;
   if (::statx(fd.get(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &about) != 0)
     return Error::from_errno(errno, "find a volume's mount");
-  STEPPE_TRY(const std::string table, kernel::read_host_file("/proc/self/mountinfo", Bytes::mib(64)));
-  const std::string id = std::format("{} ", about.stx_mnt_id);
-  for (const std::string_view line : split(table, '\n')) {
-    if (line.starts_with(id)) return line.substr(0, line.find(" - ")).contains(" shared:");
+  STEPPE_TRY(const std::string text, kernel::read_host_file("/proc/self/mountinfo", Bytes::mib(64)));
+  STEPPE_TRY(const std::vector<kernel::MountEntry> table, kernel::parse_mountinfo(text));
+  for (const kernel::MountEntry& mount : table) {
+    if (static_cast<uint64_t>(mount.id) == about.stx_mnt_id) return mount.shared;
   }
   return false;
 }

@@ -18,6 +18,7 @@
 #include "init/base/text.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/host_path.h"
+#include "init/sys/kernel/mount_syntax/options.h"
 
 namespace steppe::oci {
 namespace {
@@ -143,20 +144,19 @@ Result<kernel::Fd> open_volume(const Start& start, const ContainerMount& mount, 
 // The volume driver `local` with options is mount(8): type, device and o.
 Result<kernel::DetachedMount> mount_by_options(const Start& start, const ContainerMount& mount, uint64_t attributes) {
   const auto option = [&](const char* key) { return mount.options.contains(key) ? mount.options.at(key) : ""; };
-  const std::string list = option("o");
+  const auto [flags, rest] = kernel::sort_mount_options(
+      option("o"), MS_NODEV, MS_BIND | MS_REC | MS_RDONLY | MS_NOATIME | MS_NOSUID | MS_NOEXEC);
+  if ((flags & MS_RDONLY) != 0) attributes |= MOUNT_ATTR_RDONLY;
+  if ((flags & MS_NOATIME) != 0) attributes |= MOUNT_ATTR_NOATIME;
+  if ((flags & MS_NOSUID) != 0) attributes |= MOUNT_ATTR_NOSUID;
+  if ((flags & MS_NOEXEC) != 0) attributes |= MOUNT_ATTR_NOEXEC;
+
   MountOptions options = {{"source", option("device")}};
-  bool bind = false;
-  for (const std::string_view word : split(list, ',')) {
+  for (const std::string_view word : rest) {
     const size_t equals = std::min(word.find('='), word.size());
-    if (word == "bind" || word == "rbind") bind = true;
-    else if (word == "ro") attributes |= MOUNT_ATTR_RDONLY;
-    else if (word == "noatime") attributes |= MOUNT_ATTR_NOATIME;
-    else if (word == "nosuid") attributes |= MOUNT_ATTR_NOSUID;
-    else if (word == "noexec") attributes |= MOUNT_ATTR_NOEXEC;
-    else if (!word.empty() && word != "nodev" && word != "defaults")
-      options.emplace_back(word.substr(0, equals), word.substr(std::min(equals + 1, word.size())));
+    options.emplace_back(word.substr(0, equals), word.substr(std::min(equals + 1, word.size())));
   }
-  if (!bind) return make_file_system(option("type"), options, attributes);
+  if ((flags & MS_BIND) == 0) return make_file_system(option("type"), options, attributes);
   STEPPE_TRY(const kernel::Fd source,
              open_host_path(start, normal_path(option("device")), IfMissing::kFail, attributes));
   if (!source) return kernel::DetachedMount();

@@ -18,6 +18,7 @@
 #include "init/sys/kernel/file_system.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/host_path.h"
+#include "init/sys/kernel/mount_syntax/options.h"
 
 namespace steppe::client {
 namespace {
@@ -71,26 +72,20 @@ Result<std::string> find_device(const MountSettings& wanted, NodeMounts::Labels&
   return {Code::kExists, std::format("several disks have the {}: {}", what, join(found, ", "))};
 }
 
-// Of fstab(5): for mount(8) and systemd, or what holds here in any case.
-bool is_for_fstab(std::string_view option) {
-  return option.starts_with("x-") || option.starts_with("comment=") ||
-         std::ranges::contains(split("defaults nofail _netdev auto noauto user users nouser bg fg rw exec async atime "
-                                     "relatime nosuid nodev",
-                                     ' '),
-                               option);
-}
-
 // mount(8)'s words for flags become flags; the others are the file system's.
 kernel::MountRequest mount_request(const MountSettings& wanted, std::string target) {
+  constexpr unsigned long kChangeable = MS_RDONLY | MS_NOEXEC | MS_NOATIME | MS_NODIRATIME | MS_RELATIME |
+                                        MS_STRICTATIME | MS_LAZYTIME | MS_SYNCHRONOUS | MS_DIRSYNC | MS_NOSYMFOLLOW;
   kernel::MountRequest request{.target = std::move(target), .flags = MS_NOSUID | MS_NODEV};
-  if (wanted.read_only) request.flags |= MS_RDONLY;
   for (const std::string& option : wanted.options) {
-    if (option == "noatime") request.flags |= MS_NOATIME;
-    else if (option == "noexec") request.flags |= MS_NOEXEC;
-    else if (option == "nodiratime") request.flags |= MS_NODIRATIME;
-    else if (option == "ro") request.flags |= MS_RDONLY;
-    else if (!is_for_fstab(option)) request.data += (request.data.empty() ? "" : ",") + option;
+    if (option == "bg" || option == "fg") continue;  // mount.nfs(8) reads these
+
+    const kernel::SortedMountOptions sorted = kernel::sort_mount_options(option, request.flags, kChangeable);
+    if (sorted.rest.empty()) request.flags = sorted.flags;
+    else request.data += (request.data.empty() ? "" : ",") + option;
   }
+
+  if (wanted.read_only) request.flags |= MS_RDONLY;
   return request;
 }
 

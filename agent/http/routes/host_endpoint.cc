@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
-#include <mntent.h>
 #include <netinet/in.h>
 #include <sys/statvfs.h>
 #include <sys/utsname.h>
@@ -20,10 +19,12 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/conditions.pb.h"
 #include "agent/schema/stats.pb.h"
+#include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
 #include "init/json/writer.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/mounts.h"
 
 namespace steppe::agent {
 
@@ -173,14 +174,13 @@ void write_network(json::Writer& writer) {
 // File systems on disks, by where they are mounted.
 void write_disks(json::Writer& writer) {
   writer.begin_object();
-  FILE* mounts = setmntent("/proc/self/mounts", "re");
   std::set<std::string> seen;
-  while (const mntent* mount = mounts == nullptr ? nullptr : getmntent(mounts)) {
+  for (const kernel::MountEntry& mount : or_default(kernel::read_mountinfo())) {
     struct statvfs usage = {};
-    const bool disk = std::string_view(mount->mnt_fsname).starts_with("/dev/");
-    if (!disk || !seen.insert(mount->mnt_dir).second || statvfs(mount->mnt_dir, &usage) != 0) continue;
+    const bool disk = mount.source.starts_with("/dev/");
+    if (!disk || !seen.insert(mount.target).second || statvfs(mount.target.c_str(), &usage) != 0) continue;
     const auto megabytes = [&](uint64_t blocks) { return static_cast<int64_t>(blocks * usage.f_frsize >> 20); };
-    writer.key(mount->mnt_dir);
+    writer.key(mount.target);
     writer.begin_object();
     writer.key("DiskMB");
     writer.integer(megabytes(usage.f_blocks));
@@ -188,7 +188,6 @@ void write_disks(json::Writer& writer) {
     writer.integer(megabytes(usage.f_blocks - usage.f_bfree));
     writer.end_object();
   }
-  if (mounts != nullptr) endmntent(mounts);
   writer.end_object();
 }
 

@@ -8,6 +8,7 @@
 
 #include "init/base/or_default.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/mount_syntax/options.h"
 #include "init/sys/kernel/mounts.h"
 
 namespace steppe::host {
@@ -19,7 +20,8 @@ Bytes trim_file_systems(bool with_cards) {
     if (!with_cards && mount.source.starts_with("/dev/mmcblk")) continue;
     // A loop device would give up the space that was set aside for its volume.
     const bool on_disk = mount.source.starts_with("/dev/") && !mount.source.starts_with("/dev/loop");
-    if (!on_disk || !mount.options.starts_with("rw") || !devices.insert(mount.device).second) continue;
+    const bool read_only = (kernel::sort_mount_options(mount.options).flags & MS_RDONLY) != 0;
+    if (!on_disk || read_only || !devices.insert(mount.device).second) continue;
 
     const Result<kernel::Fd> top = kernel::open_host(mount.target, O_RDONLY | O_DIRECTORY);
     fstrim_range range{.start = 0, .len = UINT64_MAX, .minlen = 1 << 20};

@@ -13,10 +13,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <fstream>
 #include <memory>
 
 #include "init/base/text.h"
+#include "init/sys/kernel/mount_syntax/options.h"
+#include "init/sys/kernel/mounts.h"
 #include "init/upgrade/slots.h"
 
 namespace steppe::fat {
@@ -31,18 +32,15 @@ Result<> check_name(const std::string& name) {
   return {};
 }
 
-// Whether the mount that holds the descriptor has the option, by /proc/self/mountinfo (fields 3 and the last).
+// Whether the mount that holds the descriptor has the option.
 Result<bool> mounted_dirsync(int fd) {
   struct stat status;
   if (fstat(fd, &status) < 0) return Error::from_errno(errno, "stat the directory");
   std::string device = std::to_string(major(status.st_dev)) + ":" + std::to_string(minor(status.st_dev));
-  std::ifstream mounts("/proc/self/mountinfo");
-  for (std::string line; std::getline(mounts, line);) {
-    std::vector<std::string_view> fields = split(line, ' ');
-    if (fields.size() < 10 || fields[2] != device) continue;
-    for (size_t i : {size_t{5}, fields.size() - 1})
-      for (std::string_view option : split(fields[i], ','))
-        if (option == "dirsync" || option == "sync") return true;
+  STEPPE_TRY(const std::vector<kernel::MountEntry> mounts, kernel::read_mountinfo());
+  for (const kernel::MountEntry& mount : mounts) {
+    if (mount.device != device) continue;
+    if ((kernel::sort_mount_options(mount.options + "," + mount.super_options).flags & (MS_DIRSYNC | MS_SYNCHRONOUS)) != 0) return true;
   }
   return false;
 }

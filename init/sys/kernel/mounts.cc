@@ -17,22 +17,6 @@ namespace {
 
 Error failed(std::string_view call, std::string_view what) { return Error::from_errno(errno, concat({call, " ", what})); }
 
-// mountinfo writes space, tab, newline and backslash as \ooo.
-std::string unescape(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    bool octal = text[i] == '\\' && i + 3 < text.size();
-    for (size_t k = 1; octal && k <= 3; ++k) octal = text[i + k] >= '0' && text[i + k] <= '7';
-    if (!octal) {
-      out.push_back(text[i]);
-      continue;
-    }
-    out.push_back(static_cast<char>((text[i + 1] - '0') * 64 + (text[i + 2] - '0') * 8 + (text[i + 3] - '0')));
-    i += 3;
-  }
-  return out;
-}
-
 }  // namespace
 
 Result<DetachedMount> DetachedMount::clone(int source, std::string_view name, Depth depth) {
@@ -73,23 +57,6 @@ Result<> DetachedMount::attach(int directory, std::string_view path) const {
     return failed("mount at", path.empty() ? "the directory" : path);
   }
   return {};
-}
-
-Result<std::vector<MountEntry>> parse_mountinfo(std::string_view text) {
-  std::vector<MountEntry> out;
-  for (std::string_view line : split(text, '\n')) {
-    if (line.empty()) continue;
-    std::vector<std::string_view> word = split(line, ' ');
-    size_t dash = 6;
-    while (dash < word.size() && word[dash] != "-") ++dash;
-    if (dash + 3 >= word.size()) return {Code::kCorrupt, concat({"mountinfo: cannot read line \"", line, "\""})};
-    auto id = parse_int(word[0]);
-    auto parent = parse_int(word[1]);
-    if (!id.ok() || !parent.ok()) return {Code::kCorrupt, concat({"mountinfo: cannot read line \"", line, "\""})};
-    out.push_back({static_cast<int>(*id), static_cast<int>(*parent), std::string(word[2]), unescape(word[3]), unescape(word[4]),
-                   std::string(word[5]), unescape(word[dash + 1]), unescape(word[dash + 2]), std::string(word[dash + 3])});
-  }
-  return out;
 }
 
 Result<std::vector<MountEntry>> read_mountinfo() {

@@ -43,6 +43,8 @@ class DetachedMount {
 struct MountEntry {
   int id = 0, parent = 0;
   std::string device, root, target, options, type, source, super_options;
+  bool shared = false;  // mounts below it reach its peers (mount_namespaces(7))
+  friend bool operator==(const MountEntry&, const MountEntry&) = default;
 };
 
 // /proc/<pid>/mountinfo or a copy of it (proc_pid_mountinfo(5)), octal escapes undone. Lines that do not parse are errors.

@@ -16,6 +16,7 @@
 #include "init/sys/fat/volume.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/mount_syntax/options.h"
 #include "init/sys/kernel/mounts.h"
 #include "init/upgrade/grub_slots.h"
 #include "init/upgrade/tryboot.h"
@@ -59,19 +60,8 @@ struct MountWords {
   std::string data;
 };
 MountWords mount_words(const kernel::MountEntry& entry) {
-  static constexpr std::pair<std::string_view, unsigned long> kFlags[] = {
-      {"ro", MS_RDONLY}, {"nosuid", MS_NOSUID}, {"nodev", MS_NODEV}, {"noexec", MS_NOEXEC}, {"noatime", MS_NOATIME}, {"nodiratime", MS_NODIRATIME},
-      {"dirsync", MS_DIRSYNC}, {"sync", MS_SYNCHRONOUS}, {"relatime", MS_RELATIME}, {"rw", 0}, {"nosymfollow", MS_NOSYMFOLLOW}};
-  MountWords words;
-  for (const std::string& options : {entry.options, entry.super_options}) {
-    for (const std::string_view option : split(options, ',')) {
-      const auto* flag = std::ranges::find(kFlags, option, &std::pair<std::string_view, unsigned long>::first);
-      if (flag != std::end(kFlags)) words.flags |= flag->second;
-      else if (&options != &entry.options && !option.empty()) words.data.append(words.data.empty() ? "" : ",").append(option);
-    }
-  }
-  // Both lists hold dirsync and ro where they apply; what super_options alone says of one mount is for all.
-  return words;
+  const kernel::SortedMountOptions super = kernel::sort_mount_options(entry.super_options);
+  return {kernel::sort_mount_options(entry.options).flags | super.flags, join(super.rest, ",")};
 }
 
 using Change = std::function<Result<>(fat::Volume&)>;

@@ -12,6 +12,7 @@ foreach(kind shared static)
     target_link_options(steppe-dns-${kind} PRIVATE -s -Wl,--as-needed)
   endif()
 endforeach()
+set_target_properties(steppe-dns-static PROPERTIES STEPPE_PORTABLE ON)
 # -nostdlib++ and the library by name, since -static-libstdc++ asks for shared libraries after it.
 target_link_options(steppe-dns-static PRIVATE -static-pie -nostdlib++ -Wno-unused-command-line-argument)
 target_link_libraries(steppe-dns-static PRIVATE stdc++)
