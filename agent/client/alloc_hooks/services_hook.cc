@@ -38,7 +38,7 @@ struct RunningCheck {
   CheckSchedule schedule;
   CheckMachine::Begin begin = CheckMachine::Begin::kFresh;
   ProbeResult last = {};
-  std::string reported_output = {};
+  ProbeResult reported = {};
   int64_t at_s = 0;
   std::stop_source stop = {};
   io::Loop::TimerId timer = 0;  // of its next run. A sleeping coroutine would take a kilobyte
@@ -68,7 +68,9 @@ struct RunningCheck {
     state.set_name(spec->check.name());
     state.set_type(spec->check.type());
     state.set_status(std::string(check_status_name(machine.status())));
-    state.set_output(reported_output);
+    state.set_output(reported.output);
+    if (!reported.output.empty()) state.set_observed_bytes(reported.observed_bytes);
+    if (reported.refused) state.set_refused_port(spec->port);
     state.set_notes(spec->check.notes());
   }
 };
@@ -301,7 +303,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     if (check.spec->check.type() == "script")
       registry_.script_has_run(check.spec->id, check_status_name(check.machine.status()), check.last.output);
     if (first || fails_otherwise || check.machine.status() != before) {
-      check.reported_output = check.last.output;
+      check.reported = check.last;
       // A deployment must not go on before the catalogue has the result that lets it.
       if (held_up && !check.holds_up_deployment() && !checks_hold_up_deployment()) publish_results();
       else publish_results_soon();

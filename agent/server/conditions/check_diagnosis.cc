@@ -5,7 +5,7 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/services.pb.h"
-#include "init/base/text.h"
+#include "agent/server/conditions/reported_causes.h"
 
 namespace steppe::conditions {
 namespace {
@@ -37,15 +37,6 @@ void explain_refusal(const schema::TaskGroup& group, const schema::AllocatedPort
 
 }  // namespace
 
-CheckAnswer split_check_output(std::string_view type, std::string_view output) {
-  constexpr std::string_view kBodyMark = " Output: ";
-  if (type != "http" && type != "tcp") return {"", std::string(output)};
-
-  const size_t mark = output.find(kBodyMark);
-  if (mark == std::string_view::npos) return {std::string(output), ""};
-  return {std::string(output.substr(0, mark)), std::string(output.substr(mark + kBodyMark.size()))};
-}
-
 bool is_unpublished(const schema::TaskGroup& group, const std::string& label) {
   const auto is_shared = [](const auto& network) { return !network.mode().empty() && network.mode() != "host"; };
   if (std::ranges::any_of(group.networks(), is_shared)) return false;
@@ -59,7 +50,7 @@ Diagnosis unpublished_port(const std::string& label) {
 
 Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGroup& group,
                           const schema::ServiceInstance& service, const schema::CheckState& check) {
-  const CheckAnswer answer = split_check_output(check.type(), check.output());
+  const CheckAnswer answer = answer_of(check);
   const bool named = !check.name().empty() && !check.name().starts_with("service: ");
   Diagnosis out{
       named ? std::format("check \"{}\" fails", check.name()) : std::format("its {} check fails", check.type()),
@@ -69,11 +60,11 @@ Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGro
   if (!answer.result.empty()) out.cause += std::format(" ({})", answer.result);
   out.check_output = answer.body;
 
-  if (!lower(answer.result).contains("refused")) return out;
+  if (answer.refused_port == 0) return out;
   const auto& ports = alloc.allocated_resources().shared().ports();
-  auto port = std::ranges::find_if(
-      ports, [&](const auto& one) { return answer.result.contains(std::format(":{}", one.value())); });
-  if (port == ports.end()) port = std::ranges::find(ports, service.port(), &schema::AllocatedPortMapping::value);
+  auto port = std::ranges::find(ports, answer.refused_port, &schema::AllocatedPortMapping::value);
+  if (port == ports.end() && !check.has_observed_bytes())
+    port = std::ranges::find(ports, service.port(), &schema::AllocatedPortMapping::value);
   if (port != ports.end()) explain_refusal(group, *port, out);
   return out;
 }

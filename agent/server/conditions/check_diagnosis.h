@@ -14,12 +14,6 @@ class TaskGroup;
 
 namespace steppe::conditions {
 
-// A check's output: what the agent observed, and what the task wrote. Only the first may leave the cluster.
-struct CheckAnswer {
-  std::string result, body;
-};
-CheckAnswer split_check_output(std::string_view type, std::string_view output);
-
 // Whether the group has only containers, each on a bridge, and none of them lists the port in `ports`.
 bool is_unpublished(const schema::TaskGroup& group, const std::string& label);
 Diagnosis unpublished_port(const std::string& label);

@@ -5,6 +5,7 @@
 #include "agent/schema/task_cause.h"
 
 namespace steppe::schema {
+class CheckState;
 class TaskEvent;
 }  // namespace steppe::schema
 
@@ -14,6 +15,13 @@ namespace steppe::conditions {
 
 const std::string& event_text(const schema::TaskEvent& event);
 schema::TaskCause cause_of(const schema::TaskEvent& event);
+
+// A check's output: what the agent observed, and what the task wrote. Only the first may leave the cluster.
+struct CheckAnswer {
+  std::string result, body;
+  int64_t refused_port = 0;  // -1: an earlier release has not said which
+};
+CheckAnswer answer_of(const schema::CheckState& check);
 
 // Returns what the task wrote in a check's `text`, whose first `observed` bytes are the agent's.
 std::string check_body(std::string_view text, size_t observed);
