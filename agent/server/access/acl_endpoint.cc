@@ -65,7 +65,9 @@ Outcome<> authorise_volumes(const endpoint::Call& call, const schema::Job& job) 
 }
 
 AclMethods::Done AclMethods::commit(ItemBatch batch, Reply& reply) {
-  return batch.commit(core_, *reply.mutable_meta());
+  STEPPE_CO_TRY(const uint64_t index, co_await batch.commit(core_));
+  reply.mutable_meta()->set_index(index);
+  co_return Outcome<>();
 }
 
 AclMethods::Done AclMethods::read(const Read& request, const Call& call, Reply& reply) {
