@@ -166,8 +166,8 @@ extension "e100" {
 printf 'steppe-lock 1\nasked extension firmware-intel-misc\npackage extension firmware-intel-misc 20250410-2 all %s\n' "$firmware" >"$work/firmware.lock"
 store=${XDG_CACHE_HOME:-$HOME/.cache}/steppe-image/debs
 if ! image build "$work/firmware.hcl" -only-extensions -unpinned -o "$work/firmware" >"$work/out" 2>&1 && [ ! -e "$store/$firmware.deb" ] && grep -q 'package lists (network' "$work/out"; then
-  printf 'SKIPPED image_extension: the package firmware-intel-misc is neither in %s nor can it be had from the archive\n' "$store"; tail -n 3 "$work/out"
-  exit
+  tail -n 3 "$work/out"
+  skip_test "the package firmware-intel-misc is neither in $store nor can it be had from the archive"
 fi
 [ -e "$work/firmware/$made/e100.ext" ] && ok "a package's firmware" || { bad "a package's firmware"; cat "$work/out"; }
 resolved=$work/firmware/${made%.extensions}.lock

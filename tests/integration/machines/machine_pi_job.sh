@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # (long) The product's card on QEMU's Raspberry Pi 3: U-Boot turns on I2C and SPI, and the agent joins a cluster and runs a container.
-export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=/src/tools/stand_ins:/src/tests/integration
+export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=/src/tools/stand_ins:/src/tests/integration/programs
 [ -x /src/build/arm64/bin/steppe ] || { echo "SKIPPED: run tools/sdk/arm64 build first"; exit 0; }
 . "$(dirname "$0")/../lib/image_guest.sh"
 . "$(dirname "$0")/../lib/pi.sh"

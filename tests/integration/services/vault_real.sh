@@ -6,7 +6,7 @@ vault server -dev -dev-no-store-token -dev-root-token-id root -log-level warn >"
 started+=($!)
 
 # Vault grants renewable leases only for accounts in another system. This RabbitMQ accepts every change.
-PYTHONPATH=/src/tests/integration python3 -c 'from fake_server import serve; serve(15672, {".*": lambda _: None}, empty_status=204)' &
+PYTHONPATH=/src/tests/integration/programs python3 -c 'from fake_server import serve; serve(15672, {".*": lambda _: None}, empty_status=204)' &
 started+=($!)
 
 . /src/tests/integration/lib/vault_checks.sh
