@@ -116,10 +116,13 @@ std::string without_detours(const std::string& name) {
   return std::filesystem::path(name).relative_path().lexically_normal();
 }
 
+// kDocker takes what Docker takes in a layer (archive.h). kStrict refuses that, and reads no owners.
+enum class Dialect : uint8_t { kStrict, kDocker };
+
 class TarReader {
  public:
-  TarReader(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits) : from_(from), to_(&to), limits_(limits) {}
-  TarReader(ByteSource& from, TarSink& to, const ArchiveLimits& limits) : from_(from), whole_(&to), limits_(limits) {}
+  TarReader(ByteSource& from, TarSink& to, const ArchiveLimits& limits, Dialect dialect)
+      : from_(from), to_(to), limits_(limits), lenient_(dialect == Dialect::kDocker) {}
 
   Result<> run() {
     std::array<char, kBlock> block;
@@ -127,7 +130,7 @@ class TarReader {
     while (true) {
       STEPPE_TRY(bool more, read_block(block));
       std::string_view header(block.data(), kBlock);
-      if (!more) return any || whole_ != nullptr ? Result<>() : corrupt("it is empty");  // many writers leave the end marker out
+      if (!more) return any || lenient_ ? Result<>() : corrupt("it is empty");  // many writers leave the end marker out
       if (std::ranges::all_of(header, [](char c) { return c == 0; })) return {};
       if (!header_sum_ok(header)) return corrupt("a header's checksum is wrong (is it a tar archive?)");
       any = true;
@@ -177,7 +180,7 @@ class TarReader {
     position_ += padding;
     while (padding > 0) {
       STEPPE_TRY(size_t n, from_.read(std::span(buffer).first(padding)));
-      if (n == 0) return whole_ != nullptr ? Result<>() : corrupt("it ends in the middle of a file");
+      if (n == 0) return lenient_ ? Result<>() : corrupt("it ends in the middle of a file");
       padding -= n;
     }
     return {};
@@ -222,37 +225,45 @@ class TarReader {
     }
     if (link.empty()) link = text_field(header, 157, 100);
     STEPPE_TRY(uint64_t mode, number_field(header, 100, 8));
-    if (whole_ != nullptr) {
-      if (extension.sparse && !extension.sparse->name().empty()) name = extension.sparse->name();
-      if (type == '1') link = without_detours(link);
-      STEPPE_TRY(name, name_in_archive(without_detours(name)));
-      return pass_on(header, extension, {.type = type, .name = name, .link = link, .size = extension.size.value_or(size), .mode = static_cast<uint32_t>(mode & 07777)});
-    }
-    if (extension.sparse) return Error(Code::kUnsupported, "sparse files in archives are not supported");
-    return store(type, name, link, extension.size.value_or(size), static_cast<uint32_t>(mode & 0777));
+    if (extension.sparse && !lenient_) return Error(Code::kUnsupported, "sparse files in archives are not supported");
+    if (extension.sparse && !extension.sparse->name().empty()) name = extension.sparse->name();
+    if (lenient_ && type == '1') link = without_detours(link);
+    STEPPE_TRY(name, name_in_archive(lenient_ ? without_detours(name) : name));
+
+    return pass_on(header, extension,
+                   {.type = type,
+                    .name = name,
+                    .link = link,
+                    .size = extension.size.value_or(size),
+                    .mode = static_cast<uint32_t>(mode & 07777)});
   }
 
-  Result<> pass_on(std::string_view header, Extension& extension, TarEntry entry) {
+  static Result<> read_owner(std::string_view header, const Extension& extension, TarEntry& entry) {
     STEPPE_TRY(const uint64_t uid, extension.uid ? *extension.uid : number_field(header, 108, 8));
     STEPPE_TRY(const uint64_t gid, extension.gid ? *extension.gid : number_field(header, 116, 8));
     if (std::max(uid, gid) >= UINT32_MAX) return corrupt("an owner's id is too large");
     entry.uid = static_cast<uint32_t>(uid);
     entry.gid = static_cast<uint32_t>(gid);
+    return {};
+  }
+
+  Result<> pass_on(std::string_view header, Extension& extension, TarEntry entry) {
+    if (lenient_) STEPPE_TRY_VOID(read_owner(header, extension, entry));
     entry.modified_s = static_cast<int64_t>(number_field(header, 136, 12).value_or(0));
     entry.attributes = std::move(extension.attributes);
     entry.offset = position_;
     entry.modified_fraction_ns = extension.modified_fraction_ns;
     entry.device_major = static_cast<uint32_t>(number_field(header, 329, 8).value_or(0));
     entry.device_minor = static_cast<uint32_t>(number_field(header, 337, 8).value_or(0));
-    // Links, devices and directories have no content, whatever size their header gives.
-    if (entry.type >= '1' && entry.type <= '6') entry.size = 0;
+    // Links have no content, whatever size their header gives. To Docker, neither have devices and directories.
+    if (entry.type >= '1' && entry.type <= (lenient_ ? '6' : '2')) entry.size = 0;
     if (entry.size > limits_.bytes.count - std::min(limits_.bytes.count, position_)) {
       return Error(Code::kInvalid, std::format("the archive unpacks to more than {} bytes", limits_.bytes.count));
     }
-    STEPPE_TRY_VOID(whole_->begin(entry));
+    STEPPE_TRY_VOID(to_.begin(entry));
     if (extension.sparse) STEPPE_TRY_VOID(pass_sparse(*extension.sparse, entry.size));
-    else STEPPE_TRY_VOID(each_piece(entry.size, [&](ByteView bytes) { return whole_->data(bytes); }));
-    return whole_->end(entry);
+    else STEPPE_TRY_VOID(each_piece(entry.size, [&](ByteView bytes) { return to_.data(bytes); }));
+    return to_.end(entry);
   }
 
   Result<> pass_sparse(SparseMap& map, uint64_t stored) {
@@ -270,69 +281,77 @@ class TarReader {
 
     uint64_t end = 0;
     for (const SparseMap::Extent& extent : extents) {
-      STEPPE_TRY_VOID(whole_->hole(extent.offset - end));
-      STEPPE_TRY_VOID(pass_bytes(extent.size, [&](ByteView bytes) { return whole_->data(bytes); }));
+      STEPPE_TRY_VOID(to_.hole(extent.offset - end));
+      STEPPE_TRY_VOID(pass_bytes(extent.size, [&](ByteView bytes) { return to_.data(bytes); }));
       end = extent.offset + extent.size;
     }
-    STEPPE_TRY_VOID(whole_->hole(map.size() - end));
+    STEPPE_TRY_VOID(to_.hole(map.size() - end));
     return skip_padding();
   }
 
-  Result<> store(char type, const std::string& raw_name, const std::string& link, uint64_t size, uint32_t mode) {
-    STEPPE_TRY(std::string name, name_in_archive(raw_name));
-    STEPPE_TRY_VOID(implied_.add_parents_of(name));
-    links_.erase(name);
-    switch (type) {
-      case '0':
-      case '\0':
-      case '7': return file(name, size, mode);
-      case '5':
-        if (size > kMaxExtension) return corrupt("a directory with content");
-        STEPPE_TRY_VOID(each_piece(size, [](ByteView) { return Result<>(); }));
-        return name.empty() ? Result<>() : to_->directory(name, mode | 0700);
-      case '2': {
-        STEPPE_TRY(const bool made, store_link(*to_, name, link));
-        links_.emplace(name, made ? link : "");
-        return {};
-      }
-      case '1': {
-        STEPPE_TRY(std::string existing, name_in_archive(link));
-        if (existing.empty() || name.empty()) return corrupt("a hard link without a name");
-        const auto known = links_.find(existing);
-        if (known == links_.end()) return to_->hard_link(name, existing);
-        // A second name of a link, or of what was left out.
-        const std::string target = known->second;
-        STEPPE_TRY(const bool made, store_link(*to_, name, target));
-        links_.emplace(name, made ? target : "");
-        return {};
-      }
-      default:
-        to_->leave_out(std::format("{} is no file, directory or link (type '{}')", shown(name), shown(std::string_view(&type, 1))));
-        links_.emplace(name, "");
-        if (size > kMaxExtension) return corrupt("a device with content");
-        return each_piece(size, [](ByteView) { return Result<>(); });
-    }
-  }
-
-  Result<> file(const std::string& name, uint64_t size, uint32_t mode) {
-    if (name.empty()) return corrupt("a file without a name");
-    if (size > limits_.bytes.count - std::min(limits_.bytes.count, total_)) {
-      return Error(Code::kExhausted, std::format("the archive unpacks to more than {} bytes", limits_.bytes.count));
-    }
-    total_ += size;
-    STEPPE_TRY_VOID(to_->begin_file(name, mode));
-    STEPPE_TRY_VOID(each_piece(size, [&](ByteView bytes) { return to_->data(bytes); }));
-    return to_->end_file();
-  }
-
   ByteSource& from_;
-  ArchiveSink* to_ = nullptr;  // or
-  TarSink* whole_ = nullptr;
+  TarSink& to_;
+  const ArchiveLimits& limits_;
+  const bool lenient_;
+  Extension next_;
+  uint64_t entries_ = 0, total_ = 0, position_ = 0;
+};
+
+// Passes on the entries that an artifact may have, and leaves the others out.
+class ArtifactEntries final : public TarSink {
+ public:
+  ArtifactEntries(ArchiveSink& to, const ArchiveLimits& limits) : to_(to), limits_(limits) {}
+
+  Result<> begin(const TarEntry& entry) override {
+    STEPPE_TRY_VOID(implied_.add_parents_of(entry.name));
+    links_.erase(entry.name);
+    in_file_ = entry.type == '0' || entry.type == '\0' || entry.type == '7';
+    if (in_file_) return begin_file(entry);
+
+    if (entry.size > kMaxExtension) return corrupt("a directory or device with content");
+    if (entry.type == '5') return entry.name.empty() ? Result<>() : to_.directory(entry.name, (entry.mode & 0777) | 0700);
+    if (entry.type == '2') return symbolic_link(entry.name, entry.link);
+    if (entry.type == '1') return hard_link(entry);
+
+    to_.leave_out(std::format("{} is no file, directory or link (type '{}')", shown(entry.name), shown({&entry.type, 1})));
+    links_.emplace(entry.name, "");
+    return {};
+  }
+
+  Result<> data(ByteView bytes) override { return in_file_ ? to_.data(bytes) : Result<>(); }
+  Result<> end(const TarEntry&) override { return in_file_ ? to_.end_file() : Result<>(); }
+
+ private:
+  Result<> begin_file(const TarEntry& entry) {
+    if (entry.name.empty()) return corrupt("a file without a name");
+    if (entry.size > limits_.bytes.count - total_)
+      return Error(Code::kExhausted, std::format("the archive unpacks to more than {} bytes", limits_.bytes.count));
+
+    total_ += entry.size;
+    return to_.begin_file(entry.name, entry.mode & 0777);
+  }
+
+  Result<> symbolic_link(const std::string& name, const std::string& target) {
+    STEPPE_TRY(const bool made, store_link(to_, name, target));
+    links_.emplace(name, made ? target : "");
+    return {};
+  }
+
+  // It may be a second name of a symbolic link, or of what was left out.
+  Result<> hard_link(const TarEntry& entry) {
+    STEPPE_TRY(const std::string existing, name_in_archive(entry.link));
+    if (existing.empty() || entry.name.empty()) return corrupt("a hard link without a name");
+
+    const auto known = links_.find(existing);
+    return known == links_.end() ? to_.hard_link(entry.name, existing) : symbolic_link(entry.name, known->second);
+  }
+
+  ArchiveSink& to_;
   const ArchiveLimits& limits_;
   ImpliedDirectories implied_{limits_.files};
-  Extension next_;
   std::map<std::string, std::string, std::less<>> links_;  // symbolic ones, and with "" what was left out
-  uint64_t entries_ = 0, total_ = 0, position_ = 0;
+  uint64_t total_ = 0;
+  bool in_file_ = false;
 };
 
 }  // namespace
@@ -385,9 +404,14 @@ bool link_stays_inside(std::string_view path, std::string_view target) {
   return true;
 }
 
-Result<> unpack_tar(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits) { return TarReader(from, to, limits).run(); }
+Result<> unpack_tar(ByteSource& from, ArchiveSink& to, const ArchiveLimits& limits) {
+  ArtifactEntries entries(to, limits);  // It counts the bytes itself, without the headers.
+  return TarReader(from, entries, {.bytes = {UINT64_MAX}, .files = limits.files}, Dialect::kStrict).run();
+}
 
-Result<> read_tar(ByteSource& from, TarSink& to, const ArchiveLimits& limits) { return TarReader(from, to, limits).run(); }
+Result<> read_tar(ByteSource& from, TarSink& to, const ArchiveLimits& limits) {
+  return TarReader(from, to, limits, Dialect::kDocker).run();
+}
 
 // ---- Into a directory ----
 

@@ -1,7 +1,6 @@
 #include "agent/client/alloc/disk_pieces.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,6 +8,8 @@
 #include <cerrno>
 #include <format>
 
+#include "agent/lib/copy/file_content.h"
+#include "agent/lib/copy/tree_walk.h"
 #include "agent/schema/nodes.pb.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
@@ -21,24 +22,15 @@ constexpr uint64_t kDiskBlock = 4096;     // what an entry takes of a disk at le
 constexpr size_t kMostInOneDirectory = 2'000'000;
 constexpr int kDeepestDisk = 256;
 
-// The order of a walk: a directory, what is in it, then its next sibling. "a/b" comes before "a-b".
-bool walked_before(std::string_view a, std::string_view b) {
-  const auto rank = [](char c) { return c == '/' ? 0 : static_cast<unsigned char>(c) + 1; };
-  return std::ranges::lexicographical_compare(a, b, {}, rank, rank);
-}
-
-bool lies_below(std::string_view path, std::string_view directory) {
-  return path.size() > directory.size() && path.starts_with(directory) && path[directory.size()] == '/';
-}
-
 class DiskWalk {
  public:
   DiskWalk(const kernel::Beneath& alloc, const DiskPlace& after, Bytes most, schema::DiskPieceReply& piece)
       : alloc_(alloc), after_(after), most_(most.count), piece_(piece) {}
 
-  Result<> visit(const std::string& path, int depth) {
-    const bool sent = !walked_before(after_.path, path);
-    if (sent && path != after_.path && !lies_below(after_.path, path)) return {};
+  Result<> visit_next(copy::TreeWalk& walk) {
+    const std::string path = walk.next();
+    const bool sent = !copy::walked_before(after_.path, path);
+    if (sent && path != after_.path && !copy::lies_below(after_.path, path)) return {};
     if (used_ >= most_) {
       more_ = true;
       return {};
@@ -47,14 +39,10 @@ class DiskWalk {
     if (info.type == kernel::FileType::kFile) return add_file(path, info, sent);
     if (info.type == kernel::FileType::kSymlink && !sent) return add_link(path, info);
     if (info.type != kernel::FileType::kDirectory) return {};
-    if (depth > kDeepestDisk) return Error(Code::kExhausted, "its directories are nested too deep");
+    if (std::ranges::count(path, '/') - 1 > kDeepestDisk)
+      return Error(Code::kExhausted, "its directories are nested too deep");
     if (!sent) add(path, info, S_IFDIR);
-    STEPPE_TRY(const auto entries, alloc_.list(path, kMostInOneDirectory));
-    for (const kernel::DirectoryEntry& entry : entries) {
-      STEPPE_TRY_VOID(visit(path + "/" + entry.name, depth + 1));
-      if (more_) break;
-    }
-    return {};
+    return walk.enter(alloc_, path, kMostInOneDirectory);
   }
   bool more() const { return more_; }
 
@@ -74,10 +62,11 @@ class DiskWalk {
     const uint64_t offset = begun ? after_.offset : 0;
     if (begun && offset >= info.size.count) return {};
     STEPPE_TRY(const kernel::Fd file, alloc_.open_file(path));
-    std::string data(std::min(info.size.count - offset, most_ - used_), '\0');
-    STEPPE_TRY(const size_t got, kernel::read_at(file, offset, std::as_writable_bytes(std::span(data))));
-    if (got == 0 && !data.empty()) return Error(Code::kIo, std::format("{} changes while it is read", to_utf8(path)));
-    data.resize(got);
+    STEPPE_TRY(std::string data, copy::read_range(file, offset, std::min(info.size.count - offset, most_ - used_)));
+    const size_t got = data.size();
+    if (got == 0 && info.size.count > 0)
+      return Error(Code::kIo, std::format("{} changes while it is read", to_utf8(path)));
+
     schema::DiskEntry& entry = add(path, info, S_IFREG);
     entry.set_offset(offset);
     entry.set_data(std::move(data));
@@ -87,12 +76,7 @@ class DiskWalk {
   }
 
   Result<> add_link(const std::string& path, const kernel::FileInfo& info) {
-    const size_t slash = path.rfind('/');
-    STEPPE_TRY(const kernel::Fd parent, alloc_.open_directory(path.substr(0, slash)));
-    std::string target(PATH_MAX, '\0');
-    const ssize_t size = readlinkat(parent.get(), path.c_str() + slash + 1, target.data(), target.size());
-    if (size < 0) return Error::from_errno(errno, "readlink " + to_utf8(path));
-    target.resize(static_cast<size_t>(size));
+    STEPPE_TRY(std::string target, copy::link_target(alloc_, path));
     used_ += target.size();
     add(path, info, S_IFLNK).set_data(std::move(target));
     return {};
@@ -110,17 +94,13 @@ Result<uint64_t> write_disk_file(const kernel::Beneath& into, const schema::Disk
   STEPPE_TRY(const kernel::Fd file, entry.offset() == 0 ? into.open(entry.path(), O_WRONLY | O_CREAT | O_EXCL, 0600)
                                                         : into.open(entry.path(), O_WRONLY));
   const std::string name = to_utf8(entry.path());
-  const bool hole = entry.data().find_first_not_of('\0') == std::string::npos;
-  const auto end = static_cast<off_t>(entry.offset() + entry.data().size());
-  const bool placed =
-      hole ? ftruncate(file.get(), end) == 0 : lseek(file.get(), static_cast<off_t>(entry.offset()), SEEK_SET) >= 0;
-  if (!placed) return Error::from_errno(errno, "write " + name);
-  if (!hole) STEPPE_TRY_VOID(kernel::write_all(file, name, as_bytes(entry.data())));
+  STEPPE_TRY(const uint64_t stored, copy::write_range(file, name, entry.offset(), entry.data()));
+
   const int64_t modified_ns = std::max<int64_t>(entry.modified_ns(), 0);
   const timespec modified{.tv_sec = modified_ns / 1'000'000'000, .tv_nsec = modified_ns % 1'000'000'000};
   const timespec times[] = {modified, modified};
   if (futimens(file.get(), times) != 0) return Error::from_errno(errno, "set the time of " + name);
-  return hole ? 0 : entry.data().size();
+  return stored;
 }
 
 Result<uint64_t> write_disk_entry(const kernel::Beneath& into, const schema::DiskEntry& entry) {
@@ -144,12 +124,6 @@ Result<uint64_t> write_disk_entry(const kernel::Beneath& into, const schema::Dis
   return taken;
 }
 
-// Relative, and without an empty part, "." or "..".
-bool is_plain_path(std::string_view path) {
-  const auto is_name = [](std::string_view part) { return !part.empty() && part != "." && part != ".."; };
-  return path.size() <= PATH_MAX && !path.contains('\0') && std::ranges::all_of(split(path, '/'), is_name);
-}
-
 }  // namespace
 
 std::vector<std::string> kept_directories(const std::vector<std::string>& tasks) {
@@ -160,14 +134,15 @@ std::vector<std::string> kept_directories(const std::vector<std::string>& tasks)
 
 Result<> read_disk_piece(const kernel::Beneath& alloc, std::vector<std::string> kept, const DiskPlace& after,
                          Bytes most, schema::DiskPieceReply& piece) {
-  std::ranges::sort(kept, walked_before);
-  DiskWalk walk(alloc, after, most, piece);
-  for (const std::string& directory : kept) {
-    // A task may have removed it, or put a link in its place.
+  // A task may have removed a directory, or put a link in its place.
+  std::erase_if(kept, [&](const std::string& directory) {
     const Result<kernel::FileInfo> info = alloc.stat(directory);
-    if (info.ok() && info->type == kernel::FileType::kDirectory) STEPPE_TRY_VOID(walk.visit(directory, 0));
-    if (walk.more()) break;
-  }
+    return !info.ok() || info->type != kernel::FileType::kDirectory;
+  });
+
+  copy::TreeWalk paths(std::move(kept));
+  DiskWalk walk(alloc, after, most, piece);
+  while (paths.waiting() > 0 && !walk.more()) STEPPE_TRY_VOID(walk.visit_next(paths));
   piece.set_last(!walk.more());
   return {};
 }
@@ -178,11 +153,11 @@ Result<> DiskCopy::add(const schema::DiskPieceReply& piece) {
     const std::string& path = entry.path();
     const bool goes_on = path == place_.path && entry.offset() == place_.offset && entry.offset() > 0 &&
                          S_ISREG(entry.mode()) && !entry.data().empty();
-    if (!is_plain_path(path) || !(goes_on || (walked_before(place_.path, path) && entry.offset() == 0)))
+    if (!copy::is_plain_path(path) || !(goes_on || (copy::walked_before(place_.path, path) && entry.offset() == 0)))
       return Error(Code::kCorrupt, std::format("\"{}\" is out of place", to_utf8(path.substr(0, 256))));
     place_ = {path, entry.offset() + entry.data().size()};
     const bool kept = std::ranges::any_of(kept_, [&](const std::string& directory) {
-      return lies_below(path, directory) || (path == directory && S_ISDIR(entry.mode()));
+      return copy::lies_below(path, directory) || (path == directory && S_ISDIR(entry.mode()));
     });
     if (!kept) continue;
     STEPPE_TRY(const uint64_t taken, write_disk_entry(into_, entry));

@@ -1,60 +1,45 @@
 #include "agent/lib/copy/packer.h"
 
 #include <algorithm>
-#include <ranges>
 
-#include "agent/lib/copy/tar_header.h"
-#include "init/sys/kernel/file_access.h"
+#include "agent/lib/copy/file_content.h"
+#include "agent/lib/copy/tar_writer.h"
 
 namespace steppe::copy {
 namespace {
 
 constexpr size_t kPiece = 32 << 10;
-
-// An entry before the real one holds a name that is too long for its field.
-std::string long_name(char type, const std::string& name) {
-  if (name.size() < kTarNameField) return {};
-  return tar_block({.type = type, .name = "././@LongLink", .size = name.size() + 1}) + name + '\0' +
-         tar_padding(name.size() + 1);
-}
+constexpr size_t kMostInDirectory = 100'000;
 
 }  // namespace
 
-Result<std::string> Packer::begin_entry(const std::string& below) {
+Result<std::string> Packer::begin_entry(const std::string& path) {
   const kernel::Beneath& tree = source_.directory;
-  const std::string path = below.empty() ? source_.name : below.substr(1);
   STEPPE_TRY(const kernel::FileInfo info, tree.stat(path));
-  TarHeader header{.name = std::string(kTop) + below,
-                   .mode = info.mode & 0777,
-                   .modified_s = static_cast<uint64_t>(std::max<int64_t>(0, info.modified_ns / 1'000'000'000))};
+  client::TarEntry header = tar_entry(std::string(kTop) + (path == source_.name ? "" : "/" + path), info);
+  header.mode &= 0777;
 
   if (info.type == kernel::FileType::kDirectory) {
-    header.type = '5';
-    STEPPE_TRY(const auto entries, tree.list(path));
-    for (const kernel::DirectoryEntry& entry : entries | std::views::reverse)
-      waiting_.push_back(below + "/" + entry.name);
+    STEPPE_TRY_VOID(walk_.enter(tree, path, kMostInDirectory));
   } else if (info.type == kernel::FileType::kSymlink) {
-    header.type = '2';
     STEPPE_TRY(header.link, link_target(tree, path));
   } else if (info.type == kernel::FileType::kFile) {
     STEPPE_TRY(file_, tree.open_file(path));
     file_name_ = path;
-    header.size = size_ = info.size.count;
+    size_ = info.size.count;
     offset_ = 0;
   } else {
     warn_(path + " is left out: it is a socket, a device or a FIFO");
     return std::string();
   }
-  return long_name('L', header.name) + long_name('K', header.link) + tar_block(header);
+  return tar_header(header);
 }
 
 Result<std::string> Packer::read_content() {
-  std::string piece(std::min<uint64_t>(kPiece, size_ - offset_), '\0');
-  STEPPE_TRY(const size_t count, kernel::read_at(file_, offset_, std::as_writable_bytes(std::span(piece))));
-  if (count == 0) return {Code::kIo, file_name_ + " became shorter while it was copied"};
+  STEPPE_TRY(std::string piece, read_range(file_, offset_, std::min<uint64_t>(kPiece, size_ - offset_)));
+  if (piece.empty()) return {Code::kIo, file_name_ + " became shorter while it was copied"};
 
-  piece.resize(count);
-  offset_ += count;
+  offset_ += piece.size();
   if (offset_ == size_) piece += tar_padding(size_);
   return piece;
 }
@@ -62,13 +47,11 @@ Result<std::string> Packer::read_content() {
 Result<std::string> Packer::next() {
   if (offset_ < size_) return read_content();
 
-  while (!waiting_.empty()) {
-    const std::string below = std::move(waiting_.back());
-    waiting_.pop_back();
-    STEPPE_TRY(std::string header, begin_entry(below));
+  while (walk_.waiting() > 0) {
+    STEPPE_TRY(std::string header, begin_entry(walk_.next()));
     if (!header.empty()) return header;
   }
-  return std::string(std::exchange(ended_, true) ? 0 : 2 * kTarBlock, '\0');
+  return std::exchange(ended_, true) ? std::string() : tar_end();
 }
 
 }  // namespace steppe::copy

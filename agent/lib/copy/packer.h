@@ -2,13 +2,13 @@
 
 #include <functional>
 #include <string>
-#include <vector>
 
 #include "agent/lib/copy/place.h"
+#include "agent/lib/copy/tree_walk.h"
 
 namespace steppe::copy {
 
-// Makes a GNU tar stream of a file or directory, piece by piece. Its first entry has the name kTop, and all others lie
+// Makes a tar stream of a file or directory, piece by piece. Its first entry has the name kTop, and all others lie
 // below that. Blocks.
 class Packer {
  public:
@@ -22,12 +22,12 @@ class Packer {
   Result<std::string> next();
 
  private:
-  Result<std::string> begin_entry(const std::string& below);
+  Result<std::string> begin_entry(const std::string& path);
   Result<std::string> read_content();
 
   Place source_;
   std::function<void(const std::string&)> warn_;
-  std::vector<std::string> waiting_ = {""};  // "" or "/a/b"; the next one last
+  TreeWalk walk_{{source_.name}};
   bool ended_ = false;
 
   kernel::Fd file_;  // whose content comes next

@@ -15,7 +15,8 @@ namespace {
 using client::TarEntry;
 using kernel::FileType;
 
-constexpr client::ArchiveLimits kLimits{.bytes = Bytes::gib(1024), .files = 1'000'000};
+// Each file has a pax header before its own.
+constexpr client::ArchiveLimits kLimits{.bytes = Bytes::gib(1024), .files = 2'000'000};
 
 class DescriptorSource final : public client::ByteSource {
  public:

@@ -3,7 +3,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "agent/lib/copy/tar_header.h"
+#include "agent/lib/copy/tar_writer.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/archive/tree_archive.h"
 #include "agent/volumes/archive/upload.h"
@@ -106,7 +106,7 @@ TEST(VolumeArchive, NothingIsWrittenOutside) {
   outside.append("kept", "whole");
   target.append("a", "old");
   const auto entry = [](char type, const std::string& name, const std::string& link = "") {
-    return copy::tar_block({.type = type, .name = name, .link = link, .uid = ::geteuid(), .gid = ::getegid()});
+    return copy::tar_header({.type = type, .name = name, .link = link, .uid = ::geteuid(), .gid = ::getegid()});
   };
   const std::string up = "../../../" + fs::path(outside.path()).filename().string(),
                     door = entry('2', "door", outside.path());

@@ -51,13 +51,21 @@ Result<> write_mode_and_extended(const kernel::Beneath& tree, const std::string&
   return {};
 }
 
-}  // namespace
+// For the system calls that take a directory and a name.
+struct EntryPlace {
+  kernel::Fd directory;
+  std::string name;
+
+  static Result<EntryPlace> of(const kernel::Beneath& tree, const std::string& path);
+};
 
 Result<EntryPlace> EntryPlace::of(const kernel::Beneath& tree, const std::string& path) {
   const size_t slash = path.rfind('/');
   STEPPE_TRY(kernel::Fd directory, tree.open_directory(slash == std::string::npos ? "." : path.substr(0, slash)));
   return EntryPlace{std::move(directory), path.substr(slash + 1)};
 }
+
+}  // namespace
 
 Result<Attributes> read_attributes(const kernel::Beneath& tree, const std::string& path) {
   Attributes out;
@@ -82,6 +90,25 @@ Result<> write_attributes(const kernel::Beneath& tree, const std::string& path, 
   const timespec times[] = {{0, UTIME_OMIT}, {modified_ns / std::nano::den, modified_ns % std::nano::den}};
   if (::utimensat(place.directory.get(), place.name.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0)
     return Error::from_errno(errno, "set the time of " + path);
+  return {};
+}
+
+Result<> make_hard_link(const kernel::Beneath& tree, const std::string& existing, const std::string& path) {
+  STEPPE_TRY(const EntryPlace from, EntryPlace::of(tree, existing));
+  STEPPE_TRY(const EntryPlace to, EntryPlace::of(tree, path));
+  if (::linkat(from.directory.get(), from.name.c_str(), to.directory.get(), to.name.c_str(), 0) == 0) return {};
+  return Error::from_errno(errno, "link " + path);
+}
+
+Result<> make_fifo(const kernel::Beneath& tree, const std::string& path) {
+  STEPPE_TRY(const EntryPlace place, EntryPlace::of(tree, path));
+  if (::mkfifoat(place.directory.get(), place.name.c_str(), 0600) == 0) return {};
+  return Error::from_errno(errno, "make the FIFO " + path);
+}
+
+Result<> sync_volume(const kernel::Beneath& volume) {
+  STEPPE_TRY(const kernel::Fd top, volume.open(".", O_RDONLY | O_DIRECTORY));
+  if (::syncfs(top.get()) != 0) return Error::from_errno(errno, "sync the volume");
   return {};
 }
 

@@ -25,12 +25,9 @@ struct Attributes {
 Result<Attributes> read_attributes(const kernel::Beneath& tree, const std::string& path);
 Result<> write_attributes(const kernel::Beneath& tree, const std::string& path, const Attributes& attributes);
 
-// For the system calls that take a directory and a name.
-struct EntryPlace {
-  kernel::Fd directory;
-  std::string name;
-
-  static Result<EntryPlace> of(const kernel::Beneath& tree, const std::string& path);
-};
+// These block too.
+Result<> make_hard_link(const kernel::Beneath& tree, const std::string& existing, const std::string& path);
+Result<> make_fifo(const kernel::Beneath& tree, const std::string& path);
+Result<> sync_volume(const kernel::Beneath& volume);
 
 }  // namespace steppe::volumes

@@ -62,9 +62,12 @@ class VolumeSink final : public client::TarSink {
     STEPPE_TRY_VOID(kernel::remove_entry(tree_, entry.name));
     directories_.erase(entry.name);
 
-    if (entry.type == '1') return make_hard_link(entry);
+    if (entry.type == '1') {
+      STEPPE_TRY(const std::string existing, client::name_in_archive(entry.link));
+      return make_hard_link(tree_, existing, entry.name);
+    }
     if (entry.type == '2') return tree_.symlink(entry.link, entry.name);
-    if (entry.type == '6') return make_fifo(entry);
+    if (entry.type == '6') return make_fifo(tree_, entry.name);
     if (entry.type != '0' && entry.type != '\0')
       return {Code::kUnsupported, "archive entry " + entry.name + " is not a file, directory, link or FIFO"};
 
@@ -99,20 +102,6 @@ class VolumeSink final : public client::TarSink {
   }
 
  private:
-  Result<> make_hard_link(const TarEntry& entry) const {
-    STEPPE_TRY(const std::string existing, client::name_in_archive(entry.link));
-    STEPPE_TRY(const EntryPlace from, EntryPlace::of(tree_, existing));
-    STEPPE_TRY(const EntryPlace to, EntryPlace::of(tree_, entry.name));
-    if (::linkat(from.directory.get(), from.name.c_str(), to.directory.get(), to.name.c_str(), 0) == 0) return {};
-    return Error::from_errno(errno, "link " + entry.name);
-  }
-
-  Result<> make_fifo(const TarEntry& entry) const {
-    STEPPE_TRY(const EntryPlace place, EntryPlace::of(tree_, entry.name));
-    if (::mkfifoat(place.directory.get(), place.name.c_str(), 0600) == 0) return {};
-    return Error::from_errno(errno, "make the FIFO " + entry.name);
-  }
-
   const Beneath& tree_;
   kernel::Fd file_;
   std::string name_;
@@ -120,12 +109,6 @@ class VolumeSink final : public client::TarSink {
 };
 
 std::string staged(std::string_view name) { return std::string(kStaging).append("/").append(name); }
-
-Result<> sync_volume(const Beneath& volume) {
-  STEPPE_TRY(const kernel::Fd top, volume.open(".", O_RDONLY | O_DIRECTORY));
-  if (::syncfs(top.get()) != 0) return Error::from_errno(errno, "sync the volume");
-  return {};
-}
 
 Result<> move_data(const Beneath& from, const Beneath& to) {
   STEPPE_TRY(const auto entries, from.list("", kMostFiles));

@@ -3,7 +3,7 @@
 #include <deque>
 #include <string>
 
-#include "init/sys/kernel/beneath.h"
+#include "agent/volumes/archive/listing.h"
 
 namespace steppe::volumes {
 
@@ -25,22 +25,13 @@ class TreeArchive {
   Result<> check_unchanged() const;
 
  private:
-  struct Entry {
-    std::string path;
-    uint64_t start = 0, content_size = 0;
-    int64_t changed_ns = 0;
-    size_t first_name = 0;  // the entry that this one is a hard link to; 0: none
-  };
-
-  Result<std::string> header_of(const kernel::Beneath& tree, const Entry& entry) const;
-  Result<> append_part(const kernel::Beneath& tree, const Entry& entry, uint64_t from, uint64_t to,
+  Result<> append_part(const kernel::Beneath& tree, const ListedFile& entry, uint64_t from, uint64_t to,
                        std::string& out) const;
 
   std::string directory_, version_;
-  std::deque<Entry> entries_;
+  Listing listing_;
+  std::deque<uint64_t> starts_;  // There is one for each file.
   uint64_t size_ = 0;
 };
-
-Error volume_changed();
 
 }  // namespace steppe::volumes

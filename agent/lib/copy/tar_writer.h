@@ -1,0 +1,20 @@
+#pragma once
+
+#include <string>
+
+#include "agent/fetch/archive.h"
+
+// Writes the pax archives that client::read_tar() reads: a header, the content and padding for each entry, and then the
+// end. The bytes must not change between releases, because nodes compare the digests of their archives.
+namespace steppe::copy {
+
+// Names and links may have any length. Device numbers are not written.
+std::string tar_header(const client::TarEntry& entry);
+// Returns the zeros that follow content of this size.
+std::string tar_padding(uint64_t size);
+std::string tar_end();
+
+// Returns the entry of a file, directory, symbolic link or FIFO, without its link and extended attributes.
+client::TarEntry tar_entry(std::string name, const kernel::FileInfo& info);
+
+}  // namespace steppe::copy
