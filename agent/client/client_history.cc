@@ -77,6 +77,7 @@ void Client::adopt_history(const ServerLink::History& theirs, const std::set<std
     history_.orphans.insert(id);
   }
   seen_.clear();
+  node_changed_.set();  // The servers may have forgotten its volumes.
   for (const auto& [id, alloc] : allocs_) mark(id);
 }
 

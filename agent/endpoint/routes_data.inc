@@ -7,6 +7,7 @@
 {kWrites, "/v1/operator/snapshot/schedule/run", kSnapshotScheduleRun, kNone, kField, "status"},
 {kGet, "/v1/node/:node_id/volume/:name/archive", kHostVolumeExport, kNone, kReply, "", "", "version offset length digest"},
 {kWrites, "/v1/node/:node_id/volume/:name/archive", kHostVolumeImport, kData, kReply, "", "", "sha256 size offset replace"},
+{kGet, "/v1/node/:node_id/moves", kHostVolumeGetMove},
 {kGet, "/v1/volume/host/:id/move", kHostVolumeGetMove, kNone, kField, "move", "the volume is not being moved"},
 {kWrites, "/v1/volume/host/:id/move", kHostVolumeMove, kJson, kField, "move"},
 {kDelete, "/v1/volume/host/:id/move", kHostVolumeCancelMove, kNone, kEmpty},

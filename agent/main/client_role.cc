@@ -237,6 +237,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.host_volumes = about.host_volumes;
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
   config.disk_places = disk_places(*role->containers_, volumes, about);
+  volumes.named_dir = role->containers_->data_root() + "/volumes";
   volumes.catalog = role->services_->catalog_lookup();
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
   config.volumes = role->volumes_.get();

@@ -5,11 +5,14 @@
 #include <map>
 #include <set>
 
+#include "agent/model/group_data.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/feasibility.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/csi_messages.h"
+#include "agent/volumes/moves.h"
+#include "agent/volumes/node_data.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::scheduler {
@@ -40,6 +43,23 @@ std::string no_capability(const schema::VolumeRequest& request) {
                      request.attachment_mode().empty() ? "" : " as ", request.attachment_mode());
 }
 
+// Returns the moves that may have stopped instances of the job.
+std::vector<schema::VolumeMove> moves_of_job(const state::Snapshot& snapshot, const schema::Job& job) {
+  std::vector<schema::VolumeMove> moves;
+  snapshot.each_item(volumes::kMoveItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+    if (!item.value().contains(job.id())) return true;  // This spares decoding most rows.
+    auto move = volumes::row_of<schema::VolumeMove>(item);
+    if (move.space() == job.namespace_() && move.status() != volumes::kMoveFailed) moves.push_back(std::move(move));
+    return true;
+  });
+  return moves;
+}
+
+bool needs_volume_check(const state::Snapshot& snapshot, const schema::TaskGroup& group) {
+  return !group.volumes().empty() ||
+         (snapshot.item_index(volumes::kMoveItems) != 0 && !model::group_data(group).empty());
+}
+
 }  // namespace
 
 class VolumeCheck::Checker {
@@ -50,6 +70,7 @@ class VolumeCheck::Checker {
   }
 
   std::string refusal(uint32_t ordinal, std::string_view alloc_name) {
+    if (std::string why = move_refusal(ordinal, alloc_name); !why.empty()) return why;
     for (const auto& [name, request] : requests_) {
       std::string why = request->type() == "csi" ? csi_refusal(ordinal, *request, alloc_name)
                                                  : host_refusal(ordinal, name, *request, alloc_name);
@@ -60,6 +81,20 @@ class VolumeCheck::Checker {
   void forget() { users_.clear(); }
 
  private:
+  // An instance that a move has stopped would start without its data anywhere else.
+  std::string move_refusal(uint32_t ordinal, std::string_view alloc_name) {
+    for (const schema::VolumeMove& move : moves_) {
+      if (!std::ranges::contains(move.instances(), alloc_name)) continue;
+
+      const bool on_source = proposed_.cluster().columns().id(ordinal).text() == move.source_node_id();
+      if (move.status() == volumes::kMoveRunning && (on_source || job_.type() != "system"))
+        return std::format("{}: volume {} is being moved", kMissingVolumes, move.name());
+      if (on_source && (move.unsettled() || volumes::has_spare_copy(proposed_.cluster().node(ordinal), move)))
+        return std::format("{}: volume {} was moved to another node", kMissingVolumes, move.name());
+    }
+    return {};
+  }
+
   std::string host_refusal(uint32_t ordinal, std::string_view name, const schema::VolumeRequest& request,
                            std::string_view alloc_name) {
     // check_node() has judged the others by what the node's configuration declares.
@@ -165,6 +200,7 @@ class VolumeCheck::Checker {
   Proposed& proposed_;
   const state::Snapshot& snapshot_;
   const schema::Job& job_;
+  const std::vector<schema::VolumeMove> moves_ = moves_of_job(snapshot_, job_);
   std::map<std::string_view, const schema::VolumeRequest*> requests_;  // in a fixed order, for the reason's sake
   AllocGroups groups_;
   std::map<std::string, std::optional<schema::CSIVolume>> csi_volumes_;
@@ -172,7 +208,9 @@ class VolumeCheck::Checker {
 };
 
 VolumeCheck::VolumeCheck(Proposed& proposed, const GroupAsk& ask)
-    : checker_(ask.group->volumes().empty() ? nullptr : std::make_unique<Checker>(proposed, ask)) {}
+    : checker_(!needs_volume_check(proposed.cluster().snapshot(), *ask.group)
+                   ? nullptr
+                   : std::make_unique<Checker>(proposed, ask)) {}
 VolumeCheck::~VolumeCheck() = default;
 
 std::string VolumeCheck::refusal(uint32_t ordinal, std::string_view alloc_name) {

@@ -61,7 +61,8 @@ std::vector<Command> transfer_rows() {
   return {
       {"volume export", "<volume> <file>", "save a host volume as a tar archive", {node}, volume_export},
       {"volume import", "<volume> <file>", "fill a host volume from a tar archive", {node, replace}, volume_import},
-      {"volume move", "<volume> [node]", "move a host volume to a node, or follow its move", move, volume_move},
+      {"volume move", "<volume> [node]", "move a dynamic or named volume to a node, or follow its move", move,
+       volume_move},
   };
 }
 

@@ -50,9 +50,8 @@ io::Task<Result<VolumePlace>> find_volume_place(Context& context, const Flags& f
   if (!found.empty())
     co_return Error(Code::kInvalid, std::format("several nodes have a volume {}: choose one with -node", word));
   if (!node_id.empty()) co_return VolumePlace{"", word, node_id};
-  co_return Error(
-      Code::kNotFound,
-      std::format("there is no dynamic host volume \"{}\"; one from a node's configuration needs -node", word));
+  co_return Error(Code::kNotFound,
+                  std::format("there is no dynamic host volume \"{}\"; any other volume needs -node", word));
 }
 
 }  // namespace steppe::cli

@@ -15,7 +15,7 @@ io::Task<Result<>> follow_move(Context& context, std::string route) {
     STEPPE_CO_TRY_VOID(co_await transfer.ask("GET", route, {}, move));
     if (move.status() == "failed")
       co_return Error(Code::kIo, move.error() + ". The volume stays on its node, unchanged");
-    if (move.status() == "complete" && move.leftover_id().empty()) break;
+    if (move.status() == "complete" && move.leftover_id().empty() && !move.unsettled()) break;
 
     const std::string now = move.waiting().empty() ? move.step() : "waiting: " + move.waiting();
     if (std::exchange(shown, now) != now && !now.empty()) context.ui().raw("==> " + printable(now) + "\n");
@@ -24,22 +24,22 @@ io::Task<Result<>> follow_move(Context& context, std::string route) {
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(250), {}));
   }
 
-  context.ui().line(std::format("Moved volume {} to node {} and verified it. Its ID is now {}", move.name(),
-                                short_id(move.target_node_id(), false), move.target_id()));
+  context.ui().line(std::format("Moved volume {} to node {} and verified it{}", move.name(),
+                                short_id(move.target_node_id(), false),
+                                move.named() ? "" : ". Its ID is now " + move.target_id()));
+
+  const std::string removal = move.named() ? std::format("container volume remove -node-id {} {}",
+                                                         short_id(move.source_node_id(), false), move.name())
+                                           : "volume delete -type host " + move.source_id();
   if (move.delete_source()) context.ui().line("The old copy is deleted");
-  else
-    context.ui().line(
-        std::format("The old copy is kept until: {} volume delete -type host {}", context.program(), move.source_id()));
+  else context.ui().line(std::format("The old copy is kept until: {} {}", context.program(), removal));
   co_return Result<>();
 }
 
 io::Task<Result<>> move_volume(Context& context, const Flags& flags) {
   STEPPE_CO_TRY(const VolumePlace volume, co_await find_volume_place(context, flags));
-  if (volume.id.empty())
-    co_return Error(Code::kInvalid,
-                    "the node has no dynamic volume of this name. Copy one from its configuration with `volume export` "
-                    "and `volume import`");
-  const std::string route = std::format("/v1/volume/host/{}/move", volume.id);
+  const std::string id = volume.id.empty() ? volume.node_id + ":" + volume.name : volume.id;
+  const std::string route = std::format("/v1/volume/host/{}/move", http::percent_encode(id));
 
   if (flags.on("cancel")) {
     STEPPE_CO_TRY_VOID(co_await context.request("DELETE", route, {}));
@@ -49,7 +49,7 @@ io::Task<Result<>> move_volume(Context& context, const Flags& flags) {
 
   if (flags.words().size() == 2) {
     schema::VolumeMoveRequest request;
-    request.set_id(volume.id);
+    request.set_id(id);
     request.set_delete_source(flags.on("delete-source"));
     STEPPE_CO_TRY(*request.mutable_target_node_id(), co_await node_by_name_or_id(context, flags.words()[1]));
 

@@ -7,6 +7,7 @@
 #include "agent/cli/node/commands.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/terminal.h"
+#include "agent/cli/node/drain_data.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/node.pb.h"
@@ -26,9 +27,10 @@ Result<> check_drain_flags(const Flags& flags) {
   if (enable && disable) return Error(Code::kInvalid, "The '-enable' and '-disable' flags can't be combined");
   if (!enable && !disable && !flags.on("monitor")) return Error(Code::kInvalid, "Either the '-enable' or '-disable' flag must be set, unless using '-monitor'");
   if (flags.on("detach") && flags.on("monitor")) return Error(Code::kInvalid, "The -monitor flag can't be combined with -detach");
-  for (const char* name : {"deadline", "force", "no-deadline", "ignore-system"}) {
+  for (const char* name : {"deadline", "force", "no-deadline", "ignore-system", "move-data"}) {
     if (flags.given(name) && !enable) return Error(Code::kInvalid, std::format("-{} configures a drain: it goes with -enable only", name));
   }
+  if (flags.on("force") && flags.on("move-data")) return Error(Code::kInvalid, "-move-data can't be combined with -force");
   if (flags.on("keep-ineligible") && !disable) return Error(Code::kInvalid, "-keep-ineligible goes with -disable only: a node that drains is ineligible anyway");
   if (flags.on("force") && (flags.given("deadline") || flags.on("no-deadline"))) return Error(Code::kInvalid, "-deadline and -no-deadline can't be combined with -force");
   if (flags.given("deadline") && flags.on("no-deadline")) return Error(Code::kInvalid, "-deadline and -no-deadline can't be combined");
@@ -40,7 +42,7 @@ Result<> check_drain_flags(const Flags& flags) {
 Result<int64_t> deadline_of(const Flags& flags) {
   if (flags.on("force")) return -1;
   if (flags.on("no-deadline")) return 0;
-  if (!flags.given("deadline")) return kDefaultDeadline.count();
+  if (!flags.given("deadline")) return flags.on("move-data") ? 0 : kDefaultDeadline.count();
   const Result<Duration> given = parse_duration(flags.text("deadline"));
   if (!given.ok() || given->count() <= 0) {
     return Error(Code::kInvalid, std::format("invalid value \"{}\" for flag -deadline: expected a positive duration such as 30m or 1h", flags.text("deadline")));
@@ -49,6 +51,7 @@ Result<int64_t> deadline_of(const Flags& flags) {
 }
 
 Result<> fill_meta(const Flags& flags, schema::NodeUpdateDrainRequest& request) {
+  if (flags.on("move-data")) (*request.mutable_meta())["move_data"] = "true";
   if (flags.given("m")) (*request.mutable_meta())["message"] = flags.text("m");
   for (const std::string& pair : flags.list("meta")) {
     const size_t equals = pair.find('=');
@@ -117,7 +120,7 @@ io::Task<Result<>> look_at_allocs(Context& context, std::string node_id, uint64_
   co_return read_answer(std::format("{{\"Allocs\":{}}}", response.body), &reply);
 }
 
-// A drain moves no data. On standard error, because scripts read the other lines.
+// A plain drain moves no data. On standard error, because scripts read the other lines.
 io::Task<void> warn_of_volumes(Context& context, std::string node_id) {
   http::Query query = in_space("*");
   query.add("type", "host");
@@ -179,6 +182,10 @@ io::Task<int> node_drain(Context& context, const Flags& flags) {
   else id = co_await find_node(context, flags.words()[0]);
   if (!id.ok()) co_return usage(context, id.error().message());
   if (flags.on("enable") || flags.on("disable")) {
+    if (flags.on("move-data")) {
+      const Result<> announced = co_await announce_data_moves(context, *id);
+      if (!announced.ok()) co_return fail(context, "listing the node's data", announced.error());
+    }
     request.set_node_id(*id);
     if (flags.on("enable")) {
       request.mutable_drain_spec()->set_deadline(*deadline);
@@ -189,7 +196,7 @@ io::Task<int> node_drain(Context& context, const Flags& flags) {
     schema::NodeDrainReply reply;
     Result<> put = co_await context.put_into(std::format("/v1/node/{}/drain", *id), {}, request, &reply);
     if (!put.ok()) co_return fail(context, "updating drain specification", put.error());
-    if (flags.on("enable")) co_await warn_of_volumes(context, *id);
+    if (flags.on("enable") && !flags.on("move-data")) co_await warn_of_volumes(context, *id);
     const std::string done = std::format("Node \"{}\" drain strategy {}", *id, flags.on("enable") ? "set" : "unset");
     const bool follow = flags.on("enable") && !flags.on("detach");
     if (!follow) {
@@ -200,6 +207,10 @@ io::Task<int> node_drain(Context& context, const Flags& flags) {
     context.ui().line(std::format("{}: Ctrl-C to stop monitoring: will not cancel the node drain\n{}: {}", now, now, done));
   } else {
     context.ui().line(std::format("{}: Monitoring node \"{}\": Ctrl-C to detach monitoring", date(context.now_ns()), *id));
+  }
+  if (flags.on("move-data")) {
+    const Result<> moved = co_await follow_data_moves(context, *id);
+    if (!moved.ok()) co_return fail(context, "moving the node's data", moved.error());
   }
   co_return co_await follow_drain(context, flags, *id);
 }

@@ -4,6 +4,7 @@
 
 #include "agent/cli/core/show.h"
 #include "agent/cli/volume/commands.h"
+#include "agent/schema/conditions.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -148,13 +149,30 @@ io::Task<std::string> waiting_claims(Context& context, std::string path, bool ve
   co_return out.empty() ? out : "\n\n" + context.ui().bold("Claims Not Released Yet") + out;
 }
 
+// The row is left out if the node does not answer, or the token may not ask it.
+io::Task<void> add_volume_use(Context& context, const gotemplate::Value& volume, std::vector<Row>& rows) {
+  http::Query query;
+  query.add("node_id", text_in(volume, "NodeID"));
+  schema::VolumeUsageReply reply;
+  if (!(co_await context.get_into("/v1/client/volumes/usage", std::move(query), &reply)).ok()) co_return;
+
+  for (const schema::VolumeUsage& one : reply.volumes()) {
+    if (one.name() == text_in(volume, "Name") && one.namespace_().empty() && one.error().empty())
+      rows.push_back({"Used", (one.partial() ? "over " : "") + size_text(one.used_bytes())});
+  }
+}
+
 io::Task<int> show_volume(Context& context, const Flags& flags, const VolumeKind& kind, std::string id) {
   const std::string path = std::format("/v1/volume/{}/{}", kind.name, http::percent_encode(id));
   const Result<gotemplate::Value> volume =
       co_await get_data(context, path, {}, kind.name == "host" ? "HostVolume" : "CSIVolume");
   if (!volume.ok()) co_return fail(context, std::format("querying {} volume", kind.name), volume.error());
   if (flags.on("json")) co_return print_value(context, *volume);
-  std::string out = key_values(basics_of(*volume, kind));
+
+  std::vector<Row> basics = basics_of(*volume, kind);
+  if (kind.name == "host" && text_in(*volume, "State") != "unavailable")
+    co_await add_volume_use(context, *volume, basics);
+  std::string out = key_values(basics);
   if (!flags.on("short")) {
     std::vector<Row> rows{{"Access Mode", "Attachment Mode"}};
     for (const gotemplate::Value& one : list_in(*volume, "RequestedCapabilities"))

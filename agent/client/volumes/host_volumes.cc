@@ -12,6 +12,7 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/value.pb.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/moves.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/sys/kernel/host_file.h"
@@ -122,6 +123,12 @@ io::Task<Result<>> HostVolumes::destroy(schema::HostVolume volume, std::stop_tok
                                       [&] { return remove_record(node_.settings.records_dir, volume.id()); });
 }
 
+Result<std::optional<schema::HostVolume>> HostVolumes::find(const std::string& name) const {
+  if (!loaded_) return Error(Code::kUnavailable, "the node is starting: try again");
+  const auto known = entries_.find(name);
+  return known == entries_.end() ? std::nullopt : std::optional(known->second.volume);
+}
+
 io::Task<Result<>> HostVolumes::create(schema::HostVolume& volume, io::Deadline deadline) {
   STEPPE_CO_TRY_VOID(Uuid::parse(volume.id()));
   if (!volume.plugin_id().empty()) STEPPE_CO_TRY_VOID(volumes::check_name("plugin_id", volume.plugin_id()));
@@ -165,10 +172,16 @@ io::Task<Result<>> HostVolumes::remove(schema::HostVolume volume, io::Deadline d
     co_return Error(Code::kExists, std::format("allocation {} still uses the volume", others[0]->id().substr(0, 8)));
   known->second.fault = "it is being deleted";
   node_.client->refresh_node();
-  STEPPE_CO_TRY_VOID(co_await destroy(known->second.volume, deadline.stop));
+  Result<> destroyed = co_await destroy(known->second.volume, deadline.stop);
+  if (!destroyed.ok()) {
+    if (volume.state() != volumes::kForgotten) co_return destroyed;
+    const auto forget = [&] { return remove_record(node_.settings.records_dir, volume.id()); };
+    STEPPE_CO_TRY_VOID(co_await io::run_blocking(node_.loop, forget));
+  }
+
   entries_.erase(known);
   if (entries_.empty()) made_.reset();
-  co_return Result<>();
+  co_return destroyed;
 }
 
 io::Task<void> HostVolumes::check(std::string name, std::stop_token stop) {

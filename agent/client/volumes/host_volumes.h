@@ -21,6 +21,9 @@ class HostVolumes {
   io::Task<void> run(io::Event& settled, std::stop_token stop);
   void describe(schema::Node& node) const;
 
+  // kUnavailable until the records are read.
+  Result<std::optional<schema::HostVolume>> find(const std::string& name) const;
+
   // Makes, changes or, without a plugin, registers. Fills the volume's path and capacity.
   io::Task<Result<>> create(schema::HostVolume& volume, io::Deadline deadline);
   io::Task<Result<>> remove(schema::HostVolume volume, io::Deadline deadline);

@@ -158,18 +158,6 @@ Result<> make_data_directory(const kernel::Beneath& tree, const std::string& pat
   return {};
 }
 
-Result<kernel::Beneath> open_on_disk(const std::string& directory) {
-  STEPPE_TRY(kernel::Beneath tree, private_directory(directory));
-  struct statfs fs;
-  // A development agent's directory is gone at its end anyway.
-  if (::fstatfs(tree.fd(), &fs) != 0 || (fs.f_type != TMPFS_MAGIC && fs.f_type != RAMFS_MAGIC) ||
-      directory.starts_with("/tmp/"))
-    return tree;
-  return {Code::kUnsupported, std::format("{} is in memory, so the volume would not survive a reboot: give the machine "
-                                          "a data partition, or set client.host_volumes_dir",
-                                          directory)};
-}
-
 // What a creation has found, and what it is to make. A copy, since the directory may be on a share that hangs.
 struct Creation {
   std::string directory;
@@ -220,6 +208,18 @@ Result<schema::HostVolume> finish_creation(const Creation& plan) {
 }
 
 }  // namespace
+
+Result<kernel::Beneath> open_on_disk(const std::string& directory) {
+  STEPPE_TRY(kernel::Beneath tree, private_directory(directory));
+  struct statfs fs;
+  // A development agent's directory is gone at its end anyway.
+  if (::fstatfs(tree.fd(), &fs) != 0 || (fs.f_type != TMPFS_MAGIC && fs.f_type != RAMFS_MAGIC) ||
+      directory.starts_with("/tmp/"))
+    return tree;
+  return {Code::kUnsupported, std::format("{} is in memory, so the volume would not survive a reboot: give the machine "
+                                          "a data partition, or set client.host_volumes_dir",
+                                          directory)};
+}
 
 io::Task<Result<>> mkdir_create(io::Loop& loop, std::string directory, schema::HostVolume& volume,
                                 std::stop_token stop) {

@@ -4,9 +4,7 @@
 #include <cerrno>
 #include <format>
 
-#include "agent/client/context/task_group.h"
 #include "agent/client/volumes/host_tools.h"
-#include "agent/volumes/access.h"
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/replacement.h"
 #include "init/base/or_default.h"
@@ -49,15 +47,27 @@ Result<> VolumeTransfers::check_free(const std::string& name) const {
   return {Code::kUnavailable, "an archive is being imported into it"};
 }
 
-Result<> VolumeTransfers::check_unused(const std::string& name) const {
-  if (!node_.allocs_known) return {Code::kUnavailable, "the node is starting"};
+std::vector<VolumeHold> VolumeTransfers::holds() const {
+  std::vector<VolumeHold> holds;
+  for (const auto& [name, unused] : imports_) {
+    const Result<> free = check_free(name);
+    const Result<std::string> path = path_of(name);
+    if (!free.ok() && path.ok()) holds.push_back({name, *path, free.error().message(), PathUse::Reach::kAlsoAbove});
+  }
+  return holds;
+}
 
-  for (const auto& [id, runner] : node_.client->allocs) {
-    const schema::TaskGroup* group = runner->finished() ? nullptr : group_of(runner->alloc());
-    if (group != nullptr && !volumes::requests_for(*group, runner->alloc().name(), volumes::Type::kHost, name).empty())
-      return {Code::kExists, std::format("allocation {} uses the volume: stop its job first", id.substr(0, 8))};
+Result<> VolumeTransfers::check_no_import(const std::string& path) const {
+  for (const VolumeHold& hold : holds()) {
+    if (uses_.overlap(path, hold.path)) return {Code::kUnavailable, std::format("volume {}: {}", hold.name, hold.why)};
   }
   return {};
+}
+
+Result<> VolumeTransfers::check_replaceable(const std::string& path) const {
+  STEPPE_TRY_VOID(check_no_import(path));
+  STEPPE_TRY_VOID(copies_.check_not_held(path));
+  return uses_.check_unused(path, PathUse::Reach::kAlsoAbove);
 }
 
 io::Task<void> VolumeTransfers::recover() {
@@ -111,7 +121,11 @@ io::Task<Result<>> VolumeTransfers::read(const schema::VolumeExportRequest& requ
 
   STEPPE_CO_TRY(const auto turn, co_await turns_.take(request.name(), deadline));
   STEPPE_CO_TRY_VOID(check_free(request.name()));
-  if (request.unused()) STEPPE_CO_TRY_VOID(check_unused(request.name()));
+  if (request.unused()) {
+    STEPPE_CO_TRY(const std::string path, path_of(request.name()));
+    STEPPE_CO_TRY_VOID(uses_.check_unused(path, PathUse::Reach::kInside));
+  }
+
   STEPPE_CO_TRY(const Archive archive, co_await archive_of(request.name(), request.version(), deadline.stop));
   if (request.offset() > archive->size()) co_return Error(Code::kInvalid, "offset is beyond the archive's end");
   reply.set_version(archive->version());
@@ -135,8 +149,8 @@ io::Task<Result<>> VolumeTransfers::read(const schema::VolumeExportRequest& requ
 io::Task<Result<uint64_t>> VolumeTransfers::receive(const schema::VolumeImportRequest& request, std::stop_token stop) {
   const std::string& name = request.name();
   STEPPE_CO_TRY_VOID(check_free(name));
-  STEPPE_CO_TRY_VOID(check_unused(name));
   STEPPE_CO_TRY(const std::string path, path_of(name));
+  if (request.offset() == 0) STEPPE_CO_TRY_VOID(check_replaceable(path));
   imports_.erase(name);
   used_.set();
 
@@ -150,8 +164,9 @@ io::Task<Result<uint64_t>> VolumeTransfers::receive(const schema::VolumeImportRe
   STEPPE_CO_TRY(const uint64_t received, co_await on_volume_disk(node_.loop, std::move(append), stop));
   if (received < request.size()) co_return received;
 
+  co_await uses_.resolve_links({path}, stop);
   if (stop.stop_requested()) co_return Error(Code::kCancelled, "the import was interrupted");
-  STEPPE_CO_TRY_VOID(check_unused(name));
+  STEPPE_CO_TRY_VOID(check_replaceable(path));
   imports_[name] = {request.sha256()};
   node_.client->spawn(unpack(request, upload, path));
   co_return received;

@@ -4,7 +4,7 @@
 #include <memory>
 #include <optional>
 
-#include "agent/client/volumes/node_link.h"
+#include "agent/client/volumes/copy_records.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/volumes/archive/tree_archive.h"
 #include "agent/volumes/archive/upload.h"
@@ -12,11 +12,12 @@
 
 namespace steppe::client {
 
-// A node's end of `volume export`, `import` and `move`, for host volumes of any kind. Each call does a bounded step and
+// A node's end of `volume export` and `import`, for host volumes of any kind. Each call does a bounded step and
 // may be repeated. kUnavailable: ask again. Loop thread of the client.
 class VolumeTransfers {
  public:
-  explicit VolumeTransfers(NodeLink& node) : node_(node), turns_(node.loop), used_(node.loop), ended_(node.loop) {}
+  VolumeTransfers(NodeLink& node, PathUses& uses, const CopyRecords& copies)
+      : node_(node), uses_(uses), copies_(copies), turns_(node.loop), used_(node.loop), ended_(node.loop) {}
 
   // Before any task starts: holds the volumes whose import an earlier agent left unfinished, and settles them.
   io::Task<void> recover();
@@ -31,6 +32,9 @@ class VolumeTransfers {
 
   // kUnavailable while the volume's files are being replaced.
   Result<> check_free(const std::string& name) const;
+  // The same for any volume in or above the directory.
+  Result<> check_no_import(const std::string& path) const;
+  std::vector<VolumeHold> holds() const;
 
  private:
   using Archive = std::shared_ptr<const volumes::TreeArchive>;
@@ -46,7 +50,7 @@ class VolumeTransfers {
   std::string uploads_dir() const { return node_.settings.volumes_dir + "/.uploads"; }
   std::string records_dir() const { return node_.settings.records_dir + "_imports"; }
   Result<std::string> path_of(const std::string& name) const;
-  Result<> check_unused(const std::string& name) const;
+  Result<> check_replaceable(const std::string& path) const;
 
   io::Task<Result<Archive>> archive_of(std::string name, std::string version, std::stop_token stop);
   io::Task<Result<uint64_t>> receive(const schema::VolumeImportRequest& request, std::stop_token stop);
@@ -54,6 +58,8 @@ class VolumeTransfers {
   io::Task<void> settle(std::string name, Result<> result);
 
   NodeLink& node_;
+  PathUses& uses_;
+  const CopyRecords& copies_;
   volumes::Turns turns_;
   std::map<std::string, Listing> listings_;  // both by the volume's name
   std::map<std::string, Import> imports_;

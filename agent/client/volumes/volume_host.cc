@@ -8,7 +8,9 @@
 
 #include "agent/client/context/task_group.h"
 #include "agent/client/volumes/csi_mounts.h"
+#include "agent/client/volumes/full_volumes.h"
 #include "agent/client/volumes/host_volumes.h"
+#include "agent/client/volumes/move_orders.h"
 #include "agent/client/volumes/node_mounts.h"
 #include "agent/client/volumes/transfers.h"
 #include "agent/volumes/access.h"
@@ -47,7 +49,10 @@ class WholeVolumeHost final : public VolumeHost {
     const std::stop_token stop = stop_ = owner.stop;
     const auto spawn = owner.spawn;
     node_.client = std::make_unique<Owner>(std::move(owner));
+    co_await copies_.load();
     co_await transfers_.recover();
+    spawn(moves_.run(stop));
+    spawn(full_.run(stop));
     spawn(transfers_.run(stop));
     spawn(mounts_.run(mounted_, stop));
     spawn(host_volumes_.run(restored_, stop));
@@ -64,6 +69,8 @@ class WholeVolumeHost final : public VolumeHost {
     mounts_.describe(node);
     host_volumes_.describe(node);
     plugins_.describe(node);
+    copies_.describe(node);
+    full_.describe(node);
   }
 
   io::Task<Result<Opened>> open(Request request, std::stop_token stop) override {
@@ -78,6 +85,7 @@ class WholeVolumeHost final : public VolumeHost {
       for (const std::string& name : mounts_.behind(path)) wanted.emplace(name, "");
     }
 
+    STEPPE_CO_TRY_VOID(co_await wait_for_holds(request, stop));
     Opened opened;
     for (const std::pair<std::string, std::string>& volume : wanted) {
       const VolumeWait wait{node_.loop, node_.client->context.rng, request, volume.first};
@@ -96,12 +104,57 @@ class WholeVolumeHost final : public VolumeHost {
     }
 
     STEPPE_CO_TRY_VOID(co_await node_.client->declared.open_rest(request, opened, stop));
+
+    // The path of a volume that was missing is known only now.
+    STEPPE_CO_TRY_VOID(co_await wait_for_holds(request, stop));
     co_return opened;
   }
 
   TaskPlugins& plugins() override { return plugins_; }
 
  private:
+  std::vector<VolumeHold> holds() const {
+    std::vector<VolumeHold> all = copies_.holds();
+    std::ranges::move(transfers_.holds(), std::back_inserter(all));
+    return all;
+  }
+
+  std::optional<VolumeHold> hold_on(const std::string& alloc_id) const {
+    for (const VolumeHold& hold : holds()) {
+      if (uses_.uses(alloc_id, hold.path, hold.reach)) return hold;
+    }
+    return std::nullopt;
+  }
+
+  io::Task<VolumeWait::Acquired> check_released(std::string alloc_id, std::string path) const {
+    const std::optional<VolumeHold> hold = hold_on(alloc_id);
+    if (hold && hold->path == path) co_return Error(Code::kUnavailable, hold->why);
+    co_return MaybeMount();
+  }
+
+  io::Task<Result<>> wait_for_holds(const Request& request, std::stop_token stop) {
+    std::vector<std::string> paths;
+    std::ranges::transform(holds(), std::back_inserter(paths), &VolumeHold::path);
+    if (!paths.empty()) co_await uses_.resolve_links(std::move(paths), stop);
+
+    while (const std::optional<VolumeHold> hold = hold_on(request.alloc->id())) {
+      const VolumeWait wait{node_.loop, node_.client->context.rng, request, hold->name};
+      const auto once = [&] { return check_released(request.alloc->id(), hold->path); };
+      STEPPE_CO_TRY_VOID(co_await wait.until_acquired(once, stop));
+    }
+    co_return Result<>();
+  }
+
+  // A registered volume keeps its files when it is deleted.
+  io::Task<Result<>> check_deletable(const schema::HostVolume& volume, std::stop_token stop) {
+    STEPPE_CO_TRY_VOID(transfers_.check_free(volume.name()));
+    if (volume.plugin_id().empty() || volume.host_path().empty()) co_return Result<>();
+
+    co_await uses_.resolve_links({volume.host_path()}, std::move(stop));
+    STEPPE_CO_TRY_VOID(transfers_.check_no_import(volume.host_path()));
+    co_return uses_.check_unused(volume.host_path(), PathUse::Reach::kInside);
+  }
+
   // On a machine a host_volume may lie on the disk of a `mount` block, and then waits for that. Returns the paths of those.
   std::vector<std::string> add_mounts_of_declared(std::set<std::pair<std::string, std::string>>& wanted) const {
     const std::string& root = node_.settings.host_path_root;
@@ -156,7 +209,7 @@ class WholeVolumeHost final : public VolumeHost {
     STEPPE_CO_TRY_VOID(check_running());
     const Errand errand(call, stop_);
     if (call.row().method == endpoint::Method::kClientHostVolumeDelete) {
-      STEPPE_CO_TRY_VOID(transfers_.check_free(request.volume().name()));
+      STEPPE_CO_TRY_VOID(co_await check_deletable(request.volume(), errand.deadline.stop));
       STEPPE_CO_TRY_VOID(co_await host_volumes_.remove(request.volume(), errand.deadline));
       co_await transfers_.discard_upload(request.volume().name(), errand.deadline.stop);
     } else {
@@ -178,7 +231,9 @@ class WholeVolumeHost final : public VolumeHost {
                                     schema::VolumeImportReply& reply) {
     STEPPE_CO_TRY_VOID(check_running());
     const Errand errand(call, stop_);
-    STEPPE_CO_TRY_VOID(co_await transfers_.write(request, reply, errand.deadline));
+    if (request.has_order())
+      STEPPE_CO_TRY_VOID(co_await moves_.obey(request.order(), *reply.mutable_answer(), errand.deadline));
+    else STEPPE_CO_TRY_VOID(co_await transfers_.write(request, reply, errand.deadline));
     co_return Outcome<>();
   }
 
@@ -204,7 +259,11 @@ class WholeVolumeHost final : public VolumeHost {
   NodeLink node_;
   NodeMounts mounts_{node_};
   HostVolumes host_volumes_{node_};
-  VolumeTransfers transfers_{node_};
+  PathUses uses_{node_};
+  CopyRecords copies_{node_, uses_};
+  VolumeTransfers transfers_{node_, uses_, copies_};
+  MoveOrders moves_{node_, uses_, copies_, host_volumes_, transfers_};
+  FullVolumes full_{node_};
   CsiPlugins plugins_{node_};
   CsiMounts csi_mounts_{node_, plugins_};
   io::Event mounted_{node_.loop}, restored_{node_.loop};

@@ -23,6 +23,7 @@ struct MountSettings {
 struct VolumeSettings {
   // Absolute. They are made when they are first needed.
   std::string volumes_dir, plugin_dir, records_dir, csi_dir;
+  std::string named_dir;  // It holds the named volumes of containers as NAMESPACE/NAME.
   std::string host_path_root;  // beneath which containers' host paths lie; "": the host's own
   std::map<std::string, MountSettings> mounts;
   resolver::CatalogLookup catalog = {};  // for the names of file servers

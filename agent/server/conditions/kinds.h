@@ -37,6 +37,9 @@ inline constexpr Kind kRestartFailed{"restart-failed", kWarning};
 inline constexpr Kind kNodeDown{"node-down", kCritical};
 inline constexpr Kind kNodeDisconnected{"node-disconnected", kWarning};
 inline constexpr Kind kNodeFull{"node-full", kCritical};
+inline constexpr Kind kVolumeFull{"volume-full", kCritical};
+inline constexpr Kind kVolumeMoving{"volume-moving", kWarning, std::chrono::seconds(5)};
+inline constexpr Kind kVolumeMoveFailed{"volume-move-failed", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kDiskFailing{"disk-failing", kCritical};
 inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
@@ -46,11 +49,11 @@ inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 
-inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing, kServiceStarting, kPortUnpublished,
-                                  kItemMissing,      kTaskFailing,  kTaskWaiting,     kUnplaced,
-                                  kDeploymentFailed, kRunFailed,    kRestartFailed,   kNodeDown,
-                                  kNodeDisconnected, kNodeFull,     kDiskFailing,     kDeviceUnhealthy,
-                                  kServerDown,       kQuorumAtRisk, kRolloutPaused,   kCertificateExpiring,
-                                  kChannelFailing,   kBackupStale};
+inline constexpr Kind kKinds[] = {
+    kServiceDown,     kCheckFailing, kServiceStarting,  kPortUnpublished,  kItemMissing,
+    kTaskFailing,     kTaskWaiting,  kUnplaced,         kDeploymentFailed, kRunFailed,
+    kRestartFailed,   kNodeDown,     kNodeDisconnected, kNodeFull,         kDiskFailing,
+    kDeviceUnhealthy, kServerDown,   kQuorumAtRisk,     kRolloutPaused,    kCertificateExpiring,
+    kChannelFailing,  kBackupStale,  kVolumeFull,       kVolumeMoving,     kVolumeMoveFailed};
 
 }  // namespace steppe::conditions

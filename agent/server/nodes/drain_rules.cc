@@ -12,6 +12,7 @@
 #include "agent/state/job_key.h"
 #include "agent/state/row_facts.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/node_data.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -134,9 +135,16 @@ class Planner {
   }
 
   void drain_node(const state::NodeView& view, std::optional<MonoTime> due) {
-    const schema::DrainStrategy strategy = view.decode().drain_strategy();
+    const schema::Node node = view.decode();
+    const schema::DrainStrategy& strategy = node.drain_strategy();
     const bool forced = strategy.deadline() < 0 || (due && *due <= now_);
     if (!forced && due && (!step_.deadline || *due < *step_.deadline)) step_.deadline = due;
+    if (!forced && volumes::has_data_to_move(snapshot_, node)) {
+      const MonoTime again = now_ + std::chrono::seconds(1);  // The end of a move does not wake the drainer.
+      step_.deadline = std::min(step_.deadline.value_or(again), again);
+      return;
+    }
+
     bool others_left = false, disks_left = false;
     std::vector<AllocView> system, plugins;
     for (const AllocView& alloc : snapshot_.allocs_by_node(view.id())) {
@@ -264,6 +272,7 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
   if (!node || !node->draining()) return out;
   const schema::Node whole = node->decode();
   const bool with_system = !whole.drain_strategy().ignore_system_jobs();
+  const bool data_first = volumes::has_data_to_move(snapshot, whole);
   std::map<DrainGroupKey, std::string> reasons;
   for (const AllocView& alloc : snapshot.allocs_by_node(id)) {
     const JobType type = alloc.job().type();
@@ -274,6 +283,8 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
       continue;
     } else if (alloc.migrate() || alloc.terminal()) {
       out.push_back({alloc, "it is stopping"});
+    } else if (data_first) {
+      out.push_back({alloc, "the node's volumes move first"});
     } else if (volumes::runs_plugin(snapshot, alloc)) {
       out.push_back({alloc, "CSI plugins go last, once the node's volumes are unmounted"});
     } else if (type == JobType::kSystem) {

@@ -10,6 +10,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/server/core/namespace_rules.h"
+#include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
 #include "agent/volumes/access.h"
 #include "init/base/text.h"
@@ -239,13 +240,16 @@ io::Task<Outcome<>> VolumeEndpoint::delete_host(const Remove& request, const Cal
   const schema::HostVolume& volume = *order.mutable_volume() = *found;
   order.set_node_id(volume.node_id());
   STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("host " + volume.name(), call.deadline()));
-  if (!request.force() && (volume.state() == volumes::kMoving || volume.state() == volumes::kIncoming))
+  if (!request.force() && is_in_running_move(core_.store.snapshot(), volume.id()))
     co_return bad_request(std::format("volume {0} is being moved: `volume move -cancel {0}` ends that", volume.name()));
   if (const auto users = host_volume_users(core_.store.snapshot(), volume); !users.empty())
     co_return bad_request(std::format("volume {} in use by allocation {}", volume.name(), users[0].id().short_text()));
+
+  if (request.force()) order.mutable_volume()->set_state(volumes::kForgotten);
   schema::HostVolumeReply unused;
   const Outcome<> deleted =
       co_await context_.call_node(endpoint::Method::kClientHostVolumeDelete, order, unused, call.deadline().stop);
+  if (!deleted.ok() && deleted.error().code() == Code::kExists) co_return bad_request(deleted.error().message());
   if (!deleted.ok() && !request.force()) {
     co_return endpoint::rpc_error(std::format("node {}: {}. With -force the volume is forgotten, and its data stays",
                                               node_for_people(core_.store.snapshot(), volume.node_id()),

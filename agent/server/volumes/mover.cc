@@ -1,8 +1,12 @@
 #include "agent/server/volumes/mover.h"
 
+#include <algorithm>
 #include <format>
 
-#include "agent/endpoint/router.h"
+#include "agent/schema/node.pb.h"
+#include "agent/server/volumes/archive_copy.h"
+#include "agent/server/volumes/mirror_pass.h"
+#include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
 #include "init/base/text.h"
 #include "init/io/backoff.h"
@@ -13,286 +17,307 @@ using endpoint::Outcome;
 
 namespace {
 
-constexpr auto kExport = endpoint::Method::kClientHostVolumeExport, kImport = endpoint::Method::kClientHostVolumeImport;
-constexpr uint64_t kMovePiece = Bytes::mib(1).count, kComparedPiece = Bytes::mib(64).count;
 constexpr int kMostMoveFaults = 3;
-constexpr Duration kUsersPeriod = std::chrono::milliseconds(200);
+constexpr Duration kMovePollPeriod = std::chrono::milliseconds(100), kMoveWatchPeriod = std::chrono::milliseconds(250);
+// Passes beside the running job are repeated until one sends this little, or no longer halves what is left.
+constexpr uint64_t kSmallPass = Bytes::mib(64).count;
 
-bool has_work_left(const schema::VolumeMove& move) {
-  return move.status() == kMoveRunning || !move.leftover_id().empty();
+std::vector<schema::VolumeMove> group_of_move(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
+  if (move.group_id().empty()) return {};
+  auto moves = volumes::rows_of<schema::VolumeMove>(snapshot, volumes::kMoveItems);
+  std::erase_if(moves, [&](const auto& other) { return other.group_id() != move.group_id(); });
+  return moves;
 }
 
-std::optional<schema::HostVolume> host_volume_row(Core& core, const std::string& id) {
-  return volumes::find_row<schema::HostVolume>(core.store.snapshot(), volumes::kHostVolumeItems, id);
+std::string why_abandoned(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
+  if (move.status() != volumes::kMoveRunning) return {};
+  if (move.superseded()) return "the volume has another move";
+  if (!move.named() && (!host_volume_row(snapshot, move.source_id()) || !host_volume_row(snapshot, move.target_id())))
+    return "one of its volumes was deleted";
+
+  // Once one volume of a group has moved, the others must follow.
+  const std::vector<schema::VolumeMove> group = group_of_move(snapshot, move);
+  if (std::ranges::contains(group, volumes::kMoveComplete, &schema::VolumeMove::status)) return {};
+  for (const schema::VolumeMove& other : group) {
+    if (other.status() == volumes::kMoveFailed)
+      return std::format("volume {}, which the same job uses, did not move", other.name());
+  }
+
+  const auto node = volumes::find_node(snapshot, move.source_node_id());
+  if (move.drain_time() == 0 || !node || node->draining()) return {};
+  return node->decode().last_drain().status() == "canceled" ? "the drain was cancelled" : "";
 }
 
-schema::ItemWrite put_move(const schema::VolumeMove& move) {
-  return VolumeContext::put(volumes::kMoveItems, move.source_id(), move, move.modify_index());
+// A step is given up when any of this changes.
+auto grounds_of_step(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
+  const auto status = [&](const std::string& id) {
+    return volumes::find_node(snapshot, id).transform(&state::NodeView::status);
+  };
+  return std::tuple(snapshot.restored_index(), status(move.source_node_id()), status(move.target_node_id()),
+                    why_abandoned(snapshot, move));
 }
 
-// The upkeep turns "unavailable" into "ready" where the node offers the volume.
-schema::ItemWrite put_in_state(schema::HostVolume volume, const char* state) {
-  volume.set_state(state);
-  return VolumeContext::put(volumes::kHostVolumeItems, volume.id(), volume, volume.modify_index());
+bool move_has_changed(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
+  const auto row = snapshot.item(volumes::kMoveItems, volumes::move_key(move));
+  return !row || row->modify_index() != move.modify_index();
 }
 
-schema::VolumeExportRequest reading_of(const schema::HostVolume& volume, const std::string& version = {}) {
-  schema::VolumeExportRequest request;
-  request.set_node_id(volume.node_id());
-  request.set_name(volume.name());
-  request.set_version(version);
-  request.set_unused(true);
-  return request;
-}
-
-io::Task<void> keep_outcome(io::Task<Outcome<>> task, Outcome<>& outcome) { outcome = co_await std::move(task); }
-
-// The two nodes work at the same time, because the volume's jobs are down meanwhile.
-io::Task<Outcome<>> side_by_side(io::Loop& loop, io::Task<Outcome<>> first, io::Task<Outcome<>> second) {
-  Outcome<> of_first, of_second;
-  io::Scope scope(loop);
-  scope.spawn(keep_outcome(std::move(first), of_first));
-  scope.spawn(keep_outcome(std::move(second), of_second));
-  co_await scope.join();
-  co_return of_first.ok() ? of_second : of_first;
+// The node knows who uses the path, and the servers know who is on the way there.
+std::set<std::string> users_of_source(const state::Snapshot& snapshot, const schema::VolumeMove& move,
+                                      const schema::MoveAnswer& of_node) {
+  std::set<std::string> ids(of_node.user_ids().begin(), of_node.user_ids().end());
+  if (const auto source = host_volume_row(snapshot, move.source_id())) {
+    for (const state::AllocView& alloc : host_volume_users(snapshot, *source)) ids.insert(alloc.id().text());
+  }
+  return ids;
 }
 
 }  // namespace
 
-bool is_passing(const Error& error) {
-  const Code code = error.code();
-  return code == Code::kUnavailable || code == Code::kUncertain || code == Code::kTimeout || code == Code::kCancelled ||
-         code == Code::kNotHere;
-}
-
-struct Mover::Attempt {
-  schema::VolumeMove move;
-  schema::HostVolume source, target;
-  std::stop_token stop;
-  schema::VolumeExportReply archive = {};  // of the source
-};
-
 void Mover::resume(io::Scope& duties, const std::stop_token& stop) {
   for (const auto& move : volumes::rows_of<schema::VolumeMove>(core_.store.snapshot(), volumes::kMoveItems)) {
-    if (has_work_left(move) && progress_.try_emplace(move.source_id()).second)
-      duties.spawn(drive(move.source_id(), stop));
+    const std::string& key = volumes::move_key(move);
+    if (volumes::has_work_left(move) && progress_.try_emplace(key).second) duties.spawn(drive(key, stop));
   }
 }
 
 void Mover::add_progress(schema::VolumeMove& move) const {
-  if (const auto found = progress_.find(move.source_id()); found != progress_.end()) move.MergeFrom(found->second);
+  const auto found = progress_.find(volumes::move_key(move));
+  if (found != progress_.end() && found->second.move_id == move.id()) move.MergeFrom(found->second.shown);
+
+  // Commands of earlier releases wait for this field. It is not stored, because their leaders would act on it.
+  if (move.status() == volumes::kMoveComplete && move.unsettled() && move.delete_source())
+    move.set_leftover_id(move.source_id());
 }
 
-Result<> Mover::report(const Attempt& attempt, const char* step, uint64_t done_bytes) {
-  const state::Snapshot snapshot = core_.store.snapshot();
-  const auto row = snapshot.item(volumes::kMoveItems, attempt.move.source_id());
-  if (!row || row->modify_index() != attempt.move.modify_index()) return {Code::kCancelled, "the move was cancelled"};
+io::Task<void> Mover::watch(const MoveLink& link, std::stop_source step, std::stop_token office) {
+  const std::stop_callback with_office(office, [&step] { step.request_stop(); });
+  const auto grounds = grounds_of_step(core_.store.snapshot(), link.move);
 
-  schema::VolumeMove& progress = progress_[attempt.move.source_id()];
-  progress.clear_waiting();
-  progress.set_step(step);
-  progress.set_done_bytes(done_bytes);
-  progress.set_total_bytes(attempt.archive.size());
-  return {};
-}
-
-Mover::Done Mover::call(endpoint::Method method, const endpoint::Message& request, endpoint::Message& reply,
-                        std::stop_token stop) {
-  Outcome<> done = co_await context_.call_node(method, request, reply, std::move(stop));
-  if (done.ok()) co_return done;
-  co_return done.error().wrap("node " +
-                              node_for_people(core_.store.snapshot(), endpoint::text_field(request, "node_id")));
-}
-
-io::Task<void> Mover::drive(std::string source_id, std::stop_token stop) {
-  io::Backoff backoff(core_.loop, core_.rng, {std::chrono::milliseconds(500), std::chrono::seconds(5)});
-  int faults = 0;
-  while (!stop.stop_requested()) {
-    const auto move = volumes::find_row<schema::VolumeMove>(core_.store.snapshot(), volumes::kMoveItems, source_id);
-    if (!move || !has_work_left(*move)) break;
-
-    const bool running = move->status() == kMoveRunning;
-    Done step = running ? try_once(*move, stop) : delete_leftover(*move, stop);
-    const Outcome<> done = co_await std::move(step);
-    if (done.ok()) continue;
-
-    const std::string why = to_utf8(done.error().message());
-    progress_[source_id].set_waiting(why);
-    if (!is_passing(done.error())) ++faults;
-    if (running && faults >= kMostMoveFaults) (void)co_await fail(*move, why);  // or after the next attempt
-    (void)co_await backoff.wait(stop);
-  }
-  progress_.erase(source_id);
-}
-
-Mover::Done Mover::try_once(schema::VolumeMove move, std::stop_token stop) {
-  const auto source = host_volume_row(core_, move.source_id()), target = host_volume_row(core_, move.target_id());
-  if (!source || !target) co_return co_await fail(move, "one of its volumes was deleted");
-  Attempt attempt{std::move(move), *source, *target, stop};
-
-  if (attempt.target.host_path().empty()) STEPPE_CO_TRY_VOID(co_await make_target(attempt));
-  STEPPE_CO_TRY_VOID(co_await stop_users(attempt));
-  STEPPE_CO_TRY_VOID(co_await call(kExport, reading_of(*source), attempt.archive, stop));
-
-  // An earlier attempt may have finished the copy.
-  const Outcome<> equal = co_await compare(attempt);
-  if (!equal.ok()) {
-    if (is_passing(equal.error())) co_return equal;
-    STEPPE_CO_TRY_VOID(co_await copy(attempt));
-    STEPPE_CO_TRY_VOID(co_await compare(attempt));
-  }
-  co_return co_await switch_over(attempt);
-}
-
-Mover::Done Mover::make_target(Attempt& attempt) {
-  STEPPE_CO_TRY_VOID(report(attempt, "creating the new volume"));
-  schema::HostVolumeRequest order;
-  order.set_node_id(attempt.target.node_id());
-  *order.mutable_volume() = attempt.target;
-  schema::HostVolumeReply made;
-  STEPPE_CO_TRY_VOID(co_await call(endpoint::Method::kClientHostVolumeCreate, order, made, attempt.stop));
-
-  attempt.target.set_host_path(made.volume().host_path());
-  attempt.target.set_capacity_bytes(made.volume().capacity_bytes());
-  STEPPE_CO_TRY(const uint64_t index, co_await context_.commit(put_in_state(attempt.target, volumes::kIncoming)));
-  attempt.target.set_modify_index(index);
-  co_return Outcome<>();
-}
-
-// As `alloc stop` does. Their replacements stay blocked until one of the two volumes is usable.
-Mover::Done Mover::stop_users(Attempt& attempt) {
-  while (true) {
+  while ((co_await io::sleep_for(core_.loop, kMoveWatchPeriod, step.get_token())).ok()) {
     const state::Snapshot snapshot = core_.store.snapshot();
-    const std::vector<state::AllocView> users = host_volume_users(snapshot, attempt.source);
-    if (users.empty()) co_return Outcome<>();
-    STEPPE_CO_TRY_VOID(report(attempt, "stopping the allocations that use it"));
-
-    schema::LogAllocDesiredTransition command;
-    command.set_unix_ns(core_.loop.wall().unix_ns);
-    for (const state::AllocView& alloc : users) {
-      if (alloc.migrate() || alloc.terminal()) continue;
-      (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
-      *command.add_evals() = new_eval(core_, alloc.ns(), alloc.job_id(), state::text(alloc.job().type()),
-                                      alloc.job().priority(), "alloc-stop");
-    }
-
-    if (!command.evals().empty())
-      STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kUsersPeriod, attempt.stop));
+    if (move_has_changed(snapshot, link.move) || grounds != grounds_of_step(snapshot, link.move)) step.request_stop();
   }
 }
 
-Mover::Done Mover::copy(Attempt& attempt) {
-  schema::VolumeExportRequest read = reading_of(attempt.source, attempt.archive.version());
-  read.set_length(kMovePiece);
-  schema::VolumeImportRequest write;
-  write.set_node_id(attempt.target.node_id());
-  write.set_name(attempt.target.name());
-  write.set_sha256(attempt.archive.version());
-  write.set_size(attempt.archive.size());
-  write.set_replace(true);
-  write.set_moving(true);
+io::Task<void> Mover::drive(std::string key, std::stop_token stop) {
+  io::Backoff backoff(core_.loop, core_.rng, {std::chrono::milliseconds(250), std::chrono::seconds(5)});
+  Progress& progress = progress_[key];
+  const auto report = [&progress](const char* step, uint64_t done_bytes, uint64_t total_bytes) {
+    progress.shown.clear_waiting();
+    progress.shown.set_step(step);
+    progress.shown.set_done_bytes(done_bytes);
+    progress.shown.set_total_bytes(total_bytes);
+  };
 
-  while (true) {
-    schema::VolumeImportReply written;
-    schema::VolumeExportReply next;
-    read.set_offset(write.offset() + write.data().size());
-    if (read.offset() >= write.size()) {
-      STEPPE_CO_TRY_VOID(co_await call(kImport, write, written, attempt.stop));
-    } else {
-      STEPPE_CO_TRY_VOID(co_await side_by_side(core_.loop, call(kImport, write, written, attempt.stop),
-                                               call(kExport, read, next, attempt.stop)));
+  while (!stop.stop_requested()) {
+    const auto move = move_row(core_.store.snapshot(), key);
+    if (!move || !volumes::has_work_left(*move)) break;
+    if (progress.target_id != move->target_id() || progress.move_id != move->id())
+      progress = {move->target_id(), move->id()};
+
+    std::stop_source step;
+    const MoveLink link{context_, *move, step.get_token(), report};
+    io::Scope watching(core_.loop);
+    watching.spawn(watch(link, step, stop));
+    const Outcome<> done = co_await take_step(link);
+
+    if (done.ok()) {
+      backoff.reset();
+      progress.shown.clear_waiting();
+    } else if (!step.stop_requested()) {
+      progress.shown.set_waiting(to_utf8(done.error().message()));
+      if (!is_passing(done.error())) ++progress.faults;
+      if (move->status() == volumes::kMoveRunning && progress.faults >= kMostMoveFaults)
+        (void)co_await fail(*move, progress.shown.waiting());  // The next attempt tries this again.
+      (void)co_await backoff.wait(link.stop);
     }
-    if (written.done()) co_return Outcome<>();
 
-    const bool whole = written.received() >= write.size();
-    STEPPE_CO_TRY_VOID(report(attempt, whole ? "unpacking" : "copying", written.received()));
-    if (write.offset() == 0 && write.data().empty() && written.received() > 0)
-      core_.log.info("a volume's move resumes", {{"volume", write.name()}, {"offset", written.received()}});
-
-    write.set_offset(written.received());
-    write.set_data(read.offset() == written.received() ? std::move(*next.mutable_data()) : std::string());
+    step.request_stop();
+    co_await watching.join();
   }
+  progress_.erase(key);
 }
 
-// Both nodes read their files again, so this covers contents, owners, links and attributes as they were written.
-Mover::Done Mover::compare(Attempt& attempt) {
-  const Error differs(
-      Code::kCorrupt,
-      "the copy differs from the source; the new node's file system may lack attributes or exact times");
-  schema::VolumeExportReply copied;
-  STEPPE_CO_TRY_VOID(co_await call(kExport, reading_of(attempt.target), copied, attempt.stop));
-  if (copied.size() != attempt.archive.size()) co_return differs;
+Mover::Done Mover::take_step(const MoveLink& link) {
+  using enum MoveLink::End;
+  using enum MoveStep::Kind;
+  const schema::VolumeMove& move = link.move;
+  schema::MoveAnswer source, target;
+  const Outcome<> heard = co_await link.side_by_side(link.inspect(kSource, source), link.inspect(kTarget, target));
+  if (link.stop.stop_requested() || move_has_changed(core_.store.snapshot(), move)) co_return Outcome<>();
 
-  std::array sides{reading_of(attempt.target, copied.version()), reading_of(attempt.source, attempt.archive.version())};
-  for (uint64_t offset = 0; offset < copied.size(); offset += kComparedPiece) {
-    STEPPE_CO_TRY_VOID(report(attempt, "verifying", offset));
+  std::set<std::string> users = users_of_source(core_.store.snapshot(), move, source);
+  const auto target_row = host_volume_row(core_.store.snapshot(), move.target_id());
+  const MoveFacts facts{.source = volumes::copy_state_named(source.state()),
+                        .target = volumes::copy_state_named(target.state()),
+                        .in_use = !users.empty(),
+                        .target_is_new = target_row && target_row->state() == volumes::kIncoming,
+                        .restored = was_restored(core_.store.snapshot(), move),
+                        .abandoned = why_abandoned(core_.store.snapshot(), move)};
 
-    for (schema::VolumeExportRequest& side : sides) {
-      side.set_digest(true);
-      side.set_offset(offset);
-      side.set_length(kComparedPiece);
-    }
-
-    schema::VolumeExportReply of_target, of_source;
-    STEPPE_CO_TRY_VOID(co_await side_by_side(core_.loop, call(kExport, sides[0], of_target, attempt.stop),
-                                             call(kExport, sides[1], of_source, attempt.stop)));
-    if (of_target.sha256() != of_source.sha256()) co_return differs;
+  const MoveStep step = next_move_step(move, facts);
+  switch (step.kind) {
+    case kCopy: co_return co_await copy(link);
+    case kFreeze: co_return co_await link.order(kSource, volumes::order::kFreeze, source);
+    case kStopUsers: co_return co_await stop_users(link, std::move(users));
+    case kHandOver: co_return co_await hand_over(link);
+    case kRetire: co_return co_await link.order(kSource, volumes::order::kRetire, source);
+    case kComplete: co_return co_await complete(move, facts.target);
+    case kFail: co_return co_await fail(move, step.why);
+    case kOpen: co_return co_await link.order(kTarget, volumes::order::kOpen, target);
+    case kThaw: co_return co_await link.order(kSource, volumes::order::kThaw, source);
+    case kDiscardSource: co_return co_await discard(link, kSource);
+    case kDiscardTarget: co_return co_await discard(link, kTarget);
+    case kSettle: co_return co_await settle(move, facts);
+    case kWait: break;
   }
+  co_return heard.ok() ? Outcome<>(Error(Code::kUnavailable, step.why)) : heard;
+}
+
+Mover::Done Mover::make_target(const MoveLink& link) {
+  auto target = host_volume_row(core_.store.snapshot(), link.move.target_id());
+  if (!target || !target->host_path().empty()) co_return Outcome<>();
+
+  schema::HostVolumeRequest order;
+  order.set_node_id(target->node_id());
+  *order.mutable_volume() = *target;
+  schema::HostVolumeReply made;
+  STEPPE_CO_TRY_VOID(co_await link.call(endpoint::Method::kClientHostVolumeCreate, order, made));
+
+  target->set_host_path(made.volume().host_path());
+  target->set_capacity_bytes(made.volume().capacity_bytes());
+  STEPPE_CO_TRY_VOID(co_await context_.commit(put_in_state(*target, volumes::kIncoming)));
   co_return Outcome<>();
 }
 
-Mover::Done Mover::switch_over(const Attempt& attempt) {
-  if (!host_volume_users(core_.store.snapshot(), attempt.source).empty())
-    co_return Error(Code::kUnavailable, "an allocation uses the volume again");
+Mover::Done Mover::copy(const MoveLink& link) {
+  link.report("checking its files", 0, 0);
+  STEPPE_CO_TRY_VOID(co_await make_target(link));
 
-  schema::VolumeMove move = attempt.move;
-  move.set_status(kMoveComplete);
-  move.set_end_time(core_.loop.wall().unix_ns);
-  if (move.delete_source()) move.set_leftover_id(move.source_id());
-
-  std::vector writes{put_move(move), put_in_state(attempt.source, volumes::kMoved),
-                     put_in_state(attempt.target, "unavailable")};
-  for (auto& claim : volumes::rows_of<schema::StickyClaim>(core_.store.snapshot(), volumes::kStickyClaimItems)) {
-    if (claim.volume_id() != move.source_id()) continue;
-    claim.set_volume_id(move.target_id());
-    writes.push_back(
-        VolumeContext::put(volumes::kStickyClaimItems, volumes::sticky_key(claim), claim, claim.modify_index()));
+  if (link.move.id().empty()) {
+    STEPPE_CO_TRY_VOID(co_await check_archivable(link));
+  } else {
+    schema::MoveAnswer answer;
+    STEPPE_CO_TRY_VOID(co_await link.order(MoveLink::End::kTarget, volumes::order::kReceive, answer));
+    for (uint64_t before = UINT64_MAX;;) {
+      MirrorPass pass(link);
+      STEPPE_CO_TRY_VOID(co_await pass.run(before == UINT64_MAX ? "copying while its jobs run" : "catching up"));
+      if (pass.sent_bytes() <= kSmallPass || pass.sent_bytes() > before / 2) break;
+      before = pass.sent_bytes();
+    }
   }
 
-  STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
+  STEPPE_CO_TRY_VOID(co_await wait_for_group(link, Stage::kCopied));
+  STEPPE_CO_TRY_VOID(co_await context_.commit(stopping_writes(core_.store.snapshot(), link.move)));
+  co_return Outcome<>();
+}
+
+// A job stops when all its volumes are copied, and none is handed over before all are verified.
+Mover::Done Mover::wait_for_group(const MoveLink& link, Stage stage) {
+  progress_[volumes::move_key(link.move)].stage = stage;
+  const auto lags = [&](const schema::VolumeMove& other) {
+    if (other.status() != volumes::kMoveRunning || (other.stopping() && stage == Stage::kCopied)) return false;
+    const auto found = progress_.find(volumes::move_key(other));
+    return found == progress_.end() || found->second.move_id != other.id() || found->second.stage < stage;
+  };
+
+  while (std::ranges::any_of(group_of_move(core_.store.snapshot(), link.move), lags)) {
+    link.report("waiting for the other volumes of its jobs", 0, 0);
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kMovePollPeriod, link.stop));
+  }
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  if (move_has_changed(snapshot, link.move) || was_restored(snapshot, link.move) ||
+      !why_abandoned(snapshot, link.move).empty())
+    co_return Error(Code::kCancelled, "the move has changed");
+  co_return Outcome<>();
+}
+
+// This works as `alloc stop` does. The row names the instances first, so that their replacements wait for the move.
+Mover::Done Mover::stop_users(const MoveLink& link, std::set<std::string> ids) {
+  link.report("stopping the allocations that use it", 0, 0);
+  schema::VolumeMove move = link.move;
+  schema::LogAllocDesiredTransition command;
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  for (const std::string& id : ids) {
+    const auto alloc = volumes::find_alloc(snapshot, id);
+    if (!alloc || alloc->node_id().text() != move.source_node_id() || alloc->migrate() || alloc->terminal()) continue;
+    if (alloc->ns() != move.space())
+      co_return Error(Code::kDenied,
+                      std::format("allocation {} of another namespace uses the volume's path", id.substr(0, 8)));
+
+    if (!std::ranges::contains(move.instances(), alloc->name())) move.add_instances(alloc->name());
+    (*command.mutable_transitions())[id].set_migrate(true);
+    *command.add_evals() = new_eval(core_, alloc->ns(), alloc->job_id(), state::text(alloc->job().type()),
+                                    alloc->job().priority(), "alloc-stop");
+  }
+
+  if (move.instances_size() != link.move.instances_size()) STEPPE_CO_TRY_VOID(co_await context_.commit(put_move(move)));
+  if (!command.evals().empty())
+    STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+  STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kMovePollPeriod, link.stop));
+  co_return Outcome<>();
+}
+
+Mover::Done Mover::hand_over(const MoveLink& link) {
+  if (link.move.id().empty()) {
+    STEPPE_CO_TRY_VOID(co_await copy_as_archive(link));
+    STEPPE_CO_TRY_VOID(co_await wait_for_group(link, Stage::kVerified));
+    if (!users_of_source(core_.store.snapshot(), link.move, {}).empty())
+      co_return Error(Code::kUnavailable, "an allocation uses the volume again");
+    co_return co_await complete(link.move, volumes::CopyState::kIncoming);
+  }
+
+  MirrorPass pass(link);
+  STEPPE_CO_TRY_VOID(co_await pass.run("sending what has changed, and verifying"));
+  core_.log.info("a volume's copy is verified", {{"volume", link.move.name()}, {"changed_bytes", pass.sent_bytes()}});
+
+  STEPPE_CO_TRY_VOID(co_await wait_for_group(link, Stage::kVerified));
+  schema::MoveAnswer answer;
+  co_return co_await link.order(MoveLink::End::kSource, volumes::order::kRetire, answer);
+}
+
+Mover::Done Mover::complete(const schema::VolumeMove& move, volumes::CopyState target) {
+  if (!move.named() && !copy_is_gone(target) && !host_volume_row(core_.store.snapshot(), move.target_id()))
+    co_return Error(Code::kUnavailable, "the new node has not reported its copy yet");
+
+  // The moves of a group change the same homes.
+  STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("complete a move", {}));
+  const auto written = co_await context_.commit(complete_writes(core_.store.snapshot(), move, core_.loop.wall()));
+  if (!written.ok()) co_return Error(Code::kUnavailable, written.error().message());
+
   core_.log.info("volume moved", {{"volume", move.name()}, {"node_id", move.target_node_id()}});
   co_return Outcome<>();
 }
 
 Mover::Done Mover::fail(schema::VolumeMove move, std::string why) {
-  move.set_status(kMoveFailed);
-  move.set_error(why);
-  move.set_end_time(core_.loop.wall().unix_ns);
-  move.set_leftover_id(move.target_id());
-
-  std::vector writes{put_move(move)};
-  if (const auto source = host_volume_row(core_, move.source_id()))
-    writes.push_back(put_in_state(*source, "unavailable"));
-  STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
+  STEPPE_CO_TRY_VOID(co_await context_.commit(fail_writes(core_.store.snapshot(), move, why, core_.loop.wall())));
   core_.log.warn("a volume stays on its node", {{"volume", move.name()}, {"why", why}});
   co_return Outcome<>();
 }
 
-Mover::Done Mover::delete_leftover(schema::VolumeMove move, std::stop_token stop) {
-  std::vector<schema::ItemWrite> writes;
-  if (const auto volume = host_volume_row(core_, move.leftover_id())) {
-    schema::HostVolumeRequest order;
-    order.set_node_id(volume->node_id());
-    *order.mutable_volume() = *volume;
-    schema::HostVolumeReply unused;
-    STEPPE_CO_TRY_VOID(co_await call(endpoint::Method::kClientHostVolumeDelete, order, unused, std::move(stop)));
-    writes.push_back(VolumeContext::erase(volumes::kHostVolumeItems, volume->id()));
-  }
+Mover::Done Mover::discard(const MoveLink& link, MoveLink::End end) {
+  schema::MoveAnswer answer;
+  if (!link.move.id().empty()) co_return co_await link.order(end, volumes::order::kDiscard, answer);
 
-  move.clear_leftover_id();
-  writes.push_back(put_move(move));
-  STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
+  const auto volume = host_volume_row(core_.store.snapshot(), link.move.leftover_id());
+  if (!volume) co_return Outcome<>();
+  schema::HostVolumeRequest order;
+  order.set_node_id(volume->node_id());
+  *order.mutable_volume() = *volume;
+
+  schema::HostVolumeReply unused;
+  STEPPE_CO_TRY_VOID(co_await link.call(endpoint::Method::kClientHostVolumeDelete, order, unused));
+  STEPPE_CO_TRY_VOID(co_await context_.commit(VolumeContext::erase(volumes::kHostVolumeItems, volume->id())));
+  co_return Outcome<>();
+}
+
+Mover::Done Mover::settle(const schema::VolumeMove& move, const MoveFacts& facts) {
+  STEPPE_CO_TRY_VOID(co_await context_.commit(settle_writes(core_.store.snapshot(), move, facts)));
+  STEPPE_CO_TRY_VOID(co_await context_.commit(erase_old_moves(core_.store.snapshot(), core_.loop.wall())));
   co_return Outcome<>();
 }
 

@@ -1,10 +1,14 @@
 #include "agent/server/volumes/transfer_endpoint.h"
 
+#include <climits>
 #include <format>
+#include <ranges>
 
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/led.h"
-#include "agent/server/volumes/volume_endpoint.h"
+#include "agent/server/volumes/move_writes.h"
+#include "agent/volumes/node_data.h"
+#include "init/base/text.h"
 
 namespace steppe::server {
 
@@ -16,7 +20,10 @@ using volumes::kMoveItems;
 
 namespace {
 
-constexpr Duration kMoveRowLifetime = std::chrono::hours(24);  // after its end, once its source is gone
+// The unfinished copy of a failed move can be exported, because it may be all that is left.
+bool is_being_filled(const state::Snapshot& snapshot, const schema::HostVolume& volume) {
+  return volume.state() == volumes::kIncoming && is_in_running_move(snapshot, volume.id());
+}
 
 // The same rules as for a job that mounts the volume.
 Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Call& call, VolumeAccess access,
@@ -34,8 +41,7 @@ Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Ca
 
   const auto volume = volumes::find_row<schema::HostVolume>(snapshot, kHostVolumeItems, offered->second.id());
   if (!volume || volume->namespace_() != call.space()) return endpoint::not_found("volume");
-  if (volume->state() == volumes::kIncoming ||
-      (access == VolumeAccess::kReadWrite && volumes::is_fenced(volume->state())))
+  if (access == VolumeAccess::kReadWrite ? volumes::is_fenced(volume->state()) : is_being_filled(snapshot, *volume))
     return bad_request(std::format("the volume is part of a move: its state is {}", volume->state()));
   return {};
 }
@@ -47,50 +53,24 @@ Outcome<> with_final_status(Outcome<> done) {
                            done.error().message());
 }
 
-Outcome<schema::HostVolume> volume_to_move(const state::Snapshot& snapshot, const endpoint::Call& call,
+// A request calls a named volume NODE:NAME. Moving one needs the same rights as removing it.
+Outcome<schema::VolumeMove> volume_to_move(const state::Snapshot& snapshot, const endpoint::Call& call,
                                            const std::string& id) {
-  const auto volume = volumes::find_row<schema::HostVolume>(snapshot, kHostVolumeItems, id);
+  if (const auto parts = split(id, ':'); parts.size() == 2) {
+    if (!call.identity().allows(endpoint::Capability::kSubmitJob, call.space()) ||
+        !call.identity().allows(endpoint::Capability::kNodeWrite, call.space()))
+      return endpoint::permission_denied();
+    if (parts[1].empty() || parts[1].starts_with('.') || parts[1].contains('/') || parts[1].contains('\0') ||
+        parts[1].size() > NAME_MAX)
+      return bad_request(std::format("\"{}\" is not the name of a volume", parts[1]));
+    return volumes::move_from(std::string(parts[0]), std::string(call.space()), std::string(parts[1]), "");
+  }
+
+  const auto volume = host_volume_row(snapshot, id);
   if (!volume || volume->namespace_() != call.space()) return endpoint::not_found("volume");
   if (!call.identity().allows_host_volume(VolumeAccess::kReadWrite, volume->name()))
     return endpoint::permission_denied();
-  return *volume;
-}
-
-// A registered volume becomes one that the built-in plugin makes.
-Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const schema::HostVolume& source,
-                                        const std::string& node_id) {
-  const auto node = volumes::find_node(snapshot, node_id);
-  if (!node) return endpoint::not_found("node");
-  if (node_id == source.node_id()) return bad_request("the volume is on that node already");
-  for (const auto& other : volumes::rows_of<schema::HostVolume>(snapshot, kHostVolumeItems)) {
-    if (other.node_id() == node_id && other.name() == source.name())
-      return bad_request(
-          std::format("node {} has a volume of this name: {}, which is {}", node->name(), other.id(), other.state()));
-  }
-
-  schema::HostVolume target = source;
-  target.set_node_id(node_id);
-  target.set_node_pool(std::string(node->pool()));
-  target.set_state(volumes::kIncoming);
-  target.clear_host_path();
-  target.clear_capacity_bytes();
-  if (source.plugin_id().empty()) {
-    target.set_plugin_id("mkdir");
-    target.clear_parameters();
-  }
-
-  STEPPE_TRY_VOID(check_node_takes(snapshot, target));
-  return target;
-}
-
-std::vector<schema::ItemWrite> erase_old_moves(const state::Snapshot& snapshot, WallTime now) {
-  std::vector<schema::ItemWrite> writes;
-  for (const auto& move : volumes::rows_of<schema::VolumeMove>(snapshot, kMoveItems)) {
-    const bool old = move.end_time() != 0 && now - WallTime{move.end_time()} > kMoveRowLifetime;
-    if (old && move.leftover_id().empty() && !snapshot.item(kHostVolumeItems, move.source_id()))
-      writes.push_back(VolumeContext::erase(kMoveItems, move.source_id()));
-  }
-  return writes;
+  return volumes::move_from(volume->node_id(), volume->namespace_(), volume->name(), id);
 }
 
 }  // namespace
@@ -128,70 +108,112 @@ TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImport
   schema::VolumeImportRequest order = request;
   order.clear_write();
   order.clear_moving();
+  order.clear_order();
   co_return with_final_status(
       co_await context_.call_node(endpoint::Method::kClientHostVolumeImport, order, reply, call.deadline().stop));
 }
 
 TransferEndpoint::Done TransferEndpoint::begin_move(const schema::VolumeMoveRequest& request, const Call& call,
                                                     schema::VolumeMoveReply& reply) {
-  STEPPE_CO_TRY(schema::HostVolume source, volume_to_move(core_.store.snapshot(), call, request.id()));
+  schema::VolumeMove& move = *reply.mutable_move();
+  STEPPE_CO_TRY(move, volume_to_move(core_.store.snapshot(), call, request.id()));
   if (request.delete_source() && !call.identity().allows(endpoint::Capability::kHostVolumeDelete, call.space()))
     co_return endpoint::permission_denied();
-  STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("host " + source.name(), call.deadline()));
+  STEPPE_CO_TRY(const auto turn, co_await context_.turns.take("host " + move.name(), call.deadline()));
 
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto earlier =
-      volumes::find_row<schema::VolumeMove>(snapshot, kMoveItems, source.id()).value_or(schema::VolumeMove());
-  schema::VolumeMove& move = *reply.mutable_move();
-  if (earlier.status() == kMoveRunning && earlier.target_node_id() == request.target_node_id() &&
+  const auto earlier = move_row(snapshot, move.source_id()).value_or(schema::VolumeMove());
+  if (earlier.status() == volumes::kMoveRunning && earlier.target_node_id() == request.target_node_id() &&
       earlier.delete_source() == request.delete_source()) {
     move = earlier;
     co_return Outcome<>();
   }
 
-  if (source.state() != "ready")
-    co_return bad_request(std::format("the volume is {}, and only a ready one can be moved", source.state()));
-  if (snapshot.item(kHostVolumeItems, earlier.target_id()) && !earlier.leftover_id().empty())
-    co_return bad_request(
-        std::format("an earlier move's copy is not deleted yet: `volume delete -type host -force {}` forgets it",
-                    earlier.target_id()));
-  STEPPE_CO_TRY(schema::HostVolume target, move_target(snapshot, source, request.target_node_id()));
-  target.set_id(Uuid::random(core_.rng).text());
-  target.set_modify_time(core_.loop.wall().unix_ns);
-  source.set_state(volumes::kMoving);
+  if (const auto source = host_volume_row(snapshot, move.source_id()); source && source->state() != "ready")
+    co_return bad_request(std::format("the volume is {}, and only a ready one can be moved", source->state()));
+  if (const auto node = volumes::find_node(snapshot, move.source_node_id());
+      node && volumes::has_spare_copy(node->decode(), move))
+    co_return bad_request("this copy of the volume is outdated or unfinished: move the one on the other node");
 
-  move.set_space(source.namespace_());
-  move.set_name(source.name());
-  move.set_source_id(source.id());
-  move.set_target_id(target.id());
-  move.set_target_node_id(target.node_id());
+  move.set_target_node_id(request.target_node_id());
   move.set_delete_source(request.delete_source());
-  move.set_status(kMoveRunning);
-
-  std::vector<schema::ItemWrite> writes = erase_old_moves(snapshot, core_.loop.wall());
-  writes.push_back(VolumeContext::put(kHostVolumeItems, source.id(), source, source.modify_index()));
-  writes.push_back(VolumeContext::put(kHostVolumeItems, target.id(), target, 0));
-  writes.push_back(VolumeContext::put(kMoveItems, source.id(), move, earlier.modify_index()));
+  STEPPE_CO_TRY(MoveWrites writes, begin_writes(snapshot, move, core_.rng, core_.loop.wall()));
   STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
   co_return Outcome<>();
 }
 
-// After a complete move, the old copy can be used again once the new one is deleted.
+// The old copy can be used again only when all newer ones are deleted.
+TransferEndpoint::Done TransferEndpoint::check_revertible(const schema::VolumeMove& move, std::stop_token stop) {
+  const std::vector<schema::VolumeMove> chain = chain_of_moves(core_.store.snapshot(), move);
+  for (const schema::VolumeMove& later : chain | std::views::reverse) {
+    bool exists = host_volume_row(core_.store.snapshot(), later.target_id()).has_value();
+    if (later.named()) {
+      const MoveLink link{context_, later, stop};
+      schema::MoveAnswer target;
+      STEPPE_CO_TRY_VOID(co_await link.inspect(MoveLink::End::kTarget, target));
+      exists = !copy_is_gone(volumes::copy_state_named(target.state()));
+    }
+
+    if (exists || move.delete_source()) {
+      co_return bad_request(std::format("the move is complete, and the data is now in volume {} on node {}",
+                                        later.named() ? later.name() : later.target_id(),
+                                        node_for_people(core_.store.snapshot(), later.target_node_id())));
+    }
+  }
+  co_return Outcome<>();
+}
+
 TransferEndpoint::Done TransferEndpoint::cancel_move(const schema::VolumeMoveRequest& request, const Call& call,
                                                      schema::VolumeMoveReply&) {
-  const state::Snapshot snapshot = core_.store.snapshot();
-  STEPPE_CO_TRY_VOID(volume_to_move(snapshot, call, request.id()));
-  const auto move = volumes::find_row<schema::VolumeMove>(snapshot, kMoveItems, request.id());
-  if (!move || move->status() == kMoveFailed) co_return bad_request("the volume is not being moved");
+  STEPPE_CO_TRY(const schema::VolumeMove volume, volume_to_move(core_.store.snapshot(), call, request.id()));
+  auto move = move_row(core_.store.snapshot(), volume.source_id());
+  if (!move || move->status() == volumes::kMoveFailed) co_return bad_request("the volume is not being moved");
 
-  if (move->status() == kMoveComplete && (move->delete_source() || snapshot.item(kHostVolumeItems, move->target_id())))
-    co_return bad_request(std::format("the move is complete, and the data is now in volume {}", move->target_id()));
+  move->set_given_up(true);
+  move->set_reverted(move->status() == volumes::kMoveComplete);
+  if (move->reverted()) STEPPE_CO_TRY_VOID(co_await check_revertible(*move, call.deadline().stop));
   co_return co_await mover_.fail(*move, "the move was cancelled");
+}
+
+Outcome<> TransferEndpoint::show_node_data(const std::string& node_id, const Call& call,
+                                           schema::VolumeMoveReply& reply) const {
+  if (!call.identity().allows(endpoint::Capability::kNodeRead, call.space())) return endpoint::permission_denied();
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto view = volumes::find_node(snapshot, node_id);
+  if (!view) return endpoint::not_found("node");
+
+  const schema::Node node = view->decode();
+  const volumes::NodeData data = volumes::node_data(snapshot, node);
+  for (const volumes::VolumeGroup& group : data.groups)
+    reply.set_volumes_left(reply.volumes_left() + group.volumes.size());
+  if (!node.attributes().contains(volumes::kRecordsMovesAttribute))
+    reply.add_left_behind("all named volumes, because the node's agent is too old to move them");
+  for (const auto& [space, what] : data.left_behind) {
+    if (call.allows(space)) reply.add_left_behind(what);
+  }
+
+  for (auto& move : volumes::rows_of<schema::VolumeMove>(snapshot, kMoveItems)) {
+    const bool failed = move.status() == volumes::kMoveFailed;
+    const int64_t since =
+        failed && node.has_drain_strategy() ? node.last_drain().updated_at() : node.last_drain().started_at();
+    if (move.source_node_id() != node_id || move.superseded() || !call.allows(move.space())) continue;
+    const int64_t time = move.drain_time() != 0 ? move.drain_time() : move.end_time();
+    if (time < since && move.status() != volumes::kMoveRunning) continue;
+
+    mover_.add_progress(move);
+    *reply.add_moves() = std::move(move);
+  }
+  return {};
 }
 
 TransferEndpoint::Done TransferEndpoint::get_move(const schema::VolumeReadRequest& request, const Call& call,
                                                   schema::VolumeMoveReply& reply) {
-  const auto move = volumes::find_row<schema::VolumeMove>(core_.store.snapshot(), kMoveItems, request.id());
+  if (request.id().empty()) co_return show_node_data(request.node_id(), call, reply);
+
+  const auto parts = split(request.id(), ':');
+  const auto move =
+      move_row(core_.store.snapshot(),
+               parts.size() == 2 ? volumes::named_volume_id(parts[0], call.space(), parts[1]) : request.id());
   if (move && move->space() == call.space()) {
     *reply.mutable_move() = *move;
     mover_.add_progress(*reply.mutable_move());

@@ -21,6 +21,10 @@ class TransferEndpoint {
   Done cancel_move(const schema::VolumeMoveRequest& request, const Call& call, schema::VolumeMoveReply& reply);
   Done get_move(const schema::VolumeReadRequest& request, const Call& call, schema::VolumeMoveReply& reply);
 
+  Done check_revertible(const schema::VolumeMove& move, std::stop_token stop);
+  endpoint::Outcome<> show_node_data(const std::string& node_id, const Call& call,
+                                     schema::VolumeMoveReply& reply) const;
+
   VolumeContext& context_;
   Core& core_;
   Mover& mover_;

@@ -10,8 +10,6 @@ using endpoint::Outcome;
 
 namespace {
 
-constexpr Duration kNodeCallLimit = std::chrono::seconds(150);  // a node gives its plugins two minutes
-
 Error no_controller(std::string_view plugin) {
   return {Code::kUnavailable, std::format("CSI plugin \"{}\" has no healthy controller", plugin)};
 }
@@ -82,12 +80,12 @@ Result<> VolumeContext::unseal(schema::CSIVolume& volume) {
 }
 
 io::Task<Outcome<>> VolumeContext::call_node(endpoint::Method method, const endpoint::Message& request,
-                                             endpoint::Message& reply, std::stop_token stop) {
+                                             endpoint::Message& reply, std::stop_token stop, Duration limit) {
   const Error unreached(Code::kUnavailable, "no server has a connection to the node");
   if (nodes == nullptr) co_return unreached;
   endpoint::CallContext context{.home = &core.loop,
                                 .peer = {.role = endpoint::CertificateRole::kServer},
-                                .deadline = io::Deadline::in(core.loop, kNodeCallLimit, std::move(stop))};
+                                .deadline = io::Deadline::in(core.loop, limit, std::move(stop))};
   const auto answer = co_await nodes->call(method, request, std::move(context));
   if (answer.ok()) {
     reply.CopyFrom(**answer);

@@ -13,6 +13,8 @@
 
 namespace steppe::server {
 
+inline constexpr Duration kNodeCallLimit = std::chrono::seconds(150);  // a node gives its plugins two minutes
+
 // What the leader's work on volumes has in common: writing rows, and calling nodes and the plugins on them. Loop thread.
 class VolumeContext {
  public:
@@ -38,7 +40,8 @@ class VolumeContext {
 
   // Calls a row "Client…". kUnavailable when the node was not reached, and so has done nothing.
   io::Task<endpoint::Outcome<>> call_node(endpoint::Method method, const endpoint::Message& request,
-                                          endpoint::Message& reply, std::stop_token stop);
+                                          endpoint::Message& reply, std::stop_token stop,
+                                          Duration limit = kNodeCallLimit);
   // What the plugin's controllers can do; kUnavailable without a healthy one.
   Result<schema::CSIControllerInfo> controller(std::string_view plugin) const;
   // Calls a method of CSI's Controller service on the first healthy controller that is reached.

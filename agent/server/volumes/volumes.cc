@@ -1,5 +1,7 @@
 #include "agent/server/volumes/volumes.h"
 
+#include "agent/server/volumes/adoption.h"
+#include "agent/server/volumes/drain_moves.h"
 #include "agent/server/volumes/transfer_endpoint.h"
 #include "agent/server/volumes/upkeep.h"
 #include "agent/server/volumes/volume_endpoint.h"
@@ -12,7 +14,8 @@ constexpr Duration kUpkeepRetry = std::chrono::seconds(1);
 constexpr size_t kMostUpkeepWrites = 512;  // in one log entry
 
 bool has_ever_had_volumes(const state::Snapshot& snapshot) {
-  return snapshot.item_index(volumes::kHostVolumeItems) != 0 || snapshot.item_index(volumes::kCsiPluginItems) != 0;
+  return snapshot.item_index(volumes::kHostVolumeItems) != 0 || snapshot.item_index(volumes::kMoveItems) != 0 ||
+         snapshot.item_index(volumes::kCsiPluginItems) != 0;
 }
 
 }  // namespace
@@ -26,6 +29,8 @@ struct Volumes::Parts {
   VolumeEndpoint endpoint;
   Mover mover{context};
   TransferEndpoint transfers{context, mover};
+  Adoption adoption{context};
+  DrainMoves drains{context};
   io::Scope duties;
   std::stop_source office;  // of this term
   io::Event changed;
@@ -52,6 +57,22 @@ void Volumes::lead() {
     parts_->changed.set();
   }
   parts_->duties.spawn(keep_up(parts_->office.get_token()));
+
+  note_all_nodes(snapshot);
+  parts_->duties.spawn(parts_->adoption.run(parts_->office.get_token()));
+  parts_->duties.spawn(parts_->drains.run(parts_->office.get_token()));
+}
+
+void Volumes::note_node(const state::NodeView& node) {
+  if (parts_->context.nodes != nullptr && node.status() == state::NodeStatus::kReady) parts_->adoption.note(node.id());
+  if (node.draining()) parts_->drains.note(node.id());
+}
+
+void Volumes::note_all_nodes(const state::Snapshot& snapshot) {
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    note_node(node);
+    return true;
+  });
 }
 
 io::Task<void> Volumes::stop() {
@@ -102,6 +123,8 @@ void Volumes::note_item(const state::Snapshot& before, const state::Snapshot& af
     if (old && old->modify_time() == volume.modify_time() && old->claims_size() <= volume.claims_size()) return;
     for (const auto& instance : volumes::instances_of(after, volume.plugin_id(), volumes::kNodePlugin))
       nodes.push_back(instance.node_id());
+  } else if (kind == volumes::kMoveItems && now) {
+    nodes.push_back(volumes::row_of<schema::VolumeMove>(*now).source_node_id());
   } else if (kind != volumes::kStickyClaimItems || now) {
     return;
   }
@@ -114,7 +137,14 @@ void Volumes::note_item(const state::Snapshot& before, const state::Snapshot& af
 }
 
 void Volumes::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
-  if (!core_.leader || !has_ever_had_volumes(after)) return;
+  if (!core_.leader) return;
+  if (outcome.log_type == schema::LOG_RESTORE) note_all_nodes(after);
+  for (const state::Change& change : outcome.changes) {
+    if (change.table != state::Table::kNodes) continue;
+    if (const auto node = after.node(NodeId(change.id))) note_node(*node);
+  }
+
+  if (!has_ever_had_volumes(after)) return;
   if (outcome.log_type == schema::LOG_RESTORE) {
     parts_->touched.everything = true;
     parts_->changed.set();

@@ -23,6 +23,8 @@ class Volumes {
 
  private:
   io::Task<void> keep_up(std::stop_token stop);
+  void note_node(const state::NodeView& node);
+  void note_all_nodes(const state::Snapshot& snapshot);
   void note_item(const state::Snapshot& before, const state::Snapshot& after, std::string_view key);
 
   struct Parts;

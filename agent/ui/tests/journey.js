@@ -1,6 +1,6 @@
 // A person's way through the UI, step by step. tests/integration/ui/ui.sh starts the agents.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { accessibilityFindings, agent, call, launch, openPage, person, rootToken, runJob, until } from "./browser.js";
 import { startProxy } from "./proxy.js";
 
@@ -264,6 +264,27 @@ const steps = {
     assert.equal(await row.count(), 1);
     await confirm("Delete", { Name: "scratch" });
     await row.waitFor({ state: "detached" });
+  },
+  async "a volume is exported, moved, and taken along when its node is replaced"() {
+    const copy = async (state) => (await call("GET", "/v1/volumes?type=host")).find((one) => one.State === state);
+    await confirm("Create", { "Name(?!space)": "photos" });
+    await until("the volume is ready", () => copy("ready"));
+    const first = await copy("ready");
+    await writeFile(`${(await call("GET", `/v1/volume/host/${first.ID}`)).HostPath}/cat`, "grüße");
+    const [download] = await Promise.all([page.waitForEvent("download"), confirm("Export")]);
+    assert.match(await readFile(await download.path(), "utf8"), /cat\0.*grüße\0/s);
+
+    await confirm("Move");
+    await until("the volume has moved", async () => (await copy("moved")) && copy("ready"));
+    await call("DELETE", `/v1/volume/host/${first.ID}`);
+    const { Name } = await call("GET", `/v1/node/${(await copy("ready")).NodeID}`);
+    await menu("Nodes");
+    await follow(Name);
+    await confirm("Replace");
+    await status("ineligible");
+    assert.equal((await copy("ready")).NodeID, first.NodeID);
+    await press("Make eligible");
+    await status("ready");
   },
   async "a lost connection is shown, and recovered from"() {
     await menu("Namespaces");

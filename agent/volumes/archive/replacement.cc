@@ -139,8 +139,11 @@ Result<> unpack_whole(const Beneath& into, client::ByteSource& archive) {
 }  // namespace
 
 Result<bool> has_volume_data(const Beneath& volume) {
-  STEPPE_TRY(const auto entries, volume.list("", kMostFiles));
-  return std::ranges::any_of(entries, is_volume_data, &kernel::DirectoryEntry::name);
+  constexpr size_t kMostOtherNames = 2;
+  const auto entries = volume.list("", kMostOtherNames + 1);
+  if (!entries.ok() && entries.error().code() == Code::kExhausted) return true;
+  if (!entries.ok()) return entries.error();
+  return std::ranges::any_of(*entries, is_volume_data, &kernel::DirectoryEntry::name);
 }
 
 Result<> stage_replacement(const Beneath& volume, client::ByteSource& archive) {

@@ -45,9 +45,9 @@ expect_text "an export notices the writer" 'changed while it was read' steppe vo
 size=$(du -sb "$(volume_path pg 2)" | cut -f1)
 "$bin/steppe" volume move pg client-3 >move.log 2>&1 &
 mover=$!
-arrived() { stat -c %s client3/host_volumes/.uploads/*/* 2>/dev/null || echo 0; }
+arrived() { du -sB1 client3/host_volumes 2>/dev/null | cut -f1 | grep . || echo 0; }
 past() { [ "$(arrived)" -gt $((size * $1 / 100)) ]; }
-unpacking() { compgen -G 'client3/host_volumes/*/.steppe-import/unpacking/base' >/dev/null; }
+stopped() { ! sql 'select 1' >/dev/null 2>&1; }
 # kill_when NAME CONDITION...
 kill_when() {
   until "${@:2}"; do
@@ -61,11 +61,10 @@ kill_when() {
 kill_when client2 past 25
 kill_when client3 past 50
 kill_when server1 past 75
-kill_when client3 unpacking
+kill_when client3 stopped
 
 expect "the command follows the move to its end" wait $mover
 [ "$failures" = 0 ] || { cat move.log; exit; }
-expect_text "it resumed each time" '^[4-9]' grep -c 'move resumes' server1.log
 until_text "the job runs on the other node" '^client-3$' running_on db
 until_text "with every row" "^500000.${before#*|}\$" digest
 last=$(tail -n 1 acknowledged)

@@ -10,6 +10,7 @@ import { Ago, Bar, Card, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs
 import { Conditions } from "../parts/conditions";
 import { ContainerImages } from "../parts/container_images";
 import { DrainActions } from "../parts/drain";
+import { NodeMoves } from "../parts/volume_transfer";
 import { gpusOf, NodeGpus } from "../parts/gpus";
 import { MachineDetails } from "../parts/machine";
 import { Table } from "../parts/table";
@@ -54,6 +55,7 @@ function DrainProgress({ node }: { node: Node }) {
   return (
     <Notice tone="busy">
       <strong>This node is draining.</strong>
+      <NodeMoves nodeId={node.ID} />
       {waits?.slice(0, 10).map((wait) => (
         <div key={wait.AllocID}>
           <a href={allocationLink(wait.AllocID)}>{wait.Name}</a>: {wait.Reason}

@@ -48,6 +48,16 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
       )}
       {still.length > 0 && (
         <Action
+          label="Replace"
+          allowed={allowed}
+          ask={`Replace ${named(still)}?`}
+          run={() => change(still, "drain", { DrainSpec: { Deadline: 0 }, Meta: { move_data: "true" } })}
+          done="The volumes are moving. The drain follows."
+          text="Named and dynamic volumes are copied to other nodes while their jobs run. Each job then stops briefly and starts there, and the rest is drained. Host paths and configured volumes are left behind."
+        />
+      )}
+      {still.length > 0 && (
+        <Action
           label="Drain"
           kind="danger"
           allowed={allowed}

@@ -10,6 +10,7 @@ import { allocationLink, nodeLink, useParameter } from "../router";
 import { Action, type Field, type Values } from "./action";
 import { Card, Empty, Loaded, Search, Status } from "./basics";
 import { type Column, Table } from "./table";
+import { ExportVolume, MoveVolume } from "./volume_transfer";
 
 interface Dynamic {
   ID: string;
@@ -130,6 +131,19 @@ function Removal({ row: { name, nodeId, dynamic, usage } }: { row: Row }) {
   );
 }
 
+function Actions({ row }: { row: Row }) {
+  const { name, nodeId, dynamic, usage } = row;
+  const named = !!usage?.Namespace;
+  const volume = { name, nodeId, space: dynamic?.Namespace ?? (usage?.Namespace || "default") };
+  return (
+    <div class="row">
+      {!named && <ExportVolume volume={volume} />}
+      {(named || dynamic) && <MoveVolume volume={volume} id={dynamic?.ID} />}
+      <Removal row={row} />
+    </div>
+  );
+}
+
 function Creation({ nodes }: { nodes: Node[] }) {
   const places = new Map(
     nodes.filter((node) => node.Status === "ready").map((node) => [`${node.Name} (${shortId(node.ID)})`, node.ID]),
@@ -170,7 +184,7 @@ const COLUMNS: Column<Row>[] = [
   { name: "Kind", cell: kindOf, sort: kindOf, wide: true },
   { name: "Size", cell: sizeOf, sort: (v) => v.usage?.UsedBytes ?? -1 },
   { name: "Used by", cell: usersOf, wide: true },
-  { name: "Actions", cell: (v) => <Removal row={v} /> },
+  { name: "Actions", cell: (v) => <Actions row={v} /> },
 ];
 
 export function NodeVolumes() {

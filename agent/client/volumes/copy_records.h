@@ -1,0 +1,43 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "agent/client/volumes/path_uses.h"
+#include "agent/volumes/moves.h"
+
+namespace steppe::client {
+
+// Keeps a record on disk for each volume of this node that a move has touched, and keeps tasks off by it. Loop thread of
+// the client.
+class CopyRecords {
+ public:
+  CopyRecords(NodeLink& node, const PathUses& uses) : node_(node), uses_(uses) {}
+
+  // It is called before any task starts.
+  io::Task<void> load();
+  void describe(schema::Node& node) const;
+
+  // The key is volumes::copy_attribute(). Callers change one key at a time.
+  const std::map<std::string, schema::CopyRecord>& all() const { return records_; }
+  io::Task<Result<>> store(schema::CopyRecord record);
+  io::Task<Result<>> forget(std::string key);
+
+  // Keeps tasks off a volume for as long as it lives, before there is a record.
+  using Reservation = std::shared_ptr<const schema::CopyRecord>;
+  Reservation reserve(const schema::CopyRecord& record);
+
+  std::vector<VolumeHold> holds() const;
+  // kExists if a move holds a volume in or above the directory.
+  Result<> check_not_held(const std::string& path) const;
+
+ private:
+  std::string directory() const { return node_.settings.records_dir + "_copies"; }
+
+  NodeLink& node_;
+  const PathUses& uses_;
+  std::map<std::string, schema::CopyRecord> records_;
+  std::vector<Reservation::weak_type> reserved_;
+};
+
+}  // namespace steppe::client

@@ -1,0 +1,229 @@
+#include "agent/client/volumes/move_orders.h"
+
+#include <format>
+
+#include "agent/client/volumes/copy_rules.h"
+#include "agent/client/volumes/mkdir_plugin.h"
+#include "agent/lib/copy/tree_walk.h"
+#include "agent/volumes/archive/attributes.h"
+#include "agent/volumes/archive/replacement.h"
+#include "agent/volumes/rows.h"
+
+namespace steppe::client {
+
+using volumes::CopyState;
+
+namespace {
+
+constexpr Duration kCopySweepPeriod = std::chrono::seconds(5), kPassLifetime = std::chrono::minutes(5);
+
+std::string parent_of_copy(const std::string& path) { return path.substr(0, path.rfind('/')); }
+
+// (blocks) If the parent of a recorded copy is missing too, its disk may only be away.
+Result<CopyState> look_at_copy(const std::string& path, bool recorded) {
+  if (recorded) STEPPE_TRY_VOID(kernel::Beneath::at(parent_of_copy(path)));
+  const Result<kernel::Beneath> volume = kernel::Beneath::at(path);
+  if (!volume.ok() && volume.error().code() == Code::kNotFound) return CopyState::kMissing;
+  if (!volume.ok()) return volume.error();
+
+  STEPPE_TRY(const bool has_data, volumes::has_volume_data(*volume));
+  return has_data ? CopyState::kLive : CopyState::kEmpty;
+}
+
+// (blocks)
+Result<> make_named_volume(const std::string& named_dir, const std::string& path) {
+  STEPPE_TRY(const kernel::Beneath all, open_on_disk(named_dir));
+  return all.make_directories(path.substr(named_dir.size() + 1), 0755);
+}
+
+// (blocks) It syncs, because a part of the files must not outlive their record.
+Result<> remove_named_volume(const std::string& path) {
+  STEPPE_TRY(const kernel::Beneath parent, kernel::Beneath::at(parent_of_copy(path)));
+  STEPPE_TRY_VOID(parent.remove_tree(path.substr(path.rfind('/') + 1)));
+  return volumes::sync_volume(parent);
+}
+
+}  // namespace
+
+Result<schema::MoveAnswer> MoveOrders::Pass::step(const schema::MoveOrder& order, const std::string& path,
+                                                  CopyState state) {
+  namespace verbs = volumes::order;
+  const auto writers = order.move().stopping() ? volumes::Writers::kStopped : volumes::Writers::kRunning;
+  const std::string& verb = order.verb();
+  schema::MoveAnswer answer;
+
+  if (verb == verbs::kBeginPass && state == CopyState::kIncoming) {
+    STEPPE_TRY(target, volumes::MirrorTarget::begin(path, writers, {order.disk_bytes()}, order.files()));
+  } else if (verb == verbs::kBeginPass) {
+    STEPPE_TRY(source, volumes::MirrorSource::begin(path, writers));
+    answer.set_content_bytes(source->listing().content_bytes);
+    answer.set_disk_bytes(source->listing().disk_bytes);
+    answer.set_files(source->listing().files.size());
+  } else if (verb == verbs::kDescribe && source) {
+    STEPPE_TRY(*answer.mutable_batch(), source->describe());
+  } else if (verb == verbs::kRead && source) {
+    STEPPE_TRY(*answer.mutable_batch(), source->read(order.batch()));
+  } else if (verb == verbs::kCompare && target) {
+    STEPPE_TRY(*answer.mutable_batch(), target->compare(order.batch()));
+  } else if (verb == verbs::kWrite && target) {
+    STEPPE_TRY_VOID(target->write(order.batch()));
+  } else {
+    return Error(Code::kUnavailable, "the copy has not begun");
+  }
+  return answer;
+}
+
+MoveOrders::Work& MoveOrders::work_on(const std::string& key) {
+  return work_.try_emplace(key, Work{io::HangGuard(node_.loop)}).first->second;
+}
+
+// The caller has the volume's turn. The record of a volume that is gone is dropped.
+io::Task<Result<MoveOrders::Copy>> MoveOrders::find(schema::VolumeMove move, io::Deadline deadline) {
+  const auto own_id = [this](const schema::VolumeMove& one) {
+    return one.source_node_id() == node_.client->context.node->id() ? one.source_id() : one.target_id();
+  };
+  Copy copy{volumes::copy_attribute(move)};
+  const auto& records = records_.all();
+
+  if (move.named()) {
+    const std::string below = move.space() + "/" + move.name();
+    if (!copy::is_plain_path(below) || std::ranges::count(below, '/') != 1)
+      co_return Error(Code::kInvalid, std::format("\"{}\" is not the name of a volume", move.name()));
+    copy.path = node_.settings.named_dir + "/" + below;
+  } else {
+    STEPPE_CO_TRY(copy.dynamic, host_volumes_.find(move.name()));
+    const std::string id = copy.dynamic ? copy.dynamic->id() : "";
+    if (records.contains(copy.key) && own_id(records.at(copy.key).move()) != id)
+      STEPPE_CO_TRY_VOID(co_await records_.forget(copy.key));
+    if (!copy.dynamic || own_id(move) != id) co_return copy;
+    copy.path = copy.dynamic->host_path();
+  }
+
+  const bool recorded = records.contains(copy.key);
+  STEPPE_CO_TRY(copy.state,
+                co_await work_on(copy.key).disk.run(std::bind_front(look_at_copy, copy.path, recorded), deadline));
+  if (copy.state == CopyState::kMissing && copy.dynamic)
+    co_return Error(Code::kUnavailable, std::format("volume {} is not available on the node", move.name()));
+
+  if (copy.state == CopyState::kMissing) STEPPE_CO_TRY_VOID(co_await records_.forget(copy.key));
+  else if (recorded) copy.state = state_for_move(records.at(copy.key), move.id());
+  co_return copy;
+}
+
+// Answers with all records, and with the dynamic volume that the order names.
+io::Task<Result<>> MoveOrders::list(const schema::MoveOrder& order, schema::MoveAnswer& answer, io::Deadline deadline) {
+  for (const auto& [key, record] : records_.all()) *answer.add_records() = record;
+  STEPPE_CO_TRY(std::optional<schema::HostVolume> volume, host_volumes_.find(order.move().name()));
+  if (!volume) co_return Result<>();
+
+  schema::VolumeMove asked = order.move();
+  asked.set_target_id(volume->id());
+  const auto record = records_.all().find(volumes::copy_attribute(asked));
+  if (record != records_.all().end()) asked.set_id(record->second.move().id());
+  STEPPE_CO_TRY(const Copy copy, co_await find(std::move(asked), std::move(deadline)));
+
+  // A move may have made the volume and ended before its first order.
+  const bool never_filled = copy.state == CopyState::kEmpty && volume->state() == volumes::kIncoming;
+  answer.set_state(volumes::name_of(never_filled ? CopyState::kIncoming : copy.state));
+  answer.set_volume(volume->SerializeAsString());
+  co_return Result<>();
+}
+
+io::Task<Result<>> MoveOrders::receive(const Copy& copy, schema::CopyRecord record, io::Deadline deadline) {
+  // Tasks are kept off before the last look, so that none can have written to what is recorded as incoming.
+  const CopyRecords::Reservation reserved = records_.reserve(record);
+  STEPPE_CO_TRY_VOID(uses_.check_unused(copy.path, PathUse::Reach::kInside));
+
+  io::HangGuard& disk = work_on(copy.key).disk;
+  if (!copy.dynamic)
+    STEPPE_CO_TRY_VOID(
+        co_await disk.run(std::bind_front(make_named_volume, node_.settings.named_dir, copy.path), deadline));
+  STEPPE_CO_TRY(const CopyState state, co_await disk.run(std::bind_front(look_at_copy, copy.path, false), deadline));
+  if (state != CopyState::kEmpty) co_return Error(Code::kExists, "it has a volume of this name with files in it");
+  co_return co_await records_.store(std::move(record));
+}
+
+io::Task<Result<>> MoveOrders::discard(const Copy& copy, io::Deadline deadline) {
+  // The users of an incoming copy are all waiting to start.
+  if (copy.state != CopyState::kIncoming) STEPPE_CO_TRY_VOID(uses_.check_unused(copy.path, PathUse::Reach::kInside));
+
+  if (copy.dynamic) STEPPE_CO_TRY_VOID(co_await host_volumes_.remove(*copy.dynamic, deadline));
+  else
+    STEPPE_CO_TRY_VOID(co_await work_on(copy.key).disk.run(std::bind_front(remove_named_volume, copy.path), deadline));
+  co_return co_await records_.forget(copy.key);
+}
+
+io::Task<Result<>> MoveOrders::change(const Copy& copy, const schema::VolumeMove& move, CopyState to,
+                                      io::Deadline deadline) {
+  work_on(copy.key).pass.reset();
+  if (to == CopyState::kLive) co_return co_await records_.forget(copy.key);
+  STEPPE_CO_TRY_VOID(transfers_.check_no_import(copy.path));
+  if (to == CopyState::kMissing) co_return co_await discard(copy, std::move(deadline));
+
+  schema::CopyRecord record;
+  record.set_state(volumes::name_of(to));
+  record.set_path(copy.path);
+  *record.mutable_move() = move;
+  if (to == CopyState::kIncoming) co_return co_await receive(copy, std::move(record), std::move(deadline));
+  co_return co_await records_.store(std::move(record));
+}
+
+io::Task<Result<schema::MoveAnswer>> MoveOrders::mirror(const Copy& copy, const schema::MoveOrder& order,
+                                                        io::Deadline deadline) {
+  Work& work = work_on(copy.key);
+  if (order.verb() == volumes::order::kBeginPass) {
+    STEPPE_CO_TRY_VOID(transfers_.check_no_import(copy.path));
+    if (copy.state == CopyState::kFrozen) {
+      const Result<> unused = uses_.check_unused(copy.path, PathUse::Reach::kInside);
+      if (!unused.ok()) co_return Error(Code::kUnavailable, unused.error().message());
+    }
+    work.pass = std::make_shared<Pass>(order.pass_id());
+  }
+  if (!work.pass || work.pass->id != order.pass_id()) co_return Error(Code::kUnavailable, "the copy was interrupted");
+
+  work.used = node_.loop.now();
+  co_return co_await work.disk.run(std::bind_front(&Pass::step, work.pass, order, copy.path, copy.state),
+                                   std::move(deadline));
+}
+
+io::Task<Result<>> MoveOrders::obey(const schema::MoveOrder& order, schema::MoveAnswer& answer, io::Deadline deadline) {
+  STEPPE_CO_TRY(const auto turn, co_await turns_.take(volumes::copy_attribute(order.move()), deadline));
+  ordered_.set();
+  if (order.verb() == volumes::order::kList) co_return co_await list(order, answer, deadline);
+
+  STEPPE_CO_TRY(const Copy copy, co_await find(order.move(), deadline));
+  STEPPE_CO_TRY(const CopyState after, state_after(copy.state, order));
+  if (!order.pass_id().empty()) {
+    STEPPE_CO_TRY(answer, co_await mirror(copy, order, deadline));
+    co_return Result<>();
+  }
+
+  answer.set_state(volumes::name_of(after));
+  if (copy.path.empty()) co_return Result<>();
+  co_await uses_.resolve_links({copy.path}, deadline.stop);
+  if (after != copy.state) STEPPE_CO_TRY_VOID(co_await change(copy, order.move(), after, deadline));
+
+  STEPPE_CO_TRY(const auto users, uses_.users_of(copy.path, PathUse::Reach::kInside));
+  answer.mutable_user_ids()->Add(users.begin(), users.end());
+  co_return Result<>();
+}
+
+io::Task<void> MoveOrders::run(std::stop_token stop) {
+  while ((co_await io::sleep_for(node_.loop, kCopySweepPeriod, stop)).ok()) {
+    ordered_.reset();
+    for (const auto& [key, record] : std::map(records_.all())) {
+      const io::Deadline deadline = io::Deadline::in(node_.loop, kCopySweepPeriod, stop);
+      const auto turn = co_await turns_.take(key, deadline);
+      if (turn.ok()) (void)co_await find(record.move(), deadline);  // The next round tries again.
+    }
+
+    bool passes = false;
+    for (auto& [key, work] : work_) {
+      if (node_.loop.now() - work.used > kPassLifetime) work.pass.reset();
+      passes = passes || work.pass;
+    }
+    if (!passes && records_.all().empty()) (void)co_await ordered_.wait({.stop = stop});
+  }
+}
+
+}  // namespace steppe::client

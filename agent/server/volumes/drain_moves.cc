@@ -1,0 +1,173 @@
+#include "agent/server/volumes/drain_moves.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/schema/node.pb.h"
+#include "agent/server/volumes/move_targets.h"
+#include "agent/server/volumes/move_writes.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr Duration kDrainMovePeriod = std::chrono::milliseconds(500);
+constexpr size_t kMostTargetsTried = 3, kMostRefusalsShown = 3;
+// Moves share the node's disk and link, and the job of each is down for its last pass.
+constexpr size_t kMostGroupsMoving = 2;
+
+// Plans the next attempt for one group of volumes.
+struct GroupPlan {
+  const state::Snapshot& snapshot;
+  const volumes::VolumeGroup& group;
+  int64_t drain_time = 0;
+  Rng& rng;
+  WallTime now;
+  std::set<std::string> tried = {};
+
+  std::optional<schema::VolumeMove> failed_move(const schema::VolumeMove& volume) const {
+    auto move = move_row(snapshot, volume.source_id());
+    return move && move->status() == volumes::kMoveFailed && move->drain_time() == drain_time ? move : std::nullopt;
+  }
+
+  endpoint::Outcome<MoveWrites> begin_on(const MoveTarget& target) const {
+    const std::string refusal =
+        target.refusal.empty() ? target_refusal(snapshot, group, target.node_id) : target.refusal;
+    if (!refusal.empty()) return endpoint::bad_request(refusal);
+
+    MoveWrites all;
+    const std::string group_id = Uuid::random(rng).text();
+    for (schema::VolumeMove move : group.volumes) {
+      move.set_target_node_id(target.node_id);
+      if (const auto failed = failed_move(move)) *move.mutable_instances() = failed->instances();
+      move.set_group_id(group_id);
+      move.set_drain_time(drain_time);
+      move.mutable_tried_node_ids()->Add(tried.begin(), tried.end());
+      STEPPE_TRY(MoveWrites writes, begin_writes(snapshot, move, rng, now));
+      std::ranges::move(writes, std::back_inserter(all));
+    }
+    return all;
+  }
+
+  // A volume whose move has failed keeps that error.
+  MoveWrites give_up(const std::string& why) const {
+    MoveWrites all;
+    for (schema::VolumeMove move : group.volumes) {
+      if (auto failed = failed_move(move)) {
+        if (failed->given_up()) continue;
+        failed->set_given_up(true);
+        all.push_back(put_move(*failed));
+        continue;
+      }
+
+      move.set_status(volumes::kMoveFailed);
+      move.set_error(why);
+      move.set_end_time(now.unix_ns);
+      move.set_drain_time(drain_time);
+      move.set_given_up(true);
+      std::ranges::move(put_latest_move(snapshot, std::move(move)), std::back_inserter(all));
+    }
+    return all;
+  }
+
+  MoveWrites writes() {
+    for (const schema::VolumeMove& volume : group.volumes) {
+      const auto failed = failed_move(volume);
+      if (!failed) continue;
+      if (failed->given_up()) return give_up(failed->error());
+      tried.insert(failed->tried_node_ids().begin(), failed->tried_node_ids().end());
+      tried.insert(failed->target_node_id());
+    }
+
+    std::vector<std::string> refusals;
+    for (const MoveTarget& target : move_targets(snapshot, group)) {
+      if (tried.size() >= kMostTargetsTried || tried.contains(target.node_id)) continue;
+      auto begun = begin_on(target);
+      if (begun.ok()) return *std::move(begun);
+      if (refusals.size() < kMostRefusalsShown)
+        refusals.push_back(std::format("{}: {}", node_for_people(snapshot, target.node_id), begun.error().message()));
+    }
+    return give_up(refusals.empty() ? "no other node is ready and eligible"
+                                    : "no node can take it: " + join(refusals, "; "));
+  }
+};
+
+// The end of a failed move is awaited too, unless its target is lost.
+bool group_is_moving(const state::Snapshot& snapshot, const volumes::VolumeGroup& group) {
+  return std::ranges::any_of(group.volumes, [&](const schema::VolumeMove& volume) {
+    const auto move = move_row(snapshot, volume.source_id());
+    if (!move || !volumes::has_work_left(*move)) return false;
+
+    const auto target = volumes::find_node(snapshot, move->target_node_id());
+    return move->status() != volumes::kMoveFailed || (target && target->status() == state::NodeStatus::kReady);
+  });
+}
+
+MoveWrites next_drain_writes(const state::Snapshot& snapshot, const schema::Node& node, Rng& rng, WallTime now) {
+  std::vector<volumes::VolumeGroup> groups = volumes::node_data(snapshot, node).groups;
+  if (std::erase_if(groups, std::bind_front(group_is_moving, std::cref(snapshot))) >= kMostGroupsMoving) return {};
+
+  for (const volumes::VolumeGroup& group : groups) {
+    MoveWrites writes = GroupPlan{snapshot, group, node.last_drain().updated_at(), rng, now}.writes();
+    if (!writes.empty()) return writes;
+  }
+  return {};
+}
+
+// A draining node starts nothing, so a job that was stopped for a move in vain stays down until the drain ends.
+bool drain_strands_job(const state::Snapshot& snapshot, const schema::Node& node) {
+  bool stopped = false;
+  for (const auto& move : volumes::rows_of<schema::VolumeMove>(snapshot, volumes::kMoveItems)) {
+    if (move.source_node_id() != node.id() || move.superseded()) continue;
+    if (move.status() == volumes::kMoveRunning && move.stopping()) return false;
+
+    const bool in_vain = move.status() == volumes::kMoveFailed && move.given_up() && !move.instances().empty();
+    stopped = stopped || (in_vain && move.drain_time() == node.last_drain().updated_at());
+  }
+  return stopped;
+}
+
+}  // namespace
+
+void DrainMoves::note(const NodeId& id) {
+  draining_.insert(id);
+  noted_.set();
+}
+
+io::Task<void> DrainMoves::cancel_drain(std::string node_id, std::stop_token stop) {
+  schema::NodeUpdateDrainRequest request;
+  request.set_node_id(node_id);
+  request.set_mark_eligible(true);
+  (*request.mutable_meta())[volumes::kMoveDataMeta] = volumes::kMoveFailed;
+
+  schema::NodeDrainReply reply;
+  const auto done = co_await context_.call_node(endpoint::Method::kNodeUpdateDrain, request, reply, std::move(stop));
+  if (done.ok()) core_.log.warn("a drain is cancelled, because its data did not move", {{"node_id", node_id}});
+  else core_.log.warn("a drain that keeps a job down is not cancelled yet", {{"error", done.error().message()}});
+}
+
+io::Task<void> DrainMoves::look_at(NodeId id, std::stop_token stop) {
+  const auto node = core_.store.snapshot().node(id).transform(&state::NodeView::decode);
+  if (!node || !volumes::drains_with_data(*node)) {
+    draining_.erase(id);
+    co_return;
+  }
+
+  if (drain_strands_job(core_.store.snapshot(), *node)) co_return co_await cancel_drain(node->id(), std::move(stop));
+
+  const auto written =
+      co_await context_.commit(next_drain_writes(core_.store.snapshot(), *node, core_.rng, core_.loop.wall()));
+  if (!written.ok()) core_.log.debug("a drain's move has not begun yet", {{"error", written.error().message()}});
+}
+
+io::Task<void> DrainMoves::run(std::stop_token stop) {
+  while (!stop.stop_requested()) {
+    if (draining_.empty()) noted_.reset();
+    (void)co_await noted_.wait({.stop = stop});
+    if (!(co_await io::sleep_for(core_.loop, kDrainMovePeriod, stop)).ok()) co_return;
+
+    for (const NodeId& id : std::set(draining_)) co_await look_at(id, stop);
+  }
+}
+
+}  // namespace steppe::server

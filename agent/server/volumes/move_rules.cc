@@ -1,0 +1,96 @@
+#include "agent/server/volumes/move_rules.h"
+
+namespace steppe::server {
+
+using volumes::CopyState;
+
+namespace {
+
+constexpr const char *kOldNodeAway = "the old node does not answer", *kNewNodeAway = "the new node does not answer";
+
+bool copy_is_away(CopyState state) { return state == CopyState::kSilent || state == CopyState::kDown; }
+
+// A deleted source has lost its record. A dynamic target can only have its files from this move.
+bool was_handed_over(const schema::VolumeMove& move, const MoveFacts& facts) {
+  using enum CopyState;
+  if (move.reverted()) return false;
+  if (facts.source == kMoved) return true;
+
+  const bool used_since = facts.target == kLive || facts.target == kBusy || facts.target == kOutdated;
+  return copy_is_gone(facts.source) && (facts.target == kArrived || (used_since && !move.named()));
+}
+
+std::string why_move_fails(const MoveFacts& facts) {
+  using enum CopyState;
+  if (facts.restored) return "a snapshot was restored during the move";
+  if (!facts.abandoned.empty()) return facts.abandoned;
+  if (facts.source == kPurged) return "the old node was removed";
+  if (facts.source == kMissing)
+    return "the node has no dynamic or named volume of this name. Export and import one from its configuration";
+  if (facts.source == kOutdated) return "the volume has been moved away already";
+  if (facts.target == kPurged) return "the new node was removed";
+  if (facts.target == kDown) return "the new node is down";
+  if (facts.target == kLive || facts.target == kArrived || facts.target == kOutdated)
+    return "the new node has a volume of this name: delete that one first";
+  return {};
+}
+
+MoveStep step_of_running(const schema::VolumeMove& move, const MoveFacts& facts) {
+  using enum MoveStep::Kind;
+  if (std::string why = why_move_fails(facts); !why.empty()) return {kFail, std::move(why)};
+  if (copy_is_away(facts.source)) return {kWait, kOldNodeAway};
+  if (copy_is_away(facts.target)) return {kWait, kNewNodeAway};
+  if (facts.source == CopyState::kBusy || facts.target == CopyState::kBusy)
+    return {kWait, "another move of a volume of this name has not ended"};
+
+  if (!move.stopping()) return {kCopy};
+  if (facts.target != CopyState::kIncoming) return {kFail, "the new copy was deleted"};
+  if (facts.source != CopyState::kFrozen && !move.id().empty()) return {kFreeze};
+  return {facts.in_use ? kStopUsers : kHandOver};
+}
+
+MoveStep step_of_complete(const schema::VolumeMove& move, const MoveFacts& facts) {
+  using enum MoveStep::Kind;
+  if (facts.source == CopyState::kFrozen) return {kRetire};  // A leader of an earlier release has completed it.
+  if (facts.target == CopyState::kIncoming) return {kOpen};
+  if (facts.source == CopyState::kMoved && facts.in_use) return {kStopUsers};
+  if (copy_is_away(facts.target)) return {kWait, kNewNodeAway};
+  if (!move.delete_source()) return {kSettle};
+
+  if (copy_is_away(facts.source)) return {kWait, kOldNodeAway};
+  return {facts.source == CopyState::kMoved && facts.target == CopyState::kArrived ? kDiscardSource : kSettle};
+}
+
+// The target stays until the source has answered, because the source may have retired.
+MoveStep step_of_failed(const MoveFacts& facts) {
+  using enum MoveStep::Kind;
+  if (facts.source == CopyState::kFrozen || facts.source == CopyState::kMoved) return {kThaw};
+  if (copy_is_away(facts.source)) return {kWait, kOldNodeAway};
+  if (copy_is_away(facts.target)) return {kWait, kNewNodeAway};
+
+  if (facts.target == CopyState::kEmpty && facts.target_is_new) return {kDiscardTarget};
+  if (facts.target != CopyState::kIncoming) return {kSettle};
+  if (copy_is_gone(facts.source)) return {kWait, "the old copy is gone, so the unfinished one is kept"};
+  return {kDiscardTarget};
+}
+
+MoveStep step_of_unrecorded_end(const schema::VolumeMove& move, const MoveFacts& facts) {
+  using enum MoveStep::Kind;
+  const bool of_source = move.leftover_id() == move.source_id();
+  if (facts.restored || copy_is_gone(facts.source) || copy_is_gone(facts.target)) return {kSettle};
+  return {of_source ? kDiscardSource : kDiscardTarget};
+}
+
+}  // namespace
+
+bool copy_is_gone(CopyState state) { return state == CopyState::kMissing || state == CopyState::kPurged; }
+
+MoveStep next_move_step(const schema::VolumeMove& move, const MoveFacts& facts) {
+  const bool complete = move.status() == volumes::kMoveComplete;
+  if (!complete && was_handed_over(move, facts)) return {MoveStep::Kind::kComplete};
+  if (move.status() == volumes::kMoveRunning) return step_of_running(move, facts);
+  if (move.id().empty()) return step_of_unrecorded_end(move, facts);
+  return complete ? step_of_complete(move, facts) : step_of_failed(facts);
+}
+
+}  // namespace steppe::server

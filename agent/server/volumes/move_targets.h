@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/volumes/node_data.h"
+
+namespace steppe::server {
+
+struct MoveTarget {
+  std::string node_id;
+  std::string refusal = {};  // It says why the group's jobs could not run there.
+  int64_t spare_memory_mb = 0;
+};
+
+// Judges the eligible nodes by the CPU and memory that the instances need. The one with most to spare is first. Pure.
+std::vector<MoveTarget> move_targets(const state::Snapshot& snapshot, const volumes::VolumeGroup& group);
+// Says why one of those is no home for the group: a constraint, a driver, a static port or its own data. Else empty.
+std::string target_refusal(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
+                           const std::string& node_id);
+
+}  // namespace steppe::server

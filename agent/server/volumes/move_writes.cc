@@ -1,0 +1,259 @@
+#include "agent/server/volumes/move_writes.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/schema/node.pb.h"
+#include "agent/server/volumes/volume_endpoint.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/node_data.h"
+
+namespace steppe::server {
+
+using endpoint::bad_request;
+using endpoint::Outcome;
+using state::Snapshot;
+using volumes::kHostVolumeItems;
+using volumes::kMoveItems;
+
+namespace {
+
+constexpr Duration kMoveRowLifetime = std::chrono::hours(24);  // It counts from the end, once the source is gone.
+// The upkeep turns this state into "ready" where the node offers the volume.
+constexpr const char* kUsableAgain = "unavailable";
+
+// A registered volume becomes one that the built-in plugin makes.
+Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const schema::HostVolume& source,
+                                        const std::string& node_id) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  for (const auto& other : volumes::rows_of<schema::HostVolume>(snapshot, kHostVolumeItems)) {
+    if (other.node_id() == node_id && other.name() == source.name())
+      return bad_request(
+          std::format("node {} has a volume of this name: {}, which is {}", node->name(), other.id(), other.state()));
+  }
+
+  schema::HostVolume target = source;
+  target.set_node_id(node_id);
+  target.set_node_pool(std::string(node->pool()));
+  target.set_state(volumes::kIncoming);
+  target.clear_host_path();
+  target.clear_capacity_bytes();
+  if (source.plugin_id().empty()) {
+    target.set_plugin_id("mkdir");
+    target.clear_parameters();
+  }
+
+  STEPPE_TRY_VOID(check_node_takes(snapshot, target));
+  return target;
+}
+
+// The new copy is deleted by now, so its home may not list the volume any more.
+void bring_homes_back(const Snapshot& snapshot, const schema::VolumeMove& move, MoveWrites& writes) {
+  for (schema::Home& home : volumes::homes_on(snapshot, move.source_node_id())) {
+    for (schema::HomeData& data : *volumes::copy_on(home, move.source_node_id())->mutable_data()) {
+      if (!volumes::is_moved_data(move, home, data) || data.moved_to().empty()) continue;
+
+      data.clear_moved_to();
+      volumes::make_newest(home, move.source_node_id(), snapshot.index());
+      std::ranges::move(volumes::home_writes(snapshot, home), std::back_inserter(writes));
+      break;
+    }
+  }
+}
+
+}  // namespace
+
+std::optional<schema::HostVolume> host_volume_row(const Snapshot& snapshot, const std::string& id) {
+  return id.empty() ? std::nullopt : volumes::find_row<schema::HostVolume>(snapshot, kHostVolumeItems, id);
+}
+
+std::optional<schema::VolumeMove> move_row(const Snapshot& snapshot, const std::string& key) {
+  auto move = key.empty() ? std::nullopt : volumes::find_row<schema::VolumeMove>(snapshot, kMoveItems, key);
+  if (!move || !move->source_node_id().empty()) return move;
+
+  // Earlier releases did not store the source's node.
+  if (const auto source = host_volume_row(snapshot, move->source_id())) move->set_source_node_id(source->node_id());
+  return move;
+}
+
+bool is_in_running_move(const Snapshot& snapshot, const std::string& volume_id) {
+  return std::ranges::any_of(volumes::rows_of<schema::VolumeMove>(snapshot, kMoveItems), [&](const auto& move) {
+    return move.status() == volumes::kMoveRunning && (move.source_id() == volume_id || move.target_id() == volume_id);
+  });
+}
+
+bool was_restored(const Snapshot& snapshot, const schema::VolumeMove& move) {
+  return move.modify_index() <= snapshot.restored_index();
+}
+
+bool node_has_attribute(const Snapshot& snapshot, const std::string& node_id, const std::string& name) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  return node && node->decode().attributes().contains(name);
+}
+
+schema::ItemWrite put_move(const schema::VolumeMove& move) {
+  return VolumeContext::put(kMoveItems, volumes::move_key(move), move, move.modify_index());
+}
+
+schema::ItemWrite put_in_state(schema::HostVolume volume, const char* state) {
+  volume.set_state(state);
+  return VolumeContext::put(kHostVolumeItems, volume.id(), volume, volume.modify_index());
+}
+
+MoveWrites put_latest_move(const Snapshot& snapshot, schema::VolumeMove move) {
+  schema::VolumeMove earlier = move_row(snapshot, move.source_id()).value_or(schema::VolumeMove());
+  move.set_modify_index(earlier.modify_index());
+  if (!volumes::has_work_left(earlier) || earlier.id().empty()) return {put_move(move)};
+
+  earlier.set_superseded(true);
+  earlier.clear_modify_index();
+  return {put_move(move), put_move(earlier)};
+}
+
+Outcome<MoveWrites> begin_writes(const Snapshot& snapshot, schema::VolumeMove& move, Rng& rng, WallTime now) {
+  if (!volumes::find_node(snapshot, move.source_node_id()) || !volumes::find_node(snapshot, move.target_node_id()))
+    return endpoint::not_found("node");
+  if (move.target_node_id() == move.source_node_id()) return bad_request("the volume is on that node already");
+
+  const auto earlier = move_row(snapshot, move.source_id()).value_or(schema::VolumeMove());
+  if (earlier.status() == volumes::kMoveRunning)
+    return bad_request(
+        std::format("the volume is being moved to node {}", node_for_people(snapshot, earlier.target_node_id())));
+  if (host_volume_row(snapshot, earlier.leftover_id()))
+    return bad_request(
+        std::format("an earlier move's copy is not deleted yet: `volume delete -type host -force {}` forgets it",
+                    earlier.leftover_id()));
+
+  const bool recorded = node_has_attribute(snapshot, move.source_node_id(), volumes::kRecordsMovesAttribute) &&
+                        node_has_attribute(snapshot, move.target_node_id(), volumes::kRecordsMovesAttribute);
+  if (recorded) move.set_id(Uuid::random(rng).text());
+  move.set_status(volumes::kMoveRunning);
+
+  if (move.named()) {
+    if (!recorded) return bad_request("a named volume can move once the agents of both nodes are upgraded");
+    move.set_target_id(volumes::named_volume_id(move.target_node_id(), move.space(), move.name()));
+    return put_latest_move(snapshot, move);
+  }
+
+  const auto source = host_volume_row(snapshot, move.source_id());
+  if (!source) return endpoint::not_found("volume");
+  STEPPE_TRY(schema::HostVolume target, move_target(snapshot, *source, move.target_node_id()));
+  target.set_id(Uuid::random(rng).text());
+  target.set_modify_time(now.unix_ns);
+  move.set_target_id(target.id());
+
+  MoveWrites writes = put_latest_move(snapshot, move);
+  writes.push_back(VolumeContext::put(kHostVolumeItems, target.id(), target, 0));
+  return writes;
+}
+
+// An instance that is down at this moment must wait for the move too.
+MoveWrites stopping_writes(const Snapshot& snapshot, schema::VolumeMove move) {
+  move.set_stopping(true);
+  for (const schema::Home& home : volumes::homes_on(snapshot, move.source_node_id())) {
+    const auto is_it = [&](const schema::HomeData& data) { return volumes::is_moved_data(move, home, data); };
+    if (std::ranges::contains(move.instances(), home.name())) continue;
+    const schema::HomeCopy& newest = home.copies(0);
+    if (!home.job_id().empty() && newest.node_id() == move.source_node_id() &&
+        std::ranges::any_of(newest.data(), is_it))
+      move.add_instances(home.name());
+  }
+
+  MoveWrites writes{put_move(move)};
+  if (const auto source = host_volume_row(snapshot, move.source_id()))
+    writes.push_back(put_in_state(*source, volumes::kMoving));
+  return writes;
+}
+
+std::vector<schema::VolumeMove> chain_of_moves(const Snapshot& snapshot, const schema::VolumeMove& first) {
+  std::vector chain{first};
+  while (const auto next = move_row(snapshot, chain.back().target_id())) {
+    // A named volume keeps its id when it returns to a node.
+    if (next->status() != volumes::kMoveComplete ||
+        std::ranges::contains(chain, next->target_id(), &schema::VolumeMove::source_id))
+      break;
+    chain.push_back(*next);
+  }
+  return chain;
+}
+
+MoveWrites complete_writes(const Snapshot& snapshot, schema::VolumeMove move, WallTime now) {
+  move.set_status(volumes::kMoveComplete);
+  move.clear_error();
+  move.set_end_time(now.unix_ns);
+  move.set_unsettled(!move.id().empty());
+  move.set_leftover_id(move.id().empty() && move.delete_source() ? move.source_id() : "");
+
+  const volumes::MovedVolume moved[] = {
+      {move.space(), move.named() ? model::kNamedVolume : model::kHostVolume, move.name()}};
+  MoveWrites writes = volumes::rehome(snapshot, moved, move.source_node_id(), move.target_node_id());
+  writes.push_back(put_move(move));
+
+  const auto source = host_volume_row(snapshot, move.source_id()), target = host_volume_row(snapshot, move.target_id());
+  if (source) writes.push_back(put_in_state(*source, volumes::kMoved));
+  if (target && target->state() == volumes::kIncoming) writes.push_back(put_in_state(*target, kUsableAgain));
+
+  // After a restore, a later move may have been found first.
+  for (auto& claim : volumes::rows_of<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems)) {
+    if (claim.volume_id() != move.source_id()) continue;
+    claim.set_volume_id(chain_of_moves(snapshot, move).back().target_id());
+    writes.push_back(
+        VolumeContext::put(volumes::kStickyClaimItems, volumes::sticky_key(claim), claim, claim.modify_index()));
+  }
+  return writes;
+}
+
+MoveWrites fail_writes(const Snapshot& snapshot, schema::VolumeMove move, const std::string& why, WallTime now) {
+  const bool in_doubt = move.id().empty() && was_restored(snapshot, move);
+  move.set_status(volumes::kMoveFailed);
+  move.set_error(why);
+  move.set_end_time(now.unix_ns);
+  move.set_unsettled(!move.id().empty());
+  move.set_leftover_id(move.id().empty() && !in_doubt ? move.target_id() : "");
+
+  MoveWrites writes{put_move(move)};
+  const auto source = host_volume_row(snapshot, move.source_id()), target = host_volume_row(snapshot, move.target_id());
+  if (source && !move.superseded() && (source->state() == volumes::kMoving || move.reverted()))
+    writes.push_back(put_in_state(*source, kUsableAgain));
+  if (target && in_doubt) writes.push_back(put_in_state(*target, volumes::kMoved));
+  if (move.reverted()) bring_homes_back(snapshot, move, writes);
+  return writes;
+}
+
+MoveWrites settle_writes(const Snapshot& snapshot, schema::VolumeMove move, const MoveFacts& facts) {
+  move.clear_unsettled();
+  move.clear_leftover_id();
+  MoveWrites writes{put_move(move)};
+
+  // A spare copy that is still there stays out of use, and its owner can export or delete it.
+  const bool complete = move.status() == volumes::kMoveComplete;
+  const auto spare = host_volume_row(snapshot, complete ? move.source_id() : move.target_id());
+  if (!spare || !volumes::is_fenced(spare->state())) return writes;
+  if (copy_is_gone(complete ? facts.source : facts.target))
+    writes.push_back(VolumeContext::erase(kHostVolumeItems, spare->id()));
+  else if (spare->state() == volumes::kIncoming) writes.push_back(put_in_state(*spare, volumes::kMoved));
+  return writes;
+}
+
+// A move stays while an older copy needs it to find the newest one.
+MoveWrites erase_old_moves(const Snapshot& snapshot, WallTime now) {
+  const auto moves = volumes::rows_of<schema::VolumeMove>(snapshot, kMoveItems);
+  std::set<std::string> needed;
+  for (const schema::VolumeMove& move : moves) {
+    const bool has_source = move.named()
+                                ? node_has_attribute(snapshot, move.source_node_id(), volumes::copy_attribute(move))
+                                : host_volume_row(snapshot, move.source_id()).has_value();
+    if (!has_source || (move.superseded() && move.status() == volumes::kMoveFailed)) continue;
+    for (const schema::VolumeMove& link : chain_of_moves(snapshot, move)) needed.insert(volumes::move_key(link));
+  }
+
+  MoveWrites writes;
+  for (const schema::VolumeMove& move : moves) {
+    const bool old = !volumes::has_work_left(move) && now - WallTime{move.end_time()} > kMoveRowLifetime;
+    if (old && !needed.contains(volumes::move_key(move)))
+      writes.push_back(VolumeContext::erase(kMoveItems, volumes::move_key(move), move.modify_index()));
+  }
+  return writes;
+}
+
+}  // namespace steppe::server

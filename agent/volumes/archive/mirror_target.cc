@@ -1,0 +1,208 @@
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <format>
+
+#include "agent/lib/copy/file_content.h"
+#include "agent/lib/copy/tree_walk.h"
+#include "agent/volumes/archive/attributes.h"
+#include "agent/volumes/archive/mirror.h"
+
+namespace steppe::volumes {
+namespace {
+
+Result<> check_mirror_room(const kernel::Beneath& tree, const Listing& present, Bytes disk, uint64_t files) {
+  struct statvfs free;
+  if (::fstatvfs(tree.fd(), &free) != 0) return Error::from_errno(errno, "measure " + tree.name());
+
+  const uint64_t room = free.f_bavail * free.f_frsize + present.disk_bytes;
+  if (disk.count > room)
+    return {Code::kExhausted,
+            std::format("it has room for {} MiB, and the volume needs {} MiB", room >> 20, disk.count >> 20)};
+
+  // A file system without a fixed number of inodes reports none.
+  const uint64_t inodes = free.f_favail + present.files.size();
+  if (free.f_files != 0 && files > inodes)
+    return {Code::kExhausted, std::format("it has room for {} files, and the volume has {}", inodes, files)};
+  return {};
+}
+
+Result<> check_mirrored(const schema::MirroredFile& file) {
+  const uint64_t blocks = (file.length() + kMirrorBlock - 1) / kMirrorBlock;
+  const bool sound = copy::is_plain_path(file.path()) && (!file.hard_link() || copy::is_plain_path(file.link())) &&
+                     file.length() <= kMirrorPiece && file.data().size() <= file.length() &&
+                     file.digests().size() == blocks * kBlockDigestSize;
+  if (!sound) return {Code::kCorrupt, "the source has sent a damaged entry for " + file.path().substr(0, 256)};
+  return {};
+}
+
+// Never waits, as it would for a FIFO.
+Result<kernel::Fd> open_to_change(const kernel::Beneath& tree, const std::string& path) {
+  return tree.open(path, O_RDWR | O_NONBLOCK);
+}
+
+Result<> add_differing_ranges(const kernel::Beneath& tree, const schema::MirroredFile& file,
+                              schema::MirrorBatch& wanted) {
+  STEPPE_TRY(const kernel::Fd opened, open_to_change(tree, file.path()));
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(opened, file.path()));
+  if (info.size.count != file.size() && ::ftruncate(opened.get(), static_cast<off_t>(file.size())) != 0)
+    return Error::from_errno(errno, "set the size of " + file.path());
+  STEPPE_TRY(const std::string own, block_digests(opened, file.offset(), file.length()));
+
+  schema::MirroredFile* range = nullptr;
+  for (uint64_t at = 0; at < file.length(); at += kMirrorBlock) {
+    const size_t index = at / kMirrorBlock * kBlockDigestSize;
+    const std::string_view digest = std::string_view(file.digests()).substr(index, kBlockDigestSize);
+    if (std::string_view(own).substr(index).starts_with(digest)) {
+      range = nullptr;
+      continue;
+    }
+
+    if (range == nullptr) {
+      range = wanted.add_files();
+      range->set_path(file.path());
+      range->set_offset(file.offset() + at);
+    }
+    range->set_length(range->length() + std::min(kMirrorBlock, file.length() - at));
+    range->mutable_digests()->append(digest);
+  }
+  return {};
+}
+
+bool same_attributes(const Attributes& a, const Attributes& b) {
+  if (a.info.uid != b.info.uid || a.info.gid != b.info.gid || a.info.modified_ns != b.info.modified_ns) return false;
+  return a.info.type == kernel::FileType::kSymlink || (a.info.mode == b.info.mode && a.extended == b.extended);
+}
+
+Result<> mirror_attributes(const kernel::Beneath& tree, const schema::MirroredFile& file) {
+  STEPPE_TRY(const Attributes before, read_attributes(tree, file.path()));
+  Attributes wanted{{.type = before.info.type,
+                     .mode = file.mode() & 07777,
+                     .uid = file.uid(),
+                     .gid = file.gid(),
+                     .modified_ns = file.modified_ns()}};
+  for (const schema::MirroredAttribute& attribute : file.attributes())
+    wanted.extended[attribute.name()] = attribute.value();
+  if (same_attributes(before, wanted)) return {};
+
+  STEPPE_TRY_VOID(write_attributes(tree, file.path(), wanted));
+  STEPPE_TRY(const Attributes after, read_attributes(tree, file.path()));
+  if (same_attributes(after, wanted)) return {};
+  return {Code::kUnsupported,
+          "its file system does not keep the owner, mode, exact time or attributes of " + file.path()};
+}
+
+}  // namespace
+
+Result<MirrorTarget> MirrorTarget::begin(const std::string& directory, Writers writers, Bytes disk, uint64_t files) {
+  STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
+  STEPPE_TRY(Listing present, list_volume(tree, Writers::kStopped));
+  STEPPE_TRY_VOID(check_mirror_room(tree, present, disk, files));
+
+  MirrorTarget target;
+  target.directory_ = directory;
+  target.writers_ = writers;
+  target.unvisited_ = std::move(present.files);
+  target.unvisited_.pop_front();
+  return target;
+}
+
+// Removes the first of the unvisited files, with all below it.
+Result<> MirrorTarget::remove_unvisited(const kernel::Beneath& tree) {
+  const std::string path = std::move(unvisited_.front().path);
+  unvisited_.pop_front();
+  while (!unvisited_.empty() && copy::lies_below(unvisited_.front().path, path)) unvisited_.pop_front();
+  return tree.remove_tree(path);
+}
+
+Result<bool> MirrorTarget::can_stay(const kernel::Beneath& tree, const schema::MirroredFile& file,
+                                    const ListedFile& old) {
+  if (old.type != file.mode()) return false;
+  if (S_ISDIR(old.type)) return true;
+
+  STEPPE_TRY(const kernel::FileInfo info, tree.stat(file.path()));
+  if (file.hard_link()) {
+    STEPPE_TRY(const kernel::FileInfo first, tree.stat(file.link()));
+    return first.inode == info.inode;
+  }
+  if (S_ISLNK(old.type) && (old.hard_link || old.link != file.link())) return false;
+
+  // Two names of one file here may be two files on the source by now.
+  return info.links == 1 || kept_inodes_.insert(info.inode).second;
+}
+
+Result<> MirrorTarget::make_entry(const kernel::Beneath& tree, const schema::MirroredFile& file) {
+  const std::string& path = file.path();
+  while (!unvisited_.empty() && copy::walked_before(unvisited_.front().path, path))
+    STEPPE_TRY_VOID(remove_unvisited(tree));
+
+  if (!unvisited_.empty() && unvisited_.front().path == path) {
+    STEPPE_TRY(const bool stays, can_stay(tree, file, unvisited_.front()));
+    if (stays) {
+      unvisited_.pop_front();
+      return {};
+    }
+    STEPPE_TRY_VOID(remove_unvisited(tree));
+  }
+
+  if (file.hard_link()) return make_hard_link(tree, file.link(), path);
+  if (S_ISDIR(file.mode())) return tree.make_directories(path, 0700);
+  if (S_ISLNK(file.mode())) return tree.symlink(file.link(), path);
+  if (S_ISFIFO(file.mode())) return make_fifo(tree, path);
+  if (!S_ISREG(file.mode())) return {Code::kCorrupt, path + " is not a file, directory, link or FIFO"};
+  STEPPE_TRY_VOID(tree.open(path, O_WRONLY | O_CREAT | O_EXCL, 0600));
+  return {};
+}
+
+Result<> MirrorTarget::finish_entries(const kernel::Beneath& tree, const schema::MirrorBatch& described) {
+  while (!unvisited_.empty()) STEPPE_TRY_VOID(remove_unvisited(tree));
+
+  for (const schema::MirroredFile& file : described.files()) {
+    if (file.path() != ".") STEPPE_TRY_VOID(check_mirrored(file));
+    STEPPE_TRY_VOID(mirror_attributes(tree, file));
+  }
+  return described.last() ? sync_volume(tree) : Result<>();
+}
+
+Result<schema::MirrorBatch> MirrorTarget::compare(const schema::MirrorBatch& described) {
+  if (described.number() != batches_++ || bytes_owed_ != 0)
+    return Error(Code::kUnavailable, "a part of the copy was lost or repeated");
+  STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory_));
+
+  schema::MirrorBatch wanted;
+  if (described.attributes() || described.last()) {
+    STEPPE_TRY_VOID(finish_entries(tree, described));
+    return wanted;
+  }
+
+  for (const schema::MirroredFile& file : described.files()) {
+    STEPPE_TRY_VOID(check_mirrored(file));
+    if (file.offset() == 0) STEPPE_TRY_VOID(make_entry(tree, file));
+    if (S_ISREG(file.mode()) && !file.hard_link()) STEPPE_TRY_VOID(add_differing_ranges(tree, file, wanted));
+  }
+  for (const schema::MirroredFile& range : wanted.files()) bytes_owed_ += range.length();
+  return wanted;
+}
+
+Result<> MirrorTarget::write(const schema::MirrorBatch& piece) {
+  STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory_));
+  for (const schema::MirroredFile& range : piece.files()) {
+    STEPPE_TRY_VOID(check_mirrored(range));
+    STEPPE_TRY(const kernel::Fd file, open_to_change(tree, range.path()));
+    STEPPE_TRY_VOID(copy::write_range(file, range.path(), range.offset(), range.data()));
+
+    if (writers_ == Writers::kStopped) {
+      STEPPE_TRY(const std::string stored, block_digests(file, range.offset(), range.length()));
+      if (stored != range.digests())
+        return {Code::kCorrupt, std::format("the copy of {} differs from the source", range.path())};
+    }
+    bytes_owed_ -= range.length();
+  }
+  return {};
+}
+
+}  // namespace steppe::volumes

@@ -1,0 +1,122 @@
+#include "agent/volumes/archive/mirror.h"
+
+#include <gtest/gtest.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+
+#include "agent/volumes/archive/tree_archive.h"
+#include "init/base/rng.h"
+#include "tests/support/scratch_directory.h"
+
+namespace steppe::volumes {
+namespace {
+
+namespace fs = std::filesystem;
+
+class Mirror : public testing::Test {
+ protected:
+  // Returns how many bytes were sent.
+  Result<uint64_t> pass(Writers writers, const std::function<void()>& between_steps = [] {}) {
+    STEPPE_TRY(MirrorSource source, MirrorSource::begin(from_.path(), writers));
+    STEPPE_TRY(MirrorTarget target, MirrorTarget::begin(to_.path(), writers, {}, 0));
+    for (uint64_t sent = 0;;) {
+      between_steps();
+      STEPPE_TRY(const auto described, source.describe());
+      STEPPE_TRY(const auto wanted, target.compare(described));
+      if (described.last()) return sent;
+
+      between_steps();
+      for (const schema::MirrorBatch& ranges : split_into_pieces(wanted)) {
+        STEPPE_TRY(const auto piece, source.read(ranges));
+        STEPPE_TRY_VOID(target.write(piece));
+        for (const auto& range : piece.files()) sent += range.data().size();
+      }
+    }
+  }
+
+  bool equal() const {
+    const auto digest = [](const ScratchDirectory& dir) {
+      return TreeArchive::scan(dir.path()).value().sha256(0, 1 << 30).value();
+    };
+    return digest(from_) == digest(to_);
+  }
+
+  // Many of these changes fail, such as a link in a directory that is not there.
+  void change_at_random(Rng& rng) const {
+    const char* names[] = {"a", "a/b", "a/b/c", "a-b", "b", "b/a", "-", "\xff"};
+    const std::string path = from_ / names[rng.below(8)], other = from_ / names[rng.below(8)];
+    std::error_code ignored;
+    switch (rng.below(10)) {
+      case 0: fs::remove_all(path, ignored); break;
+      case 1: fs::create_directories(path, ignored); break;
+      case 2: fs::create_hard_link(other, path, ignored); break;
+      case 3: fs::create_symlink("no/where" + std::to_string(rng.below(2)), path, ignored); break;
+      case 4: fs::rename(other, path, ignored); break;
+      case 5: fs::resize_file(path, rng.below(50'000), ignored); break;
+      case 6: ::chmod(path.c_str(), 04700 | static_cast<mode_t>(rng.below(64))); break;
+      case 7: ::setxattr(path.c_str(), "user.note", "abc", rng.below(4), 0); break;
+      default: std::ofstream(path, std::ios::app) << std::string(rng.below(40'000), static_cast<char>(rng.below(3)));
+    }
+  }
+
+  const ScratchDirectory from_, to_;
+};
+
+TEST_F(Mirror, SendsOnlyTheBlockThatChangedWithoutANewSizeOrTime) {
+  from_.append("rows", std::string(3 * kMirrorPiece, 'x'));
+  fs::resize_file(from_ / "rows", kMirrorWindow + 5);
+  ASSERT_EQ(::mkfifo((from_ / "fifo").c_str(), 0640), 0);
+  EXPECT_EQ(pass(Writers::kRunning).value(), 3 * kMirrorPiece);
+
+  const auto time = fs::last_write_time(from_ / "rows");
+  std::fstream(from_ / "rows").seekp(2'000'000) << 'y';
+  fs::last_write_time(from_ / "rows", time);
+  EXPECT_FALSE(equal());
+  EXPECT_EQ(pass(Writers::kStopped).value(), kMirrorBlock);
+  EXPECT_TRUE(equal());
+}
+
+TEST_F(Mirror, TheLastPassMendsWhateverAWriterDidToTheFirst) {
+  SeededRng rng(3);
+  const auto write = [&] {
+    for (int change = 0; change < 8; ++change) change_at_random(rng);
+  };
+  for (int round = 0; round < 100; ++round) {
+    const auto first = pass(Writers::kRunning, write);
+    ASSERT_TRUE(first.ok()) << round << ": " << first.error().message();
+    const auto last = pass(Writers::kStopped);
+    ASSERT_TRUE(last.ok()) << round << ": " << last.error().message();
+    ASSERT_TRUE(equal()) << round;
+  }
+}
+
+TEST_F(Mirror, TheLastPassNoticesAWriter) {
+  from_.append("rows", "0");
+  int version = 0;
+  EXPECT_EQ(pass(Writers::kStopped, [&] { std::fstream(from_ / "rows") << ++version; }).error().code(), Code::kCorrupt);
+}
+
+TEST_F(Mirror, TheTargetRefusesTooMuchAGapAndPathsThatLeadOut) {
+  EXPECT_EQ(MirrorTarget::begin(to_.path(), Writers::kRunning, {UINT64_MAX}, 0).error().code(), Code::kExhausted);
+
+  const auto compare = [&](const std::string& path, uint64_t number) {
+    schema::MirrorBatch batch;
+    batch.set_number(number);
+    schema::MirroredFile& link = *batch.add_files();
+    link.set_path("link");
+    link.set_mode(S_IFLNK);
+    link.set_link(from_.path());
+    schema::MirroredFile& file = *batch.add_files();
+    file.set_path(path);
+    file.set_mode(S_IFREG);
+    return MirrorTarget::begin(to_.path(), Writers::kStopped, {}, 0).value().compare(batch);
+  };
+  EXPECT_TRUE(compare("plain", 0).ok());
+  EXPECT_EQ(compare("plain", 1).error().code(), Code::kUnavailable);
+  EXPECT_EQ(compare("a/../file", 0).error().code(), Code::kCorrupt);
+  EXPECT_EQ(compare("link/file", 0).error().code(), Code::kDenied);
+  EXPECT_TRUE(fs::is_empty(from_.path()));
+}
+
+}  // namespace
+}  // namespace steppe::volumes

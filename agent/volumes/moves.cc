@@ -1,0 +1,37 @@
+#include "agent/volumes/moves.h"
+
+#include <algorithm>
+#include <array>
+#include <format>
+
+namespace steppe::volumes {
+namespace {
+
+constexpr std::array kCopyStateNames{"live",  "empty", "missing",  "incoming", "arrived", "frozen",
+                                     "moved", "busy",  "outdated", "silent",   "down",    "purged"};
+static_assert(kCopyStateNames.size() == static_cast<size_t>(CopyState::kPurged) + 1);
+
+}  // namespace
+
+const char* name_of(CopyState state) { return kCopyStateNames[static_cast<size_t>(state)]; }
+
+CopyState copy_state_named(std::string_view name) {
+  const auto found = std::ranges::find(kCopyStateNames, name);
+  return found == kCopyStateNames.end() ? CopyState::kBusy : static_cast<CopyState>(found - kCopyStateNames.begin());
+}
+
+std::string copy_attribute(const schema::VolumeMove& move) {
+  return std::format("{}{}{}", kCopyAttributes, move.named() ? move.space() + "/" : "", move.name());
+}
+
+std::string named_volume_id(std::string_view node_id, std::string_view space, std::string_view name) {
+  return std::format("{}:{}:{}", node_id, space, name);
+}
+
+const std::string& move_key(const schema::VolumeMove& move) { return move.superseded() ? move.id() : move.source_id(); }
+
+bool has_work_left(const schema::VolumeMove& move) {
+  return move.status() == kMoveRunning || move.unsettled() || !move.leftover_id().empty();
+}
+
+}  // namespace steppe::volumes
