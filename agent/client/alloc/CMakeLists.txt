@@ -2,7 +2,7 @@
 # checks that).
 steppe_room(agent/client/alloc
   ROOMS agent/client/context agent/client/hooks agent/client/lifecycle agent/client/link agent/client/store
-        agent/client/task agent/lib/copy agent/schema drivers/api init/base init/io init/sys/kernel
+        agent/client/task agent/schema drivers/api init/base init/io init/sys/kernel init/sys/tree
   TEST_ROOMS agent/client)
 if(TARGET agent_client_alloc_test)
   add_dependencies(agent_client_alloc_test steppe-client-child)

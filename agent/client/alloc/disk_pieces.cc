@@ -8,11 +8,11 @@
 #include <cerrno>
 #include <format>
 
-#include "agent/lib/copy/file_content.h"
-#include "agent/lib/copy/tree_walk.h"
 #include "agent/schema/nodes.pb.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
+#include "init/sys/tree/file_content.h"
+#include "init/sys/tree/tree_walk.h"
 
 namespace steppe::client {
 namespace {
@@ -27,10 +27,10 @@ class DiskWalk {
   DiskWalk(const kernel::Beneath& alloc, const DiskPlace& after, Bytes most, schema::DiskPieceReply& piece)
       : alloc_(alloc), after_(after), most_(most.count), piece_(piece) {}
 
-  Result<> visit_next(copy::TreeWalk& walk) {
+  Result<> visit_next(kernel::TreeWalk& walk) {
     const std::string path = walk.next();
-    const bool sent = !copy::walked_before(after_.path, path);
-    if (sent && path != after_.path && !copy::lies_below(after_.path, path)) return {};
+    const bool sent = !kernel::walked_before(after_.path, path);
+    if (sent && path != after_.path && !kernel::lies_below(after_.path, path)) return {};
     if (used_ >= most_) {
       more_ = true;
       return {};
@@ -62,7 +62,7 @@ class DiskWalk {
     const uint64_t offset = begun ? after_.offset : 0;
     if (begun && offset >= info.size.count) return {};
     STEPPE_TRY(const kernel::Fd file, alloc_.open_file(path));
-    STEPPE_TRY(std::string data, copy::read_range(file, offset, std::min(info.size.count - offset, most_ - used_)));
+    STEPPE_TRY(std::string data, kernel::read_range(file, offset, std::min(info.size.count - offset, most_ - used_)));
     const size_t got = data.size();
     if (got == 0 && info.size.count > 0)
       return Error(Code::kIo, std::format("{} changes while it is read", to_utf8(path)));
@@ -76,7 +76,7 @@ class DiskWalk {
   }
 
   Result<> add_link(const std::string& path, const kernel::FileInfo& info) {
-    STEPPE_TRY(std::string target, copy::link_target(alloc_, path));
+    STEPPE_TRY(std::string target, kernel::link_target(alloc_, path));
     used_ += target.size();
     add(path, info, S_IFLNK).set_data(std::move(target));
     return {};
@@ -94,7 +94,7 @@ Result<uint64_t> write_disk_file(const kernel::Beneath& into, const schema::Disk
   STEPPE_TRY(const kernel::Fd file, entry.offset() == 0 ? into.open(entry.path(), O_WRONLY | O_CREAT | O_EXCL, 0600)
                                                         : into.open(entry.path(), O_WRONLY));
   const std::string name = to_utf8(entry.path());
-  STEPPE_TRY(const uint64_t stored, copy::write_range(file, name, entry.offset(), entry.data()));
+  STEPPE_TRY(const uint64_t stored, kernel::write_range(file, name, entry.offset(), entry.data()));
 
   const int64_t modified_ns = std::max<int64_t>(entry.modified_ns(), 0);
   const timespec modified{.tv_sec = modified_ns / 1'000'000'000, .tv_nsec = modified_ns % 1'000'000'000};
@@ -140,7 +140,7 @@ Result<> read_disk_piece(const kernel::Beneath& alloc, std::vector<std::string> 
     return !info.ok() || info->type != kernel::FileType::kDirectory;
   });
 
-  copy::TreeWalk paths(std::move(kept));
+  kernel::TreeWalk paths(std::move(kept));
   DiskWalk walk(alloc, after, most, piece);
   while (paths.waiting() > 0 && !walk.more()) STEPPE_TRY_VOID(walk.visit_next(paths));
   piece.set_last(!walk.more());
@@ -153,11 +153,11 @@ Result<> DiskCopy::add(const schema::DiskPieceReply& piece) {
     const std::string& path = entry.path();
     const bool goes_on = path == place_.path && entry.offset() == place_.offset && entry.offset() > 0 &&
                          S_ISREG(entry.mode()) && !entry.data().empty();
-    if (!copy::is_plain_path(path) || !(goes_on || (copy::walked_before(place_.path, path) && entry.offset() == 0)))
+    if (!kernel::is_plain_path(path) || !(goes_on || (kernel::walked_before(place_.path, path) && entry.offset() == 0)))
       return Error(Code::kCorrupt, std::format("\"{}\" is out of place", to_utf8(path.substr(0, 256))));
     place_ = {path, entry.offset() + entry.data().size()};
     const bool kept = std::ranges::any_of(kept_, [&](const std::string& directory) {
-      return copy::lies_below(path, directory) || (path == directory && S_ISDIR(entry.mode()));
+      return kernel::lies_below(path, directory) || (path == directory && S_ISDIR(entry.mode()));
     });
     if (!kept) continue;
     STEPPE_TRY(const uint64_t taken, write_disk_entry(into_, entry));

@@ -4,10 +4,10 @@
 
 #include "agent/client/volumes/copy_rules.h"
 #include "agent/client/volumes/mkdir_plugin.h"
-#include "agent/lib/copy/tree_walk.h"
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/rows.h"
+#include "init/sys/tree/tree_walk.h"
 
 namespace steppe::client {
 
@@ -87,7 +87,7 @@ io::Task<Result<MoveOrders::Copy>> MoveOrders::find(schema::VolumeMove move, io:
 
   if (move.named()) {
     const std::string below = move.space() + "/" + move.name();
-    if (!copy::is_plain_path(below) || std::ranges::count(below, '/') != 1)
+    if (!kernel::is_plain_path(below) || std::ranges::count(below, '/') != 1)
       co_return Error(Code::kInvalid, std::format("\"{}\" is not the name of a volume", move.name()));
     copy.path = node_.settings.named_dir + "/" + below;
   } else {

@@ -1,3 +1,3 @@
-# What all transfers of files share: the walk, ranges of content and the tar writer.
+# The tar writer.
 # Both ends of `alloc cp`: a file or directory as a tar stream, and the process that reads or writes it in a task.
-steppe_room(agent/lib/copy ROOMS agent/fetch drivers/api init/base init/sys/kernel)
+steppe_room(agent/lib/copy ROOMS agent/fetch drivers/api init/base init/sys/kernel init/sys/tree)

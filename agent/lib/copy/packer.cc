@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "agent/lib/copy/file_content.h"
 #include "agent/lib/copy/tar_writer.h"
+#include "init/sys/tree/file_content.h"
 
 namespace steppe::copy {
 namespace {
@@ -22,7 +22,7 @@ Result<std::string> Packer::begin_entry(const std::string& path) {
   if (info.type == kernel::FileType::kDirectory) {
     STEPPE_TRY_VOID(walk_.enter(tree, path, kMostInDirectory));
   } else if (info.type == kernel::FileType::kSymlink) {
-    STEPPE_TRY(header.link, link_target(tree, path));
+    STEPPE_TRY(header.link, kernel::link_target(tree, path));
   } else if (info.type == kernel::FileType::kFile) {
     STEPPE_TRY(file_, tree.open_file(path));
     file_name_ = path;
@@ -36,7 +36,7 @@ Result<std::string> Packer::begin_entry(const std::string& path) {
 }
 
 Result<std::string> Packer::read_content() {
-  STEPPE_TRY(std::string piece, read_range(file_, offset_, std::min<uint64_t>(kPiece, size_ - offset_)));
+  STEPPE_TRY(std::string piece, kernel::read_range(file_, offset_, std::min<uint64_t>(kPiece, size_ - offset_)));
   if (piece.empty()) return {Code::kIo, file_name_ + " became shorter while it was copied"};
 
   offset_ += piece.size();

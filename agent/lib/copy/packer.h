@@ -4,7 +4,7 @@
 #include <string>
 
 #include "agent/lib/copy/place.h"
-#include "agent/lib/copy/tree_walk.h"
+#include "init/sys/tree/tree_walk.h"
 
 namespace steppe::copy {
 
@@ -27,7 +27,7 @@ class Packer {
 
   Place source_;
   std::function<void(const std::string&)> warn_;
-  TreeWalk walk_{{source_.name}};
+  kernel::TreeWalk walk_{{source_.name}};
   bool ended_ = false;
 
   kernel::Fd file_;  // whose content comes next

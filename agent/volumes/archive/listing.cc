@@ -6,9 +6,9 @@
 #include <cerrno>
 #include <format>
 
-#include "agent/lib/copy/file_content.h"
-#include "agent/lib/copy/tree_walk.h"
 #include "agent/volumes/archive/attributes.h"
+#include "init/sys/tree/file_content.h"
+#include "init/sys/tree/tree_walk.h"
 
 namespace steppe::volumes {
 namespace {
@@ -26,7 +26,7 @@ int64_t change_time(const struct stat& status) {
 
 struct Lister {
   const kernel::Beneath& volume;
-  copy::TreeWalk walk{{"."}};
+  kernel::TreeWalk walk{{"."}};
   Listing listing = {};
   std::map<std::pair<uint64_t, uint64_t>, size_t> first_names = {};  // The key is a device and an inode.
 
@@ -43,7 +43,7 @@ struct Lister {
 
     if (S_ISDIR(file.type)) STEPPE_TRY_VOID(walk.enter(volume, file.path, kMostFiles));
     if (S_ISLNK(file.type)) {
-      STEPPE_TRY(file.link, copy::link_target(volume, file.path));
+      STEPPE_TRY(file.link, kernel::link_target(volume, file.path));
     }
     if (!S_ISDIR(file.type) && status.st_nlink > 1) {
       const auto [first, added] = first_names.try_emplace({status.st_dev, status.st_ino}, listing.files.size());

@@ -21,7 +21,7 @@ struct ListedFile {
 };
 
 struct Listing {
-  std::deque<ListedFile> files;  // They are in the order of a copy::TreeWalk, and the first is ".".
+  std::deque<ListedFile> files;  // They are in the order of a kernel::TreeWalk, and the first is ".".
   uint64_t content_bytes = 0, disk_bytes = 0;
 };
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "agent/lib/copy/file_content.h"
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/mirror.h"
+#include "init/sys/tree/file_content.h"
 #include "init/upgrade/sha256.h"
 
 namespace steppe::volumes {
@@ -19,12 +19,12 @@ Result<std::string> block_digests(const kernel::Fd& file, uint64_t offset, uint6
   std::string digests;
   for (uint64_t done = 0; done < length; done += kDigestStep) {
     const uint64_t size = std::min(kDigestStep, length - done);
-    STEPPE_TRY(std::string data, copy::read_range(file, offset + done, size));
+    STEPPE_TRY(std::string data, kernel::read_range(file, offset + done, size));
     data.resize(size);
 
     for (uint64_t at = 0; at < size; at += kMirrorBlock) {
       const std::string_view block = std::string_view(data).substr(at, kMirrorBlock);
-      const upgrade::Digest digest = copy::is_all_zeros(block) ? upgrade::Digest() : upgrade::sha256(as_bytes(block));
+      const upgrade::Digest digest = kernel::is_all_zeros(block) ? upgrade::Digest() : upgrade::sha256(as_bytes(block));
       digests += as_text(digest);
     }
   }
@@ -131,7 +131,7 @@ Result<schema::MirrorBatch> MirrorSource::read(schema::MirrorBatch wanted) const
     const Result<kernel::Fd> file = tree.open_file(range.path());
     if (!file.ok() && tolerates(file.error())) continue;
     if (!file.ok()) return file.error();
-    STEPPE_TRY(*range.mutable_data(), copy::read_range(*file, range.offset(), range.length()));
+    STEPPE_TRY(*range.mutable_data(), kernel::read_range(*file, range.offset(), range.length()));
   }
   return wanted;
 }

@@ -7,10 +7,10 @@
 #include <cerrno>
 #include <format>
 
-#include "agent/lib/copy/file_content.h"
-#include "agent/lib/copy/tree_walk.h"
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/mirror.h"
+#include "init/sys/tree/file_content.h"
+#include "init/sys/tree/tree_walk.h"
 
 namespace steppe::volumes {
 namespace {
@@ -33,7 +33,7 @@ Result<> check_mirror_room(const kernel::Beneath& tree, const Listing& present, 
 
 Result<> check_mirrored(const schema::MirroredFile& file) {
   const uint64_t blocks = (file.length() + kMirrorBlock - 1) / kMirrorBlock;
-  const bool sound = copy::is_plain_path(file.path()) && (!file.hard_link() || copy::is_plain_path(file.link())) &&
+  const bool sound = kernel::is_plain_path(file.path()) && (!file.hard_link() || kernel::is_plain_path(file.link())) &&
                      file.length() <= kMirrorPiece && file.data().size() <= file.length() &&
                      file.digests().size() == blocks * kBlockDigestSize;
   if (!sound) return {Code::kCorrupt, "the source has sent a damaged entry for " + file.path().substr(0, 256)};
@@ -115,7 +115,7 @@ Result<MirrorTarget> MirrorTarget::begin(const std::string& directory, Writers w
 Result<> MirrorTarget::remove_unvisited(const kernel::Beneath& tree) {
   const std::string path = std::move(unvisited_.front().path);
   unvisited_.pop_front();
-  while (!unvisited_.empty() && copy::lies_below(unvisited_.front().path, path)) unvisited_.pop_front();
+  while (!unvisited_.empty() && kernel::lies_below(unvisited_.front().path, path)) unvisited_.pop_front();
   return tree.remove_tree(path);
 }
 
@@ -137,7 +137,7 @@ Result<bool> MirrorTarget::can_stay(const kernel::Beneath& tree, const schema::M
 
 Result<> MirrorTarget::make_entry(const kernel::Beneath& tree, const schema::MirroredFile& file) {
   const std::string& path = file.path();
-  while (!unvisited_.empty() && copy::walked_before(unvisited_.front().path, path))
+  while (!unvisited_.empty() && kernel::walked_before(unvisited_.front().path, path))
     STEPPE_TRY_VOID(remove_unvisited(tree));
 
   if (!unvisited_.empty() && unvisited_.front().path == path) {
@@ -193,7 +193,7 @@ Result<> MirrorTarget::write(const schema::MirrorBatch& piece) {
   for (const schema::MirroredFile& range : piece.files()) {
     STEPPE_TRY_VOID(check_mirrored(range));
     STEPPE_TRY(const kernel::Fd file, open_to_change(tree, range.path()));
-    STEPPE_TRY_VOID(copy::write_range(file, range.path(), range.offset(), range.data()));
+    STEPPE_TRY_VOID(kernel::write_range(file, range.path(), range.offset(), range.data()));
 
     if (writers_ == Writers::kStopped) {
       STEPPE_TRY(const std::string stored, block_digests(file, range.offset(), range.length()));

@@ -5,7 +5,7 @@
 
 #include "init/sys/kernel/beneath.h"
 
-namespace steppe::copy {
+namespace steppe::kernel {
 
 // Visits a tree in the order in which every transfer sends it: a directory, its content, and then its next sibling.
 class TreeWalk {
@@ -17,7 +17,7 @@ class TreeWalk {
   // Requires waiting() > 0.
   std::string next();
   // (blocks) Makes the content of the directory that next() has returned come next. kExhausted past `limit` entries.
-  Result<> enter(const kernel::Beneath& tree, const std::string& directory, size_t limit);
+  Result<> enter(const Beneath& tree, const std::string& directory, size_t limit);
 
  private:
   std::vector<std::string> waiting_;  // The next one is last.
@@ -29,4 +29,4 @@ bool lies_below(std::string_view path, std::string_view directory);
 // A plain path is relative, and has no empty part, "." or "..".
 bool is_plain_path(std::string_view path);
 
-}  // namespace steppe::copy
+}  // namespace steppe::kernel

@@ -1,4 +1,4 @@
-#include "agent/lib/copy/tree_walk.h"
+#include "init/sys/tree/tree_walk.h"
 
 #include <limits.h>
 
@@ -7,7 +7,7 @@
 
 #include "init/base/text.h"
 
-namespace steppe::copy {
+namespace steppe::kernel {
 
 TreeWalk::TreeWalk(std::vector<std::string> tops) : waiting_(std::move(tops)) {
   std::ranges::sort(waiting_ | std::views::reverse, walked_before);
@@ -19,9 +19,9 @@ std::string TreeWalk::next() {
   return path;
 }
 
-Result<> TreeWalk::enter(const kernel::Beneath& tree, const std::string& directory, size_t limit) {
+Result<> TreeWalk::enter(const Beneath& tree, const std::string& directory, size_t limit) {
   STEPPE_TRY(const auto entries, tree.list(directory, limit));
-  for (const kernel::DirectoryEntry& entry : entries | std::views::reverse)
+  for (const DirectoryEntry& entry : entries | std::views::reverse)
     waiting_.push_back(directory == "." ? entry.name : directory + "/" + entry.name);
   return {};
 }
@@ -40,4 +40,4 @@ bool is_plain_path(std::string_view path) {
   return path.size() <= PATH_MAX && !path.contains('\0') && std::ranges::all_of(split(path, '/'), is_name);
 }
 
-}  // namespace steppe::copy
+}  // namespace steppe::kernel
