@@ -5,6 +5,7 @@
 #include "agent/endpoint/methods_conditions.h"
 #include "agent/endpoint/methods_containers.h"
 #include "agent/endpoint/methods_data.h"
+#include "agent/endpoint/methods_homes.h"
 #include "agent/endpoint/methods_netboot.h"
 #include "agent/endpoint/methods_nodes.h"
 #include "agent/endpoint/methods_rollout.h"
@@ -182,6 +183,7 @@
   STEPPE_CONDITION_METHODS(X) \
   STEPPE_CONTAINERS_METHODS(X) \
   STEPPE_VOLUME_METHODS(X) \
+  STEPPE_HOME_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \
   STEPPE_NETBOOT_METHODS(X) \
   STEPPE_CLUSTER_METHODS(X) \

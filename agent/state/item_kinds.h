@@ -39,6 +39,7 @@ inline constexpr ItemKind kAll[] = {
     {"node_holder", "NodeMetadata", kBookkeeping},
     {"node_replacement", "NodeMetadata", kBookkeeping},
     {"node-hold", "NodeMetadata", kBookkeeping},
+    {"node-stay", "NodeMetadata", kBookkeeping},
     {"shutdown_drain", "NodeMetadata", kBookkeeping},
 
     {"namespace", "Namespace"},
@@ -74,6 +75,10 @@ inline constexpr ItemKind kAll[] = {
 
     {"host_volume", "HostVolume"},
     {"host_volume_claim", "HostVolumeClaim"},
+    {"host_volume_claim_mark", "HostVolumeClaim", kBookkeeping},
+    {"home", "Home", kBookkeeping},
+    {"home_index", "HomeMetadata", kBookkeeping},
+    {"home_settings", "HomeMetadata", kBookkeeping},
     {"csi_volume", "CSIVolume"},
     {"csi_secret", "CSISecret", kUserData, kSealed},
     {"csi_plugin", "CSIPlugin", kBookkeeping},

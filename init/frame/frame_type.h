@@ -17,6 +17,7 @@ enum Type : uint16_t {
   kClientTask = 22,
   kClientHealth = 23,
   kArtifactRequest = 24,
+  kNodeHomes = 25,
   kImageManifest = 40,
   kImageExtension = 41,
   kSlotRecord = 42,

@@ -1,0 +1,256 @@
+#include "agent/volumes/homes.h"
+
+#include <algorithm>
+#include <set>
+
+#include "agent/model/update_kind.h"
+#include "agent/schema/node.pb.h"
+#include "agent/volumes/rows.h"
+#include "init/base/text.h"
+
+namespace steppe::volumes {
+namespace {
+
+std::string node_prefix(std::string_view node_id) { return key_of({"node", node_id, ""}); }
+
+std::string data_prefix(std::string_view space, std::string_view kind, std::string_view name) {
+  return key_of({"data", space, kind, name, ""});
+}
+
+std::set<std::string> index_keys(const schema::Home& home) {
+  std::set<std::string> keys;
+  if (home.copies().empty()) return keys;
+
+  const std::string key = home_key(home);
+  for (const schema::HomeCopy& copy : home.copies()) keys.insert(node_prefix(copy.node_id()) + key);
+  for (const schema::HomeData& data : home.copies(0).data()) {
+    if (data.kind() != model::kStickyDisk) keys.insert(data_prefix(home.namespace_(), data.kind(), data.name()) + key);
+  }
+  return keys;
+}
+
+std::vector<schema::Home> indexed_homes(const state::Snapshot& snapshot, const std::string& prefix) {
+  std::vector<schema::Home> homes;
+  snapshot.each_item(kHomeIndexItems, prefix, state::Order::kForward, [&](const state::ItemView& item) {
+    if (!item.id().starts_with(prefix)) return false;
+    if (auto home = find_row<schema::Home>(snapshot, kHomeItems, item.value())) homes.push_back(*std::move(home));
+    return true;
+  });
+  return homes;
+}
+
+schema::ItemWrite home_item(std::string_view kind, std::string id, std::optional<std::string> value) {
+  schema::ItemWrite write;
+  write.set_kind(std::string(kind));
+  write.set_id(std::move(id));
+  if (value) write.set_value(*std::move(value));
+  else write.set_erase(true);
+  return write;
+}
+
+std::string_view without_last_slash(std::string_view path) { return path.substr(0, path.find_last_not_of('/') + 1); }
+
+bool names_data(const model::GroupData& asked, const schema::HomeData& data) {
+  if (asked.kind != data.kind()) return false;
+  if (asked.per_alloc) return data.name().starts_with(asked.name + "[");
+
+  const size_t variable = asked.name.find("${");
+  if (variable != std::string::npos) return data.name().starts_with(asked.name.substr(0, variable));
+  return without_last_slash(asked.name) == without_last_slash(data.name());
+}
+
+// A restore can drop the row of a volume that its node still offers.
+bool was_deleted(const state::Snapshot& snapshot, const schema::HomeCopy& copy, const schema::HomeData& data) {
+  if (data.kind() != model::kHostVolume || (data.volume_id().empty() && !data.path().empty())) return false;
+  if (!data.volume_id().empty() && snapshot.item(kHostVolumeItems, data.volume_id())) return false;
+
+  const auto node = find_node(snapshot, copy.node_id());
+  if (node && node->decode().host_volumes().contains(data.name())) return false;
+  return std::ranges::none_of(rows_of<schema::HostVolume>(snapshot, kHostVolumeItems), [&](const auto& volume) {
+    return volume.node_id() == copy.node_id() && volume.name() == data.name();
+  });
+}
+
+// Only a move leaves a host volume without a path.
+bool is_movable(const schema::HomeData& data) {
+  return data.kind() == model::kNamedVolume || !data.volume_id().empty() || data.path().empty();
+}
+
+std::vector<schema::HomeData> data_in_use(const state::Snapshot& snapshot, const schema::Home& home) {
+  const schema::HomeCopy& copy = home.copies(0);
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  const schema::Job job = view ? view->decode() : schema::Job();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  if (group == nullptr) return {copy.data().begin(), copy.data().end()};
+  return used_data(snapshot, copy, job, *group);
+}
+
+// Returns whether the newest copy has one of the volumes.
+bool mark_moved(schema::Home& home, std::span<const MovedVolume> moved, const std::string& to_node) {
+  bool any = false;
+  for (schema::HomeData& data : *home.mutable_copies(0)->mutable_data()) {
+    const auto is_it = [&](const MovedVolume& volume) {
+      return volume.space == home.namespace_() && volume.kind == data.kind() && volume.name == data.name();
+    };
+    if (std::ranges::none_of(moved, is_it)) continue;
+    data.set_moved_to(to_node);
+    any = true;
+  }
+  return any;
+}
+
+}  // namespace
+
+std::string home_key(const schema::Home& home) { return key_of({home.namespace_(), home.job_id(), home.name()}); }
+
+std::optional<schema::Home> find_home(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+  if (alloc.job().type() != state::JobType::kService || snapshot.item_index(kHomeItems) == 0) return std::nullopt;
+  return find_row<schema::Home>(snapshot, kHomeItems, key_of({alloc.ns(), alloc.job_id(), alloc.name()}));
+}
+
+std::vector<schema::Home> homes_of_job(const state::Snapshot& snapshot, std::string_view space, std::string_view job) {
+  return rows_of<schema::Home>(snapshot, kHomeItems, key_of({space, job, ""}));
+}
+
+std::vector<schema::Home> homes_on(const state::Snapshot& snapshot, std::string_view node_id) {
+  return indexed_homes(snapshot, node_prefix(node_id));
+}
+
+std::vector<schema::Home> homes_with(const state::Snapshot& snapshot, std::string_view space,
+                                     const model::GroupData& data) {
+  return indexed_homes(snapshot, data_prefix(space, data.kind, data.name));
+}
+
+const schema::HomeCopy* copy_on(const schema::Home& home, std::string_view node_id) {
+  const auto found = std::ranges::find(home.copies(), node_id, &schema::HomeCopy::node_id);
+  return found == home.copies().end() ? nullptr : &*found;
+}
+
+schema::HomeCopy* copy_on(schema::Home& home, std::string_view node_id) {
+  const auto found = std::ranges::find(*home.mutable_copies(), node_id, &schema::HomeCopy::node_id);
+  return found == home.mutable_copies()->end() ? nullptr : &*found;
+}
+
+const schema::HomeCopy* home_copy(const state::Snapshot& snapshot, const schema::Home& home) {
+  if (home.copies().empty()) return nullptr;
+  const schema::HomeCopy& newest = home.copies(0);
+  return !newest.released() && find_node(snapshot, newest.node_id()) ? &newest : nullptr;
+}
+
+bool is_at_home(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+  const std::optional<schema::Home> home = find_home(snapshot, alloc);
+  if (!home) return false;
+  const schema::HomeCopy* copy = home_copy(snapshot, *home);
+  return copy != nullptr && copy->node_id() == alloc.node_id().text() && !data_in_use(snapshot, *home).empty();
+}
+
+std::vector<schema::HomeData> used_data(const state::Snapshot& snapshot, const schema::HomeCopy& copy,
+                                        const schema::Job& job, const schema::TaskGroup& group) {
+  const std::vector<model::GroupData> asked = model::group_data(group);
+  std::vector<schema::HomeData> used;
+  for (const schema::HomeData& data : copy.data()) {
+    const auto uses = [&](const model::GroupData& one) {
+      return names_data(one, data) && model::is_lasting(job, group, one);
+    };
+    if (std::ranges::any_of(asked, uses) && !was_deleted(snapshot, copy, data)) used.push_back(data);
+  }
+  return used;
+}
+
+std::string describe_data(std::span<const schema::HomeData> data) {
+  std::vector<std::string> parts;
+  parts.reserve(data.size());
+  for (const schema::HomeData& one : data)
+    parts.push_back(one.name().empty() ? one.kind() : one.kind() + " " + one.name());
+  return join(parts, " and ");
+}
+
+std::optional<bool> waits_for_homes(const state::Snapshot& snapshot) {
+  const auto settings = find_row<schema::HomeSettings>(snapshot, kHomeSettingsItems, kHomeSettingsId);
+  return settings ? std::optional(settings->wait_for_homes()) : std::nullopt;
+}
+
+schema::ItemWrite home_settings_write(const schema::HomeSettings& settings) {
+  return home_item(kHomeSettingsItems, std::string(kHomeSettingsId), settings.SerializeAsString());
+}
+
+void put_data(schema::HomeCopy& copy, const schema::HomeData& data) {
+  for (schema::HomeData& known : *copy.mutable_data()) {
+    if (known.kind() != data.kind() || known.name() != data.name()) continue;
+    known = data;
+    return;
+  }
+  *copy.add_data() = data;
+}
+
+void sort_copies(schema::Home& home) {
+  std::stable_sort(home.mutable_copies()->pointer_begin(), home.mutable_copies()->pointer_end(),
+                   [](const auto* a, const auto* b) { return a->generation() > b->generation(); });
+}
+
+void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor) {
+  for (const schema::HomeCopy& other : home.copies()) floor = std::max(floor, other.generation() + 1);
+
+  schema::HomeCopy& copy = *copy_on(home, node_id);
+  copy.set_generation(floor);
+  copy.clear_released();
+  copy.clear_moved_to();
+  sort_copies(home);
+}
+
+void follow_move(const state::Snapshot& snapshot, schema::Home& home, const schema::HomeCopy& source) {
+  schema::HomeCopy* target = copy_on(home, source.moved_to());
+  if (target != nullptr && target->generation() > source.generation()) return;
+  if (target == nullptr) target = home.add_copies();
+
+  target->Clear();
+  target->set_node_id(source.moved_to());
+  if (const auto node = find_node(snapshot, source.moved_to())) target->set_node_name(std::string(node->name()));
+  target->set_generation(source.generation() + 1);
+  for (const schema::HomeData& data : source.data()) {
+    if (data.moved_to() != source.moved_to()) continue;
+    schema::HomeData& arrived = *target->add_data();
+    arrived.set_kind(data.kind());
+    arrived.set_name(data.name());
+  }
+  sort_copies(home);
+}
+
+std::vector<schema::ItemWrite> home_writes(const state::Snapshot& snapshot, const schema::Home& home) {
+  const std::string key = home_key(home);
+  const auto stored = snapshot.item(kHomeItems, key);
+  const auto value = home.copies().empty() ? std::nullopt : std::optional(home.SerializeAsString());
+  if (stored ? value == stored->value() : !value) return {};
+
+  std::vector<schema::ItemWrite> writes{home_item(kHomeItems, key, value)};
+  writes.back().set_expected_index(stored ? stored->modify_index() : 0);
+
+  std::set<std::string> old = index_keys(stored ? row_of<schema::Home>(*stored) : schema::Home());
+  for (const std::string& entry : index_keys(home)) {
+    if (old.erase(entry) == 0) writes.push_back(home_item(kHomeIndexItems, entry, key));
+  }
+  for (const std::string& entry : old) writes.push_back(home_item(kHomeIndexItems, entry, std::nullopt));
+  return writes;
+}
+
+std::vector<schema::ItemWrite> rehome(const state::Snapshot& snapshot, std::span<const MovedVolume> moved,
+                                      const std::string& from_node, const std::string& to_node) {
+  std::vector<schema::ItemWrite> writes;
+  for (schema::Home& home : homes_on(snapshot, from_node)) {
+    if (home.copies(0).node_id() != from_node || !mark_moved(home, moved, to_node)) continue;
+    make_newest(home, from_node, snapshot.index());
+
+    std::vector<schema::HomeData> left = data_in_use(snapshot, home);
+    std::erase_if(left,
+                  [&](const auto& data) { return data.moved_to() == to_node || data.kind() == model::kStickyDisk; });
+    if (std::ranges::none_of(left, is_movable)) {
+      home.mutable_copies(0)->set_moved_to(to_node);
+      home.mutable_copies(0)->set_released(left.empty());  // A host path that is left behind stays a condition.
+      follow_move(snapshot, home, schema::HomeCopy(home.copies(0)));
+    }
+    std::ranges::move(home_writes(snapshot, home), std::back_inserter(writes));
+  }
+  return writes;
+}
+
+}  // namespace steppe::volumes

@@ -1,0 +1,77 @@
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/model/group_data.h"
+#include "agent/schema/homes.pb.h"
+#include "agent/schema/log.pb.h"
+#include "agent/state/snapshot.h"
+
+// The servers' rows about where data is (decision 0230). Pure, and for any thread.
+//
+// An instance is the allocations of one name in a service job. It has a copy on each node where it has written to local
+// storage. The copy with the highest generation is its home, unless the owner has released it or removed its node. All
+// other copies are outdated. Nodes record their own copies and report them again when the rows differ, so a restore
+// cannot turn a home back.
+namespace steppe::volumes {
+
+inline constexpr std::string_view kHomeItems = state::declared_kind("home");  // Home by home_key()
+// Finds homes by node and by data. The value is a home's key.
+inline constexpr std::string_view kHomeIndexItems = state::declared_kind("home_index");
+inline constexpr std::string_view kHomeSettingsItems = state::declared_kind("home_settings");
+inline constexpr std::string_view kHomeSettingsId = "scheduler";
+
+std::string home_key(const schema::Home& home);
+std::optional<schema::Home> find_home(const state::Snapshot& snapshot, const state::AllocView& alloc);
+std::vector<schema::Home> homes_of_job(const state::Snapshot& snapshot, std::string_view space, std::string_view job);
+// Those with a copy on the node, also an outdated one. copy_on() gives its data.
+std::vector<schema::Home> homes_on(const state::Snapshot& snapshot, std::string_view node_id);
+// Those whose newest copy has this data.
+std::vector<schema::Home> homes_with(const state::Snapshot& snapshot, std::string_view space,
+                                     const model::GroupData& data);
+
+// These point into `home`, and are null when there is no such copy.
+const schema::HomeCopy* copy_on(const schema::Home& home, std::string_view node_id);
+schema::HomeCopy* copy_on(schema::Home& home, std::string_view node_id);
+const schema::HomeCopy* home_copy(const state::Snapshot& snapshot, const schema::Home& home);
+// Whether the allocation runs at its instance's home.
+bool is_at_home(const state::Snapshot& snapshot, const state::AllocView& alloc);
+
+// The part of a copy that this version of the group still uses, and that the owner has not deleted.
+std::vector<schema::HomeData> used_data(const state::Snapshot& snapshot, const schema::HomeCopy& copy,
+                                        const schema::Job& job, const schema::TaskGroup& group);
+// "named volume pg and sticky disk"
+std::string describe_data(std::span<const schema::HomeData> data);
+
+// The scheduler setting. Absent in a cluster from before homes whose owner has not chosen, where it counts as off.
+std::optional<bool> waits_for_homes(const state::Snapshot& snapshot);
+schema::ItemWrite home_settings_write(const schema::HomeSettings& settings);
+
+// ---- Changes ----
+
+// Replaces the entry of the same kind and name, or adds one.
+void put_data(schema::HomeCopy& copy, const schema::HomeData& data);
+void sort_copies(schema::Home& home);
+// Makes the copy on this node the home. Its generation is at least `floor` afterwards. Requires that it exists.
+void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor = 0);
+// Adds the copy that the move of `source` has made, unless that node has a newer one. `source` is not part of `home`.
+void follow_move(const state::Snapshot& snapshot, schema::Home& home, const schema::HomeCopy& source);
+// The writes that store `home`, or erase it if it has no copies. They fail with kExists if its row has changed since
+// the snapshot, and there are none if it is stored as it is.
+std::vector<schema::ItemWrite> home_writes(const state::Snapshot& snapshot, const schema::Home& home);
+
+struct MovedVolume {
+  std::string space;
+  std::string kind;  // model::kNamedVolume or model::kHostVolume
+  std::string name;
+};
+// The writes for the log entry that completes a move, or takes one back. An instance is at home on the target once all
+// its named and dynamic volumes are there. Call it once for an entry, and again on a new snapshot after kExists.
+std::vector<schema::ItemWrite> rehome(const state::Snapshot& snapshot, std::span<const MovedVolume> moved,
+                                      const std::string& from_node, const std::string& to_node);
+
+}  // namespace steppe::volumes
