@@ -241,7 +241,8 @@ std::vector<schema::ItemWrite> rehome(const state::Snapshot& snapshot, std::span
     make_newest(home, from_node, snapshot.index());
 
     std::vector<schema::HomeData> left = data_in_use(snapshot, home);
-    std::erase_if(left, [&](const auto& data) { return data.moved_to() == to_node || data.kind() == model::kStickyDisk; });
+    std::erase_if(left,
+                  [&](const auto& data) { return data.moved_to() == to_node || data.kind() == model::kStickyDisk; });
     if (std::ranges::none_of(left, is_movable)) {
       home.mutable_copies(0)->set_moved_to(to_node);
       home.mutable_copies(0)->set_released(left.empty());  // A host path that is left behind stays a condition.
