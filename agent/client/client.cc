@@ -8,6 +8,7 @@
 #include "agent/client/context/leftovers.h"
 #include "agent/client/context/node_volumes.h"
 #include "agent/client/context/tick.h"
+#include "agent/client/homes/start_gate.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
 #include "agent/model/alloc_status.h"
@@ -74,11 +75,13 @@ io::Task<Result<>> Client::open() {
   draft_->set_computed_class(model::computed_class(*draft_));
   context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, *alloc_root_, config_.alloc_dir, config_.region,
                           std::make_shared<const EnvMap>(config_.host_env), config_.max_kill_timeout, std::shared_ptr<const schema::Node>(std::move(draft_))});
+  make_gate();
   hooks_ = node_hooks({.context = *context_,
                        .users = config_.users,
                        .templates = config_.templates,
                        .artifacts = artifacts_,
                        .volumes = config_.volumes != nullptr ? static_cast<TaskVolumes&>(*config_.volumes) : declared_volumes_,
+                       .gate = *gate_,
                        .plugins = config_.volumes != nullptr ? &config_.volumes->plugins() : nullptr,
                        .workloads = servers_.workloads(),
                        .containers = config_.containers,
@@ -98,6 +101,13 @@ io::Task<Result<>> Client::open() {
     return alloc != nullptr && !alloc->finished();
   };
   co_return Result<>();
+}
+
+void Client::make_gate() {
+  DataRoots roots{config_.named_volume_dir, config_.host_path_root};
+  const auto in_step = [this] { return compared_ && waiting_.empty() && !refused_; };
+  gate_ = std::make_unique<StartGate>(HomeNode{*context_, allocs_, servers_.homes(), in_step, std::move(roots)});
+  context_->find_disk = std::bind_front(&StartGate::find_disk, gate_.get());
 }
 
 void Client::fill_meta(schema::Node& node) const {
@@ -184,6 +194,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   if (config_.devices != nullptr) scope_.spawn(config_.devices->run(scope_.token()));
   co_await look_at_home();
   co_await read_history();
+  co_await gate_->records().load();
   co_await start_services();
   co_await start_volumes();
   if (!doubted_) co_await restore();
@@ -193,6 +204,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   scope_.spawn(watch_network());
   scope_.spawn(watch_allocs());
   scope_.spawn(send_updates());
+  scope_.spawn(gate_->records().run(scope_.token()));
   scope_.spawn(collect_garbage());
   scope_.spawn(keep_room());
   scope_.spawn(keep_prepared());
@@ -499,6 +511,7 @@ io::Task<Result<>> Client::drop_gone(std::set<std::string> listed, bool news) {
   }
   if (!waiting_.empty()) co_return Result<>();
   co_await clear_leftovers_once(listed);
+  compared_ = true;
   std::erase_if(seen_, [&](const auto& entry) { return !listed.contains(entry.first); });
   for (const std::string& id : gone) {
     if (collecting_.insert(id).second) scope_.spawn(destroy(id));
@@ -583,6 +596,7 @@ std::vector<std::string> Client::finished_oldest_first() const {
   std::vector<std::pair<int64_t, std::string>> found;
   for (const auto& [id, alloc] : allocs_) {
     if (!waiting_.empty() || history_.orphans.contains(id)) continue;
+    if (alloc->disk().over() == 0 && gate_->records().holds_sticky_disk(alloc->alloc())) continue;
     if (alloc->finished() && !alloc->disk().wanted() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
   }
   std::ranges::sort(found);

@@ -39,7 +39,8 @@ struct ClientConfig {
   UserRules users;
   TemplateRules templates;
   ContainerHost* containers = nullptr;  // outlives the client
-  drivers::DeviceHost* devices = nullptr;  // likewise; null: the node has none
+  std::string named_volume_dir, host_path_root;  // as in DataRoots
+  drivers::DeviceHost* devices = nullptr;  // outlives the client; null: the node has none
   NodeNetworks* networks = nullptr;  // null: those of `containers`
   ServiceHost* services = nullptr;  // outlives the client
   NodeVolumes* volumes = nullptr;  // likewise
@@ -147,6 +148,7 @@ class Client {
   void set_waiting(std::string why);
 
   io::Task<Result<>> open();
+  void make_gate();
   io::Task<void> restore();
   io::Task<void> start_services();
   io::Task<void> start_volumes();
@@ -198,6 +200,7 @@ class Client {
   DeclaredVolumes declared_volumes_{loop_, rng_, logger_, config_.host_volumes};
   std::optional<DiskHealth> disk_health_;
   std::string disk_users_;  // while the disk is nearly full
+  std::unique_ptr<StartGate> gate_;
   HookFactories hooks_;
   NodeIdentity identity_;
   std::map<std::string, std::string> configured_meta_;
@@ -227,6 +230,7 @@ class Client {
   bool left_ = false;
   bool heartbeat_ok_ = false;
   bool leftovers_cleared_ = false;
+  bool compared_ = false;  // its allocs with those that the servers list, at least once
   bool doubted_ = false;  // its state may be a copy: the allocs in it wait for the servers' word
   bool refused_ = false;
 };

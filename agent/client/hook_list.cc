@@ -6,6 +6,7 @@
 #include "agent/client/containers/container_host.h"
 #include "agent/client/docker_socket/listing_hook.h"
 #include "agent/client/docker_socket/socket_hook.h"
+#include "agent/client/homes/gate_hooks.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
 #include "agent/client/task_hooks/artifact_hook.h"
@@ -39,6 +40,7 @@ void add_hook(Hooks& hooks, const char* name, typename Hooks::value_type hook) {
 AllocHooks alloc_hooks(const NodeFeatures& node, const AllocHookContext& context, const AllocInput& input) {
   AllocHooks hooks;
   add_hook(hooks, "image_use", make_image_use_hook(input, node.containers));
+  add_hook(hooks, "group_ports", make_group_ports_hook(context, input, node.gate));
   add_hook(hooks, "group_network", make_group_network_hook(input, node.networks));
   add_hook(hooks, "services", make_services_hook(context, input, node.services, node.networks));
   return hooks;
@@ -69,9 +71,10 @@ TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, c
   if (node.logs != nullptr) add_hook(hooks, "logs", node.logs->make_hook(context, input));
   add_hook(hooks, "docker_listing", docker::make_listing_hook(context, input, node.docker_sockets, node.containers));
   add_hook(hooks, "docker_socket", docker::make_socket_hook(context, input, node.docker_sockets));
+  add_hook(hooks, "image", make_image_hook(context, input, node.containers));
   add_hook(hooks, "volume", make_volume_hook(context, input, node.volumes));
   add_hook(hooks, "sidecar", make_sidecar_hook(context, input, node.services));
-  add_hook(hooks, "image", make_image_hook(context, input, node.containers));
+  add_hook(hooks, "gate", make_gate_hook(context, input, node.gate, driver));
   add_hook(hooks, "network", make_network_hook(context, node.networks));
   add_hook(hooks, "device_grant", make_device_grant_hook(input, node.devices));
   return hooks;

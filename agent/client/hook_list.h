@@ -19,6 +19,7 @@ class ContainerHost;
 class LogKeeper;
 class NodeNetworks;
 class ServiceHost;
+class StartGate;
 class TaskPlugins;
 class TaskVolumes;
 class WorkloadLink;
@@ -30,6 +31,7 @@ struct NodeFeatures {
   const TemplateRules& templates;
   ArtifactFetcher& artifacts;
   TaskVolumes& volumes;
+  StartGate& gate;
   TaskPlugins* plugins = nullptr;
   WorkloadLink* workloads = nullptr;
   ContainerHost* containers = nullptr;

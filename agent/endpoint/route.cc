@@ -185,6 +185,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_containers.inc"
 #include "agent/endpoint/routes_data.inc"
 #include "agent/endpoint/routes_volumes.inc"
+#include "agent/endpoint/routes_homes.inc"
 #include "agent/endpoint/routes_rollout.inc"
 #include "agent/endpoint/routes_netboot.inc"
 #include "agent/endpoint/routes_cluster.inc"

@@ -238,6 +238,8 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
   config.disk_places = disk_places(*role->containers_, volumes, about);
   volumes.named_dir = role->containers_->data_root() + "/volumes";
+  config.named_volume_dir = volumes.named_dir;
+  config.host_path_root = volumes.host_path_root;
   volumes.catalog = role->services_->catalog_lookup();
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
   config.volumes = role->volumes_.get();

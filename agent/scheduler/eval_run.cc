@@ -5,6 +5,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/fit.h"
+#include "agent/scheduler/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/preemption.h"
 #include "agent/state/encoding/carried_scores.h"
@@ -21,6 +22,15 @@ uint64_t seed_of(std::string_view eval_id, uint64_t index) {
   for (const char c : eval_id) mix(static_cast<uint8_t>(c));
   for (int i = 0; i < 8; ++i) mix(static_cast<uint8_t>(index >> (8 * i)));
   return hash;
+}
+
+// Whether all that the job has on the node stays there through a rollout's reboot.
+bool only_reboots(const state::Snapshot& snapshot, const NodeId& node, const schema::Evaluation& eval) {
+  const std::set<AllocId> staying = staying_on(snapshot, node);
+  return !staying.empty() && std::ranges::all_of(snapshot.allocs_by_node(node), [&](const state::AllocView& alloc) {
+    return alloc.client_terminal() || staying.contains(alloc.id()) || alloc.job_id() != eval.job_id() ||
+           alloc.ns() != eval.namespace_();
+  });
 }
 
 }  // namespace
@@ -99,6 +109,7 @@ std::map<std::string, NodeFate> EvalRun::tainted_nodes(const AllocSet& allocs) c
     const std::string& id = item.alloc->node_id();
     if (!seen.insert(id).second) continue;
     const auto node = snapshot.node(view_of(*item.alloc).node_id());
+    if (node && node->status() != state::NodeStatus::kReady && only_reboots(snapshot, node->id(), eval)) continue;
     if (!node || node->status() == state::NodeStatus::kDown) {
       out_nodes[id] = NodeFate::kDown;
     } else if (node->status() == state::NodeStatus::kDisconnected) {

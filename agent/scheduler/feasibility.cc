@@ -18,10 +18,6 @@ bool constraint_escapes(const schema::Constraint& c) {
   return model::is_unique_target(c.l_target()) || model::is_unique_target(c.r_target());
 }
 
-std::string constraint_text(const schema::Constraint& c) {
-  return std::format("{} {} {}", c.l_target(), c.operand(), c.r_target());
-}
-
 bool has_network_mode(const schema::Node& node, std::string_view mode) {
   const auto matches = [&](const auto& network) { return network.mode() == mode; };
   return std::ranges::any_of(node.node_resources().networks(), matches) ||
@@ -59,6 +55,14 @@ bool drivers_ready(const GroupAsk& ask, const schema::Node& node) {
 
 }  // namespace
 
+std::string constraint_text(const schema::Constraint& c) {
+  return std::format("{} {} {}", c.l_target(), c.operand(), c.r_target());
+}
+
+std::string distinct_property_text(const GroupAsk::DistinctProperty& property) {
+  return std::format("distinct_property: {}={}", property.attribute, property.limit);
+}
+
 std::string host_volume_refusal(const schema::Node& node, std::string_view name, const schema::VolumeRequest& request, std::string_view alloc_name) {
   std::string source = request.source();
   if (request.per_alloc()) {
@@ -76,7 +80,7 @@ Refusal check_node(model::ConstraintChecker& checker, const GroupAsk& ask, const
     const auto& c = *ask.constraints[i];
     if (!checker.check(c, node)) return {constraint_text(c), !constraint_escapes(c)};
   }
-  if (!drivers_ready(ask, node)) return {"missing drivers", false};
+  if (!drivers_ready(ask, node)) return {kMissingDrivers, false};
   for (size_t i = ask.job_constraints; i < ask.constraints.size(); ++i) {
     const auto& c = *ask.constraints[i];
     if (!checker.check(c, node)) return {constraint_text(c), !constraint_escapes(c)};

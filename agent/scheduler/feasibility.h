@@ -24,6 +24,13 @@ struct Refusal {
 // In the order of Nomad's checks, so that the reason is the one that its users know.
 Refusal check_node(model::ConstraintChecker& checker, const GroupAsk& ask, const schema::Node& node);
 
+// Keys of AllocMetric's counters, which placement_causes.h reads back.
+inline constexpr const char* kMissingDrivers = "missing drivers";
+inline constexpr const char* kDistinctHosts = "distinct_hosts";
+inline constexpr const char* kNetworkRefusal = "network: ";
+std::string constraint_text(const schema::Constraint& constraint);
+std::string distinct_property_text(const GroupAsk::DistinctProperty& property);
+
 // Does any constraint look at what nodes of one class may differ in.
 bool has_escaped(const GroupAsk& ask);
 

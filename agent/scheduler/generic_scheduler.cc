@@ -2,10 +2,14 @@
 #include <algorithm>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/group_data.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/update_kind.h"
+#include "agent/scheduler/home_rule.h"
+#include "agent/scheduler/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/eval_run.h"
+#include "agent/volumes/rows.h"
 
 namespace steppe::scheduler {
 namespace {
@@ -28,6 +32,7 @@ class GenericRun {
     input.allocs = allocs;
     input.deployment = deployment ? &*deployment : nullptr;
     input.tainted = tainted;
+    input.handing_over = handing_over(allocs);
     input.batch = run_.eval.type() == "batch";
     input.now = run_.options.now;
     input.update_kind = [this](const JobAlloc& item, const schema::TaskGroup& group) { return judge(item, group); };
@@ -45,6 +50,17 @@ class GenericRun {
   }
 
  private:
+  AllocSet handing_over(const AllocSet& allocs) {
+    AllocSet found;
+    if (run_.job == nullptr || run_.job->type() != "service") return found;
+    for (const JobAlloc& item : allocs) {
+      const schema::TaskGroup* group = run_.group_of(*run_.job, item.alloc->task_group());
+      if (group == nullptr || !model::tolerates_overlap(*run_.job, *group)) continue;
+      if (hands_over(run_.snapshot, run_.view_of(*item.alloc))) found.push_back(item);
+    }
+    return found;
+  }
+
   // What the alloc needs to come under the new job, its node included.
   model::UpdateKind judge(const JobAlloc& item, const schema::TaskGroup& group) {
     const schema::Job& job = *run_.job;
@@ -141,7 +157,7 @@ class GenericRun {
   }
 
   bool place(const PlacementAsk& ask) {
-    if (run_.failed(ask.group)) {
+    if (full_.contains(ask.group)) {
       run_.coalesce(ask.group);
       return false;
     }
@@ -149,11 +165,18 @@ class GenericRun {
     const schema::TaskGroup& group = *run_.group_of(job, ask.group);
     run_.keep_tables_of(ask.group);
     GroupTable& table = run_.table(job, group);
-    auto chosen = table.select(request_of(ask, group), run_.rng);
+    const HomeRule home = home_rule(run_.snapshot, run_.checker, job, group, ask.name);
+    GroupTable::Request request = request_of(ask, group);
+    if (!home.node_id.empty()) request.preferred = volumes::find_node(run_.snapshot, home.node_id)->ordinal();
+    if (home.binding || !home.outdated.empty()) request.home = &home;
+
+    auto chosen = table.select(request, run_.rng);
     run_.out.scored += table.candidates().size();
     const auto over_quota = chosen ? run_.over_quota(*chosen) : std::nullopt;
     if (!chosen || over_quota) {
-      run_.fail_group(ask.group, over_quota ? *over_quota : table.failure());
+      if (run_.failed(ask.group)) run_.coalesce(ask.group);
+      else run_.fail_group(ask.group, over_quota ? *over_quota : table.failure());
+      if (request.home == nullptr) full_.insert(ask.group);
       return false;
     }
     schema::Allocation alloc;
@@ -180,7 +203,7 @@ class GenericRun {
 
   void place_destructive(const DestructiveAsk& ask) {
     const schema::Allocation& old = *ask.stop.alloc.alloc;
-    if (run_.failed(ask.place.group)) {
+    if (full_.contains(ask.place.group)) {
       run_.coalesce(ask.place.group);
       return;
     }
@@ -199,6 +222,7 @@ class GenericRun {
   std::string deployment_id_;    // of what is placed
   std::string told_deployment_;  // of the evaluation
   std::map<std::string, int64_t> queued_;
+  std::set<std::string> full_;  // groups of which no further instance fits; one that waits for its home holds up no other
   std::map<std::pair<const schema::Job*, std::string>, model::UpdateKind> kinds_;
   std::map<std::string, GroupAsk> asks_;
 };

@@ -8,6 +8,7 @@
 
 #include "agent/model/fit.h"
 #include "agent/model/interpolate.h"
+#include "agent/scheduler/home_rule.h"
 #include "agent/state/encoding/carried_scores.h"
 #include "init/base/assert.h"
 
@@ -92,6 +93,11 @@ std::vector<NodeRoom> shuffled_rooms(Proposed& proposed, const std::vector<uint3
   return rooms;
 }
 
+// Such a refusal is about one allocation's name, and not about the node's room.
+bool is_data_refusal(std::string_view refusal) {
+  return refusal == kNotAtHome || refusal == kOutdatedCopy || is_volume_refusal(refusal);
+}
+
 bool is_unique(const schema::Affinity& affinity) {
   return model::is_unique_target(affinity.l_target()) || model::is_unique_target(affinity.r_target());
 }
@@ -135,7 +141,7 @@ GroupTable::GroupTable(Proposed& proposed, model::ConstraintChecker& checker, co
       plain_resources_(plain_resources(ask, rules.memory_oversubscription)) {
   for (const auto& property : ask_.distinct_properties) {
     properties_.push_back({PropertyReader(proposed_.cluster(), property.attribute), property.limit, property.job_wide,
-                           std::format("distinct_property: {}={}", property.attribute, property.limit), {}, {}});
+                           distinct_property_text(property), {}, {}});
   }
   add_affinities();
   add_spreads();
@@ -287,8 +293,8 @@ std::string GroupTable::distinct_refusal(uint32_t position) const {
     const auto it = members.find(ordinal);
     return it == members.end() ? int64_t{0} : it->second;
   };
-  if (ask_.distinct_hosts.job && count(job_members_) > 0) return "distinct_hosts";
-  if (ask_.distinct_hosts.group && count(group_members_) > 0) return "distinct_hosts";
+  if (ask_.distinct_hosts.job && count(job_members_) > 0) return kDistinctHosts;
+  if (ask_.distinct_hosts.group && count(group_members_) > 0) return kDistinctHosts;
   for (const Property& property : properties_) {
     const auto& value = property.of_position[position];
     if (!value) return property.name;
@@ -342,7 +348,7 @@ std::string GroupTable::assign_task_ports(const PortLedger& ports, Rng& rng, Cho
   for (const schema::Task* task : ask_.port_tasks) {
     const schema::NetworkResource& wanted = task->resources().networks(0);
     const auto offer = books.offer(wanted, rng);
-    if (!offer.ok()) return "network: " + offer.refusal;
+    if (!offer.ok()) return kNetworkRefusal + offer.refusal;
     schema::AllocatedResources taken;
     schema::NetworkResource& granted = *(*taken.mutable_tasks())[task->name()].add_networks();
     granted = granted_network(wanted, books, offer.ports);
@@ -385,12 +391,14 @@ bool GroupTable::assign_tasks(NodeLedger& ledger, Chosen& out, std::string& refu
 std::string GroupTable::assign(uint32_t ordinal, const Request& request, Rng& rng, NodeLedger* ledger, Chosen& out) {
   out.ordinal = ordinal;
   out.resources = plain_resources_;
+  if (request.home != nullptr && !request.home->allows(proposed_.cluster().columns().id(ordinal).text()))
+    return std::string(request.home->binding ? kNotAtHome : kOutdatedCopy);
   if (std::string refusal = volumes_.refusal(ordinal, request.alloc_name); !refusal.empty()) return refusal;
   if (ask_.needs_ledger()) {
     NodeLedger& books = ledger != nullptr ? *ledger : proposed_.ledger(ordinal);
     if (ask_.has_ports()) {
       const auto offer = books.ports.offer(*ask_.network, rng);
-      if (!offer.ok()) return "network: " + offer.refusal;
+      if (!offer.ok()) return kNetworkRefusal + offer.refusal;
       auto& shared = *out.resources.mutable_shared();
       *shared.add_networks() = granted_network(*ask_.network, books.ports, offer.ports);
       for (const auto& port : offer.ports) *shared.add_ports() = port;
@@ -442,7 +450,10 @@ std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {
     penalised.push_back(positions_.at(*ordinal));
     table_.set_penalty(penalised.back(), -1.0);
   }
-  std::vector<uint32_t> refused_here;  // for this alloc's name only
+  for (const uint32_t position : std::exchange(refused_by_name_, {})) {
+    ledger_refusals_.erase(position);
+    refresh_refusal(position);
+  }
   std::optional<Chosen> found;
   const auto attempt = [&](uint32_t position) {
     Chosen chosen;
@@ -454,7 +465,7 @@ std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {
     }
     ledger_refusals_[position] = refusal;
     table_.set_refused(position, true);
-    if (is_volume_refusal(refusal)) refused_here.push_back(position);
+    if (is_data_refusal(refusal)) refused_by_name_.push_back(position);
   };
   if (request.preferred && knows(*request.preferred)) {
     const uint32_t position = positions_.at(*request.preferred);
@@ -467,10 +478,6 @@ std::optional<Chosen> GroupTable::select(const Request& request, Rng& rng) {
   }
   if (!found && request.preempt_below) found = preempt(request, rng);
   for (const uint32_t position : penalised) table_.set_penalty(position, 0);
-  for (const uint32_t position : refused_here) {
-    if (found) ledger_refusals_.erase(position);
-    if (found) refresh_refusal(position);
-  }
   return found;
 }
 
@@ -515,7 +522,7 @@ schema::AllocMetric GroupTable::failure() const {
     if (table_.score(position) != CandidateTable::kNoFit) continue;
     const std::string& node_class = cluster.alike(table_.node(position)).node_class();
     std::string filtered = distinct_refusal(position);
-    if (const auto it = ledger_refusals_.find(position); it != ledger_refusals_.end() && is_volume_refusal(it->second))
+    if (const auto it = ledger_refusals_.find(position); it != ledger_refusals_.end() && is_data_refusal(it->second))
       filtered = it->second;
     if (!filtered.empty()) {
       out.set_nodes_filtered(out.nodes_filtered() + 1);

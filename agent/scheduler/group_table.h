@@ -19,6 +19,8 @@
 
 namespace steppe::scheduler {
 
+struct HomeRule;
+
 // The value of a node property, remembered by trait where the property is not unique to a node.
 class PropertyReader {
  public:
@@ -64,7 +66,8 @@ class GroupTable {
   struct Request {
     std::string_view alloc_name;
     std::set<std::string> penalised;       // node ids
-    std::optional<uint32_t> preferred;     // tried first (sticky disk)
+    std::optional<uint32_t> preferred;     // tried first (home, sticky disk)
+    const HomeRule* home = nullptr;        // excludes nodes; null: none
     std::optional<int64_t> preempt_below;  // evict allocs of jobs with at most this priority, if nothing else helps
   };
   // The best node, not yet held. nullopt: none; failure() says why.
@@ -127,6 +130,7 @@ class GroupTable {
   CandidateTable table_;
   std::vector<uint32_t> positions_;                   // by ordinal
   std::map<uint32_t, std::string> ledger_refusals_;   // by position
+  std::vector<uint32_t> refused_by_name_;             // of those, the ones that the next select() judges again
   std::map<uint32_t, int64_t> job_members_, group_members_;  // by ordinal
   std::vector<Property> properties_;
   std::vector<Spreading> spreads_;

@@ -154,7 +154,7 @@ PortLedger::Offer PortLedger::offer(const schema::NetworkResource& ask, Rng& rng
     }
     if (placed) continue;
     out.ports.clear();
-    out.refusal = known ? std::format("reserved port collision {}={}", port.label(), port.value())
+    out.refusal = known ? port_collision_text(port)
                         : std::format("no addresses available for {} network", alias_of(port));
     return out;
   }
@@ -196,6 +196,10 @@ std::string PortLedger::default_device() const {
     if (address.alias == kDefaultAlias) return address.device;
   }
   return {};
+}
+
+std::string port_collision_text(const schema::Port& port) {
+  return std::format("reserved port collision {}={}", port.label(), port.value());
 }
 
 }  // namespace steppe::scheduler

@@ -12,6 +12,7 @@ class AllocatedPortMapping;
 class AllocatedResources;
 class NetworkResource;
 class Node;
+class Port;
 }
 
 namespace steppe::scheduler {
@@ -62,5 +63,8 @@ class PortLedger {
   uint32_t min_dynamic_ = 20000;
   uint32_t max_dynamic_ = 32000;
 };
+
+// The refusal of an offer whose static port is taken.
+std::string port_collision_text(const schema::Port& port);
 
 }  // namespace steppe::scheduler

@@ -134,7 +134,7 @@ void Reconciler::sort_group(GroupState& g, const AllocSet& all) {
   g.desired->set_reconnect(taint.reconnecting.size());
   g.migrate = std::move(taint.migrate);
   g.lost = merged(taint.lost, taint.expired);
-  g.untainted = std::move(taint.untainted);
+  g.untainted = in_.handing_over.empty() ? std::move(taint.untainted) : without(taint.untainted, in_.handing_over);
   handle_reconnecting(g, taint.reconnecting);
 
   RescheduleSets due = sort_by_reschedule(in_, current_, g.untainted, RescheduleOf::kFailed);

@@ -49,6 +49,7 @@ struct ReconcileInput {
   AllocSet allocs;                   // all of the job, terminal ones included
   const schema::Deployment* deployment = nullptr;  // the newest of the job, or null
   std::map<std::string, NodeFate> tainted;          // nodes of the allocs that are not fine
+  AllocSet handing_over;                            // they run on, but their slots are filled anew (leaving.h)
   bool batch = false;                               // batch semantics: what is done is never run again
   WallTime now;
   // What an untainted alloc needs to come under `job`; in-place is already known to fit its node.

@@ -16,6 +16,7 @@
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/gossip.pb.h"
+#include "agent/schema/homes.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
@@ -59,6 +60,7 @@ std::vector<std::string> lines() {
                            KvSession::descriptor()->file(),
                            ConnectAuthority::descriptor()->file(),
                            HostVolume::descriptor()->file(),
+                           Home::descriptor()->file(),
                            Variable::descriptor()->file(),
                            EvalDeleteRequest::descriptor()->file(),
                            LogNoop::descriptor()->file(), MachineRequest::descriptor()->file(),

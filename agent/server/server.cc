@@ -2,6 +2,7 @@
 
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/cluster_endpoint.h"
+#include "agent/server/homes/homes.h"
 #include "agent/server/jobs/deployment_endpoint.h"
 #include "agent/server/events/event_endpoint.h"
 #include "agent/server/jobs/job_endpoint.h"
@@ -40,6 +41,7 @@ struct Server::Parts {
         services(core),
         search(core),
         volumes(core),
+        homes(core),
         workers(core),
         keys(core) {
     core.keyring = &keyring;
@@ -48,6 +50,7 @@ struct Server::Parts {
       tenancy.applied(before, after, outcome);
       services.applied(before, after, outcome);
       volumes.applied(before, after, outcome);
+      homes.applied(before, after, outcome);
       events.log().applied(before, after, outcome);
       if (core.observer) core.observer(before, after, outcome);
     });
@@ -70,6 +73,7 @@ struct Server::Parts {
   Services services;
   SearchEndpoint search;
   Volumes volumes;
+  Homes homes;
   WorkerEndpoint workers;
   KeyringEndpoint keys;
 };
@@ -91,6 +95,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->services.add_methods(dispatcher);
   parts_->search.add_methods(dispatcher);
   parts_->volumes.add_methods(dispatcher);
+  parts_->homes.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);
   parts_->keys.add_methods(dispatcher);
 }
@@ -106,6 +111,7 @@ void Server::establish() {
   parts_->core.leader_address = parts_->core.settings.rpc_address;
   parts_->leader.start();
   parts_->volumes.lead();
+  parts_->homes.lead();
   parts_->tenancy.lead();
   parts_->services.lead();
 }
@@ -114,6 +120,7 @@ io::Task<void> Server::revoke() {
   parts_->core.leader_address.clear();
   parts_->core.leader_known = false;
   co_await parts_->volumes.stop();
+  co_await parts_->homes.stop();
   co_await parts_->leader.stop();
   co_await parts_->tenancy.stop();
   co_await parts_->services.stop();
@@ -126,6 +133,7 @@ void Server::set_leader(std::string rpc_address) {
 
 io::Task<void> Server::stop() {
   co_await parts_->volumes.stop();
+  co_await parts_->homes.stop();
   co_await parts_->leader.stop();
   co_await parts_->tenancy.stop();
   co_await parts_->services.stop();

@@ -223,6 +223,24 @@ std::vector<Command> job_scale_rows() {
   };
 }
 
+std::vector<Command> job_home_rows() {
+  const char* instance = "only this group, or GROUP[INDEX] (default: all with data on that node)";
+  return {
+      {"job home", "", "the nodes that hold a job's data"},
+      {"job home list", "<job>", "show which node has the data of each instance", {}, job_home_list},
+      {"job home release",
+       "<job> <node>",
+       "let a job start elsewhere, without the data on that node",
+       {{"instance", kText, instance}},
+       job_home_release},
+      {"job home keep",
+       "<job> <node>",
+       "of several copies of a job's data, use the one on that node",
+       {{"instance", kText, instance}},
+       job_home_keep},
+  };
+}
+
 std::vector<Command> job_tag_rows() {
   return {
       {"job tag", "", "names for versions of a job"},
@@ -250,6 +268,7 @@ void add_job_commands(std::vector<Command>& all) {
   add_rows(all, job_restart_rows());
   add_rows(all, job_scale_rows());
   add_rows(all, job_tag_rows());
+  add_rows(all, job_home_rows());
 }
 
 }  // namespace steppe::cli

@@ -38,5 +38,8 @@ io::Task<int> scaling_policy_list(Context& context, const Flags& flags);
 io::Task<int> scaling_policy_info(Context& context, const Flags& flags);
 io::Task<int> job_tag_apply(Context& context, const Flags& flags);
 io::Task<int> job_tag_unset(Context& context, const Flags& flags);
+io::Task<int> job_home_list(Context& context, const Flags& flags);
+io::Task<int> job_home_release(Context& context, const Flags& flags);
+io::Task<int> job_home_keep(Context& context, const Flags& flags);
 
 }  // namespace steppe::cli

@@ -10,6 +10,7 @@
 #include "agent/cli/node/drain_data.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
+#include "agent/schema/homes.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -137,6 +138,17 @@ io::Task<void> warn_of_volumes(Context& context, std::string node_id) {
   }
 }
 
+// Older servers lack the route.
+io::Task<void> warn_of_homes(Context& context, const Flags& flags, std::string node_id) {
+  schema::HomeListReply homes;
+  if (!(co_await context.get_into(std::format("/v1/node/{}/homes", node_id), {}, &homes)).ok()) co_return;
+
+  for (const std::string& warning : homes.downtime_warnings()) context.ui().warn(printable("Warning: " + warning));
+  if (flags.on("move-data") || homes.data_warnings().empty()) co_return;
+  for (const std::string& warning : homes.data_warnings()) context.ui().warn(printable("Warning: " + warning));
+  context.ui().warn("With -move-data, a drain takes named and dynamic volumes along");
+}
+
 io::Task<int> follow_drain(Context& context, const Flags& flags, std::string node_id) {
   const bool with_waits = flags.on("verbose") || is_terminal(STDOUT_FILENO);  // scripts know Nomad's lines alone
   DrainTeller teller(context);
@@ -186,6 +198,7 @@ io::Task<int> node_drain(Context& context, const Flags& flags) {
       const Result<> announced = co_await announce_data_moves(context, *id);
       if (!announced.ok()) co_return fail(context, "listing the node's data", announced.error());
     }
+    if (flags.on("enable")) co_await warn_of_homes(context, flags, *id);
     request.set_node_id(*id);
     if (flags.on("enable")) {
       request.mutable_drain_spec()->set_deadline(*deadline);

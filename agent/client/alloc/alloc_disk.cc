@@ -5,6 +5,8 @@
 #include "agent/client/alloc/alloc_job.h"
 #include "agent/client/alloc/disk_migration.h"
 #include "agent/client/context/task_group.h"
+#include "agent/client/hooks/task_hook.h"
+#include "agent/model/group_data.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
@@ -70,64 +72,80 @@ std::string disk_excess(const kernel::TreeUsage& usage, uint64_t limit_mb) {
   return std::format("the alloc has {} files or more, too many for its ephemeral_disk to be measured", usage.entries);
 }
 
-io::Task<void> AllocDisk::await_previous(const std::string& previous) {
-  while (context_.unfinished && context_.unfinished(previous)) {
-    const Result<> slept = co_await io::sleep_for(context_.loop, kPreviousPeriod, inheriting_.get_token());
-    if (!slept.ok()) co_return;
+// Returns when nobody writes to the disk any more.
+io::Task<Result<DiskSource>> AllocDisk::find_source(const schema::Allocation& alloc) {
+  const std::stop_token stop = inheriting_.get_token();
+  Result<DiskSource> source = co_await context_.find_disk(id_, stop);
+  if (!source.ok() && source.error().code() != Code::kUnsupported) co_return source;
+
+  // Older servers know only the allocation just before, and list its token with the node's allocations.
+  if (!source.ok()) {
+    source = DiskSource{alloc.previous_allocation()};
+    while (!context_.disk_tokens) STEPPE_CO_TRY_VOID(co_await io::sleep_for(context_.loop, kPreviousPeriod, stop));
+    if (context_.disk_tokens->contains(id_)) source->token = context_.disk_tokens->at(id_);
+  }
+
+  while (context_.unfinished(source->alloc_id))
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context_.loop, kPreviousPeriod, stop));
+  co_return source;
+}
+
+io::Task<void> AllocDisk::copy_previous(const schema::Allocation& alloc, DiskSource source) {
+  DiskFetch what{.previous = source.alloc_id, .token = source.token, .size = Bytes::mib(disk_limit_mb(alloc))};
+  for (const AllocDir::TaskSpec& task : task_specs(alloc)) what.tasks.push_back(task.name);
+
+  copying_ = true;
+  changed_();
+  const Result<Bytes> copied = co_await fetch_disk(context_, std::move(what), inheriting_.get_token());
+  copying_ = false;
+  arrived_ = copied.ok();
+
+  if (copied.ok()) {
+    note_ = setup_message(std::format("Copied the ephemeral disk of alloc {:.8} from its node: {} KiB", source.alloc_id,
+                                      copied->count >> 10));
+    logger_.info(note_->display());
+  } else if (!inheriting_.stop_requested()) {
+    note_ =
+        setup_message(std::format("The ephemeral disk of alloc {:.8} was not copied, beginning with an empty one: {}",
+                                  source.alloc_id, to_utf8(copied.error().message())));
+    logger_.warn(note_->display());
   }
 }
 
-// True: the disk of the allocation before is on this node now. Otherwise the tasks begin with an empty one.
-io::Task<bool> AllocDisk::copy_previous(const schema::Allocation& alloc) {
-  const std::string& previous = alloc.previous_allocation();
-  const std::stop_token stop = inheriting_.get_token();
-  const kernel::Beneath& allocs = context_.alloc_root;
-
-  // Its own directory is made afterwards: where that exists, an earlier agent has done this.
-  auto look = [&] { return std::pair(allocs.stat(id_).ok(), allocs.stat(previous + "/alloc").ok()); };
-  const auto [done, here] = co_await io::run_blocking(context_.loop, std::move(look));
-  while (!done && !context_.disk_tokens && !stop.stop_requested())
-    (void)co_await io::sleep_for(context_.loop, kPreviousPeriod, stop);
-  if (done || stop.stop_requested()) co_return false;
-
-  const std::string from = previous.substr(0, 8);
-  if (!context_.disk_tokens->contains(id_)) {
-    if (!here)
-      note_ = std::format("The ephemeral disk of alloc {} is gone, or its node is: beginning with an empty one", from);
-    co_return false;
-  }
-
-  DiskFetch what{
-      .previous = previous, .token = context_.disk_tokens->at(id_), .size = Bytes::mib(disk_limit_mb(alloc))};
-  for (const AllocDir::TaskSpec& task : task_specs(alloc)) what.tasks.push_back(task.name);
-  copying_ = true;
+// Gives the allocation whose directory on this node has the disk, if any has. It fails only when it is stopped.
+io::Task<Result<std::string>> AllocDisk::obtain_previous(const schema::Allocation& alloc) {
+  waiting_ = !alloc.previous_allocation().empty();
   changed_();
-  const Result<Bytes> copied = co_await fetch_disk(context_, std::move(what), stop);
-  copying_ = false;
-  if (stop.stop_requested()) co_return copied.ok();
+  Result<DiskSource> found = co_await find_source(alloc);
+  waiting_ = false;
+  STEPPE_CO_TRY(const DiskSource source, std::move(found));
+  if (source.alloc_id.empty()) co_return source.alloc_id;
 
-  if (copied.ok()) {
-    note_ = std::format("Copied the ephemeral disk of alloc {} from its node: {} KiB", from, copied->count >> 10);
-    logger_.info(note_);
-  } else {
-    note_ = std::format("The ephemeral disk of alloc {} was not copied, beginning with an empty one: {}", from,
-                        to_utf8(copied.error().message()));
-    logger_.warn(note_);
+  // Its own directory is made afterwards: where that exists, an earlier agent has done the copying.
+  const kernel::Beneath& allocs = context_.alloc_root;
+  auto look = [&] { return std::pair(allocs.stat(id_).ok(), allocs.stat(source.alloc_id + "/alloc").ok()); };
+  const auto [done, here] = co_await io::run_blocking(context_.loop, std::move(look));
+
+  if (!done && !source.token.empty()) {
+    co_await copy_previous(alloc, source);
+    if (!arrived_ && inheriting_.stop_requested()) co_return Error(Code::kCancelled, "the allocation was stopped");
+  } else if (!done && !here) {
+    const bool migrates = group_of(alloc)->ephemeral_disk().migrate();
+    note_ = setup_message(std::format("The ephemeral disk of alloc {:.8} {}: beginning with an empty one",
+                                      source.alloc_id, migrates ? "is gone, or its node is" : "is not on this node"));
   }
-  co_return copied.ok();
+  co_return source.alloc_id;
 }
 
 io::Task<Result<>> AllocDisk::build(Alloc alloc, Past past, std::stop_token stop) {
   DirectoryPlan plan{.id = id_, .tasks = task_specs(*alloc), .was_here = past != Past::kNew || seen_running(*alloc)};
-  const schema::EphemeralDisk& disk = group_of(*alloc)->ephemeral_disk();
-  if ((disk.sticky() || disk.migrate()) && past != Past::kBegun && !seen_running(*alloc))
-    plan.inherits_from = alloc->previous_allocation();
 
   // Before it takes a turn at being set up: the allocation before may need one to be recovered.
-  if (!plan.inherits_from.empty()) {
-    co_await await_previous(plan.inherits_from);
-    if (disk.migrate()) plan.copied = co_await copy_previous(*alloc);
-  }
+  Result<std::string> previous = std::string();
+  if (model::has_sticky_disk(*group_of(*alloc)) && past != Past::kBegun && !seen_running(*alloc))
+    previous = co_await obtain_previous(*alloc);
+  if (previous.ok()) plan.inherits_from = *previous;
+  plan.copied = arrived_;
 
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await context_.setting_up.take({.stop = stop}));
   if (stop.stop_requested()) co_return Error(Code::kCancelled, "the agent leaves");
@@ -135,6 +153,10 @@ io::Task<Result<>> AllocDisk::build(Alloc alloc, Past past, std::stop_token stop
                 co_await io::run_blocking(context_.loop, [&] { return build_directory(context_, plan); }));
 
   for (const std::string& warning : built.warnings()) logger_.debug(warning);
+  if (!previous.ok() && built.fresh()) {
+    note_ = setup_message("The allocation was stopped before it had taken over the ephemeral disk");
+    note_->details[model::kDiskNotTaken] = "true";
+  }
   directory_ = std::make_shared<const AllocDir>(std::move(built));
   co_return Result<>();
 }

@@ -7,6 +7,7 @@
 
 #include "agent/client/context/alloc_dir.h"
 #include "agent/client/context/client_context.h"
+#include "agent/client/lifecycle/task_event.h"
 
 namespace steppe::client {
 
@@ -16,7 +17,7 @@ class AllocDisk {
  public:
   using Alloc = std::shared_ptr<const schema::Allocation>;
 
-  // `logger` outlives it. `changed` is called when copying() has.
+  // `logger` outlives it. `changed` is called when waiting() or copying() has.
   AllocDisk(ClientContext& context, const log::Logger& logger, std::string alloc_id, std::function<void()> changed)
       : context_(context), logger_(logger), id_(std::move(alloc_id)), changed_(std::move(changed)) {}
 
@@ -27,7 +28,9 @@ class AllocDisk {
   // build() no longer waits for the disk of the allocation before, nor copies it.
   void stop_inheriting() { inheriting_.request_stop(); }
   bool copying() const { return copying_; }
-  const std::string& inheritance_note() const { return note_; }  // what came of a migration, for the tasks' events
+  bool waiting() const { return waiting_; }
+  bool arrived() const { return arrived_; }  // from another node
+  const std::optional<TaskEvent>& inheritance_note() const { return note_; }  // what came of it, for the tasks' events
 
   const std::shared_ptr<const AllocDir>& directory() const { return directory_; }  // null until it is built
 
@@ -50,8 +53,9 @@ class AllocDisk {
   bool wanted() const { return asked_ && context_.loop.now() - *asked_ < context_.disk_patience; }
 
  private:
-  io::Task<void> await_previous(const std::string& previous);
-  io::Task<bool> copy_previous(const schema::Allocation& alloc);
+  io::Task<Result<DiskSource>> find_source(const schema::Allocation& alloc);
+  io::Task<Result<std::string>> obtain_previous(const schema::Allocation& alloc);
+  io::Task<void> copy_previous(const schema::Allocation& alloc, DiskSource source);
 
   ClientContext& context_;
   const log::Logger& logger_;
@@ -60,8 +64,8 @@ class AllocDisk {
   std::shared_ptr<const AllocDir> directory_;
 
   std::stop_source inheriting_;
-  bool copying_ = false;
-  std::string note_;
+  bool waiting_ = false, copying_ = false, arrived_ = false;
+  std::optional<TaskEvent> note_;
 
   Bytes used_;
   uint64_t over_ = 0;

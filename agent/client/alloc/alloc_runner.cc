@@ -97,7 +97,7 @@ void AllocRunner::begin() {
   update_tasks();
   for (const std::unique_ptr<TaskRunner>& task : tasks_) {
     if (task->snapshot().events.empty()) task->emit_event(event::plain(event::kReceived));
-    if (!disk_.inheritance_note().empty()) task->emit_event(setup_message(disk_.inheritance_note()));
+    if (const auto& note = disk_.inheritance_note()) task->emit_event(*note);
   }
 
   ready_ = true;
@@ -582,6 +582,7 @@ void AllocRunner::describe_failed_setup(schema::Allocation& out) const {
 }
 
 std::string AllocRunner::description(ClientStatus status) const {
+  if (disk_.waiting()) return "Waiting for the previous allocation to stop and hand over its ephemeral disk";
   if (disk_.copying()) return "Copying the ephemeral disk of the allocation before";
   if (machine_ && machine_->was_cut_off()) return "no server was heard for longer than stop_on_client_after";
   if (machine_ && machine_->timed_out()) return "allocation exceeded max_run_duration";

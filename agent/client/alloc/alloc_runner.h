@@ -72,6 +72,8 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   // It is still finding out what the former agent left: status() would say less than the servers know.
   bool recovering() const { return recovering_; }
   bool desired_to_run() const;
+  // It has been told to end, or ends by itself. Its tasks may still run.
+  bool stopping() const { return stop_asked_ || (machine_ && machine_->stopping()); }
   bool ending_for_disk() const { return ended_for_disk_ && !finished(); }
   bool destroyed() const { return destroyed_; }
 

@@ -74,6 +74,11 @@ class StateWriter {
   bool running_ = false, failing_ = false;
 };
 
+// The last allocation that had a sticky disk. The id is empty if none had, and the token if it cannot be fetched.
+struct DiskSource {
+  std::string alloc_id = {}, token = {};
+};
+
 // What every alloc and task of the client shares. Loop thread. Outlives them all.
 struct ClientContext {
   io::Loop& loop;
@@ -94,6 +99,8 @@ struct ClientContext {
   bool machine_ends = false;  // no task is started any more
   // Whether an alloc is here and has not ended: its successor waits for its disk.
   std::function<bool(std::string_view alloc_id)> unfinished;
+  // Waits until the alloc's predecessors have ended. kUnsupported: the servers are too old to say who had its disk.
+  std::function<io::Task<Result<DiskSource>>(std::string alloc_id, std::stop_token stop)> find_disk = {};
   // Awaited before an allocation's directory is removed. May be empty.
   std::function<io::Task<void>(std::string alloc_id)> before_removal = {};
   // Disks on other nodes (disk_migration.h): the tokens by the alloc that is to fetch one; absent until the servers have said.

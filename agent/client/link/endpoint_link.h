@@ -3,6 +3,7 @@
 #include <functional>
 
 #include "agent/client/link/alloc_list.h"
+#include "agent/client/link/home_link.h"
 #include "agent/client/link/server_link.h"
 #include "agent/client/link/workload_link.h"
 #include "agent/endpoint/caller.h"
@@ -11,7 +12,7 @@ namespace steppe::client {
 
 // ServerLink through the method table: in process, or over RPC when the caller does that. `caller` and `home`, the
 // client's loop, outlive it.
-class EndpointLink final : public ServerLink, public WorkloadLink {
+class EndpointLink final : public ServerLink, public WorkloadLink, public HomeLink {
  public:
   EndpointLink(endpoint::Caller& caller, io::Loop& home, std::string region);
   // Called on the client's loop with the servers that an answer names, when they are others than before.
@@ -35,6 +36,11 @@ class EndpointLink final : public ServerLink, public WorkloadLink {
   io::Task<Result<History>> history(std::string node_id, std::string secret, std::vector<std::string> alloc_ids,
                                     io::Deadline deadline) override;
   io::Task<Result<>> disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply, io::Deadline deadline) override;
+
+  HomeLink* homes() override { return this; }
+  Done ask(const schema::HomeReportRequest& request, schema::HomeReportReply& reply, io::Deadline deadline) override;
+  Done ask(const schema::HomeWatchRequest& request, schema::HomeWatchReply& reply, io::Deadline deadline) override;
+  Done ask(const schema::PredecessorRequest& request, schema::PredecessorReply& reply, io::Deadline deadline) override;
 
   WorkloadLink* workloads() override { return this; }
   io::Task<Result<std::vector<Secret>>> sign_identities(Signing what, io::Deadline deadline) override;

@@ -21,6 +21,7 @@ class Node;
 
 namespace steppe::client {
 
+class HomeLink;
 class WorkloadLink;
 
 // What the client asks of the servers. Loop thread of the client only. Every call is bounded by its deadline; an error
@@ -38,6 +39,8 @@ class ServerLink {
 
   // Null: tasks get neither identities nor variables.
   virtual WorkloadLink* workloads() { return nullptr; }
+  // Null: the servers are not told where data is.
+  virtual HomeLink* homes() { return nullptr; }
 
   struct Registered {
     Duration heartbeat_ttl{};

@@ -4,9 +4,11 @@
 #include <format>
 #include <ranges>
 
+#include "agent/model/cron.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/conditions/check_diagnosis.h"
+#include "agent/server/conditions/home_conditions.h"
 #include "agent/server/conditions/placement_diagnosis.h"
 #include "agent/server/conditions/task_diagnosis.h"
 #include "agent/server/restarts/restart_rules.h"
@@ -22,6 +24,9 @@ using state::ClientStatus;
 // A task that has failed has recovered when it has run this long, and a new task has this long to pass its checks.
 constexpr Duration kSettleTime = std::chrono::minutes(1);
 constexpr Duration kRollbackShownFor = std::chrono::hours(1);
+// Some reasons name a node or a volume, whose changes do not mark the job.
+constexpr Duration kUnplacedLook = std::chrono::seconds(15);
+constexpr int kSkipsThatCount = 3;
 constexpr size_t kMostRunsExamined = 20, kMostEvalsExamined = 20;
 
 WallTime later_by(int64_t unix_ns, Duration duration) { return {unix_ns + duration.count()}; }
@@ -62,6 +67,7 @@ class JobExamination {
     examine_deployment();
     examine_restart();
     examine_ports();
+    examine_copies(snapshot_, spec_, out_);
     return std::move(suspects_);
   }
 
@@ -104,6 +110,7 @@ class JobExamination {
     bool any = false;
     for (const auto& [task, state] : alloc.task_states()) {
       const std::string part = std::format("{}/{}", alloc.task_group(), task);
+      if (examine_task_data(alloc, task, out_)) any = true;
       if (const auto wait = state.state() == "pending" ? why_task_waits(alloc, task) : std::nullopt) {
         add(kTaskWaiting, part, *wait);
         any = true;
@@ -228,6 +235,14 @@ class JobExamination {
          alloc.id()});
   }
 
+  Finding& add_unplaced(const schema::TaskGroup& group, const schema::AllocMetric& metric) {
+    const std::optional<HomeWait> wait = why_waits_for_home(snapshot_, spec_, group);
+    if (wait || metric.nodes_exhausted() == 0) out_.before(now_, later_by(now_.unix_ns, kUnplacedLook));
+    if (wait && !wait->has_no_room) return add(kWaitsForHome, group.name(), wait->diagnosis);
+    return add(kUnplaced, group.name(),
+               why_unplaced(snapshot_, spec_, group, metric, wait ? std::optional(wait->diagnosis) : std::nullopt));
+  }
+
   void examine_placement() {
     // The summary does not count a system job that no node suits as queued.
     const bool runs_nowhere = is_on_every_node(job_) && allocs_.empty();
@@ -247,8 +262,7 @@ class JobExamination {
       for (const auto& [group, metric] : eval.failed_tg_allocs()) {
         const auto waiting = queued.extract(group);
         if (!waiting || group_named(group).name() != group) continue;
-        add(kUnplaced, group, why_unplaced(snapshot_, spec_, group_named(group), metric))
-            .condition.set_count(waiting.mapped());
+        add_unplaced(group_named(group), metric).condition.set_count(waiting.mapped());
       }
     }
 
@@ -361,6 +375,24 @@ std::optional<Diagnosis> why_run_failed(const state::Snapshot& snapshot, const s
   return std::nullopt;
 }
 
+void examine_skipped_launches(const state::JobView& parent, const state::JobView& run, WallTime now, Findings& out) {
+  const schema::PeriodicConfig periodic = parent.decode().periodic();
+  if (!periodic.enabled() || !periodic.prohibit_overlap()) return;
+
+  WallTime due{run.submit_time()};
+  for (int skip = 0; skip < kSkipsThatCount; ++skip) {
+    const auto next = model::next_launch(periodic, due);
+    if (!next.ok() || !*next) return;
+    due = **next;
+  }
+  if (out.before(now, due)) return;
+
+  out.add(kRunsSkipped, "",
+          {std::format("the run {} has not ended, so {} or more launches were skipped", run.id(), kSkipsThatCount),
+           std::format("stop it with `steppe job stop {}{}`, and limit later runs with `max_run_duration`",
+                       namespace_flag(run.ns()), run.id())});
+}
+
 // The newest runs that are under way, and the finished ones back to the last success.
 void examine_runs(const state::Snapshot& snapshot, const state::JobView& parent, WallTime now,
                   const JobHistory& history, Findings& out) {
@@ -369,6 +401,9 @@ void examine_runs(const state::Snapshot& snapshot, const state::JobView& parent,
                 [&](const state::JobView& run) { return run.stop() || run.create_index() < parent.create_index(); });
   std::ranges::sort(runs, std::greater(), &state::JobView::create_index);
   const auto is_over = [](const state::JobView& run) { return run.status() == state::JobStatus::kDead; };
+
+  if (const auto open = std::ranges::find_if_not(runs, is_over); open != runs.end())
+    examine_skipped_launches(parent, *open, now, out);
 
   const JobHistory unseen{.active = history.active};
   for (const state::JobView& run :

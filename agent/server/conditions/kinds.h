@@ -31,6 +31,13 @@ inline constexpr Kind kItemMissing{"item-missing", kInfo};
 inline constexpr Kind kTaskFailing{"task-failing", kCritical};
 inline constexpr Kind kTaskWaiting{"task-waiting", kWarning, std::chrono::seconds(3)};
 inline constexpr Kind kUnplaced{"unplaced", kWarning, std::chrono::seconds(3)};
+inline constexpr Kind kTaskHeldBack{"task-held-back", kWarning, std::chrono::minutes(1)};
+inline constexpr Kind kWaitsForHome{"waits-for-home", kCritical, std::chrono::seconds(3)};
+inline constexpr Kind kDataSplit{"data-split", kWarning};
+inline constexpr Kind kDataLost{"data-lost", kCritical};
+inline constexpr Kind kDataNotKept{"data-not-kept", kWarning};
+inline constexpr Kind kHomesNotAwaited{"homes-not-awaited", kInfo};
+inline constexpr Kind kRunsSkipped{"runs-skipped", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kDeploymentFailed{"deployment-failed", kCritical};
 inline constexpr Kind kRunFailed{"run-failed", kCritical};
 inline constexpr Kind kRestartFailed{"restart-failed", kWarning};
@@ -49,11 +56,13 @@ inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 
-inline constexpr Kind kKinds[] = {
-    kServiceDown,     kCheckFailing, kServiceStarting,  kPortUnpublished,  kItemMissing,
-    kTaskFailing,     kTaskWaiting,  kUnplaced,         kDeploymentFailed, kRunFailed,
-    kRestartFailed,   kNodeDown,     kNodeDisconnected, kNodeFull,         kDiskFailing,
-    kDeviceUnhealthy, kServerDown,   kQuorumAtRisk,     kRolloutPaused,    kCertificateExpiring,
-    kChannelFailing,  kBackupStale,  kVolumeFull,       kVolumeMoving,     kVolumeMoveFailed};
+inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing, kServiceStarting, kPortUnpublished,
+                                  kItemMissing,      kTaskFailing,  kTaskWaiting,     kUnplaced,
+                                  kDeploymentFailed, kRunFailed,    kRestartFailed,   kNodeDown,
+                                  kNodeDisconnected, kNodeFull,     kDiskFailing,     kDeviceUnhealthy,
+                                  kServerDown,       kQuorumAtRisk, kRolloutPaused,   kCertificateExpiring,
+                                  kChannelFailing,   kBackupStale,  kVolumeFull,      kVolumeMoving,
+                                  kVolumeMoveFailed, kTaskHeldBack, kWaitsForHome,    kDataSplit,
+                                  kDataLost,         kDataNotKept,  kHomesNotAwaited, kRunsSkipped};
 
 }  // namespace steppe::conditions

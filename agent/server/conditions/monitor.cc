@@ -5,9 +5,12 @@
 #include "agent/os/rollout/channel_state.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/conditions/cluster_conditions.h"
+#include "agent/server/conditions/home_conditions.h"
 #include "agent/server/conditions/stored_set.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/volumes/homes.h"
+#include "init/base/text.h"
 #include "init/io/backoff.h"
 
 namespace steppe::conditions {
@@ -67,6 +70,9 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
     case state::Table::kItems:
       if (head == server::kServiceItems) {
         if (const Result<AllocId> id = AllocId::parse(tail); id.ok()) mark_owner(snapshot.alloc(*id));
+      } else if (head == volumes::kHomeItems) {
+        const std::vector<std::string_view> parts = split(tail, '\0');
+        if (parts.size() == 3 && !parts[1].empty()) mark_job(snapshot, parts[0], parts[1]);
       } else if (head == restarts::kRestartItems && tail.contains('/')) {
         mark_job(snapshot, tail.substr(0, tail.find('/')), tail.substr(tail.find('/') + 1));
       }
@@ -161,6 +167,7 @@ void Monitor::update_cluster() {
   }
 
   Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
+  examine_home_settings(snapshot, findings);
   if (!channel_problem_.empty())
     findings.add(kChannelFailing, "", {"machines get no updates: " + channel_problem_, "see `steppe channel status`"});
   tracker_.update(std::move(findings), now, wall);

@@ -4,13 +4,19 @@
 #include <format>
 #include <set>
 
+#include "agent/scheduler/feasibility.h"
+#include "agent/scheduler/placement_causes.h"
 #include "agent/schema/alloc.pb.h"
+#include "agent/schema/node.pb.h"
+#include "agent/server/conditions/home_conditions.h"
+#include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
 namespace {
 
 constexpr size_t kMostRowsSearched = 2000;  // for the holder of a port
+constexpr size_t kMostClosedNodes = 200;
 constexpr size_t kMostReasons = 3;
 
 struct Unplaced {
@@ -109,60 +115,92 @@ Diagnosis port_collision(const Unplaced& what, int64_t port) {
           "choose another port, remove `static` to get a free one, or add a node"};
 }
 
-Diagnosis exhausted(const Unplaced& what, const std::string& dimension, int64_t nodes) {
-  const bool has_figures = dimension == "memory" || dimension == "cpu" || dimension == "disk";
-  if (has_figures && amount_asked(what.group, dimension) > 0) return shortage(what, dimension);
+// A node that would suit the group, if it took work.
+std::optional<Diagnosis> closed_node(const Unplaced& what, const scheduler::GroupAsk& ask) {
+  std::optional<Diagnosis> found;
+  model::ConstraintChecker checker;
+  size_t searched = 0;
+  what.snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    if (node.placeable() || !scheduler::job_admits(what.job, node.datacenter(), node.pool())) return true;
+    if (!scheduler::check_node(checker, ask, node.decode()).ok()) return ++searched < kMostClosedNodes;
 
-  const Result<int64_t> port = parse_int(dimension.substr(dimension.rfind('=') + 1));
-  if (dimension.contains("reserved port collision") && port.ok()) return port_collision(what, *port);
-  return {std::format("there is no room on {} ({})", counted(nodes, "node"), dimension),
-          "ask for less, stop another job, or add a node"};
+    found = {std::format("node {} suits it, but {}", node.name(), why_takes_no_work(node)), how_to_reopen(node)};
+    return node.status() != state::NodeStatus::kReady && ++searched < kMostClosedNodes;
+  });
+  return found;
 }
 
-Diagnosis filtered(const Unplaced& what, const std::string& test, int64_t count) {
-  const std::string nodes = counted(count, "node");
-  std::set<std::string> names;
-  const auto listed = [&] { return join({names.begin(), names.end()}, " or "); };
+// These go before the advice to create the volume, since a new one would be empty.
+std::optional<Diagnosis> unusable_volume(const Unplaced& what) {
+  if (what.group.volumes().empty()) return std::nullopt;
+  for (const auto& volume : volumes::rows_of<schema::HostVolume>(what.snapshot, volumes::kHostVolumeItems)) {
+    const auto names_it = [&](const auto& entry) {
+      const schema::VolumeRequest& block = entry.second;
+      return block.per_alloc() ? volume.name().starts_with(block.source() + "[") : volume.name() == block.source();
+    };
+    const auto node = volumes::find_node(what.snapshot, volume.node_id());
+    if (!node || volume.namespace_() != what.job.namespace_() || std::ranges::none_of(what.group.volumes(), names_it))
+      continue;
 
-  if (test == "missing drivers") {
-    for (const schema::Task& task : what.group.tasks()) names.insert(task.driver());
-    return {std::format("the driver {} is missing or disabled on {}", listed(), nodes),
-            "correct `driver`, or enable it; `steppe node status -verbose NODE` lists a node's drivers"};
+    if (volume.state() == volumes::kMoving) {
+      return Diagnosis{std::format("its volume {} is being moved from node {}", volume.name(), node->name()),
+                       std::format("wait for the move, or end it with `steppe volume move -cancel {}{:.8}`",
+                                   namespace_flag(volume.namespace_()), volume.id())};
+    }
+    if (volume.state() == "unavailable" && node->placeable()) {
+      return Diagnosis{std::format("its volume {} is unavailable on node {}", volume.name(), node->name()),
+                       "see that node's log for why it does not offer the volume"};
+    }
   }
+  return std::nullopt;
+}
 
-  if (test.starts_with("missing compatible host volumes") || test.contains("CSI ")) {
-    for (const auto& [name, volume] : what.group.volumes()) names.insert(volume.source());
-    const size_t colon = test.find(": ");
-    std::string cause = std::format("{} ({})", colon == std::string::npos ? test : test.substr(colon + 2), nodes);
-    if (test.ends_with("host volumes")) cause = std::format("the volume {} is missing on {}", listed(), nodes);
-    return {cause, "compare `source` with `steppe volume status`, or create the volume with `steppe volume create`"};
+Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const scheduler::PlacementCause& cause) {
+  using enum scheduler::PlacementCause::Kind;
+  const std::string nodes = counted(cause.nodes, "node");
+  const char* change_job =
+      "change the job, or add a node that suits it; `steppe node status -verbose NODE` shows what a node has";
+
+  switch (cause.kind) {
+    case kPort: return port_collision(what, cause.port);
+    case kShortage:
+      if (amount_asked(what.group, cause.key) > 0) return shortage(what, cause.key);
+      [[fallthrough]];
+    case kNoRoom:
+      return {std::format("there is no room on {} ({})", nodes, cause.key),
+              "ask for less, stop another job, or add a node"};
+    case kDriver:
+      return {std::format("the driver {} is missing or disabled on {}", join(ask.drivers, " or "), nodes),
+              "correct `driver`, or enable it; `steppe node status -verbose NODE` lists a node's drivers"};
+    case kVolume:
+      return {std::format("{} ({})", cause.key, nodes),
+              "compare `source` with `steppe volume status`, or create the volume with `steppe volume create`"};
+    case kConstraint: return {std::format("the constraint `{}` excludes {}", cause.key, nodes), change_job};
+    default: return {std::format("{} ({})", cause.key, nodes), change_job};
   }
-
-  const bool is_constraint = test.contains("${") || test.starts_with("distinct_");
-  return {
-      is_constraint ? std::format("the constraint `{}` excludes {}", test, nodes) : std::format("{} ({})", test, nodes),
-      "change the job, or add a node that suits it; `steppe node status -verbose NODE` shows what a node has"};
 }
 
 }  // namespace
 
 Diagnosis why_unplaced(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
-                       const schema::AllocMetric& metric) {
-  using Counts = std::map<std::string, int64_t>;
+                       const schema::AllocMetric& metric, const std::optional<Diagnosis>& home) {
   const Unplaced what{snapshot, job, group};
+  const scheduler::GroupAsk ask(job, group);
 
-  // The nodes that came closest go first.
+  // The first reason gives the next step.
   std::vector<Diagnosis> reasons;
   for (const std::string& quota : metric.quota_exhausted())
     reasons.push_back({"the quota is used up: " + quota, "raise the quota, or stop a job in this namespace"});
-  for (const auto& [dimension, nodes] :
-       Counts(metric.dimension_exhausted().begin(), metric.dimension_exhausted().end())) {
-    if (reasons.size() < kMostReasons) reasons.push_back(exhausted(what, dimension, nodes));
-  }
-  for (const auto& [test, nodes] : Counts(metric.constraint_filtered().begin(), metric.constraint_filtered().end())) {
-    if (reasons.size() < kMostReasons) reasons.push_back(filtered(what, test, nodes));
-  }
 
+  std::optional<Diagnosis> nearest = unusable_volume(what);
+  if (!nearest) nearest = home;
+  if (!nearest && metric.nodes_exhausted() == 0) nearest = closed_node(what, ask);
+  if (nearest) reasons.push_back(*nearest);
+
+  for (const scheduler::PlacementCause& cause : scheduler::placement_causes(ask, metric)) {
+    const bool said = home && cause.kind == scheduler::PlacementCause::Kind::kHome;
+    if (!said && reasons.size() < kMostReasons) reasons.push_back(explain(what, ask, cause));
+  }
   if (reasons.empty()) {
     reasons.push_back({std::format("no ready node is in datacenter {} and pool {}",
                                    join({job.datacenters().begin(), job.datacenters().end()}, " or "), pool_of(job)),

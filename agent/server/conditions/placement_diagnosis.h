@@ -10,8 +10,9 @@ class TaskGroup;
 
 namespace steppe::conditions {
 
-// Turns the scheduler's counters into a cause, with the figures of a full node or the job that holds a port.
+// Turns the scheduler's counters into a cause, with the figures of a full node or the job that holds a port. `home`
+// is set when the group may use only one node.
 Diagnosis why_unplaced(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
-                       const schema::AllocMetric& metric);
+                       const schema::AllocMetric& metric, const std::optional<Diagnosis>& home);
 
 }  // namespace steppe::conditions

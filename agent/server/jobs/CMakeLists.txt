@@ -1,5 +1,6 @@
 # Job writes and reads, periodic and dispatched jobs, deployments, garbage collection.
 steppe_room(agent/server/jobs
-  ROOMS agent/endpoint agent/jobspec agent/model agent/scheduler agent/schema agent/server/access agent/server/core
+  ROOMS agent/volumes
+        agent/endpoint agent/jobspec agent/model agent/scheduler agent/schema agent/server/access agent/server/core
         agent/server/nodes agent/server/tenancy agent/state init/base init/io
   TEST_ROOMS agent/server agent/server/test_cluster)

@@ -14,6 +14,7 @@
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/jobs/periodic.h"
 #include "agent/state/job_key.h"
+#include "agent/volumes/homes.h"
 
 namespace steppe::server {
 
@@ -77,10 +78,29 @@ class Collector {
     return all;
   }
 
+  // A node deletes an allocation's directory when the servers collect it.
+  bool holds_sticky_disk(const state::AllocView& alloc) const {
+    const std::optional<schema::Home> home = volumes::find_home(snapshot_, alloc);
+    const schema::HomeCopy* copy = home ? volumes::home_copy(snapshot_, *home) : nullptr;
+    return copy != nullptr && copy->alloc_id() == alloc.id().text() && volumes::is_at_home(snapshot_, alloc) &&
+           std::ranges::contains(copy->data(), std::string(model::kStickyDisk), &schema::HomeData::kind);
+  }
+
+  // Removing a node ends the wait for it and the conditions about its data, which only the owner may do.
+  bool holds_data(const state::NodeView& node) const {
+    const std::string id = node.id().text();
+    return std::ranges::any_of(volumes::homes_on(snapshot_, id), [&](const schema::Home& home) {
+      const schema::HomeCopy& copy = *volumes::copy_on(home, id);
+      return !home.job_id().empty() && !copy.released() &&
+             std::ranges::any_of(copy.data(), [](const auto& data) { return data.kind() != model::kStickyDisk; });
+    });
+  }
+
   bool alloc_over(const state::AllocView& view, Duration threshold) const {
     if (!view.terminal() || !view.client_terminal()) return false;
     if (!aged(view.modify_time(), threshold)) return false;
     const auto job = snapshot_.job(view.ns(), view.job_id());
+    if (job && !job->stop() && holds_sticky_disk(view)) return false;
     if (!job || job->stop() || job->status() == state::JobStatus::kDead) return true;
     if (view.desired_status() != state::DesiredStatus::kRun || view.client_status() != state::ClientStatus::kFailed) return true;
     const schema::Allocation alloc = view.decode(state::WithJob::kNo);
@@ -156,7 +176,7 @@ class Collector {
     if (node.status() != state::NodeStatus::kDown || !aged(node.status_updated_at() * 1'000'000'000, thresholds_.node)) return;
     const auto allocs = snapshot_.allocs_by_node(node.id());
     if (std::ranges::any_of(allocs, [](const state::AllocView& alloc) { return !alloc.terminal(); })) return;
-    found_.nodes.push_back(node.id());
+    if (!holds_data(node)) found_.nodes.push_back(node.id());
   }
 
   const Snapshot& snapshot_;

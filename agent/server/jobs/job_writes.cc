@@ -5,6 +5,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/canonicalize.h"
 #include "agent/model/connect.h"
+#include "agent/model/group_data.h"
 #include "agent/model/group_index.h"
 #include "agent/model/implied_constraints.h"
 #include "agent/model/pinned_image.h"
@@ -132,6 +133,7 @@ std::vector<std::string> check_places(const state::Snapshot& snapshot, const sch
 
 void warn_of_waiting(const schema::Job& job, model::Verdict* verdict) {
   for (const std::string& ignored : jobspec::not_yet_acted_on(job)) verdict->warnings.push_back("not acted on by this version: " + ignored);
+  for (std::string& warning : model::data_warnings(job)) verdict->warnings.push_back(std::move(warning));
   if (job.stop()) verdict->warnings.emplace_back("the job has \"Stop\": true and does not run; leave it out to run it");
 }
 

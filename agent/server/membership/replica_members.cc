@@ -10,6 +10,7 @@
 #include "agent/server/keyring/key_keeper.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/server_selection.h"
+#include "agent/volumes/homes.h"
 
 namespace steppe::server {
 
@@ -70,6 +71,11 @@ io::Task<Outcome<>> Replica::write_founders() {
   cluster.set_id(identity_.cluster_id);
   batch.put(state::kClusterItems, "cluster", cluster.SerializeAsString()).if_index(0);
   for (const ServerInfo& founder : identity_.servers) put_server(batch, founder);
+  if (!identity_.older) {
+    schema::HomeSettings homes;
+    homes.set_wait_for_homes(true);
+    batch.add(volumes::home_settings_write(homes));
+  }
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }

@@ -5,7 +5,9 @@
 #include <map>
 #include <set>
 
+#include "agent/model/group_data.h"
 #include "agent/model/update_kind.h"
+#include "agent/scheduler/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -47,8 +49,9 @@ bool left_the_node(const state::Snapshot& snapshot, const AllocView& alloc) {
 // The alloc that copies this one's ephemeral disk, as long as it has not begun to run.
 std::optional<AllocView> disk_heir(const state::Snapshot& snapshot, const AllocView& alloc) {
   if (!alloc.migrate() || node_is_silent(snapshot, alloc.node_id())) return std::nullopt;
-  const auto id = AllocId::parse(alloc.decode(state::WithJob::kNo).next_allocation());
-  const auto next = id.ok() ? snapshot.alloc(*id) : std::nullopt;
+  auto next = volumes::find_alloc(snapshot, alloc.decode(state::WithJob::kNo).next_allocation());
+  while (next && next->terminal() && !model::has_held_disk(next->decode(state::WithJob::kNo)))
+    next = volumes::find_alloc(snapshot, next->decode(state::WithJob::kNo).next_allocation());
   if (!next || next->terminal() || next->client_status() != state::ClientStatus::kPending) return std::nullopt;
   const schema::Allocation heir = next->decode(state::WithJob::kYes);
   const schema::TaskGroup* group = model::find_group(heir.job(), heir.task_group());
@@ -147,10 +150,13 @@ class Planner {
 
     bool others_left = false, disks_left = false;
     std::vector<AllocView> system, plugins;
+    const std::set<AllocId> staying = scheduler::staying_on(snapshot_, view.id());
+    staying_.insert(staying.begin(), staying.end());
     for (const AllocView& alloc : snapshot_.allocs_by_node(view.id())) {
       if (left_the_node(snapshot_, alloc)) {
         disks_left = disks_left || (!forced && disk_heir(snapshot_, alloc));
-      } else if (alloc.job().type() == JobType::kSystem && strategy.ignore_system_jobs()) {
+      } else if (staying.contains(alloc.id()) ||
+                 (alloc.job().type() == JobType::kSystem && strategy.ignore_system_jobs())) {
         continue;
       } else if (volumes::runs_plugin(snapshot_, alloc)) {
         plugins.push_back(alloc);
@@ -178,12 +184,29 @@ class Planner {
     if (!others_left && !disks_left && system.empty() && plugins.empty()) step_.done.push_back(view.id());
   }
 
+  void hand_over(const DrainedGroup& group, const AllocView& alloc) {
+    const auto takes_over = [&](const DrainedGroup::Member& other) {
+      return other.worth == DrainWorth::kHealthy && !clock_.drains().contains(other.alloc.node_id());
+    };
+    if (std::ranges::any_of(group.members, takes_over)) return mark(alloc);
+
+    // A drain's evaluation since then has placed the replacement, or waits for room for it.
+    const uint64_t since = std::max(snapshot_.node(alloc.node_id())->modify_index(), alloc.modify_index());
+    const auto has_seen_it = [&](const state::EvalView& eval) {
+      return eval.create_index() > since && eval.decode().triggered_by() == "node-drain";
+    };
+    if (std::ranges::none_of(snapshot_.evals_by_job(alloc.ns(), alloc.job_id()), has_seen_it))
+      step_.hand_over.push_back(alloc.id());
+  }
+
   void drain_group(const AllocView& one) {
     const DrainedGroup group = look_at_drained_group(snapshot_, one, leaving_, doubts_.unheard);
     int64_t spare = group.counted - group.floor();
     for (const auto& [alloc, worth] : group.members) {
-      if (!paced_.contains(alloc.node_id())) continue;
-      if (counts_for_drain(worth)) {
+      if (!paced_.contains(alloc.node_id()) || staying_.contains(alloc.id())) continue;
+      if (group.count == 1 && scheduler::hands_over(snapshot_, alloc)) {
+        hand_over(group, alloc);
+      } else if (counts_for_drain(worth)) {
         if (spare-- > 0) mark(alloc);
       } else if (worth < DrainWorth::kUnheard || spare >= 0) {
         mark(alloc);
@@ -196,7 +219,7 @@ class Planner {
   DrainDoubts doubts_;
   MonoTime now_;
   DrainStep step_;
-  std::set<AllocId> leaving_;
+  std::set<AllocId> leaving_, staying_;
   std::set<NodeId> paced_;  // draining, and before their deadline
   std::map<DrainGroupKey, AllocView> groups_;  // with any of their allocs on those
 };
@@ -274,12 +297,13 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
   const bool with_system = !whole.drain_strategy().ignore_system_jobs();
   const bool data_first = volumes::has_data_to_move(snapshot, whole);
   std::map<DrainGroupKey, std::string> reasons;
+  const std::set<AllocId> staying = scheduler::staying_on(snapshot, id);
   for (const AllocView& alloc : snapshot.allocs_by_node(id)) {
     const JobType type = alloc.job().type();
     if (left_the_node(snapshot, alloc)) {
       if (const auto heir = disk_heir(snapshot, alloc))
         out.push_back({alloc, "its ephemeral disk is being copied by " + alloc_and_place(snapshot, *heir)});
-    } else if (type == JobType::kSystem && !with_system) {
+    } else if (staying.contains(alloc.id()) || (type == JobType::kSystem && !with_system)) {
       continue;
     } else if (alloc.migrate() || alloc.terminal()) {
       out.push_back({alloc, "it is stopping"});
@@ -291,6 +315,8 @@ std::vector<DrainWait> drain_waits(const state::Snapshot& snapshot, const NodeId
       out.push_back({alloc, "system jobs go last"});
     } else if (type != JobType::kService) {
       out.push_back({alloc, "a batch job may run to its end, or to the deadline"});
+    } else if (scheduler::hands_over(snapshot, alloc)) {
+      out.push_back({alloc, "it runs until its replacement on another node is healthy (`job status` shows that)"});
     } else {
       const auto [at, first] = reasons.try_emplace(drain_group_key(alloc));
       if (first) at->second = why_group_holds(snapshot, look_at_drained_group(snapshot, alloc, {}, unheard));

@@ -5,6 +5,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/eval_writes.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/state/job_key.h"
 
@@ -55,6 +56,7 @@ io::Task<void> Drainer::run(std::stop_token stop) {
 io::Task<Outcome<>> Drainer::step() {
   schema::LogAllocDesiredTransition command;
   DrainStep step;
+  std::vector<schema::Evaluation> hand_overs;
   {
     const Snapshot snapshot = core_.store.snapshot();
     const MonoTime now = core_.loop.now();
@@ -73,6 +75,10 @@ io::Task<Outcome<>> Drainer::step() {
     if (step.migrate.size() > kMaxMarks) {
       step.migrate.resize(kMaxMarks);
       pending_ = true;
+    }
+    for (const AllocId& id : step.hand_over) {
+      const state::JobSpecView job = snapshot.alloc(id)->job();
+      hand_overs.push_back(new_eval(core_, job.ns(), job.id(), state::text(job.type()), job.priority(), "node-drain"));
     }
     std::set<std::string> jobs;
     for (const AllocId& id : step.migrate) {
@@ -93,6 +99,7 @@ io::Task<Outcome<>> Drainer::step() {
     command.set_unix_ns(core_.loop.wall().unix_ns);
     STEPPE_CO_TRY_VOID(co_await core_.commands.propose(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
   }
+  if (!hand_overs.empty()) STEPPE_CO_TRY_VOID(co_await store_evals(core_, std::move(hand_overs)));
   for (const NodeId& node : step.done) STEPPE_CO_TRY_VOID(co_await finish(node));
   co_return Outcome<>();
 }

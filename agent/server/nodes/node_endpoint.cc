@@ -261,7 +261,7 @@ io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& re
   if (!takes_effect) co_return Outcome<>();
   schema::LogNodeDrain command;
   const int64_t now = core_.loop.wall().unix_ns;
-  bool eligible_again = false;
+  bool needs_evals = false;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     const auto node = snapshot.node(NodeId(id));
@@ -276,7 +276,8 @@ io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& re
       *command.mutable_event() = cluster_event(core_, old.has_drain_strategy() ? "Node drain strategy updated" : "Node drain strategy set");
     } else {
       *command.mutable_event() = cluster_event(core_, "Node drain canceled");
-      eligible_again = request.mark_eligible() && !node->eligible();
+      // A cancelled drain may have placed a replacement beside an allocation that now stays.
+      needs_evals = node->draining() || (request.mark_eligible() && !node->eligible());
     }
     command.mutable_event()->set_subsystem("Drain");
   }
@@ -285,10 +286,11 @@ io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& re
   *command.mutable_meta() = request.meta();
   command.set_unix_ns(now);
   command.set_updated_at(now / 1'000'000'000);
+  if (request.has_drain_spec()) STEPPE_CO_TRY_VOID(co_await end_stay(core_, NodeId(id)));
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_NODE_DRAIN, command));
   reply.set_node_modify_index(done.index);
   reply.mutable_meta()->set_index(done.index);
-  if (eligible_again) {
+  if (needs_evals) {
     STEPPE_CO_TRY(const StoredEvals evals, co_await store_node_evals(core_, NodeId(id), done.index));
     for (const std::string& eval : evals.ids) reply.add_eval_ids(eval);
     reply.set_eval_create_index(evals.index);

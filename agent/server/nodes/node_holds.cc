@@ -2,6 +2,8 @@
 
 #include <format>
 
+#include "agent/scheduler/leaving.h"
+#include "agent/schema/homes.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rollout.pb.h"
@@ -34,6 +36,18 @@ io::Task<Outcome<>> store_hold(Core& core, NodeId node, std::optional<schema::No
   ItemBatch batch;
   if (hold) batch.put(kHoldItems, node.text(), hold->SerializeAsString());
   else batch.erase(kHoldItems, node.text());
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> store_stay(Core& core, NodeId node, std::vector<AllocId> staying) {
+  if (staying.empty() && !core.store.snapshot().item(scheduler::kStayItems, node.text())) co_return Outcome<>();
+  schema::NodeStay stay;
+  for (const AllocId& id : staying) stay.add_alloc_ids(id.text());
+
+  ItemBatch batch;
+  if (staying.empty()) batch.erase(scheduler::kStayItems, node.text());
+  else batch.put(scheduler::kStayItems, node.text(), stay.SerializeAsString());
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }
@@ -79,7 +93,19 @@ io::Task<Outcome<bool>> note_operator(Core& core, NodeId node, OperatorWish wish
   co_return !of_rollout;
 }
 
-io::Task<Outcome<>> hold_node(Core& core, NodeId node, std::string rollout_id, Duration deadline) {
+// A leader that dies between the two entries leaves the evaluations to the next, which looks at all nodes that are down.
+io::Task<Outcome<>> end_stay(Core& core, NodeId node) {
+  if (!core.store.snapshot().item(scheduler::kStayItems, node.text())) co_return Outcome<>();
+  STEPPE_CO_TRY_VOID(co_await store_stay(core, node, {}));
+
+  const state::Snapshot snapshot = core.store.snapshot();
+  if (const auto view = snapshot.node(node); view && view->status() != state::NodeStatus::kReady)
+    STEPPE_CO_TRY_VOID(co_await store_node_evals(core, node, snapshot.index()));
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> hold_node(Core& core, NodeId node, std::string rollout_id, Duration deadline,
+                              std::vector<AllocId> staying) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take());
   std::optional<schema::NodeHold> hold;
   bool draining = false;
@@ -96,6 +122,8 @@ io::Task<Outcome<>> hold_node(Core& core, NodeId node, std::string rollout_id, D
     STEPPE_CO_TRY_VOID(co_await store_hold(core, node, hold));
   }
   if (draining) co_return Outcome<>();
+  STEPPE_CO_TRY_VOID(co_await store_stay(core, node, std::move(staying)));
+
   schema::LogNodeDrain command = drain_command(core, node, "Node drain strategy set by a rollout");
   schema::DrainStrategy& strategy = *command.mutable_drain_strategy();
   strategy.set_deadline(deadline.count());
@@ -119,6 +147,7 @@ io::Task<Outcome<>> release_node(Core& core, NodeId node) {
     const schema::LogNodeDrain command = drain_command(core, node, "Node drain ended by a rollout");
     STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
   }
+  STEPPE_CO_TRY_VOID(co_await end_stay(core, node));
   co_return co_await store_hold(core, node, std::nullopt);
 }
 
@@ -126,6 +155,7 @@ io::Task<Outcome<>> fault_node(Core& core, NodeId node) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take());
   std::optional<schema::NodeHold> hold = stored_hold(core.store.snapshot(), node);
   if (!hold) co_return Outcome<>();
+  STEPPE_CO_TRY_VOID(co_await end_stay(core, node));
   hold->clear_rollout_id();
   hold->set_fault(true);
   co_return co_await store_hold(core, node, std::move(hold));

@@ -31,8 +31,12 @@ enum class OperatorWish : uint8_t { kKeepAway, kEndDrain, kLetIn };
 // is to be proposed, as a rollout goes on holding the node. 409 when it would only undo what a rollout needs.
 io::Task<endpoint::Outcome<bool>> note_operator(Core& core, NodeId node, OperatorWish wish);
 
-// Drains the node for a rollout. An operator's drain is left to end first. `deadline`: 0 for none.
-io::Task<endpoint::Outcome<>> hold_node(Core& core, NodeId node, std::string rollout_id, Duration deadline);
+// Drains the node for a rollout, but for `staying` (agent/scheduler/leaving.h). An operator's drain is left to end first.
+// `deadline`: 0 for none.
+io::Task<endpoint::Outcome<>> hold_node(Core& core, NodeId node, std::string rollout_id, Duration deadline,
+                                        std::vector<AllocId> staying);
+// What stayed on the node is drained or lost like any other allocation from now on.
+io::Task<endpoint::Outcome<>> end_stay(Core& core, NodeId node);
 // Ends the rollout's hold, its drain and a fault. Fine where there is none.
 io::Task<endpoint::Outcome<>> release_node(Core& core, NodeId node);
 // Turns the rollout's hold into a fault.

@@ -13,6 +13,7 @@
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
 #include "agent/volumes/access.h"
+#include "agent/volumes/homes.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -271,8 +272,18 @@ io::Task<Outcome<>> VolumeEndpoint::delete_sticky(const Remove& request, const C
                                                             volumes::key_of({call.space(), ""}));
   const auto claim = std::ranges::find(claims, request.id(), &schema::StickyClaim::id);
   if (claim == claims.end()) co_return endpoint::not_found("claim");
-  STEPPE_CO_TRY(const uint64_t index, co_await context_.commit(VolumeContext::erase(volumes::kStickyClaimItems,
-                                                                                    volumes::sticky_key(*claim))));
+
+  // The instance would go on waiting for its home otherwise.
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const std::string home_key = volumes::key_of({call.space(), claim->job_id(), claim->alloc_name()});
+  std::vector<schema::ItemWrite> writes;
+  if (auto home = volumes::find_row<schema::Home>(snapshot, volumes::kHomeItems, home_key)) {
+    home->mutable_copies(0)->set_released(true);
+    writes = volumes::home_writes(snapshot, *home);
+  }
+
+  writes.push_back(VolumeContext::erase(volumes::kStickyClaimItems, volumes::sticky_key(*claim)));
+  STEPPE_CO_TRY(const uint64_t index, co_await context_.commit(std::move(writes)));
   reply.mutable_meta()->set_index(index);
   co_return Outcome<>();
 }

@@ -5,7 +5,9 @@
 
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/volumes/access.h"
+#include "init/base/text.h"
 
 namespace steppe::server {
 namespace {
@@ -33,13 +35,23 @@ bool asks_for_sticky(const state::AllocView& alloc, const schema::HostVolume& vo
                              &schema::VolumeRequest::sticky);
 }
 
+// This item has the index up to which all allocations have got their claims. It is written with the claims.
+constexpr std::string_view kClaimMarkItems = state::declared_kind("host_volume_claim_mark");
+constexpr const char* kClaimMarkId = "examined";
+
+uint64_t claims_examined_up_to(const state::Snapshot& snapshot) {
+  const auto mark = snapshot.item(kClaimMarkItems, kClaimMarkId);
+  if (!mark) return snapshot.item_index(volumes::kStickyClaimItems);
+  return static_cast<uint64_t>(parse_int(mark->value()).value_or(0));
+}
+
 // Only new allocations get a claim, because an operator may have deleted an older one's to move it. A new allocation
 // counts even if it has ended: a short task can write its data before the upkeep sees it. To a new leader, those
-// placed after the last change to any claim are new.
+// placed after the mark are new.
 bool may_lack_claim(const state::Snapshot& snapshot, const Touched& touched, const state::AllocView& alloc) {
   if (touched.new_allocs.contains(alloc.id())) return true;
   if (alloc.client_status() == state::ClientStatus::kPending && !alloc.terminal()) return true;
-  return touched.everything && alloc.create_index() > snapshot.item_index(volumes::kStickyClaimItems);
+  return touched.everything && alloc.create_index() > claims_examined_up_to(snapshot);
 }
 
 struct WantedClaim {
@@ -90,6 +102,7 @@ std::vector<schema::ItemWrite> host_volume_upkeep(const state::Snapshot& snapsho
     if (touched.everything || !touched.new_allocs.empty()) add_wanted_claims(snapshot, touched, volume, jobs, wanted);
   }
 
+  const size_t before_claims = writes.size();
   for (auto& [key, newest] : wanted) {
     schema::StickyClaim& claim = newest.claim;
     const auto old = volumes::find_row<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems, key);
@@ -97,6 +110,8 @@ std::vector<schema::ItemWrite> host_volume_upkeep(const state::Snapshot& snapsho
     claim.set_id(old ? old->id() : Uuid::random(rng).text());
     writes.push_back(VolumeContext::put(volumes::kStickyClaimItems, key, claim, old ? old->modify_index() : 0));
   }
+  if (writes.size() > before_claims)
+    writes.push_back(item_put(kClaimMarkItems, kClaimMarkId, std::to_string(snapshot.index())));
 
   for (const auto& claim : volumes::rows_of<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems)) {
     if (!snapshot.job(claim.namespace_(), claim.job_id()) ||

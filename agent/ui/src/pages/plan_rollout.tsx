@@ -79,7 +79,7 @@ function Review({ plan }: { plan: Plan }) {
             cell: (b) =>
               !b.Scheduled
                 ? "not predicted"
-                : b.Moves?.map((move) => `${move.Name} ${move.To ? `to ${move.To}` : "has no place"}`).join(", ") ||
+                : b.Moves?.map((move) => `${move.Name} ${move.To ? `to ${move.To}` : "stays"}`).join(", ") ||
                   "none",
           },
         ]}

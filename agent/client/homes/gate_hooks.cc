@@ -1,0 +1,169 @@
+#include "agent/client/homes/gate_hooks.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/client/homes/start_gate.h"
+#include "agent/model/group_data.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr Duration kProbeLimit = std::chrono::seconds(3);
+
+TaskEvent waiting_event(const std::string& waiting_for) {
+  TaskEvent event = setup_message("Waiting for " + waiting_for);
+  event.details[model::kHeldBackFor] = waiting_for;
+  return event;
+}
+
+TaskEvent hidden_data_event(const std::string& path) {
+  TaskEvent event = driver_message(std::format(
+      "The image's VOLUME {} hides that part of the task's mount, and is emptied whenever the task stops. Mount the "
+      "volume at that path",
+      path));
+  event.details[model::kHiddenByImage] = path;
+  return event;
+}
+
+std::vector<std::string> writable_paths(const std::vector<TaskData>& all) {
+  std::vector<std::string> paths;
+  for (const TaskData& data : all) {
+    if (data.writable) paths.push_back(data.place.path());
+  }
+  return paths;
+}
+
+class GateHook final : public TaskHook {
+ public:
+  GateHook(const TaskHookContext& context, std::string alloc_id, StartGate& gate, const drivers::Driver* driver)
+      : context_(context), alloc_id_(std::move(alloc_id)), gate_(gate), driver_(driver), disks_(context.loop) {}
+  ~GateHook() override { gate_.forget_written(alloc_id_); }
+
+  io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
+    const StartGate::Report report = [this](const std::string& what) { context_.task.emit_event(waiting_event(what)); };
+    const std::vector<TaskData> data = co_await probe(task_data(input, gate_.node().roots), stop);
+    const std::vector<std::string> paths = writable_paths(data);
+    HomeRecords::Use use = use_of(input, data);
+
+    const bool asks = asks_servers(input);
+    if (asks && (!paths.empty() || !input.alloc->previous_allocation().empty())) {
+      schema::PredecessorRequest request;
+      request.set_successor(alloc_id_);
+      request.set_by_name(!paths.empty());
+      const auto ended = co_await gate_.await_predecessors(std::move(request), report, stop);
+      if (!ended.ok() && ended.error().code() != Code::kUnsupported) co_return ended.error();
+    }
+
+    if (!use.data.empty()) {
+      if (asks) STEPPE_CO_TRY_VOID(co_await gate_.await_home(std::move(use), report, stop));
+      else context_.scope.spawn(gate_.records().note(std::move(use), context_.scope.token()));
+    }
+
+    STEPPE_CO_TRY_VOID(co_await gate_.await_stopping(alloc_id_, paths, report, stop));
+    gate_.add_written(alloc_id_, paths);
+    for (const std::string& path : hidden_by_image_volumes(input)) context_.task.emit_event(hidden_data_event(path));
+    co_return HookOutput();
+  }
+
+  io::Task<HookEnv> recover(const TaskInput& input) override {
+    TaskInput running = input;
+    if (driver_ != nullptr && input.is_container()) {
+      const auto config = driver_->parse_container(input.env().config(*input.task));
+      if (config.ok()) running.container = drivers::Container{.config = *config};
+    }
+
+    std::vector<TaskData> data = task_data(running, gate_.node().roots);
+    gate_.add_written(alloc_id_, writable_paths(data));
+    context_.scope.spawn(record_running(std::move(running), std::move(data)));
+    co_return HookEnv();
+  }
+
+ private:
+  // A task that has run here restarts without servers. After a restore they may hand out an old allocation again, of
+  // which only the released record is left. A poststop task runs when they no longer want its allocation.
+  bool asks_servers(const TaskInput& input) const {
+    if (input.prepared_once || input.task->lifecycle().hook() == "poststop") return false;
+    return input.started_at.unix_ns == 0 || gate_.records().is_released(*input.alloc);
+  }
+
+  // What does not answer counts as local: a needless home can be released, but a missing one loses data.
+  io::Task<std::vector<TaskData>> probe(std::vector<TaskData> data, std::stop_token stop) {
+    if (data.empty()) co_return data;
+    auto work = [data]() -> Result<std::vector<TaskData>> { return probe_data(data); };
+    auto probed = co_await disks_.run(std::move(work), io::Deadline::in(context_.loop, kProbeLimit, std::move(stop)));
+    co_return probed.ok() ? *std::move(probed) : data;
+  }
+
+  // Only services have homes. A system job's instance cannot leave its node anyway.
+  HomeRecords::Use use_of(const TaskInput& input, const std::vector<TaskData>& all) const {
+    HomeRecords::Use use{input.alloc};
+    if (input.alloc->job().type() != "service" || input.task->lifecycle().hook() == "poststop") return use;
+
+    for (const TaskData& data : all) {
+      if (data.lasting) use.data.push_back(data.place);
+    }
+    const auto has_files = [](const TaskData& data) { return data.lasting && data.has_files; };
+    use.blank = !use.data.empty() && std::ranges::none_of(all, has_files);
+
+    if (model::has_sticky_disk(*group_of(*input.alloc))) {
+      use.data.emplace_back().set_kind(model::kStickyDisk);
+      use.data.back().set_path(input.directory->path());
+      use.disk_arrived = gate_.node().allocs.at(alloc_id_)->disk().arrived();
+    }
+    return use;
+  }
+
+  io::Task<void> record_running(TaskInput input, std::vector<TaskData> data) {
+    const std::stop_token stop = context_.scope.token();
+    const std::vector<TaskData> probed = co_await probe(std::move(data), stop);
+    if (stop.stop_requested()) co_return;
+
+    gate_.add_written(alloc_id_, writable_paths(probed));
+    HomeRecords::Use use = use_of(input, probed);
+    if (!use.data.empty()) co_await gate_.records().note(std::move(use), stop);
+  }
+
+  const TaskHookContext context_;
+  const std::string alloc_id_;
+  StartGate& gate_;
+  const drivers::Driver* driver_;
+  io::HangGuard disks_;
+};
+
+class GroupPortsHook final : public AllocHook {
+ public:
+  GroupPortsHook(const AllocHookContext& context, StartGate& gate) : context_(context), gate_(gate) {}
+
+  io::Task<Result<>> prepare(const AllocInput& input) override {
+    const StartGate::Report report = [this](const std::string& what) {
+      if (std::exchange(reported_, what) != what) context_.alloc.emit_event("", waiting_event(what));
+    };
+    return gate_.await_stopping(input.alloc->id(), {}, report, context_.scope.token());
+  }
+
+ private:
+  const AllocHookContext context_;
+  StartGate& gate_;
+  std::string reported_;  // Each task waits by itself.
+};
+
+}  // namespace
+
+std::unique_ptr<TaskHook> make_gate_hook(const TaskHookContext& context, const TaskInput& input, StartGate& gate,
+                                         const drivers::Driver* driver) {
+  const bool may_have_data =
+      input.is_container() || !input.task->volume_mounts().empty() || model::has_sticky_disk(*group_of(*input.alloc));
+  if (!may_have_data && input.alloc->previous_allocation().empty() && exclusive_ports(*input.alloc).empty())
+    return nullptr;
+  return std::make_unique<GateHook>(context, input.alloc->id(), gate, driver);
+}
+
+std::unique_ptr<AllocHook> make_group_ports_hook(const AllocHookContext& context, const AllocInput& input,
+                                                 StartGate& gate) {
+  const auto& networks = group_of(*input.alloc)->networks();
+  if (networks.empty() || networks[0].mode().empty() || networks[0].mode() == "host") return nullptr;
+  return std::make_unique<GroupPortsHook>(context, gate);
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,172 @@
+#include "agent/client/homes/start_gate.h"
+
+#include <format>
+
+#include "agent/model/group_data.h"
+#include "init/io/backoff.h"
+
+namespace steppe::client {
+namespace {
+
+constexpr io::Backoff::Steps kGateBackoff{std::chrono::milliseconds(4), std::chrono::milliseconds(250)};
+constexpr io::Backoff::Steps kGateRetry{std::chrono::milliseconds(20), std::chrono::seconds(3)};
+// What passes in a moment is not worth one of the task's few events.
+constexpr Duration kSilentWait = std::chrono::milliseconds(300);
+
+bool is_earlier_namesake(const schema::Allocation& other, const schema::Allocation& alloc) {
+  return other.create_index() < alloc.create_index() && other.name() == alloc.name() &&
+         other.namespace_() == alloc.namespace_() && other.job_id() == alloc.job_id();
+}
+
+// The servers' word to stop an instance may arrive after its successor has.
+bool is_leaving(const AllocRunner& other, const AllocRunner& own) {
+  if (own.stopping()) return other.stopping() && other.alloc().create_index() < own.alloc().create_index();
+
+  const bool has_canary = own.alloc().deployment_status().canary() || other.alloc().deployment_status().canary();
+  return other.stopping() || (!has_canary && is_earlier_namesake(other.alloc(), own.alloc()));
+}
+
+io::Task<void> report_lasting(io::Loop& loop, const std::string& waiting_for, const StartGate::Report& report,
+                              std::stop_token stop) {
+  std::string reported;
+  while ((co_await io::sleep_for(loop, kSilentWait, stop)).ok() && !stop.stop_requested()) {
+    if (std::exchange(reported, waiting_for) != waiting_for) report(waiting_for);
+  }
+}
+
+}  // namespace
+
+std::set<int64_t> exclusive_ports(const schema::Allocation& alloc) {
+  std::set<int64_t> ports;
+  const auto add = [&](const auto& list) {
+    for (const auto& port : list) {
+      if (!port.ignore_collision()) ports.insert(port.value());
+    }
+  };
+
+  add(alloc.allocated_resources().shared().ports());
+  for (const auto& [name, task] : alloc.allocated_resources().tasks()) {
+    for (const schema::NetworkResource& network : task.networks()) {
+      add(network.reserved_ports());
+      add(network.dynamic_ports());
+    }
+  }
+  return ports;
+}
+
+io::Task<Result<>> StartGate::until_free(Look look, Report report, std::stop_token stop) const {
+  io::Loop& loop = node_.context.loop;
+  io::Backoff again(loop, node_.context.rng, kGateBackoff), retry(loop, node_.context.rng, kGateRetry);
+  io::Scope reporting(loop);
+  std::string waiting_for;
+  Result<> done;
+
+  while (done.ok()) {
+    const Result<std::string> found = co_await look();
+    if (found.ok() && found->empty()) break;
+
+    if (waiting_for.empty() && report) reporting.spawn(report_lasting(loop, waiting_for, report, reporting.token()));
+    waiting_for = found.ok() ? *found : "the servers to confirm that no other allocation of this instance runs";
+    done = co_await (found.ok() ? again : retry).wait(stop);
+  }
+
+  reporting.request_stop();
+  co_await reporting.join();
+  co_return done;
+}
+
+io::Task<Result<std::string>> StartGate::ask_for_predecessors(schema::PredecessorRequest& request,
+                                                              Result<schema::PredecessorReply>& reply,
+                                                              std::stop_token stop) const {
+  if (reply.ok()) {
+    const Duration limit = request.waiting_for().empty() ? HomeNode::kCallLimit : HomeNode::kWatchLimit;
+    const Result<> asked = co_await node_.ask(request, *reply, limit, std::move(stop));
+    if (asked.ok()) {
+      request.set_waiting_for(reply->waiting_for());
+      co_return reply->waiting_for();
+    }
+
+    request.clear_waiting_for();
+    if (asked.error().code() != Code::kUnsupported) co_return asked.error();
+    reply = asked.error();
+  }
+
+  const std::string& previous = node_.allocs.at(request.successor())->alloc().previous_allocation();
+  co_return node_.context.unfinished(previous) ? std::format("the previous allocation {:.8} to stop", previous) : "";
+}
+
+io::Task<Result<schema::PredecessorReply>> StartGate::await_predecessors(schema::PredecessorRequest request,
+                                                                         Report report, std::stop_token stop) {
+  Result<schema::PredecessorReply> reply = schema::PredecessorReply();
+  const Look look = [&] { return ask_for_predecessors(request, reply, stop); };
+  STEPPE_CO_TRY_VOID(co_await until_free(look, std::move(report), stop));
+  co_return reply;
+}
+
+io::Task<Result<>> StartGate::await_home(HomeRecords::Use use, Report report, std::stop_token stop) {
+  const Look look = [&] { return records_.claim(use, stop); };
+  co_return co_await until_free(look, std::move(report), stop);
+}
+
+std::string StartGate::shared_with(const AllocRunner& other, const schema::Allocation& alloc,
+                                   const std::vector<std::string>& paths) const {
+  const std::set<int64_t> theirs = exclusive_ports(other.alloc());
+  for (const int64_t port : exclusive_ports(alloc)) {
+    if (theirs.contains(port)) return std::format("has port {}", port);
+  }
+
+  if (!paths.empty() && other.recovering()) return "may write to the same files";
+  const auto written = written_.find(other.alloc().id());
+  if (written == written_.end()) return {};
+  for (const std::string& path : paths) {
+    const auto overlaps = [&](const std::string& its) { return paths_overlap(path, its); };
+    if (std::ranges::any_of(written->second, overlaps)) return "can write to " + path;
+  }
+  return {};
+}
+
+io::Task<Result<std::string>> StartGate::stopping_in_the_way(const std::string& alloc_id,
+                                                             const std::vector<std::string>& paths) const {
+  const AllocRunner& own = *node_.allocs.at(alloc_id);
+  for (const auto& [id, other] : node_.allocs) {
+    if (id == alloc_id || !is_leaving(*other, own) || other->finished()) continue;
+    if (const std::string what = shared_with(*other, own.alloc(), paths); !what.empty())
+      co_return std::format("allocation {:.8} to stop, which {}", id, what);
+  }
+  co_return std::string();
+}
+
+io::Task<Result<>> StartGate::await_stopping(std::string alloc_id, std::vector<std::string> paths, Report report,
+                                             std::stop_token stop) {
+  const Look look = [&] { return stopping_in_the_way(alloc_id, paths); };
+  co_return co_await until_free(look, std::move(report), std::move(stop));
+}
+
+void StartGate::add_written(const std::string& alloc_id, const std::vector<std::string>& paths) {
+  if (!paths.empty()) written_[alloc_id].insert(paths.begin(), paths.end());
+}
+
+io::Task<Result<DiskSource>> StartGate::find_disk(std::string alloc_id, std::stop_token stop) {
+  schema::PredecessorRequest request;
+  request.set_successor(alloc_id);
+  request.set_by_name(true);
+  STEPPE_CO_TRY(const schema::PredecessorReply reply,
+                co_await await_predecessors(std::move(request), {}, std::move(stop)));
+
+  DiskSource source{reply.disk_holder(), reply.disk_token()};
+  if (source.alloc_id.empty()) co_return source;
+
+  // The servers may not know of a later holder: it was lost before it had reported, or a restore has dropped it.
+  const schema::Allocation& alloc = node_.allocs.at(alloc_id)->alloc();
+  uint64_t newest = reply.disk_holder_index();
+  for (const auto& [id, other] : node_.allocs) {
+    const schema::Allocation& theirs = other->alloc();
+    if (!is_earlier_namesake(theirs, alloc) || theirs.create_index() <= newest) continue;
+    if (theirs.deployment_status().canary() || !model::has_held_disk(*other->status())) continue;
+    newest = theirs.create_index();
+    source = {id};
+  }
+  co_return source;
+}
+
+}  // namespace steppe::client

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "agent/client/homes/home_records.h"
+
+namespace steppe::client {
+
+// Holds a task back until it can be the only writer of its data, and the only user of its ports.
+//
+//   wait                  who knows     when
+//   for predecessors      the servers   before a task's first start
+//   for the home          the servers   before the first start of a service's task with lasting data
+//   for stopping ones     this node     before every start. It also covers what the servers have given up as lost
+//
+// Each wait ends with kCancelled at `stop`, and calls `report` when it has lasted a moment. Loop thread only.
+class StartGate {
+ public:
+  using Report = std::function<void(const std::string& waiting_for)>;
+
+  explicit StartGate(HomeNode node) : node_(std::move(node)), records_(node_) {}
+
+  const HomeNode& node() const { return node_; }
+  HomeRecords& records() { return records_; }
+
+  // With servers that are too old to say, it waits only for a predecessor on this node, and then gives kUnsupported.
+  io::Task<Result<schema::PredecessorReply>> await_predecessors(schema::PredecessorRequest request, Report report,
+                                                                std::stop_token stop);
+  io::Task<Result<>> await_home(HomeRecords::Use use, Report report, std::stop_token stop);
+  io::Task<Result<>> await_stopping(std::string alloc_id, std::vector<std::string> paths, Report report,
+                                    std::stop_token stop);
+
+  // A task of the allocation can write there. This counts until all of its tasks have ended.
+  void add_written(const std::string& alloc_id, const std::vector<std::string>& paths);
+  void forget_written(const std::string& alloc_id) { written_.erase(alloc_id); }
+
+  // ClientContext::find_disk.
+  io::Task<Result<DiskSource>> find_disk(std::string alloc_id, std::stop_token stop);
+
+ private:
+  // Gives what is waited for, or "". An error is a reason to wait, too.
+  using Look = std::function<io::Task<Result<std::string>>()>;
+
+  io::Task<Result<>> until_free(Look look, Report report, std::stop_token stop) const;
+  io::Task<Result<std::string>> ask_for_predecessors(schema::PredecessorRequest& request,
+                                                     Result<schema::PredecessorReply>& reply,
+                                                     std::stop_token stop) const;
+  io::Task<Result<std::string>> stopping_in_the_way(const std::string& alloc_id,
+                                                    const std::vector<std::string>& paths) const;
+  std::string shared_with(const AllocRunner& other, const schema::Allocation& alloc,
+                          const std::vector<std::string>& paths) const;
+
+  const HomeNode node_;
+  HomeRecords records_;
+  std::map<std::string, std::set<std::string>> written_;  // by allocation
+};
+
+// The ports of the host that the allocation has to itself.
+std::set<int64_t> exclusive_ports(const schema::Allocation& alloc);
+
+}  // namespace steppe::client

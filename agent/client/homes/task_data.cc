@@ -1,0 +1,143 @@
+#include "agent/client/homes/task_data.h"
+
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <map>
+
+#include "agent/client/context/task_group.h"
+#include "agent/model/group_data.h"
+#include "agent/schema/node.pb.h"
+#include "agent/volumes/access.h"
+#include "drivers/api/container_config.h"
+#include "init/sys/kernel/host_path.h"
+
+namespace steppe::client {
+namespace {
+
+using drivers::ContainerMount;
+
+constexpr std::array<uint32_t, 10> kSharedFileSystems{
+    NFS_SUPER_MAGIC,  SMB_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC, CEPH_SUPER_MAGIC,
+    FUSE_SUPER_MAGIC, V9FS_MAGIC,      AFS_SUPER_MAGIC,  AFS_FS_MAGIC,     OCFS2_SUPER_MAGIC};
+
+std::string plain_path(const std::string& path) {
+  std::string plain = std::filesystem::path(path).lexically_normal();
+  if (plain.size() > 1 && plain.ends_with('/')) plain.pop_back();
+  return plain;
+}
+
+TaskData data_at(const TaskInput& input, const model::GroupData& named, const std::string& path) {
+  TaskData data{.writable = named.writable};
+  data.place.set_kind(named.kind);
+  data.place.set_name(named.name);
+  data.place.set_path(plain_path(path));
+  data.lasting = model::is_lasting(input.alloc->job(), *group_of(*input.alloc), named);
+  return data;
+}
+
+void add_host_volumes(const TaskInput& input, const DataRoots& roots, std::vector<TaskData>& all) {
+  const auto& blocks = group_of(*input.alloc)->volumes();
+  for (const schema::VolumeMount& mount : input.task->volume_mounts()) {
+    const auto block = blocks.find(mount.volume());
+    if (block == blocks.end() || block->second.type() == "csi") continue;
+    const std::string source = volumes::source_of(block->second, input.alloc->name());
+    const auto offered = input.node->host_volumes().find(source);
+    if (offered == input.node->host_volumes().end()) continue;
+
+    const model::GroupData named{.kind = model::kHostVolume,
+                                 .name = source,
+                                 .target = mount.destination(),
+                                 .writable = !block->second.read_only() && !mount.read_only(),
+                                 .sticky = block->second.sticky()};
+    if (!named.writable && !named.sticky) continue;
+
+    TaskData& data = all.emplace_back(data_at(input, named, offered->second.path()));
+    data.place.set_volume_id(offered->second.id());
+
+    std::string_view configured = data.place.path();
+    if (configured.starts_with(roots.host_paths + "/")) configured.remove_prefix(roots.host_paths.size());
+    if (offered->second.id().empty() && !named.sticky && model::is_transient_path(configured)) data.lasting = false;
+  }
+}
+
+void add_container_mount(const TaskInput& input, const DataRoots& roots, const ContainerMount& mount,
+                         std::vector<TaskData>& all) {
+  if (mount.read_only || mount.source.empty() || mount.type == ContainerMount::Type::kTmpfs) return;
+
+  if (mount.type == ContainerMount::Type::kVolume) {
+    // With options it is a mount of something else, which is local only if that is a bind.
+    const auto option = [&](const char* key) { return mount.options.contains(key) ? mount.options.at(key) : ""; };
+    if (!mount.options.empty() && !option("o").contains("bind")) return;
+    const std::string own = roots.named_volumes + "/" + input.alloc->namespace_() + "/" + mount.source;
+    all.push_back(data_at(input, {model::kNamedVolume, mount.source, mount.target},
+                          mount.options.empty() ? own : roots.host_paths + option("device")));
+    return;
+  }
+
+  const std::string path = plain_path(mount.source);
+  const auto holds_it = [&](const std::string& tree) { return kernel::path_lies_in(path, tree); };
+  const std::array<std::string, 4> no_data{input.directory->path(), "/dev", "/proc", "/sys"};
+  if (!path.starts_with('/') || std::ranges::any_of(no_data, holds_it)) return;
+  all.push_back(data_at(input, {model::kHostPath, mount.source, mount.target}, roots.host_paths + path));
+}
+
+// A path that the driver has yet to make will be on the file system of its nearest parent.
+bool is_on_shared_file_system(std::filesystem::path path) {
+  struct statfs found{};
+  while (::statfs(path.c_str(), &found) != 0 && path.has_relative_path()) path = path.parent_path();
+  return std::ranges::contains(kSharedFileSystems, static_cast<uint32_t>(found.f_type));
+}
+
+}  // namespace
+
+std::vector<TaskData> task_data(const TaskInput& input, const DataRoots& roots) {
+  std::vector<TaskData> all;
+  add_host_volumes(input, roots, all);
+  if (input.container) {
+    for (const ContainerMount& mount : input.container->config->mounts) add_container_mount(input, roots, mount, all);
+  }
+  return all;
+}
+
+std::vector<TaskData> probe_data(std::vector<TaskData> all) {
+  std::vector<TaskData> probed;
+  for (TaskData& data : all) {
+    std::error_code failure;
+    const std::filesystem::path real = std::filesystem::weakly_canonical(data.place.path(), failure);
+    if (!failure) data.place.set_path(real.string());
+    if (std::filesystem::is_other(data.place.path(), failure)) continue;
+
+    if (is_on_shared_file_system(data.place.path())) data.lasting = false;
+    if (data.lasting) data.has_files = kernel::holds_data(data.place.path());
+    probed.push_back(std::move(data));
+  }
+  return probed;
+}
+
+bool paths_overlap(std::string_view a, std::string_view b) {
+  return a == "/" || b == "/" || kernel::path_lies_in(a, b) || kernel::path_lies_in(b, a);
+}
+
+std::vector<std::string> hidden_by_image_volumes(const TaskInput& input) {
+  std::vector<std::string> hidden;
+  if (!input.container || input.container->process.volumes.empty()) return hidden;
+
+  std::map<std::string, bool> keeps_data;  // by target
+  for (const ContainerMount& mount : input.container->config->mounts)
+    keeps_data[plain_path(mount.target)] = !mount.read_only && !mount.source.empty();
+  for (const schema::VolumeMount& mount : input.task->volume_mounts())
+    keeps_data[plain_path(input.env().replace(mount.destination()))] = !mount.read_only();
+
+  for (const std::string& declared : input.container->process.volumes) {
+    const std::string path = plain_path(declared);
+    const auto is_above = [&](const auto& mount) { return mount.second && kernel::path_lies_in(path, mount.first); };
+    if (!keeps_data.contains(path) && std::ranges::any_of(keeps_data, is_above)) hidden.push_back(path);
+  }
+  return hidden;
+}
+
+}  // namespace steppe::client

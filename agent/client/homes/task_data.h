@@ -1,0 +1,37 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/client/hooks/task_input.h"
+#include "agent/schema/homes.pb.h"
+
+// Where on the node a task can write, outside its allocation's directory.
+namespace steppe::client {
+
+struct DataRoots {
+  std::string named_volumes;  // has NAMESPACE/NAME; empty: the node runs no containers
+  std::string host_paths;  // a machine keeps them below this; empty: they are the host's own
+};
+
+struct TaskData {
+  schema::HomeData place;
+  bool writable = true;
+  bool lasting = true;  // it makes this node the instance's home
+  bool has_files = true;
+};
+
+// Goes by the names alone. Sockets, devices and the like below /dev, /proc and /sys are left out.
+std::vector<TaskData> task_data(const TaskInput& input, const DataRoots& roots);
+
+// (blocks, and may hang on a share) Resolves links, and finds out what each path is. Sockets and devices are dropped,
+// and what is on a network or FUSE file system does not last.
+std::vector<TaskData> probe_data(std::vector<TaskData> all);
+
+// Whether one path is the other, or lies below it.
+bool paths_overlap(std::string_view a, std::string_view b);
+
+// The image's VOLUMEs that lie below a writable mount of the job, and so hide a part of it.
+std::vector<std::string> hidden_by_image_volumes(const TaskInput& input);
+
+}  // namespace steppe::client

@@ -1,0 +1,97 @@
+#include "agent/scheduler/home_rule.h"
+
+#include <algorithm>
+
+#include "agent/schema/node.pb.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/rows.h"
+
+namespace steppe::scheduler {
+namespace {
+
+struct HomeSeeker {
+  const state::Snapshot& snapshot;
+  const schema::Job& job;
+  const schema::TaskGroup& group;
+};
+
+bool is_absent(const state::Snapshot& snapshot, std::string_view node_id) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  return !node || node->status() == state::NodeStatus::kDown || node->status() == state::NodeStatus::kDisconnected;
+}
+
+// A `disconnect` block says what happens while a node is absent. It says nothing of drains and updates.
+bool waits_by_default(const HomeSeeker& seeker, std::string_view node_id) {
+  if (seeker.group.count() != 1 || !volumes::waits_for_homes(seeker.snapshot).value_or(false)) return false;
+  return !seeker.group.has_disconnect() || !is_absent(seeker.snapshot, node_id);
+}
+
+HomeRule own_rule(const HomeSeeker& seeker, const schema::Home& home, const std::vector<schema::HomeData>& used) {
+  const auto is_disk = [](const schema::HomeData& data) { return data.kind() == model::kStickyDisk; };
+  const bool waits = !std::ranges::all_of(used, is_disk) &&
+                     (model::has_sticky_volume(seeker.group) || waits_by_default(seeker, home.copies(0).node_id()));
+
+  HomeRule rule{.data = volumes::describe_data(used)};
+  if (const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home)) {
+    rule.node_id = copy->node_id();
+    rule.binding = waits;
+  } else if (waits) {
+    for (int i = 1; i < home.copies_size(); ++i) rule.outdated.push_back(home.copies(i).node_id());
+  }
+  return rule;
+}
+
+bool suits(const HomeSeeker& seeker, model::ConstraintChecker& checker, std::string_view node_id) {
+  const auto node = volumes::find_node(seeker.snapshot, node_id);
+  return node && job_admits(seeker.job, node->datacenter(), node->pool()) &&
+         check_node(checker, GroupAsk(seeker.job, seeker.group), node->decode()).ok();
+}
+
+// A backup or a restore follows the service that writes the data. Another service that writes is not drawn to it, but
+// it is to a named volume from before homes. Of several copies, one on a node that takes work is chosen.
+HomeRule visitor_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker, const model::GroupData& data) {
+  const bool visits = !data.writable || seeker.job.type() == "batch";
+  HomeRule rule;
+  for (const schema::Home& home : volumes::homes_with(seeker.snapshot, seeker.job.namespace_(), data)) {
+    const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home);
+    const bool owned = !home.job_id().empty();
+    if (copy == nullptr || (owned && !visits) || (!owned && !rule.node_id.empty())) continue;
+    if (!suits(seeker, checker, copy->node_id())) continue;
+
+    rule = {.node_id = copy->node_id(),
+            .binding = owned && waits_by_default(seeker, copy->node_id()),
+            .data = data.kind + " " + data.name,
+            .writer = home.job_id()};
+    const bool in_use = owned && seeker.snapshot.job(home.namespace_(), home.job_id());
+    if (in_use && volumes::find_node(seeker.snapshot, copy->node_id())->placeable()) break;
+  }
+  return rule;
+}
+
+}  // namespace
+
+bool HomeRule::allows(std::string_view node) const {
+  return binding ? node == node_id : !std::ranges::contains(outdated, node);
+}
+
+HomeRule home_rule(const state::Snapshot& snapshot, model::ConstraintChecker& checker, const schema::Job& job,
+                   const schema::TaskGroup& group, std::string_view alloc_name) {
+  const std::vector<model::GroupData> asked = model::group_data(group);
+  if (asked.empty()) return {};
+
+  const HomeSeeker seeker{snapshot, job, group};
+  const std::string key = volumes::key_of({job.namespace_(), job.id(), alloc_name});
+  if (const auto home = volumes::find_row<schema::Home>(snapshot, volumes::kHomeItems, key)) {
+    const std::vector<schema::HomeData> used = volumes::used_data(snapshot, home->copies(0), job, group);
+    if (!used.empty()) return own_rule(seeker, *home, used);
+  }
+
+  if (group.count() != 1) return {};
+  for (const model::GroupData& data : asked) {
+    if (!model::is_lasting(job, group, data)) continue;
+    if (HomeRule rule = visitor_rule(seeker, checker, data); !rule.node_id.empty()) return rule;
+  }
+  return {};
+}
+
+}  // namespace steppe::scheduler

@@ -1,0 +1,22 @@
+#pragma once
+
+#include <set>
+#include <string_view>
+
+#include "agent/state/snapshot.h"
+
+// The two ways in which an allocation does not simply leave a draining node. The scheduler and the drainer must agree
+// on them. Pure.
+namespace steppe::scheduler {
+
+inline constexpr std::string_view kStayItems = state::declared_kind("node-stay");  // NodeStay by node id
+
+// The live allocations that stay on the node through a rollout's reboot. They are not drained, and not lost while the
+// node is down. The rollout removes the row when the node's turn ends, or when it gives the node up.
+std::set<AllocId> staying_on(const state::Snapshot& snapshot, const NodeId& node);
+
+// Whether the allocation runs on until its replacement is healthy. The scheduler places that beside it, and the drainer
+// then marks it for migration.
+bool hands_over(const state::Snapshot& snapshot, const state::AllocView& alloc);
+
+}  // namespace steppe::scheduler

@@ -1,0 +1,4 @@
+# Takes the nodes' reports of where data is, says when an allocation may start, and carries out the owner's choices.
+steppe_room(agent/server/homes
+  ROOMS agent/endpoint agent/model agent/scheduler agent/schema agent/server/core agent/server/nodes agent/state
+        agent/volumes init/base init/io)

@@ -1,0 +1,179 @@
+#include "agent/server/homes/home_changes.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/server/core/item_batch.h"
+#include "agent/volumes/rows.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+using schema::HomeCopy;
+
+template <class Predicate>
+void erase_copies(schema::Home& home, Predicate unwanted) {
+  auto& copies = *home.mutable_copies();
+  copies.erase(std::remove_if(copies.begin(), copies.end(), unwanted), copies.end());
+}
+
+// After a restore only the node's word is left. It counts for the jobs that may run in the node's pool.
+bool may_have_run_on(const state::Snapshot& snapshot, const state::NodeView& node, const schema::Home& home) {
+  const auto job = snapshot.job(home.namespace_(), home.job_id());
+  return !job || job->node_pool() == "all" || job->node_pool() == node.pool();
+}
+
+// A machine that has lost its identity but not its disk reports the same allocation under another node id.
+bool is_same_disk(const state::Snapshot& snapshot, const HomeCopy& known, const HomeCopy& reported) {
+  if (known.alloc_id().empty() || known.alloc_id() != reported.alloc_id()) return false;
+  const auto node = volumes::find_node(snapshot, known.node_id());
+  return !node || node->status() == state::NodeStatus::kDown;
+}
+
+// An allocation can outlast a later one: a failed canary, or the replacement for a node that has reconnected.
+bool outlasts_newest(const state::Snapshot& snapshot, const schema::Home& home, const HomeCopy& copy) {
+  const auto own = volumes::find_alloc(snapshot, copy.alloc_id());
+  const auto later = volumes::find_alloc(snapshot, home.copies(0).alloc_id());
+  return !copy.released() && own && later && later->terminal() && !own->terminal() &&
+         own->client_status() == state::ClientStatus::kRunning;
+}
+
+bool has_only_disk(const HomeCopy& copy) {
+  return std::ranges::all_of(copy.data(), [](const auto& data) { return data.kind() == model::kStickyDisk; });
+}
+
+bool names_instance(const schema::Home& home, const std::string& instance) {
+  return instance.empty() || instance == home.task_group() || instance == home.name() ||
+         home.job_id() + "." + instance == home.name();
+}
+
+Result<std::string> named_node(const std::vector<schema::Home>& homes, const schema::HomeChangeRequest& request) {
+  std::set<std::string> ids, all;
+  for (const schema::Home& home : homes) {
+    for (const HomeCopy& copy : home.copies()) {
+      all.insert(std::format("{} ({:.8})", copy.node_name(), copy.node_id()));
+      if (copy.node_name() == request.node()) ids.insert(copy.node_id());
+      if (request.node().size() >= 4 && copy.node_id().starts_with(request.node())) ids.insert(copy.node_id());
+    }
+  }
+  if (ids.size() == 1) return *ids.begin();
+
+  return Error(Code::kInvalid,
+               std::format("\"{}\" names {} of the nodes with data of job {}: choose one of {}", request.node(),
+                           ids.empty() ? "none" : "several", request.job_id(), join({all.begin(), all.end()}, ", ")));
+}
+
+}  // namespace
+
+schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView& node, const schema::Home& record) {
+  const std::string node_id = node.id().text();
+  schema::Home home = volumes::find_row<schema::Home>(snapshot, volumes::kHomeItems, volumes::home_key(record))
+                          .value_or(record_for(record, "none"));
+  HomeCopy reported = record.copies(0);
+  reported.set_node_id(node_id);
+  reported.set_node_name(std::string(node.name()));
+
+  HomeCopy* own = volumes::copy_on(home, node_id);
+  if (reported.data().empty()) {
+    if (own != nullptr && own->generation() <= reported.generation())
+      erase_copies(home, [&](const HomeCopy& copy) { return copy.node_id() == node_id; });
+    return home;
+  }
+  // A record that no start has given a generation is only a question.
+  if (reported.generation() == 0 || (own == nullptr && !may_have_run_on(snapshot, node, home))) return home;
+
+  if (own == nullptr) {
+    erase_copies(home, [&](const HomeCopy& copy) { return is_same_disk(snapshot, copy, reported); });
+    own = home.add_copies();
+  }
+  if (reported.generation() == own->generation()) {
+    reported.set_released(reported.released() || own->released());
+    *own = reported;
+  } else if (reported.generation() > own->generation()) {
+    *own = reported;
+    if (!reported.moved_to().empty()) volumes::follow_move(snapshot, home, reported);
+  }
+
+  volumes::sort_copies(home);
+  if (outlasts_newest(snapshot, home, *volumes::copy_on(home, node_id))) volumes::make_newest(home, node_id);
+  return home;
+}
+
+schema::Home record_for(const schema::Home& home, const std::string& node_id) {
+  schema::Home record = home;
+  erase_copies(record, [&](const HomeCopy& copy) { return copy.node_id() != node_id; });
+  return record;
+}
+
+void grant_claim(schema::Home& home, const state::AllocView& claimant, const schema::HomeReportRequest& request) {
+  const HomeCopy& reported = request.homes(0).copies(0);
+  if (request.disk_arrived() && !home.copies().empty() && home.copies(0).node_id() != request.node_id() &&
+      has_only_disk(home.copies(0))) {
+    home.mutable_copies(0)->set_released(true);
+  }
+
+  HomeCopy* own = volumes::copy_on(home, request.node_id());
+  if (own == nullptr) own = home.add_copies();
+  const bool first_start = own->alloc_id() != request.claimant();
+  const bool had_files = !own->alloc_id().empty() && !own->released() && !has_only_disk(*own);
+  if (first_start && had_files && request.blank() && reported.generation() == 0) own->set_emptied(true);
+
+  own->set_node_id(request.node_id());
+  own->set_node_name(reported.node_name());
+  own->set_alloc_id(request.claimant());
+  for (const schema::HomeData& data : reported.data()) volumes::put_data(*own, data);
+  if (first_start) volumes::make_newest(home, request.node_id(), claimant.create_index());
+}
+
+Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot, std::string_view space,
+                                                const schema::HomeChangeRequest& request) {
+  const bool keeps = request.action() == "keep";
+  if (!keeps && request.action() != "release") return Error(Code::kInvalid, R"(Action must be "release" or "keep")");
+
+  std::vector<schema::Home> homes = volumes::homes_of_job(snapshot, space, request.job_id());
+  std::erase_if(homes, [&](const schema::Home& home) { return !names_instance(home, request.instance()); });
+  if (homes.empty()) {
+    return Error(Code::kNotFound, std::format("no node has data of job {}{}{}", request.job_id(),
+                                              request.instance().empty() ? "" : ", instance ", request.instance()));
+  }
+
+  STEPPE_TRY(const std::string node_id, named_node(homes, request));
+  std::erase_if(homes, [&](const schema::Home& home) { return volumes::copy_on(home, node_id) == nullptr; });
+  if (keeps && !volumes::find_node(snapshot, node_id))
+    return Error(Code::kInvalid, std::format("node {} was removed: keep the copy of another node", request.node()));
+
+  for (schema::Home& home : homes) {
+    if (!keeps) {
+      volumes::copy_on(home, node_id)->set_released(true);
+      continue;
+    }
+    for (HomeCopy& copy : *home.mutable_copies()) copy.set_released(true);
+    volumes::make_newest(home, node_id, snapshot.index());
+    home.mutable_copies(0)->clear_emptied();
+  }
+  return homes;
+}
+
+void drop_removed_nodes(const state::Snapshot& snapshot, schema::Home& home) {
+  const auto is_removed = [&](const HomeCopy& copy) { return !volumes::find_node(snapshot, copy.node_id()); };
+  const std::string kept = std::ranges::all_of(home.copies(), is_removed) ? "" : home.copies(0).node_id();
+  erase_copies(home, [&](const HomeCopy& copy) { return is_removed(copy) && copy.node_id() != kept; });
+}
+
+std::vector<schema::ItemWrite> writes_for(const state::Snapshot& snapshot, const schema::Home& home) {
+  std::vector<schema::ItemWrite> writes = volumes::home_writes(snapshot, home);
+  if (writes.empty()) return writes;
+
+  const std::string prefix = volumes::key_of({home.namespace_(), home.job_id(), home.name(), ""});
+  for (const auto& claim : volumes::rows_of<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems, prefix)) {
+    const auto volume = volumes::find_row<schema::HostVolume>(snapshot, volumes::kHostVolumeItems, claim.volume_id());
+    const HomeCopy* copy = volume ? volumes::copy_on(home, volume->node_id()) : nullptr;
+    if (copy == nullptr || copy == volumes::home_copy(snapshot, home)) continue;
+    writes.push_back(item_erase(volumes::kStickyClaimItems, volumes::sticky_key(claim)));
+  }
+  return writes;
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,172 @@
+// The methods of Homes that nodes call.
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/model/update_kind.h"
+#include "agent/scheduler/home_rule.h"
+#include "agent/server/core/query.h"
+#include "agent/server/homes/home_changes.h"
+#include "agent/server/homes/homes.h"
+#include "agent/server/homes/predecessors.h"
+#include "agent/server/nodes/node_drains.h"
+#include "agent/server/nodes/node_endpoint.h"
+#include "agent/volumes/rows.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Outcome;
+using HomeRecords = google::protobuf::RepeatedPtrField<schema::Home>;
+
+constexpr const char* kStopOfTheAlloc = "its stop, since the servers no longer want it to run";
+
+// Returns the keys of the records.
+Outcome<std::set<std::string>> check_records(const HomeRecords& records) {
+  std::set<std::string> keys;
+  for (const schema::Home& record : records) {
+    const std::string key = volumes::home_key(record);
+    if (record.copies_size() != 1 || std::ranges::count(key, '\0') != 2 || !keys.insert(key).second)
+      return endpoint::bad_request("each record must have one copy and a name of its own");
+  }
+  return keys;
+}
+
+// The answer ends such a wait by leaving the keys empty, whatever the indexes are.
+schema::QueryOptions until_answered(schema::QueryOptions options) {
+  options.set_min_query_index(UINT64_MAX);
+  return options;
+}
+
+bool report_would_change(const state::Snapshot& snapshot, const state::NodeView& node, const schema::Home& record) {
+  const schema::Home merged = merge_record(snapshot, node, record);
+  const schema::HomeCopy* own = volumes::copy_on(merged, node.id().text());
+  return !volumes::home_writes(snapshot, merged).empty() ||
+         (own != nullptr && own->SerializeAsString() != record.copies(0).SerializeAsString());
+}
+
+bool is_misplaced(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+  const schema::Job job = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+  if (group == nullptr) return false;
+
+  model::ConstraintChecker checker;
+  const scheduler::HomeRule rule = scheduler::home_rule(snapshot, checker, job, *group, alloc.name());
+  return rule.writer.empty() && !rule.allows(alloc.node_id().text());
+}
+
+void add_disk_source(const state::Snapshot& snapshot, const state::AllocView& alloc, schema::PredecessorReply& reply) {
+  const schema::Job job = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+  if (group == nullptr || !model::has_sticky_disk(*group)) return;
+  const auto holder = last_disk_holder(snapshot, alloc);
+  if (!holder) return;
+
+  reply.set_disk_holder(holder->id().text());
+  reply.set_disk_holder_index(holder->create_index());
+
+  const auto source = snapshot.node(holder->node_id());
+  const bool reachable = source && source->status() != state::NodeStatus::kDown && holder->terminal();
+  if (reachable && group->ephemeral_disk().migrate() && holder->node_id() != alloc.node_id())
+    reply.set_disk_token(disk_token(source->secret(), reply.disk_holder()));
+}
+
+}  // namespace
+
+Homes::Done Homes::report(const schema::HomeReportRequest& request, const Call&, schema::HomeReportReply& reply) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  STEPPE_CO_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
+  STEPPE_CO_TRY_VOID(check_records(request.homes()));
+
+  std::vector<schema::Home> merged;
+  for (const schema::Home& record : request.homes()) merged.push_back(merge_record(snapshot, node, record));
+  STEPPE_CO_TRY_VOID(co_await store(snapshot, merged));
+  if (!request.claimant().empty()) co_return co_await claim(request, reply);
+
+  for (const schema::Home& home : merged) *reply.add_homes() = record_for(home, request.node_id());
+  co_return Outcome<>();
+}
+
+// The placement may be older than what the servers have learnt since, so it is judged again.
+Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeReportReply& reply) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto alloc = volumes::find_alloc(snapshot, request.claimant());
+  if (!alloc || alloc->terminal()) {
+    reply.set_waiting_for(kStopOfTheAlloc);
+    co_return Outcome<>();
+  }
+  if (alloc->node_id().text() != request.node_id() || request.homes_size() != 1 ||
+      volumes::home_key(request.homes(0)) != volumes::key_of({alloc->ns(), alloc->job_id(), alloc->name()})) {
+    co_return endpoint::bad_request("a node can claim only the home of one of its own allocations");
+  }
+
+  if (core_.loop.now() < claims_from_) {
+    reply.set_waiting_for("the nodes to report their data after a restore");
+    co_return Outcome<>();
+  }
+  if (is_misplaced(snapshot, *alloc)) {
+    reply.set_waiting_for("another placement, since newer data of this instance is on another node");
+    co_return co_await send_home(alloc->id());
+  }
+
+  std::vector<schema::Home> homes{volumes::find_home(snapshot, *alloc).value_or(record_for(request.homes(0), "none"))};
+  grant_claim(homes[0], *alloc, request);
+  STEPPE_CO_TRY_VOID(co_await store(snapshot, homes));
+  *reply.add_homes() = record_for(homes[0], request.node_id());
+  co_return Outcome<>();
+}
+
+Homes::Done Homes::watch(const schema::HomeWatchRequest& request, const Call& call, schema::HomeWatchReply& reply) {
+  STEPPE_CO_TRY(const std::set<std::string> recorded, check_records(request.homes()));
+
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    STEPPE_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
+    const auto changes = [&](const schema::Home& record) { return report_would_change(snapshot, node, record); };
+    reply.set_differs(std::ranges::any_of(request.homes(), changes));
+    if (reply.differs()) return snapshot.index();
+
+    for (const std::string& key : recorded) {
+      keys.push_back(state::WatchKey::item(volumes::kHomeItems, key));
+
+      // Which copy is the home can depend on whose allocation ends first.
+      const auto home = volumes::find_row<schema::Home>(snapshot, volumes::kHomeItems, key);
+      if (!home || home->copies(0).node_id() == request.node_id()) continue;
+      if (const auto later = volumes::find_alloc(snapshot, home->copies(0).alloc_id()))
+        keys.push_back(state::WatchKey::row(state::Table::kAllocs, later->id()));
+    }
+    return snapshot.index();
+  };
+  const schema::QueryOptions options = until_answered(request.query());
+  co_return co_await answer(core_, options, call, reply.mutable_meta(), look);
+}
+
+Homes::Done Homes::predecessors(const schema::PredecessorRequest& request, const Call& call,
+                                schema::PredecessorReply& reply) {
+  STEPPE_CO_TRY(const Uuid id, parse_id("alloc", request.successor()));
+
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    STEPPE_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
+    const auto alloc = snapshot.alloc(AllocId(id));
+    const Kinship kinship = request.by_name() ? Kinship::kByName : Kinship::kReplaced;
+
+    if (!alloc || alloc->node_id() != node.id() || alloc->terminal()) {
+      reply.set_waiting_for(kStopOfTheAlloc);
+      keys = {state::WatchKey::row(state::Table::kAllocs, id)};
+    } else if (const auto before = running_predecessor(snapshot, *alloc, kinship)) {
+      reply.set_waiting_for(std::format("the previous allocation {} on node {} to stop", before->id().short_text(),
+                                        snapshot.node(before->node_id())->name()));
+      keys = {state::WatchKey::row(state::Table::kAllocs, before->id()),
+              state::WatchKey::row(state::Table::kNodes, before->node_id())};
+    } else {
+      reply.clear_waiting_for();
+      if (request.by_name()) add_disk_source(snapshot, *alloc, reply);
+    }
+
+    if (reply.waiting_for() != request.waiting_for()) keys.clear();
+    return snapshot.index();
+  };
+  const schema::QueryOptions options = until_answered(request.query());
+  co_return co_await answer(core_, options, call, reply.mutable_meta(), look);
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,102 @@
+// The methods of Homes that the HTTP API has.
+#include "agent/server/core/query.h"
+#include "agent/server/homes/drain_warnings.h"
+#include "agent/server/homes/home_changes.h"
+#include "agent/server/homes/homes.h"
+#include "agent/volumes/rows.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Outcome;
+
+void show_home(const state::Snapshot& snapshot, const schema::Home& home, schema::HomeListReply& reply) {
+  schema::Home& shown = *reply.add_homes();
+  shown = home;
+  for (schema::HomeCopy& copy : *shown.mutable_copies()) {
+    if (!volumes::find_node(snapshot, copy.node_id())) copy.set_status("removed");
+    else if (copy.released()) copy.set_status("released");
+    else copy.set_status(&copy == &shown.copies(0) ? "home" : "outdated");
+  }
+}
+
+}  // namespace
+
+Homes::Done Homes::list_of_job(const schema::HomeListRequest& request, const Call& call, schema::HomeListReply& reply) {
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    reply.clear_homes();
+    for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id()))
+      show_home(snapshot, home, reply);
+
+    keys = {state::WatchKey::item(volumes::kHomeItems, "")};
+    return snapshot.item_index(volumes::kHomeItems);
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+Homes::Done Homes::list_of_node(const schema::HomeListRequest& request, const Call& call,
+                                schema::HomeListReply& reply) {
+  STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
+  const auto may_read = [&](std::string_view space) {
+    return call.identity().allows(endpoint::Capability::kReadJob, space);
+  };
+
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    const auto node = snapshot.node(NodeId(id));
+    if (!node) return endpoint::not_found("node");
+
+    reply.clear_homes();
+    reply.clear_data_warnings();
+    reply.clear_downtime_warnings();
+    for (const schema::Home& home : volumes::homes_on(snapshot, id.text())) {
+      if (may_read(home.namespace_())) show_home(snapshot, home, reply);
+    }
+    add_drain_warnings(snapshot, *node, may_read, reply);
+
+    keys = {state::WatchKey::item(volumes::kHomeItems, "")};
+    return snapshot.item_index(volumes::kHomeItems);
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+Homes::Done Homes::change(const schema::HomeChangeRequest& request, const Call& call, schema::HomeListReply& reply) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const Result<std::vector<schema::Home>> homes = owners_choice(snapshot, call.space(), request);
+  if (!homes.ok()) co_return endpoint::bad_request(homes.error().message());
+
+  STEPPE_CO_TRY_VOID(co_await store(snapshot, *homes));
+  core_.log.info("the owner has decided about a job's data",
+                 {{"job", request.job_id()}, {"action", request.action()}, {"node", request.node()}});
+
+  for (const schema::Home& home : *homes) {
+    show_home(snapshot, home, reply);
+    if (request.action() != "keep") continue;
+
+    for (int i = 1; i < home.copies_size(); ++i) {
+      const Result<AllocId> elsewhere = AllocId::parse(home.copies(i).alloc_id());
+      if (elsewhere.ok()) STEPPE_CO_TRY_VOID(co_await send_home(*elsewhere));
+    }
+  }
+  co_return Outcome<>();
+}
+
+Homes::Done Homes::get_settings(const schema::EmptyRequest& request, const Call& call,
+                                schema::HomeSettingsReply& reply) {
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
+    reply.mutable_settings()->set_wait_for_homes(volumes::waits_for_homes(snapshot).value_or(false));
+    keys = {state::WatchKey::item(volumes::kHomeSettingsItems, "")};
+    return snapshot.item_index(volumes::kHomeSettingsItems);
+  };
+  co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
+}
+
+Homes::Done Homes::set_settings(const schema::HomeSettingsRequest& request, const Call&,
+                                schema::HomeSettingsReply& reply) {
+  if (!request.has_wait_for_homes()) co_return endpoint::bad_request("WaitForHomes must be true or false");
+
+  reply.mutable_settings()->set_wait_for_homes(request.wait_for_homes());
+  std::vector<schema::ItemWrite> writes{volumes::home_settings_write(reply.settings())};
+  co_return co_await commit(std::move(writes));
+}
+
+}  // namespace steppe::server

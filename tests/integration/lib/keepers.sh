@@ -1,0 +1,33 @@
+# Jobs that keep data, for the scripts of lib/site.sh.
+
+# keeper JOB CONFIG [GROUP]: a container that notes its start and end in /data/rows, and takes $stop_time seconds to
+# stop. $version changes its task.
+keeper() {
+  must steppe job run -detach - <<HCL
+job "$1" {
+  group "g" {
+    ${3:-}
+    task "t" {
+      driver       = "docker"
+      kill_timeout = "30s"
+      env { VERSION = "${version:-1}" }
+      resources { memory = 64 }
+      config {
+        image = "busybox:1"
+        args  = ["sh", "-c", "mkdir -p /data; note() { echo \$1 >>/data/rows; sync -f /data; }; trap 'sleep ${stop_time:-0}; note end; exit' TERM; note start; sleep 9999 & wait"]
+        $2
+      }
+    }
+  }
+}
+HCL
+}
+# named_volume NAME [TARGET]: prints the block that mounts it.
+named_volume() { printf 'mount {\nsource = "%s"\ntarget = "%s"\n}\n' "$1" "${2:-/data}"; }
+rows_of() { in_task "$1" 'cat /data/rows' | xargs; }
+
+close_node() { must steppe node eligibility -disable "$(node_id "$1")"; }
+open_node() { must steppe node eligibility -enable "$(node_id "$1")"; }
+# replaced JOB ALLOC: another allocation runs.
+replaced() { local now; now=$(live "$1" ID); [ -n "$now" ] && [[ $now != *"$2"* ]]; }
+conditions_of() { query 'conditions?pending=true' "[.. | objects | select(.JobID == \"$1\") | \"\(.Kind): \(.Cause) \(.NextStep)\"] | join(\"\n\")"; }
