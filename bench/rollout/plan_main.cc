@@ -6,6 +6,7 @@
 #include "agent/os/rollout/forecast.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/scheduler/test_cluster.h"
+#include "agent/server/core/item_batch.h"
 #include "bench/report/goal.h"
 #include "image/sign/authenticode.h"
 #include "init/base/assert.h"
@@ -31,21 +32,21 @@ void fill(scheduler::TestCluster& cluster) {
   report.set_version("1");
   report.set_has_slots(true);
   report.add_keys(trusted);
-  schema::LogItems rows;
-  rollout::put_row(rows, rollout::kImageItems, image.digest(), image.SerializeAsString());
-  rollout::put_row(rows, rollout::kCertificateItems, trusted, certificate->der());
+  server::ItemBatch rows;
+  rows.put(rollout::kImageItems, image.digest(), image.SerializeAsString());
+  rows.put(rollout::kCertificateItems, trusted, certificate->der());
   for (int i = 0; i < kNodes; ++i) {
     const std::string id = cluster.add_node([&](schema::Node& node) {
       (*node.mutable_meta())["rack"] = std::to_string(i % kRacks);
       for (int j = 0; j < 30; ++j) (*node.mutable_attributes())[std::format("attribute.{}", j)] = "some value";
       node.mutable_node_resources()->mutable_cpu()->set_cpu_shares(2000);
     });
-    rollout::put_row(rows, rollout::kMachineItems, id, report.SerializeAsString());
+    rows.put(rollout::kMachineItems, id, report.SerializeAsString());
   }
   schema::LogClusterVersion version;
   version.set_version(2);
   cluster.apply(schema::LOG_CLUSTER_VERSION, version);
-  cluster.apply(schema::LOG_ITEMS, rows);
+  cluster.apply(schema::LOG_ITEMS, rows.command());
   for (int i = 0; i < kJobs; ++i)
     cluster.run(cluster.submit(scheduler::TestCluster::job(std::format("job-{}", i), kInstances)));
 }

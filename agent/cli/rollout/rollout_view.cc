@@ -111,18 +111,13 @@ std::string show_rollout_plan(const schema::RolloutPlanReply& plan, Detail detai
     warnings.push_back(
         std::format("in a cluster of this size, moves are worked out for the first {} steps only", scheduled));
   }
-  if (down.size() > 1) {
-    warnings.emplace_back(
-        "a drain takes no more than migrate.max_parallel instances of a group down: with more than that "
-        "without a place, it waits for its deadline (-drain-deadline, -drain-force)");
-  }
   std::string out =
       key_values({{"Image", std::format("{} ({})", plan.rollout().version(), plan.rollout().digest().substr(0, 12))},
                   {"Nodes", std::format("{} in {} steps, {} skipped", nodes, plan.batches_size(), plan.skipped_size())},
                   {"Moves", std::to_string(moves.size() - 1)},
                   {"Would Be Down", std::to_string(down.size() - 1)}});
   out += titled_table("Order", std::move(order), detail) + titled_table("Moves", std::move(moves), detail) +
-         titled_table("Down, for Want of a Place", std::move(down), detail) +
+         titled_table("Staying, and Down for the Reboot", std::move(down), detail) +
          titled_table("Skipped", std::move(skipped), detail);
   if (!warnings.empty()) out += "\n";
   for (const std::string& warning : warnings) out += "\nNote: " + printable(warning);

@@ -13,6 +13,7 @@
 #include "agent/os/netboot/waiting_room.h"
 #include "agent/os/rollout/leftovers.h"
 #include "agent/os/rollout/rows.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/test_cluster.h"
 #include "image/uki/assemble.h"
 #include "init/io/path_file.h"
@@ -134,9 +135,9 @@ class Netboot : public testing::Test {
     image.set_version(version);
     image.set_arch("x86-64");
     image.set_size(file.size());
-    schema::LogItems command;
-    rollout::put_row(command, rollout::kImageItems, digest, image.SerializeAsString());
-    ASSERT_TRUE(finish(core.commands.request(schema::LOG_ITEMS, command)).ok());
+    server::ItemBatch command;
+    command.put(rollout::kImageItems, digest, image.SerializeAsString());
+    ASSERT_TRUE(finish(command.commit(core)).ok());
   }
   static schema::NetbootEnableRequest settings() {
     schema::NetbootEnableRequest request;
@@ -287,10 +288,10 @@ TEST_F(Netboot, AnOfferedImageIsKeptHoweverOld) {
     return rollout::find_leftovers(core.store.snapshot(), later).rows;
   };
   enable();
-  ASSERT_EQ(collected().writes_size(), 1);
+  ASSERT_EQ(collected().size(), 1);
   EXPECT_EQ(collected().writes(0).id(), kOtherDigest);
   cluster.call<kNetbootDisable>(schema::NetbootChangeRequest());
-  EXPECT_EQ(collected().writes_size(), 2);
+  EXPECT_EQ(collected().size(), 2);
 }
 
 TEST_F(Netboot, WrongSettingsAreRefusedInWords) {

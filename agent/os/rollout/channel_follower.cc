@@ -8,6 +8,7 @@
 #include "agent/os/rollout/channel_state.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/spec.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "init/base/text.h"
@@ -62,11 +63,11 @@ void ChannelFollower::download_with(std::unique_ptr<client::ArtifactFetcher> fet
 // ---- The index ----
 
 io::Task<Outcome<>> ChannelFollower::store(const schema::ChannelRecord* record) {
-  schema::LogItems command;
-  if (record == nullptr) erase_row(command, kChannelItems, kChannelRow);
-  else put_row(command, kChannelItems, kChannelRow, record->SerializeAsString());
+  server::ItemBatch command;
+  if (record == nullptr) command.erase(kChannelItems, kChannelRow);
+  else command.put(kChannelItems, kChannelRow, record->SerializeAsString());
 
-  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+  STEPPE_CO_TRY_VOID(co_await command.commit(core_));
   news_.set();
   co_return Outcome<>();
 }

@@ -6,9 +6,11 @@
 
 #include "agent/model/update_kind.h"
 #include "agent/os/rollout/rows.h"
+#include "agent/scheduler/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/nodes/node_holds.h"
+#include "agent/server/services/service_rows.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {
@@ -22,10 +24,10 @@ constexpr size_t kJobsNamed = 3;
 
 NodeId node_id_of(const schema::RolloutNode& row) { return NodeId::parse(row.node_id()).value_or(NodeId()); }
 
-// Allocs outside a deployment may be watched by nobody: running is healthy then.
-bool serves_well(const AllocView& alloc) {
-  if (alloc.terminal() || alloc.migrate() || alloc.client_status() != ClientStatus::kRunning) return false;
-  return alloc.healthy().value_or(alloc.deployment_id().nil());
+int64_t max_parallel_of(const AllocView& alloc) {
+  const schema::Job job = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+  return group != nullptr && group->has_migrate() ? group->migrate().max_parallel() : 1;
 }
 
 bool lasts(const AllocView& alloc) {
@@ -59,9 +61,22 @@ Sight ClusterFleet::look(const Member& member) {
   look_at_seat(member.row.name(), sight);
   if (member.phase == Phase::kPending) return sight;
   sight.held = server::holding_rollout(snapshot_, node->id()) == rollout_.id();
-  sight.empty =
-      !node->eligible() && std::ranges::all_of(snapshot_.allocs_by_node(node->id()), &AllocView::client_terminal);
+  const std::set<AllocId> staying = scheduler::staying_on(snapshot_, node->id());
+  const auto is_settled = [&](const AllocView& one) { return one.client_terminal() || staying.contains(one.id()); };
+  sight.empty = !node->eligible() && std::ranges::all_of(snapshot_.allocs_by_node(node->id()), is_settled);
   return sight;
+}
+
+// Allocs outside a deployment may be watched by nobody: running is healthy then. That verdict is given once, so after a
+// reboot only the checks tell.
+bool ClusterFleet::serves_well(const AllocView& alloc) const {
+  if (alloc.terminal() || alloc.migrate() || alloc.client_status() != ClientStatus::kRunning) return false;
+  if (!alloc.healthy().value_or(alloc.deployment_id().nil())) return false;
+
+  const auto set = server::stored_services(snapshot_, alloc.id().text());
+  return !set || std::ranges::none_of(set->services(), [](const auto& service) {
+    return std::ranges::any_of(service.checks(), [](const auto& check) { return check.status() == "critical"; });
+  });
 }
 
 int64_t ClusterFleet::healthy_of(const schema::RolloutGroup& group) const {
@@ -87,13 +102,67 @@ void ClusterFleet::before_drain(schema::RolloutNode& row) {
 
 std::string ClusterFleet::drain_waits_for(const Member& member) {
   std::set<std::string> jobs;
+  const std::set<AllocId> staying = scheduler::staying_on(snapshot_, node_id_of(member.row));
   for (const AllocView& alloc : snapshot_.allocs_by_node(node_id_of(member.row))) {
-    if (!alloc.client_terminal()) jobs.emplace(alloc.job_id());
+    if (!alloc.client_terminal() && !staying.contains(alloc.id())) jobs.emplace(alloc.job_id());
   }
   if (jobs.empty()) return "waits for the drain to end";
   const size_t named = std::min(jobs.size(), kJobsNamed);
   const std::string more = jobs.size() > named ? std::format(" and {} more", jobs.size() - named) : "";
   return "waits for " + join({jobs.begin(), std::next(jobs.begin(), static_cast<ptrdiff_t>(named))}, ", ") + more;
+}
+
+std::string ClusterFleet::why_drain_cannot_end(const Member& member) {
+  for (const AllocView& alloc : snapshot_.allocs_by_node(node_id_of(member.row))) {
+    if (alloc.terminal() || alloc.job().type() != JobType::kService || max_parallel_of(alloc) > 0) continue;
+    return std::format("{} has migrate.max_parallel = 0, so only a rollout with drain_force may stop it", alloc.name());
+  }
+  return {};
+}
+
+// A node may always go when the group's other instances are well, even with more than max_parallel of them on it.
+std::string ClusterFleet::reboot_waits_for(const Member& member, const std::set<std::string>& rebooting) {
+  const NodeId node = node_id_of(member.row);
+  const auto is_down = [&](const AllocView& other) {
+    if (rebooting.contains(other.node_id().text())) return true;
+    // Waiting does not help one that was found unhealthy, nor one that fails on the image that this node is leaving.
+    if (rollout_.spec().ignore_job_health() || member.row.going_back() || !other.healthy().value_or(true)) return false;
+    return !serves_well(other);
+  };
+
+  for (const AllocId& id : scheduler::staying_on(snapshot_, node)) {
+    const AllocView own = *snapshot_.alloc(id);
+    if (own.job().type() != JobType::kService || !serves_well(own)) continue;
+
+    int64_t here = 0, down = 0;
+    for (const AllocView& other : snapshot_.allocs_by_job(own.ns(), own.job_id(), state::Incarnation::kCurrent)) {
+      if (other.terminal() || other.task_group() != own.task_group()) continue;
+      if (other.node_id() == node) ++here;
+      else if (is_down(other)) ++down;
+    }
+    if (down > 0 && down + here > max_parallel_of(own))
+      return std::format("waits for the other instances of {}.{} to be healthy", own.job_id(), own.task_group());
+  }
+  return {};
+}
+
+Gates ClusterFleet::stayers(const schema::RolloutNode& row, const std::vector<AllocView>& here) const {
+  for (const schema::RolloutGroup& group : row.groups()) {
+    const auto is_unwell = [&](const AllocView& alloc) {
+      return alloc.ns() == group.namespace_() && alloc.job_id() == group.job_id() &&
+             alloc.task_group() == group.group() && alloc.job().type() == JobType::kService && !serves_well(alloc) &&
+             alloc.desired_status() == state::DesiredStatus::kRun && alloc.create_index() <= row.soak_index() &&
+             alloc.modify_time() >= row.start_time();
+    };
+    const auto unwell = std::ranges::find_if(here, is_unwell);
+    if (unwell == here.end() || healthy_of(group) >= group.healthy()) continue;
+
+    const bool failed = unwell->client_status() == ClientStatus::kFailed;
+    return {failed ? Gates::Kind::kFailed : Gates::Kind::kWaitForNode,
+            std::format("{} ({}) {} on the new image", unwell->name(), unwell->id().short_text(),
+                        failed ? "failed" : "is not healthy")};
+  }
+  return {};
 }
 
 Gates ClusterFleet::system_jobs(const schema::RolloutNode& row, const std::vector<AllocView>& here) const {
@@ -178,6 +247,7 @@ Gates ClusterFleet::gates(const Member& member) {
   Gates gates;
   const auto hold = [&] { return gates.kind == Gates::Kind::kHold; };
   if (!spec.ignore_job_health()) gates = newcomers(member.row, here);
+  if (hold() && !spec.ignore_job_health()) gates = stayers(member.row, here);
   if (hold() && takes_work && !spec.ignore_system_jobs()) gates = system_jobs(member.row, here);
   if (hold() && takes_work) gates = check_job(member.row);
   if (hold() && !spec.ignore_job_health()) gates = moved_groups(member.row);

@@ -25,6 +25,7 @@ std::string check_job_id(const schema::Rollout& rollout, const schema::RolloutNo
 // Its gates, in the order in which they are asked:
 //   jobs' health  no instance of a service or system job that came to the node since has failed or is unhealthy, unless it
 //                 replaces a failed one or belongs to a deployment under way: those may fail on any image
+//   jobs' health  each instance that stayed through the reboot runs and passes its checks, if its group did so before
 //   system jobs   each that ran on the node runs there again
 //   check job     it has run on the node to its end
 //   jobs' health  each group that left the node has as many healthy instances as before. While another drain has taken
@@ -40,12 +41,16 @@ class ClusterFleet final : public Fleet {
   void before_drain(schema::RolloutNode& row) override;
   void before_soak(schema::RolloutNode& row) override { row.set_soak_index(snapshot_.index()); }
   std::string drain_waits_for(const Member& member) override;
+  std::string why_drain_cannot_end(const Member& member) override;
+  std::string reboot_waits_for(const Member& member, const std::set<std::string>& rebooting) override;
 
  private:
   void look_at_seat(const std::string& name, Sight& sight) const;
+  bool serves_well(const state::AllocView& alloc) const;
   int64_t healthy_of(const schema::RolloutGroup& group) const;
   Gates system_jobs(const schema::RolloutNode& row, const std::vector<state::AllocView>& here) const;
   Gates newcomers(const schema::RolloutNode& row, const std::vector<state::AllocView>& here) const;
+  Gates stayers(const schema::RolloutNode& row, const std::vector<state::AllocView>& here) const;
   Gates check_job(const schema::RolloutNode& row) const;
   Gates moved_groups(const schema::RolloutNode& row) const;
 

@@ -4,11 +4,13 @@
 #include <format>
 
 #include "agent/os/rollout/leftovers.h"
+#include "agent/os/rollout/rehearsal.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/sources.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/nodes/node_holds.h"
 
@@ -64,13 +66,6 @@ schema::ImageShare new_share(const schema::Rollout& rollout, Rng& rng) {
   share.mutable_key()->resize(kShareKeyBytes);
   rng.fill(std::as_writable_bytes(std::span(*share.mutable_key())));
   return share;
-}
-
-io::Task<Outcome<uint64_t>> store_rows(server::Core& core, schema::LogItems& command) {
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_ITEMS, command));
-  command.Clear();
-  co_return done.index;
 }
 
 }  // namespace
@@ -185,13 +180,20 @@ io::Task<Outcome<>> Conductor::hand_over() {
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> Conductor::act(Act act) {
+io::Task<Outcome<>> Conductor::drain(NodeId node) {
+  Rehearsal rehearsal(core_.loop, core_.store,
+                      {.now = core_.loop.wall(), .config = server::scheduler_config(core_.store.snapshot())});
+  STEPPE_CO_TRY(std::vector<AllocId> staying, co_await rehearsal.staying(node));
+
   const schema::RolloutSpec& spec = rules_->rollout().spec();
+  const Duration deadline(spec.drain_force() ? spec.drain_deadline() : 0);
+  co_return co_await server::hold_node(core_, node, rules_->rollout().id(), deadline, std::move(staying));
+}
+
+io::Task<Outcome<>> Conductor::act(Act act) {
   const NodeId node = node_of_member(rules_->members()[act.member]);
   switch (act.kind) {
-    case Act::Kind::kDrain:
-      return server::hold_node(core_, node, rules_->rollout().id(),
-                               Duration(spec.drain_force() ? spec.drain_deadline() : 0));
+    case Act::Kind::kDrain: return drain(node);
     case Act::Kind::kRelease: return server::release_node(core_, node);
     case Act::Kind::kFault: return server::fault_node(core_, node);
     case Act::Kind::kCheck: return start_check(act.member);
@@ -208,22 +210,24 @@ io::Task<Outcome<>> Conductor::store(const Step& step) {
   Sources sources = sources_in(core_.store.snapshot(), *rules_, step);
   auto next = step.members.begin();
   do {
-    schema::LogItems command;
-    put_row(command, kRolloutItems, rollout.id(), rollout.SerializeAsString()).set_expected_index(stored_at_);
+    server::ItemBatch command;
+    command.put(kRolloutItems, rollout.id(), rollout.SerializeAsString()).if_index(stored_at_);
     for (size_t bytes = 0; next != step.members.end() && bytes < server::kMaxCommand.count / 2; ++next) {
       const schema::RolloutNode& row = rules_->members()[*next].row;
-      bytes += put_row(command, kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString())
-                   .ByteSizeLong();
+      command.put(kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString());
+      bytes += command.write(command.size() - 1).ByteSizeLong();
+
       const auto stored = core_.store.snapshot().item(kLeaseItems, row.node_id());
       const std::string lease = row.order().empty() ? "" : lease_of(rollout, row, sources[*next]).SerializeAsString();
-      if (lease.empty() && stored) erase_row(command, kLeaseItems, row.node_id());
+      if (lease.empty() && stored) command.erase(kLeaseItems, row.node_id());
       if (!lease.empty() && (!stored || stored->value() != lease)) {
-        bytes += put_row(command, kLeaseItems, row.node_id(), lease).ByteSizeLong();
+        command.put(kLeaseItems, row.node_id(), lease);
+        bytes += command.write(command.size() - 1).ByteSizeLong();
         core_.log.info("a node has reached the next step of its rollout",
                        {{"node", row.name()}, {"state", row.state()}, {"order", row.order()}});
       }
     }
-    STEPPE_CO_TRY(stored_at_, co_await store_rows(core_, command));
+    STEPPE_CO_TRY(stored_at_, co_await command.commit(core_));
   } while (next != step.members.end());
   co_return Outcome<>();
 }
@@ -259,7 +263,7 @@ io::Task<Outcome<bool>> Conductor::turn() {
 io::Task<Outcome<>> Conductor::tidy_up() {
   Leftovers left = find_leftovers(core_.store.snapshot(), core_.loop.wall());
   for (const NodeId& node : left.held) STEPPE_CO_TRY_VOID(co_await server::release_node(core_, node));
-  if (!left.rows.writes().empty()) STEPPE_CO_TRY_VOID(co_await store_rows(core_, left.rows));
+  if (!left.rows.empty()) STEPPE_CO_TRY_VOID(co_await left.rows.commit(core_));
   co_return Outcome<>();
 }
 
@@ -299,15 +303,15 @@ io::Task<Outcome<std::string>> Conductor::start(Selection selection, io::Deadlin
   schema::Rollout& rollout = selection.rollout;
   rollout.set_id(Uuid::random(core_.rng).text());
   rollout.set_create_time(core_.loop.wall().unix_ns);
-  schema::LogItems command;
+  server::ItemBatch command;
   for (const schema::RolloutNode& row : selection.nodes) {
-    put_row(command, kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString());
-    if (command.writes_size() >= kWritesOfAnEntry) STEPPE_CO_TRY_VOID(co_await store_rows(core_, command));
+    command.put(kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString());
+    if (command.size() >= kWritesOfAnEntry) STEPPE_CO_TRY_VOID(co_await command.commit(core_));
   }
-  put_row(command, kRolloutItems, rollout.id(), rollout.SerializeAsString());
+  command.put(kRolloutItems, rollout.id(), rollout.SerializeAsString());
   if (!rollout.spec().servers_only())
-    put_row(command, kShareItems, kOpenShare, new_share(rollout, core_.rng).SerializeAsString());
-  STEPPE_CO_TRY_VOID(co_await store_rows(core_, command));
+    command.put(kShareItems, kOpenShare, new_share(rollout, core_.rng).SerializeAsString());
+  STEPPE_CO_TRY_VOID(co_await command.commit(core_));
   core_.log.info("rollout started", {{"rollout", rollout.id()}, {"version", rollout.version()}});
   news_.pulse();
   co_return rollout.id();

@@ -33,6 +33,7 @@ class WillingFleet final : public Fleet {
     return sight;
   }
   Gates gates(const Member&) override { return {}; }
+  std::string why_drain_cannot_end(const Member& member) override { return cluster_.why_drain_cannot_end(member); }
   void before_drain(schema::RolloutNode&) override {}
   void before_soak(schema::RolloutNode&) override {}
   std::string drain_waits_for(const Member&) override { return {}; }

@@ -6,6 +6,7 @@
 #include "agent/os/images/fit.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
@@ -137,10 +138,8 @@ io::Task<Outcome<schema::Image>> ImageEndpoint::admit(std::string digest, std::s
   const bool more = co_await note_extensions(image);
   if (!known || more) {
     image.set_publish_time(core_.loop.wall().unix_ns);
-    schema::LogItems command;
-    put_row(command, kImageItems, image.digest(), image.SerializeAsString());
-    command.set_unix_ns(image.publish_time());
-    STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_ITEMS, command));
+    STEPPE_CO_TRY_VOID(
+        co_await server::ItemBatch().put(kImageItems, image.digest(), image.SerializeAsString()).commit(core_));
     core_.log.info("image published", {{"version", image.version()}, {"digest", image.digest()}, {"by", by}});
   }
   co_return image;
@@ -166,12 +165,7 @@ io::Task<Outcome<>> ImageEndpoint::remove(const schema::ImageChangeRequest& requ
     co_return endpoint::Failure(409, Code::kUnavailable,
                                 "network boot offers this image: `steppe netboot enable` another one, or `disable` it");
   }
-  schema::LogItems command;
-  erase_row(command, kImageItems, image.digest());
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  co_return co_await server::ItemBatch().erase(kImageItems, image.digest()).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> ImageEndpoint::list(const schema::EmptyRequest& request, const Call& call,

@@ -4,6 +4,7 @@
 
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
+#include "agent/scheduler/leaving.h"
 #include "agent/server/nodes/node_holds.h"
 
 namespace steppe::rollout {
@@ -11,12 +12,11 @@ namespace {
 
 using Names = std::set<std::string, std::less<>>;
 
-void erase_unless(const state::Snapshot& snapshot, std::string_view kind, schema::LogItems& command,
+void erase_unless(const state::Snapshot& snapshot, std::string_view kind, server::ItemBatch& command,
                   const std::function<bool(const state::ItemView&)>& needed) {
   snapshot.each_item(kind, {}, state::Order::kForward, [&](const state::ItemView& row) {
-    if (needed(row) || command.writes_size() >= kWritesOfAnEntry) return true;
-    erase_row(command, kind, row.id());
-    command.mutable_writes()->rbegin()->set_expected_index(row.modify_index());
+    if (needed(row) || command.size() >= kWritesOfAnEntry) return true;
+    command.erase(kind, row.id()).if_index(row.modify_index());
     return true;
   });
 }
@@ -66,6 +66,8 @@ Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
       left.held.push_back(node_of(row));
     return true;
   });
+  erase_unless(snapshot, scheduler::kStayItems, left.rows,
+               [&](const state::ItemView& row) { return !server::holding_rollout(snapshot, node_of(row)).empty(); });
   erase_unless(snapshot, kRolloutItems, left.rows,
                [&](const state::ItemView& row) { return rollouts.contains(row.id()); });
   erase_unless(snapshot, kMemberItems, left.rows,

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <vector>
 
-#include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/state/snapshot.h"
 #include "init/base/clock.h"
 
@@ -18,7 +18,7 @@ inline constexpr Duration kUnusedImageKept = std::chrono::hours(24 * 7);
 //   reports, holds and certificates of machines that are no nodes any more
 //   holds and leases of a turn that is over, which a leader that died at the wrong moment leaves
 struct Leftovers {
-  schema::LogItems rows;  // erases them; what one entry cannot hold is found the next time
+  server::ItemBatch rows;  // erases them; what one entry cannot hold is found the next time
   std::vector<NodeId> held;  // to be released
 };
 // Pure. Not while a rollout is being started or stepped.

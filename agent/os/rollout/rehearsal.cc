@@ -1,15 +1,24 @@
 #include "agent/os/rollout/rehearsal.h"
 
 #include <algorithm>
+#include <set>
 
+#include "agent/scheduler/leaving.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/commands.h"
 #include "agent/server/scheduling/leaving_nodes.h"
 #include "agent/server/scheduling/plan_applier.h"
 #include "agent/state/writer.h"
+#include "agent/volumes/homes.h"
 #include "init/io/wait.h"
 
 namespace steppe::rollout {
+namespace {
+
+// This bounds the cost of each turn when many nodes drain at once. Further jobs of theirs are not counted.
+constexpr size_t kEvalsForOtherDrains = 50;
+
+}  // namespace
 
 Rehearsal::Rehearsal(io::Loop& loop, state::Store& origin, scheduler::Options options)
     : loop_(loop), options_(std::move(options)) {
@@ -89,10 +98,12 @@ io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, cons
   for (const NodeId& id : nodes) {
     const state::NodeView node = *before.node(id);
     if (node.eligible()) eligible.push_back(id);
+    const std::set<AllocId> stays_already = node.draining() ? scheduler::staying_on(before, id) : std::set<AllocId>();
     for (const state::AllocView& alloc : before.allocs_by_node(id)) {
       const auto job = before.job(alloc.ns(), alloc.job_id());
       if (alloc.terminal() || !job || job->stop() || job->type() != state::JobType::kService) continue;
       moving[JobName(alloc.ns(), alloc.job_id())][alloc.name()] = node.name();
+      if (volumes::is_at_home(before, alloc) || stays_already.contains(alloc.id())) continue;
       (*marks.mutable_transitions())[alloc.id().text()].set_migrate(true);
     }
   }
@@ -101,7 +112,7 @@ io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, cons
     co_return true;
   }
   STEPPE_CO_TRY_VOID(co_await set_eligibility(eligible, "ineligible"));
-  STEPPE_CO_TRY_VOID(apply(schema::LOG_ALLOC_DESIRED_TRANSITION, marks));
+  if (!marks.transitions().empty()) STEPPE_CO_TRY_VOID(apply(schema::LOG_ALLOC_DESIRED_TRANSITION, marks));
   std::vector<JobName> homeless;
   for (const auto& [job, allocs] : moving) {
     if (evals_ >= most_evals) co_return false;
@@ -119,6 +130,41 @@ io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, cons
   for (const JobName& job : homeless) STEPPE_CO_TRY_VOID(co_await evaluate(job, leaving));
   batch.set_scheduled(true);
   co_return true;
+}
+
+io::Task<Result<std::vector<AllocId>>> Rehearsal::staying(NodeId node) {
+  const state::Snapshot before = store_.snapshot();
+  std::vector<AllocId> staying;
+  if (!before.node(node)) co_return staying;
+
+  const std::vector<state::AllocView> here = before.allocs_by_node(node);
+  const auto is_service = [](const state::AllocView& alloc) {
+    return !alloc.terminal() && alloc.job().type() == state::JobType::kService;
+  };
+  schema::RolloutBatch own;
+  if (std::ranges::any_of(here, is_service)) {
+    const std::vector<NodeId> just_this{node}, none;
+    std::vector<NodeId> draining;
+    before.each_node({}, state::Order::kForward, [&](const state::NodeView& other) {
+      if (other.draining() && other.id() != node) draining.push_back(other.id());
+      return true;
+    });
+
+    schema::RolloutBatch others;
+    STEPPE_CO_TRY_VOID(co_await set_eligibility(just_this, "ineligible"));
+    STEPPE_CO_TRY_VOID(co_await replace(draining, none, kEvalsForOtherDrains, others));
+    STEPPE_CO_TRY_VOID(co_await replace(just_this, none, SIZE_MAX, own));
+  }
+
+  std::set<std::pair<std::string_view, std::string>> unmoved;
+  for (const schema::RolloutMove& move : own.moves()) {
+    if (move.to().empty()) unmoved.emplace(move.namespace_(), move.name());
+  }
+  for (const state::AllocView& alloc : here) {
+    const bool stays = alloc.job().type() == state::JobType::kSystem || unmoved.contains({alloc.ns(), alloc.name()});
+    if (stays && !alloc.terminal()) staying.push_back(alloc.id());
+  }
+  co_return staying;
 }
 
 }  // namespace steppe::rollout

@@ -25,6 +25,10 @@ class Rehearsal {
   io::Task<Result<bool>> replace(const std::vector<NodeId>& nodes, const std::vector<NodeId>& leaving,
                                  size_t most_evals, schema::RolloutBatch& batch);
 
+  // The allocations that stay on the node through its reboot: those of system jobs, those at their home, and those that
+  // have no other place once the drains that are under way have ended.
+  io::Task<Result<std::vector<AllocId>>> staying(NodeId node);
+
  private:
   using JobName = std::pair<std::string, std::string>;  // namespace, id
 

@@ -5,6 +5,7 @@
 
 #include "agent/os/rollout/forecast.h"
 #include "agent/os/rollout/rows.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
@@ -47,7 +48,7 @@ bool read_share(const Snapshot& snapshot, std::string_view node_id, schema::Imag
 
 io::Task<Outcome<>> RolloutEndpoint::report(const schema::MachineReportRequest& request, const Call&,
                                             schema::GenericReply& reply) {
-  schema::LogItems command;
+  server::ItemBatch command;
   {
     const Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY(const state::NodeView node,
@@ -62,17 +63,13 @@ io::Task<Outcome<>> RolloutEndpoint::report(const schema::MachineReportRequest& 
     std::set<std::string> keys;
     for (const std::string& der : request.certificates()) {
       const std::string key = hex(upgrade::sha256(as_bytes(der)));
-      if (keys.insert(key).second && !snapshot.item(kCertificateItems, key))
-        put_row(command, kCertificateItems, key, der);
+      if (keys.insert(key).second && !snapshot.item(kCertificateItems, key)) command.put(kCertificateItems, key, der);
     }
     const auto stored = snapshot.item(kMachineItems, node.id().text());
-    if (!stored || stored->value() != value) put_row(command, kMachineItems, node.id().text(), std::move(value));
+    if (!stored || stored->value() != value) command.put(kMachineItems, node.id().text(), std::move(value));
   }
-  if (command.writes().empty()) co_return Outcome<>();
-  command.set_unix_ns(core_.loop.wall().unix_ns);
-  STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_ITEMS, command));
-  reply.mutable_meta()->set_index(done.index);
-  co_return Outcome<>();
+  if (command.empty()) co_return Outcome<>();
+  co_return co_await command.commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> RolloutEndpoint::lease(const schema::LeaseRequest& request, const Call& call,

@@ -19,18 +19,6 @@ bool read_row(const state::Snapshot& snapshot, std::string_view kind, std::strin
   return row && into.ParseFromString(row->value());
 }
 
-schema::ItemWrite& put_row(schema::LogItems& command, std::string_view kind, std::string_view id, std::string value) {
-  schema::ItemWrite& write = *command.add_writes();
-  write.set_kind(std::string(kind));
-  write.set_id(std::string(id));
-  write.set_value(std::move(value));
-  return write;
-}
-
-void erase_row(schema::LogItems& command, std::string_view kind, std::string_view id) {
-  put_row(command, kind, id, {}).set_erase(true);
-}
-
 std::vector<schema::Image> stored_images(const state::Snapshot& snapshot) {
   std::vector<schema::Image> all;
   snapshot.each_item(kImageItems, {}, state::Order::kForward, [&](const state::ItemView& row) {

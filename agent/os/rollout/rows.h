@@ -36,8 +36,6 @@ inline std::string member_key(std::string_view rollout_id, std::string_view node
 // False when there is no such row.
 bool read_row(const state::Snapshot& snapshot, std::string_view kind, std::string_view id,
               google::protobuf::MessageLite& into);
-schema::ItemWrite& put_row(schema::LogItems& command, std::string_view kind, std::string_view id, std::string value);
-void erase_row(schema::LogItems& command, std::string_view kind, std::string_view id);
 
 std::vector<schema::Image> stored_images(const state::Snapshot& snapshot);  // newest first
 // By version, digest, or six and more of its first digits. 404; 400 where several are meant.

@@ -17,7 +17,7 @@
 //   pending                           window, wave, canaries, racks and quorum allow     skipped, if it is offline
 //   leased      fetch                 the file is on the machine                         skipped
 //   draining    stage, once empty     the next start takes the image                     skipped, or lost once empty
-//   staged                            the quorum can spare it, and it does not lead      the rollout pauses
+//   staged                            quorum and services spare it; it does not lead     the rollout pauses
 //   rebooting   reboot                it reports another start: on the image -> trial    lost
 //                                     on the one before -> reverted
 //   trial                             the machine has found the image good               lost
@@ -67,7 +67,7 @@ struct Sight {
   bool ready = false;  // its heartbeats come
   bool held = false;  // by this rollout
   bool draining = false;
-  bool empty = false;  // ineligible, and nothing runs there
+  bool empty = false;  // ineligible, and nothing runs there but what stays through the reboot
   enum class Seat : uint8_t { kNone, kFollower, kLeader } seat = Seat::kNone;
   bool spared = true;  // the servers keep their quorum without it, or are too few ever to
   bool has_successor = false;  // of a leader
@@ -95,6 +95,10 @@ class Fleet {
   virtual void before_drain(schema::RolloutNode& row) = 0;
   virtual void before_soak(schema::RolloutNode& row) = 0;
   virtual std::string drain_waits_for(const Member& member) = 0;
+  // Why a drain of the node could end only at its deadline; empty: it can end.
+  virtual std::string why_drain_cannot_end(const Member&) { return {}; }
+  // Which service cannot spare the instances that stay on the node, while the nodes of these ids reboot; empty: none.
+  virtual std::string reboot_waits_for(const Member&, const std::set<std::string>& /*rebooting*/) { return {}; }
 };
 
 struct Act {

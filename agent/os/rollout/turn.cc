@@ -82,6 +82,11 @@ void Rules::leased(Fleet& fleet, size_t at, const Sight& sight) {
   Member& member = members_[at];
   const schema::MachineReport* report = answer(at, sight);
   if (member.row.going_back() || (report != nullptr && report->fetched() && sight.ready)) {
+    const bool may_refuse = !member.row.going_back() && !rollout_.spec().drain_force();
+    if (const std::string why = may_refuse ? fleet.why_drain_cannot_end(member) : ""; !why.empty()) {
+      halt(std::format("{}: {}", member.row.name(), why));
+      return let_go(at, Phase::kSkipped, why);
+    }
     fleet.before_drain(member.row);
     return enter(at, Phase::kDraining);
   }
@@ -160,6 +165,16 @@ void Rules::staged(Fleet& fleet, size_t at, const Sight& sight) {
     if (late) halt(member.row.name() + ": it has work again, and its drain does not end");
     return;
   }
+
+  std::set<std::string> rebooting;
+  for (const size_t other : away_) {
+    if (members_[other].phase == Phase::kRebooting) rebooting.insert(members_[other].row.node_id());
+  }
+  if (const std::string waits = fleet.reboot_waits_for(member, rebooting); !waits.empty()) {
+    if (late) halt(std::format("{}: it {}", member.row.name(), waits));
+    return note(at, waits);
+  }
+
   const bool hands_over = sight.seat == Sight::Seat::kLeader && sight.has_successor;
   const std::string boot_id = report->boot_id();
   // A node may have become a server since it was leased.
