@@ -12,6 +12,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/state/store.h"
+#include "tests/cluster/data_mutants.h"
 #include "tests/cluster/service_mutants.h"
 
 // The functions of the product that the linker leads here first, and what they lead to otherwise: CMakeLists.txt names the
@@ -367,6 +368,7 @@ std::unique_ptr<endpoint::Reach> plant_in_routes(Mutant mutant, endpoint::Reach&
 }
 
 std::unique_ptr<endpoint::Caller> plant_in_client(Mutant mutant, endpoint::Caller& router) {
+  if (is_data_mutant(mutant)) return plant_in_homes(mutant, router);
   if (is_service_mutant(mutant)) return plant_in_catalog(mutant, router);
   if (mutant == Mutant::kClientKeepsItsIndex) return std::make_unique<KeptIndex>(router);
   if (mutant != Mutant::kClientBelievesAnyServer) return nullptr;
@@ -429,6 +431,10 @@ std::string_view mutant_name(Mutant mutant) {
     case Mutant::kClientStaysWithItsServer: return "a client stays with a server that has lost the others";
     case Mutant::kRegisteringWithdrawsServices: return "a node that registers again loses its services for a moment";
     case Mutant::kWholeCopyLacksIntentions: return "a copy that is read anew has no intentions";
+    case Mutant::kEndedTaskStillWrites: return "a task counts as ended while it still writes";
+    case Mutant::kVolumeIsDeletedWithItsTask: return "a named volume is deleted with its container";
+    case Mutant::kHomesAreNotStored: return "the servers do not store the homes that nodes report";
+    case Mutant::kEndOfPredecessorWakesNobody: return "the end of an allocation does not wake its successor";
     case Mutant::kClientForgetsAnAlloc: return "a restarted client forgets an alloc";
     case Mutant::kClientForgetsWhatIsOver: return "a restarted client forgets what is over";
     case Mutant::kClientForgetsWhoItIs: return "a restarted client forgets who it is";

@@ -49,6 +49,11 @@ enum class Mutant : uint8_t {
   // Services (steady.h)
   kRegisteringWithdrawsServices,
   kWholeCopyLacksIntentions,
+  // Data (data_seed.h)
+  kEndedTaskStillWrites,
+  kVolumeIsDeletedWithItsTask,
+  kHomesAreNotStored,
+  kEndOfPredecessorWakesNobody,
   // Clients
   kClientForgetsAnAlloc,  // when it restarts
   kClientForgetsWhatIsOver,

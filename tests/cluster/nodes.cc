@@ -62,6 +62,8 @@ MonoTime SimNode::last_beat() const { return whole_ != nullptr ? whole_->last_be
 
 client::Client* SimNode::client() { return whole_ != nullptr ? whole_->client() : nullptr; }
 
+void SimNode::keep_records_in(Ledger& ledger) { whole_->keep_records_in(ledger); }
+
 SimNode::~SimNode() {
   end(End::kKilled);
   const bool gone = loop_.run_until([this] { return dying_ == 0; }, 10min);

@@ -53,6 +53,7 @@ class Ground {
   uint64_t begun_ = 0;
 };
 
+class Ledger;
 class WholeClient;
 
 // A machine with the product's client on it (whole_client.h). For bugs that are planted inside a client, a model of one
@@ -74,6 +75,9 @@ class SimNode {
   sim::MachineLoop& loop() { return own_loop_; }
   MonoTime last_beat() const;  // the last heartbeat that a server answered was sent then
   WholeClient* whole_client() { return whole_.get(); }
+  Mutant mutant() const { return mutant_; }
+  // Gives the machine volumes and containers, and lets its tasks write. It comes before the first boot.
+  void keep_records_in(Ledger& ledger);
   bool tasks_fail = true;
   bool has_services = false;  // and Connect
 
@@ -146,6 +150,7 @@ struct SimNode::Program {
   std::map<std::string, uint64_t> seen;  // allocs as they were fetched
   Duration ttl{};
   bool over = false;
+  std::shared_ptr<void> client_parts;  // that the dispatcher calls
 };
 
 }  // namespace steppe::cluster

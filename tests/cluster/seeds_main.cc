@@ -4,6 +4,8 @@
 #include <string_view>
 
 #include "init/base/text.h"
+#include "tests/cluster/data_mutants.h"
+#include "tests/cluster/data_seed.h"
 #include "tests/cluster/seed_run.h"
 #include "tests/cluster/service_mutants.h"
 #include "tests/cluster/steady.h"
@@ -18,6 +20,7 @@ uint64_t number(const char* text) { return parse_uint(text).value_or(0); }
 
 // A seed is two clusters: one whose users change jobs, and one whose services must stay as they are.
 SeedReport run_both(const World::Options& options) {
+  if (is_data_mutant(options.mutant)) return run_data_seed(options);
   if (is_service_mutant(options.mutant)) return run_steady_seed(options);
 
   SeedReport changing = run_seed(options);
@@ -27,13 +30,15 @@ SeedReport run_both(const World::Options& options) {
   return steady.violation.empty() ? changing : steady;
 }
 
+using Run = std::function<SeedReport(const World::Options&)>;
+
 // "FAILED SEED: why", and what led to it; or "ok SEED".
-int run_seeds(uint64_t from, uint64_t to, uint64_t step) {
+int run_seeds(const Run& run, uint64_t from, uint64_t to, uint64_t step) {
   int failed = 0;
   for (uint64_t seed = from; seed <= to; seed += step) {
     std::printf("begin %lu\n", seed);
     std::fflush(stdout);
-    const SeedReport report = run_both({.seed = seed});
+    const SeedReport report = run({.seed = seed});
     if (report.violation.empty()) {
       std::printf("ok %lu: %lu answers, %lu uncertain, %lu faults, %lu tasks, %lu s, trace %016lx\n", seed,
                   report.answered, report.uncertain, report.faults, report.tasks, report.seconds, report.trace);
@@ -63,8 +68,14 @@ int find_mutant(uint64_t number, uint64_t most) {
 }
 
 int main_of(int count, char** words) {
-  const std::string_view what = count > 1 ? words[1] : "";
-  if (what == "seeds" && count == 5) return run_seeds(number(words[2]), number(words[3]), number(words[4]));
+  std::string_view what = count > 1 ? words[1] : "";
+  Run run = run_both;
+  if (what.starts_with("data-")) {
+    what.remove_prefix(5);
+    run = run_data_seed;
+  }
+
+  if (what == "seeds" && count == 5) return run_seeds(run, number(words[2]), number(words[3]), number(words[4]));
   if (what == "mutant" && count >= 3)
     return find_mutant(number(words[2]), count > 3 ? number(words[3]) : kMostForMutant);
   if (what == "mutants") {
@@ -73,11 +84,12 @@ int main_of(int count, char** words) {
   }
   if (what == "trace" && count >= 3) {
     const auto mutant = static_cast<Mutant>(count > 3 ? number(words[3]) : 0);
-    const SeedReport report = run_both({.seed = number(words[2]), .mutant = mutant, .trace = true});
+    const SeedReport report = run({.seed = number(words[2]), .mutant = mutant, .trace = true});
     std::printf("trace %016lx\n%s%s", report.trace, report.violation.c_str(), report.violation.empty() ? "" : "\n");
     return report.violation.empty() ? 0 : 1;
   }
-  std::fputs("steppe-sim seeds FROM TO STEP | trace SEED [MUTANT] | mutants | mutant NUMBER [SEEDS]\n", stderr);
+  std::fputs("steppe-sim [data-]seeds FROM TO STEP | [data-]trace SEED [MUTANT] | mutants | mutant NUMBER [SEEDS]\n",
+             stderr);
   return 2;
 }
 

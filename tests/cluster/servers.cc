@@ -36,6 +36,7 @@ std::vector<connections::ServerAddress> rpc_addresses(const std::vector<std::str
 
 void add_server_methods(SimServer::Program& program, const std::string& images) {
   program.replica->add_methods(*program.dispatcher);
+  program.replica->reach_nodes_by(*program.router);
   program.operators = std::make_unique<server::RaftEndpoint>(*program.replica, program.loop);
   program.operators->add_methods(*program.dispatcher);
   if (images.empty()) return;

@@ -1,10 +1,13 @@
 #include "tests/cluster/sim_tasks.h"
 
 #include <csignal>
+#include <format>
 #include <optional>
 
+#include "drivers/api/container_config.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
+#include "tests/cluster/ledger.h"
 
 namespace steppe::cluster {
 namespace {
@@ -19,6 +22,7 @@ struct SimTasks::Process {
   std::string alloc;
   int fd = -1;  // of the MachineLoop
   std::optional<drivers::ExitResult> exit;
+  std::string data;  // the directory of its records
 };
 
 class SimTasks::Handle final : public drivers::Task {
@@ -67,7 +71,14 @@ class SimTasks::Driver final : public drivers::Driver {
   Driver(SimTasks& tasks, std::string name) : name_(std::move(name)), tasks_(tasks), life_(tasks.life_) {}
 
   std::string_view name() const override { return name_; }
-  drivers::Capabilities capabilities() const override { return {}; }
+  drivers::Capabilities capabilities() const override {
+    return {.isolation = name_ == "docker" ? drivers::Isolation::kImage : drivers::Isolation::kNone, .mounts = true};
+  }
+  Result<std::shared_ptr<const drivers::ContainerConfig>> parse_container(
+      const drivers::ConfigMap& config) const override {
+    STEPPE_TRY(drivers::ContainerConfig parsed, drivers::ContainerConfig::parse(config, name_));
+    return std::make_shared<const drivers::ContainerConfig>(std::move(parsed));
+  }
   drivers::Fingerprint fingerprint() override { return {drivers::Health::kHealthy, "Healthy", {}}; }
   Result<> validate(const drivers::ConfigMap&) const override { return {}; }
   Held start(drivers::TaskConfig config) override {
@@ -97,8 +108,28 @@ std::unique_ptr<drivers::Driver> SimTasks::driver(std::string name) {
   return std::make_unique<Driver>(*this, std::move(name));
 }
 
+std::filesystem::path SimTasks::data_directory(const drivers::TaskConfig& config) const {
+  if (!config.mounts.empty()) return std::format("/proc/self/fd/{}", config.mounts[0].source.get());
+  if (!config.container) return config.alloc_dir_path + "/data";
+
+  const std::string& source = config.container->config->mounts.at(0).source;
+  const std::string path =
+      (source.starts_with('/') ? storage.host_paths : storage.named_volumes + "/default/") + source;
+  std::filesystem::create_directories(path);
+  return path;
+}
+
+void SimTasks::end_writing(const Process& process) {
+  auto end = [ledger = storage.ledger, task = process.handle.id] { ledger->end(task); };
+  if (machine_.mutant() != Mutant::kEndedTaskStillWrites) end();
+  else machine_.loop().start_timer(machine_.loop().now() + std::chrono::seconds(1), std::move(end));
+
+  if (machine_.mutant() == Mutant::kVolumeIsDeletedWithItsTask && process.data.starts_with(storage.named_volumes))
+    std::filesystem::remove_all(process.data);
+}
+
 std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, const drivers::TaskConfig& config) {
-  const bool is_sidecar = driver != "mock";
+  const bool is_sidecar = driver == "connect";
   const std::string key = config.alloc_id + (is_sidecar ? "/sidecar" : "");
   Ground::Process seen{.node = machine_.ip(), .job = config.job_id};
   for (const std::string& entry : config.env) {
@@ -112,6 +143,12 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
                                         .alloc = key,
                                         .fd = machine_.loop().new_descriptor()});
   processes_[config.id] = process;
+  for (const std::string& entry : config.env) {
+    if (storage.ledger == nullptr || !entry.starts_with("NOMAD_ALLOC_NAME=")) continue;
+    process->data = data_directory(config);
+    storage.ledger->begin(config.id, entry.substr(entry.find('=') + 1), machine_.ip(), process->data);
+  }
+
   // Nobody places a failed instance of a system job anew before something else changes.
   const bool fails = machine_.tasks_fail && config.job_id != "every" && rng_.chance(1, 6);
   if (fails || config.job_id == "batch")
@@ -131,6 +168,7 @@ void SimTasks::exit_now(Process& process, drivers::ExitResult how) {
   how.at = machine_.loop().wall();
   process.exit = std::move(how);
   ground_.ends(process.alloc);
+  if (storage.ledger != nullptr) end_writing(process);
   machine_.loop().make_ready(process.fd);
 }
 

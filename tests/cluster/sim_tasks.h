@@ -1,5 +1,6 @@
 #pragma once
 
+#include <filesystem>
 #include <functional>
 #include <map>
 #include <memory>
@@ -20,12 +21,20 @@ class SimTasks {
   std::unique_ptr<drivers::Driver> driver(std::string name);
   void end(End how);
 
+  // With a ledger, each task writes records to its first mount, or else to its allocation's directory.
+  struct Storage {
+    Ledger* ledger = nullptr;
+    std::string named_volumes, host_paths;
+  } storage;
+
  private:
   class Driver;
   class Handle;
   struct Process;
 
   std::shared_ptr<Process> begin(const std::string& driver, const drivers::TaskConfig& config);
+  std::filesystem::path data_directory(const drivers::TaskConfig& config) const;
+  void end_writing(const Process& process);
   void exit_after(const std::shared_ptr<Process>& process, Duration time, drivers::ExitResult how);
   void exit_now(Process& process, drivers::ExitResult how);
 

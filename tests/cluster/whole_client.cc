@@ -4,10 +4,12 @@
 #include <fstream>
 
 #include "agent/client/services/service_host.h"
+#include "agent/client/volumes/volume_host.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/assert.h"
 #include "init/io/child.h"
 #include "init/sys/kernel/host_file.h"
+#include "tests/cluster/ledger.h"
 #include "tests/cluster/sim_networks.h"
 
 namespace steppe::cluster {
@@ -39,11 +41,12 @@ std::unique_ptr<io::Processes> start_nothing(io::Loop&) asm("__wrap__ZN6steppe2i
 std::unique_ptr<io::Processes> start_nothing(io::Loop&) { return std::make_unique<NoProcesses>(); }
 
 struct WholeClient::Program {
-  std::unique_ptr<drivers::Driver> driver, sidecar_driver;
+  std::unique_ptr<drivers::Driver> driver, sidecar_driver, container_driver;
   client::DriverTable drivers;
   NoArtifacts artifacts;
   std::unique_ptr<client::NodeNetworks> networks;
   std::unique_ptr<client::ServiceHost> services;
+  std::unique_ptr<client::VolumeHost> volumes;
   std::unique_ptr<client::Client> client;
 };
 
@@ -79,13 +82,44 @@ void WholeClient::add_services(Program& program, endpoint::Caller& caller, const
                                                            make_answering_network(machine_.loop(), rng_));
 }
 
+void WholeClient::keep_records_in(Ledger& ledger) {
+  has_data_ = true;
+  for (const char* name : {"alloc", "declared", "named", "host"}) fs::create_directories(base_ / name);
+  ledger.add_disk(base_);
+  tasks_.storage = {&ledger, base_ / "named", base_ / "host"};
+}
+
+void WholeClient::add_volumes(Program& program, endpoint::Caller& caller, const log::Logger& logger,
+                              client::ClientConfig& config, schema::Node& node) {
+  program.container_driver = tasks_.driver("docker");
+  program.drivers["docker"] = program.container_driver.get();
+  const schema::DriverInfo healthy = node.drivers().at("mock");
+  (*node.mutable_drivers())["docker"] = healthy;
+  (*node.mutable_attributes())["driver.docker"] = "1";
+
+  config.alloc_dir = base_ / "alloc";
+  config.named_volume_dir = tasks_.storage.named_volumes;
+  config.host_path_root = tasks_.storage.host_paths;
+  config.host_volumes["declared"].path = base_ / "declared";
+
+  const client::VolumeSettings settings{.volumes_dir = base_ / "dynamic",
+                                        .plugin_dir = base_ / "plugins",
+                                        .records_dir = base_ / "records",
+                                        .csi_dir = base_ / "csi",
+                                        .named_dir = config.named_volume_dir,
+                                        .host_path_root = config.host_path_root};
+  program.volumes = client::VolumeHost::make(machine_.loop(), logger, caller, settings, "global");
+  program.volumes->serve(*machine_.program()->dispatcher);
+  config.volumes = program.volumes.get();
+}
+
 std::string WholeClient::alloc_file(const std::string& path) const {
   return kernel::read_host_file(folder() / "alloc" / path).value_or("");
 }
 
 io::Task<void> WholeClient::run(client::ServerLink& servers, endpoint::Caller& caller, const schema::Node& node,
                                 log::Logger logger, std::stop_token stop) {
-  auto program = std::make_unique<Program>();
+  auto program = std::make_shared<Program>();
   program->driver = tasks_.driver("mock");
   program->drivers = {{"mock", program->driver.get()}};
   client::ClientConfig config{.state_dir = folder() / "state", .alloc_dir = folder() / "alloc", .gc_max_allocs = 8};
@@ -95,6 +129,10 @@ io::Task<void> WholeClient::run(client::ServerLink& servers, endpoint::Caller& c
 
   auto described = std::make_unique<schema::Node>(node);
   if (machine_.has_services) add_services(*program, caller, logger, *described);
+  if (has_data_) {
+    add_volumes(*program, caller, logger, config, *described);
+    machine_.program()->client_parts = program;
+  }
   config.networks = program->networks.get();
   config.services = services_ = program->services.get();
 
@@ -105,7 +143,10 @@ io::Task<void> WholeClient::run(client::ServerLink& servers, endpoint::Caller& c
   return live(std::move(program), std::move(stop));
 }
 
-io::Task<void> WholeClient::live(std::unique_ptr<Program> program, std::stop_token stop) {
+io::Task<void> WholeClient::live(std::shared_ptr<Program> program, std::stop_token stop) {
+  std::optional<Result<io::Permits::Held>> turn;
+  if (has_data_) turn.emplace(co_await data_turn_.take({}));
+
   const Result<> ran = co_await program->client->run(std::move(stop), client::Client::Leave::kKeepTasks, {});
   STEPPE_ASSERT(ran.ok() && client_ != program->client.get());
 }

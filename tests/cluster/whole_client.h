@@ -17,6 +17,7 @@ class WholeClient {
   WholeClient(SimNode& machine, Rng& rng, Ground& ground, const client::NodeIdentity& identity);
   ~WholeClient();
 
+  void keep_records_in(Ledger& ledger);
   // One program, until `stop`.
   io::Task<void> run(client::ServerLink& servers, endpoint::Caller& caller, const schema::Node& node,
                      log::Logger logger, std::stop_token stop);
@@ -30,7 +31,9 @@ class WholeClient {
  private:
   struct Program;
   void add_services(Program& program, endpoint::Caller& caller, const log::Logger& logger, schema::Node& node);
-  io::Task<void> live(std::unique_ptr<Program> program, std::stop_token stop);
+  void add_volumes(Program& program, endpoint::Caller& caller, const log::Logger& logger, client::ClientConfig& config,
+                   schema::Node& node);
+  io::Task<void> live(std::shared_ptr<Program> program, std::stop_token stop);
   std::filesystem::path folder() const { return base_ / std::to_string(life_); }
 
   SimNode& machine_;
@@ -38,6 +41,9 @@ class WholeClient {
   SimTasks tasks_;
   std::filesystem::path base_;
   uint64_t life_ = 0;
+  // Data keeps its paths, so such a machine starts a program only when the last one is gone.
+  bool has_data_ = false;
+  io::Permits data_turn_{machine_.loop(), 1};
   client::Client* client_ = nullptr;
   client::ServiceHost* services_ = nullptr;
   MonoTime last_beat_{};  // of the programs before

@@ -216,8 +216,8 @@ TEST(Rollout, RefusesBadImagesBeforeAnyNodeIsLeased) {
   const auto files = std::filesystem::recursive_directory_iterator(rack.folder);
   EXPECT_EQ(std::ranges::count_if(files, [](const auto& entry) { return entry.is_regular_file(); }), 3 * 3);
   const WallTime later = rack.servers.loop.wall() + rollout::kUnusedImageKept;
-  EXPECT_EQ(rollout::find_leftovers(rack.snapshot(), later).rows.writes_size(), 3);
-  EXPECT_EQ(rollout::find_leftovers(rack.snapshot(), rack.servers.loop.wall()).rows.writes_size(), 0);
+  EXPECT_EQ(rollout::find_leftovers(rack.snapshot(), later).rows.size(), 3);
+  EXPECT_EQ(rollout::find_leftovers(rack.snapshot(), rack.servers.loop.wall()).rows.size(), 0);
 }
 
 TEST(Rollout, PausesWhenTheCanaryFallsBackAndRemembersIt) {

@@ -77,7 +77,7 @@ class RackMachine final : public machine_api::Replaceable {
 
 class Rack {
  public:
-  explicit Rack(uint64_t seed, size_t count = 5);
+  explicit Rack(uint64_t seed, size_t count = 5, cluster::Ledger* ledger = nullptr);
   ~Rack();
 
   template <endpoint::Method M>
@@ -103,6 +103,8 @@ class Rack {
   cluster::Ground ground;
   std::vector<std::unique_ptr<RackMachine>> machines;
   std::function<void()> watch = [] {};
+  std::set<std::string> may_stay{"every"};  // the jobs that may still run when their machine reboots
+  Duration reboot_time = std::chrono::seconds(20);
   bool ending = false;
   // The one link over which all machines get images from the servers.
   struct Uplink {

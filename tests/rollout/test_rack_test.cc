@@ -211,18 +211,19 @@ io::Task<Outcome<>> RackMachine::revert(std::stop_token) {
 
 io::Task<Outcome<>> RackMachine::reboot(std::string) {
   for (const auto& [alloc, process] : rack_.ground.running())
-    EXPECT_NE(process.node, node.ip()) << process.job << " still runs";
+    EXPECT_TRUE(process.node != node.ip() || rack_.may_stay.contains(process.job)) << process.job << " still runs";
   if (server != nullptr) EXPECT_FALSE(server->replica().leading());
   rack_.servers.loop.start_timer(rack_.servers.loop.now() + 100ms, [this, &rack = rack_] {
-    if (!rack.ending) power_off(cluster::End::kKilled, 20s);
+    if (!rack.ending) power_off(cluster::End::kKilled, rack.reboot_time);
   });
   co_return Outcome<>();
 }
 
-Rack::Rack(uint64_t seed, size_t count) : folder(new_folder()), servers(seed, kServers) {
+Rack::Rack(uint64_t seed, size_t count, cluster::Ledger* ledger) : folder(new_folder()), servers(seed, kServers) {
   for (size_t i = 1; i <= count; ++i) {
     machines.push_back(std::make_unique<RackMachine>(*this, i));
     if (i > count - kServers) machines.back()->server = &servers[count - i];
+    if (ledger != nullptr) machines.back()->node.keep_records_in(*ledger);
     machines.back()->power_on();
   }
   EXPECT_TRUE(servers.run_until(

@@ -1,0 +1,270 @@
+#include "tests/cluster/data_owner.h"
+
+#include <array>
+#include <format>
+
+#include "agent/client/client.h"
+#include "agent/schema/codec.h"
+#include "agent/server/conditions/job_conditions.h"
+#include "agent/volumes/moves.h"
+#include "agent/volumes/node_data.h"
+#include "agent/volumes/rows.h"
+#include "init/base/assert.h"
+
+namespace steppe::cluster {
+namespace {
+
+using namespace std::chrono_literals;
+using endpoint::Method;
+
+struct Keeper {
+  const char* job;
+  const char* group;  // fields in JSON, as are the task's
+  const char* task;
+  int count = 1;
+  bool waits = true;  // for its home
+};
+
+constexpr const char* kMountsVolume = R"("Driver": "mock", "VolumeMounts": [{"Volume": "v", "Destination": "/data"}])";
+constexpr std::array kKeepers{
+    Keeper{"named", "",
+           R"("Driver": "docker", "Config": {"image": "db", "volume_driver": "local", "volumes": ["one:/data"]})"},
+    Keeper{"path", "", R"("Driver": "docker", "Config": {"image": "db", "volumes": ["/srv/db:/data"]})"},
+    Keeper{"declared", R"("Volumes": {"v": {"Name": "v", "Type": "host", "Source": "declared"}},)", kMountsVolume},
+    Keeper{"dynamic", R"("Volumes": {"v": {"Name": "v", "Type": "host", "Source": "dynamic"}},)", kMountsVolume},
+    Keeper{"disk", R"("EphemeralDisk": {"Sticky": true},)", R"("Driver": "mock")", 1, false},
+    Keeper{"pair", "",
+           R"("Driver": "docker",
+              "Config": {"image": "db", "volume_driver": "local", "volumes": ["part${NOMAD_ALLOC_INDEX}:/data"]})",
+           2, false}};
+
+const Keeper& keeper_of(std::string_view job_or_instance) {
+  return *std::ranges::find(kKeepers, job_or_instance.substr(0, job_or_instance.find('.')), &Keeper::job);
+}
+
+schema::JobRegisterRequest keeper_job(const Keeper& keeper, int version, Duration shutdown_delay) {
+  const std::string text = std::format(
+      R"({{"Job": {{"ID": "{0}", "Name": "{0}", "Type": "service", "TaskGroups": [{{"Name": "g", "Count": {1}, {2}
+          "Update": {{"MaxParallel": {6}, "MinHealthyTime": 1000000000}}, "Migrate": {{"MinHealthyTime": 1000000000}},
+          "Tasks": [{{"Name": "main", "Env": {{"VERSION": "{4}"}}, "ShutdownDelay": {5}, {3}}}]}}]}}}})",
+      keeper.job, keeper.count, keeper.group, keeper.task, version, shutdown_delay.count(), version % 2);
+
+  schema::JobRegisterRequest request;
+  const Result<> read = schema::read_json(text, &request);
+  STEPPE_ASSERT(read.ok());
+  return request;
+}
+
+conditions::Findings conditions_of(SimServer& leader, const char* job) {
+  conditions::JobHistory history;
+  return conditions::examine_job(leader.replica().snapshot(), conditions::Subject::job("default", job),
+                                 leader.loop().wall(), history);
+}
+
+}  // namespace
+
+// ---- What the owner does ----
+
+template <Method M>
+bool DataOwner::ask(const typename endpoint::Messages<M>::Request& request) {
+  SimServer* leader = site_.leader();
+  if (leader == nullptr) return false;
+
+  const auto outlives_the_call = leader->program();
+  const auto reply = leader->call<M>(request, 1h);
+  if (!reply.ok()) site_.tell("  refused: " + reply.error().message());
+  return reply.ok();
+}
+
+void DataOwner::submit(const std::string& job) {
+  const int version = versions_[job];
+  site_.tell(std::format("job {} is run, version {}", job, version));
+  ask<Method::kJobRegister>(keeper_job(keeper_of(job), version, version % 3 * 3s));
+}
+
+// A sticky disk belongs to its allocations, so it ends with a stopped job.
+void DataOwner::stop_job(const std::string& job) {
+  if (job == "disk") return;
+
+  schema::JobDeregisterRequest request;
+  request.set_job_id(job);
+  request.set_purge(site_.rng.chance(1, 2));
+  site_.tell(std::format("job {} is {}", job, request.purge() ? "purged" : "stopped"));
+  ask<Method::kJobDeregister>(request);
+  if (site_.rng.chance(2, 3)) submit(job);
+}
+
+void DataOwner::stop_alloc(const std::string& job) {
+  const state::Snapshot snapshot = site_.leader()->replica().snapshot();
+  schema::AllocStopRequest request;
+  for (const auto& alloc : snapshot.allocs_by_job("default", job, state::Incarnation::kCurrent)) {
+    if (!alloc.terminal()) request.set_alloc_id(alloc.id().text());
+  }
+  if (request.alloc_id().empty()) return;
+
+  site_.tell(std::format("allocation {:.8} of {} is stopped", request.alloc_id(), job));
+  ask<Method::kAllocStop>(request);
+}
+
+void DataOwner::drain(const SimNode& node) {
+  const bool moves_data = site_.rng.chance(2, 3);
+  schema::NodeUpdateDrainRequest request;
+  request.set_node_id(node.node_id());
+  request.mutable_drain_spec()->set_deadline(Duration(moves_data ? 0s : 20s).count());
+  if (moves_data) (*request.mutable_meta())[volumes::kMoveDataMeta] = "true";
+
+  site_.tell(std::format("{} is drained {} its data", node.ip(), moves_data ? "with" : "without"));
+  ask<Method::kNodeUpdateDrain>(request);
+}
+
+void DataOwner::reopen(const SimNode& node) {
+  schema::NodeUpdateDrainRequest request;
+  request.set_node_id(node.node_id());
+  request.set_mark_eligible(true);
+  site_.tell(node.ip() + " is made eligible");
+  ask<Method::kNodeUpdateDrain>(request);
+}
+
+void DataOwner::move_volume(const SimNode& target) {
+  schema::VolumeMoveRequest request;
+  request.set_target_node_id(target.node_id());
+  request.set_delete_source(site_.rng.chance(2, 3));
+  const state::Snapshot snapshot = site_.leader()->replica().snapshot();
+  for (const auto& volume : volumes::rows_of<schema::HostVolume>(snapshot, volumes::kHostVolumeItems)) {
+    if (volume.state() == "ready") request.set_id(volume.id());
+  }
+
+  site_.tell(std::format("volume {:.8} is moved to {}, and {}", request.id(), target.ip(),
+                         request.delete_source() ? "deleted" : "kept"));
+  if (!ask<Method::kHostVolumeMove>(request) || site_.rng.chance(2, 3)) return;
+  pass(std::chrono::milliseconds(site_.rng.below(2000)));
+  if (site_.leader() != nullptr) save_or_restore();
+}
+
+void DataOwner::save_or_restore() {
+  SimServer& leader = *site_.leader();
+  const auto outlives_the_call = leader.program();
+  if (snapshot_.empty() || site_.rng.chance(1, 2)) {
+    site_.tell("a snapshot is saved");
+    if (const auto saved = leader.save_snapshot(); saved.ok()) snapshot_ = *saved;
+    return;
+  }
+
+  site_.tell("the snapshot is restored");
+  if (const auto done = leader.restore_snapshot(snapshot_); !done.ok())
+    site_.tell("  refused: " + done.error().message());
+}
+
+void DataOwner::act() {
+  const std::string job = kKeepers.at(site_.rng.below(kKeepers.size())).job;
+  SimNode& node = *site_.nodes[site_.rng.below(site_.nodes.size())];
+
+  switch (site_.rng.below(12)) {
+    case 0: return stop_job(job);
+    case 1: return stop_alloc(job);
+    case 2: return drain(node);
+    case 3:
+    case 4: return reopen(node);
+    case 5:
+    case 6: return move_volume(node);
+    case 7: return save_or_restore();
+    case 8:
+      site_.tell("garbage is collected");
+      ask<Method::kSystemGarbageCollect>({});
+      return;
+    default: ++versions_[job]; return submit(job);
+  }
+}
+
+// ---- What must hold ----
+
+void DataOwner::pass(Duration time) {
+  site_.loop.run_for(time);
+  site_.ledger.write_all();
+}
+
+std::string DataOwner::fault_of_records() const {
+  if (!site_.ledger.second_writer().empty()) return site_.ledger.second_writer();
+
+  for (const Ledger::StaleStart& start : site_.ledger.stale_starts()) {
+    if (!keeper_of(start.instance).waits) continue;
+    if (std::string lost = site_.ledger.lost_record(); !lost.empty()) return lost;
+    return std::format("stale start: {} did not wait, and is {} on {}", start.instance,
+                       start.empty ? "empty" : "outdated", start.node);
+  }
+  return "";
+}
+
+std::string DataOwner::await_instances() {
+  constexpr int kQuietSeconds = 8, kMostSeconds = 900;
+  std::string missing;
+  for (int second = 0, quiet = 0; second < kMostSeconds; ++second) {
+    pass(1s);
+    if (std::string fault = fault_of_records(); !fault.empty()) return fault;
+
+    ++quiet;
+    for (const Keeper& keeper : kKeepers) {
+      for (int index = 0; index < keeper.count; ++index) {
+        const std::string instance = std::format("{}.g[{}]", keeper.job, index);
+        if (site_.ledger.writers_of(instance) == 1 && site_.leader() != nullptr) continue;
+        missing = instance;
+        quiet = 0;
+      }
+    }
+    if (quiet == kQuietSeconds) return "";
+  }
+
+  std::string fault = std::format("stuck: {} runs {} times", missing, site_.ledger.writers_of(missing));
+  if (site_.leader() == nullptr) return fault;
+  const conditions::Findings findings = conditions_of(*site_.leader(), keeper_of(missing).job);
+  for (const auto& [id, finding] : findings.found) fault += "; " + finding.condition.cause();
+  return fault;
+}
+
+std::string DataOwner::unreported_start() const {
+  for (const Ledger::StaleStart& start : site_.ledger.stale_starts()) {
+    const conditions::Findings findings = conditions_of(*site_.leader(), keeper_of(start.instance).job);
+    if (!findings.found.contains(findings.id_of(conditions::kDataSplit, start.instance)) &&
+        !findings.found.contains(findings.id_of(conditions::kDataLost, start.instance))) {
+      return std::format("stale start: no condition tells that {} was {} on {}", start.instance,
+                         start.empty ? "empty" : "outdated", start.node);
+    }
+  }
+  return "";
+}
+
+std::string DataOwner::begin() {
+  schema::HostVolumeRequest request;
+  schema::HostVolume& volume = *request.mutable_volume();
+  volume.set_name("dynamic");
+  volume.set_plugin_id("mkdir");
+  volume.set_node_id(site_.nodes.front()->node_id());
+  if (!ask<Method::kHostVolumeCreate>(request)) return "a calm cluster creates no volume";
+
+  for (const Keeper& keeper : kKeepers) submit(keeper.job);
+  return await_instances();
+}
+
+std::string DataOwner::work_for(Duration time) {
+  for (const MonoTime end = site_.loop.now() + time; site_.loop.now() < end && fault_of_records().empty();) {
+    pass(std::chrono::milliseconds(site_.rng.below(1000)));
+    if (site_.leader() != nullptr && site_.rng.chance(1, 4)) act();
+  }
+  return fault_of_records();
+}
+
+std::string DataOwner::finish() {
+  const auto is_ready = [](SimNode* node) { return node->client() != nullptr && node->client()->ready(); };
+  const auto is_calm = [&] { return site_.leader() != nullptr && std::ranges::all_of(site_.nodes, is_ready); };
+  site_.loop.run_until(is_calm, 10min);
+  pass(30s);
+  site_.loop.run_until(is_calm, 10min);
+
+  for (const SimNode* node : site_.nodes) reopen(*node);
+  for (const Keeper& keeper : kKeepers) submit(keeper.job);
+  std::string fault = await_instances();
+  if (fault.empty()) fault = site_.ledger.lost_record();
+  return fault.empty() ? unreported_start() : fault;
+}
+
+}  // namespace steppe::cluster

@@ -1,0 +1,82 @@
+#include "tests/cluster/data_seed.h"
+
+#include "agent/client/client.h"
+#include "init/base/assert.h"
+#include "tests/cluster/data_owner.h"
+#include "tests/cluster/faults.h"
+
+namespace steppe::cluster {
+namespace {
+
+using namespace std::chrono_literals;
+
+// The other faults are mostly over before a node counts as down.
+io::Task<void> keep_nodes_away(World& world) {
+  while (world.storm) {
+    (void)co_await io::sleep_for(world.loop, std::chrono::seconds(world.rng.below(40)), {});
+    if (!world.storm) co_return;
+
+    SimNode& node = *world.nodes[world.rng.below(world.nodes.size())];
+    const bool has_power = world.rng.chance(1, 2);
+    world.tell(node.ip() + (has_power ? " is cut off for long" : " loses its power, and returns without a link"));
+    if (!has_power) node.end(End::kPowerCut);
+
+    for (int tenths = 0; tenths < 450 && world.storm; ++tenths) {
+      for (const auto& server : world.servers) world.network.cut(node.ip(), server->ip());
+      (void)co_await io::sleep_for(world.loop, 100ms, {});
+    }
+    world.network.heal();
+  }
+}
+
+}  // namespace
+
+SeedReport run_data_seed(World::Options options) {
+  Ledger ledger;
+  World world(options);
+  Faults faults(world);
+  io::Scope scope(world.loop);
+
+  DataOwner::Site site{world.loop, world.rng, ledger};
+  site.leader = std::bind_front(&World::leader, &world);
+  site.tell = ledger.tell = std::bind_front(&World::tell, &world);
+  for (const auto& node : world.nodes) {
+    node->keep_records_in(ledger);
+    site.nodes.push_back(node.get());
+  }
+  DataOwner owner(std::move(site));
+
+  faults.heal();
+  scope.spawn(faults.supervise());
+  const auto is_ready = [](const auto& node) { return node->client() != nullptr && node->client()->ready(); };
+  world.loop.run_until([&] { return std::ranges::all_of(world.nodes, is_ready); }, 5min);
+  world.loop.run_for(5s);
+  std::string fault = owner.begin();
+
+  // Half of the clusters keep their leader, so that more of what the owner asks for gets done.
+  if (world.rng.chance(1, 2)) scope.spawn(faults.rage());
+  scope.spawn(keep_nodes_away(world));
+  if (fault.empty()) fault = owner.work_for(40s + std::chrono::seconds(world.rng.below(60)));
+
+  world.storm = false;
+  faults.heal();
+  world.tell("the storm is over");
+  if (fault.empty() && world.violation.empty()) fault = owner.finish();
+  if (!fault.empty()) world.violate(fault);
+
+  SeedReport report{.violation = world.violation,
+                    .story = world.story(),
+                    .trace = world.trace,
+                    .answered = ledger.records(),
+                    .faults = world.faults,
+                    .tasks = world.ground.begun()};
+  faults.over = true;
+  ledger.tell = {};
+  bool ended = false;
+  io::start_root(world.loop, scope.join(), [&ended] { ended = true; });
+  world.loop.run_until([&] { return ended; }, 10min);
+  STEPPE_ASSERT(ended);
+  return report;
+}
+
+}  // namespace steppe::cluster
