@@ -189,13 +189,15 @@ root {
     enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
     files   = ["/usr/lib/*-linux-gnu/libcap.so.2*"]
   }
+  # Reads mount tables, with the libraries that it and cryptsetup need.
+  package "libmount1" {
+    files = ["/usr/lib/*-linux-gnu/libmount.so.1*"]
+  }
   package "libselinux1" {
-    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
-    files   = ["/usr/lib/*-linux-gnu/libselinux.so.1*"]
+    files = ["/usr/lib/*-linux-gnu/libselinux.so.1*"]
   }
   package "libpcre2-8-0" {
-    enabled = { auto = var.drivers == "full", on = true, off = false }[var.encryption]
-    files   = ["/usr/lib/*-linux-gnu/libpcre2-8.so.0*"]
+    files = ["/usr/lib/*-linux-gnu/libpcre2-8.so.0*"]
   }
   # Once for the agent, steppe-node and dhcpcd.
   package "libssl3t64" {
