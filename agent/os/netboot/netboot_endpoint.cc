@@ -170,7 +170,7 @@ io::Task<Outcome<>> NetbootEndpoint::enable(const schema::NetbootEnableRequest& 
 }
 
 io::Task<Outcome<>> NetbootEndpoint::disable(const Change&, const Call& call, schema::GenericReply& reply) {
-  STEPPE_CO_TRY_VOID(co_await commit(without_settings(core_.store.snapshot()), *reply.mutable_meta()));
+  STEPPE_CO_TRY_VOID(co_await without_settings(core_.store.snapshot()).commit(core_, *reply.mutable_meta()));
   core_.log.info("network boot is off", {{"by", call.identity().name()}});
   co_return Outcome<>();
 }
