@@ -1,3 +1,4 @@
+#include "agent/server/core/item_batch.h"
 #include "agent/server/volumes/upkeep.h"
 
 #include "agent/server/test_cluster.h"
@@ -84,6 +85,18 @@ TEST_F(StickyClaims, AnAllocationThatEndsAtOnceGetsOne) {
 
 TEST_F(StickyClaims, TheNextLeaderWritesOneThatWasMissed) {
   run_job_unseen("running");
+  change_leader();
+  expect_claim();
+}
+
+TEST_F(StickyClaims, AChangeOfAnotherClaimHidesNoneFromTheNextLeader) {
+  cluster_.run(store(item_put("host_volume_claim_mark", "examined", std::to_string(cluster_.snapshot().index()))));
+  cluster_.settle();
+  run_job_unseen("running");
+
+  cluster_.run(store(item_put(volumes::kStickyClaimItems, "other", "")));
+  cluster_.run(store(item_erase(volumes::kStickyClaimItems, "other")));
+  ASSERT_TRUE(claims().empty());
   change_leader();
   expect_claim();
 }
