@@ -1,5 +1,5 @@
-#include "agent/server/core/item_batch.h"
 #include "agent/server/volumes/upkeep.h"
+#include "agent/server/core/item_batch.h"
 
 #include "agent/server/test_cluster.h"
 
