@@ -29,7 +29,7 @@ for name in blank "${!holds[@]}"; do
   # A kernel that mounts exFAT or NTFS must not write to it.
   client_settings+=$(printf '\nmount "%s" {\n device = "%s"\n format = true\n options = ["ro"]\n}' "$name" "${device[$name]}")
 done
-tool lvm pvcreate --nolocking --devices "${device[lvm]}" "${device[lvm]}"
+LVM_SYSTEM_DIR=$work/lvm tool lvm pvcreate --nolocking --devices "${device[lvm]}" "${device[lvm]}"
 checksums() { for name in "${!holds[@]}"; do cksum "${device[$name]}"; done; }
 checksums >before
 
