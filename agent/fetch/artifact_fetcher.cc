@@ -104,7 +104,8 @@ std::unique_ptr<ArtifactFetcher> make_artifact_fetcher(io::Loop& loop, const std
 }
 
 std::vector<std::string> artifact_environment(const std::map<std::string, std::string, std::less<>>& environment, std::string_view names) {
-  std::set<std::string, std::less<>> wanted{"SSL_CERT_DIR", "SSL_CERT_FILE"};
+  std::set<std::string, std::less<>> wanted{"SSL_CERT_DIR", "SSL_CERT_FILE", "HTTP_PROXY", "HTTPS_PROXY",
+                                            "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"};
   for (std::string_view name : split(names, ',')) wanted.emplace(trim(name));
   std::vector<std::string> out;
   for (const std::string& name : wanted) {
