@@ -289,7 +289,7 @@ TEST_F(Netboot, AnOfferedImageIsKeptHoweverOld) {
   };
   enable();
   ASSERT_EQ(collected().size(), 1);
-  EXPECT_EQ(collected().writes(0).id(), kOtherDigest);
+  EXPECT_EQ(collected().write(0).id(), kOtherDigest);
   cluster.call<kNetbootDisable>(schema::NetbootChangeRequest());
   EXPECT_EQ(collected().size(), 2);
 }

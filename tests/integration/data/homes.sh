@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Homes through a purge, a restore, drains and the owner's choices, and the waits that keep two writers apart.
 . "$(dirname "$0")/../lib/site.sh"
-. "$(dirname "$0")/../lib/keepers.sh"
+. /src/tests/integration/lib/keepers.sh
 form_cluster s1 c1
 db() { keeper db "$(named_volume notes)"; }
 expect_text "a new cluster waits for homes" 'Wait For Homes += true' steppe operator scheduler get-config
@@ -13,7 +13,7 @@ on c1 sh -c 'mkdir /srv/shared; ln -s shared /srv/link'
 stop_time=3 keeper first 'volumes = ["/srv/shared:/data"]'
 until_text "a task writes to a host path" '^start$' rows_of first
 must steppe job stop -purge -detach first
-until_text "it is stopping" Killing events_of first
+until_text "it is stopping" Killing query allocations '.[].TaskStates[]?.Events[].Type'
 keeper second 'volumes = ["/srv/link:/data"]'
 until_text "another job on that path starts after it" '^start end start$' rows_of second
 expect_text "a purged job keeps its home" 'c1 +home +host path /srv/shared' steppe job home list first
