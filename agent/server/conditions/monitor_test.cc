@@ -3,6 +3,7 @@
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/conditions/cluster_conditions.h"
 #include "agent/server/conditions/test_watched_cluster.h"
+#include "agent/server/core/item_batch.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
@@ -149,10 +150,10 @@ TEST_F(Conditions, APausedRolloutAndAStaleBackupAreReported) {
   backups.set_interval(Duration(10s).count());
   backups.set_configured_at(cluster.loop.wall().unix_ns);
 
-  schema::LogItems rows;
-  rollout::put_row(rows, rollout::kRolloutItems, "r", paused.SerializeAsString());
-  rollout::put_row(rows, server::kBackupStatusItems, std::string(server::kBackupRow), backups.SerializeAsString());
-  cluster.run(commit_rows(cluster.server->core(), rows));
+  server::ItemBatch rows;
+  rows.put(rollout::kRolloutItems, "r", paused.SerializeAsString());
+  rows.put(server::kBackupStatusItems, std::string(server::kBackupRow), backups.SerializeAsString());
+  cluster.run(commit_rows(cluster.server->core(), rows.command()));
   pass(15s);
   EXPECT_EQ(account(), "rollout-paused: The rollout of version 2 is paused: a trial failed.\n");
   pass(10s);
