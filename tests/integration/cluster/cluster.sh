@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Three servers and two clients on addresses of their own find each other by configuration files as Nomad has them, run one job
+# (long) Three servers and two clients on addresses of their own find each other by configuration files as Nomad has them, run one job
 # between them, and go on when one of them dies.
 . "$(dirname "$0")/../lib/agent.sh"
 key=$(openssl rand -base64 32)

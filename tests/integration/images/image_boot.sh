@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A disk image starts under UEFI firmware and the agent comes up; so do kernel and initrd of the network boot set; an image
+# (long) A disk image starts under UEFI firmware and the agent comes up; so do kernel and initrd of the network boot set; an image
 # without what mounts its root says so.
 . "$(dirname "$0")/../lib/image_guest.sh"
 

@@ -4,6 +4,7 @@
 # cryptsetup; a wipe keeps it encrypted.
 # shellcheck source=tests/integration/lib/image_guest.sh
 . "$(dirname "$0")/../lib/image_guest.sh"
+. "$(dirname "$0")/../lib/tpm.sh"
 
 # With a TPM, the emulated firmware hashes the whole image at each boot.
 STEPPE_VM_DEADLINE=${STEPPE_VM_DEADLINE:-900}
@@ -60,37 +61,13 @@ truncate -s 1400M "$disk"
 mkfifo "$work/keyboard"
 exec 9<>"$work/keyboard"
 
-# new_tpm DIRECTORY: with a SHA-256 bank only. Firmware hashes the image for each bank, which is slow in emulation.
-new_tpm() {
-  local session=00000009400000090000000000 banks=00000004000403000000000b03ffffff000c03000000000d03000000
-  local allocate=8002000000370000012b4000000c$session$banks shutdown=80010000000c000001450000 command
-  mkdir "$1"
-  tool usr/bin/swtpm socket --tpm2 --daemon --tpmstate "dir=$1" --server "type=unixio,path=$1.socket" \
-    --pid "file=$1.pid" --flags not-need-init,startup-clear
-  for command in "$allocate" "$shutdown"; do
-    python3 -c 'import socket, sys
-tpm = socket.socket(socket.AF_UNIX)
-tpm.connect(sys.argv[1])
-tpm.sendall(bytes.fromhex(sys.argv[2]))
-sys.exit(tpm.recv(4096)[6:10] != bytes(4))' "$1.socket" "$command" || bad "the TPM refuses $command"
-  done
-  kill "$(cat "$1.pid")"
-  eventually test ! -e "$1.pid"
-}
 # start NAME TPM DISK QEMU-WORDS...: a machine with a console of its own and the TPM of that name, or "none".
-# swtpm ends with QEMU.
 start() {
   local tpm=()
   end_guest
   console=$work/console-$1
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
-  if [ "$2" != none ]; then
-    [ -d "$work/tpm-$2" ] || new_tpm "$work/tpm-$2"
-    tool usr/bin/swtpm socket --tpm2 --daemon --terminate --tpmstate "dir=$work/tpm-$2" \
-      --ctrl "type=unixio,path=$work/$1.socket" || { bad "swtpm"; exit 1; }
-    tpm=(-chardev "socket,id=tpm,path=$work/$1.socket" -tpmdev "emulator,id=tpm,chardev=tpm"
-      -device "tpm-tis,tpmdev=tpm")
-  fi
+  [ "$2" = none ] || start_tpm "$work/tpm-$2"
   machine "$3" -set "chardev.console.input-path=$work/keyboard" "${tpm[@]}" "${@:4}"
 }
 eventually() { for _ in $(seq 240); do "$@" && return; sleep 0.5; done; return 1; }
