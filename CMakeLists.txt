@@ -3,9 +3,10 @@ project(steppe VERSION 0.1.0 LANGUAGES C CXX)
 
 # Two trees: `release` is what ships; `asan` adds ASan, UBSan and fuzzing instrumentation and is shared by unit tests
 # and fuzz targets; with STEPPE_PLAIN_TREE it instruments only the rooms of tools/sanitized-rooms and links the others
-# from that release tree. A third, `check`, is not optimised: whether another compiler takes the code.
-set(STEPPE_TREE release CACHE STRING "release, asan or check")
-set_property(CACHE STEPPE_TREE PROPERTY STRINGS release asan check)
+# from that release tree. A third, `check`, is not optimised: whether another compiler takes the code. A fourth,
+# `tsan`, adds ThreadSanitizer, for the rooms of tools/threaded-rooms.
+set(STEPPE_TREE release CACHE STRING "release, asan, tsan or check")
+set_property(CACHE STEPPE_TREE PROPERTY STRINGS release asan tsan check)
 set(STEPPE_PLAIN_TREE "" CACHE PATH "for an asan tree: a release tree that is built already")
 
 set(CMAKE_CXX_STANDARD 23)
@@ -48,6 +49,10 @@ if(STEPPE_TREE STREQUAL "asan")
     list(APPEND STEPPE_TEST_OPTIONS -fno-sanitize=fuzzer-no-link)
   endif()
   add_link_options(-fsanitize=address,undefined)
+elseif(STEPPE_TREE STREQUAL "tsan")
+  add_compile_options(-O1 -gline-tables-only -fsanitize=thread)
+  add_link_options(-fsanitize=thread)
+  set(STEPPE_TEST_OPTIONS -O0)
 elseif(STEPPE_TREE STREQUAL "check")
   add_compile_options(-O0)
 else()

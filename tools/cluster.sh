@@ -248,7 +248,7 @@ replace_node() {
 
 # The image of this checkout's programs with the next version, signed by its key, on all machines. Words go to `rollout start`.
 roll_out() {
-  local n last version out start
+  local n last version out start first_port=$port
   need_machines
   n=$(speaker) || die "no machine answers with a leader: tools/run starts them"
   last=$({ api /v1/images | sdk jq -r '.[].Version'; api /v1/machines | sdk jq -r '.[].Report.Version'; } | sort -V | tail -n 1)
@@ -267,4 +267,7 @@ roll_out() {
   say "steppe rollout start $version (up to 7 minutes an emulated machine)"
   steppe rollout start -soak 15s "$@" "$version" || exit
   say "all machines run $version, $(($(date +%s) - start)) s after this command began"
+
+  port=$first_port
+  if api /v1/job/web | sdk jq -e '.Stop == false' >/dev/null 2>&1; then show_containers; fi
 }

@@ -29,6 +29,10 @@ run_containers() {
   start_registry
   await 600 submitted -var "image=10.0.2.2:$(registry_port)/library/busybox:1" tests/data/web.nomad.hcl ||
     die "the job web was not accepted"
+  show_containers
+}
+
+show_containers() {
   await 900 containers_answer || { steppe job status web; die "the containers do not answer"; }
   containers_answer
 }

@@ -135,7 +135,7 @@ while read -r line; do
     "tools/run --nodes 1") ok "documents: $line (machine_run)" ;;
     tools/image) ok "documents: $line (machine_setup)" ;;
     tools/run) ok "documents: $line (machine_run)" ;;
-    tools/test | "tools/test --long") ok "documents: $line (runs this)" ;;
+    tools/test | "tools/test --long" | "tools/test --machines") ok "documents: $line (runs this)" ;;
     "tools/test --list") says "documents: $line" '^unit-asan$' $line ;;
     "tools/test release unit") says "documents: $line" '^release$' bash -c 'tools/test --list' ;;
     "tools/sdk/sdk run COMMAND") says "documents: $line" '^/src$' tools/sdk/sdk run pwd ;;
@@ -144,10 +144,11 @@ while read -r line; do
     "tools/tidy/style --fix" | "tools/tidy/style --lint") says "documents: $line" '^all laid out$' bash -c 'tools/tidy/style && echo all laid out' ;;
     "tools/sdk/sdk run ninja -C build/release init_hcl_test") says "documents: $line" 'no work to do|Linking' $as_run ;;
     "tools/sdk/sdk run build/release/bin/init_hcl_test") says "documents: $line" 'PASSED' bash -c "tools/sdk/sdk run ninja -C '${STEPPE_RUN_TREE:-build/release}' init_hcl_test >/dev/null; $as_run" ;;
+    tools/sdk/clangd) says "documents: $line" 'All checks completed, 0 errors' $line --check=/src/init/upgrade/version.cc --check-locations=0 ;;
     tools/reference/update) ok "documents: $line (manual)" ;;
     tools/tidy/lint) ok "documents: $line (a stage of tools/test)" ;;
     "tools/tidy/tidy") says "documents: $line" 'nothing found' $line ;;
-    tools/sdk/packages | tools/sdk/ | tools/tidy/exceptions | tools/tidy/unformatted | tools/decisions/ | tools/ | tools/sdk | tools/tidy) [ -e "$line" ] && ok "documents: $line is there" || bad "documents: $line is not there" ;;
+    tools/threaded-rooms | tools/tidy/lint-base | tools/sdk/packages | tools/sdk/ | tools/tidy/exceptions | tools/tidy/unformatted | tools/decisions/ | tools/ | tools/sdk | tools/tidy) [ -e "$line" ] && ok "documents: $line is there" || bad "documents: $line is not there" ;;
     *) bad "documents: nothing runs \"$line\"" ;;
   esac
 done <"$work/commands"
