@@ -433,6 +433,7 @@ io::Task<void> Client::watch_allocs() {
     Result<bool> fetched = false;
     if (changed.ok()) {
       context_->disk_tokens = std::move(changed->disk_tokens);
+      gate_->note_listed(changed->allocs);
       fetched = co_await fetch_changed(changed->allocs);
     } else {
       fetched = changed.error();

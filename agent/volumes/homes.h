@@ -11,7 +11,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/state/snapshot.h"
 
-// The servers' rows about where data is (decision 0230). Pure, and for any thread.
+// The servers' rows about where data is (decision 0240). Pure, and for any thread.
 //
 // An instance is the allocations of one name in a service job. It has a copy on each node where it has written to local
 // storage. The copy with the highest generation is its home, unless the owner has released it or removed its node. All

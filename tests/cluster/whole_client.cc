@@ -84,7 +84,7 @@ void WholeClient::add_services(Program& program, endpoint::Caller& caller, const
 
 void WholeClient::keep_records_in(Ledger& ledger) {
   has_data_ = true;
-  for (const char* name : {"alloc", "declared", "named", "host"}) fs::create_directories(base_ / name);
+  for (const char* name : {"alloc", "named", "host/declared"}) fs::create_directories(base_ / name);
   ledger.add_disk(base_);
   tasks_.storage = {&ledger, base_ / "named", base_ / "host"};
 }
@@ -100,7 +100,7 @@ void WholeClient::add_volumes(Program& program, endpoint::Caller& caller, const 
   config.alloc_dir = base_ / "alloc";
   config.named_volume_dir = tasks_.storage.named_volumes;
   config.host_path_root = tasks_.storage.host_paths;
-  config.host_volumes["declared"].path = base_ / "declared";
+  config.host_volumes["declared"].path = base_ / "host/declared";
 
   const client::VolumeSettings settings{.volumes_dir = base_ / "dynamic",
                                         .plugin_dir = base_ / "plugins",

@@ -80,11 +80,11 @@ class GateHook final : public TaskHook {
   }
 
  private:
-  // A task that has run here restarts without servers. After a restore they may hand out an old allocation again, of
-  // which only the released record is left. A poststop task runs when they no longer want its allocation.
+  // A task that has run here restarts without servers. After a restore they may hand out an old allocation again,
+  // which the record tells. A poststop task runs when they no longer want its allocation.
   bool asks_servers(const TaskInput& input) const {
     if (input.prepared_once || input.task->lifecycle().hook() == "poststop") return false;
-    return input.started_at.unix_ns == 0 || gate_.records().is_released(*input.alloc);
+    return input.started_at.unix_ns == 0 || gate_.records().is_superseded(*input.alloc);
   }
 
   // What does not answer counts as local: a needless home can be released, but a missing one loses data.

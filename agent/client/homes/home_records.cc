@@ -122,10 +122,23 @@ const schema::HomeCopy& HomeRecords::copy_of(const schema::Allocation& alloc) co
 
 bool HomeRecords::is_released(const schema::Allocation& alloc) const { return copy_of(alloc).released(); }
 
+bool HomeRecords::is_superseded(const schema::Allocation& alloc) const {
+  const schema::HomeCopy& copy = copy_of(alloc);
+  return copy.released() || (!copy.alloc_id().empty() && copy.alloc_id() != alloc.id());
+}
+
 bool HomeRecords::holds_sticky_disk(const schema::Allocation& alloc) const {
   const schema::HomeCopy& copy = copy_of(alloc);
-  return copy.alloc_id() == alloc.id() && !copy.released() &&
-         std::ranges::contains(copy.data(), std::string(model::kStickyDisk), &schema::HomeData::kind);
+  if (copy.released() || !std::ranges::contains(copy.data(), std::string(model::kStickyDisk), &schema::HomeData::kind))
+    return false;
+
+  // An allocation may take the disk over and never start.
+  const auto took_it_later = [&](const auto& entry) {
+    const schema::Allocation& other = entry.second->alloc();
+    return other.create_index() > alloc.create_index() && &copy_of(other) == &copy &&
+           !other.deployment_status().canary() && model::has_held_disk(*entry.second->status());
+  };
+  return copy.alloc_id() == alloc.id() || std::ranges::none_of(node_.allocs, took_it_later);
 }
 
 schema::Home HomeRecords::record_with(const Use& use) const {

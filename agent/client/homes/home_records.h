@@ -36,6 +36,8 @@ class HomeRecords {
 
   // Whether the owner has given up this node's copy of the allocation's instance.
   bool is_released(const schema::Allocation& alloc) const;
+  // Whether its copy here was released, or another allocation has started on it since.
+  bool is_superseded(const schema::Allocation& alloc) const;
   // Whether the allocation's directory has the sticky disk that its successor will want.
   bool holds_sticky_disk(const schema::Allocation& alloc) const;
 

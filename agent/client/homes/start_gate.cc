@@ -129,7 +129,8 @@ io::Task<Result<std::string>> StartGate::stopping_in_the_way(const std::string& 
                                                              const std::vector<std::string>& paths) const {
   const AllocRunner& own = *node_.allocs.at(alloc_id);
   for (const auto& [id, other] : node_.allocs) {
-    if (id == alloc_id || !is_leaving(*other, own) || other->finished()) continue;
+    const bool dropped = unlisted_.contains(id) && !unlisted_.contains(alloc_id);
+    if (id == alloc_id || (!dropped && !is_leaving(*other, own)) || other->finished()) continue;
     if (const std::string what = shared_with(*other, own.alloc(), paths); !what.empty())
       co_return std::format("allocation {:.8} to stop, which {}", id, what);
   }
@@ -140,6 +141,13 @@ io::Task<Result<>> StartGate::await_stopping(std::string alloc_id, std::vector<s
                                              std::stop_token stop) {
   const Look look = [&] { return stopping_in_the_way(alloc_id, paths); };
   co_return co_await until_free(look, std::move(report), std::move(stop));
+}
+
+void StartGate::note_listed(const std::map<std::string, uint64_t>& listed) {
+  unlisted_.clear();
+  for (const auto& [id, runner] : node_.allocs) {
+    if (!listed.contains(id)) unlisted_.insert(id);
+  }
 }
 
 void StartGate::add_written(const std::string& alloc_id, const std::vector<std::string>& paths) {
@@ -159,6 +167,10 @@ io::Task<Result<DiskSource>> StartGate::find_disk(std::string alloc_id, std::sto
   // The servers may not know of a later holder: it was lost before it had reported, or a restore has dropped it.
   const schema::Allocation& alloc = node_.allocs.at(alloc_id)->alloc();
   uint64_t newest = reply.disk_holder_index();
+
+  // An instance that returns without its newest disk takes the one that it left here, which would be lost otherwise.
+  if (source.token.empty() && !node_.allocs.contains(source.alloc_id) && !records_.is_released(alloc)) newest = 0;
+
   for (const auto& [id, other] : node_.allocs) {
     const schema::Allocation& theirs = other->alloc();
     if (!is_earlier_namesake(theirs, alloc) || theirs.create_index() <= newest) continue;

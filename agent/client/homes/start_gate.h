@@ -41,6 +41,9 @@ class StartGate {
   // ClientContext::find_disk.
   io::Task<Result<DiskSource>> find_disk(std::string alloc_id, std::stop_token stop);
 
+  // After a restore the servers hand out old allocations before the node has stopped those that they no longer list.
+  void note_listed(const std::map<std::string, uint64_t>& listed);
+
  private:
   // Gives what is waited for, or "". An error is a reason to wait, too.
   using Look = std::function<io::Task<Result<std::string>>()>;
@@ -57,6 +60,7 @@ class StartGate {
   const HomeNode node_;
   HomeRecords records_;
   std::map<std::string, std::set<std::string>> written_;  // by allocation
+  std::set<std::string> unlisted_;
 };
 
 // The ports of the host that the allocation has to itself.

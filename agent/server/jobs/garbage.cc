@@ -81,9 +81,17 @@ class Collector {
   // A node deletes an allocation's directory when the servers collect it.
   bool holds_sticky_disk(const state::AllocView& alloc) const {
     const std::optional<schema::Home> home = volumes::find_home(snapshot_, alloc);
-    const schema::HomeCopy* copy = home ? volumes::home_copy(snapshot_, *home) : nullptr;
-    return copy != nullptr && copy->alloc_id() == alloc.id().text() && volumes::is_at_home(snapshot_, alloc) &&
-           std::ranges::contains(copy->data(), std::string(model::kStickyDisk), &schema::HomeData::kind);
+    const schema::HomeCopy* copy = home ? volumes::copy_on(*home, alloc.node_id().text()) : nullptr;
+    if (copy == nullptr || copy->released() || !snapshot_.node(alloc.node_id())) return false;
+    if (!std::ranges::contains(copy->data(), std::string(model::kStickyDisk), &schema::HomeData::kind)) return false;
+    if (copy->alloc_id() == alloc.id().text()) return true;
+
+    // An allocation may take the disk over and never start, as when its image is missing.
+    const auto took_it_later = [&](const state::AllocView& other) {
+      return other.create_index() > alloc.create_index() && other.ns() == alloc.ns() && other.name() == alloc.name() &&
+             !other.canary() && model::has_held_disk(other.decode(state::WithJob::kNo));
+    };
+    return std::ranges::none_of(snapshot_.allocs_by_node(alloc.node_id()), took_it_later);
   }
 
   // Removing a node ends the wait for it and the conditions about its data, which only the owner may do.
