@@ -32,6 +32,7 @@ io::Task<void> keep_nodes_away(World& world) {
 }  // namespace
 
 SeedReport run_data_seed(World::Options options) {
+  options.founders = options.seed % 4 == 0 ? 3 : 1;
   Ledger ledger;
   World world(options);
   Faults faults(world);

@@ -12,7 +12,8 @@ constexpr size_t kStory = 30;
 }  // namespace
 
 World::World(const Options& options) : options_(options), rng(options.seed), loop(rng), network(loop) {
-  const size_t founders = rng.chance(1, 5) ? 5 : 3;
+  const size_t drawn = rng.chance(1, 5) ? 5 : 3;
+  const size_t founders = options.founders == 0 ? drawn : options.founders;
   for (size_t i = 1; i <= founders + 1; ++i) {
     const std::string ip = std::format("10.0.0.{}", i);
     if (i <= founders) founders_.push_back(ip);

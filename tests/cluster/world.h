@@ -26,6 +26,7 @@ class World {
     bool trace = false;
     bool services = false;  // endpoints.h
     bool steady = false;    // steady.h
+    size_t founders = 0;  // 0: three or five
   };
   explicit World(const Options& options);
   ~World();
