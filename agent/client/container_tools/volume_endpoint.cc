@@ -1,5 +1,6 @@
 // Lists and removes the named volumes of a node's containers, which are DATA_ROOT/volumes/NAMESPACE/NAME.
 // Tells the usage of those and of its host volumes.
+#include <filesystem>
 #include <format>
 
 #include "agent/client/container_tools/container_tools.h"
@@ -24,8 +25,25 @@ struct Use {
   std::string pattern;  // of the volume's name
 };
 
+// A bind or a host volume may lead into a named volume.
+void add_path_use(const std::string& root, const std::string& alloc_id, const std::string& path,
+                  std::vector<Use>& uses) {
+  const std::string normal = std::filesystem::path(path).lexically_normal();
+  if (!normal.starts_with(root)) return;
+
+  const auto parts = split(std::string_view(normal).substr(root.size()), '/');
+  if (parts.size() >= 2) uses.push_back({alloc_id, std::string(parts[0]), std::string(parts[1])});
+}
+
+bool asks_for_host_volume(const schema::Allocation& alloc, const std::string& name) {
+  const schema::TaskGroup* group = group_of(alloc);
+  return group != nullptr && std::ranges::any_of(group->volumes(), [&](const auto& entry) {
+           return entry.second.type() != "csi" && volumes::source_of(entry.second, alloc.name()) == name;
+         });
+}
+
 // A task whose configuration still waits for a variable may mean any volume of its namespace.
-void add_uses(const TaskInput& input, std::vector<Use>& uses) {
+void add_uses(const std::string& root, const TaskInput& input, std::vector<Use>& uses) {
   if (!input.is_container()) return;
 
   const auto add = [&](const std::string& name) {
@@ -36,15 +54,20 @@ void add_uses(const TaskInput& input, std::vector<Use>& uses) {
 
   for (const drivers::ContainerMount& mount : config->mounts) {
     if (mount.type == drivers::ContainerMount::Type::kVolume) add(mount.source.contains("${") ? "*" : mount.source);
+    else add_path_use(root, input.alloc->id(), mount.source, uses);
   }
 }
 
 std::vector<Use> all_uses(const ContainerTools& tools) {
+  const std::string root = tools.host.data_root() + "/volumes/";
   std::vector<Use> uses;
-  for (const auto& [session, input] : tools.stand_ins) add_uses(input, uses);
+  for (const auto& [session, input] : tools.stand_ins) add_uses(root, input, uses);
   for (const auto& [id, alloc] : tools.client.allocs()) {
     if (alloc->finished()) continue;
-    for (const auto& task : alloc->tasks()) add_uses(task->input(), uses);
+    for (const auto& task : alloc->tasks()) add_uses(root, task->input(), uses);
+    for (const auto& [name, volume] : tools.client.context().node->host_volumes()) {
+      if (asks_for_host_volume(alloc->alloc(), name)) add_path_use(root, id, volume.path(), uses);
+    }
   }
   return uses;
 }
@@ -91,13 +114,6 @@ io::Task<Outcome<>> list_volumes(ContainerTools& tools, const schema::ContainerL
     *reply.add_volumes() = std::move(volume);
   }
   co_return Outcome<>();
-}
-
-bool asks_for_host_volume(const schema::Allocation& alloc, const std::string& name) {
-  const schema::TaskGroup* group = group_of(alloc);
-  return group != nullptr && std::ranges::any_of(group->volumes(), [&](const auto& entry) {
-           return entry.second.type() != "csi" && volumes::source_of(entry.second, alloc.name()) == name;
-         });
 }
 
 io::Task<Outcome<>> volume_usage(ContainerTools& tools, const schema::ContainerListRequest& request, const Call& call,

@@ -1,5 +1,7 @@
 #include "agent/client/volumes/move_orders.h"
 
+#include <fcntl.h>
+
 #include <format>
 
 #include "agent/client/volumes/copy_rules.h"
@@ -7,6 +9,8 @@
 #include "agent/volumes/archive/attributes.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/rows.h"
+#include "init/sys/kernel/file_access.h"
+#include "init/sys/kernel/host_file.h"
 #include "init/sys/tree/tree_walk.h"
 
 namespace steppe::client {
@@ -28,6 +32,13 @@ Result<CopyState> look_at_copy(const std::string& path, bool recorded) {
 
   STEPPE_TRY(const bool has_data, volumes::has_volume_data(*volume));
   return has_data ? CopyState::kLive : CopyState::kEmpty;
+}
+
+// (blocks) Returns the room that a node needs for itself on this disk.
+Result<uint64_t> disk_reserve(const std::string& path) {
+  STEPPE_TRY(const kernel::Fd directory, kernel::open_host(path, O_PATH));
+  STEPPE_TRY(const kernel::FileSystemUsage disk, kernel::file_system_usage(directory));
+  return std::min(disk.total / 20, Bytes::gib(1).count);
 }
 
 // (blocks)
@@ -171,18 +182,25 @@ io::Task<Result<>> MoveOrders::change(const Copy& copy, const schema::VolumeMove
 io::Task<Result<schema::MoveAnswer>> MoveOrders::mirror(const Copy& copy, const schema::MoveOrder& order,
                                                         io::Deadline deadline) {
   Work& work = work_on(copy.key);
+  schema::MoveOrder step = order;
   if (order.verb() == volumes::order::kBeginPass) {
     STEPPE_CO_TRY_VOID(transfers_.check_no_import(copy.path));
     if (copy.state == CopyState::kFrozen) {
       const Result<> unused = uses_.check_unused(copy.path, PathUse::Reach::kInside);
       if (!unused.ok()) co_return Error(Code::kUnavailable, unused.error().message());
     }
+
+    const bool shares_disk = !copy.dynamic || copy.dynamic->capacity_bytes() == 0;
+    if (copy.state == CopyState::kIncoming && shares_disk && !order.move().stopping()) {
+      STEPPE_CO_TRY(const uint64_t reserve, co_await work.disk.run(std::bind_front(disk_reserve, copy.path), deadline));
+      step.set_disk_bytes(order.disk_bytes() + reserve);
+    }
     work.pass = std::make_shared<Pass>(order.pass_id());
   }
   if (!work.pass || work.pass->id != order.pass_id()) co_return Error(Code::kUnavailable, "the copy was interrupted");
 
   work.used = node_.loop.now();
-  co_return co_await work.disk.run(std::bind_front(&Pass::step, work.pass, order, copy.path, copy.state),
+  co_return co_await work.disk.run(std::bind_front(&Pass::step, work.pass, std::move(step), copy.path, copy.state),
                                    std::move(deadline));
 }
 

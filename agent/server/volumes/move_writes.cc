@@ -223,6 +223,7 @@ MoveWrites fail_writes(const Snapshot& snapshot, schema::VolumeMove move, const 
 MoveWrites settle_writes(const Snapshot& snapshot, schema::VolumeMove move, const MoveFacts& facts) {
   move.clear_unsettled();
   move.clear_leftover_id();
+  if (!copy_is_gone(facts.source)) move.clear_delete_source();
   MoveWrites writes{put_move(move)};
 
   // A spare copy that is still there stays out of use, and its owner can export or delete it.

@@ -2,6 +2,7 @@
 # Named and dynamic volumes leave a node with their job, and keep every write through restores and power cuts.
 . "$(dirname "$0")/../lib/site.sh"
 server_settings=$short_heartbeats
+client_settings='host_volume "all" { path = "/srv" }'
 form_cluster s1 c1 c2
 mkdir gate
 
@@ -76,6 +77,9 @@ must steppe job run -detach db.hcl
 await up_on c1
 first=$(live db ID)
 
+tar -cf some.tar db.hcl
+expect_text "nothing is imported above a path in use" "allocation ${first:0:8} uses" steppe volume import -node c1 -replace all some.tar
+
 must on c1 mknod $named/null c 1 3
 expect_text "a device file fails the drain" 'Volume files: not moved.*null is a device file' drain c1
 expect "before the job is stopped" test "$(live db ID)" = "$first"
@@ -128,6 +132,15 @@ rm gate/closed
 power_on c2
 await up_on c1
 expect_text "a move goes on after its source has lost power" '^c1 end c1 end c2 after( end c2)+ c1$' rows
+
+must steppe job stop -detach db
+await steppe container volume remove -node-id "$(node_id c1)" files
+await steppe volume delete -type host "$(volume_field pg c1 ID)"
+for volume in pg files; do expect "the owner goes back to the old copy of $volume" steppe volume move -cancel -node c2 $volume; done
+await steppe node eligibility -enable "$(node_id c2)"
+must steppe job run -detach db.hcl
+await up_on c2
+expect_text "and the job starts on them" 'after( end c2)+ c2$' rows
 
 until_text "a full volume is a condition" 'volume small has used 90%' steppe health
 expect_text "and shows its use" '^Used += [0-9.]+ MiB' steppe volume status -type host small
