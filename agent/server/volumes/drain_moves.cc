@@ -4,6 +4,8 @@
 #include <format>
 
 #include "agent/schema/node.pb.h"
+#include "agent/server/nodes/node_evals.h"
+#include "agent/server/nodes/node_holds.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
 #include "init/base/text.h"
@@ -127,23 +129,33 @@ bool drain_strands_job(const state::Snapshot& snapshot, const schema::Node& node
   return stopped;
 }
 
+// This does what `node drain -disable` does, so a rollout that holds the node keeps it closed.
+io::Task<endpoint::Outcome<>> cancel_data_drain(Core& core, NodeId id, std::stop_token stop) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.holds.take({.stop = std::move(stop)}));
+  STEPPE_CO_TRY(const bool takes_effect, co_await note_operator(core, id, OperatorWish::kLetIn));
+  if (!takes_effect) co_return endpoint::Outcome<>();
+
+  schema::LogNodeDrain command;
+  command.set_node_id(id.text());
+  command.set_mark_eligible(true);
+  (*command.mutable_meta())[volumes::kMoveDataMeta] = volumes::kMoveFailed;
+  command.set_unix_ns(core.loop.wall().unix_ns);
+  command.set_updated_at(command.unix_ns() / std::nano::den);
+  command.mutable_event()->set_message("Node drain canceled, because a volume did not move");
+  command.mutable_event()->set_subsystem("Drain");
+  command.mutable_event()->set_timestamp(command.unix_ns());
+
+  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
+  core.log.warn("a drain is cancelled, because a volume did not move", {{"node", id}});
+  STEPPE_CO_TRY_VOID(co_await store_node_evals(core, id, done.index));
+  co_return endpoint::Outcome<>();
+}
+
 }  // namespace
 
 void DrainMoves::note(const NodeId& id) {
   draining_.insert(id);
   noted_.set();
-}
-
-io::Task<void> DrainMoves::cancel_drain(std::string node_id, std::stop_token stop) {
-  schema::NodeUpdateDrainRequest request;
-  request.set_node_id(node_id);
-  request.set_mark_eligible(true);
-  (*request.mutable_meta())[volumes::kMoveDataMeta] = volumes::kMoveFailed;
-
-  schema::NodeDrainReply reply;
-  const auto done = co_await context_.call_node(endpoint::Method::kNodeUpdateDrain, request, reply, std::move(stop));
-  if (done.ok()) core_.log.warn("a drain is cancelled, because its data did not move", {{"node_id", node_id}});
-  else core_.log.warn("a drain that keeps a job down is not cancelled yet", {{"error", done.error().message()}});
 }
 
 io::Task<void> DrainMoves::look_at(NodeId id, std::stop_token stop) {
@@ -153,7 +165,12 @@ io::Task<void> DrainMoves::look_at(NodeId id, std::stop_token stop) {
     co_return;
   }
 
-  if (drain_strands_job(core_.store.snapshot(), *node)) co_return co_await cancel_drain(node->id(), std::move(stop));
+  if (drain_strands_job(core_.store.snapshot(), *node)) {
+    const auto done = co_await cancel_data_drain(core_, id, std::move(stop));
+    if (!done.ok())
+      core_.log.warn("a drain that keeps a job down is not cancelled yet", {{"error", done.error().message()}});
+    co_return;
+  }
 
   const auto written =
       co_await context_.commit(next_drain_writes(core_.store.snapshot(), *node, core_.rng, core_.loop.wall()));

@@ -18,7 +18,6 @@ class DrainMoves {
 
  private:
   io::Task<void> look_at(NodeId id, std::stop_token stop);
-  io::Task<void> cancel_drain(std::string node_id, std::stop_token stop);
 
   VolumeContext& context_;
   Core& core_;
