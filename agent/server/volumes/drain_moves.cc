@@ -99,9 +99,7 @@ bool group_is_moving(const state::Snapshot& snapshot, const volumes::VolumeGroup
   return std::ranges::any_of(group.volumes, [&](const schema::VolumeMove& volume) {
     const auto move = move_row(snapshot, volume.source_id());
     if (!move || !volumes::has_work_left(*move)) return false;
-
-    const auto target = volumes::find_node(snapshot, move->target_node_id());
-    return move->status() != volumes::kMoveFailed || (target && target->status() == state::NodeStatus::kReady);
+    return move->status() != volumes::kMoveFailed || node_is_up(snapshot, move->target_node_id());
   });
 }
 

@@ -108,6 +108,11 @@ std::string clash_with_data(const state::Snapshot& snapshot, const schema::Node&
 
 }  // namespace
 
+bool node_is_up(const state::Snapshot& snapshot, std::string_view node_id) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  return node && (node->status() == state::NodeStatus::kReady || node->status() == state::NodeStatus::kInitializing);
+}
+
 std::string target_refusal(const state::Snapshot& snapshot, const volumes::VolumeGroup& group,
                            const std::string& node_id) {
   const auto view = volumes::find_node(snapshot, node_id);
@@ -139,7 +144,7 @@ std::vector<MoveTarget> move_targets(const state::Snapshot& snapshot, const volu
 
   std::vector<MoveTarget> targets;
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-    if (!node.placeable()) return true;
+    if (!node.eligible() || node.draining() || !node_is_up(snapshot, node.id().text())) return true;
     MoveTarget& target = targets.emplace_back(node.id().text());
     judge_room(snapshot, node, coming.contains(target.node_id) ? coming.at(target.node_id) : own, target);
     return true;

@@ -7,6 +7,9 @@
 
 namespace steppe::server {
 
+// A node is initializing for a moment whenever it reports a change, as it does at each step of a move.
+bool node_is_up(const state::Snapshot& snapshot, std::string_view node_id);
+
 struct MoveTarget {
   std::string node_id;
   std::string refusal = {};  // It says why the group's jobs could not run there.

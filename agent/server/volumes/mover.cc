@@ -6,6 +6,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/archive_copy.h"
 #include "agent/server/volumes/mirror_pass.h"
+#include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
 #include "init/base/text.h"
@@ -50,11 +51,8 @@ std::string why_abandoned(const state::Snapshot& snapshot, const schema::VolumeM
 
 // A step is given up when any of this changes.
 auto grounds_of_step(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
-  const auto status = [&](const std::string& id) {
-    return volumes::find_node(snapshot, id).transform(&state::NodeView::status);
-  };
-  return std::tuple(snapshot.restored_index(), status(move.source_node_id()), status(move.target_node_id()),
-                    why_abandoned(snapshot, move));
+  return std::tuple(snapshot.restored_index(), node_is_up(snapshot, move.source_node_id()),
+                    node_is_up(snapshot, move.target_node_id()), why_abandoned(snapshot, move));
 }
 
 bool move_has_changed(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
