@@ -95,9 +95,12 @@ std::string clash_with_data(const state::Snapshot& snapshot, const schema::Node&
 
   for (const schema::VolumeMove& volume : group.volumes) {
     if (!volume.named()) continue;
+
+    // The owner may just have deleted an outdated copy. If not, the node refuses the move.
     const auto has_namesake = [&](const schema::Home& home) {
-      return std::ranges::any_of(volumes::copy_on(home, node.id())->data(),
-                                 [&](const auto& data) { return volumes::is_moved_data(volume, home, data); });
+      return home.copies(0).node_id() == node.id() && std::ranges::any_of(home.copies(0).data(), [&](const auto& data) {
+               return volumes::is_moved_data(volume, home, data);
+             });
     };
     if (volumes::has_spare_copy(node, volume) ||
         std::ranges::any_of(volumes::homes_on(snapshot, node.id()), has_namesake))
