@@ -72,7 +72,11 @@ MoveWrites adopted_move_writes(const state::Snapshot& snapshot, const schema::Co
   move.set_error("the servers had lost track of the move");
   move.set_end_time(now.unix_ns);
   move.set_unsettled(true);
-  if (!latest || reporter == move.source_node_id()) return put_latest_move(snapshot, std::move(move));
+
+  // An unfinished copy on a target may be older than the volume's latest move.
+  const bool is_later = !latest || reporter == move.source_node_id() ||
+                        (state == CopyState::kArrived && latest->status() == volumes::kMoveFailed);
+  if (is_later) return put_latest_move(snapshot, std::move(move));
 
   move.set_superseded(true);
   return {put_move(move)};

@@ -143,7 +143,8 @@ must steppe job run -detach db.hcl
 await up_on c2
 expect_text "and the job starts on them" 'after( end c2)+ c2$' rows
 
-until_text "a full volume is a condition" 'volume small has used 90%' steppe health
+until_text "a full volume is a condition" 'Volume small has used 90%' steppe health
+expect "and no move is one any more" not grep -q volume-mov <(api conditions)
 expect_text "and shows its use" '^Used += [0-9.]+ MiB' steppe volume status -type host small
 sum=$(on s1 cat "$(volume_field small s1 HostPath)/filler" | cksum)
 expect_text "a volume moves and its source is deleted" 'old copy is deleted' steppe volume move -delete-source small c1
