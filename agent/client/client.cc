@@ -443,7 +443,9 @@ io::Task<void> Client::watch_allocs() {
       std::set<std::string> listed;
       for (const auto& [id, modified] : changed->allocs) listed.insert(id);
       const bool holds_some = !seen_.empty() && !listed.empty();
-      done = co_await drop_gone(std::move(listed), (*fetched && !changed->same_history) || index == 0);
+      // A restore may take a node's volumes from the servers and leave its allocations as they are.
+      const bool doubtful = *fetched ? !changed->same_history : config_.volumes != nullptr;
+      done = co_await drop_gone(std::move(listed), doubtful || index == 0);
       if (holds_some && seen_.empty()) changed->index = 0;  // another history was adopted: all is fetched again
     } else {
       done = fetched.error();

@@ -26,6 +26,27 @@ bool waits_by_default(const HomeSeeker& seeker, std::string_view node_id) {
   return !seeker.group.has_disconnect() || !is_absent(seeker.snapshot, node_id);
 }
 
+// A restore can forget moves whose sources were deleted since. The copies of a dynamic volume share its creation time.
+std::string node_after_forgotten_moves(const HomeSeeker& seeker, const std::string& node_id,
+                                       const schema::HomeData& data) {
+  if (data.kind() != model::kHostVolume || seeker.snapshot.restored_index() == 0) return node_id;
+  if (is_absent(seeker.snapshot, node_id) ||
+      volumes::find_node(seeker.snapshot, node_id)->decode().host_volumes().contains(data.name()))
+    return node_id;
+
+  auto copies = volumes::rows_of<schema::HostVolume>(seeker.snapshot, volumes::kHostVolumeItems);
+  std::erase_if(copies, [&](const auto& one) {
+    return one.name() != data.name() || one.namespace_() != seeker.job.namespace_();
+  });
+  const auto gone = std::ranges::find(copies, node_id, &schema::HostVolume::node_id);
+  for (const schema::HostVolume& copy : copies) {
+    if (gone != copies.end() && copy.create_time() == gone->create_time() && copy.state() == "ready" &&
+        !is_absent(seeker.snapshot, copy.node_id()))
+      return copy.node_id();
+  }
+  return node_id;
+}
+
 HomeRule own_rule(const HomeSeeker& seeker, const schema::Home& home, const std::vector<schema::HomeData>& used) {
   const auto is_disk = [](const schema::HomeData& data) { return data.kind() == model::kStickyDisk; };
   const bool waits = !std::ranges::all_of(used, is_disk) &&
@@ -34,6 +55,7 @@ HomeRule own_rule(const HomeSeeker& seeker, const schema::Home& home, const std:
   HomeRule rule{.data = volumes::describe_data(used)};
   if (const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home)) {
     rule.node_id = copy->node_id();
+    for (const schema::HomeData& data : used) rule.node_id = node_after_forgotten_moves(seeker, rule.node_id, data);
     rule.binding = waits;
   } else if (waits) {
     for (int i = 1; i < home.copies_size(); ++i) rule.outdated.push_back(home.copies(i).node_id());

@@ -55,6 +55,13 @@ bool is_misplaced(const state::Snapshot& snapshot, const state::AllocView& alloc
   return rule.writer.empty() && !rule.allows(alloc.node_id().text());
 }
 
+// A restore can bring back an allocation whose sticky disk a successor has taken. Only a new one inherits that disk.
+bool has_lost_its_disk(const state::Snapshot& snapshot, const state::AllocView& alloc, const schema::HomeCopy& copy) {
+  return alloc.create_index() <= snapshot.restored_index() && copy.generation() > alloc.create_index() &&
+         copy.alloc_id() != alloc.id().text() &&
+         std::ranges::contains(copy.data(), std::string(model::kStickyDisk), &schema::HomeData::kind);
+}
+
 void add_disk_source(const state::Snapshot& snapshot, const state::AllocView& alloc, schema::PredecessorReply& reply) {
   const schema::Job job = alloc.job().decode();
   const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
@@ -109,8 +116,8 @@ Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeR
     reply.set_waiting_for("the nodes to report their data after a restore");
     co_return Outcome<>();
   }
-  if (is_misplaced(snapshot, *alloc)) {
-    reply.set_waiting_for("another placement, since newer data of this instance is on another node");
+  if (is_misplaced(snapshot, *alloc) || has_lost_its_disk(snapshot, *alloc, request.homes(0).copies(0))) {
+    reply.set_waiting_for("another placement, since newer data of this instance is elsewhere");
     co_return co_await send_home(alloc->id());
   }
 
