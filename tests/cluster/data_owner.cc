@@ -263,7 +263,7 @@ std::string DataOwner::finish() {
   for (const SimNode* node : site_.nodes) reopen(*node);
   for (const Keeper& keeper : kKeepers) submit(keeper.job);
   std::string fault = await_instances();
-  if (fault.empty()) fault = site_.ledger.lost_record();
+  if (std::string lost = site_.ledger.lost_record(); !lost.empty()) return lost;
   return fault.empty() ? unreported_start() : fault;
 }
 

@@ -86,7 +86,11 @@ Result<> AllocDir::take_over(const kernel::Beneath& allocs, std::string_view fro
   for (const TaskSpec& task : tasks) kept.push_back(task.name + "/local");
   for (const std::string& path : kept) {
     auto there = before->stat(path);
-    if (there.ok() && there->type == kernel::FileType::kDirectory) STEPPE_TRY_VOID(before->move(path, now, path).wrap("ephemeral_disk"));
+    if (!there.ok() || there->type != kernel::FileType::kDirectory) continue;
+    // An earlier agent may have moved it, and a restart makes the old directory again.
+    Result<> moved = before->move(path, now, path);
+    const bool taken = !moved.ok() && (moved.error().sys_errno() == ENOTEMPTY || moved.error().sys_errno() == EEXIST);
+    if (!taken) STEPPE_TRY_VOID(std::move(moved).wrap("ephemeral_disk"));
   }
   return {};
 }
