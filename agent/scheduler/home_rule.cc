@@ -26,21 +26,22 @@ bool waits_by_default(const HomeSeeker& seeker, std::string_view node_id) {
   return !seeker.group.has_disconnect() || !is_absent(seeker.snapshot, node_id);
 }
 
-// A restore can forget moves whose sources were deleted since. The copies of a dynamic volume share its creation time.
+// A restore can forget moves, or replay them out of order. The copies of a dynamic volume share its creation time.
 std::string node_after_forgotten_moves(const HomeSeeker& seeker, const std::string& node_id,
                                        const schema::HomeData& data) {
   if (data.kind() != model::kHostVolume || seeker.snapshot.restored_index() == 0) return node_id;
-  if (is_absent(seeker.snapshot, node_id) ||
-      volumes::find_node(seeker.snapshot, node_id)->decode().host_volumes().contains(data.name()))
-    return node_id;
+  if (is_absent(seeker.snapshot, node_id)) return node_id;
 
   auto copies = volumes::rows_of<schema::HostVolume>(seeker.snapshot, volumes::kHostVolumeItems);
   std::erase_if(copies, [&](const auto& one) {
     return one.name() != data.name() || one.namespace_() != seeker.job.namespace_();
   });
   const auto gone = std::ranges::find(copies, node_id, &schema::HostVolume::node_id);
+  const auto is_usable_there = [&](const auto& one) { return one.node_id() == node_id && one.state() == "ready"; };
+  if (gone == copies.end() || std::ranges::any_of(copies, is_usable_there)) return node_id;
+
   for (const schema::HostVolume& copy : copies) {
-    if (gone != copies.end() && copy.create_time() == gone->create_time() && copy.state() == "ready" &&
+    if (copy.create_time() == gone->create_time() && copy.state() == "ready" &&
         !is_absent(seeker.snapshot, copy.node_id()))
       return copy.node_id();
   }

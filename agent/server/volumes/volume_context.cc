@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
 
 namespace steppe::server {
@@ -37,11 +38,10 @@ schema::ItemWrite VolumeContext::erase(std::string_view kind, std::string key, s
 
 io::Task<Outcome<uint64_t>> VolumeContext::commit(std::vector<schema::ItemWrite> writes) {
   if (writes.empty()) co_return core.commands.applied_index();
-  schema::LogItems command;
-  for (schema::ItemWrite& write : writes) *command.add_writes() = std::move(write);
-  command.set_unix_ns(core.loop.wall().unix_ns);
-  const Outcome<state::Outcome> done = co_await core.commands.request(schema::LOG_ITEMS, command);
-  if (done.ok()) co_return done->index;
+  ItemBatch batch;
+  for (schema::ItemWrite& write : writes) batch.add(std::move(write));
+  const Outcome<uint64_t> done = co_await batch.commit(core);
+  if (done.ok()) co_return *done;
   if (done.error().code() != Code::kExists) co_return done.error();
   co_return Error(Code::kExists, "the volume was changed at the same time: try again");
 }
