@@ -73,7 +73,7 @@ named() { grep -ohE '\b(nomad|steppe)_[a-zA-Z_]+' "$shipped"/* | grep -vxE 'step
 served() { { scrape 1; scrape 2; } | grep -oE '^[a-zA-Z_]+' | sort -u; }
 missing() { echo "missing: $(comm -23 <(named) <(served) | paste -sd' ')."; }
 until_text "each of the $(named | wc -l) metrics of the dashboard and the rules is served" '^missing: \.$' missing
-if [ $# = 0 ]; then exit; fi
+if [ $# = 0 ]; then end_test; fi
 
 cat >"$work/prometheus.yml" <<YAML
 global: { scrape_interval: 1s, evaluation_interval: 1s }
