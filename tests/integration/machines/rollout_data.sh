@@ -12,10 +12,11 @@ export STEPPE_VM_DEADLINE=${STEPPE_VM_DEADLINE:-1800}
 
 # offer_image NAME TAG: serves a stand-in as an archive, since the set-up page configures no registry mirror.
 offer_image() (
-  local from=http://$gateway:5000/v2/library/$1 blob
+  local from=http://$gateway:5000/v2/library/$1 accept='Accept: application/vnd.oci.image' blob
   mkdir "$1.image" && cd "$1.image" || exit 1
-  curl -fsS -H 'Accept: application/vnd.oci.image.manifest.v1+json' -H 'Accept: application/vnd.docker.distribution.manifest.v2+json' \
-    "$from/manifests/$2" | jq "[{Config: .config.digest[7:], RepoTags: [\"$1:$2\"], Layers: [.layers[].digest[7:]]}]" >manifest.json
+  blob=$(curl -fsS -H "$accept.index.v1+json" "$from/manifests/$2" | jq -r '.manifests[0].digest') || exit 1
+  curl -fsS -H "$accept.manifest.v1+json" "$from/manifests/$blob" |
+    jq "[{Config: .config.digest[7:], RepoTags: [\"$1:$2\"], Layers: [.layers[].digest[7:]]}]" >manifest.json || exit 1
   for blob in $(jq -r '.[] | .Config, .Layers[]' manifest.json); do curl -fsS -o "$blob" "$from/blobs/sha256:$blob" || exit 1; done
   tar -cf "../www/$1.image" -- *
 )
