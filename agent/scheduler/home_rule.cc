@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
@@ -70,22 +71,53 @@ bool suits(const HomeSeeker& seeker, model::ConstraintChecker& checker, std::str
          check_node(checker, GroupAsk(seeker.job, seeker.group), node->decode()).ok();
 }
 
+bool has_owner(const HomeSeeker& seeker, const schema::Home& home) {
+  if (home.job_id() == seeker.job.id()) return model::find_group(seeker.job, home.task_group()) != nullptr;
+
+  const auto job = seeker.snapshot.job(home.namespace_(), home.job_id());
+  return job && !job->stop() && model::find_group(job->decode(), home.task_group()) != nullptr;
+}
+
+// A renamed group inherits the home of its data. Another job only prefers it, since it may just use the same name.
+HomeRule heir_rule(const HomeSeeker& seeker, const model::GroupData& data, std::string_view alloc_name) {
+  const std::string_view index = alloc_name.substr(std::min(alloc_name.rfind('['), alloc_name.size()));
+  HomeRule rule;
+  std::pair<bool, uint64_t> best;
+  for (const schema::Home& home : volumes::homes_with(seeker.snapshot, seeker.job.namespace_(), data)) {
+    const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home);
+    if (copy == nullptr || !home.name().ends_with(index) || has_owner(seeker, home)) continue;
+
+    const bool same_job = home.job_id() == seeker.job.id();
+    const std::vector<schema::HomeData> used = volumes::used_data(seeker.snapshot, *copy, seeker.job, seeker.group);
+    if (used.empty() || std::pair(same_job, copy->generation()) < best) continue;
+
+    best = {same_job, copy->generation()};
+    rule = own_rule(seeker, home, used);
+    rule.binding = rule.binding && same_job;
+  }
+  return rule;
+}
+
 // A backup or a restore follows the service that writes the data. Another service that writes is not drawn to it, but
 // it is to a named volume from before homes. Of several copies, one on a node that takes work is chosen.
 HomeRule visitor_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker, const model::GroupData& data) {
   const bool visits = !data.writable || seeker.job.type() == "batch";
   HomeRule rule;
+  bool found_in_use = false;
   for (const schema::Home& home : volumes::homes_with(seeker.snapshot, seeker.job.namespace_(), data)) {
     const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home);
     const bool owned = !home.job_id().empty();
     if (copy == nullptr || (owned && !visits) || (!owned && !rule.node_id.empty())) continue;
     if (!suits(seeker, checker, copy->node_id())) continue;
 
+    const bool in_use = owned && has_owner(seeker, home);
+    if (found_in_use && !in_use) continue;
+    found_in_use = in_use;
+
     rule = {.node_id = copy->node_id(),
             .binding = owned && waits_by_default(seeker, copy->node_id()),
             .data = data.kind + " " + data.name,
             .writer = home.job_id()};
-    const bool in_use = owned && seeker.snapshot.job(home.namespace_(), home.job_id());
     if (in_use && volumes::find_node(seeker.snapshot, copy->node_id())->placeable()) break;
   }
   return rule;
@@ -112,7 +144,11 @@ HomeRule home_rule(const state::Snapshot& snapshot, model::ConstraintChecker& ch
   if (group.count() != 1) return {};
   for (const model::GroupData& data : asked) {
     if (!model::is_lasting(job, group, data)) continue;
-    if (HomeRule rule = visitor_rule(seeker, checker, data); !rule.node_id.empty()) return rule;
+
+    const bool may_inherit = job.type() == "service" && data.writable && data.kind != model::kStickyDisk;
+    HomeRule rule = may_inherit ? heir_rule(seeker, data, alloc_name) : HomeRule();
+    if (rule.node_id.empty()) rule = visitor_rule(seeker, checker, data);
+    if (!rule.node_id.empty()) return rule;
   }
   return {};
 }

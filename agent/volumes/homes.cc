@@ -189,7 +189,10 @@ void sort_copies(schema::Home& home) {
 }
 
 void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor) {
-  for (const schema::HomeCopy& other : home.copies()) floor = std::max(floor, other.generation() + 1);
+  for (schema::HomeCopy& other : *home.mutable_copies()) {
+    floor = std::max(floor, other.generation() + 1);
+    other.set_newer_on(other.node_id() == node_id ? "" : node_id);
+  }
 
   schema::HomeCopy& copy = *copy_on(home, node_id);
   copy.set_generation(floor);

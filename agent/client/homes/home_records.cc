@@ -176,6 +176,7 @@ io::Task<void> HomeRecords::note_with_turn(const Use& use) {
     copy.set_generation(use.alloc->create_index());
     copy.clear_released();
     copy.clear_moved_to();
+    copy.clear_newer_on();
   }
   if (copy.SerializeAsString() != copy_of(*use.alloc).SerializeAsString()) co_await keep(record);
 }

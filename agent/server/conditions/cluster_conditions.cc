@@ -99,7 +99,8 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject) {
     Finding& down =
         out.add(kNodeDown, "",
                 {"the node is down: the servers get no heartbeats from it",
-                 "check its power, its network and its agent; if it is gone for good, `steppe system gc` removes it"});
+                 "check its power, its network and its agent; if it is gone for good, `steppe system gc` removes it "
+                 "once no job has its home there"});
     if (!view->eligible()) down.hold = kPlannedDowntime;
   } else if (view->status() == state::NodeStatus::kDisconnected) {
     out.add(kNodeDisconnected, "",

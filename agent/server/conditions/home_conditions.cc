@@ -25,8 +25,8 @@ HomeWait wait_for_node(const schema::Job& job, const std::string& name, const sc
                        const state::NodeView& node) {
   const std::string state = why_takes_no_work(node);
   const std::string whose = rule.writer.empty() ? "its" : std::format("job {}'s", rule.writer);
-  const std::string cause = std::format("{} waits for node {}, which has {} {}{}", name, node.name(), whose, rule.data,
-                                        state.empty() ? "" : " and " + state);
+  const std::string cause = std::format("instance {} waits for node {}, which has {} {}{}", name, node.name(), whose,
+                                        rule.data, state.empty() ? "" : " and " + state);
 
   std::string step = state.empty() ? "make it fit on that node" : how_to_reopen(node);
   if (rule.writer.empty()) {
@@ -61,7 +61,7 @@ void examine_copies(const state::Snapshot& snapshot, const schema::Job& job, Fin
     if (newest.emptied() && !newest.released()) {
       out.add(
           kDataLost, home.name(),
-          {std::format("{} has started empty on node {}, which no longer has the files of its {}", home.name(),
+          {std::format("instance {} has started empty on node {}, which no longer has the files of its {}", home.name(),
                        newest.node_name(), volumes::describe_data(volumes::used_data(snapshot, newest, job, *group))),
            "restore a backup if you need them, and then run " +
                home_command("keep", job, home.name(), newest.node_name())});
@@ -75,8 +75,8 @@ void examine_copies(const state::Snapshot& snapshot, const schema::Job& job, Fin
       if (left.empty()) continue;
 
       out.add(kDataSplit, home.name(),
-              {std::format("{} has started on node {} without the data that it wrote to its {} on node {}", home.name(),
-                           newest.node_name(), volumes::describe_data(left), older.node_name()),
+              {std::format("instance {} has started on node {} without the data that it wrote to its {} on node {}",
+                           home.name(), newest.node_name(), volumes::describe_data(left), older.node_name()),
                std::format("choose one copy: {} goes back, and {} stays. Neither deletes files",
                            home_command("keep", job, home.name(), older.node_name()),
                            home_command("keep", job, home.name(), newest.node_name()))});
@@ -115,7 +115,7 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
     for (const std::string& id : rule.outdated) {
       const auto node = volumes::find_node(snapshot, id);
       if (!node || !node->placeable()) continue;
-      return HomeWait{{std::format("{} fits on no other node than {}, whose copy of its {} is outdated", name,
+      return HomeWait{{std::format("instance {} fits on no other node than {}, whose copy of its {} is outdated", name,
                                    node->name(), rule.data),
                        "add a node, or start from that copy with " + home_command("keep", job, name, node->name())}};
     }

@@ -40,6 +40,25 @@ bool outlasts_newest(const state::Snapshot& snapshot, const schema::Home& home, 
          own->client_status() == state::ClientStatus::kRunning;
 }
 
+// After a restore, the node with the newest copy may be absent. The instance must wait for it all the same.
+void expect_newer_copy(const state::Snapshot& snapshot, schema::Home& home, HomeCopy older) {
+  if (older.newer_on() == older.node_id() || !volumes::find_node(snapshot, older.newer_on())) return;
+
+  older.set_moved_to(older.newer_on());
+  for (schema::HomeData& data : *older.mutable_data()) data.set_moved_to(older.newer_on());
+  volumes::follow_move(snapshot, home, older);
+}
+
+Result<> check_not_moved(const state::Snapshot& snapshot, const HomeCopy& copy) {
+  for (const schema::HomeData& data : copy.data()) {
+    const auto node = volumes::find_node(snapshot, data.moved_to());
+    if (!node) continue;
+    return {Code::kInvalid, std::format("{} {} was moved from node {} to node {}: `steppe volume move` takes it back",
+                                        data.kind(), data.name(), copy.node_name(), node->name())};
+  }
+  return {};
+}
+
 bool has_only_disk(const HomeCopy& copy) {
   return std::ranges::all_of(copy.data(), [](const auto& data) { return data.kind() == model::kStickyDisk; });
 }
@@ -88,7 +107,9 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
     erase_copies(home, [&](const HomeCopy& copy) { return is_same_disk(snapshot, copy, reported); });
     own = home.add_copies();
   }
+  const bool knew_of_newer = own->generation() >= reported.generation() && !own->newer_on().empty();
   if (reported.generation() == own->generation()) {
+    if (knew_of_newer) reported.set_newer_on(own->newer_on());
     reported.set_released(reported.released() || own->released());
     *own = reported;
   } else if (reported.generation() > own->generation()) {
@@ -97,6 +118,7 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
   }
 
   volumes::sort_copies(home);
+  if (!knew_of_newer && home.copies(0).node_id() == node_id) expect_newer_copy(snapshot, home, home.copies(0));
   if (outlasts_newest(snapshot, home, *volumes::copy_on(home, node_id))) volumes::make_newest(home, node_id);
   return home;
 }
@@ -149,6 +171,7 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
       volumes::copy_on(home, node_id)->set_released(true);
       continue;
     }
+    STEPPE_TRY_VOID(check_not_moved(snapshot, *volumes::copy_on(home, node_id)));
     for (HomeCopy& copy : *home.mutable_copies()) copy.set_released(true);
     volumes::make_newest(home, node_id, snapshot.index());
     home.mutable_copies(0)->clear_emptied();

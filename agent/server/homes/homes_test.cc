@@ -139,6 +139,33 @@ TEST_F(HomeRules, AHomeThatFitsWinsUnlessTheDataIsACache) {
   EXPECT_EQ(update(), "b");
 }
 
+TEST_F(HomeRules, ARenamedGroupInheritsItsHome) {
+  group().set_name("renamed");
+  EXPECT_EQ(update(), "a");
+
+  set_status(a_, "down");
+  EXPECT_EQ(evaluate(), "");
+}
+
+TEST_F(HomeRules, AnOutdatedCopyTellsRestoredServersOfTheNewerOne) {
+  const schema::Home saved = home();
+  start_away_from_home();
+  const schema::Home record = record_for(home(), a_);
+
+  set_status(b_, "down");
+  write(writes_for(snapshot(), saved));
+  report_record(a_, record);
+  EXPECT_EQ(home().copies(0).node_id(), b_);
+  EXPECT_EQ(evaluate(), "");
+}
+
+TEST_F(HomeRules, ACopyThatWasMovedAwayCannotBeKept) {
+  schema::Home moved = home();
+  moved.mutable_copies(0)->mutable_data(0)->set_moved_to(b_);
+  write(writes_for(snapshot(), moved));
+  EXPECT_THAT(choose("keep", "a").error().message(), HasSubstr("was moved from node a to node b"));
+}
+
 TEST_F(HomeRules, OneInstanceWaitsUntilItsHomeIsReleased) {
   set_status(a_, "down");
   const scheduler::Outcome outcome = run(evaluation("db", "service", "node-update"));

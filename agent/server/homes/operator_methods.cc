@@ -15,6 +15,7 @@ void show_home(const state::Snapshot& snapshot, const schema::Home& home, schema
   shown = home;
   for (schema::HomeCopy& copy : *shown.mutable_copies()) {
     if (!volumes::find_node(snapshot, copy.node_id())) copy.set_status("removed");
+    else if (copy.released() && !copy.moved_to().empty()) copy.set_status("moved");
     else if (copy.released()) copy.set_status("released");
     else copy.set_status(&copy == &shown.copies(0) ? "home" : "outdated");
   }

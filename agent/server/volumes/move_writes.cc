@@ -28,8 +28,9 @@ Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const s
   const auto node = volumes::find_node(snapshot, node_id);
   for (const auto& other : volumes::rows_of<schema::HostVolume>(snapshot, kHostVolumeItems)) {
     if (other.node_id() == node_id && other.name() == source.name())
-      return bad_request(
-          std::format("node {} has a volume of this name: {}, which is {}", node->name(), other.id(), other.state()));
+      return bad_request(std::format(
+          "node {0} has a volume of this name: {1}, which is {2}. `steppe volume delete -type host {1}` deletes it",
+          node->name(), other.id(), other.state()));
   }
 
   schema::HostVolume target = source;

@@ -79,8 +79,7 @@ function Review({ plan }: { plan: Plan }) {
             cell: (b) =>
               !b.Scheduled
                 ? "not predicted"
-                : b.Moves?.map((move) => `${move.Name} ${move.To ? `to ${move.To}` : "stays"}`).join(", ") ||
-                  "none",
+                : b.Moves?.map((move) => `${move.Name} ${move.To ? `to ${move.To}` : "stays"}`).join(", ") || "none",
           },
         ]}
       />
