@@ -62,6 +62,14 @@ HomeRule own_rule(const HomeSeeker& seeker, const schema::Home& home, const std:
   } else if (waits) {
     for (int i = 1; i < home.copies_size(); ++i) rule.outdated.push_back(home.copies(i).node_id());
   }
+
+  // A node starts no task on a named volume that was moved away.
+  const auto was_moved = [](const schema::HomeData& data) {
+    return data.kind() == model::kNamedVolume && !data.moved_to().empty();
+  };
+  for (int i = 1; i < home.copies_size() && !waits; ++i) {
+    if (std::ranges::any_of(home.copies(i).data(), was_moved)) rule.outdated.push_back(home.copies(i).node_id());
+  }
   return rule;
 }
 

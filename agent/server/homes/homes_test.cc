@@ -166,6 +166,19 @@ TEST_F(HomeRules, ACopyThatWasMovedAwayCannotBeKept) {
   EXPECT_THAT(choose("keep", "a").error().message(), HasSubstr("was moved from node a to node b"));
 }
 
+TEST_F(HomeRules, AGroupThatDoesNotWaitAvoidsACopyThatWasMovedAway) {
+  start_away_from_home();
+  schema::Home moved = home();
+  schema::HomeData& data = *moved.mutable_copies(1)->add_data();
+  data.set_kind(model::kNamedVolume);
+  data.set_moved_to(b_);
+  write(writes_for(snapshot(), moved));
+
+  set_waiting(false);
+  set_status(b_, "down");
+  EXPECT_EQ(evaluate(), "");
+}
+
 TEST_F(HomeRules, OneInstanceWaitsUntilItsHomeIsReleased) {
   set_status(a_, "down");
   const scheduler::Outcome outcome = run(evaluation("db", "service", "node-update"));

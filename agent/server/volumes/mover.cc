@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/archive_copy.h"
 #include "agent/server/volumes/mirror_pass.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/node_data.h"
 #include "init/base/text.h"
 #include "init/io/backoff.h"
 
@@ -60,12 +63,31 @@ bool move_has_changed(const state::Snapshot& snapshot, const schema::VolumeMove&
   return !row || row->modify_index() != move.modify_index();
 }
 
+bool has_moved_data(const state::Snapshot& snapshot, const schema::VolumeMove& move, const state::AllocView& alloc) {
+  const std::optional<schema::Home> home = volumes::find_home(snapshot, alloc);
+  const schema::HomeCopy* copy = home ? volumes::copy_on(*home, move.source_node_id()) : nullptr;
+  if (copy == nullptr) return false;
+
+  const schema::Job job = alloc.job().decode();
+  const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
+  const auto is_it = [&](const schema::HomeData& data) { return volumes::is_moved_data(move, *home, data); };
+  return group != nullptr && std::ranges::any_of(volumes::used_data(snapshot, *copy, job, *group), is_it);
+}
+
 // The node knows who uses the path, and the servers know who is on the way there.
 std::set<std::string> users_of_source(const state::Snapshot& snapshot, const schema::VolumeMove& move,
                                       const schema::MoveAnswer& of_node) {
   std::set<std::string> ids(of_node.user_ids().begin(), of_node.user_ids().end());
   if (const auto source = host_volume_row(snapshot, move.source_id())) {
     for (const state::AllocView& alloc : host_volume_users(snapshot, *source)) ids.insert(alloc.id().text());
+  }
+
+  // A restore brings back allocations that the node has yet to hear of.
+  const auto node = volumes::find_node(snapshot, move.source_node_id());
+  if (!node || !move.named() || move.status() != volumes::kMoveComplete) return ids;
+  for (const state::AllocView& alloc : snapshot.allocs_by_node(node->id())) {
+    if (alloc.terminal() || alloc.create_index() > snapshot.restored_index()) continue;
+    if (has_moved_data(snapshot, move, alloc)) ids.insert(alloc.id().text());
   }
   return ids;
 }
