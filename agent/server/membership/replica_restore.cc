@@ -10,6 +10,12 @@ using endpoint::Outcome;
 
 io::Task<Outcome<>> Replica::restore(schema::LogRestore command, io::Deadline deadline) {
   if (resting_) co_return endpoint::rpc_error("another restore is under way");
+  // A server that stops neither leaves nor takes office any more, so the waits below end with it.
+  std::stop_source waiting;
+  const std::stop_callback with_caller(deadline.stop, [&waiting] { waiting.request_stop(); });
+  const std::stop_callback with_server(scope_.token(), [&waiting] { waiting.request_stop(); });
+  deadline.stop = waiting.get_token();
+
   // What the scheduler plans on the old state must not be written into the new one.
   resting_ = true;
   changed_.pulse();
