@@ -18,6 +18,10 @@ struct TaskCause {
     kNodeForbids,  // the node's configuration could allow it
     kCheckRestart,
     kCheckFails,  // `reason` is the start of the event's message. The task wrote the rest
+    kDenied,  // the task may not read `subject`
+    kCallRefused,  // intentions do not let the service `reason` call the service `subject`
+    kOtherProvider,  // `nomadService` asks for `subject`, which only the consul provider has
+    kDriverWarning,
   };
 
   Kind kind = Kind::kNone;
@@ -43,9 +47,18 @@ struct TaskCause {
   }
 
   // These are stored, in the order of Kind.
-  static constexpr std::string_view kNames[] = {
-      "",           "waiting", "variable_missing", "key_missing", "dependency_missing", "node_forbids", "check_restart",
-      "check_fails"};
+  static constexpr std::string_view kNames[] = {"",
+                                                "waiting",
+                                                "variable_missing",
+                                                "key_missing",
+                                                "dependency_missing",
+                                                "node_forbids",
+                                                "check_restart",
+                                                "check_fails",
+                                                "denied",
+                                                "call_refused",
+                                                "other_provider",
+                                                "driver_warning"};
 };
 
 // Separates what the agent observed from the body in an HTTP check's output.

@@ -47,6 +47,7 @@ class AllocHookWorld : public HookLoop, public AllocActions {
   std::vector<std::string> events_, restarts_;
 
  private:
+  std::string without_secrets(std::string text) const override { return text; }
   TaskEnv env_of(const std::string&) const override {
     return TaskEnv({.alloc = *input_.alloc, .task = input_.alloc->job().task_groups(0).tasks(0), .node = input_.node});
   }

@@ -290,6 +290,14 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     co_return co_await probe_script(context_.loop, **session, deadline);
   }
 
+  ProbeResult without_secrets(ProbeResult result) const {
+    const size_t cut = std::min<size_t>(result.observed_bytes, result.output.size());
+    const std::string observed = context_.alloc.without_secrets(result.output.substr(0, cut));
+    result.output = observed + context_.alloc.without_secrets(result.output.substr(cut));
+    result.observed_bytes = static_cast<uint16_t>(observed.size());
+    return result;
+  }
+
   void take_result(RunningCheck& check, ProbeResult result) {
     const CheckStatus before = check.machine.status();
     const bool first = !check.machine.has_run();
@@ -297,7 +305,7 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     const bool restarts = check.machine.record(result.status, context_.loop.now());
     // A server that was still starting now answers 404: the cause has changed, though the status has not.
     const bool fails_otherwise = before == CheckStatus::kCritical && result.code != check.last.code;
-    check.last = std::move(result);
+    check.last = without_secrets(std::move(result));
     check.at_s = context_.loop.wall().unix_ns / 1'000'000'000;
 
     if (check.spec->check.type() == "script")

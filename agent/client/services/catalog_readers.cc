@@ -42,10 +42,14 @@ std::string nomad_services_json(const catalog::Catalog& catalog, const NomadServ
   }
 
   std::vector<catalog::Endpoint> found = catalog.named(query.name);
+  const bool in_consul =
+      std::ranges::any_of(found, [](const catalog::Endpoint& one) { return catalog::is_of_provider(one, "consul"); });
   std::erase_if(found, [&](const catalog::Endpoint& one) {
     return one.service->name() != query.name || one.set->namespace_() != wanted ||
            !catalog::is_of_provider(one, "nomad");
   });
+  if (found.empty() && in_consul) return R"({"Services": [], "OtherProvider": true})";
+
   if (query.choice) catalog::choose(found, query.choice->count, query.choice->key);
   std::ranges::sort(found, {}, [](const catalog::Endpoint& one) { return one.service->id(); });
 

@@ -37,23 +37,19 @@ Result<SecretBlocks> secret_blocks(const TaskInput& input) {
   return blocks;
 }
 
-Result<> check_readable(const Dependency& source, const KnownVariable& known) {
-  if (!known.error.empty()) return {Code::kDenied, known.error};
-  if (!known.denied) return {};
-
-  const auto& variable = std::get<VariableRead>(source);
-  return {Code::kDenied,
-          std::format("Permission denied: the task may not read {}@{}", variable.path, variable.namespace_name)};
-}
-
-// kNotFound names the secrets that do not exist yet, and `cause` is set for the first of them.
+// kNotFound names the secrets that do not exist or may not be read yet, and `cause` is set for the first of them.
 Result<EnvMap> secret_items(const SecretBlocks& blocks, const KnownVariables& known, TaskCause& cause) {
   EnvMap items;
   std::vector<std::string> missing;
   for (const auto& [name, source] : blocks) {
     gotemplate::Value all;
     if (const auto found = known.by_key.find(source); found != known.by_key.end()) {
-      STEPPE_TRY_VOID(check_readable(source, found->second).wrap(std::format("secret \"{}\"", name)));
+      if (found->second.denied) {
+        cause = {TaskCause::Kind::kDenied, describe(source)};
+        return Error(Code::kNotFound, std::format("Missing: {} (Permission denied)", cause.subject));
+      }
+      if (!found->second.error.empty())
+        return Error(Code::kDenied, std::format("secret \"{}\": {}", name, found->second.error));
       all = secret_items_of(source, found->second);
     }
     if (all.map() == nullptr) {

@@ -10,6 +10,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
+#include "agent/services/proxy/refused_call.h"
 #include "agent/services/proxy/sidecar_command.h"
 
 namespace steppe::client {
@@ -174,7 +175,10 @@ class SidecarHook final : public TaskHook {
       if (!problem.ok() || problem->empty() || *problem == reported || stop.stop_requested()) continue;
 
       reported = *problem;
-      context_.task.emit_event(driver_message(reported));
+      TaskCause cause;
+      if (const auto call = proxy::RefusedCall::find_in(reported))
+        cause = {TaskCause::Kind::kCallRefused, call->destination, call->source};
+      context_.task.emit_event(event::with_cause(driver_message(reported), cause));
       count = std::min(count + 1, 30);
     }
   }

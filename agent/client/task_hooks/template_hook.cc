@@ -6,6 +6,7 @@
 
 #include "agent/client/task_hooks/template_changes.h"
 #include "agent/client/task_hooks/template_job.h"
+#include "agent/client/templates/template_lookups.h"
 #include "init/base/text.h"
 #include "init/io/hang_guard.h"
 
@@ -54,6 +55,16 @@ TaskEvent missing_event(const VariableReads& reads) {
   return event::with_cause(event::with_message(event::kTemplate, "Missing: " + join(reads.missing, ", ")), reads.cause);
 }
 
+TaskEvent missing_item_event(const VariableReads& reads) {
+  return event::with_cause(event::with_message(event::kMissingItem, reads.missing_item), reads.item_cause);
+}
+
+bool reads_secrets(const VariableReads& reads) {
+  return !reads.files.empty() || std::ranges::any_of(reads.versions, [](const auto& read) {
+    return !std::holds_alternative<CatalogQuery>(read.first) && !std::holds_alternative<NomadServiceQuery>(read.first);
+  });
+}
+
 class TemplateHook final : public TaskHook {
  public:
   TemplateHook(const TaskHookContext& context, const TaskInput& input, std::shared_ptr<TaskSources> sources,
@@ -92,6 +103,8 @@ class TemplateHook final : public TaskHook {
       if (env.ok()) add_env(*env);
       else context_.logger.warn("a template's variables are not taken over", {{"error", env.error()}});
     }
+
+    secret_env_ = env_;  // It is not known yet what they were made from.
     co_return HookEnv{.variables = env_};
   }
 
@@ -123,6 +136,13 @@ class TemplateHook final : public TaskHook {
   void release() override {
     std::ranges::fill(reads_, VariableReads());
     sources_->want(TaskSources::Reader::kTemplates, {});
+  }
+
+  void add_secrets_to(SecretValues& values) const override {
+    for (const auto& [source, known] : sources_->known()->by_key) {
+      for (const std::string& text : secret_texts_of(source, known)) values.add(text);
+    }
+    for (const auto& [name, value] : secret_env_) values.add(value);
   }
 
  private:
@@ -185,6 +205,9 @@ class TemplateHook final : public TaskHook {
     if (stop.stop_requested()) co_return Error(Code::kCancelled, "cancelled: the task has stopped");
 
     add_env(rendered.env);
+    if (reads_secrets(rendered.reads) || !context_.task.input().task->secrets().empty()) {
+      for (const auto& [name, value] : rendered.env) secret_env_[name] = value;
+    }
     context_.task.update_env(*this, {.variables = env_});  // the templates after it may read it
     co_return changed;
   }
@@ -194,8 +217,7 @@ class TemplateHook final : public TaskHook {
     while (true) {
       STEPPE_CO_TRY(const Rendered out, co_await render(position, entry, stop));
       if (out.reads.missing.empty()) {
-        if (!out.reads.missing_item.empty())
-          context_.task.emit_event(event::with_message(event::kMissingItem, out.reads.missing_item));
+        if (!out.reads.missing_item.empty()) context_.task.emit_event(missing_item_event(out.reads));
         STEPPE_CO_TRY_VOID(co_await write(entry, out, stop));
         co_return Result<>();
       }
@@ -236,6 +258,8 @@ class TemplateHook final : public TaskHook {
       context_.task.emit_event(event::with_message(event::kTemplate, text));
     } else if (*changed) {
       changes.add(entry);
+    } else if (out->reads.item_cause.kind != TaskCause::Kind::kNone) {
+      context_.task.emit_event(missing_item_event(out->reads));
     }
   }
 
@@ -303,6 +327,7 @@ class TemplateHook final : public TaskHook {
   std::vector<VariableReads> reads_;  // of each template; a change of the templates replaces the allocation
   std::set<size_t> unverified_;  // templates whose files are those of the agent before
   EnvMap env_;
+  EnvMap secret_env_;  // the part of it that may have been made from secrets
   bool recovered_ = false;
 };
 

@@ -81,8 +81,10 @@ io::Task<Result<>> Lookups::ask_catalog(const Dependency& dependency, Followed& 
 
   if (!answer.ok()) {
     const Error error = answer.error().wrap(describe(dependency));
-    if (error.code() == Code::kDenied || error.code() == Code::kInvalid)
+    if (error.code() == Code::kDenied || error.code() == Code::kInvalid) {
       STEPPE_CO_TRY_VOID(take_answer(followed, "null", error.message()));
+      followed.last.denied = error.code() == Code::kDenied;
+    }
     co_return error;
   }
 

@@ -97,6 +97,7 @@ Result<std::optional<Value>> look_up(const VariableScope& scope, const Dependenc
   const bool known = found != scope.known.by_key.end();
   scope.reads.versions.try_emplace(key, known ? found->second.version : "");
   if (!known) return std::optional<Value>();
+  if (found->second.denied) scope.reads.note_denied(key);
   if (!found->second.error.empty()) return {Code::kDenied, found->second.error};
   return std::optional(found->second.value);
 }
@@ -284,6 +285,11 @@ Result<Value> nomad_service(const VariableScope& scope, const Words& words) {
   NomadServiceQuery query{scope.namespace_name, asked.name};
   if (words.size() == 3) query.choice = NomadServiceQuery::Choice{*parse_uint(words[0]), words[1]};
   STEPPE_TRY(const Value found, look_up_or_nil(scope, query));
+  if (at(found, "OtherProvider").truth() && scope.reads.missing_item.empty()) {
+    scope.reads.missing_item =
+        std::format("nomadService finds no \"{}\", because that service has the provider consul", asked.name);
+    scope.reads.item_cause = {schema::TaskCause::Kind::kOtherProvider, asked.name};
+  }
 
   List out;
   for (const Value& one : items_in(at(found, "Services"))) {
@@ -402,6 +408,16 @@ Value secret_items_of(const Dependency& source, const KnownVariable& known) {
 
   const Value data = at(known.value, "data");
   return at(data, "metadata").map() != nullptr && at(data, "data").map() != nullptr ? at(data, "data") : data;
+}
+
+std::vector<std::string> secret_texts_of(const Dependency& source, const KnownVariable& known) {
+  std::vector<std::string> texts;
+  if (std::holds_alternative<KeyRead>(source)) {
+    for (const Value& pair : items_in(known.value)) texts.push_back(gotemplate::show(value_of_pair(pair)));
+  } else if (const Value items = secret_items_of(source, known); items.map() != nullptr) {
+    for (const auto& [name, item] : items.map()->entries) texts.push_back(gotemplate::show(item));
+  }
+  return texts;
 }
 
 void add_lookup_functions(gotemplate::Functions& out, const VariableScope& scope) {

@@ -17,4 +17,7 @@ Result<gotemplate::Value> value_of_answer(std::string_view json);
 // The items of a variable, or of a secret of KV version 1 or 2. Nil for the catalogue's answers.
 gotemplate::Value secret_items_of(const Dependency& source, const KnownVariable& known);
 
+// Returns the values of a variable, a key or a Vault secret. The catalogue has none.
+std::vector<std::string> secret_texts_of(const Dependency& source, const KnownVariable& known);
+
 }  // namespace steppe::client

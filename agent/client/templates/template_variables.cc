@@ -122,9 +122,11 @@ Result<gotemplate::Value> read_variable(const VariableScope& scope, std::span<co
   const bool known = found != scope.known.by_key.end();
   const bool first = scope.reads.versions.try_emplace(key, known ? found->second.version : "").second;
   if (!known) return list ? gotemplate::Value(gotemplate::List()) : gotemplate::Value();
-  if (found->second.denied)
+  if (found->second.denied) {
+    scope.reads.note_denied(key);
     return Error(Code::kDenied,
                  std::format("Permission denied: the task may not read {}@{}", key.path, key.namespace_name));
+  }
   const gotemplate::Value& value = found->second.value;
   const std::string name =
       std::format("nomad.var.{}({}@{}.{})", list ? "list" : "block", key.path, key.namespace_name, scope.region);
@@ -147,6 +149,11 @@ KnownVariable KnownVariable::of(const VariableRead& key, const schema::Variables
   }
   if (key.list) out.value = std::move(listed);
   return out;
+}
+
+void VariableReads::note_denied(const Dependency& dependency) {
+  cause = {schema::TaskCause::Kind::kDenied, describe(dependency)};
+  missing.push_back(cause.subject + " (Permission denied)");
 }
 
 bool VariableReads::unknown() const {

@@ -44,6 +44,10 @@ struct VariableReads {
 
   schema::TaskCause cause;  // of the first of `missing`
   std::string missing_item;  // describes the first item that was printed although its variable lacks it
+  schema::TaskCause item_cause;  // is set if that is a service instead
+
+  // Makes the task wait for a policy as it waits for a missing value.
+  void note_denied(const Dependency& dependency);
 
   bool any() const { return !versions.empty() || !files.empty(); }
   bool unknown() const;

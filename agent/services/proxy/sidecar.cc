@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/services/proxy/exposed_request.h"
+#include "agent/services/proxy/refused_call.h"
 #include "agent/services/proxy/relay.h"
 #include "init/base/concat.h"
 #include "init/base/text.h"
@@ -103,7 +104,8 @@ void Sidecar::set_routes(const Routes& routes) {
 Result<> Sidecar::admit(const std::string& source) const {
   const auto found = routes_.sources.find(lower(source));
   if (found == routes_.sources.end() ? routes_.other_sources : found->second) return {};
-  return {Code::kDenied, concat({"intentions do not allow \"", source, "\" to connect to \"", routes_.service, "\""})};
+  return {Code::kDenied, concat({"intentions do not allow \"", source, "\" to connect to \"", routes_.service,
+                                 "\": ", RefusedCall{source, routes_.service}.text()})};
 }
 
 void Sidecar::report(const std::string& problem) {
@@ -179,9 +181,9 @@ io::Task<Result<>> Sidecar::serve_upstream(Upstream& upstream, Stream stream, io
     upstream.counts.active -= 1;
     instance->connections -= 1;
     if (ended.ok() || ended.error().code() != Code::kDenied) break;
-    co_return Error(Code::kDenied,
-                    concat({what, " refuses \"", routes_.service, "\": see `steppe intention check ", routes_.service,
-                            " ", upstream.service, "` (", ended.error().message(), ")"}));
+    co_return Error(Code::kDenied, concat({what, " refuses \"", routes_.service,
+                                           "\": ", RefusedCall{routes_.service, upstream.service}.text(), " (",
+                                           ended.error().message(), ")"}));
   }
   co_return Result<>();
 }
@@ -200,7 +202,7 @@ Result<std::shared_ptr<Sidecar::Upstream>> Sidecar::find_virtual(const std::stri
   if (!found) return {Code::kNotFound, concat({"No service with a connect block has the address ", address})};
   if (!found->denied) return found;
   return {Code::kDenied, concat({"Intentions do not allow \"", routes_.service, "\" to connect to \"", found->service,
-                                 "\": see `steppe intention check ", routes_.service, " ", found->service, "`"})};
+                                 "\": ", RefusedCall{routes_.service, found->service}.text()})};
 }
 
 // DNS may know a new service a moment before this sidecar does.
