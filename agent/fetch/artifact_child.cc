@@ -8,13 +8,13 @@
 
 #include <array>
 #include <csignal>
-#include <filesystem>
 #include <format>
 #include <map>
 #include <utility>
 
 #include "agent/fetch/git_checkout.h"
 #include "agent/fetch/http_get.h"
+#include "agent/fetch/local_source.h"
 #include "agent/fetch/resolving_connector.h"
 #include "agent/fetch/s3_signature.h"
 #include "agent/tls/host_authorities.h"
@@ -30,11 +30,9 @@
 namespace steppe::client {
 namespace {
 
-namespace fs = std::filesystem;
-
 constexpr const char* kPartName = ".steppe-artifact-part";
 
-enum Tag : uint16_t { kSource = 1, kDestination, kMode, kOptions, kHeaders, kInsecure, kMaxBytes, kMaxFiles, kMaxDownload, kTimeLimit, kReadable, kAllocDir };
+enum Tag : uint16_t { kSource = 1, kDestination, kMode, kOptions, kHeaders, kInsecure, kMaxBytes, kMaxFiles, kMaxDownload, kTimeLimit, kReadable, kAllocDir, kAllowedPaths };
 
 std::string encode_list(const std::vector<std::string>& list) {
   std::string out;
@@ -201,35 +199,6 @@ Result<> store_file(const ArtifactPlan& plan, const kernel::Fd& from, uint64_t s
   return done;
 }
 
-// Opened with the rights of nobody, and of no group: a job must not read what only root may. Most tasks are nobody's, too, so these
-// rights reach into their processes.
-Result<kernel::Fd> open_public_file(const std::string& path) {
-  constexpr uid_t kNobody = 65534;
-  bool root = ::geteuid() == 0;
-  if (root && (::setgroups(0, nullptr) != 0 || ::setegid(kNobody) != 0 || ::seteuid(kNobody) != 0)) return Error::from_errno(errno, "become nobody");
-  auto fd = kernel::open_ordinary_file(path);
-  if (root && (::seteuid(0) != 0 || ::setegid(0) != 0)) return Error::from_errno(errno, "become ourselves again");
-  return fd;
-}
-
-// The first directory on the way from `above` to what is open; "" when that lies elsewhere.
-Result<std::string> first_below(const kernel::Fd& above, int fd) {
-  std::error_code failed;
-  const std::string top = fs::read_symlink(std::format("/proc/self/fd/{}", above.get()), failed).string() + "/";
-  const std::string place = failed ? "" : fs::read_symlink(std::format("/proc/self/fd/{}", fd), failed).string();
-  if (failed) return Error(Code::kIo, "find a file's place: " + failed.message());
-  return place.starts_with(top) ? place.substr(top.size(), place.find('/', top.size()) - top.size()) : "";
-}
-
-Result<> check_owner(const kernel::Fd& source, const kernel::Beneath& task_dir, const ArtifactOrder& order) {
-  if (order.alloc_dir.empty()) return {};
-  STEPPE_TRY(kernel::Fd allocs, kernel::open_host(order.alloc_dir, O_PATH | O_DIRECTORY));
-  STEPPE_TRY(const std::string theirs, first_below(allocs, source.get()));
-  STEPPE_TRY(const std::string ours, first_below(allocs, task_dir.fd()));
-  if (theirs.empty() || theirs == ours) return {};
-  return Error(Code::kDenied, "the file belongs to another allocation");
-}
-
 Result<> check_digest(const ArtifactPlan& plan, const kernel::Fd& file) {
   if (plan.checksum.empty()) return {};
   Digest digest(plan.checksum_type);
@@ -298,8 +267,7 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
   }
   kernel::Fd source;
   if (plan.url.scheme == "file") {
-    STEPPE_TRY(source, open_public_file(plan.url.target));
-    STEPPE_TRY_VOID(check_owner(source, task_dir, order).wrap(plan.url.shown()));
+    STEPPE_TRY(source, open_local_source(plan.url.target, task_dir, order));
   }
   kernel::Confinement wanted;
   wanted.readable = {"/etc/resolv.conf", "/etc/hosts", "/etc/host.conf", "/etc/nsswitch.conf", "/etc/gai.conf", "/etc/ssl", "/etc/ca-certificates",
@@ -356,6 +324,7 @@ std::string ArtifactOrder::encode() const {
       .integer(kTimeLimit, time_limit_s)
       .text(kReadable, encode_list(readable))
       .text(kAllocDir, alloc_dir)
+      .text(kAllowedPaths, encode_list(allowed_paths))
       .finish();
 }
 
@@ -374,6 +343,7 @@ Result<ArtifactOrder> ArtifactOrder::decode(ByteView bytes) {
   out.time_limit_s = message.integer(kTimeLimit, 1800);
   out.readable = decode_list(message.text(kReadable));
   out.alloc_dir = message.text(kAllocDir);
+  out.allowed_paths = decode_list(message.text(kAllowedPaths));
   return out;
 }
 

@@ -20,6 +20,7 @@ struct ArtifactOrder {
   int64_t time_limit_s = 1800;
   std::vector<std::string> readable;  // paths of the host that it may read besides what resolving and TLS always need
   std::string alloc_dir;              // of all allocs; of the files below it only the alloc's own can be fetched
+  std::vector<std::string> allowed_paths = {"/"};  // as in ArtifactSettings
 
   std::string encode() const;
   static Result<ArtifactOrder> decode(ByteView bytes);

@@ -34,6 +34,17 @@ std::vector<std::string> trusted_paths(const std::vector<std::string>& environme
   return out;
 }
 
+// A proxy is named by the node's owner, so the job's namespace does not count for it.
+io::Task<std::string> look_up_for_job(const ArtifactSettings* settings, std::string space, std::string host, io::Deadline deadline) {
+  const auto names_proxy = [name = lower(host)](const std::string& entry) { return lower(entry).starts_with("http") && lower(entry).contains(name); };
+  const std::string own = space.empty() ? "" : resolver::name_in_namespace(host, space);
+  if (!own.empty() && std::ranges::none_of(settings->environment, names_proxy)) {
+    std::string address = co_await settings->catalog(own, deadline);
+    if (!address.empty()) co_return address;
+  }
+  co_return co_await settings->catalog(std::move(host), std::move(deadline));
+}
+
 // Gives the place back when the fetch ends, however it does.
 struct Place {
   int& running;
@@ -59,7 +70,7 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
     limits.bytes = std::min(limits.bytes, request.max_bytes);
     max_download = std::min(max_download, request.max_bytes);
   }
-  ArtifactOrder order{std::move(request), limits, max_download, settings_.time_limit_s, trusted_paths(settings_.environment), settings_.alloc_dir};
+  ArtifactOrder order{std::move(request), limits, max_download, settings_.time_limit_s, trusted_paths(settings_.environment), settings_.alloc_dir, settings_.allowed_paths};
   STEPPE_CO_TRY(kernel::Fd sealed, kernel::sealed_memfd("artifact-order", as_bytes(order.encode()), kernel::Executable::kNo));
   STEPPE_CO_TRY(kernel::Pipe answer, kernel::make_pipe());
   io::SpawnOptions options;
@@ -68,7 +79,9 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   options.environment = {"PATH=/usr/bin:/bin"};
   options.environment.insert(options.environment.end(), settings_.environment.begin(), settings_.environment.end());
   options.descriptors = {{sealed.get(), 3}, {directory.get(), 4}, {answer.write.get(), 5}};
-  resolver::NameChannel names(loop_, settings_.catalog);
+  resolver::CatalogLookup lookup;
+  if (settings_.catalog) lookup = std::bind_front(look_up_for_job, &settings_, order.request.space);
+  resolver::NameChannel names(loop_, std::move(lookup));
   STEPPE_CO_TRY_VOID(names.offer_to(options));
   STEPPE_CO_TRY(std::unique_ptr<io::Child> child, processes_.spawn(options));
   STEPPE_CO_TRY_VOID(answer.write.close());

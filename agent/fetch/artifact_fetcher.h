@@ -23,6 +23,7 @@ struct ArtifactSettings {
   // Where the node's allocs are: their files can be read by anybody who knows their names, and are still nobody else's.
   std::string alloc_dir;
   resolver::CatalogLookup catalog = {};
+  std::vector<std::string> allowed_paths = {"/"};  // A local source must lie in one of these, or in its own allocation.
 };
 
 // Of the agent's environment: where OpenSSL finds whom to trust, and the variables that `names` lists, by commas.

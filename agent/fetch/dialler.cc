@@ -51,7 +51,8 @@ Dialler::Connecting shake_hands(Url url, std::optional<Url> proxy, tls::ClientTl
 }
 
 Dialler::Resolving resolve_blocking(std::string host, uint16_t port, io::Deadline) {
-  co_return io::resolve(resolver::ask_agent(host), port);
+  STEPPE_CO_TRY(const std::string listed, resolver::ask_agent(host));
+  co_return io::resolve(listed, port);
 }
 
 }  // namespace

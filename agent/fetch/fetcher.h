@@ -28,6 +28,7 @@ class ArtifactFetcher {
     bool insecure = false;
     std::optional<std::pair<uint32_t, uint32_t>> owner;
     Bytes max_bytes;  // of what it unpacks to, beside the fetcher's own limit; 0: no other
+    std::string space = {};  // the job's namespace, in which a service's name is looked up first
   };
   // What of an archive was left out, and why: for a task event. Mostly empty.
   using Notes = std::vector<std::string>;

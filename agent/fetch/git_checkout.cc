@@ -159,7 +159,7 @@ Result<> move_into_task_dir(const kernel::Beneath& from, const kernel::Beneath& 
 Result<> clone_and_move(const ArtifactPlan& plan, const GitSource& source, const ArtifactOrder& order,
                         const kernel::Beneath& task_dir) {
   // Over HTTP the name stays in the URL, for certificates and virtual hosts.
-  const std::string address = resolver::ask_agent(plan.url.host);
+  STEPPE_TRY(const std::string address, resolver::ask_agent(plan.url.host));
   const std::string host = in_brackets(source.own_protocol ? address : plan.url.host);
   const bool usual_port = plan.url.port == (plan.url.scheme == "https" ? 443 : 80);
   const std::string origin = std::format("{}://{}{}", source.own_protocol ? "git" : plan.url.scheme, host,

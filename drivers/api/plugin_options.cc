@@ -13,6 +13,8 @@ Result<ExecOptions> ExecOptions::parse(const ConfigMap& config) {
   out.default_pid_mode = read.choice("default_pid_mode", {"private", "host"}, "private");
   out.default_ipc_mode = read.choice("default_ipc_mode", {"private", "host"}, "private");
   out.allow_host_modes = read.boolean("allow_host_modes", false);
+  const bool protected_files = read.boolean("allow_protected_files", false);
+  if (config.contains("allow_protected_files")) out.allow_protected_files = protected_files;
   out.allow_caps = read.text_list("allow_caps");
   out.denied_host_uids = read.text("denied_host_uids");
   out.denied_host_gids = read.text("denied_host_gids");

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@ struct ExecOptions {
   bool allow_host_modes = false;               // jobs may ask for pid_mode and ipc_mode "host" where that is not the default
   std::vector<std::string> allow_caps;         // empty: the default set
   std::string denied_host_uids, denied_host_gids;
+  std::optional<bool> allow_protected_files = {};  // Tasks may read what not every user of the host may. Absent: only without ACLs
 
   static Result<ExecOptions> parse(const ConfigMap& config);
 };

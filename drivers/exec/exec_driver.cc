@@ -291,7 +291,8 @@ class ExecDriver : public drivers::Driver {
       identity.inherits_bounding = true;
       if (standby_) launch.standby = &*standby_;
       isolate::RootRequest request{&config, &base, cgroup && host_->limits_missing().empty(), private_pid, private_ipc,
-                                   launch.preparation->stage, writable_root(parsed, identity.account), mutations};
+                                   launch.preparation->stage, writable_root(parsed, identity.account), mutations,
+                                   !options_.allow_protected_files.value_or(true)};
       STEPPE_TRY(std::string read_only, isolate::add_root(plan, request, launch.keep));
       if (!read_only.empty()) launch.warnings.push_back(std::move(read_only));
     }

@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <format>
 
+#include "drivers/isolate/public_view.h"
 #include "drivers/isolate/writable_view.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
@@ -213,12 +214,14 @@ class Assembly {
 
   Result<std::string> run() {
     std::string read_only;
+    STEPPE_TRY_VOID(open_public_views());
     if (writable_) {
       auto made = writable_views();
       if (!made.ok() && request_.writable == RootRequest::Writable::kRequired) return std::move(made).error();
       if (!made.ok()) {
         writable_ = false;
         views_.clear();
+        STEPPE_TRY_VOID(open_public_views());
         read_only = std::format("the task cannot write below /: {}", made.error().message());
       }
     }
@@ -239,6 +242,12 @@ class Assembly {
     plan_.inherit(number);
     keep_.push_back(std::move(fd));
     return number;
+  }
+
+  Result<> open_public_views() {
+    if (!request_.public_files_only) return {};
+    STEPPE_TRY(public_, make_public_views(*request_.base));
+    return {};
   }
 
   Result<> root() {
@@ -271,6 +280,10 @@ class Assembly {
         continue;
       }
       STEPPE_TRY_VOID(touch(tree_, entry.destination, entry.is_file));
+      if (public_.contains(entry.destination)) {
+        attach_public_view(entry);
+        continue;
+      }
       const auto view = views_.find(entry.destination);
       if (view == views_.end()) {
         move(entry.slot, entry.destination);
@@ -283,6 +296,28 @@ class Assembly {
     if (writable_ || !views_.empty()) return cover_layers();
     return {};
   }
+
+  void attach_public_view(const TemplateRoot::Entry& entry) {
+    PublicView& view = public_.at(entry.destination);
+    const auto writable = views_.find(entry.destination);
+    DetachedMount& top = writable == views_.end() ? view.top : writable->second;
+
+    struct stat found;
+    const bool has_configuration = entry.destination == "etc" && ::fstatat(top.fd(), "steppe.d", &found, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(found.st_mode);
+    attach(hold(top.release()), entry.destination);
+
+    for (auto& [path, mount] : view.below) {
+      const std::string to = std::format("{}/{}", entry.destination, path);
+      if (mount.valid()) attach(hold(mount.release()), to);
+      else move(std::format("{}/{}", entry.slot, path), to);
+    }
+
+    // The agent's configuration holds secrets whatever its mode is.
+    if (has_configuration) mount_new("tmpfs", "etc/steppe.d", kApi | MOUNT_ATTR_RDONLY, "mode=700,size=4k");
+  }
+
+  // Says whether the entry's files are mounted nowhere in the agent's namespace.
+  bool is_detached(const TemplateRoot::Entry& entry) const { return entry.source.empty() || public_.contains(entry.destination); }
 
   // Relative to the root, and past a link such as /lib -> usr/lib.
   std::string target_of(const drivers::Mount& mount) const {
@@ -322,7 +357,7 @@ class Assembly {
 
   Result<> add_mount_point(const TemplateRoot::Entry& entry, const std::string& path, const drivers::Mount& mount) {
     if (!views_.contains(entry.destination)) {
-      STEPPE_TRY_VOID(entry.source.empty() ? kernel::on_own_thread([&] { return add_views_of_image({&entry}); }) : add_writable_view(entry));
+      STEPPE_TRY_VOID(is_detached(entry) ? kernel::on_own_thread([&] { return add_views_of_image({&entry}); }) : add_writable_view(entry));
     }
 
     Fd top(::openat(views_.at(entry.destination).fd(), ".", O_PATH | O_DIRECTORY | O_CLOEXEC));
@@ -336,7 +371,7 @@ class Assembly {
     std::vector<const TemplateRoot::Entry*> of_image;
     for (const TemplateRoot::Entry& entry : request_.base->entries()) {
       if (!entry.link.empty() || entry.is_file) continue;
-      if (entry.source.empty()) of_image.push_back(&entry);
+      if (is_detached(entry)) of_image.push_back(&entry);
       else STEPPE_TRY_VOID(add_writable_view(entry));
     }
     if (of_image.empty()) return {};
@@ -350,6 +385,10 @@ class Assembly {
     if (::unshare(CLONE_FS) != 0 || ::setns(request_.base->namespace_fd(), CLONE_NEWNS) != 0) return failed("enter", "the template's namespace");
     std::vector<DetachedMount> lowers;
     for (const TemplateRoot::Entry* entry : entries) {
+      if (const auto view = public_.find(entry->destination); view != public_.end()) {
+        lowers.push_back(std::move(view->second.top));
+        continue;
+      }
       Fd place(::open(entry->slot.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
       if (!place) return failed("open", entry->destination);
       STEPPE_TRY(DetachedMount lower, DetachedMount::clone(place.get(), entry->destination, DetachedMount::Depth::kOne));
@@ -475,6 +514,7 @@ class Assembly {
   int root_ = -1;
   bool writable_ = request_.writable != RootRequest::Writable::kNo;
   std::map<std::string, DetachedMount, std::less<>> views_;  // by destination
+  PublicViews public_;
 };
 
 }  // namespace

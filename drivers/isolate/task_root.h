@@ -83,6 +83,7 @@ struct RootRequest {
   enum class Writable : uint8_t { kNo, kWherePossible, kRequired };
   Writable writable = Writable::kNo;
   Mutations mutations;
+  bool public_files_only = false;  // The host's system directories are shown by public_view.h.
 };
 
 // Appends to the prelude what of a task's root is its own but known before the task is: /dev with pts and shm, ready to be

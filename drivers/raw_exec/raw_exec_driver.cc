@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <format>
 #include <optional>
 
@@ -11,6 +12,7 @@
 #include "drivers/isolate/command_file.h"
 #include "drivers/isolate/identity.h"
 #include "init/base/text.h"
+#include "init/sys/access/directory_users.h"
 
 namespace steppe::raw_exec {
 namespace {
@@ -43,6 +45,25 @@ Result<Config> parse_config(const ConfigMap& map) {
 bool env_denied(std::string_view entry, const std::vector<std::string>& patterns) {
   std::string_view name = entry.substr(0, entry.find('='));
   return std::ranges::any_of(patterns, [&](const std::string& pattern) { return glob_match(pattern, name); });
+}
+
+Result<> open_allocation_to(uint32_t uid, const TaskConfig& config) {
+  const std::filesystem::path alloc = std::filesystem::path(config.task_dir_path).parent_path();
+  if (config.alloc_id.empty() || alloc.filename() != config.alloc_id) return {};
+  return kernel::admit_users(alloc.string(), {&uid, 1});
+}
+
+// Names a directory above the allocation that its owner has closed. The agent does not open it.
+Error with_closed_directory(Error error, const TaskConfig& config) {
+  namespace fs = std::filesystem;
+  if (error.sys_errno() != EACCES || config.user.empty()) return error;
+
+  std::error_code ignored;
+  for (fs::path at = fs::path(config.task_dir_path).parent_path().parent_path(); at.has_relative_path(); at = at.parent_path()) {
+    if ((fs::status(at, ignored).permissions() & fs::perms::others_exec) != fs::perms::none) continue;
+    return {Code::kDenied, std::format("{0}: {1} is closed to other users (`chmod o+x {1}` lets them pass through)", error.message(), at.string())};
+  }
+  return error;
 }
 
 class RawExecDriver : public drivers::Driver {
@@ -86,7 +107,9 @@ class RawExecDriver : public drivers::Driver {
     launch.plan.head.kill_mode = host_->cgroup_parent() != nullptr ? isolate::KillMode::kCgroup : isolate::KillMode::kDescendants;
     STEPPE_TRY_VOID(compose(launch, config, parsed));
     if (!parsed.cgroup_override.empty()) launch.warnings.push_back("cgroup_v2_override is not supported: the task has a cgroup of its own");
-    return executor::start(host_, std::move(launch));
+    auto started = executor::start(host_, std::move(launch));
+    if (!started.ok()) return with_closed_directory(std::move(started).error(), config);
+    return started;
   }
 
   Result<std::unique_ptr<drivers::Task>> recover(const drivers::TaskHandle& handle) override { return executor::recover(host_, name(), handle); }
@@ -120,6 +143,7 @@ class RawExecDriver : public drivers::Driver {
     std::optional<isolate::Account> account;
     if (!config.user.empty()) {
       STEPPE_TRY(account, find_account(config));
+      STEPPE_TRY_VOID(open_allocation_to(account->uid, config));
       become(launch, *account);
     }
     std::string directory = parsed.work_dir.empty() ? config.task_dir_path : parsed.work_dir;

@@ -11,6 +11,7 @@
 #include "agent/schema/job.pb.h"
 #include "init/base/text.h"
 #include "init/io/hang_guard.h"
+#include "init/sys/access/directory_users.h"
 
 namespace steppe::client {
 namespace {
@@ -33,6 +34,7 @@ Result<AllocDir> build_directory(const ClientContext& context, const DirectoryPl
     Result<AllocDir> found = AllocDir::open(context.alloc_root, context.alloc_root_path, plan.id);
     if (found.ok()) return found;
   }
+  if (built.ok() && built->fresh()) STEPPE_TRY_VOID(kernel::admit_users(built->path(), context.alloc_dir_users));
   if (!built.ok() || plan.inherits_from.empty()) return built;
 
   STEPPE_TRY_VOID(AllocDir::take_over(context.alloc_root, plan.inherits_from, plan.id, plan.tasks));

@@ -17,6 +17,7 @@ namespace steppe::client {
 //   ALLOC_ID/alloc/{data,logs,tmp}                    shared by its tasks
 //   ALLOC_ID/TASK/{local,secrets,tmp,private}         each task's own; secrets is a small tmpfs where we may mount
 //
+// Tasks may run as any user, so the inner directories are open to all. ALLOC_ID keeps the host's other users out.
 // All members block: pool only. Everything is reached by directory descriptor. Opening one never makes anything.
 class AllocDir {
  public:

@@ -1,5 +1,8 @@
 #include "agent/client/dns/records.h"
 
+#include <algorithm>
+
+#include "agent/lib/resolver/resolver.h"
 #include "agent/services/catalog/connect.h"
 #include "agent/services/catalog/dns/message.h"
 #include "agent/services/catalog/dns/zone.h"
@@ -21,6 +24,10 @@ std::string address_of_other_family(const catalog::Endpoint& endpoint) {
   const Result<io::Address> with_port = io::Address::parse(found->second);
   const bool has_port = with_port.ok() && with_port->text() == found->second;
   return has_port ? with_port->ip : found->second;
+}
+
+bool is_of_other_namespace(const schema::ServiceSet& set) {
+  return !set.namespace_().empty() && set.namespace_() != "default";
 }
 
 Record::Origin origin_of(const catalog::Endpoint& endpoint) {
@@ -46,6 +53,13 @@ Record record_of(const catalog::Endpoint& endpoint) {
                 .datacenter = lower(endpoint.set->datacenter())};
   for (const std::string& tag : service.tags()) {
     if (!dns::wire_name(tag).empty() && !tag.contains('\n')) record.tags += lower(tag) + '\n';
+  }
+
+  // Agents and tasks send their tokens to these names, so another namespace neither gets them nor hides the agents.
+  if (is_of_other_namespace(*endpoint.set) &&
+      (record.name == "consul" || record.name == "nomad" || record.name == "nomad-client")) {
+    record.origin = Record::Origin::kAgent;
+    record.needs_namespace = true;
   }
   return record;
 }
@@ -102,6 +116,31 @@ std::string catalog_address(const catalog::Catalog& catalog, std::string_view na
     table.put(node->id(), dns_records(*node));
 
   return dns::address_of(table, name, rng);
+}
+
+std::string trusted_address(const catalog::Catalog& catalog, std::string_view name, Rng& rng) {
+  const auto is_contested = [&](std::string_view label) {
+    return std::ranges::any_of(catalog.named(label.starts_with('_') ? label.substr(1) : label),
+                               [](const catalog::Endpoint& one) { return is_of_other_namespace(*one.set); });
+  };
+  const std::string full_name = resolver::name_in_namespace(name, "NAMESPACE");
+  const bool lacks_namespace = !full_name.empty() || (name.starts_with('_') && !lower(name).contains(".ns."));
+  const std::vector<std::string_view> labels = split(name, '.');
+  if (!lacks_namespace || std::ranges::none_of(labels, is_contested)) return catalog_address(catalog, name, rng);
+
+  // Catalog::named() would let the other namespace hide the services of agents and from outside.
+  const auto is_named = [text = lower(name)](const schema::ServiceInstance& one) {
+    return text.contains(lower(one.name()));
+  };
+  dns::Table table;
+  table.put(kServerListSet, dns_records_of_servers(catalog));
+  for (const auto& [id, set] : catalog.sets()) {
+    if (!is_of_other_namespace(set) && std::ranges::any_of(set.services(), is_named)) table.put(id, dns_records(set));
+  }
+
+  if (std::string address = dns::address_of(table, name, rng); !address.empty()) return address;
+  return resolver::refusal("the namespace default has no healthy instance; for another namespace's, write " +
+                           (full_name.empty() ? "NAME.service.NAMESPACE.ns.consul" : full_name));
 }
 
 }  // namespace steppe::client

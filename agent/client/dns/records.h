@@ -18,5 +18,8 @@ std::vector<dns::Record> dns_records_of_servers(const catalog::Catalog& catalog)
 
 // For the agent's own requests: one address of that name. Empty: it has none, or is not in the zone.
 std::string catalog_address(const catalog::Catalog& catalog, std::string_view name, Rng& rng);
+// Does the same under ACLs, where any job could offer a name that the owner has configured. A name without a namespace
+// means `default`, and one that only other namespaces offer is answered by a resolver::refusal().
+std::string trusted_address(const catalog::Catalog& catalog, std::string_view name, Rng& rng);
 
 }  // namespace steppe::client

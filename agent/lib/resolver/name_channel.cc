@@ -10,7 +10,7 @@ namespace {
 
 constexpr int kNameChannelFd = 9;
 constexpr const char* kNameChannelVariable = "STEPPE_NAME_CHANNEL";  // set in a child that has the descriptor
-constexpr size_t kLongestName = 512;
+constexpr size_t kLongestName = 1024;
 constexpr Duration kLookupLimit = std::chrono::seconds(10), kChildLookupLimit = std::chrono::seconds(30);
 
 }  // namespace
@@ -48,14 +48,14 @@ io::Task<Result<io::ExitStatus>> NameChannel::serve_and_wait(io::Child& child, i
   co_return exit;
 }
 
-std::string ask_agent(const std::string& host) {
+Result<std::string> ask_agent(const std::string& host) {
   if (!is_catalog_name(host) || std::getenv(kNameChannelVariable) == nullptr) return host;
 
   static const kernel::Fd channel(kNameChannelFd);
   if (!kernel::send_packet(channel, as_bytes(host), kChildLookupLimit).ok()) return host;
 
   const Result<kernel::Packet> answer = kernel::receive_packet(channel, kLongestName, kChildLookupLimit);
-  return answer.ok() && answer->data.size() > 1 ? answer->data.substr(1) : host;
+  return unless_refused(host, answer.ok() && answer->data.size() > 1 ? answer->data.substr(1) : host);
 }
 
 }  // namespace steppe::resolver

@@ -32,6 +32,6 @@ class NameChannel {
 };
 
 // The child's end: what the catalogue has for `host`, or `host` itself. Blocks.
-std::string ask_agent(const std::string& host);
+Result<std::string> ask_agent(const std::string& host);
 
 }  // namespace steppe::resolver

@@ -140,11 +140,25 @@ bool is_catalog_name(std::string_view host) {
   return name.ends_with(".consul") || name.ends_with(".nomad");
 }
 
+Result<std::string> unless_refused(const std::string& host, std::string answer) {
+  if (answer.starts_with('!')) return unresolved(host, answer.substr(1));
+  return answer;
+}
+
+std::string name_in_namespace(std::string_view host, std::string_view space) {
+  constexpr std::string_view kService = ".service.";
+  std::string name = lower(host);
+  const size_t at = name.rfind(kService);
+  if (at == std::string::npos || name.find(".ns.", at + kService.size()) != std::string::npos) return "";
+  return name.insert(at + kService.size(), std::format("{}.ns.", space));
+}
+
 io::Task<Result<Addresses>> resolve(io::Loop& loop, std::string host, uint16_t port, io::Deadline deadline,
                                     Sources sources) {
   deadline.at = std::min(deadline.at, loop.now() + kLongestLookup);
   if (sources.catalog && is_catalog_name(host)) {
     std::string listed = co_await sources.catalog(host, deadline);
+    STEPPE_CO_TRY(listed, unless_refused(host, listed));
     if (!listed.empty()) host = std::move(listed);  // which may be another name
   }
   if (host.contains(':') || host.find_first_not_of("0123456789.") == std::string::npos)

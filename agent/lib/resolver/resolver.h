@@ -16,6 +16,14 @@ bool is_catalog_name(std::string_view host);
 // One address of such a name. Empty: the node's catalogue has none, and the host's name servers are asked.
 using CatalogLookup = std::function<io::Task<std::string>(std::string host, io::Deadline deadline)>;
 
+// A lookup may also answer that the name must not be used. Then no name server is asked, since it may be the agent's own.
+inline std::string refusal(const std::string& why) { return "!" + why; }
+// Returns a lookup's answer for `host`, or kUnavailable with the reason of a refusal.
+Result<std::string> unless_refused(const std::string& host, std::string answer);
+
+// Returns "web.service.SPACE.ns.consul" for "web.service.consul". Empty: it is no service, or has a namespace already.
+std::string name_in_namespace(std::string_view host, std::string_view space);
+
 struct Sources {
   CatalogLookup catalog = {};
   std::string servers = {};  // "IP:PORT,IP:PORT" in place of those of /etc/resolv.conf

@@ -1,0 +1,2 @@
+# Access control lists of directories.
+steppe_room(init/sys/access ROOMS init/base)
