@@ -12,6 +12,7 @@
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
 #include "agent/model/alloc_status.h"
+#include "agent/model/node_boot.h"
 #include "agent/model/node_class.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
@@ -67,6 +68,7 @@ io::Task<Result<>> Client::open() {
   draft_->set_id(identity_.id);
   draft_->set_secret_id(identity_.secret);
   (*draft_->mutable_attributes())["unique.host_id"] = identity_.id;
+  if (!config_.boot_id.empty()) (*draft_->mutable_attributes())[model::kBootIdAttribute] = config_.boot_id;
   for (const auto& [key, value] : draft_->meta()) configured_meta_[key] = value;
   Result<MetaChanges> changes = co_await read_meta_changes(loop_, state_dir);
   if (changes.ok()) meta_changes_ = *std::move(changes);
@@ -92,6 +94,8 @@ io::Task<Result<>> Client::open() {
                        .logs = config_.logs});
   if (config_.logs != nullptr) context_->before_removal = std::bind_front(&LogKeeper::before_removal, config_.logs);
   context_->servers = &servers_;
+  context_->boot_id = config_.boot_id;
+  context_->without_servers = [this] { return !heartbeat_ok_ || loop_.now() - last_heartbeat_ > ttl_; };
   context_->disk_patience = config_.disk_patience;
   if (config_.containers != nullptr) context_->container_roots = config_.containers->data_root() + "/roots";
   context_->hold_to_disk = config_.hold_to_disk;
@@ -200,6 +204,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   if (!doubted_) co_await restore();
   co_await await_devices();
   scope_.spawn(serve_registration());
+  scope_.spawn(start_without_servers());
   scope_.spawn(end_cut_off());
   scope_.spawn(watch_network());
   scope_.spawn(watch_allocs());
@@ -211,7 +216,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   if (config_.disk_health) scope_.spawn(disk_health_.emplace(loop_, *writer_, *config_.disk_health).run([this] { disk_health_changed(); }, scope_.token()));
   io::Event never(loop_);
   (void)co_await never.wait({.stop = std::move(stop)});
-  co_await leave(leave_, stop_limit);
+  co_await leave(leave_, leave_limit_.value_or(stop_limit));
   co_return Result<>();
 }
 
@@ -230,6 +235,7 @@ io::Task<void> Client::end_with_machine(io::Deadline deadline) {
   io::Scope ends(loop_);
   for (auto& [id, alloc] : allocs_) ends.spawn(alloc->end_with_machine(deadline));
   co_await ends.join();
+  if (config_.services != nullptr && heartbeat_ok_) co_await config_.services->flush(io::Deadline::in(loop_, std::chrono::seconds(1)));
 }
 
 io::Task<void> Client::leave(Leave how, Duration limit) {
@@ -293,7 +299,13 @@ io::Task<Result<>> Client::register_and_report() {
   registered_.set();
   back_in_touch_.pulse();
   // Ready only after the servers know what our allocs are doing: else they would act on an old picture.
+  const bool reports_all = report_all_ || context_->without_servers();
+  if (reports_all) co_await mark_live_allocs();
   STEPPE_CO_TRY_VOID(co_await flush_updates(kCallLimit));
+  if (reports_all) {
+    report_all_ = false;
+    reported_all_.pulse();
+  }
   const MonoTime asked = loop_.now();
   STEPPE_CO_TRY(registered, co_await servers_.update_status(identity_.id, identity_.secret, "ready",
                                                             io::Deadline::in(loop_, kCallLimit, scope_.token())));
@@ -311,8 +323,11 @@ io::Task<Result<>> Client::heartbeat() {
   const MonoTime asked = loop_.now();
   STEPPE_CO_TRY(const ServerLink::Registered beat, co_await servers_.update_status(identity_.id, identity_.secret, waits ? "initializing" : "ready",
                                                                                    io::Deadline::in(loop_, kCallLimit, scope_.token())));
+  const bool late = !waits && context_->without_servers();
   ttl_ = beat.heartbeat_ttl;
   if (!waits) last_heartbeat_ = asked;
+  // The servers may have given its allocations up meanwhile, and wait to hear of them.
+  if (late) back_in_touch_.pulse();
   co_return Result<>();
 }
 
@@ -438,6 +453,12 @@ io::Task<void> Client::watch_allocs() {
     } else {
       fetched = changed.error();
     }
+    if (std::exchange(reclaim_due_, false)) {
+      co_await reclaim_lost();
+      index = 0;
+      continue;
+    }
+
     Result<> done;
     if (fetched.ok()) {
       std::set<std::string> listed;
@@ -474,6 +495,10 @@ io::Task<Result<bool>> Client::fetch_changed(std::map<std::string, uint64_t> lis
                                   wanted.begin() + static_cast<ptrdiff_t>(std::min(at + kAllocsPerFetch, wanted.size())));
     STEPPE_CO_TRY(auto fetched, co_await servers_.get_allocs(identity_.secret, std::move(part), io::Deadline::in(loop_, kCallLimit, scope_.token())));
     for (auto& alloc : fetched) {
+      if (should_reclaim(*alloc)) {
+        reclaim_due_ = true;
+        continue;
+      }
       seen_[alloc->id()] = std::max(alloc->alloc_modify_index(), listed[alloc->id()]);
       add(std::move(alloc));
     }
@@ -515,6 +540,7 @@ io::Task<Result<>> Client::drop_gone(std::set<std::string> listed, bool news) {
   if (!waiting_.empty()) co_return Result<>();
   co_await clear_leftovers_once(listed);
   compared_ = true;
+  allow_confirmed(listed);
   std::erase_if(seen_, [&](const auto& entry) { return !listed.contains(entry.first); });
   for (const std::string& id : gone) {
     if (collecting_.insert(id).second) scope_.spawn(destroy(id));
@@ -530,6 +556,7 @@ io::Task<void> Client::destroy(std::string alloc_id) {
     if (!done.ok()) logger_.warn("alloc is not removed", {{"alloc_id", alloc_id}, {"error", done.error()}});
     if (!leaving_) allocs_.erase(alloc_id);  // else somebody waits for its end
     dirty_.erase(alloc_id);
+    reclaimed_.erase(alloc_id);
   }
   collecting_.erase(alloc_id);
 }

@@ -66,6 +66,8 @@ struct ClientConfig {
   // Which agent and which machine this is (node_home.h). Without a run nobody looks for copies of the node.
   std::string run, hardware;
   bool rejoins_unasked = false;  // the operator has said beforehand that the tasks of an earlier cluster may be stopped
+  std::string boot_id = {};  // as in ClientContext
+  Duration reboot_wait = std::chrono::seconds(30);  // for a server, before services start without one
 };
 
 // Little enough room that the next writer may find none: under 5 %, and under 1 GiB.
@@ -86,7 +88,10 @@ class Client {
   enum class Leave : uint8_t { kKeepTasks, kStopTasks, kWithMachine };
   io::Task<Result<>> run(std::stop_token stop, Leave leave, Duration stop_limit);
   // Another way than run() was told. Before its `stop`.
-  void leave_as(Leave leave) { leave_ = leave; }
+  void leave_as(Leave leave, std::optional<Duration> limit = {}) {
+    leave_ = leave;
+    leave_limit_ = limit;
+  }
 
   // Without its id as long as the store is not open: reading that takes a process and its time, and others ask before.
   const schema::Node& node() const { return context_ ? *context_->node : std::as_const(*draft_); }
@@ -133,6 +138,13 @@ class Client {
   io::Task<void> note_home();
   io::Task<Result<ServerLink::Registered>> register_as_whom_we_are();
   io::Task<void> stand_refused(Error why);
+
+  // client_return.cc
+  io::Task<void> start_without_servers();
+  void allow_confirmed(const std::set<std::string>& listed);
+  io::Task<void> mark_live_allocs();
+  bool should_reclaim(const schema::Allocation& theirs);
+  io::Task<void> reclaim_lost();
 
   // client_devices.cc
   io::Task<void> await_devices();
@@ -213,6 +225,9 @@ class Client {
   io::Event dirty_event_, registered_, node_changed_, meta_saved_;
   io::Event allocs_changed_;  // pulsed
   io::Event back_in_touch_{loop_};  // pulsed when the node has registered: the watch of its allocs need not pause any longer
+  std::map<std::string, uint64_t> reclaimed_;  // alloc id -> the modify index at which it was lost
+  bool reclaim_due_ = false, report_all_ = true;
+  io::Event reported_all_{loop_};  // pulsed
   struct KnownHistory {
     std::string cluster_id;  // empty: none yet
     uint64_t restored_index = 0;
@@ -226,6 +241,7 @@ class Client {
   MonoTime last_heartbeat_{};
   bool ready_ = false;
   Leave leave_ = Leave::kKeepTasks;
+  std::optional<Duration> leave_limit_;
   bool leaving_ = false;  // no new alloc is taken, and none forgotten
   bool left_ = false;
   bool heartbeat_ok_ = false;

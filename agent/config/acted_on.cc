@@ -59,6 +59,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "client.node_pool",
     "client.options",
     "client.reservable_cores",
+    "client.reboot_wait",
     "client.reserved.",
     "client.server_join.retry_interval",
     "client.server_join.retry_join",

@@ -115,6 +115,7 @@ void describe_client(Fields& f, Client& client) {
   f.map("options", client.options);
   f.map("chroot_env", client.chroot_env);
   f.duration("max_kill_timeout", client.max_kill_timeout);
+  f.duration("reboot_wait", client.reboot_wait);
   f.flag("no_host_uuid", client.no_host_uuid);
   f.flag("disable_remote_exec", client.disable_remote_exec);
   f.flag("default_ineligible", client.default_ineligible);

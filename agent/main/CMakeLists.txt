@@ -1,5 +1,6 @@
 steppe_room(agent/main
-  ROOMS agent/cluster/joining agent/telemetry/logging agent/http/routes agent/cli/server_files agent/services/proxy agent/services/proxy/launch drivers/sidecar
+  ROOMS agent/client/lifecycle
+        agent/cluster/joining agent/telemetry/logging agent/http/routes agent/cli/server_files agent/services/proxy agent/services/proxy/launch drivers/sidecar
         agent/cluster/enrollment agent/server/enrollment init/machine
         agent/client/dns agent/client/services agent/services/providers agent/lib/resolver
         init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls

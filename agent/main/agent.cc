@@ -26,6 +26,7 @@
 #include "agent/http/routes/host_endpoint.h"
 #include "agent/http/routes/leaving.h"
 #include "agent/http/routes/metrics_endpoint.h"
+#include "agent/main/host_shutdown.h"
 #include "agent/telemetry/logging/repeated_warnings.h"
 #include "agent/http/routes/rights_endpoint.h"
 #include "agent/main/server_settings.h"
@@ -466,9 +467,12 @@ io::Task<void> Agent::shut_down() {
   // The client reports its last states through the servers: it goes first. Its end blocks, so it is waited for elsewhere.
   if (client_) {
     std::optional<client::Client::Leave> leave;
-    if (with_machine) leave = client::Client::Leave::kWithMachine;
-    auto work = [this, leave] {
-      client_->end(leave);
+    std::optional<Duration> limit;
+    if (!settings_.dev) limit = co_await time_for_host_shutdown(*loop_, settings_.max_kill_timeout);
+    if (limit) logger_.info("the host shuts down: its tasks are stopped, and run again at its next start");
+    if (with_machine || limit) leave = client::Client::Leave::kWithMachine;
+    auto work = [this, leave, limit] {
+      client_->end(leave, limit);
       return true;
     };
     static_cast<void>(co_await io::run_blocking(*loop_, std::move(work)));

@@ -37,7 +37,9 @@
 #include "drivers/raw_exec/raw_exec_driver.h"
 #include "drivers/sidecar/sidecar_driver.h"
 #include "init/base/assert.h"
+#include "init/base/text.h"
 #include "init/io/scope.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::agent {
 
@@ -223,6 +225,8 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.region = settings.region;
   config.host_env = std::move(host_env);
   config.max_kill_timeout = settings.max_kill_timeout;
+  config.reboot_wait = settings.reboot_wait;
+  config.boot_id = trim(kernel::read_host_file("/proc/sys/kernel/random/boot_id").value_or(""));
   config.users = {settings.options.denied_users, settings.options.checked_drivers};
   config.templates = settings.templates;
   config.hold_to_disk = settings.options.hold_to_disk;
@@ -377,10 +381,10 @@ void ClientRole::start(client::Client::Leave leave, std::function<void(const Err
   });
 }
 
-void ClientRole::end(std::optional<client::Client::Leave> leave) {
+void ClientRole::end(std::optional<client::Client::Leave> leave, std::optional<Duration> limit) {
   if (!thread_.joinable()) return;
-  loop_->post([this, leave] {
-    if (leave) client_->leave_as(*leave);
+  loop_->post([this, leave, limit] {
+    if (leave) client_->leave_as(*leave, limit);
     stop_.request_stop();
   });
   ended_.wait(false);

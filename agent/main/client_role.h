@@ -58,7 +58,7 @@ class ClientRole {
   void on_standing(std::function<void()> changed) { standing_changed_ = std::move(changed); }
   // (blocks) Until the client has let go of its tasks, or ended them. `leave`: another way than start() was told. Calls of its
   // methods are still answered.
-  void end(std::optional<client::Client::Leave> leave = {});
+  void end(std::optional<client::Client::Leave> leave = {}, std::optional<Duration> limit = {});
   // (blocks) After end(), and when no call is under way.
   void stop();
 

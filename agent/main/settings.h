@@ -69,6 +69,7 @@ struct Settings {
   double gc_disk_usage_threshold = 80, gc_inode_usage_threshold = 70;
   Duration gc_interval = std::chrono::minutes(1);
   Duration max_kill_timeout = std::chrono::seconds(30);
+  Duration reboot_wait = std::chrono::seconds(30);
   bool leave_on_interrupt = false, leave_on_terminate = false;
   std::optional<Duration> drain_deadline;  // of drain_on_shutdown, as the API has it; absent: no drain
   bool drain_ignore_system_jobs = false;

@@ -38,6 +38,7 @@ inline constexpr ItemKind kAll[] = {
     {"introduced_node", "NodeMetadata", kBookkeeping},
     {"node_holder", "NodeMetadata", kBookkeeping},
     {"node_replacement", "NodeMetadata", kBookkeeping},
+    {"absent_node", "NodeMetadata", kBookkeeping},
     {"node-hold", "NodeMetadata", kBookkeeping},
     {"node-stay", "NodeMetadata", kBookkeeping},
     {"shutdown_drain", "NodeMetadata", kBookkeeping},
@@ -51,6 +52,7 @@ inline constexpr ItemKind kAll[] = {
 
     {"condition", "Condition", kBookkeeping},
     {"notify_state", "Condition", kBookkeeping},
+    {"notify_failure", "Condition", kBookkeeping},
     {"notify_target", "NotificationTarget", kUserData, kSealed},
 
     {"acl_token", "ACLToken", kUserData, kSealed},
@@ -64,6 +66,7 @@ inline constexpr ItemKind kAll[] = {
     {"acl_once_of", "ACLMetadata", kBookkeeping},
 
     {"services", "ServiceRegistration"},
+    {"withdrawn_services", "ServiceRegistration", kBookkeeping},
     {"intention", "Intention"},
     {"kv", "Key", kUserData, kSealed},
     {"kv_fence", "KeyMetadata", kBookkeeping},

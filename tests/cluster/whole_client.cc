@@ -123,6 +123,7 @@ io::Task<void> WholeClient::run(client::ServerLink& servers, endpoint::Caller& c
   program->driver = tasks_.driver("mock");
   program->drivers = {{"mock", program->driver.get()}};
   client::ClientConfig config{.state_dir = folder() / "state", .alloc_dir = folder() / "alloc", .gc_max_allocs = 8};
+  config.boot_id = std::to_string(boots_);
   config.disk_usage = [](const kernel::Fd&) {
     return kernel::FileSystemUsage{.total = Bytes::gib(100).count, .available = Bytes::gib(100).count};
   };
@@ -160,6 +161,7 @@ void WholeClient::end(End how) {
   client_ = nullptr;
   services_ = nullptr;
   tasks_.end(how);
+  if (how == End::kPowerCut) ++boots_;
   const fs::path left = folder();
   ++life_;
   fs::create_directories(folder() / "alloc");

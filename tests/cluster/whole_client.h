@@ -41,6 +41,7 @@ class WholeClient {
   SimTasks tasks_;
   std::filesystem::path base_;
   uint64_t life_ = 0;
+  uint64_t boots_ = 0;
   // Data keeps its paths, so such a machine starts a program only when the last one is gone.
   bool has_data_ = false;
   io::Permits data_turn_{machine_.loop(), 1};

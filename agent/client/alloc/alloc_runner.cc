@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/client/alloc/alloc_job.h"
+#include "agent/client/alloc/reboot_rules.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -91,6 +92,11 @@ io::Task<void> AllocRunner::recover_tasks(StoredAlloc stored) {
     if (directory().fresh()) record->prepared_once = false;
     co_await task->restore(*record, TaskRunner::Record::kStored);
   }
+
+  // Without a task's record, nothing says in which boot the allocation arrived.
+  const bool undated = stored.alloc != nullptr && stored.tasks.empty() && !context_.boot_id.empty();
+  held_ = (undated || std::ranges::any_of(tasks_, &TaskRunner::of_earlier_boot)) &&
+          std::ranges::none_of(views(), &TaskView::running) && !machine_->finished(views());
 }
 
 void AllocRunner::begin() {
@@ -102,9 +108,11 @@ void AllocRunner::begin() {
 
   ready_ = true;
   set_up_.set();
-  if (std::exchange(recovering_, false)) {
-    const AllocInput input = hook_input();
-    for (const std::unique_ptr<AllocHook>& hook : hooks_) hook->recover(input);
+  if (std::exchange(recovering_, false) && !held_) recover_hooks();
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) {
+    if (held_ && task->of_earlier_boot() && task->snapshot().phase != TaskPhase::kDead)
+      task->emit_event(
+          event::with_message(event::kNodeRebooted, "The node has rebooted, and asks the servers what to start"));
   }
 
   if (stop_asked_) machine_->request_stop(*stop_asked_);
@@ -117,6 +125,11 @@ void AllocRunner::begin() {
   schedule_step();
 }
 
+void AllocRunner::recover_hooks() {
+  const AllocInput input = hook_input();
+  for (const std::unique_ptr<AllocHook>& hook : hooks_) hook->recover(input);
+}
+
 void AllocRunner::fail_setup(const Error& error) {
   logger_.error("alloc cannot be set up", {{"error", error}});
   setup_error_ = to_utf8(error.message());
@@ -127,12 +140,45 @@ void AllocRunner::fail_setup(const Error& error) {
   changed_();
 }
 
+// ---- After a reboot ----
+
+void AllocRunner::allow_start() {
+  if (!std::exchange(start_allowed_, true) && held_) schedule_step();
+}
+
+void AllocRunner::enter_boot() {
+  held_ = false;
+  if (!machine_->stopping()) repeat_prestart_tasks();
+  for (const std::unique_ptr<TaskRunner>& task : tasks_) task->enter_boot();
+  recover_hooks();
+}
+
+void AllocRunner::repeat_prestart_tasks() {
+  const std::vector<TaskRole>& roles = machine_->roles();
+  const std::vector<TaskView> now = views();
+  bool main_is_to_run = false;
+  for (size_t i = 0; i < roles.size(); ++i)
+    main_is_to_run = main_is_to_run || (roles[i].hook == Hook::kMain && !now[i].dead());
+  if (!main_is_to_run || std::ranges::any_of(now, &TaskView::failed)) return;
+
+  const AllocInput input = hook_input();
+  const bool undone =
+      std::ranges::any_of(hooks_, [&](const auto& hook) { return hook->reboot_undoes_prestart(input); });
+  for (size_t i = 0; i < roles.size(); ++i) {
+    if (roles[i].hook != Hook::kPrestart || !now[i].dead() || (!undone && !tasks_[i]->work_lost_by_reboot())) continue;
+
+    tasks_[i]->revive();
+    tasks_[i]->emit_event(
+        event::with_message(event::kNodeRebooted, "The task runs again, since the reboot may have undone its work"));
+  }
+}
+
 // ---- Hooks ----
 
 AllocInput AllocRunner::hook_input() const {
   AllocInput input{.alloc = alloc_, .node = context_.node};
   if (finished()) input.phase = AllocInput::Phase::kFinished;
-  else if (stop_asked_ || restarting() || (machine_ && machine_->stopping()))
+  else if (held_ || context_.machine_ends || stop_asked_ || restarting() || (machine_ && machine_->stopping()))
     input.phase = AllocInput::Phase::kStopping;
 
   for (const std::unique_ptr<TaskRunner>& task : tasks_)
@@ -212,7 +258,7 @@ std::vector<TaskView> AllocRunner::views() const {
   std::vector<TaskView> out;
   out.reserve(tasks_.size());
   for (const std::unique_ptr<TaskRunner>& task : tasks_)
-    out.push_back({task->snapshot().phase, task->snapshot().failed, task->ever_started()});
+    out.push_back({task->snapshot().phase, task->snapshot().failed, task->started_in_this_boot()});
   return out;
 }
 
@@ -229,6 +275,12 @@ void AllocRunner::schedule_step() {
 io::Task<void> AllocRunner::step() {
   step_scheduled_ = false;
   if (detached_) co_return;
+
+  if (held_ && !start_allowed_ && !machine_->stopping() && !finished()) {
+    notify_hooks();
+    co_return changed_();
+  }
+  if (held_) enter_boot();
 
   // No gate opens before the secrets are back in memory: what is rendered into them would be on the disk.
   if (released_ && !finished()) {
@@ -501,6 +553,13 @@ void AllocRunner::restart_now(Restart which, const std::string& reason) {
 // ---- Leaving ----
 
 io::Task<void> AllocRunner::end_with_machine(io::Deadline deadline) {
+  if (ready_) notify_hooks();
+  const Duration delay = machine_shutdown_delay(*alloc_, deadline.at - context_.loop.now());
+  if (delay > Duration::zero() && std::ranges::any_of(views(), &TaskView::running)) {
+    announce_shutdown_delay(delay);
+    (void)co_await io::sleep_for(context_.loop, delay, deadline.stop);
+  }
+
   for (int turn = 0; turn <= kLastKillTurn; ++turn) {
     io::Scope ends(context_.loop);
     for (size_t i = 0; i < tasks_.size(); ++i) {
@@ -582,6 +641,7 @@ void AllocRunner::describe_failed_setup(schema::Allocation& out) const {
 }
 
 std::string AllocRunner::description(ClientStatus status) const {
+  if (held_) return "Waiting for the servers after a reboot";
   if (disk_.waiting()) return "Waiting for the previous allocation to stop and hand over its ephemeral disk";
   if (disk_.copying()) return "Copying the ephemeral disk of the allocation before";
   if (machine_ && machine_->was_cut_off()) return "no server was heard for longer than stop_on_client_after";
@@ -615,6 +675,8 @@ std::unique_ptr<schema::Allocation> AllocRunner::status() const {
   const ClientStatus status = tasks_.empty() ? ClientStatus::kPending : client_status(views());
   out->set_client_status(std::string(client_status_name(status)));
   out->set_client_description(description(status));
+  // This asks the servers to keep it if they have given it up as lost.
+  if (!stopping() && !finished()) out->set_desired_status("run");
   for (const std::unique_ptr<TaskRunner>& task : tasks_)
     task->snapshot().to_schema((*out->mutable_task_states())[task->name()]);
 

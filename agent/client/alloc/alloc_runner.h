@@ -28,6 +28,11 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   void start();
   void restore(StoredAlloc stored);
 
+  // After a reboot, restore() starts no task until allow_start(): the allocation may have been replaced meanwhile.
+  // allow_start() may come before restore() has found that out.
+  void allow_start();
+  bool held() const { return held_; }
+
   // A newer picture from the servers: the desired status, changes of the job in place.
   void update(std::unique_ptr<schema::Allocation> alloc);
   void request_stop(TaskMachine::KillMode mode);
@@ -52,8 +57,9 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   // that many allocations can let go side by side.
   void begin_detach();
   io::Task<void> detach();
-  // The machine goes down: ends the tasks in their kill order, each by its signal and within its time. To the servers, and
-  // on record, these are restarts that the machine's next boot completes. What runs at `deadline` still runs.
+  // The machine goes down: withdraws the services, lets the shutdown_delay pass, and ends the tasks in their kill order,
+  // each by its signal and within its time. To the servers, and on record,
+  // these are restarts that the machine's next boot completes. What runs at `deadline` still runs.
   io::Task<void> end_with_machine(io::Deadline deadline);
   // Returns once every task is dead.
   io::Task<Result<>> wait_finished(io::Deadline deadline);
@@ -96,6 +102,9 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   io::Task<void> run(std::optional<StoredAlloc> stored);
   io::Task<void> recover_tasks(StoredAlloc stored);
   void begin();
+  void recover_hooks();
+  void enter_boot();
+  void repeat_prestart_tasks();
   void fail_setup(const Error& error);
   void update_tasks();
   void fail_tasks(const TaskEvent& why);
@@ -141,6 +150,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   std::map<std::string, uint64_t> restarted_attempts_;  // by task: what the last restart() is to end
 
   bool recovering_ = false;
+  bool held_ = false, start_allowed_ = false;
   bool ready_ = false;  // the tasks exist and were restored
   bool step_scheduled_ = false;
   bool cut_off_ = false;  // while it was being set up

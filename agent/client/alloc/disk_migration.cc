@@ -65,6 +65,10 @@ io::Task<Result<Bytes>> copy_disk(ClientContext& context, const DiskFetch& what,
     STEPPE_CO_TRY_VOID(co_await io::run_blocking(context.loop, std::move(add)));
     last = piece.last();
   }
+  // The copy gets its name only when it is on the disk.
+  auto sync = [&context] { return sync_file_system_of(context.alloc_root_path); };
+  STEPPE_CO_TRY_VOID(co_await io::run_blocking(context.loop, std::move(sync)));
+
   auto end = [&context, &what] { return end_disk_copy(context.alloc_root, what.previous); };
   STEPPE_CO_TRY_VOID(co_await io::run_blocking(context.loop, std::move(end)));
   co_return copy.written();

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/client/context/task_group.h"
 #include "agent/client/hooks/retry.h"
 #include "agent/model/interpolate.h"
 #include "agent/schema/alloc.pb.h"
@@ -35,6 +36,11 @@ class GroupNetworkHook final : public AllocHook {
   }
 
   io::Task<void> release() override { return networks_.release_networks(id_); }
+
+  bool reboot_undoes_prestart(const AllocInput& input) const override {
+    const auto& networks = group_of(*input.alloc)->networks();
+    return !networks.empty() && !networks[0].mode().empty() && networks[0].mode() != "host";
+  }
 
   AllocReport report(const AllocInput& input) const override {
     const NodeNetworks::Addresses addresses = networks_.addresses(id_, "");

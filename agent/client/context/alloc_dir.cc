@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <format>
+#include <unistd.h>
 
 #include "init/base/ids.h"
 #include "init/sys/kernel/file_access.h"
@@ -91,6 +92,10 @@ Result<> AllocDir::take_over(const kernel::Beneath& allocs, std::string_view fro
     Result<> moved = before->move(path, now, path);
     const bool taken = !moved.ok() && (moved.error().sys_errno() == ENOTEMPTY || moved.error().sys_errno() == EEXIST);
     if (!taken) STEPPE_TRY_VOID(std::move(moved).wrap("ephemeral_disk"));
+
+    // The record of the task's start says that this is done, so it must not reach the disk first.
+    STEPPE_TRY(const kernel::Fd parent, now.open(path.substr(0, path.rfind('/')), O_RDONLY | O_DIRECTORY));
+    if (::fsync(parent.get()) != 0) return Error::from_errno(errno, "sync the ephemeral_disk");
   }
   return {};
 }

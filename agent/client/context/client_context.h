@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/client/context/disk_sync.h"
 #include "agent/client/store/state_store.h"
 #include "agent/client/context/task_env.h"
 #include "drivers/api/driver.h"
@@ -97,6 +98,9 @@ struct ClientContext {
   io::Permits setting_up{loop, 8};
   io::Event started{loop};  // pulsed when a driver has started a task
   bool machine_ends = false;  // no task is started any more
+  std::string boot_id = {};  // the kernel's; while it is empty, no reboot is noticed
+  DiskSync disk_sync{loop, alloc_root_path};
+  std::function<bool()> without_servers = [] { return false; };
   // Whether an alloc is here and has not ended: its successor waits for its disk.
   std::function<bool(std::string_view alloc_id)> unfinished;
   // Waits until the alloc's predecessors have ended. kUnsupported: the servers are too old to say who had its disk.

@@ -82,6 +82,9 @@ class AllocHook : public NamedHook {
   virtual io::Task<void> release() { co_return; }
 
   virtual AllocReport report(const AllocInput&) const { return {}; }
+
+  // Nothing of these hooks outlasts a reboot. True: that includes something which a prestart task may have set up.
+  virtual bool reboot_undoes_prestart(const AllocInput&) const { return false; }
 };
 
 using AllocHooks = std::vector<std::unique_ptr<AllocHook>>;

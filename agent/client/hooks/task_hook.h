@@ -75,6 +75,13 @@ class TaskHook : public NamedHook {
   virtual io::Task<void> watch(const TaskInput& input, std::stop_token stop);
   virtual void release() {}
 
+  // Says what of the hook's work outlasts a reboot.
+  //   kNothing  each prepare() makes its work again, or checks it
+  //   kFiles    it writes files only until TaskInput::prepared_once. The runner syncs them after the start, and clears
+  //             that flag if the power failed first
+  enum class Survives : uint8_t { kNothing, kFiles };
+  virtual Survives survives_reboot() const { return Survives::kNothing; }
+
   // The event that shows an error of prepare().
   virtual TaskEvent failure_event(const Error& error) const;
 };

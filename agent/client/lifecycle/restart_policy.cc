@@ -19,7 +19,7 @@ RestartDecision RestartTracker::count_one(WallTime now, Rng& rng) {
     if (!policy_.delay_mode) {
       return {RestartVerdict::kFail, {},
               std::format("Exceeded allowed attempts {} in interval {} and mode is \"fail\"", policy_.attempts,
-                          format_duration(policy_.interval))};
+                          format_duration(policy_.interval)), true};
     }
     return {RestartVerdict::kRestart, memory_.interval_start + policy_.interval - now,
             "Exceeded allowed attempts, applying a delay"};

@@ -21,6 +21,7 @@ struct RestartPolicy {
   Duration delay{};
   bool delay_mode = false;       // "delay" instead of "fail"
   bool on_success = false;       // the kind of task that a clean exit restarts
+  bool persists_alone = false;   // used-up attempts do not end it while no server could replace it
 };
 
 enum class RestartVerdict : uint8_t {
@@ -33,6 +34,7 @@ struct RestartDecision {
   RestartVerdict verdict = RestartVerdict::kFail;
   Duration delay{};
   std::string reason;
+  bool attempts_used_up = false;
 };
 
 class RestartTracker {

@@ -62,6 +62,7 @@ inline constexpr std::string_view kTemplate = "Template";
 inline constexpr std::string_view kMissingItem = "Missing Item";
 inline constexpr std::string_view kAllocUnhealthy = "Alloc Unhealthy";
 inline constexpr std::string_view kRestoreFailed = "Failed Restoring Task";
+inline constexpr std::string_view kNodeRebooted = "Node Rebooted";
 inline constexpr std::string_view kShutdownDelay = "Waiting for shutdown delay";
 inline constexpr std::string_view kSkippingShutdownDelay = "Skipping shutdown delay";
 

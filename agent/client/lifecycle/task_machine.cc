@@ -196,6 +196,9 @@ TaskEffects TaskMachine::exited(const TaskExit& exit, Moment now) {
 
 void TaskMachine::decide(TaskEffects& out, const RestartDecision& decision, Moment now) {
   now_.restart_memory = tracker_.memory();
+  if (decision.attempts_used_up && policy_.restart.persists_alone && now.without_servers)
+    return wait_for_restart(out, policy_.restart.delay, "Exceeded allowed attempts, but no server is there to replace the task", now);
+
   switch (decision.verdict) {
     case RestartVerdict::kEnd: die(out, false, now); return;
     case RestartVerdict::kFail:

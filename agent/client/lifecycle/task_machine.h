@@ -103,6 +103,7 @@ inline constexpr size_t kMaxTaskEvents = 10;
 
 struct Moment {
   WallTime wall;
+  bool without_servers = false;
 };
 
 class TaskMachine {

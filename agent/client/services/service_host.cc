@@ -296,6 +296,8 @@ Result<> ServiceHost::publish(const std::string& alloc_id, std::vector<ServiceSp
   return fits;
 }
 
+io::Task<void> ServiceHost::flush(io::Deadline deadline) { (void)co_await parts_->reporter.flush(std::move(deadline)); }
+
 // With what the servers would add to it.
 void ServiceHost::offer_to_copy(schema::ServiceSet set) {
   const schema::Allocation& alloc = allocs_.at(set.id())->alloc();

@@ -52,6 +52,8 @@ class ServiceHost final : public ServiceRegistry, public ServiceMesh {
   void enroll(const std::string& alloc_id, const AllocChecks* checks) override;
   void reserve(const std::string& alloc_id, std::vector<uint16_t> ports) override;
   Result<> publish(const std::string& alloc_id, std::vector<ServiceSpec> services) override;
+  // Returns when the servers have all that was published, or at the deadline.
+  io::Task<void> flush(io::Deadline deadline);
   io::Task<ProbeResult> probe(const CheckSpec& spec, io::Deadline deadline) override;
   void script_has_run(const std::string& check_id, std::string_view status, const std::string& output) override;
   std::string node_address() const override;

@@ -25,6 +25,7 @@ enum HealthTag : uint16_t { kHealthy = 1 };
 enum TaskTag : uint16_t {
   kName = 1, kPhase = 2, kFailed = 3, kRestarts = 4, kAttempt = 5, kLastRestart = 6, kStartedAt = 7, kFinishedAt = 8,
   kCount = 9, kIntervalStart = 10, kEvents = 11, kHandle = 12, kPreparedOnce = 13, kAsked = 14, kBegun = 15,
+  kBootId = 16, kUnsynced = 17,
 };
 
 Error lmdb_error(int code, std::string_view what) {
@@ -256,6 +257,8 @@ std::string StoredTask::encode() const {
       .integer(kBegun, begun.ns)
       .integer(kAsked, asked_bits(snapshot.asked))
       .text(kEvents, encode_events(snapshot.events));
+  if (!boot_id.empty()) out.text(kBootId, boot_id);
+  if (unsynced) out.integer(kUnsynced, 1);
   if (handle) out.text(kHandle, handle->encode());
   return out.finish();
 }
@@ -275,6 +278,8 @@ Result<StoredTask> StoredTask::decode(ByteView bytes) {
   out.snapshot.finished_at = {message.integer(kFinishedAt)};
   out.snapshot.restart_memory = {message.integer(kCount), {message.integer(kIntervalStart)}};
   out.prepared_once = message.integer(kPreparedOnce) != 0;
+  out.boot_id = message.text(kBootId);
+  out.unsynced = message.integer(kUnsynced) != 0;
   out.begun = {message.integer(kBegun)};
   int64_t asked = message.integer(kAsked);
   out.snapshot.asked = {(asked & 1) != 0, (asked & 2) != 0, (asked & 4) != 0, (asked & 8) != 0};

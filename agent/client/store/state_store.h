@@ -42,6 +42,8 @@ struct StoredTask {
   std::optional<drivers::TaskHandle> handle;
   bool prepared_once = false;  // artifacts are there
   MonoTime begun;              // of its first attempt; 0: there was none
+  std::string boot_id = {};    // of the last boot in which it was allowed to run; older releases stored none
+  bool unsynced = false;       // a power cut may take its artifacts, or what it wrote as a prestart task
 
   std::string encode() const;
   static Result<StoredTask> decode(ByteView bytes);

@@ -78,6 +78,11 @@ void HookChain::release() {
   }
 }
 
+bool HookChain::keeps_files_over_reboot() const {
+  const auto keeps = [](const Link& link) { return link.hook->survives_reboot() == TaskHook::Survives::kFiles; };
+  return std::ranges::any_of(links_, keeps);
+}
+
 void HookChain::update_env(const TaskHook& hook, HookEnv env) {
   const auto link = std::ranges::find(links_, &hook, [](const Link& one) { return one.hook.get(); });
   STEPPE_ASSERT(link != links_.end());

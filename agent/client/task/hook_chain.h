@@ -28,6 +28,7 @@ class HookChain {
   // The hooks watch in `scope` until `stop`.
   void watch(io::Scope& scope, const std::stop_token& stop);
   void release();
+  bool keeps_files_over_reboot() const;
 
   void update_env(const TaskHook& hook, HookEnv env);
   io::Task<Result<>> await_complete_env(std::stop_token stop);

@@ -34,8 +34,11 @@ TaskPolicy task_policy(const schema::Allocation& alloc, const schema::Task& task
   restart.attempts = batch ? 3 : 2;
   restart.interval = batch ? std::chrono::hours(24) : std::chrono::minutes(30);
   restart.delay = std::chrono::seconds(15);
+  const RestartPolicy usual = restart;
   if (const schema::RestartPolicy* group = group_restart(alloc)) merge(restart, *group);
   if (task.has_restart_policy()) merge(restart, task.restart_policy());
+  restart.persists_alone = !batch && restart.attempts == usual.attempts && restart.interval == usual.interval &&
+                           restart.delay == usual.delay && task.lifecycle().hook() != "poststop";
   bool hook = task.has_lifecycle() && !task.lifecycle().hook().empty();
   restart.on_success = hook ? task.lifecycle().sidecar() : !batch;
 

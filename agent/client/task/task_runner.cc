@@ -71,7 +71,8 @@ TaskInput TaskRunner::facts() const {
 }
 
 StateWrite TaskRunner::record() const {
-  return StateWrite::task(alloc_->id(), {name_, snapshot(), process_.handle(), prepared_once_, begun_});
+  return StateWrite::task(alloc_->id(),
+                          {name_, snapshot(), process_.handle(), prepared_once_, begun_, boot_id_, unsynced_});
 }
 
 // ---- The machine's inputs ----
@@ -162,7 +163,7 @@ io::Task<void> TaskRunner::prepare() {
   }
 
   prepared_ = *std::move(output);
-  prepared_once_ = true;
+  if (!std::exchange(prepared_once_, true) && hooks_.keeps_files_over_reboot()) note_unsynced();
   secrets_lost_ = false;
   apply(machine_.prepared(now()));
 }
@@ -214,6 +215,7 @@ io::Task<void> TaskRunner::start() {
   if (!started.ok()) co_return apply(machine_.start_failed(started.error(), worth_retrying(started.error()), now()));
 
   for (const std::string& warning : process_.warnings()) (void)machine_.record(driver_message(warning), now());
+  awaits_first_start_ = false;
   apply(machine_.started(now()));
   watch();
 }
@@ -229,6 +231,7 @@ io::Task<void> TaskRunner::watch_exit() {
   if (detached_ || !exit.ok()) co_return;
 
   watch_stop_.request_stop();
+  if (exit->success() && task_->lifecycle().hook() == "prestart" && !task_->lifecycle().sidecar()) note_unsynced();
   apply(machine_.exited(*exit, now()));
 }
 
@@ -310,9 +313,54 @@ io::Task<void> TaskRunner::restore(StoredTask stored, Record record) {
   if (process_.exists() && !detached_) co_await hooks_.recover();
   if (detached_) co_return;  // the record stands as it was: the next agent asks again
 
+  restore_boot(stored, record);
   secrets_lost_ = !process_.exists();
   apply(machine_.restore(std::move(stored.snapshot), process_.exists(), now()));
   if (process_.exists()) watch();
+}
+
+// ---- Reboots ----
+
+// The caller records the task next.
+void TaskRunner::note_unsynced() {
+  unsynced_ = true;
+  parent_.scope.spawn(await_sync(++sync_serial_));
+}
+
+io::Task<void> TaskRunner::await_sync(uint64_t serial) {
+  const Result<> synced = co_await context_.disk_sync.await_synced(parent_.scope.token());
+  if (detached_ || serial != sync_serial_) co_return;
+  if (!synced.ok()) co_return logger_.warn("the task's files are not synced", {{"error", synced.error()}});
+
+  unsynced_ = false;
+  context_.state.post(record());
+}
+
+void TaskRunner::restore_boot(StoredTask& stored, Record record) {
+  const bool vanished = may_run(stored.snapshot.phase) && !process_.exists();
+  // A record of an older release has no boot id. Only a vanished process tells of a reboot then.
+  const bool same_boot = stored.boot_id == context_.boot_id || (stored.boot_id.empty() && !vanished);
+  if (same_boot || record == Record::kGuessed || process_.exists()) {
+    if (stored.unsynced) note_unsynced();
+    return;
+  }
+
+  boot_id_ = stored.boot_id.empty() ? "unknown" : stored.boot_id;
+  awaits_first_start_ = stored.snapshot.phase != TaskPhase::kDead;
+  unsynced_ = stored.unsynced;
+  if (unsynced_) prepared_once_ = false;
+  if (vanished) stored.snapshot.phase = TaskPhase::kWaiting;
+}
+
+void TaskRunner::enter_boot() {
+  boot_id_ = context_.boot_id;
+  unsynced_ = false;
+  context_.state.post(record());
+}
+
+bool TaskRunner::work_lost_by_reboot() const {
+  const auto& config = task_->config();
+  return !prepared_once_ || !isolated() || config.contains("privileged") || config.contains("cap_add");
 }
 
 // ---- The running task ----

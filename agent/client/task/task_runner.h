@@ -47,6 +47,13 @@ class TaskRunner final : private TaskActions {
   enum class Record : uint8_t { kStored, kGuessed };
   io::Task<void> restore(StoredTask stored, Record record);
 
+  // From restore() until enter_boot(), this says that the machine has rebooted since the task was allowed to run.
+  bool of_earlier_boot() const { return boot_id_ != context_.boot_id; }
+  void enter_boot();
+  bool started_in_this_boot() const { return ever_started() && !awaits_first_start_; }
+  // Whether its own work may have ended with the last boot: it could change the host, or its files were not synced.
+  bool work_lost_by_reboot() const;
+
   void open_gate();
   void kill(TaskEvent why, TaskMachine::KillMode mode, TaskMachine::KillMeaning meaning);
   // SIGKILL to what runs of it.
@@ -82,7 +89,7 @@ class TaskRunner final : private TaskActions {
   io::Task<Result<>> await_complete_env(std::stop_token stop) override;
 
   TaskInput facts() const;
-  Moment now() const { return {context_.loop.wall()}; }
+  Moment now() const { return {context_.loop.wall(), context_.without_servers()}; }
   StateWrite record() const;
   void apply(const TaskEffects& effects);
   void carry_out(const TaskEffect& effect);
@@ -97,6 +104,9 @@ class TaskRunner final : private TaskActions {
   io::Task<void> stop(int signal, Duration grace);
   io::Task<void> clear_away(std::shared_ptr<drivers::Task> ended);
   io::Task<void> find_attempt(const StoredTask& stored);
+  void note_unsynced();
+  io::Task<void> await_sync(uint64_t serial);
+  void restore_boot(StoredTask& stored, Record record);
 
   ClientContext& context_;
   Parent parent_;
@@ -115,6 +125,10 @@ class TaskRunner final : private TaskActions {
 
   MonoTime begun_;
   bool prepared_once_ = false;
+  std::string boot_id_ = context_.boot_id;
+  bool awaits_first_start_ = false;  // since a reboot
+  bool unsynced_ = false;
+  uint64_t sync_serial_ = 0;
   bool secrets_lost_ = false;
   bool stays_listed_ = false;  // until the restart under way has succeeded or failed
   bool detached_ = false;

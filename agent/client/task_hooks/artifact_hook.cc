@@ -43,6 +43,8 @@ class ArtifactHook final : public TaskHook {
     co_return HookOutput();
   }
 
+  Survives survives_reboot() const override { return Survives::kFiles; }
+
   TaskEvent failure_event(const Error& error) const override {
     return event::with_detail(event::kArtifactFailed, "download_error", error.message());
   }

@@ -15,7 +15,7 @@ namespace {
 using EventCause = schema::TaskCause::Kind;
 
 constexpr std::string_view kFailureEvents[] = {"Driver Failure", "Setup Failure", "Failed Validation",
-                                               "Failed Artifact Download", "Failed Restoring Task"};
+                                               "Failed Artifact Download"};
 
 std::string event_detail(const schema::TaskEvent& event, const std::string& key) {
   const auto found = event.details().find(key);
@@ -122,6 +122,8 @@ std::optional<Diagnosis> why_task_failed(const schema::Allocation& alloc, const 
 
   for (int at = state.events_size() - 1; at >= 0; --at) {
     const schema::TaskEvent& event = state.events(at);
+    // Older agents give a reboot the second name.
+    if (event.type() == "Node Rebooted" || event.type() == "Failed Restoring Task") return std::nullopt;
     if (std::ranges::contains(kFailureEvents, event.type())) return quoting("cannot start", event);
     if (event.type() == "Task hook failed" && state.state() != "running") return quoting("cannot start", event);
     if (event.type() != "Terminated") continue;

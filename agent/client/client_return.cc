@@ -1,0 +1,68 @@
+// Decides what a node runs when it returns from a reboot, or from a gap in its link (decision 0280).
+#include <algorithm>
+
+#include "agent/client/alloc/reboot_rules.h"
+#include "agent/client/client.h"
+#include "agent/schema/alloc.pb.h"
+
+namespace steppe::client {
+namespace {
+
+// An allocation on a share that hangs must not keep its node from registering.
+constexpr Duration kRecoveryPatience = std::chrono::seconds(2), kRecoveryLook = std::chrono::milliseconds(2);
+
+}  // namespace
+
+io::Task<void> Client::start_without_servers() {
+  const MonoTime began = loop_.now();
+  for (const Duration waited : {std::min(kBriefRebootWait, config_.reboot_wait), config_.reboot_wait}) {
+    const Result<> slept = co_await io::sleep_until(loop_, began + waited, scope_.token());
+    if (!slept.ok()) co_return;
+
+    for (const auto& [id, alloc] : allocs_) {
+      if (reboot_patience(alloc->alloc(), config_.reboot_wait) != waited || collecting_.contains(id)) continue;
+      if (awaits_reconnect_verdict(alloc->alloc())) continue;
+
+      if (alloc->held())
+        logger_.warn("no server has answered since the reboot: an allocation starts", {{"alloc_id", id}});
+      alloc->allow_start();
+    }
+  }
+}
+
+// Those that the servers have stopped know it by now.
+void Client::allow_confirmed(const std::set<std::string>& listed) {
+  for (const auto& [id, alloc] : allocs_) {
+    if (listed.contains(id) && !awaits_reconnect_verdict(alloc->alloc())) alloc->allow_start();
+  }
+}
+
+// A lost allocation is kept only if the servers hear of it before its node is ready.
+io::Task<void> Client::mark_live_allocs() {
+  const MonoTime limit = loop_.now() + kRecoveryPatience;
+  const auto recovering = [](const auto& entry) { return entry.second->recovering(); };
+  while (std::ranges::any_of(allocs_, recovering) && loop_.now() < limit && !scope_.token().stop_requested())
+    (void)co_await io::sleep_for(loop_, kRecoveryLook, scope_.token());
+
+  for (const auto& [id, alloc] : allocs_) {
+    if (!alloc->finished()) dirty_.insert(id);
+  }
+}
+
+// Is true once for each loss of an allocation that could go on here.
+bool Client::should_reclaim(const schema::Allocation& theirs) {
+  const AllocRunner* own = find(theirs.id());
+  if (own == nullptr || theirs.client_status() != "lost" || !theirs.next_allocation().empty()) return false;
+  if (config_.boot_id.empty() || own->stopping() || own->finished()) return false;
+
+  return std::exchange(reclaimed_[theirs.id()], theirs.alloc_modify_index()) != theirs.alloc_modify_index();
+}
+
+// Registers again with a report of all allocations. The next list has the servers' decision.
+io::Task<void> Client::reclaim_lost() {
+  report_all_ = true;
+  node_changed_.set();
+  (void)co_await reported_all_.wait({.stop = scope_.token()});
+}
+
+}  // namespace steppe::client
