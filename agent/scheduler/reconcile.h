@@ -107,4 +107,7 @@ bool deployment_active(const schema::Deployment& deployment);
 // A new deployment with canaries says in its description how they are promoted.
 void describe_promotion(schema::Deployment& deployment);
 
+// Makes a pending evaluation of the same job. The caller says why and when.
+schema::Evaluation followup_eval(const schema::Evaluation& previous, Rng& rng, WallTime now);
+
 }  // namespace steppe::scheduler

@@ -250,6 +250,21 @@ void Reconciler::handle_reconnecting(GroupState& g, const AllocSet& reconnecting
   }
 }
 
+schema::Evaluation followup_eval(const schema::Evaluation& previous, Rng& rng, WallTime now) {
+  schema::Evaluation eval;
+  eval.set_id(Uuid::random(rng).text());
+  eval.set_namespace_(previous.namespace_());
+  eval.set_priority(previous.priority());
+  eval.set_type(previous.type());
+  eval.set_job_id(previous.job_id());
+  eval.set_job_modify_index(previous.job_modify_index());
+  eval.set_status("pending");
+  eval.set_previous_eval(previous.id());
+  eval.set_create_time(now.unix_ns);
+  eval.set_modify_time(now.unix_ns);
+  return eval;
+}
+
 void Reconciler::make_followups(const std::vector<DueLater>& later, std::string_view trigger,
                                 std::string_view description) {
   std::vector<DueLater> ordered = later;
@@ -260,20 +275,11 @@ void Reconciler::make_followups(const std::vector<DueLater>& later, std::string_
                       window.unix_ns != 0 && due.at - window < kFollowupWindow;
     if (!fits) {
       window = due.at;
-      auto& eval = out_.followup_evals.emplace_back();
-      eval.set_id(Uuid::random(rng_).text());
-      eval.set_namespace_(in_.eval->namespace_());
-      eval.set_priority(in_.eval->priority());
+      auto& eval = out_.followup_evals.emplace_back(followup_eval(*in_.eval, rng_, in_.now));
       eval.set_type(in_.job->type());
       eval.set_triggered_by(std::string(trigger));
-      eval.set_job_id(in_.eval->job_id());
-      eval.set_job_modify_index(in_.eval->job_modify_index());
-      eval.set_status("pending");
       eval.set_status_description(std::string(description));
       eval.set_wait_until(due.at.unix_ns);
-      eval.set_previous_eval(in_.eval->id());
-      eval.set_create_time(in_.now.unix_ns);
-      eval.set_modify_time(in_.now.unix_ns);
     }
     out_.followup_of[due.alloc.alloc->id()] = out_.followup_evals.back().id();
   }

@@ -8,6 +8,7 @@
 
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
+#include "agent/scheduler/system_retry.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/alloc_sort.h"
 #include "agent/scheduler/eval_run.h"
@@ -39,6 +40,7 @@ class SystemRun {
       }
     }
     finish_deployment();
+    retries_.finish();
     run_.annotate(desired_);
     run_.finish();
     split_blocked();
@@ -57,6 +59,7 @@ class SystemRun {
   struct GroupWork {
     std::set<Seat> occupied;           // those that need no new alloc of the group
     std::vector<JobAlloc> destructive;
+    std::map<Seat, const JobAlloc*> failed;  // the last of each seat, so that its data and its history are found
     bool had_current = false;          // some alloc already runs this version
     bool changed = false;
     int64_t unhealthy = 0, unknown = 0;
@@ -166,6 +169,7 @@ class SystemRun {
     const schema::Allocation& alloc = *item.alloc;
     const auto ordinal = run_.cluster.columns().ordinal(run_.view_of(alloc).node_id());
     if (model::terminal(alloc)) {
+      if (ordinal && alloc.client_status() == "failed") work.failed[{*ordinal, index_of(item)}] = &item;
       // A sysbatch run that ended, well or not, is over for this version.
       const auto& transition = alloc.desired_transition();
       const bool ran = !model::server_terminal(alloc) ||
@@ -294,25 +298,20 @@ class SystemRun {
       if (came_late(ordinal)) continue;
       for (Seat seat{ordinal, 0}; std::cmp_less(seat.index, group.count()); ++seat.index) {
         if (work.occupied.contains(seat)) continue;
+
+        const JobAlloc* failed = work.failed.contains(seat) ? work.failed.at(seat) : nullptr;
+        const bool retries = failed != nullptr && !sysbatch_ && of_current_version(*failed) && failed->alloc->next_allocation().empty();
+        // A version that fails reaches no further node meanwhile.
+        work.unhealthy += retries && deployment_ && failed->alloc->deployment_id() == deployment_->id();
+        if (retries && retries_.waits(*failed->alloc)) continue;
+
         desired.set_place(desired.place() + 1);
         // A canary that was stopped comes back on its node, and costs no further node its old alloc.
-        const bool placed = place_on(group, table, seat, failed_at(group, seat));
+        const bool placed = place_on(group, table, seat, failed);
+        if (placed && retries) retries_.track(*failed->alloc, *placed_.back());
         if (placed && deployment_ && deployment_active(*deployment_)) count_canary(group, work);
       }
     }
-  }
-
-  // What ran there before, so that its data and its history are found.
-  const JobAlloc* failed_at(const schema::TaskGroup& group, Seat seat) const {
-    const JobAlloc* previous = nullptr;
-    for (const JobAlloc& item : allocs_) {
-      if (item.alloc->task_group() == group.name() && item.alloc->client_status() == "failed" &&
-          run_.view_of(*item.alloc).node_id() == run_.cluster.columns().id(seat.ordinal) &&
-          index_of(item) == seat.index) {
-        previous = &item;
-      }
-    }
-    return previous;
   }
 
   bool place_on(const schema::TaskGroup& group, GroupTable& table, Seat seat, const JobAlloc* previous) {
@@ -403,6 +402,7 @@ class SystemRun {
 
   EvalRun& run_;
   bool sysbatch_;
+  SystemRetries retries_{run_};
   AllocSet allocs_;
   std::map<std::string, NodeFate> tainted_;
   std::optional<schema::Deployment> deployment_;

@@ -91,6 +91,7 @@ class Pool {
   // Tells `heard` when the node of each connection was last heard, and from then on whenever one is. Empty: nobody.
   using NodeHeard = std::function<void(const NodeId& node, MonoTime at)>;
   void report_nodes_to(NodeHeard heard);
+  io::Network& network() const { return network_; }
   size_t incoming() const { return incoming_; }
   bool met_server() const { return met_server_; }  // another one, ever
   // One that knows this node, and takes only nodes that it knows.

@@ -1,6 +1,7 @@
 # What is wrong in the cluster, derived from the state.
 steppe_room(agent/server/conditions
-  ROOMS agent/scheduler
+  ROOMS agent/server/nodes
+        agent/scheduler
         agent/endpoint agent/model agent/os/rollout agent/schema agent/server/backups agent/server/core agent/server/logs
         agent/server/membership agent/server/restarts agent/server/services agent/state agent/telemetry agent/volumes init/base init/io
   TEST_ROOMS agent/server agent/server/test_cluster)

@@ -9,6 +9,7 @@
 #include "agent/schema/rollout.pb.h"
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/conditions/volume_conditions.h"
+#include "agent/server/nodes/absent_nodes.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
@@ -59,6 +60,17 @@ void examine_hardware(const schema::Node& node, Findings& out) {
   }
 }
 
+Findings examine_absent_node(const state::Snapshot& snapshot, const Subject& subject) {
+  const std::optional<std::string> name = server::absent_node_name(snapshot, subject.id);
+  if (!name) return {subject};
+
+  Findings out{subject, "node " + *name};
+  out.add(kNodeDown, "",
+          {"the node has been down for so long that it is no longer listed",
+           "check its power, its network and its agent; if it is gone for good, `steppe system gc` removes it"});
+  return out;
+}
+
 void examine_servers(const std::vector<server::MemberHealth>& members, Findings& out) {
   size_t voters = 0;
   std::vector<std::string> lost;
@@ -91,7 +103,7 @@ void examine_backups(const state::Snapshot& snapshot, WallTime now, Findings& ou
 Findings examine_node(const state::Snapshot& snapshot, const Subject& subject) {
   const Result<NodeId> id = NodeId::parse(subject.id);
   const auto view = id.ok() ? snapshot.node(*id) : std::nullopt;
-  if (!view) return {subject};
+  if (!view) return examine_absent_node(snapshot, subject);
 
   const schema::Node node = view->decode();
   Findings out{subject, "node " + node.name()};

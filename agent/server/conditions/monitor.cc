@@ -7,6 +7,7 @@
 #include "agent/server/conditions/cluster_conditions.h"
 #include "agent/server/conditions/home_conditions.h"
 #include "agent/server/conditions/stored_set.h"
+#include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/volumes/homes.h"
@@ -70,6 +71,8 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
     case state::Table::kItems:
       if (head == server::kServiceItems) {
         if (const Result<AllocId> id = AllocId::parse(tail); id.ok()) mark_owner(snapshot.alloc(*id));
+      } else if (head == server::kAbsentNodeItems && !tail.empty()) {
+        marked_.insert(Subject::node(std::string(tail)));
       } else if (head == volumes::kHomeItems) {
         const std::vector<std::string_view> parts = split(tail, '\0');
         if (parts.size() == 3 && !parts[1].empty()) mark_job(snapshot, parts[0], parts[1]);

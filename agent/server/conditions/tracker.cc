@@ -57,6 +57,17 @@ std::vector<Subject> Tracker::take_due(MonoTime now) {
   return out;
 }
 
+std::vector<const schema::Condition*> Tracker::all_of(const Subject& subject) const {
+  std::vector<const schema::Condition*> out;
+  const auto watched = subjects_.find(subject);
+  if (watched == subjects_.end()) return out;
+
+  out.reserve(watched->second.first_found.size());
+  for (const auto& [id, first] : watched->second.first_found)
+    out.push_back(&(active_.contains(id) ? active_ : pending_).at(id));
+  return out;
+}
+
 std::set<std::string> Tracker::active_of(const Subject& subject) const {
   std::set<std::string> out;
   const auto watched = subjects_.find(subject);

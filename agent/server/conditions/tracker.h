@@ -27,6 +27,8 @@ class Tracker {
   const ConditionMap& active() const { return active_; }
   const ConditionMap& pending() const { return pending_; }
   std::set<std::string> active_of(const Subject& subject) const;
+  // Includes the pending ones. They are valid until the next update().
+  std::vector<const schema::Condition*> all_of(const Subject& subject) const;
   // Rises when a condition begins or ends.
   uint64_t version() const { return version_; }
 

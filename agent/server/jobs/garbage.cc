@@ -10,6 +10,8 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/nodes/absent_nodes.h"
+#include "agent/server/nodes/lost_allocs.h"
 #include "agent/server/nodes/node_identities.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/jobs/periodic.h"
@@ -104,11 +106,21 @@ class Collector {
     });
   }
 
+  // The last failure of an instance that should run is all that tells of its problem.
+  bool is_open_failure(const state::JobView& job, const state::AllocView& alloc) const {
+    if (job.type() != state::JobType::kService && (job.type() != state::JobType::kSystem || !snapshot_.node(alloc.node_id()))) return false;
+    if (alloc.client_status() != state::ClientStatus::kFailed || alloc.desired_status() != state::DesiredStatus::kRun) return false;
+    return alloc.job().create_index() == job.create_index() && alloc.job().version() == job.version() &&
+           alloc.decode(state::WithJob::kNo).next_allocation().empty();
+  }
+
   bool alloc_over(const state::AllocView& view, Duration threshold) const {
     if (!view.terminal() || !view.client_terminal()) return false;
     if (!aged(view.modify_time(), threshold)) return false;
     const auto job = snapshot_.job(view.ns(), view.job_id());
     if (job && !job->stop() && holds_sticky_disk(view)) return false;
+    if (job && !job->stop() && is_open_failure(*job, view)) return false;
+    if (!forced_ && may_keep_lost(snapshot_, view)) return false;
     if (!job || job->stop() || job->status() == state::JobStatus::kDead) return true;
     if (view.desired_status() != state::DesiredStatus::kRun || view.client_status() != state::ClientStatus::kFailed) return true;
     const schema::Allocation alloc = view.decode(state::WithJob::kNo);
@@ -226,6 +238,10 @@ io::Task<endpoint::Outcome<uint64_t>> collect_garbage(Core& core, GcScope scope)
   const std::vector<schema::LogGcReap> commands = co_await io::run_blocking(core.loop, std::move(work));
   uint64_t index = core.commands.applied_index();
   for (const schema::LogGcReap& command : commands) {
+    ItemBatch absent;
+    for (const std::string& id : command.node_ids()) remember_absent_node(core.store.snapshot(), id, absent);
+    if (scope != GcScope::kForced && !absent.empty()) STEPPE_CO_TRY_VOID(co_await absent.commit(core));
+
     STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.propose(schema::LOG_GC_REAP, command));
     index = done.index;
     if (!command.node_ids().empty()) STEPPE_CO_TRY_VOID(co_await forget_nodes(core, {command.node_ids().begin(), command.node_ids().end()}));
@@ -234,6 +250,11 @@ io::Task<endpoint::Outcome<uint64_t>> collect_garbage(Core& core, GcScope scope)
     core.log.info("garbage collected", {{"evals", command.eval_ids_size()}, {"allocs", command.alloc_ids_size()}, {"jobs", command.jobs_size()},
                                         {"deployments", command.deployment_ids_size()}, {"nodes", command.node_ids_size()}});
   }
+
+  // `system gc` is the owner's word that all nodes which are down are gone for good.
+  ItemBatch forgotten;
+  forget_absent_nodes(core.store.snapshot(), scope == GcScope::kForced ? AbsentNodes::kAll : AbsentNodes::kReturned, forgotten);
+  if (!forgotten.empty()) co_return co_await forgotten.commit(core);
   co_return index;
 }
 

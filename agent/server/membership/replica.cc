@@ -12,6 +12,7 @@
 #include "agent/server/membership/staged_store.h"
 #include "agent/server/membership/state_image.h"
 #include "agent/server/nodes/failure_detector.h"
+#include "agent/server/services/dead_hosts.h"
 #include "agent/state/persist.h"
 #include "agent/state/writer.h"
 #include "init/base/assert.h"
@@ -464,6 +465,7 @@ io::Task<void> Replica::follow_leadership() {
         office_ = std::make_unique<std::stop_source>();
         duties_.spawn(tend_members(office_->get_token()));
         duties_.spawn(failure_detector_->judge(office_->get_token()));
+        duties_.spawn(withdraw_dead_hosts(core(), parts_.conn_pool.network(), office_->get_token()));
       } else {
         if (wanted_) parts_.logger.info("the leader restarts its duties after a restore");
         else parts_.logger.warn("cluster leadership lost");

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/model/node_boot.h"
 #include "agent/model/node_class.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
@@ -12,7 +13,9 @@
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/core/led.h"
+#include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/nodes/device_events.h"
+#include "agent/server/nodes/lost_allocs.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/core/query.h"
@@ -36,6 +39,11 @@ schema::NodeEvent cluster_event(const Core& core, std::string message) {
   event.set_subsystem("Cluster");
   event.set_timestamp(core.loop.wall().unix_ns);
   return event;
+}
+
+bool has_rebooted(const schema::Node& before, const schema::Node& now) {
+  const auto then = before.attributes().find(model::kBootIdAttribute), since = now.attributes().find(model::kBootIdAttribute);
+  return then != before.attributes().end() && since != now.attributes().end() && then->second != since->second;
 }
 
 Outcome<> check_registration(const schema::Node& node) {
@@ -100,6 +108,7 @@ io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterReques
     }
     if (!existing) *command.mutable_event() = cluster_event(core_, "Node registered");
     if (existing && before == NodeStatus::kDown && status != NodeStatus::kDown) *command.mutable_event() = cluster_event(core_, "Node re-registered");
+    if (existing && has_rebooted(existing->decode(), node)) *command.mutable_event() = cluster_event(core_, "Node rebooted");
   }
   node.set_computed_class(model::computed_class(node));
   node.set_status_updated_at(core_.loop.wall().unix_ns / 1'000'000'000);
@@ -147,6 +156,7 @@ NodeStatus next_status(const state::Snapshot& snapshot, const state::NodeView& n
   if (wanted != NodeStatus::kReady) return wanted;
   const bool was_lost = node.status() == NodeStatus::kDisconnected || node.status() == NodeStatus::kDown || node.status() == NodeStatus::kInitializing;
   if (!was_lost || node.last_missed_heartbeat_index() == 0) return wanted;
+  if (node.status() == NodeStatus::kDown && has_lost_allocs_to_report(snapshot, node)) return NodeStatus::kInitializing;
   if (node.last_alloc_update_index() > node.last_missed_heartbeat_index()) return wanted;
   for (const state::AllocView& alloc : snapshot.allocs_by_node(node.id())) {
     if (!alloc.client_terminal()) return NodeStatus::kInitializing;
@@ -190,13 +200,16 @@ io::Task<Outcome<>> NodeEndpoint::update_status(const schema::NodeUpdateStatusRe
 io::Task<Outcome<>> NodeEndpoint::update_alloc(const schema::AllocUpdateRequest& request, const Call&, schema::GenericReply& reply) {
   if (request.node_id().empty()) co_return rpc_error("missing node ID");
   if (request.alloc().empty()) co_return rpc_error("must update at least one allocation");
+  bool returning = false;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
+    returning = node.status() == NodeStatus::kInitializing && node.last_missed_heartbeat_index() != 0;
     if (node.status() == NodeStatus::kDown || node.status() == NodeStatus::kDisconnected) {
       co_return rpc_error(std::format("node {} is not allowed to update allocs while in status {}", request.node_id(), state::text(node.status())));
     }
   }
+  if (returning) STEPPE_CO_TRY_VOID(co_await keep_lost_allocs(core_, request));
   STEPPE_CO_TRY(const uint64_t index, co_await updates_.add(request));
   reply.mutable_meta()->set_index(index);
   co_return Outcome<>();
@@ -204,6 +217,11 @@ io::Task<Outcome<>> NodeEndpoint::update_alloc(const schema::AllocUpdateRequest&
 
 io::Task<Outcome<>> NodeEndpoint::deregister(const schema::NodeDeregisterRequest& request, const Call&, schema::NodeUpdateReply& reply) {
   if (request.node_ids().empty()) co_return rpc_error("missing node IDs for client deregistration");
+  if (request.node_ids_size() == 1 && absent_node_name(core_.store.snapshot(), request.node_ids(0))) {
+    STEPPE_CO_TRY_VOID(co_await remove_members_of(core_, request.node_ids(0)));
+    co_return co_await ItemBatch().erase(kAbsentNodeItems, request.node_ids(0)).commit(core_, *reply.mutable_meta());
+  }
+
   schema::LogNodeDeregister command;
   std::vector<schema::Evaluation> evals;
   {

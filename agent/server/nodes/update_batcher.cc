@@ -61,8 +61,13 @@ bool is_overtaken(const state::AllocView& known, const schema::Allocation& repor
   });
 }
 
+bool was_stopped_before(const state::AllocView& view) {
+  return view.job().type() != state::JobType::kBatch && !view.decode(state::WithJob::kNo).desired_description().empty();
+}
+
 // Whether the policy lets the failed alloc be replaced, now or later.
 bool reschedulable(const state::AllocView& view, const schema::Allocation& update, const schema::Job& job, WallTime now) {
+  if (job.type() == "system") return !view.terminal();
   schema::Allocation alloc = view.decode(state::WithJob::kNo);
   if (!alloc.followup_eval_id().empty()) return false;
   alloc.set_client_status(update.client_status());
@@ -155,8 +160,8 @@ void UpdateBatcher::add_evals(schema::LogAllocClientUpdate* command) {
     if (!after.ok()) continue;
     const bool back = view->client_status() == ClientStatus::kUnknown && *after != ClientStatus::kUnknown;
     const bool failed = *after == ClientStatus::kFailed && view->client_status() != ClientStatus::kFailed;
-    // A restore has brought back one that was stopped after the snapshot.
-    const bool outlived = *after == ClientStatus::kComplete && !view->terminal() && view->create_index() < snapshot.restored_index();
+    // A restore has brought back one that was stopped after the snapshot, or a lost one was kept too late.
+    const bool outlived = *after == ClientStatus::kComplete && !view->terminal() && (view->create_index() < snapshot.restored_index() || was_stopped_before(*view));
     if (!back && !failed && !outlived) continue;
     const auto current = snapshot.job(view->ns(), view->job_id());
     if (!current || current->stop()) continue;

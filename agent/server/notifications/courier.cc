@@ -1,5 +1,6 @@
 #include "agent/server/notifications/courier.h"
 
+#include "agent/server/conditions/end_reason.h"
 #include "agent/server/notifications/presets.h"
 #include "init/io/backoff.h"
 
@@ -48,8 +49,12 @@ schema::Notification Courier::pending_changes() const {
 
   // One that the last leader has announced but not stored is pending here.
   for (const auto& [id, condition] : announced_) {
-    if (out.ended_size() < kMostPerMessage && !active.contains(id) && !monitor_.tracker().pending().contains(id))
-      *out.add_ended() = condition;
+    if (out.ended_size() == kMostPerMessage || active.contains(id) || monitor_.tracker().pending().contains(id))
+      continue;
+
+    schema::Condition& ended = *out.add_ended();
+    ended = condition;
+    ended.set_end_reason(conditions::end_reason(core_.store.snapshot(), monitor_.tracker(), condition).name);
   }
   return out;
 }

@@ -7,6 +7,7 @@
 #include "agent/lib/gotemplate/library/typed.h"
 #include "agent/lib/gotemplate/render.h"
 #include "agent/schema/codec.h"
+#include "agent/server/conditions/end_reason.h"
 #include "agent/server/conditions/findings.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
@@ -20,10 +21,25 @@ constexpr const char* kTestKind = "test";
 // Alertmanager ends an alert that is not sent again in this time.
 constexpr Duration kAlertLifetime = std::chrono::hours(1), kTestAlertLifetime = std::chrono::minutes(2);
 
+// Is empty for one that has recovered.
+std::string_view why_ended(const schema::Condition& ended) {
+  for (const conditions::EndReason& reason : conditions::kEndReasons) {
+    if (ended.end_reason() == reason.name) return reason.sentence;
+  }
+  return {};
+}
+
+std::string ended_line(const schema::Condition& ended) {
+  if (why_ended(ended).empty()) return std::format("[resolved] {}: {}", ended.subject(), ended.cause());
+  return std::format("[ended] {}: {} {}", ended.subject(), ended.cause(), why_ended(ended));
+}
+
 std::string title_of(const schema::Notification& message) {
   std::vector<std::string> parts;
   if (!message.begun().empty()) parts.push_back(conditions::counted(message.begun_size(), "new problem"));
-  if (!message.ended().empty()) parts.push_back(std::format("{} resolved", message.ended_size()));
+  const auto resolved = std::ranges::count(message.ended(), std::string_view(), why_ended);
+  if (resolved > 0) parts.push_back(std::format("{} resolved", resolved));
+  if (resolved < message.ended_size()) parts.push_back(std::format("{} ended", message.ended_size() - resolved));
   return conditions::one_line(
       std::format("Steppe ({}): {}", message.region(), parts.empty() ? "alive" : join(parts, ", ")), 120);
 }
@@ -32,8 +48,7 @@ std::string text_of(const schema::Notification& message) {
   std::vector<std::string> lines;
   for (const schema::Condition& one : message.begun())
     lines.push_back(std::format("[{}] {}: {} {}", one.severity(), one.subject(), one.cause(), one.next_step()));
-  for (const schema::Condition& one : message.ended())
-    lines.push_back(std::format("[resolved] {}: {}", one.subject(), one.cause()));
+  for (const schema::Condition& one : message.ended()) lines.push_back(ended_line(one));
 
   std::string out;
   for (size_t at = 0; at < lines.size(); ++at) {
@@ -92,6 +107,7 @@ void write_alert(json::Writer& out, const std::string& region, const schema::Con
   out.begin_object();
   field("summary", std::format("{}: {}", condition.subject(), condition.cause()));
   field("description", condition.next_step());
+  field("end_reason", condition.end_reason());
   out.end_object();
 
   // The last leader's clock may have been ahead, and an alert that ends before it starts is refused.

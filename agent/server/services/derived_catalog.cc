@@ -11,6 +11,7 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/services/agent_services.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/server/services/withdrawals.h"
 #include "agent/services/catalog/node_checks.h"
 #include "init/base/text.h"
 
@@ -44,7 +45,22 @@ schema::ServiceSet set_of_node(const state::Snapshot& snapshot, const state::Nod
   return set;
 }
 
-// Whether it is an allocation whose group says `disconnect { replace = false }`.
+}  // namespace
+
+std::vector<std::string> set_ids_of_node(const state::Snapshot& snapshot, const NodeId& node) {
+  const std::vector<state::AllocView> allocs = snapshot.allocs_by_node(node);
+  std::vector<std::string> ids;
+  ids.reserve(allocs.size());
+  for (const state::AllocView& alloc : allocs) ids.push_back(alloc.id().text());
+
+  const std::string own = catalog::node_set_id(node.text());
+  snapshot.each_item(kServiceItems, own, state::Order::kForward, [&](const state::ItemView& item) {
+    if (item.id().starts_with(own)) ids.emplace_back(item.id());
+    return item.id().starts_with(own);
+  });
+  return ids;
+}
+
 bool outlasts_disconnect(const state::Snapshot& snapshot, const std::string& id) {
   const Result<AllocId> alloc_id = AllocId::parse(id);
   const auto alloc = alloc_id.ok() ? snapshot.alloc(*alloc_id) : std::nullopt;
@@ -55,8 +71,6 @@ bool outlasts_disconnect(const state::Snapshot& snapshot, const std::string& id)
     return group.name() == alloc->task_group() && group.disconnect().has_replace() && !group.disconnect().replace();
   });
 }
-
-}  // namespace
 
 bool DerivedCatalog::replace(const std::string& id, std::optional<schema::ServiceSet> set, uint64_t index) {
   const schema::ServiceSet* old = catalog_.find(id);
@@ -93,6 +107,8 @@ void DerivedCatalog::derive_services(const state::Snapshot& snapshot, const std:
     set->set_node_name(node->node_name());
     set->set_node_address(node->node_address());
     catalog::inherit_checks(*node, *set);
+    drop_withdrawn(snapshot, *set);
+    if (set->services().empty()) set.reset();
   }
   replace(id, std::move(set), snapshot.index());
 }
@@ -117,11 +133,7 @@ void DerivedCatalog::derive_node(const state::Snapshot& snapshot, const NodeId& 
   replace(std::string(kAgentSetPrefix) + id.text(), std::move(agent), snapshot.index());
   if (!changed && !link_changed) return;
 
-  for (const state::AllocView& alloc : snapshot.allocs_by_node(id)) derive_services(snapshot, alloc.id().text());
-  snapshot.each_item(kServiceItems, own, state::Order::kForward, [&](const state::ItemView& item) {
-    if (item.id().starts_with(own)) derive_services(snapshot, std::string(item.id()));
-    return item.id().starts_with(own);
-  });
+  for (const std::string& set_id : set_ids_of_node(snapshot, id)) derive_services(snapshot, set_id);
   derive_servers(snapshot.index());
   changed_node_.clear();
 }
@@ -152,7 +164,7 @@ DerivedCatalog::Sources DerivedCatalog::sources_of(const state::Snapshot& snapsh
   return {snapshot.table_index(state::Table::kNodes), snapshot.table_index(state::Table::kAllocs),
           snapshot.item_index(kServiceItems),         snapshot.item_index(state::kServerItems),
           snapshot.item_index(state::kClusterItems),  snapshot.restored_index(),
-          snapshot.item_index(kIntentionItems)};
+          snapshot.item_index(kIntentionItems),       snapshot.item_index(kWithdrawnItems)};
 }
 
 const catalog::Catalog& DerivedCatalog::at(const state::Snapshot& snapshot) {
@@ -197,7 +209,7 @@ std::vector<std::string> DerivedCatalog::applied(const state::Snapshot& before, 
     if (change.table != state::Table::kItems) continue;
     const std::string_view kind = state::kind_of_item(change.key);
     const std::string id = change.key.substr(kind.size() + 1);
-    if (kind == kServiceItems && !id.empty()) derive_report(after, id);
+    if ((kind == kServiceItems || kind == kWithdrawnItems) && !id.empty()) derive_report(after, id);
     if (kind == state::kServerItems) read_servers(after);
     if (kind == state::kClusterItems) sources_.reset();
     if (kind == state::kServerItems || kind == state::kClusterItems || kind == kIntentionItems ||

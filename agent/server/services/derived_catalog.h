@@ -13,6 +13,11 @@
 
 namespace steppe::server {
 
+// Returns the ids under which the node may have reported services.
+std::vector<std::string> set_ids_of_node(const state::Snapshot& snapshot, const NodeId& node);
+// Whether it is an allocation whose group says `disconnect { replace = false }`.
+bool outlasts_disconnect(const state::Snapshot& snapshot, const std::string& id);
+
 // The catalogue as a function of the state: what nodes have reported, for as long as its allocation should run and its
 // node is not down. A disconnected node keeps the allocations that are not replaced. Nothing has to be deregistered. It is built at its first use and then follows each entry. Pure.
 class DerivedCatalog {
@@ -42,7 +47,7 @@ class DerivedCatalog {
   // While a node's sets are derived again: they all count as changed, since answers show an instance with its node.
   std::string changed_node_;
   // The indexes of all that it is derived from. A refused entry changes none; a snapshot that is installed may.
-  using Sources = std::array<uint64_t, 7>;
+  using Sources = std::array<uint64_t, 8>;
   static Sources sources_of(const state::Snapshot& snapshot);
   std::optional<Sources> sources_;
   uint64_t state_index_ = 0;
