@@ -6,6 +6,7 @@
 #include <format>
 
 #include "agent/model/fit.h"
+#include "agent/model/node_addresses.h"
 #include "agent/model/node_class.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -125,6 +126,17 @@ bool lost_ipv4(const schema::NodeResources& had, const schema::NodeResources& ha
   return with_ipv4(had.node_networks(0)) && !with_ipv4(has.node_networks(0));
 }
 
+std::string held_addresses(const NodeConfig& config, const MachineView& machine) {
+  std::vector<std::string> held;
+  for (const device::Interface& one : machine.interfaces) {
+    if (std::ranges::contains(config.own_bridges, one.name) || one.name.starts_with("vethst")) continue;
+    for (const device::InterfaceAddress& address : one.addresses) {
+      if (one.up && !address.link_local) held.push_back(address.text);
+    }
+  }
+  return join(held, ",");
+}
+
 void set_http_addr(const std::string& address, schema::Node& node) {
   node.set_http_addr(address);
   if (!address.empty()) (*node.mutable_attributes())["unique.advertise.address"] = address;
@@ -206,6 +218,7 @@ void fingerprint_network(const NodeConfig& config, const MachineView& machine, s
   DefaultRoute route = default_route(machine.root);
   const device::Interface* chosen = choose_interface(config, machine, route);
   if (chosen == nullptr) return;
+  (*node.mutable_attributes())[std::string(model::kAddressesAttribute)] = held_addresses(config, machine);
   std::string dir = machine.root + "/sys/class/net/" + chosen->name;
   int64_t speed = config.network_speed;
   if (speed == 0) {

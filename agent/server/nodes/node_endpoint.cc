@@ -16,6 +16,7 @@
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/nodes/device_events.h"
 #include "agent/server/nodes/lost_allocs.h"
+#include "agent/server/nodes/moved_ports.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/core/query.h"
@@ -115,6 +116,7 @@ io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterReques
   command.set_unix_ns(core_.loop.wall().unix_ns);
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_NODE_REGISTER, command));
   co_await keep_device_events(core_, id, request.node());
+  STEPPE_CO_TRY_VOID(co_await replace_moved_allocs(core_, id, node));
   co_return co_await answer_update(id, node_change_matters(before, status), done.index, reply);
 }
 
