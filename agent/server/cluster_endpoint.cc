@@ -54,6 +54,7 @@ void show_member(const ServerInfo& server, bool reached, schema::ServerMember& m
   tags["dc"] = server.datacenter;
   tags["id"] = server.id;
   tags["build"] = kNomadVersion;
+  if (!server.version.empty()) tags["steppe_version"] = server.version;
   tags["raft_vsn"] = "3";
   tags["vsn"] = "1";
   tags["rpc_addr"] = host;

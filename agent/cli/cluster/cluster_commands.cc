@@ -19,6 +19,7 @@
 #include "agent/schema/value.pb.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
+#include "init/base/version.h"
 #include "init/json/reader.h"
 
 namespace steppe::cli {
@@ -77,6 +78,8 @@ io::Task<int> server_members(Context& context, const Flags& flags) {
   std::ranges::sort(members, {}, [](const gotemplate::Value& member) { return text_in(member, "Name"); });
   const bool verbose = flags.on("verbose") || flags.on("detailed");
   std::vector<Row> rows{{"Name", "Address", "Port", "Status", "Leader", "Raft Version", "Build", "Datacenter", "Region"}};
+  const bool own_version = context.program() != "nomad";
+  if (own_version) rows[0].push_back("Steppe");
   if (verbose) {
     rows[0].insert(rows[0].begin() + 5, "Protocol");
     rows[0].push_back("Tags");
@@ -85,6 +88,7 @@ io::Task<int> server_members(Context& context, const Flags& flags) {
     const auto tag = [&](std::string_view name) { return text_in(field(member, "Tags"), name); };
     const std::string leads = show_flag(leaders[tag("region")] == std::format("\"{}:{}\"", text_in(member, "Addr"), tag("port")));
     Row row{text_in(member, "Name"), text_in(member, "Addr"), std::to_string(number_in(member, "Port")), text_in(member, "Status"), leads, tag("raft_vsn"), tag("build"), tag("dc"), tag("region")};
+    if (own_version) row.push_back(tag("steppe_version"));
     if (verbose) {
       std::vector<std::string> tags;
       for (const auto& [name, value] : map_in(member, "Tags")) tags.push_back(std::format("{}={}", name, value.text() == nullptr ? "" : *value.text()));
@@ -194,8 +198,8 @@ io::Task<int> web_address(Context& context, const Flags& flags) {
 
 io::Task<int> version(Context& context, const Flags&) {
   // Programs that call us `nomad` read the version from the first line.
-  if (context.program() == "nomad") context.ui().line("Nomad v2.0.6\nSteppe v0.1.0");
-  else context.ui().line("Steppe v0.1.0 (answers as Nomad v2.0.6)");
+  if (context.program() == "nomad") context.ui().line(std::format("Nomad v{}\nSteppe v{}", kNomadVersion, kProgramVersion));
+  else context.ui().line(std::format("Steppe v{} (answers as Nomad v{})", kProgramVersion, kNomadVersion));
   co_return 0;
 }
 

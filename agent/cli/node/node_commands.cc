@@ -24,6 +24,8 @@ io::Task<int> list_nodes(Context& context, const Flags& flags) {
   if (flags.given("page-token")) query.add("next_token", flags.text("page-token"));
   if (flags.given("filter")) query.add("filter", flags.text("filter"));
   if (flags.on("json")) co_return co_await print_api(context, "querying node status", "/v1/nodes", std::move(query), "[*NodeListStub");
+  const bool own_version = flags.on("verbose") && context.program() != "nomad";
+  if (own_version && !query.has("os")) query.add("os", "true");
   Result<> got = co_await context.get_into("/v1/nodes", std::move(query), &reply, "Nodes");
   if (!got.ok()) co_return fail(context, "querying node status", got.error());
   if (reply.nodes().empty()) {
@@ -39,6 +41,7 @@ io::Task<int> list_nodes(Context& context, const Flags& flags) {
   if (flags.on("os")) head.push_back("OS");
   if (verbose) head.insert(head.end(), {"Address", "Version"});
   head.insert(head.end(), {"Drain", "Eligibility", "Status"});
+  if (own_version) head.push_back("Steppe");
   if (flags.on("allocs")) head.push_back("Running Allocs");
   std::vector<Row> rows{head};
   for (const schema::NodeListStub& node : reply.nodes()) {
@@ -46,6 +49,7 @@ io::Task<int> list_nodes(Context& context, const Flags& flags) {
     if (flags.on("os")) row.push_back(node.attributes().contains("os.name") ? node.attributes().at("os.name") : "");
     if (verbose) row.insert(row.end(), {node.address(), node.version()});
     row.insert(row.end(), {show_flag(node.drain()), node.scheduling_eligibility(), node.status()});
+    if (own_version) row.push_back(node.attributes().contains("steppe.version") ? node.attributes().at("steppe.version") : "");
     if (flags.on("allocs")) {
       schema::NodeAllocsReply allocs;
       got = co_await context.get_into(std::format("/v1/node/{}/allocations", node.id()), {}, &allocs, "Allocs");

@@ -84,7 +84,9 @@ void node_stub(const schema::Node& node, bool resources, bool os, schema::NodeLi
   out->set_address(address);
   out->set_id(node.id());
   if (os) {
-    if (const auto name = node.attributes().find("os.name"); name != node.attributes().end()) (*out->mutable_attributes())["os.name"] = name->second;
+    for (const char* key : {"os.name", "steppe.version"}) {
+      if (node.attributes().contains(key)) (*out->mutable_attributes())[key] = node.attributes().at(key);
+    }
   }
   out->set_datacenter(node.datacenter());
   out->set_name(node.name());

@@ -25,8 +25,14 @@ export interface ClusterHealth {
   }>;
 }
 
+interface Members {
+  Members: List<{ Tags: { id?: string; steppe_version?: string } }>;
+}
+
 export default function Servers() {
   const live = useLive<ClusterHealth>(HEALTH_PATH, { poll: 3000 });
+  const members = useLive<Members>("/v1/agent/members", { poll: 30000 }).data?.Members;
+  const versionOf = (id: string) => members?.find((one) => one.Tags.id === id)?.Tags.steppe_version;
   const mayReadLog = useRights().has("agent:read");
   const conditions = useConditions().data?.Conditions.filter((one) => !one.JobID && !one.NodeID) ?? [];
   return (
@@ -53,6 +59,7 @@ export default function Servers() {
                   { name: "Status", cell: (s) => <Status of={s.Healthy ? "healthy" : "unhealthy"} /> },
                   { name: "Role", cell: (s) => (s.Leader ? "leader" : s.Voter ? "voter" : "non-voter") },
                   { name: "Address", cell: (s) => <span class="id">{s.Address}</span>, wide: true },
+                  { name: "Steppe", cell: (s) => versionOf(s.ID), wide: true },
                   { name: "API version", cell: (s) => s.Version, wide: true },
                   { name: "Last index", cell: (s) => s.LastIndex, wide: true },
                   { name: "Last change", cell: (s) => <Ago time={s.StableSince} />, wide: true },
