@@ -12,6 +12,7 @@
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/homes.pb.h"
+#include "agent/schema/hosts.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/machine.pb.h"

@@ -15,6 +15,7 @@
 #include "agent/main/agent.h"
 #include "agent/main/cluster_role.h"
 #include "agent/main/completion.h"
+#include "agent/main/host_cleanup.h"
 #include "agent/main/image_command.h"
 #include "agent/main/portable.h"
 #include "agent/cli/server_files/server_files.h"
@@ -78,6 +79,7 @@ int run_command_line(std::string program, std::vector<std::string> words, const 
   steppe::cli::Context context(**loop, *network, steppe::io::system_rng(), ui, environment);
   steppe::agent::LocalServerFiles server_files(**loop, steppe::io::system_rng());
   context.set_server_files(&server_files);
+  context.set_host_cleanup(steppe::agent::clean_host);
   int code = 1;
   steppe::io::start_root(**loop, run_cli(context, std::move(program), std::move(words), code), [&] { (*loop)->stop(); });
   (*loop)->run();

@@ -17,6 +17,7 @@
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/gossip.pb.h"
 #include "agent/schema/homes.pb.h"
+#include "agent/schema/hosts.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
@@ -53,6 +54,7 @@ std::vector<std::string> lines() {
                            Condition::descriptor()->file(),
                            NetbootRule::descriptor()->file(),
                            Enrollment::descriptor()->file(),
+                           AdminTokenRequest::descriptor()->file(),
                            ChannelIndex::descriptor()->file(),
                            ContainerImage::descriptor()->file(),
                            NodeHello::descriptor()->file(),

@@ -36,8 +36,10 @@ Result<std::shared_ptr<const Host>> Host::open(HostOptions options, const Clock&
   std::shared_ptr<Host> host(new Host(std::move(options), clock));
   STEPPE_TRY_VOID(make_run_dir(host->options_.run_dir));
   STEPPE_TRY(host->run_dir_, kernel::Beneath::at(host->options_.run_dir));
-  STEPPE_TRY(std::string program, kernel::read_host_file(host->options_.program, Bytes::mib(16)).wrap("the executor program"));
-  STEPPE_TRY(host->program_, kernel::sealed_memfd(kProgramName, as_bytes(program), kernel::Executable::kYes));
+  if (!host->options_.program.empty()) {
+    STEPPE_TRY(std::string program, kernel::read_host_file(host->options_.program, Bytes::mib(16)).wrap("the executor program"));
+    STEPPE_TRY(host->program_, kernel::sealed_memfd(kProgramName, as_bytes(program), kernel::Executable::kYes));
+  }
   STEPPE_TRY(host->dev_null_, kernel::open_host("/dev/null", O_RDWR));
   STEPPE_TRY(std::string boot, kernel::read_host_file("/proc/sys/kernel/random/boot_id"));
   host->boot_id_ = trim(boot);

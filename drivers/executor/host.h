@@ -23,7 +23,7 @@ inline constexpr const char* kProgramName = "steppe-executor";  // of its sealed
 
 struct HostOptions {
   std::string run_dir;                  // made 0700; on tmpfs best: handles do not survive the machine
-  std::string program;                  // path of steppe-executor
+  std::string program;                  // path of steppe-executor; empty: tasks are only recovered
   std::string cgroup_parent = "steppe.slice";  // below the cgroup v2 mount; empty: no cgroups
   bool sync_records = true;             // fsync each exit record
   Duration answer_limit = Connection::kAnswerLimit;  // of a recovered task's executor
@@ -117,7 +117,7 @@ struct Launch {
 
 // Runs the plan under a new executor; see drivers::Driver::start for the promises.
 Result<std::unique_ptr<drivers::Task>> start(std::shared_ptr<const Host> host, Launch launch);
-// See drivers::Driver::recover and recover_attempt.
+// See drivers::Driver::recover and recover_attempt. An empty `driver` takes the task of any.
 Result<std::unique_ptr<drivers::Task>> recover(std::shared_ptr<const Host> host, std::string_view driver, const drivers::TaskHandle& handle);
 Result<std::unique_ptr<drivers::Task>> recover_attempt(std::shared_ptr<const Host> host, std::string_view driver, std::string_view id);
 Result<std::vector<std::string>> attempts(const Host& host);

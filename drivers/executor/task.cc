@@ -484,7 +484,7 @@ Result<std::unique_ptr<Task>> recover_attempt(std::shared_ptr<const Host> host, 
     if (host->cgroup_parent() != nullptr) handle.cgroup = std::format("{}/{}", host->cgroup_parent()->path(), id);
     handle.data = host->boot_id();
   }
-  if (handle.driver != driver) return {Code::kInvalid, std::format("task {} belongs to driver {}, not {}", id, handle.driver, driver)};
+  if (!driver.empty() && handle.driver != driver) return {Code::kInvalid, std::format("task {} belongs to driver {}, not {}", id, handle.driver, driver)};
   auto executor = find_executor(*host, *directory, handle.executor_pid);
   if (!executor.ok()) return std::move(executor).error().wrap(std::format("recover task {}", id));
   if (*executor) {

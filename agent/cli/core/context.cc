@@ -8,6 +8,7 @@
 #include <functional>
 #include <numeric>
 
+#include "agent/cli/core/agent_choice.h"
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/core/tls_settings.h"
 #include "agent/schema/answer.h"
@@ -95,6 +96,8 @@ Result<> Context::configure(const Flags& flags) {
   tls_.authority = saved.authority();
   const bool named = !flags.text("tls-server-name", setting(environment_, "TLS_SERVER_NAME")).empty();
   if (!named && !saved.server_name().empty()) tls_.server_name = saved.server_name();
+  const bool all_saved = !named && !flags.given("address") && address.empty() && tls_.certificate.empty();
+  may_choose_agent_ = all_saved && !saved.authority().empty() && tls_.verify == tls::Verify::kYes;
   return {};
 }
 
@@ -132,12 +135,34 @@ Result<> Context::read_address(const Flags& flags) {
   return {};
 }
 
-// Names are looked up once, and only by commands that ask an agent.
-Result<http::Target> Context::target() {
-  if (target_.addresses.empty()) {
-    STEPPE_TRY(target_.addresses, io::resolve(host_, port_).wrap(std::format("agent at {}", options_.address)));
+io::Task<Result<>> Context::use_answering_agent() {
+  STEPPE_CO_TRY(schema::SavedContext saved, context_for(environment_, ""));
+  const AgentChoice choice = co_await choose_agent(*this, saved, Reach::kFromHere);
+  // The context's own address may have been corrected meanwhile.
+  STEPPE_CO_TRY(saved, context_for(environment_, ""));
+  if (choice.address != saved.address()) {
+    silent_agent_ = saved.address();
+    ui_.warn(std::format("The agent at {} does not answer, so the server at {} is asked.", silent_agent_, choice.address));
   }
-  return target_;
+
+  options_.address = choice.address;
+  STEPPE_CO_TRY_VOID(read_address({}));
+  tls_.authority = saved.authority();
+  if (!choice.server_name.empty()) tls_.server_name = choice.server_name;
+  co_return Result<>();
+}
+
+// Names are looked up once, and only by commands that ask an agent.
+io::Task<Result<http::Target>> Context::target(const http::Request& request) {
+  if (std::exchange(may_choose_agent_, false)) STEPPE_CO_TRY_VOID(co_await use_answering_agent());
+  if (!silent_agent_.empty() && concerns_one_agent(request.path, request.query)) {
+    co_return Error(Code::kUnavailable, std::format("only the agent at {} can answer this: start it, or name another by -address", silent_agent_));
+  }
+
+  if (target_.addresses.empty()) {
+    STEPPE_CO_TRY(target_.addresses, io::resolve(host_, port_).wrap(std::format("agent at {}", options_.address)));
+  }
+  co_return target_;
 }
 
 http::Request Context::make_request(std::string method, std::string path, http::Query query, std::string body) const {
@@ -156,11 +181,11 @@ http::Request Context::make_request(std::string method, std::string path, http::
 }
 
 io::Task<Result<http::Response>> Context::exchange(std::string method, std::string path, http::Query query, std::string body) {
-  STEPPE_CO_TRY(http::Target target, this->target());
+  http::Request request = make_request(std::move(method), std::move(path), std::move(query), std::move(body));
+  STEPPE_CO_TRY(http::Target target, co_await this->target(request));
   http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes::mib(256)});
   // Longer than the longest blocking query, which is five minutes and a sixteenth.
   const io::Deadline deadline = io::Deadline::in(loop_, std::chrono::minutes(6));
-  http::Request request = make_request(std::move(method), std::move(path), std::move(query), std::move(body));
   Result<http::Response> response = co_await client.call(std::move(request), deadline);
   const bool unknown = !response.ok() && response.error().code() == Code::kDenied && response.error().message().ends_with("self-signed certificate");
   if (unknown) {
@@ -201,9 +226,9 @@ io::Task<Result<>> Context::put_into(std::string path, http::Query query, const 
 }
 
 io::Task<Result<http::Headers>> Context::download(std::string path, http::Query query, http::BodySink sink, io::Deadline deadline) {
-  STEPPE_CO_TRY(http::Target target, this->target());
-  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes{UINT64_MAX}});
   http::Request request = make_request("GET", std::move(path), std::move(query), "");
+  STEPPE_CO_TRY(http::Target target, co_await this->target(request));
+  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes{UINT64_MAX}});
   STEPPE_CO_TRY(http::Response response, co_await client.stream(std::move(request), std::move(sink), deadline));
   if (response.status != 200) co_return refusal(response);
   co_return std::move(response.headers);
@@ -215,18 +240,18 @@ io::Task<Result<>> Context::stream(std::string path, http::Query query, http::Bo
 }
 
 io::Task<Result<>> Context::upload(std::string path, uint64_t size, http::BodySource source, io::Deadline deadline) {
-  STEPPE_CO_TRY(http::Target target, this->target());
-  http::Client client(loop_, network_, rng_, std::move(target));
   http::Request request = make_request("PUT", std::move(path), {}, "");
+  STEPPE_CO_TRY(http::Target target, co_await this->target(request));
+  http::Client client(loop_, network_, rng_, std::move(target));
   STEPPE_CO_TRY(http::Response response, co_await client.upload(std::move(request), size, std::move(source), deadline));
   if (response.status != 200) co_return refusal(response);
   co_return Result<>();
 }
 
 io::Task<Result<std::unique_ptr<http::WebSocket>>> Context::websocket(std::string path, http::Query query) {
-  STEPPE_CO_TRY(http::Target target, this->target());
-  http::Client client(loop_, network_, rng_, std::move(target));
   http::Request request = make_request("GET", std::move(path), std::move(query), "");
+  STEPPE_CO_TRY(http::Target target, co_await this->target(request));
+  http::Client client(loop_, network_, rng_, std::move(target));
   const io::Deadline deadline = io::Deadline::in(loop_, std::chrono::seconds(30));
   co_return co_await client.websocket(std::move(request), deadline);
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "agent/cli/core/flags.h"
+#include "agent/cli/core/host_cleanup.h"
 #include "agent/cli/core/ui.h"
 #include "agent/http/client.h"
 #include "agent/tls/tls_stream.h"
@@ -78,6 +79,8 @@ class Context {
   // What works on servers' files without an agent; null in programs that have no servers' code.
   void set_server_files(ServerFiles* files) { server_files_ = files; }
   ServerFiles* server_files() { return server_files_; }
+  void set_host_cleanup(HostCleanup cleanup) { host_cleanup_ = std::move(cleanup); }
+  const HostCleanup& host_cleanup() const { return host_cleanup_; }
 
   Ui& ui() { return ui_; }
   io::Loop& loop() { return loop_; }
@@ -111,7 +114,8 @@ class Context {
  private:
   http::Request make_request(std::string method, std::string path, http::Query query, std::string body) const;
   Result<> read_address(const Flags& flags);
-  Result<http::Target> target();
+  io::Task<Result<>> use_answering_agent();
+  io::Task<Result<http::Target>> target(const http::Request& request);
 
   io::Loop& loop_;
   io::Network& network_;
@@ -133,6 +137,9 @@ class Context {
   http::Headers headers_;
   std::string output_template_;
   ServerFiles* server_files_ = nullptr;
+  HostCleanup host_cleanup_;
+  bool may_choose_agent_ = false;  // until the first request, if address and trust are all the saved context's
+  std::string silent_agent_;       // the saved context's own address, once another agent stands in for it
 };
 
 }  // namespace steppe::cli

@@ -93,6 +93,13 @@ Result<schema::SavedContext> context_for(const Environment& environment, std::st
 
   STEPPE_TRY(const schema::SavedContext* context, find_context(*contexts, name));
   if (address.empty() || without_last_slash(address) == without_last_slash(context->address())) return *context;
+
+  const auto is_named = [&](const std::string& server) { return without_last_slash(address) == "https://" + server; };
+  if (std::ranges::any_of(context->servers(), is_named)) {
+    schema::SavedContext for_server = *context;
+    for_server.set_server_name(std::format("server.{}.nomad", context->region()));
+    return for_server;
+  }
   return schema::SavedContext();
 }
 

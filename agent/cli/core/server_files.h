@@ -1,12 +1,19 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "agent/http/client.h"
+#include "agent/schema/enrollment.pb.h"
 #include "init/base/result.h"
+#include "init/base/secret.h"
 #include "init/io/task.h"
+
+namespace steppe::enrollment {
+struct Applicant;
+}
 
 namespace steppe::cli {
 
@@ -53,6 +60,20 @@ class ServerFiles {
   virtual io::Task<Result<std::string>> recover_server(std::string data_dir) = 0;
   // What opens the secrets of the cluster's state, in base64. Also while an agent runs there.
   virtual io::Task<Result<std::vector<std::string>>> recovery_keys(std::string data_dir) = 0;
+
+  struct RestoreOrder {
+    std::string snapshot;  // its path
+    const enrollment::Applicant* server = nullptr;
+    bool drill = false;
+    std::vector<Secret> recovery_keys;
+  };
+  struct PreparedRestore {
+    schema::Enrollment own;
+    schema::Enrollment old_cluster;  // has only its region, its servers and the public part of its authority
+    std::function<io::Task<Result<>>(std::string server_dir)> write;
+  };
+  // Makes a new cluster of one server from a snapshot, in memory. Nothing changes before `write` is called.
+  virtual io::Task<Result<PreparedRestore>> prepare_restore(RestoreOrder order) = 0;
 };
 
 }  // namespace steppe::cli

@@ -1,7 +1,7 @@
 # The commands cluster and context.
 steppe_room(agent/cli/secure
   ROOMS agent/cli/core agent/config agent/cluster/enrollment agent/http agent/schema agent/tls init/base init/io init/machine
-        init/sys/device init/sys/kernel)
+        agent/cluster/discover init/sys/device init/sys/kernel)
 
 # `cluster init` and `cluster join` install the package's systemd unit.
 set(unit_file ${CMAKE_SOURCE_DIR}/tools/package/steppe.service)

@@ -1,8 +1,10 @@
 #include "agent/cli/secure/local_agent.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <array>
+#include <csignal>
 #include <filesystem>
 #include <format>
 
@@ -27,11 +29,15 @@ using machine::hcl_text;
 constexpr std::string_view kUsualConfigDir = "/etc/steppe.d";
 constexpr std::string_view kSettingsFile = "zz-cluster.hcl";
 constexpr const char* kOwnUnit = "/etc/systemd/system/steppe.service";
+constexpr Duration kStopPatience = std::chrono::minutes(5);
 
 // Returns the package's unit, adapted to a program that no package installed.
 std::string unit_for(const std::string& program) {
   constexpr std::string_view kUnit =
 #include "agent/cli/secure/steppe_service.inc"
+#include "init/sys/kernel/file_access.h"
+#include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/process.h"
       ;
   constexpr std::string_view kPackaged = "/usr/bin/steppe";
   static_assert(kUnit.contains(kPackaged));
@@ -88,6 +94,26 @@ io::Task<Result<>> run_script(Context& context, std::string script, std::vector<
   co_return Result<>();
 }
 
+// Returns the process that holds the lock of a data directory, or 0.
+Result<int> agent_using(const std::string& data_dir) {
+  if (!is_there(data_dir + "/lock")) return 0;
+  STEPPE_TRY(const kernel::Fd file, kernel::open_host(data_dir + "/lock", O_RDONLY));
+
+  struct flock holder = {};
+  holder.l_type = F_WRLCK;
+  if (::fcntl(file.get(), F_GETLK, &holder) != 0) return Error::from_errno(errno, "the lock of " + data_dir);
+  if (holder.l_type == F_UNLCK) return 0;
+  if (holder.l_pid <= 0)
+    return {Code::kDenied, std::format("an agent in another container uses {}: stop it there", data_dir)};
+  return holder.l_pid;
+}
+
+// An agent recovers from SIGKILL as from any other end.
+int signal_that_keeps_tasks(const config::AgentConfig& config) {
+  if (!config.leave_on_terminate) return SIGTERM;
+  return config.leave_on_interrupt ? SIGKILL : SIGINT;
+}
+
 }  // namespace
 
 Result<LocalAgent> LocalAgent::find(const Flags& flags) {
@@ -103,6 +129,14 @@ Result<LocalAgent> LocalAgent::find(const Flags& flags) {
   config::AgentConfig& config = agent.config_;
   STEPPE_TRY_VOID(config::load(found, &config, &ignored));
 
+  if (const auto own = std::ranges::find(found, agent.settings_path(), &config::File::name); own != found.end()) {
+    config::AgentConfig earlier;
+    STEPPE_TRY_VOID(config::load(std::vector<config::File>{*own}, &earlier, &ignored));
+    if (!flags.given("advertise")) agent.advertise_ = earlier.advertise.rpc;
+    if (!flags.given("name")) agent.name_ = earlier.name;
+    agent.overrides_bind_ = own->text.contains("bind_addr");
+  }
+
   if (flags.given("data-dir")) config.data_dir = absolute_path(flags.text("data-dir"));
   if (config.data_dir.empty()) config.data_dir = "/var/lib/steppe";
   if (!agent.name_.empty()) config.name = agent.name_;
@@ -115,29 +149,51 @@ std::string LocalAgent::settings_path() const { return std::format("{}/{}", dire
 enrollment::Applicant LocalAgent::applicant() const {
   std::vector<std::string> names = config_.http_api_host_names;
   names.insert(names.end(), {name_of_host(), advertise_});
-  return enrollment::this_host(config_.name, std::move(names));
+  enrollment::Applicant who = enrollment::this_host(config_.name, std::move(names));
+  who.node_pool = config_.client.node_pool;
+  return who;
 }
 
-std::string LocalAgent::url() const {
+std::string LocalAgent::server_dir() const {
+  return config_.server.data_dir.empty() ? config_.data_dir + "/server" : config_.server.data_dir;
+}
+
+bool LocalAgent::is_enrolled() const { return is_there(std::format("{}/{}", config_.data_dir, enrollment::kFileName)); }
+
+bool LocalAgent::has_data() const {
+  return is_there(config_.data_dir + "/lock") || is_there(server_dir()) || is_enrolled();
+}
+
+Result<schema::Enrollment> LocalAgent::read_enrollment() const {
+  STEPPE_TRY_VOID(check_writable(config_.data_dir));
+  if (is_enrolled()) return enrollment::read_enrollment(config_.data_dir);
+  return {Code::kNotFound, std::format("this host has not joined a cluster: {} has no {} (see -config-dir)",
+                                       config_.data_dir, enrollment::kFileName)};
+}
+
+std::string LocalAgent::url() const { return "https://" + api_address(); }
+
+std::string LocalAgent::api_address() const {
   const auto cards = device::enumerate_with_routes().value_or(std::vector<device::Interface>());
   std::string host = config::listen_address(config_, &cards).value_or("0.0.0.0");
   if (host == "0.0.0.0" || host == "::") host = "127.0.0.1";
-  return "https://" + io::HostAddress{host, static_cast<uint16_t>(config_.ports.http)}.text();
+  return io::HostAddress{host, static_cast<uint16_t>(config_.ports.http)}.text();
 }
 
 Result<> LocalAgent::check_blank(io::Network& network) const {
   const std::string& data = config_.data_dir;
-  if (is_there(std::format("{}/{}", data, enrollment::kFileName)))
-    return {Code::kExists, "this host is in a cluster already: `steppe cluster token create` lets others join it"};
-  STEPPE_TRY_VOID(check_writable(directory_));
-  STEPPE_TRY_VOID(check_writable(data));
+  if (is_enrolled())
+    return {Code::kExists,
+            "this host is in a cluster already: `steppe cluster token create` lets others join it, and `steppe cluster "
+            "leave` takes it out"};
+  STEPPE_TRY_VOID(check_writable_files());
 
   for (const std::string& part :
        {data + "/server", data + "/client", config_.server.data_dir, config_.client.state_dir}) {
     if (part.empty() || io::list_path(part).value_or(std::vector<std::string>()).empty()) continue;
     return {Code::kExists, std::format("this host holds an agent's data in {}: keep it with `steppe cluster adopt`, or "
-                                       "stop the agent and delete {}",
-                                       part, part.starts_with(data) ? data : part)};
+                                       "put it aside with `steppe cluster leave -force`",
+                                       part)};
   }
 
   const auto cards = device::enumerate_with_routes().value_or(std::vector<device::Interface>());
@@ -147,18 +203,44 @@ Result<> LocalAgent::check_blank(io::Network& network) const {
   return {};
 }
 
+Result<> LocalAgent::check_server_ports(io::Network& network) const {
+  const auto cards = device::enumerate_with_routes().value_or(std::vector<device::Interface>());
+  for (const auto& [service, port] :
+       {std::pair{config::Service::kRpc, config_.ports.rpc}, std::pair{config::Service::kSerf, config_.ports.serf}}) {
+    STEPPE_TRY(const std::string ip, config::listen_address(config_, &cards, service));
+    STEPPE_TRY_VOID(network.listen({.ip = ip, .port = static_cast<uint16_t>(port)})
+                        .wrap(std::format("a server needs port {}, which is not free", port)));
+  }
+  return {};
+}
+
+Result<> LocalAgent::check_writable_files() const {
+  STEPPE_TRY_VOID(check_writable(directory_));
+  return check_writable(config_.data_dir);
+}
+
+// Tasks of other users pass through it on the way to their own directories.
+Result<> LocalAgent::make_data_dir() const {
+  std::error_code failed;
+  if (files::create_directories(config_.data_dir, failed))
+    files::permissions(config_.data_dir, files::perms::owner_all | files::perms::group_exec | files::perms::others_exec,
+                       failed);
+  if (failed) return Error::from_errno(failed.value(), "mkdir " + config_.data_dir);
+  return {};
+}
+
 std::string LocalAgent::settings_for(std::string_view role, std::string_view origin, const std::string& region) const {
   std::string out = "# Written by `steppe cluster`. It overrides the other files of this directory.\n";
   out += std::format("data_dir = {}\nregion = {}\n", hcl_text(config_.data_dir), hcl_text(region));
   if (!name_.empty()) out += std::format("name = {}\n", hcl_text(name_));
-  if (only_local(config_.bind_addr)) out += "bind_addr = \"0.0.0.0\"\n";
+  if (overrides_bind_ || only_local(config_.bind_addr)) out += "bind_addr = \"0.0.0.0\"\n";
   if (!advertise_.empty())
     out += std::format("\nadvertise {{\n  http = {0}\n  rpc  = {0}\n  serf = {0}\n}}\n", hcl_text(advertise_));
 
   out += "\n# Certificates from the cluster, ACLs and strict introductions.\ncluster {\n  enabled = true\n}\n";
   out += std::format("\nserver {{\n  enabled          = {}\n  bootstrap_expect = {}\n}}\n",
                      role == machine::kServerRole, origin == enrollment::kCreated ? 1 : 0);
-  return out + "\nclient {\n  enabled = true\n}\n";
+  return out + std::format("\nclient {{\n  enabled = {}\n}}\n", runs_tasks_);
 }
 
 Result<> LocalAgent::check_settings(const std::string& text) const {
@@ -214,6 +296,63 @@ Result<> LocalAgent::check_running() const {
 
   const std::string log = io::read_path(config_.data_dir + "/agent.log", Bytes::mib(1)).value_or("");
   return {Code::kIo, std::format("the agent is configured, but has exited: {}", split(trim(log), '\n').back())};
+}
+
+io::Task<Result<>> LocalAgent::stop(Context& context, Tasks tasks) const {
+  STEPPE_CO_TRY(const int pid, agent_using(config_.data_dir));
+  if (const auto process = kernel::Process::open(pid); pid != 0 && process.ok()) {
+    (void)process->signal(tasks == Tasks::kStop ? SIGUSR2
+                                                : signal_that_keeps_tasks(config_));  // It may have just ended.
+    STEPPE_CO_TRY(const bool ended, process->wait(kStopPatience));
+    if (!ended)
+      co_return Error(Code::kTimeout,
+                      std::format("the agent (process {}) does not end: kill it, and run this command again", pid));
+  }
+
+  // systemd may be about to restart an agent that has failed.
+  if (is_service(directory_))
+    STEPPE_CO_TRY_VOID(co_await run_script(
+        context, "! systemctl cat steppe.service >/dev/null 2>&1 || systemctl stop steppe.service"));
+  co_return Result<>();
+}
+
+io::Task<Result<CleanedHost>> LocalAgent::stop_and_clean(Context& context) const {
+  if (!context.host_cleanup()) co_return Error(Code::kUnsupported, "this program has no agent");
+  if (!has_data())
+    co_return Error(Code::kNotFound,
+                    std::format("no agent has run with the data directory {} (see -config-dir)", config_.data_dir));
+  STEPPE_CO_TRY_VOID(co_await stop(context, Tasks::kStop));
+
+  STEPPE_CO_TRY(
+      const kernel::Fd lock,
+      kernel::lock_file(config_.data_dir + "/lock").wrap("the agent was started again: stop what supervises it"));
+  std::vector<std::string> arguments{"-client", "-data-dir", config_.data_dir};
+  if (is_there(directory_)) arguments.insert(arguments.end(), {"-config", directory_});
+  co_return context.host_cleanup()(arguments);
+}
+
+io::Task<Result<>> LocalAgent::uninstall(Context& context) const {
+  if (is_service(directory_))
+    STEPPE_CO_TRY_VOID(co_await run_script(
+        context, "! systemctl cat steppe.service >/dev/null 2>&1 || systemctl disable --quiet steppe.service"));
+
+  for (const std::string& path : {std::format("{}/{}", config_.data_dir, enrollment::kFileName), settings_path()}) {
+    std::error_code failed;
+    files::remove(path, failed);
+    if (failed) co_return Error::from_errno(failed.value(), "delete " + path);
+  }
+  co_return Result<>();
+}
+
+Result<std::string> put_aside(const std::string& directory, WallTime now) {
+  if (io::list_path(directory).value_or(std::vector<std::string>()).empty()) return std::string();
+
+  std::string aside = std::format("{}.left-{}", absolute_path(directory), now.unix_ns / 1'000'000'000);
+  std::error_code failed;
+  files::rename(absolute_path(directory), aside, failed);
+  if (!failed) return aside;
+  return Error::from_errno(failed.value(),
+                           std::format("rename {} (empty it yourself, and run this command again)", directory));
 }
 
 }  // namespace steppe::cli

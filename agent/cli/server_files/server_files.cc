@@ -12,6 +12,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/hosts/restored_server.h"
 #include "agent/server/keyring/key_keeper.h"
 #include "agent/server/membership/recovery.h"
 #include "agent/server/membership/snapshot_file.h"
@@ -172,6 +173,17 @@ Result<ServerPlace> lock_place(io::Loop& loop, const std::string& data_dir) {
   return place;
 }
 
+io::Task<Result<>> write_restored(io::Loop& loop, std::shared_ptr<server::RestoredServer> server, std::string path) {
+  std::error_code failed;
+  std::filesystem::create_directories(path + "/raft", failed);
+  if (!failed) std::filesystem::permissions(path, std::filesystem::perms::owner_all, failed);
+  if (failed) co_return Error::from_errno(failed.value(), "mkdir " + path);
+
+  STEPPE_CO_TRY(const auto directory, io::open_posix_directory(loop, path, io::DiskCalls::kInline));
+  STEPPE_CO_TRY(const auto raft_directory, io::open_posix_directory(loop, path + "/raft", io::DiskCalls::kInline));
+  co_return co_await server->write(loop, *directory, *raft_directory);
+}
+
 }  // namespace
 
 io::Task<Result<cli::ServerFiles::SnapshotSummary>> LocalServerFiles::inspect_snapshot(std::string path) {
@@ -247,6 +259,20 @@ io::Task<Result<std::string>> LocalServerFiles::recover_server(std::string data_
   co_await server->close();
   if (!recovered.ok()) co_return Error(recovered.error());
   co_return server->identity().cluster_id;
+}
+
+io::Task<Result<cli::ServerFiles::PreparedRestore>> LocalServerFiles::prepare_restore(RestoreOrder order) {
+  using Purpose = server::RestoredServer::Purpose;
+  STEPPE_CO_TRY(SnapshotInFile file, co_await read_snapshot(loop_, order.snapshot));
+  const auto restored = std::make_shared<server::RestoredServer>(rng_, std::move(file.state), file.head.region());
+  STEPPE_CO_TRY_VOID(restored->unlock(order.recovery_keys));
+
+  PreparedRestore prepared;
+  prepared.old_cluster = restored->old_cluster();
+  const Purpose purpose = order.drill ? Purpose::kDrill : Purpose::kReplacement;
+  STEPPE_CO_TRY(prepared.own, restored->take_over(*order.server, purpose, loop_.wall()));
+  prepared.write = std::bind_front(write_restored, std::ref(loop_), restored);
+  co_return prepared;
 }
 
 }  // namespace steppe::agent

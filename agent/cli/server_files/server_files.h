@@ -16,6 +16,7 @@ class LocalServerFiles final : public cli::ServerFiles {
   io::Task<Result<Standing>> look_at_server(std::string data_dir) override;
   io::Task<Result<std::string>> recover_server(std::string data_dir) override;
   io::Task<Result<std::vector<std::string>>> recovery_keys(std::string data_dir) override;
+  io::Task<Result<PreparedRestore>> prepare_restore(RestoreOrder order) override;
 
  private:
   io::Loop& loop_;

@@ -75,6 +75,11 @@ io::Task<void> stop_when_readable(io::Loop& loop, int fd, io::Scope& waiting) {
 
 }  // namespace
 
+Result<> end_dns_process(const std::string& directory) {
+  STEPPE_TRY(const kernel::Beneath files, kernel::Beneath::at(directory));
+  return files.remove_tree(kDnsSocket);
+}
+
 io::Task<void> DnsProcess::adopt() {
   Result<kernel::Fd> connection = co_await io::run_blocking(loop_, [this] { return connect_to_dns(directory_); });
   if (!connection.ok()) co_return;  // none runs
@@ -90,10 +95,7 @@ io::Task<void> DnsProcess::adopt() {
 }
 
 io::Task<void> DnsProcess::dismiss() {
-  const Result<> removed = co_await io::run_blocking(loop_, [this]() -> Result<> {
-    STEPPE_TRY(const kernel::Beneath directory, kernel::Beneath::at(directory_));
-    return directory.remove_tree(kDnsSocket);
-  });
+  const Result<> removed = co_await io::run_blocking(loop_, [this] { return end_dns_process(directory_); });
   if (!removed.ok()) logger_.warn("a running steppe-dns is not stopped", {{"error", removed.error()}});
 }
 

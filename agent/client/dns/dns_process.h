@@ -12,6 +12,9 @@
 
 namespace steppe::client {
 
+// Makes the DNS process that listens in `directory` end, by removing its socket. Blocks.
+Result<> end_dns_process(const std::string& directory);
+
 // Keeps the node's DNS process running and up to date. Both hold the sockets, so either can end without closing them.
 //
 //   none runs           one is started at the first query, or when an allocation runs

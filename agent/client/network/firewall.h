@@ -16,6 +16,10 @@ namespace steppe::network {
 // Where tasks on the host's network find the node's name server. No port map applies to it.
 inline constexpr kernel::IpAddress kLoopbackNameServer{4, {127, 0, 0, 86}};
 
+inline std::string table_name(const std::string& group_bridge) {
+  return group_bridge == "nomad" ? "steppe" : "steppe-" + group_bridge;
+}
+
 // The node's one nftables table: port maps, masquerading, and the guard of the host's loopback listeners. What is held
 // here is the truth, and the kernel's table is rewritten from it whenever the two may differ. Calls block. One thread at
 // a time.

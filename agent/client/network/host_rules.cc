@@ -137,6 +137,23 @@ Result<HostRules> open_host_rules(netfilter::Netfilter& socket, const std::vecto
   return out;
 }
 
+Result<> close_host_rules(netfilter::Netfilter& socket, const std::vector<std::string>& bridges) {
+  STEPPE_TRY(const std::vector<ListedChain> chains, socket.chains());
+  for (const ListedChain& chain : chains) {
+    if (!is_foreign_filter(chain)) continue;
+
+    STEPPE_TRY(const std::vector<ListedRule> rules, socket.rules(chain.family, chain.table));
+    netfilter::Batch batch(chain.family, chain.table);
+    for (const ListedRule& rule : rules) {
+      if (rule.chain != chain.name || !rule.comment.starts_with(kOwnComment)) continue;
+      const std::string bridge = rule.comment.substr(rule.comment.rfind(' ') + 1);
+      if (std::ranges::contains(bridges, bridge)) batch.remove_rule(chain.name, rule.handle);
+    }
+    STEPPE_TRY_VOID(socket.commit(std::move(batch)));
+  }
+  return {};
+}
+
 std::string explain_block(const HostRules& rules, const std::string& bridge, Traffic traffic) {
   const int hook = traffic == Traffic::kDns ? NF_INET_LOCAL_IN : NF_INET_FORWARD;
   std::vector<std::string> suspects;

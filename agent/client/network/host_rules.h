@@ -29,6 +29,8 @@ struct HostRules {
 // that the administrator's own rules still apply to tasks. Of input, only what the agent redirects is accepted. May be
 // repeated. Blocks.
 Result<HostRules> open_host_rules(netfilter::Netfilter& socket, const std::vector<BridgeSettings>& bridges);
+// Removes those rules again, for the bridges of these names. Blocks.
+Result<> close_host_rules(netfilter::Netfilter& socket, const std::vector<std::string>& bridges);
 
 enum class Traffic : uint8_t { kDns, kOutgoing, kMappedPorts };
 

@@ -141,8 +141,7 @@ Result<> Networks::open_host() {
   }
   STEPPE_TRY(host_, kernel::RouteSocket::open());
   STEPPE_TRY(netfilter::Netfilter socket, netfilter::Netfilter::open());
-  const std::string& name = settings_.group_bridge.name;
-  Firewall firewall(std::move(socket), name == "nomad" ? "steppe" : "steppe-" + name,
+  Firewall firewall(std::move(socket), table_name(settings_.group_bridge.name),
                     {settings_.group_bridge, settings_.container_bridge});
   for (const Attachment& attachment : adopted_ports_) firewall.note_ports(attachment);
   firewall.adopt_redirects();

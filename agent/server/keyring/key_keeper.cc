@@ -53,6 +53,14 @@ io::Task<Result<std::vector<Secret>>> read_recovery_keys(io::Directory& director
   co_return out;
 }
 
+io::Task<Result<>> write_recovery_keys(io::Directory& directory, std::map<std::string, Secret> keys) {
+  schema::KeyringFile file;
+  for (const auto& [id, key] : keys) *file.add_keys() = shown(id, key);
+
+  std::string bytes = frame::Builder(frame::kKeyring, kVersion).text(kTag, file.SerializeAsString()).finish();
+  co_return (co_await io::replace_file(directory, kFile, std::move(bytes))).wrap("keep a recovery key");
+}
+
 io::Task<Result<>> KeyKeeper::read() {
   STEPPE_CO_TRY(const std::vector<Secret> keys, co_await read_recovery_keys(parts_.directory));
   for (const Secret& key : keys) {
@@ -66,12 +74,9 @@ io::Task<Result<>> KeyKeeper::keep(Secret key) {
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take());
   STEPPE_CO_TRY(const std::string id, cipher::fingerprint(key));
   if (ring_.has(id)) co_return Result<>();
-  schema::KeyringFile file;
-  for (const auto& [known_id, known] : ring_.recovery_keys()) *file.add_keys() = shown(known_id, known);
-  *file.add_keys() = shown(id, key);
-  std::string bytes = frame::Builder(frame::kKeyring, kVersion).text(kTag, file.SerializeAsString()).finish();
-  STEPPE_CO_TRY_VOID(
-      (co_await io::replace_file(parts_.directory, kFile, std::move(bytes))).wrap("keep a recovery key"));
+  std::map<std::string, Secret> all = ring_.recovery_keys();
+  all.emplace(id, key);
+  STEPPE_CO_TRY_VOID(co_await write_recovery_keys(parts_.directory, std::move(all)));
   STEPPE_CO_TRY_VOID(ring_.learn(key));
   co_return Result<>();
 }

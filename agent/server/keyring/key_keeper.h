@@ -13,6 +13,8 @@ namespace steppe::server {
 
 // Those on a server's disk; none when it has no file of them. Errors say what to do.
 io::Task<Result<std::vector<Secret>>> read_recovery_keys(io::Directory& directory);
+// Replaces that file. `keys` are by their ids.
+io::Task<Result<>> write_recovery_keys(io::Directory& directory, std::map<std::string, Secret> keys);
 
 // The cluster's recovery keys on this server's disk, and how every server comes to have them.
 //

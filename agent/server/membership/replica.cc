@@ -309,6 +309,7 @@ void Replica::learn_servers() {
     return false;
   });
   std::vector<connections::ServerAddress> addresses = elsewhere_;
+  addresses.insert(addresses.end(), found_.begin(), found_.end());
   for (ServerInfo& server : now) {
     if (server.id == own_.id) continue;
     if (auto address = connections::ServerAddress::parse(server.rpc_address, 4647); address.ok())

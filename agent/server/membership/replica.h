@@ -91,7 +91,9 @@ class Replica {
   // Not a server now, as there are enough: the agent is a client of theirs.
   bool works_for_others() const { return joining_.as_needed && !identity_.enrolled(); }
   // By which others reach this server from now on: they are told.
-  void set_address(std::string rpc_address) { own_.rpc_address = std::move(rpc_address); }
+  void set_address(std::string rpc_address);
+  // Replaces the addresses at which a search of the network has found servers of this cluster.
+  void look_also_at(std::vector<connections::ServerAddress> found);
   const ServerInfo* leader() const;  // null: nobody known
   const std::vector<ServerInfo>& servers() const;
   // Returns when all that was committed before the call is applied here: one question to the leader serves all who ask
@@ -252,6 +254,7 @@ class Replica {
   std::map<std::string, Met> met_;  // servers of which we know more than our state does
   // Once nobody led for a while: the others may all stand where only `joining_` finds them.
   std::vector<connections::ServerAddress> elsewhere_;
+  std::vector<connections::ServerAddress> found_;  // by look_also_at()
   bool named_ = false;  // among those that we are to join: one that may found
   std::string refused_;  // why one of the servers that were asked last does not talk to this one
   bool enough_ = false;  // the cluster did not need us when we asked last

@@ -42,7 +42,7 @@ io::Task<void> Replica::watch_trouble() {
   bool released = false;
   while ((co_await io::sleep_for(parts_.loop, kLookForTrouble, scope_.token())).ok()) {
     // /v1/status/leader names no leader that cannot commit.
-    if (established_ && wanted_) server_->set_leader(node_->starved() ? "" : core().settings.rpc_address);
+    if (established_ && wanted_) server_->set_leader(node_->starved() ? "" : own_.rpc_address);
     const std::string why = servers().size() > 1 ? trouble() : std::string();
     const std::optional<Duration> lasts = streak_of(since, !why.empty(), parts_.loop.now());
     if (!lasts) released = false;

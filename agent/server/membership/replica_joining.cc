@@ -72,6 +72,21 @@ std::string why_bound(const Promise& promise, const std::vector<SeenServer>& see
 
 }  // namespace
 
+void Replica::set_address(std::string rpc_address) {
+  const auto before = io::HostAddress::parse(own_.rpc_address, 4647);
+  const auto now = io::HostAddress::parse(rpc_address, 4647);
+  const auto http = io::HostAddress::parse(own_.http_address, 4646);
+  if (before.ok() && now.ok() && http.ok() && http->host == before->host)
+    own_.http_address = io::HostAddress{now->host, http->port}.text();
+
+  own_.rpc_address = std::move(rpc_address);
+}
+
+void Replica::look_also_at(std::vector<connections::ServerAddress> found) {
+  found_ = std::move(found);
+  if (proposals_ != nullptr && !left_ && !scope_.token().stop_requested()) learn_servers();
+}
+
 // One name may stand for all servers: each of its addresses is one to ask.
 io::Task<std::vector<connections::ServerAddress>> Replica::places() {
   std::vector<connections::ServerAddress> out;
@@ -166,6 +181,7 @@ io::Task<Result<>> Replica::keep_promise() {
 // Also asks those with whom this server has promised to found, and drops the promise if their answers make it void.
 io::Task<std::vector<SeenServer>> Replica::look_with_promise() {
   std::vector<connections::ServerAddress> asked = co_await places();
+  asked.insert(asked.begin(), found_.begin(), found_.end());
   const uint64_t given = promises_given_;
   for (const ServerInfo& founder : promise_.founders) {
     auto address = connections::ServerAddress::parse(founder.rpc_address, 4647);

@@ -274,9 +274,13 @@ Message& Batch::begin(uint16_t type, uint16_t flags) {
   return messages_.back();
 }
 
-void Batch::replace_table() {
+void Batch::remove_table() {
   begin(NFT_MSG_NEWTABLE, NLM_F_CREATE);  // so that there is one to delete
   begin(NFT_MSG_DELTABLE, 0);
+}
+
+void Batch::replace_table() {
+  remove_table();
   begin(NFT_MSG_NEWTABLE, NLM_F_CREATE);
 }
 

@@ -88,6 +88,7 @@ class Batch {
  public:
   Batch(uint8_t family, std::string table) : family_(family), table_(std::move(table)) {}
 
+  void remove_table();  // if there is one
   void replace_table();  // with an empty one
   void add_chain(const std::string& name);
   void add_base_chain(const std::string& name, const std::string& type, uint32_t hook, int32_t priority);

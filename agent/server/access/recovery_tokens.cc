@@ -1,0 +1,62 @@
+#include "agent/server/access/recovery_tokens.h"
+
+#include "agent/endpoint/identity.h"
+
+namespace steppe::server {
+namespace {
+
+constexpr Duration kOwnRootKeyComesWithin = std::chrono::seconds(30);
+
+io::Task<endpoint::Outcome<>> store_admin_token(Core& core, const schema::ACLToken& token) {
+  ItemBatch batch;
+  STEPPE_CO_TRY_VOID(put_token(*core.keyring, batch, token, token.secret_id()));
+  if (!core.store.snapshot().item(kBootstrapItems, kBootstrapRow)) batch.put(kBootstrapItems, kBootstrapRow, {});
+
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core));
+  co_return endpoint::Outcome<>();
+}
+
+}  // namespace
+
+io::Task<endpoint::Outcome<schema::ACLToken>> create_admin_token(Core& core, std::string name) {
+  schema::ACLToken token;
+  token.set_name(std::move(name));
+  token.set_type("management");
+  token.set_global(true);
+  token.set_create_time(core.loop.wall().unix_ns);
+  token.set_secret_id(Uuid::random(core.rng).text());
+  token.set_digest(endpoint::token_digest(token.secret_id()));
+  token.set_accessor_id(derived_accessor(token.digest()));
+
+  STEPPE_CO_TRY_VOID(co_await store_admin_token(core, token));
+  co_return token;
+}
+
+std::optional<schema::ACLToken> token_to_keep(Core& core, std::string_view accessor) {
+  const state::Snapshot snapshot = core.store.snapshot();
+  const auto item = snapshot.item(kTokenItems, accessor);
+  if (accessor.empty() || !item) return std::nullopt;
+
+  auto token = acl_row<schema::ACLToken>(kTokenItems, *item);
+  const Result<Keyring::Opened> opened = core.keyring->open_item(kTokenItems, *item);
+  if (!opened.ok() || token.type() != "management") return std::nullopt;
+
+  token.set_secret_id(opened->secret.reveal());
+  return token;
+}
+
+io::Task<void> keep_token(Core& core, schema::ACLToken token, std::stop_token stop) {
+  const MonoTime limit = core.loop.now() + kOwnRootKeyComesWithin;
+  while (!token_by_digest(core.store.snapshot(), token.digest())) {
+    const endpoint::Outcome<> stored = co_await store_admin_token(core, token);
+    if (stored.ok()) co_return;
+
+    const Result<> paused = co_await io::sleep_for(core.loop, std::chrono::milliseconds(100), stop);
+    if (paused.ok() && core.leader && core.loop.now() < limit) continue;
+    core.log.warn("the restore has ended its own token: run `steppe cluster admin-token` on a server",
+                  {{"error", stored.error()}});
+    co_return;
+  }
+}
+
+}  // namespace steppe::server

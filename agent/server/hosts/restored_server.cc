@@ -1,0 +1,177 @@
+#include "agent/server/hosts/restored_server.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cluster/enrollment/succession.h"
+#include "agent/raft/snapshot.h"
+#include "agent/schema/cluster.pb.h"
+#include "agent/server/enrollment/stored_authority.h"
+#include "agent/server/keyring/key_keeper.h"
+#include "agent/server/keyring/members.h"
+#include "agent/server/membership/state_image.h"
+#include "agent/state/table.h"
+#include "agent/state/writer.h"
+#include "init/machine/join_token.h"
+
+namespace steppe::server {
+namespace {
+
+// With these, a drill would admit the living cluster's members, page its owner, prune its backups or boot its machines.
+constexpr std::string_view kErasedInDrill[] = {
+    kClusterAuthorityItems,
+    kMemberItems,
+    state::declared_kind("join_token"),
+    state::declared_kind("notify_target"),
+    state::declared_kind("backup_schedule"),
+    state::declared_kind("netboot"),
+    state::declared_kind("channel"),
+};
+
+schema::ClusterMember member_of_restored(const std::string& name, const schema::Enrollment& own) {
+  schema::ClusterMember member;
+  member.set_id(member_id(own.member_secret()));
+  member.set_name(name);
+  member.set_role(own.grant().role());
+  member.set_issued(own.grant().issued());
+  member.set_expires(own.grant().expires());
+  member.set_generation(own.grant().authority().generation());
+  member.set_follows_grants(true);
+  return member;
+}
+
+}  // namespace
+
+RestoredServer::RestoredServer(Rng& rng, std::unique_ptr<state::Writer> saved, std::string region)
+    : rng_(rng), region_(std::move(region)) {
+  store_.install(std::move(saved));
+}
+
+Result<> RestoredServer::unlock(const std::vector<Secret>& keys) {
+  for (const Secret& key : keys) STEPPE_TRY_VOID(keyring_.learn(key));
+
+  const std::string needed = keyring_.recovery_key();
+  if (needed.empty() || keyring_.has(needed)) return {};
+  return {Code::kDenied,
+          "this recovery key does not open the snapshot: give the key that `steppe operator root keyring "
+          "recovery-key` printed on a server of the snapshot's cluster"};
+}
+
+schema::Enrollment RestoredServer::old_cluster() {
+  schema::Enrollment old;
+  schema::EnrollGrant& grant = *old.mutable_grant();
+  grant.set_region(region_);
+  if (const auto authority = cluster_authority(snapshot())) *grant.mutable_authority() = *authority;
+  for (const ServerInfo& server : stored_servers(snapshot())) grant.mutable_servers()->add_http(server.http_address);
+  return old;
+}
+
+Result<enrollment::Authority> RestoredServer::authority_for(Purpose purpose, WallTime now) {
+  const state::Snapshot state = snapshot();
+  std::optional<schema::ClusterAuthority> shown = cluster_authority(state);
+  const auto row = state.item(kClusterAuthorityItems, "root");
+  if (!shown || !row) return enrollment::new_authority(enrollment::kDefaultTtl);
+
+  // A drill opens it too, to show that a real restore could.
+  STEPPE_TRY(const Keyring::Opened opened, keyring_.open_item(kClusterAuthorityItems, *row));
+  if (purpose == Purpose::kDrill) return enrollment::new_authority(enrollment::kDefaultTtl);
+
+  shown->set_generation(enrollment::generation_after_restore(shown->generation(), now));
+  return enrollment::Authority{*std::move(shown), opened.secret};
+}
+
+void RestoredServer::erase_all(std::string_view kind, ItemBatch& batch) {
+  snapshot().each_item(kind, "", state::Order::kForward, [&](const state::ItemView& item) {
+    batch.erase(kind, item.id());
+    return true;
+  });
+}
+
+Result<> RestoredServer::free_name(const std::string& name, ItemBatch& batch) {
+  for (StoredMember& member : present_members(snapshot())) {
+    if (member.row.name() != name) continue;
+    if (member.row.role() != machine::kServerRole)
+      return {Code::kExists, std::format("the snapshot has a client named {}: give this host another -name", name)};
+
+    member.row.set_removed(true);
+    member.row.set_replaced(true);
+    batch.put(kMemberItems, member.row.id(), member.row.SerializeAsString());
+  }
+  return {};
+}
+
+// The agent adds its addresses to its row once it leads.
+void RestoredServer::found_cluster(const std::string& name, Purpose purpose, ItemBatch& batch) {
+  const ServerInfo own{.id = Uuid::random(rng_).text(), .raft_id = 1, .name = name, .region = region_};
+  identity_ = {.id = own.id, .cluster_id = Uuid::random(rng_).text(), .raft_id = 1, .servers = {own}, .began = true};
+
+  schema::ServerRecord record;
+  fill_record(own, record);
+  erase_all(state::kServerItems, batch);
+  batch.put(state::kServerItems, own.id, record.SerializeAsString());
+
+  const state::Snapshot state = snapshot();
+  schema::ClusterRecord cluster;
+  if (const auto saved = state.item(state::kClusterItems, "cluster")) (void)cluster.ParseFromString(saved->value());
+  if (!cluster.id().empty()) cluster.add_replaces(cluster.id());
+  if (purpose == Purpose::kDrill) cluster.clear_replaces();
+  cluster.set_id(identity_.cluster_id);
+  batch.put(state::kClusterItems, "cluster", cluster.SerializeAsString());
+
+  // The new log begins at the state's index, so it has no offset.
+  schema::LogOriginRecord origin;
+  origin.set_restored_index(state.index() + 1);
+  batch.put(state::kClusterItems, "log", origin.SerializeAsString());
+}
+
+Result<> RestoredServer::apply(uint32_t log_type, const google::protobuf::Message& command) {
+  const uint64_t index = snapshot().index() + 1;
+  STEPPE_TRY(const state::Outcome done, store_.apply(index, log_type, as_bytes(command.SerializeAsString())));
+  if (done.refused) return *done.refused;
+  return {};
+}
+
+Result<schema::Enrollment> RestoredServer::take_over(const enrollment::Applicant& who, Purpose purpose, WallTime now) {
+  if (snapshot().cluster_version() > state::newest_cluster_version())
+    return {Code::kUnsupported, "a newer version of Steppe saved this snapshot: restore it with that version"};
+  if (snapshot().cluster_version() < state::newest_cluster_version()) {
+    schema::LogClusterVersion version;
+    version.set_version(state::newest_cluster_version());
+    STEPPE_TRY_VOID(apply(schema::LOG_CLUSTER_VERSION, version));
+  }
+
+  STEPPE_TRY(const enrollment::Authority authority, authority_for(purpose, now));
+  STEPPE_TRY(schema::Enrollment own, enrollment::first_server(who, {.region = region_}, authority, rng_, now));
+
+  ItemBatch batch;
+  if (purpose == Purpose::kDrill) {
+    for (const std::string_view kind : kErasedInDrill) erase_all(kind, batch);
+  } else {
+    STEPPE_TRY_VOID(free_name(who.name, batch));
+  }
+
+  const schema::ClusterMember member = member_of_restored(who.name, own);
+  batch.put(kMemberItems, member.id(), member.SerializeAsString());
+  found_cluster(who.name, purpose, batch);
+  STEPPE_TRY_VOID(apply(schema::LOG_ITEMS, batch.command()));
+  return own;
+}
+
+io::Task<Result<>> RestoredServer::write(io::Loop& loop, io::Directory& directory, io::Directory& raft_directory) {
+  raft::SnapshotPoint point{.index = snapshot().index(), .term = 1, .conf = {}};
+  point.conf.voters = {identity_.raft_id};
+
+  StateImage image(snapshot(), loop);
+  STEPPE_CO_TRY(const auto file, co_await raft::SnapshotWriter::create(raft_directory, "restored.part", point));
+  while (true) {
+    STEPPE_CO_TRY(std::string piece, co_await image.next());
+    if (piece.empty()) break;
+    STEPPE_CO_TRY_VOID(co_await file->write(std::move(piece)));
+  }
+  STEPPE_CO_TRY_VOID(co_await file->finish());
+
+  STEPPE_CO_TRY_VOID(co_await write_recovery_keys(directory, keyring_.recovery_keys()));
+  co_return co_await write_identity(directory, identity_);
+}
+
+}  // namespace steppe::server
