@@ -5,6 +5,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -118,6 +119,27 @@ Result<kernel::Fd> open_bind_source(const Start& start, const ContainerMount& mo
   return open_source(own, path.substr(std::min(path.size(), alloc.size() + 1)), missing);
 }
 
+// The files enter the volume only when they are on the disk: after a power cut, empty ones would pass for its data.
+// The volume's own directory stays, since another task may have it mounted.
+Result<> fill_durably(const kernel::Fd& image, const Beneath& parent, const std::string& path) {
+  const std::string staged = path.substr(0, path.rfind('/')) + "/.filling";
+  STEPPE_TRY_VOID(parent.remove_tree(staged));
+  STEPPE_TRY_VOID(parent.make_directories(staged, 0755));
+  STEPPE_TRY(const kernel::Fd copy, parent.open(staged, O_RDONLY | O_DIRECTORY));
+  STEPPE_TRY_VOID(copy_directory(image, copy));
+  STEPPE_TRY(const auto entries, parent.list(staged));
+  if (!entries.empty() && ::syncfs(copy.get()) != 0) return Error::from_errno(errno, "sync the volume");
+
+  STEPPE_TRY(const kernel::FileInfo top, parent.stat(staged));
+  STEPPE_TRY(const kernel::Fd volume, parent.open(path, O_RDONLY | O_DIRECTORY));
+  if (::fchown(volume.get(), top.uid, top.gid) != 0 || ::fchmod(volume.get(), top.mode) != 0)
+    return Error::from_errno(errno, "set the volume's owner");
+
+  for (const kernel::DirectoryEntry& entry : entries)
+    STEPPE_TRY_VOID(parent.move(staged + "/" + entry.name, parent, path + "/" + entry.name));
+  return parent.remove_tree(staged);
+}
+
 // An empty volume gets what the image has at its target.
 Result<kernel::Fd> open_volume(const Start& start, const ContainerMount& mount, const MountTree& tree, size_t number) {
   const bool named = !mount.source.empty();
@@ -135,7 +157,7 @@ Result<kernel::Fd> open_volume(const Start& start, const ContainerMount& mount, 
   const auto entries = parent.list(path, 1);
   if (mount.no_copy || !has_directory || !entries.ok() || !entries->empty()) return parent.open_directory(path);
   STEPPE_TRY(kernel::Fd volume, parent.open_directory(path));
-  const Result<> copied = copy_directory(image->fd, volume);
+  const Result<> copied = named ? fill_durably(image->fd, parent, path) : copy_directory(image->fd, volume);
   if (copied.ok()) return volume;
   (void)parent.remove_tree(path);  // half a copy would pass for the volume's data next time
   return copied.error().wrap("fill the volume from the image");

@@ -401,6 +401,11 @@ Result<BoundPair> bind_tcp_and_udp(const Address& at) {
   }
 }
 
+Result<BoundPair> bind_tcp(const Address& at) {
+  STEPPE_TRY(const int listener, bind_descriptor(at, SOCK_STREAM));
+  return BoundPair{.listener = listener, .port = own_name(listener).port};
+}
+
 std::unique_ptr<Listener> adopt_listener(Loop& loop, int fd) { return std::make_unique<FdListener>(loop, fd); }
 
 std::unique_ptr<DatagramSocket> adopt_datagram(Loop& loop, int fd) { return std::make_unique<FdDatagram>(loop, fd); }

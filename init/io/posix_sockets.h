@@ -15,6 +15,8 @@ struct BoundPair {
 };
 // Port 0 is any that is free for both protocols.
 Result<BoundPair> bind_tcp_and_udp(const Address& at);
+// Binds only the listening TCP socket.
+Result<BoundPair> bind_tcp(const Address& at);
 
 // Each takes over the non-blocking descriptor. `loop` outlives the result.
 std::unique_ptr<Listener> adopt_listener(Loop& loop, int fd);

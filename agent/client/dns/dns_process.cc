@@ -64,7 +64,7 @@ io::Task<Result<std::map<dns::Place, dns::Port>>> await_sync(dns::Control& contr
   for (std::map<dns::Place, dns::Port> ports;;) {
     STEPPE_CO_TRY(dns::Command command, co_await control.receive(deadline));
     if (command.verb == dns::Verb::kSync) co_return ports;
-    if (command.verb == dns::Verb::kPort) ports[command.place] = std::move(command.port);
+    if (command.port.listener) ports[command.place] = std::move(command.port);
   }
 }
 
@@ -109,6 +109,15 @@ Result<> DnsProcess::open(const dns::Place& place) {
   ports_.emplace(place, dns::Port{bound.port, kernel::Fd(bound.listener), kernel::Fd(bound.datagram)});
   note_change();
   return {};
+}
+
+Result<kernel::Fd> DnsProcess::hold(const dns::Place& place) {
+  if (!ports_.contains(place) || !ports_.at(place).only_held()) {
+    STEPPE_TRY(const io::BoundPair bound, io::bind_tcp({.ip = place.ip, .port = place.port}));
+    ports_.emplace(place, dns::Port{bound.port, kernel::Fd(bound.listener)});
+    note_change();
+  }
+  return ports_.at(place).listener.duplicate();
 }
 
 void DnsProcess::close(const dns::Place& place) {
@@ -162,7 +171,9 @@ io::Task<Result<>> DnsProcess::send_changes() {
   std::erase_if(link_->ports, [this](const dns::Place& place) { return !ports_.contains(place); });
   STEPPE_CO_TRY_VOID(co_await link_->control.send(std::move(frames), deadline));
 
-  const auto is_unsent = [this](const auto& entry) { return !link_->ports.contains(entry.first); };
+  const auto is_unsent = [this](const auto& entry) {
+    return !link_->ports.contains(entry.first) && !(entry.second.only_held() && adopted());
+  };
   for (auto port = ports_.begin(); (port = std::ranges::find_if(ports_, is_unsent)) != ports_.end();) {
     link_->ports.insert(port->first);
     STEPPE_CO_TRY_VOID(co_await link_->control.send_port(port->first, port->second, deadline));
@@ -220,6 +231,7 @@ io::Task<void> DnsProcess::await_change(std::stop_token stop) {
     waiting.spawn(stop_when_readable(loop_, link_->control.fd(), waiting));
   } else {
     for (const auto& [place, port] : ports_) {
+      if (port.only_held()) continue;
       waiting.spawn(stop_when_readable(loop_, port.listener.get(), waiting));
       waiting.spawn(stop_when_readable(loop_, port.datagram.get(), waiting));
     }

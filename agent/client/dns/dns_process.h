@@ -36,6 +36,8 @@ class DnsProcess {
 
   // run() passes these changes on.
   Result<> open(const dns::Place& place);
+  // Returns a listening TCP socket for the caller to serve, which stays open when the agent ends.
+  Result<kernel::Fd> hold(const dns::Place& place);
   void close(const dns::Place& place);
   void configure(dns::Settings settings);
   void catalog_changed(const catalog::NodeCopy::Change& change);

@@ -12,6 +12,7 @@
 #include "agent/http/server.h"
 #include "agent/services/catalog/dns/message.h"
 #include "init/base/or_default.h"
+#include "init/io/posix_sockets.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::client {
@@ -24,6 +25,14 @@ constexpr Duration kListenAgain = std::chrono::seconds(5), kLookWhileIdle = std:
 // A watch would otherwise keep its place for as long as it waits.
 io::Task<void> stop_at_hang_up(http::ResponseWriter& writer, io::Scope& exchange) {
   if (co_await writer.await_hang_up(exchange.token())) exchange.request_stop();
+}
+
+// A request that is under way when the server stops has a moment to finish.
+io::Task<void> stop_after_grace(io::Loop& loop, std::stop_token stopping, io::Scope& exchange) {
+  io::Event never(loop);
+  (void)co_await never.wait({.stop = std::move(stopping)});
+  (void)co_await io::sleep_for(loop, std::chrono::seconds(1), exchange.token());
+  exchange.request_stop();
 }
 
 bool is_wildcard(const std::string& ip) { return ip == "0.0.0.0" || ip == "::"; }
@@ -94,12 +103,23 @@ io::Task<void> Listeners::answer_http(http::Request& request, http::ResponseWrit
   http::Response response = http::Response::text(403, "this port answers the node's own tasks only");
   if (strangers || is_local(from.ip.empty() ? request.remote : from.ip)) {
     io::Scope exchange(parts_.loop);
-    const std::stop_callback relay(writer.stop(), [&exchange] { exchange.request_stop(); });
-    if (request.method == "GET" && request.query.has("index")) exchange.spawn(stop_at_hang_up(writer, exchange));
-    response = co_await parts_.api.answer(request, exchange.token());
+    const bool watches = request.method == "GET" && request.query.has("index");
+    std::stop_source waiting;
+    const std::stop_callback with_server(writer.stop(), [&waiting] { waiting.request_stop(); });
+    const std::stop_callback with_exchange(exchange.token(), [&waiting] { waiting.request_stop(); });
+    exchange.spawn(stop_after_grace(parts_.loop, waiting.get_token(), exchange));
+
+    if (watches) exchange.spawn(stop_at_hang_up(writer, exchange));
+    if (watches) response = co_await parts_.api.answer(request, waiting.get_token());
+    // Programs pause their watch after an error, so one that the agent's end cuts short gets the present state.
+    if (!watches || (writer.stop().stop_requested() && response.status >= 400))
+      response = co_await parts_.api.answer(request, exchange.token(), consul::Api::Wait::kNever);
+
     exchange.request_stop();
     co_await exchange.join();
   }
+
+  if (writer.stop().stop_requested()) response.headers.emplace_back("Connection", "close");
   (void)co_await writer.send(std::move(response));
 }
 
@@ -133,31 +153,33 @@ void Listeners::note_taken(const Place& place, const Error& error) {
 io::Task<void> Listeners::settle_http() {
   const std::set<Place> places = stopped_ ? std::set<Place>() : places_of(parts_.settings.http_port);
   for (const auto& [place, scope] : http_) {
-    if (places.contains(place)) continue;
-    scope->request_stop();
-    co_await scope->join();
+    if (!places.contains(place)) scope->request_stop();
+  }
+  for (const auto& [place, scope] : http_) {
+    if (!places.contains(place)) co_await scope->join();
   }
   std::erase_if(http_, [&](const auto& entry) { return !places.contains(entry.first); });
 
   for (const Place& place : places) {
     if (http_.contains(place) || taken_.contains(place)) continue;
-    auto listener = parts_.network.listen({.ip = place.ip, .port = place.port});
+    Result<kernel::Fd> listener = parts_.dns.hold(place);
     if (!listener.ok()) {
       note_taken(place, listener.error());
       continue;
     }
 
     const auto& scope = http_[place] = std::make_unique<io::Scope>(parts_.loop);
-    scope->spawn(serve_http(*std::move(listener), scope->token()));
+    scope->spawn(serve_http(io::adopt_listener(parts_.loop, listener->release()), scope->token()));
   }
 }
 
 io::Task<void> Listeners::settle_dns() {
   DnsProcess& process = parts_.dns;
-  const std::set<Place> places = dns_places();
+  const std::set<Place> places = dns_places(), http_places = places_of(parts_.settings.http_port);
   for (auto at = process.ports().begin(); at != process.ports().end();) {
+    const std::set<Place>& wanted = at->second.only_held() ? http_places : places;
     const Place place = (at++)->first;
-    if (!places.contains(place)) process.close(place);
+    if (!wanted.contains(place)) process.close(place);
   }
   std::erase_if(redirected_, [&](const Place& place) { return !places.contains(place); });
 

@@ -159,6 +159,7 @@ Api::Answer Api::route(Exchange& exchange) {
   STEPPE_CO_TRY(exchange.path, http::percent_decode(request.path, false));
   if (!is_utf8(exchange.path)) co_return endpoint::bad_request("the path is not UTF-8");
   STEPPE_CO_TRY(exchange.index, number_in(request.query, "index"));
+  if (!exchange.may_wait) exchange.index = 0;
   if (!request.query.value("wait").empty()) {
     STEPPE_CO_TRY(const Duration wait, parse_duration(request.query.value("wait")).wrap("Invalid wait time"));
     if (wait.count() > 0) exchange.wait = std::min(wait, kUsualWait * 2);
@@ -189,8 +190,9 @@ Api::Answer Api::route(Exchange& exchange) {
   co_return co_await read_catalog(exchange, *found);
 }
 
-io::Task<http::Response> Api::answer(const http::Request& request, std::stop_token stop) {
+io::Task<http::Response> Api::answer(const http::Request& request, std::stop_token stop, Wait wait) {
   Exchange exchange{request, std::move(stop)};
+  exchange.may_wait = wait == Wait::kAsAsked;
   Outcome<http::Response> response = co_await route(exchange);
   if (!response.ok()) co_return http::Response::text(response.error().http_status(), response.error().message());
   co_return *std::move(response);

@@ -29,7 +29,8 @@ class Api {
   // Catalog.Read, Catalog.Register and Catalog.Maintain, by which it asks for rights.
   void add_methods(endpoint::Dispatcher& dispatcher);
 
-  io::Task<http::Response> answer(const http::Request& request, std::stop_token stop);
+  enum class Wait : uint8_t { kAsAsked, kNever };  // for a change past the request's index
+  io::Task<http::Response> answer(const http::Request& request, std::stop_token stop, Wait wait = Wait::kAsAsked);
   // The names by which tasks reach it, for the check of the Host header.
   std::vector<std::string> host_names() const;
   // Runs the checks that were registered through it.
@@ -44,6 +45,7 @@ class Api {
     std::string path;  // decoded
     uint64_t index = 0;
     Duration wait = kUsualWait;
+    bool may_wait = true;
 
     // The rest of the path, unless it is empty or of another route.
     std::optional<std::string> behind(std::string_view route) const;

@@ -155,6 +155,9 @@ io::Task<Result<>> Control::send(std::string frames, io::Deadline deadline, std:
 }
 
 io::Task<Result<>> Control::send_port(const Place& place, const Port& port, io::Deadline deadline) {
+  if (port.only_held())
+    return send(frame_of(Verb::kHeldPort, place).finish(), std::move(deadline), {port.listener.get()});
+
   return send(frame_of(Verb::kPort, place).integer(kBoundPort, port.number).finish(), std::move(deadline),
               {port.listener.get(), port.datagram.get()});
 }
@@ -182,10 +185,12 @@ io::Task<Result<Command>> Control::receive(io::Deadline deadline) {
     }
 
     taken_ = received_.size() - rest.size();
-    if (!command.ok() || command->verb != Verb::kPort) co_return command;
+    if (!command.ok() || (command->verb != Verb::kPort && command->verb != Verb::kHeldPort)) co_return command;
 
-    if (descriptors_.size() < 2) co_return Error(Code::kCorrupt, "a port came without its sockets");
-    for (kernel::Fd* into : {&command->port.listener, &command->port.datagram}) {
+    std::vector sockets{&command->port.listener};
+    if (command->verb == Verb::kPort) sockets.push_back(&command->port.datagram);
+    if (descriptors_.size() < sockets.size()) co_return Error(Code::kCorrupt, "a port came without its sockets");
+    for (kernel::Fd* into : sockets) {
       *into = std::move(descriptors_.front());
       descriptors_.pop_front();
     }

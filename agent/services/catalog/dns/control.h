@@ -14,14 +14,15 @@
 // What an agent and the DNS process say to each other: a stream of frames, cut into the packets of a Unix socket. The
 // two may be of different releases, so numbers are only added, and a reader skips the verbs and fields that it lacks.
 //
-//   on a new connection, the process sends   kPort for each that it serves, then kSync
+//   on a new connection, the process sends   kPort for each that it serves, kHeldPort for each that it holds, kSync
 //   the agent sends, at any time             kSettings; kPort; kClose
+//                                            kHeldPort                         only to a process of its own release
 //                                            kRecord... kSet                   replaces one set
 //                                            kBegin (kRecord... kSet)... kEnd  replaces the table, at kEnd
 //                                            kSync                             is sent back when all before it is done
 namespace steppe::dns {
 
-enum class Verb : uint8_t { kSync = 1, kSettings, kPort, kClose, kRecord, kSet, kBegin, kEnd };
+enum class Verb : uint8_t { kSync = 1, kSettings, kPort, kClose, kRecord, kSet, kBegin, kEnd, kHeldPort };
 
 struct Settings {
   std::vector<std::string> upstreams = {};      // the host's name servers
@@ -44,10 +45,13 @@ struct Place {
   auto operator<=>(const Place&) const = default;
 };
 
-// Its TCP and UDP sockets.
+// Its TCP and UDP sockets. A port without the second is the agent's to serve. The process only holds it open, so that
+// connections wait in its backlog while no agent runs.
 struct Port {
   uint16_t number = 0;
   kernel::Fd listener = {}, datagram = {};
+
+  bool only_held() const { return !datagram; }
 };
 
 inline constexpr std::string_view kHostNetworkAddress = "127.0.0.86";  // the name server of tasks without a bridge

@@ -27,6 +27,9 @@ class Daemon {
   io::Task<Result<>> serve_agent(Control agent) {
     for (const auto& [place, served] : ports_)
       STEPPE_CO_TRY_VOID(co_await agent.send_port(place, served.port, io::Deadline::in(loop_, kAgentLimit)));
+    // These come last, because an older agent would take their sockets for those of the next port.
+    for (const auto& [place, port] : held_)
+      STEPPE_CO_TRY_VOID(co_await agent.send_port(place, port, io::Deadline::in(loop_, kAgentLimit)));
     STEPPE_CO_TRY_VOID(co_await agent.send(encode(Verb::kSync), io::Deadline::in(loop_, kAgentLimit)));
 
     for (Staged staged;;) {
@@ -39,6 +42,7 @@ class Daemon {
   }
 
   io::Task<void> drain() {
+    held_.clear();
     draining_.request_stop();
     for (const auto& [place, served] : ports_) co_await served.scope->join();
   }
@@ -59,6 +63,7 @@ class Daemon {
     switch (command.verb) {
       case Verb::kSettings: sources_.settings = std::move(command.settings); break;
       case Verb::kPort: return open_port(command.place, std::move(command.port));
+      case Verb::kHeldPort: held_[command.place] = std::move(command.port); break;
       case Verb::kRecord: staged.records.push_back(std::move(command.record)); break;
       case Verb::kSet: table.put(command.set_id, std::exchange(staged.records, {})); break;
       case Verb::kBegin: staged.table.emplace(); break;
@@ -92,6 +97,7 @@ class Daemon {
   }
 
   io::Task<void> close_port(const Place& place) {
+    held_.erase(place);
     const auto closed = ports_.extract(place);
     if (!closed) co_return;
 
@@ -104,6 +110,7 @@ class Daemon {
   const std::unique_ptr<io::Network> network_ = io::make_posix_network(loop_);
   Sources sources_{io::Event(loop_)};
   std::map<Place, Served> ports_;
+  std::map<Place, Port> held_;
   std::stop_source draining_;
 };
 
