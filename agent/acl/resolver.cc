@@ -63,7 +63,7 @@ Outcome<IdentityPtr> Resolver::unless_expired(const Entry& entry) const {
 
 Outcome<IdentityPtr> Resolver::remember(const Proof& proof, const schema::ACLGrant& grant,
                                         std::optional<uint64_t> version) const {
-  Result<IdentityPtr> identity = compiler_.compile(grant);
+  Result<IdentityPtr> identity = compiler_.compile(grant, serves() ? records_->denials() : nullptr);
   if (!identity.ok()) {
     entries_.erase(proof.digest);
     return endpoint::Failure(403, Code::kDenied,

@@ -29,6 +29,7 @@ class Records {
   // 403 for a token that is not known. One that has expired is given: the caller looks at the clock.
   virtual endpoint::Outcome<schema::ACLGrant> grant(const Proof& proof) = 0;
   virtual bool is_node(std::string_view node_id, const std::string& secret) = 0;
+  virtual std::shared_ptr<DenialLog> denials() const { return nullptr; }
 };
 
 // Who calls, in a cluster with ACLs.

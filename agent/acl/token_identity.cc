@@ -3,6 +3,7 @@
 #include <format>
 #include <optional>
 
+#include "agent/acl/denial_log.h"
 #include "agent/schema/acl.pb.h"
 
 namespace steppe::acl {
@@ -14,24 +15,16 @@ using endpoint::VariableAccess;
 constexpr size_t kCompiledBytes = size_t{4} << 20;
 constexpr size_t kBytesOfAnEmptySet = 512;
 
-// "nomad/jobs", and below it the task's own job, group and task.
-bool is_own_variable(const endpoint::Workload& task, std::string_view path) {
-  std::string own = "nomad/jobs";
-  for (const std::string* part : {&task.job_id, &task.group, &task.task}) {
-    if (path == own) return true;
-    own.append("/").append(*part);
-  }
-  return path == own;
-}
-
 class TokenIdentity final : public endpoint::Identity {
  public:
-  TokenIdentity(const schema::ACLGrant& grant, std::shared_ptr<const RuleSet> rules, std::string edition)
+  TokenIdentity(const schema::ACLGrant& grant, std::shared_ptr<const RuleSet> rules, std::string edition,
+                std::shared_ptr<DenialLog> denials)
       : accessor_(grant.accessor_id()),
         name_(accessor_.empty() ? "anonymous" : "token " + accessor_),
         edition_(grant.management() ? "management" : std::move(edition)),
         management_(grant.management()),
-        rules_(std::move(rules)) {
+        rules_(std::move(rules)),
+        denials_(std::move(denials)) {
     if (!grant.has_workload()) return;
     const schema::ACLJobLink& task = grant.workload();
     workload_ = {task.namespace_(), task.job_id(), task.group(), task.task(), grant.alloc_id()};
@@ -42,6 +35,9 @@ class TokenIdentity final : public endpoint::Identity {
   std::string_view accessor() const override { return accessor_; }
   std::string_view edition() const override { return edition_; }
   const endpoint::Workload* workload() const override { return workload_ ? &*workload_ : nullptr; }
+  void note_denied(const endpoint::Right& right) const override {
+    if (workload_ && denials_) denials_->note(*workload_, right);
+  }
 
   bool allows(Capability capability, std::string_view space) const override {
     if (endpoint::namespaced(capability)) return holds(rules_->rights(Area::kNamespace, space), rights_of(capability));
@@ -74,12 +70,23 @@ class TokenIdentity final : public endpoint::Identity {
   std::string accessor_, name_, edition_;
   bool management_;
   std::shared_ptr<const RuleSet> rules_;
+  std::shared_ptr<DenialLog> denials_;
   std::optional<endpoint::Workload> workload_;
 };
 
 }  // namespace
 
-Result<IdentityPtr> Compiler::compile(const schema::ACLGrant& grant) {
+// "nomad/jobs", and below it the task's own job, group and task.
+bool is_own_variable(const endpoint::Workload& task, std::string_view path) {
+  std::string own = "nomad/jobs";
+  for (const std::string* part : {&task.job_id, &task.group, &task.task}) {
+    if (path == own) return true;
+    own.append("/").append(*part);
+  }
+  return path == own;
+}
+
+Result<IdentityPtr> Compiler::compile(const schema::ACLGrant& grant, std::shared_ptr<DenialLog> denials) {
   std::string digests;
   size_t bytes = kBytesOfAnEmptySet;
   for (const std::string& text : grant.rules()) {
@@ -101,7 +108,8 @@ Result<IdentityPtr> Compiler::compile(const schema::ACLGrant& grant) {
     bytes_ += bytes;
     known = compiled_.emplace(edition, std::make_shared<const RuleSet>(all)).first;
   }
-  return IdentityPtr(std::make_shared<const TokenIdentity>(grant, known->second, std::move(edition)));
+  return IdentityPtr(
+      std::make_shared<const TokenIdentity>(grant, known->second, std::move(edition), std::move(denials)));
 }
 
 }  // namespace steppe::acl

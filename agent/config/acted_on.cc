@@ -18,6 +18,8 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "autopilot.",
     "bind_addr",
     "client.alloc_dir",
+    "client.alloc_dir_users",
+    "client.artifact.allowed_paths",
     "client.artifact.decompression_file_count_limit",
     "client.artifact.decompression_size_limit",
     "client.artifact.http_max_size",

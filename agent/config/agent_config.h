@@ -134,6 +134,7 @@ struct ArtifactLimits {
   std::string http_max_size = "100GB", decompression_size_limit = "100GB", set_environment_variables;
   int64_t decompression_file_count_limit = 4096;
   bool disable_filesystem_isolation = false, disable_artifact_inspection = false;
+  TextList allowed_paths;  // ours
 };
 
 struct Client {
@@ -163,6 +164,7 @@ struct Client {
   std::map<std::string, HostNetwork, std::less<>> host_networks;
   TemplateSettings templates;
   ArtifactLimits artifact;
+  TextList alloc_dir_users;  // ours
   bool drain_on_shutdown = false;  // the block is there
   Duration drain_deadline = hours(1);
   bool drain_force = false, drain_ignore_system_jobs = false;

@@ -72,6 +72,7 @@ void describe_artifact(Fields& f, ArtifactLimits& artifact) {
   f.flag("disable_artifact_inspection", artifact.disable_artifact_inspection);
   f.flag("disable_filesystem_isolation", artifact.disable_filesystem_isolation);
   f.text("set_environment_variables", artifact.set_environment_variables);
+  f.texts("allowed_paths", artifact.allowed_paths);
   ignore_all(f, {"gcs_timeout", "git_timeout", "hg_timeout", "s3_timeout", "filesystem_isolation_extra_paths"});
 }
 
@@ -113,6 +114,7 @@ void describe_client(Fields& f, Client& client) {
   f.text("node_pool", client.node_pool);
   f.map("meta", client.meta);
   f.map("options", client.options);
+  f.texts("alloc_dir_users", client.alloc_dir_users);
   f.map("chroot_env", client.chroot_env);
   f.duration("max_kill_timeout", client.max_kill_timeout);
   f.duration("reboot_wait", client.reboot_wait);

@@ -73,6 +73,20 @@ struct Dispatcher::Slot {
 
 namespace {
 
+// The first of a row's capabilities is the one that its caller is told to get.
+Failure deny(const Row& row, const Identity& identity, std::string_view space) {
+  const Workload* task = identity.workload();
+  for (unsigned i = 0; task != nullptr && i < static_cast<unsigned>(Capability::kCount); ++i) {
+    const auto capability = static_cast<Capability>(i);
+    if (!row.any_of.has(capability) || capability == Capability::kNodeSelf) continue;
+
+    const std::string where(space.empty() ? std::string_view(task->space) : space);
+    identity.note_denied({Right::Kind::kCapability, namespaced(capability) ? where : "", std::string(capability_name(capability))});
+    break;
+  }
+  return permission_denied();
+}
+
 // One request that counts against its row's in_flight until it is gone.
 class InFlight {
  public:
@@ -131,7 +145,7 @@ bool Call::allows(std::string_view space) const {
 }
 
 Outcome<> Call::authorise(std::string_view space) const {
-  if (!allows(space)) return permission_denied();
+  if (!allows(space)) return deny(row_, *identity_, space);
   if (row_.kind == Kind::kStream) object_space_ = space;
   return {};
 }
@@ -205,7 +219,7 @@ io::Task<Outcome<std::unique_ptr<Call>>> Dispatcher::admit(Slot& slot, const Mes
   if (identity.ok() && *identity == nullptr) identity = co_await resolver_.find(asking);
   if (!identity.ok()) co_return std::move(identity).error();
   std::string space = request_space(row, request);
-  if (!authorised(row, **identity, space)) co_return permission_denied();
+  if (!authorised(row, **identity, space)) co_return deny(row, **identity, space);
   if (context.hops > 0 && is_machine_verb(row)) STEPPE_CO_TRY_VOID(admit_to_machine(**identity));
   // Only those count who may call it: others could use up the rate.
   if (row.limits.per_second != 0 && !slot.bucket.take(row.limits.per_second, clock_.now())) {
@@ -221,7 +235,7 @@ io::Task<Outcome<>> Dispatcher::judge(Method method, const Message& request, Cal
   const Row& at = *slot(method).row;
   STEPPE_CO_TRY(const auto identity, co_await resolver_.find({at, request, context}));
   if (at.source != NamespaceSource::kObject) space = request_space(at, request);
-  if (!authorised(at, *identity, space)) co_return permission_denied();
+  if (!authorised(at, *identity, space)) co_return deny(at, *identity, space);
   co_return is_machine_verb(at) ? admit_to_machine(*identity) : Outcome<>();
 }
 
@@ -251,7 +265,9 @@ io::Task<Outcome<std::unique_ptr<Message>>> Dispatcher::call(Method method, cons
     std::unique_ptr<Message> reply = new_reply(method);
     Outcome<> done = co_await io::call_on(there, *context.home, run_handler(at.handler, request, *call, *reply));
     bool outdated = false;
-    if (done.ok() && revocable && clock_.now() - began > kReadHasWaited) {
+    // A task's lists carry the index of the policies, so it would not ask again after an answer by its former rights.
+    const bool follows_policies = at.row->place == Place::kFresh && call->identity().workload() != nullptr;
+    if (done.ok() && revocable && (follows_policies || clock_.now() - began > kReadHasWaited)) {
       const auto identity = co_await resolver_.find({*at.row, request, context});
       if (!identity.ok()) done = identity.error();
       else outdated = (*identity)->edition() != call->identity().edition();

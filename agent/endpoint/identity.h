@@ -18,6 +18,19 @@ enum class VolumeAccess : uint8_t { kReadOnly, kReadWrite };
 // The task that a workload identity was signed for. `job_id` is the parent's of a dispatched or periodic job.
 struct Workload {
   std::string space, job_id, group, task, alloc_id;
+  friend auto operator<=>(const Workload&, const Workload&) = default;
+};
+
+// Something that a policy can allow. Keys and sessions are the variables "kv:KEY" and "session:NODE" of `default`.
+struct Right {
+  // The numbers of Kind and of VariableAccess are stored.
+  enum class Kind : uint8_t { kVariable, kPrefix, kCapability };
+
+  Kind kind = Kind::kVariable;
+  std::string space;  // is empty for a capability that holds everywhere
+  std::string name;   // a path, the start of paths, or a capability_name()
+  VariableAccess access = VariableAccess::kRead;
+  friend auto operator<=>(const Right&, const Right&) = default;
 };
 
 // Who asks, and what that one may do. Immutable, shared between threads.
@@ -42,6 +55,15 @@ class Identity {
   virtual std::string_view edition() const { return {}; }
   // Null unless a task asks by its workload identity.
   virtual const Workload* workload() const { return nullptr; }
+
+  // Tells the owner of a workload that its request was refused or filtered for lack of this right.
+  virtual void note_denied(const Right&) const {}
+  // Is allows_variable() for a request that fails without the right.
+  bool demand_variable(VariableAccess access, const std::string& space, const std::string& path) const {
+    if (allows_variable(access, space, path)) return true;
+    note_denied({Right::Kind::kVariable, space, path, access});
+    return false;
+  }
 };
 
 // May do all. Everybody, as long as there are no ACLs.

@@ -172,10 +172,10 @@
   X(MachineRevert, "Machine.Revert", kWrite, kNode, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
   X(MachineForgive, "Machine.Forgive", kWrite, kNode, MachineSlotsChangeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
   X(MachineKexec, "Machine.Kexec", kWrite, kNode, MachineEndRequest, MachineEndReply, kNone, kClient, kScarce, kAgentWrite) \
-  X(MachineInstall, "Machine.Install", kWrite, kNode, MachineInstallRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
-  X(MachineWipe, "Machine.Wipe", kWrite, kNode, MachineWipeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kAgentWrite) \
-  X(MachineConfigGet, "Machine.ConfigGet", kRead, kNode, MachineRequest, MachineConfigReply, kNone, kClient, kScarce, kAgentWrite) \
-  X(MachineConfigApply, "Machine.ConfigApply", kWrite, kNode, MachineConfigApplyRequest, MachineConfigApplyReply, kNone, kClient, kUpload, kAgentWrite) \
+  X(MachineInstall, "Machine.Install", kWrite, kNode, MachineInstallRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kManagement) \
+  X(MachineWipe, "Machine.Wipe", kWrite, kNode, MachineWipeRequest, MachineSlotsChangeReply, kNone, kClient, kScarce, kManagement) \
+  X(MachineConfigGet, "Machine.ConfigGet", kRead, kNode, MachineRequest, MachineConfigReply, kNone, kClient, kScarce, kManagement) \
+  X(MachineConfigApply, "Machine.ConfigApply", kWrite, kNode, MachineConfigApplyRequest, MachineConfigApplyReply, kNone, kClient, kUpload, kManagement) \
   STEPPE_ACL_METHODS(X) \
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \

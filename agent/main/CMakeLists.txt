@@ -1,5 +1,7 @@
 steppe_room(agent/main
-  ROOMS agent/client/lifecycle
+  ROOMS agent/server/rights
+        drivers/isolate init/sys/access
+        agent/client/lifecycle
         agent/cluster/joining agent/telemetry/logging agent/http/routes agent/cli/server_files agent/services/proxy agent/services/proxy/launch drivers/sidecar
         agent/cluster/enrollment agent/server/enrollment init/machine
         agent/client/dns agent/client/services agent/services/providers agent/lib/resolver

@@ -229,6 +229,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   config.boot_id = trim(kernel::read_host_file("/proc/sys/kernel/random/boot_id").value_or(""));
   config.users = {settings.options.denied_users, settings.options.checked_drivers};
   config.templates = settings.templates;
+  config.alloc_dir_users = settings.alloc_dir_users;
   config.hold_to_disk = settings.options.hold_to_disk;
   set_collection(settings, config);
   config.containers = role->containers_.get();

@@ -4,6 +4,7 @@
 #include "agent/server/membership/replica.h"
 #include "agent/server/notifications/notifier.h"
 #include "agent/server/restarts/restarter.h"
+#include "agent/server/rights/denial_reporter.h"
 
 namespace steppe::agent {
 
@@ -16,18 +17,21 @@ class HealthDuties {
         notifier_(core_, monitor_,
                   std::bind_front(notifications::send_post, std::ref(core_.loop), std::ref(network),
                                   std::ref(core_.rng), core_.find_service)),
-        restarter_(core_, nodes) {}
+        restarter_(core_, nodes),
+        denials_(core_, nodes) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher) {
     endpoint_.add_methods(dispatcher);
     notifier_.add_methods(dispatcher);
     restarter_.add_methods(dispatcher);
+    denials_.add_methods(dispatcher);
   }
 
   void start() {
     scope_.spawn(monitor_.run(scope_.token()));
     scope_.spawn(notifier_.run(scope_.token()));
     scope_.spawn(restarter_.run(scope_.token()));
+    scope_.spawn(denials_.run(scope_.token()));
   }
 
   void request_stop() { scope_.request_stop(); }
@@ -40,6 +44,7 @@ class HealthDuties {
   conditions::ConditionEndpoint endpoint_{core_, monitor_};
   notifications::Notifier notifier_;
   restarts::Restarter restarter_;
+  rights::DenialReporter denials_;
   io::Scope scope_{core_.loop};
 };
 

@@ -2,6 +2,7 @@
 
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/job/job_file.h"
+#include "agent/cli/job/job_grant.h"
 
 namespace steppe::cli {
 namespace {
@@ -143,6 +144,7 @@ std::vector<Command> job_run_rows() {
        with({kVerbose,
              {"diff", kSwitch, "show the diff (default true)"},
              {"policy-override", kSwitch, "kept for compatibility"},
+             {"grant", kSwitch, "show the policies and intentions that the job lacks"},
              {"json-output", kSwitch, "print JSON"},
              kTemplate},
             job_file_flags()),
@@ -152,6 +154,7 @@ std::vector<Command> job_run_rows() {
              kVerbose,
              {"output", kSwitch, "print the job as JSON, do not run it"},
              {"check-index", kText, "only if the job was not changed since"},
+             {"grant", kSwitch, "first create the policies and intentions that the job lacks"},
              {"eval-priority", kText, "priority of the evaluation"},
              {"preserve-counts", kSwitch, "keep the counts that scaling set"},
              {"preserve-resources", kSwitch, "keep the resources in force"},
@@ -159,6 +162,11 @@ std::vector<Command> job_run_rows() {
              kUi},
             job_file_flags()),
        job_run, "run"},
+      {"job grant",
+       "<job>",
+       "create the policies and intentions that a job lacks",
+       {{"dry-run", kSwitch, "only show them"}},
+       job_grant},
       {"job validate", "<path>", "check a job file", job_file_flags(), job_validate, "validate"},
   };
 }

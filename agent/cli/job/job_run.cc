@@ -8,6 +8,7 @@
 #include "agent/cli/job/job_file.h"
 #include "agent/cli/core/shell_quoted.h"
 #include "agent/cli/core/show.h"
+#include "agent/cli/job/job_grant.h"
 #include "agent/jobspec/parse.h"
 #include "agent/model/canonicalize.h"
 #include "agent/model/validate.h"
@@ -98,6 +99,10 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   request.set_eval_priority(*priority);
   request.set_preserve_counts(flags.on("preserve-counts"));
   request.set_preserve_resources(flags.on("preserve-resources"));
+  if (flags.on("grant")) {
+    const Result<> granted = co_await grant_rights(context, request.job(), Granting::kCreate);
+    if (!granted.ok()) co_return fail(context, "granting rights", granted.error());
+  }
   schema::JobRegisterReply reply;
   Result<> put = co_await context.put_into("/v1/jobs", in_space(request.job().namespace_()), request, &reply);
   if (context.options().region.empty()) context.go_to_region(request.job().region());  // where the servers sent it
@@ -153,7 +158,7 @@ std::string variable_flags(const Flags& flags) {
   for (const std::string_view name : {"var", "var-file", "namespace", "region", "hcl2-strict"}) {
     for (const std::string& value : flags.list(name)) out += std::format(" -{}={}", name, shell_quoted(value));
   }
-  return out + (flags.on("json") ? " -json" : "");
+  return out + (flags.on("json") ? " -json" : "") + (flags.on("grant") ? " -grant" : "");
 }
 
 std::string dry_run(const schema::JobPlanReply& reply, bool system, int64_t now_ns, const Ui& ui) {
@@ -227,6 +232,13 @@ io::Task<int> job_plan(Context& context, const Flags& flags) {
     co_return kPlanError;
   }
   if (flags.on("json-output")) co_return print_data(context, answer->body, "JobPlanResponse") == 0 ? plan_exit(reply) : kPlanError;
+  if (flags.on("grant")) {
+    const Result<> shown = co_await grant_rights(context, request.job(), Granting::kShow);
+    if (!shown.ok()) {
+      fail(context, "during plan", shown.error());
+      co_return kPlanError;
+    }
+  }
   show_plan(context, reply, request.job(), variable_flags(flags) + " " + shell_quoted(flags.words()[0]), flags);
   co_return plan_exit(reply);
 }

@@ -232,6 +232,11 @@ TaskEnv AllocRunner::env_of(const std::string& task) const {
                   .hooks = group_env()});
 }
 
+std::string AllocRunner::without_secrets(std::string text) const {
+  for (const std::unique_ptr<TaskRunner>& runner : tasks_) text = runner->secrets().removed_from(text);
+  return text;
+}
+
 void AllocRunner::emit_event(const std::string& task, const TaskEvent& event) {
   for (const std::unique_ptr<TaskRunner>& runner : tasks_) {
     if (task.empty() || runner->name() == task) runner->emit_event(event);

@@ -89,6 +89,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   void task_changed() override;
 
   TaskEnv env_of(const std::string& task) const override;
+  std::string without_secrets(std::string text) const override;
   void emit_event(const std::string& task, const TaskEvent& event) override;
   void restart_unhealthy(const std::string& task, const std::string& reason) override;
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(std::string task, drivers::ExecRequest request) override;

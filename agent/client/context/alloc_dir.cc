@@ -36,7 +36,7 @@ Result<AllocDir> AllocDir::build(const kernel::Beneath& allocs, std::string allo
   STEPPE_TRY([[maybe_unused]] Uuid id, Uuid::parse(alloc_id));
   for (const TaskSpec& task : tasks) STEPPE_TRY_VOID(check_task_name(task.name));
   const bool there = allocs.stat(alloc_id).ok();
-  STEPPE_TRY_VOID(allocs.make_directories(alloc_id, 0755));
+  STEPPE_TRY_VOID(allocs.make_directories(alloc_id, 0700));
   AllocDir out(allocs, alloc_id, allocs_path + "/" + alloc_id);
   out.fresh_ = !there;
   const kernel::Beneath root = out.root();

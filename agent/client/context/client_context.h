@@ -112,6 +112,7 @@ struct ClientContext {
   std::optional<std::map<std::string, std::string>> disk_tokens = {};
   Duration disk_patience = std::chrono::minutes(2);
   std::string container_roots = {};  // has a directory for each attempt of a container, by attempt_name()
+  std::vector<uint32_t> alloc_dir_users = {};  // These users of the host may enter every allocation.
   bool hold_to_disk = false;  // an alloc over its ephemeral_disk is ended, however much room the node has
   Duration disk_interval = std::chrono::seconds(30);  // between two looks at what an alloc takes
 };

@@ -57,6 +57,7 @@ class AllocActions {
   virtual ~AllocActions() = default;
 
   virtual TaskEnv env_of(const std::string& task) const = 0;
+  virtual std::string without_secrets(std::string text) const = 0;  // those of any of its tasks
   virtual void emit_event(const std::string& task, const TaskEvent& event) = 0;
   virtual void restart_unhealthy(const std::string& task, const std::string& reason) = 0;  // counted by the policy
   virtual io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(std::string task,

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/client/hooks/named_hook.h"
+#include "agent/client/hooks/secret_values.h"
 #include "agent/client/hooks/task_files.h"
 #include "agent/client/hooks/task_input.h"
 #include "agent/client/lifecycle/task_machine.h"
@@ -74,6 +75,9 @@ class TaskHook : public NamedHook {
   // `stop` is set when the attempt ends.
   virtual io::Task<void> watch(const TaskInput& input, std::stop_token stop);
   virtual void release() {}
+
+  // Adds the secrets that the hook knows now, so that no event shows them.
+  virtual void add_secrets_to(SecretValues&) const {}
 
   // Says what of the hook's work outlasts a reboot.
   //   kNothing  each prepare() makes its work again, or checks it

@@ -50,6 +50,7 @@ void TaskMachine::set_policy(TaskPolicy policy) {
 
 void TaskMachine::note(TaskEvent event, Moment now) {
   event.time = now.wall;
+  if (filter_) filter_(event);
   // Errors quote what others wrote: names in an archive, a server's answer. What is no text could not be read back.
   event.message = to_utf8(event.message);
   for (auto& [key, value] : event.details) value = to_utf8(value);

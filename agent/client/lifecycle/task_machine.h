@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -136,6 +137,8 @@ class TaskMachine {
   TaskEffects record(TaskEvent event, Moment now);
 
   void set_policy(TaskPolicy policy);
+  // Every event passes `filter` before it is recorded.
+  void set_event_filter(std::function<void(TaskEvent&)> filter) { filter_ = std::move(filter); }
   const TaskSnapshot& snapshot() const { return now_; }
   TaskPhase phase() const { return now_.phase; }
 
@@ -153,6 +156,7 @@ class TaskMachine {
   TaskPolicy policy_;
   Rng& rng_;
   RestartTracker tracker_;
+  std::function<void(TaskEvent&)> filter_;
   TaskSnapshot now_;
   bool unhealthy_ = false;
 };

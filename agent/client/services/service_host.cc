@@ -327,6 +327,10 @@ io::Task<std::string> ServiceHost::address_of(std::string host, io::Deadline dea
 
   deadline.at = std::min(deadline.at, loop_.now() + kCatalogNameLimit);
   const Result<> known = co_await parts_->copy.wait_known(std::move(deadline));
+  if (settings_.acls) {
+    co_return known.ok() ? trusted_address(*last_known_catalog(), host, rng_)
+                         : resolver::refusal("this node has no copy of the service catalogue yet");
+  }
   co_return known.ok() ? catalog_address(*last_known_catalog(), host, rng_) : "";
 }
 

@@ -4,6 +4,9 @@
 #include <iterator>
 #include <ranges>
 
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/job.pb.h"
+
 namespace steppe::client {
 namespace {
 
@@ -37,6 +40,23 @@ TaskInput HookChain::input() const {
     input.hook_env.incomplete = input.hook_env.incomplete || link.env.incomplete;
   }
   return input;
+}
+
+SecretValues HookChain::secrets() const {
+  SecretValues values([this](std::string_view value) {
+    const TaskInput input = facts_();
+    return input.alloc->name().contains(value) || input.alloc->namespace_() == value ||
+           input.task->SerializeAsString().contains(value);
+  });
+
+  for (const Link& link : links_) {
+    link.hook->add_secrets_to(values);
+    for (const auto& [name, value] : link.env.secrets) values.add(value);
+    for (const auto& [name, value] : link.env.variables) {
+      if (name.ends_with("_TOKEN") || name.starts_with("NOMAD_TOKEN_")) values.add(value);
+    }
+  }
+  return values;
 }
 
 io::Task<std::expected<HookOutput, HookChain::Failure>> HookChain::prepare(std::stop_token stop) {

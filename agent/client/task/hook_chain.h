@@ -21,6 +21,7 @@ class HookChain {
   void set_hooks(TaskHooks hooks);
 
   TaskInput input() const;
+  SecretValues secrets() const;
 
   // What the hooks have returned, merged, but for the environment, which input() has. Or the first failure.
   io::Task<std::expected<HookOutput, Failure>> prepare(std::stop_token stop);

@@ -53,6 +53,7 @@ TaskRunner::TaskRunner(ClientContext& context, const TaskHookFactory& make_hooks
     has_driver_ = true;
   }
   hooks_.set_hooks(make_hooks({context.loop, context.rng, logger_, *this, files_, parent_.scope}, facts()));
+  machine_.set_event_filter([this](TaskEvent& event) { secrets().remove_from(event); });
 }
 
 TaskInput TaskRunner::facts() const {
@@ -214,7 +215,8 @@ io::Task<void> TaskRunner::start() {
   }
   if (!started.ok()) co_return apply(machine_.start_failed(started.error(), worth_retrying(started.error()), now()));
 
-  for (const std::string& warning : process_.warnings()) (void)machine_.record(driver_message(warning), now());
+  for (const std::string& warning : process_.warnings())
+    (void)machine_.record(event::with_cause(driver_message(warning), {TaskCause::Kind::kDriverWarning}), now());
   awaits_first_start_ = false;
   apply(machine_.started(now()));
   watch();

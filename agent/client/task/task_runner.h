@@ -41,6 +41,7 @@ class TaskRunner final : private TaskActions {
   bool isolated() const { return driver_.isolation != drivers::Isolation::kNone; }
   TaskInput input() const override { return hooks_.input(); }
   TaskEnv environment() const { return hooks_.input().env(); }
+  SecretValues secrets() const { return hooks_.secrets(); }
 
   // Takes over what a former agent left, before any other call. A guessed record was not in the store, so the driver is
   // asked which attempt was the last.

@@ -63,6 +63,7 @@ class ArtifactHook final : public TaskHook {
     const Bytes disk = limit_ == ArtifactLimit::kEphemeralDisk ? Bytes::mib(disk_limit_mb(*input.alloc)) : Bytes{};
     ArtifactFetcher::Request request = request_for(artifact, env, target);
     request.max_bytes = disk;
+    request.space = input.alloc->namespace_();
     if (const Result<ArtifactPlan> plan = ArtifactPlan::make(request); !plan.ok())
       co_return Error(Code::kInvalid, plan.error().message());
 

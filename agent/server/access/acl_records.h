@@ -82,6 +82,7 @@ class AclRecords final : public acl::Records {
   uint64_t version() override;
   endpoint::Outcome<schema::ACLGrant> grant(const acl::Proof& proof) override;
   bool is_node(std::string_view node_id, const std::string& secret) override;
+  std::shared_ptr<acl::DenialLog> denials() const override { return core_.denials; }
 
   // Those that are attached to its namespace, job, group or task, each by its whole name.
   std::set<std::string> policies_of_workload(const state::Snapshot& snapshot, const endpoint::Workload& task);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/model/cron.h"
+#include "agent/server/conditions/right_conditions.h"
 #include "agent/server/conditions/stored_set.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
@@ -58,6 +59,7 @@ void quote_output(server::Core& core, const state::Snapshot& snapshot, schema::C
   const auto output = server::failure_output(core, snapshot, condition.alloc_id(), condition.task());
   if (output)
     condition.set_task_output(output->standard_error.empty() ? output->standard_output : output->standard_error);
+  explain_refused_file(snapshot, core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff, condition);
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "agent/server/conditions/check_diagnosis.h"
 #include "agent/server/conditions/home_conditions.h"
 #include "agent/server/conditions/placement_diagnosis.h"
+#include "agent/server/conditions/right_conditions.h"
 #include "agent/server/conditions/task_diagnosis.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/services/service_rows.h"
@@ -67,6 +68,7 @@ class JobExamination {
     examine_deployment();
     examine_restart();
     examine_ports();
+    if (job_.status() != state::JobStatus::kDead) examine_upstreams(snapshot_, spec_, history_.acls, out_);
     examine_copies(snapshot_, spec_, out_);
     return std::move(suspects_);
   }
@@ -106,11 +108,32 @@ class JobExamination {
     return out_.before(now_, later_by(std::min(task.started_at(), alloc.modify_time()), kSettleTime));
   }
 
+  // Returns whether the task holds up the others of its group.
+  bool examine_prestart(const schema::Allocation& alloc, const std::string& name, const schema::TaskState& state) {
+    const auto is_pending = [](const auto& entry) { return entry.second.state() == "pending"; };
+    if (state.state() != "running" || std::ranges::none_of(alloc.task_states(), is_pending)) return false;
+
+    const auto& tasks = group_named(alloc.task_group()).tasks();
+    const auto task = std::ranges::find(tasks, name, &schema::Task::name);
+    if (task == tasks.end() || task->lifecycle().hook() != "prestart" || task->lifecycle().sidecar()) return false;
+    if (started_recently(alloc, state) && !alloc.deployment_status().has_healthy()) return true;
+
+    add(kTaskWaiting, std::format("{}/{}", alloc.task_group(), name),
+        {std::format("the prestart task \"{}\" has not ended, and the other tasks wait for that", name),
+         std::format("if it is meant to keep running, set `sidecar = true` in its `lifecycle` block; otherwise see "
+                     "`steppe alloc logs {}{:.8} {}`",
+                     namespace_flag(job_.ns()), alloc.id(), rights::shell_word(name)),
+         alloc.id()});
+    return true;
+  }
+
   bool examine_tasks(const schema::Allocation& alloc) {
     bool any = false;
     for (const auto& [task, state] : alloc.task_states()) {
       const std::string part = std::format("{}/{}", alloc.task_group(), task);
       if (examine_task_data(alloc, task, out_)) any = true;
+      if (examine_refused_calls(snapshot_, state, history_.acls, now_, out_)) any = true;
+      if (examine_prestart(alloc, task, state)) any = true;
       if (const auto wait = state.state() == "pending" ? why_task_waits(alloc, task) : std::nullopt) {
         add(kTaskWaiting, part, *wait);
         any = true;
@@ -405,7 +428,7 @@ void examine_runs(const state::Snapshot& snapshot, const state::JobView& parent,
   if (const auto open = std::ranges::find_if_not(runs, is_over); open != runs.end())
     examine_skipped_launches(parent, *open, now, out);
 
-  const JobHistory unseen{.active = history.active};
+  const JobHistory unseen{.active = history.active, .acls = history.acls};
   for (const state::JobView& run :
        runs | std::views::filter(std::not_fn(is_over)) | std::views::take(kMostRunsExamined))
     JobExamination(snapshot, run, now, unseen, out).run();
@@ -428,6 +451,8 @@ void examine_runs(const state::Snapshot& snapshot, const state::JobView& parent,
 Findings examine_job(const state::Snapshot& snapshot, const Subject& subject, WallTime now, JobHistory& history) {
   Findings out{subject, "job " + subject.id + (subject.space == "default" ? "" : " in " + subject.space)};
   const auto job = snapshot.job(subject.space, subject.id);
+  if (job && !job->stop()) examine_denials(snapshot, *job, now, out);
+
   if (!job || job->stop()) {
     history = {};
   } else if (job->periodic() || job->parameterized()) {

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "agent/server/conditions/findings.h"
+#include "agent/server/rights/job_rights.h"
 #include "agent/state/snapshot.h"
 
 namespace steppe::conditions {
@@ -13,6 +14,7 @@ struct JobHistory {
   uint64_t index = 0;  // an allocation that was fine then, and has not changed since, is not decoded again
   std::set<AllocId> suspects;  // the others
   std::set<std::string> active;  // ids of the job's conditions; set by the caller
+  rights::Acls acls = rights::Acls::kOff;  // is set by the caller too
 };
 
 // Reads the hot columns of the job's allocations, and decodes those that have changed or have a fault. Any thread.

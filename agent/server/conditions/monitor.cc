@@ -4,11 +4,13 @@
 
 #include "agent/os/rollout/channel_state.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/access/acl_records.h"
 #include "agent/server/conditions/cluster_conditions.h"
 #include "agent/server/conditions/home_conditions.h"
 #include "agent/server/conditions/stored_set.h"
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/restarts/restart_rules.h"
+#include "agent/server/rights/denial_rows.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
@@ -76,7 +78,18 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
       } else if (head == volumes::kHomeItems) {
         const std::vector<std::string_view> parts = split(tail, '\0');
         if (parts.size() == 3 && !parts[1].empty()) mark_job(snapshot, parts[0], parts[1]);
-      } else if (head == restarts::kRestartItems && tail.contains('/')) {
+      } else if (head == server::kPolicyItems) {
+        snapshot.each_item(rights::kDenialItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+          const std::string id(item.id());
+          mark_job(snapshot, id.substr(0, id.find('/')), id.substr(id.find('/') + 1));
+          return true;
+        });
+      } else if (head == server::kIntentionItems) {
+        snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
+          if (job.status() != state::JobStatus::kDead) mark_job(snapshot, job.ns(), job.id());
+          return true;
+        });
+      } else if ((head == restarts::kRestartItems || head == rights::kDenialItems) && tail.contains('/')) {
         mark_job(snapshot, tail.substr(0, tail.find('/')), tail.substr(tail.find('/') + 1));
       }
       break;
@@ -136,6 +149,7 @@ io::Task<void> Monitor::examine_marked(std::stop_token stop) {
       one.findings.subject = std::move(subjects.extract(subjects.begin()).value());
       if (auto kept = histories_.extract(one.findings.subject)) one.history = std::move(kept.mapped());
       one.history.active = tracker_.active_of(one.findings.subject);
+      one.history.acls = core_.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
     }
 
     const state::Snapshot snapshot = core_.store.snapshot();

@@ -175,7 +175,13 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
     case kVolume:
       return {std::format("{} ({})", cause.key, nodes),
               "compare `source` with `steppe volume status`, or create the volume with `steppe volume create`"};
-    case kConstraint: return {std::format("the constraint `{}` excludes {}", cause.key, nodes), change_job};
+    case kConstraint:
+      if (cause.key.starts_with("${attr.vault.") && std::ranges::any_of(what.group.tasks(), &schema::Task::has_vault)) {
+        return {std::format("it has a `vault` block, and no Vault is configured or reachable on {}", nodes),
+                "remove the block and keep the secrets in variables (`steppe var put`), or add a `vault` block to the "
+                "nodes' configuration"};
+      }
+      return {std::format("the constraint `{}` excludes {}", cause.key, nodes), change_job};
     default: return {std::format("{} ({})", cause.key, nodes), change_job};
   }
 }

@@ -48,6 +48,12 @@ Diagnosis exit_diagnosis(const schema::Allocation& alloc, const std::string& tas
   }
 
   if (const auto item = missing_item(alloc, task)) out.cause += "; " + item->cause;
+
+  std::set<std::string> warnings;
+  for (const schema::TaskEvent& event : alloc.task_states().at(task).events()) {
+    if (cause_of(event).kind == EventCause::kDriverWarning && warnings.insert(event_text(event)).second)
+      out.cause += "; " + event_text(event);
+  }
   return out;
 }
 
@@ -78,6 +84,9 @@ std::optional<Diagnosis> waiting_diagnosis(const schema::Allocation& alloc, cons
     case EventCause::kDependencyMissing:
       return diagnosis(std::format("waits for {}, which is missing", cause.subject),
                        "create it, or correct the template");
+    case EventCause::kDenied:
+      return diagnosis(std::format("waits for the right to read {}", cause.subject),
+                       "allow it with `steppe job grant` or `steppe acl policy apply`; it then starts by itself");
     case EventCause::kWaiting:
       return diagnosis(
           (cause.subject.empty() ? "cannot start yet" : "waits for " + cause.subject) + ": " + cause.reason,
@@ -152,6 +161,9 @@ std::optional<Diagnosis> why_task_waits(const schema::Allocation& alloc, const s
 std::optional<Diagnosis> missing_item(const schema::Allocation& alloc, const std::string& task) {
   for (const schema::TaskEvent& event : alloc.task_states().at(task).events() | std::views::reverse) {
     if (event.type() == "Restart Signaled" || event.type() == "Signaling") break;
+    if (cause_of(event).kind == EventCause::kOtherProvider)
+      return Diagnosis{event_text(event), "use the function `service`, or give the service `provider = \"nomad\"`",
+                       alloc.id()};
     if (event.type() == "Missing Item")
       return Diagnosis{event_text(event), "add the item to the variable, or correct its name in the template",
                        alloc.id()};

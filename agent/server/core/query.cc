@@ -5,6 +5,7 @@
 
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/core.h"
+#include "agent/state/item_kinds.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 
@@ -28,6 +29,14 @@ Duration wait_of(const schema::QueryOptions& options, Rng& rng) {
 void set_meta(const Core& core, uint64_t index, schema::QueryMeta* meta) {
   meta->set_index(std::max<uint64_t>(index, 1));
   meta->set_known_leader(core.leader || core.leader_known);
+}
+
+uint64_t watch_policies(const state::Snapshot& snapshot, const endpoint::Call& call, std::vector<state::WatchKey>& keys) {
+  constexpr std::string_view kPolicies = state::declared_kind("acl_policy");
+  if (call.identity().workload() == nullptr) return 0;
+
+  keys.push_back(state::WatchKey::item(kPolicies, {}));
+  return snapshot.item_index(kPolicies);
 }
 
 io::Task<Outcome<>> answer(Core& core, const schema::QueryOptions& options, const endpoint::Call& call, schema::QueryMeta* meta, Look look) {

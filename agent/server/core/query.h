@@ -32,6 +32,10 @@ using Look = std::function<endpoint::Outcome<uint64_t>(const state::Snapshot& sn
 // More waits than the state takes is 429.
 io::Task<endpoint::Outcome<>> answer(Core& core, const schema::QueryOptions& options, const endpoint::Call& call, schema::QueryMeta* meta, Look look);
 
+// Makes a workload's query end when a policy changes, which may let it see more. Returns the index of the last such
+// change, which the answer's index must not be below; 0 for other callers.
+uint64_t watch_policies(const state::Snapshot& snapshot, const endpoint::Call& call, std::vector<state::WatchKey>& keys);
+
 // What answer() says of an answer at `index`.
 void set_meta(const Core& core, uint64_t index, schema::QueryMeta* meta);
 

@@ -4,6 +4,7 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/schema/rights.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
@@ -200,6 +201,7 @@ void JobEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kJobRevert>(&JobEndpoint::revert);
   add.operator()<Method::kJobStable>(&JobEndpoint::stable);
   add.operator()<Method::kJobPlan>(&JobEndpoint::plan);
+  add.operator()<Method::kJobRights>(&JobEndpoint::missing_rights);
   add.operator()<Method::kJobValidate>(&JobEndpoint::validate);
   add.operator()<Method::kJobGetJob>(&JobEndpoint::get_job);
   add.operator()<Method::kJobList>(&JobEndpoint::list);

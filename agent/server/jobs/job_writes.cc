@@ -20,6 +20,7 @@
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
+#include "agent/server/rights/job_rights.h"
 #include "agent/state/row_facts.h"
 
 namespace steppe::server {
@@ -159,6 +160,8 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
     if (!may.ok()) return rpc_error(may.error().message());
   }
   warn_of_waiting(*job, &verdict);
+  const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
+  for (std::string& warning : rights::warnings_of(rights::missing_rights(snapshot, *job, acls))) verdict.warnings.push_back(std::move(warning));
   model::canonicalize_as_stored(job);
   return Admission{verdict.warning_text()};
 }

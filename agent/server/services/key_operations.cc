@@ -1,6 +1,7 @@
 #include "agent/server/services/key_operations.h"
 
 #include <algorithm>
+#include <cctype>
 #include <format>
 
 namespace steppe::server {
@@ -49,7 +50,7 @@ class KeyTransaction {
     const auto* verb = std::ranges::find(kVerbs, op.verb(), &Verb::name);
     if (verb == std::end(kVerbs)) return refuse(std::format("unknown KV verb \"{}\"", op.verb()));
 
-    if (!allows_key(rules_.who, verb->access, op.key())) return endpoint::permission_denied();
+    if (!demand_key(rules_.who, verb->access, op.key())) return endpoint::permission_denied();
     if (op.key().empty() && !verb->name.ends_with("-tree")) return endpoint::bad_request("Missing key name");
     if (op.key().size() > kLongestKey || op.key().contains('\0'))
       return endpoint::bad_request("a key has at most 1024 bytes, and no zero byte");
@@ -144,6 +145,7 @@ class KeyTransaction {
     for (const std::string& key : draft_.keys_below(op.key(), kMostKeysRead + 1)) {
       if (++keys_read_ > kMostKeysRead) return endpoint::too_large("a transaction reads at most 100000 keys");
       if (allows_key(rules_.who, VariableAccess::kRead, key)) STEPPE_TRY_VOID(show_with_value(key));
+      else note_hidden_key(rules_.who, VariableAccess::kRead, op.key(), key);
     }
     return {};
   }
@@ -200,6 +202,20 @@ class KeyTransaction {
 
 bool allows_key(const endpoint::Identity& who, VariableAccess access, std::string_view key) {
   return who.allows_variable(access, "default", std::format("kv:{}", key));
+}
+
+bool demand_key(const endpoint::Identity& who, VariableAccess access, std::string_view key) {
+  return who.demand_variable(access, "default", std::format("kv:{}", key));
+}
+
+// "site" means the folder, although it also matches "site2/name". A prefix such as "site-" is meant as it is.
+void note_hidden_key(const endpoint::Identity& who, VariableAccess access, const std::string& prefix,
+                     std::string_view hidden) {
+  if (who.workload() == nullptr) return;
+
+  const bool names_folder = !prefix.empty() && std::isalnum(static_cast<unsigned char>(prefix.back())) != 0;
+  const std::string meant = names_folder ? prefix + "/" : prefix;
+  if (hidden.starts_with(meant)) who.note_denied({endpoint::Right::Kind::kPrefix, "default", "kv:" + meant, access});
 }
 
 Outcome<> run_operations(const schema::KvTransactRequest& request, const KeyRules& rules, KeyDraft& draft,

@@ -11,6 +11,11 @@ namespace steppe::server {
 
 // A policy grants a key as the variable path "kv:KEY" of the default namespace, which no variable can have.
 bool allows_key(const endpoint::Identity& who, endpoint::VariableAccess access, std::string_view key);
+// Does the same for a request that fails without the right.
+bool demand_key(const endpoint::Identity& who, endpoint::VariableAccess access, std::string_view key);
+// Notes that `hidden` was left out of the keys that start with `prefix`.
+void note_hidden_key(const endpoint::Identity& who, endpoint::VariableAccess access, const std::string& prefix,
+                     std::string_view hidden);
 
 struct KeyRules {
   const endpoint::Identity& who;

@@ -64,13 +64,14 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& asked, const e
   schema::KvReadRequest request = asked;
   request.set_key(
       key_of_url(core_.store.snapshot(), asked.key(), asked.recurse() ? KeyMatch::kPrefix : KeyMatch::kExact));
-  if (!request.recurse() && !allows_key(call.identity(), VariableAccess::kRead, request.key()))
+  if (!request.recurse() && !demand_key(call.identity(), VariableAccess::kRead, request.key()))
     co_return endpoint::permission_denied();
 
   std::pair<uint64_t, uint64_t> shown_at;  // the index of the reply, and of the last restore
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {state::WatchKey::item(kKvItems, request.recurse() ? "" : request.key())};
-    const uint64_t index = index_of(snapshot, request);
+    const uint64_t index =
+        std::max(index_of(snapshot, request), request.recurse() ? watch_policies(snapshot, call, keys) : 0);
     const std::pair now{index, snapshot.restored_index()};
     if (std::exchange(shown_at, now) == now) return index;
 
@@ -83,8 +84,11 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& asked, const e
     Result<> shown;
     size_t bytes = 0;
     each_item_below(snapshot, kKvItems, request.key(), [&](const state::ItemView& item) {
-      if (!allows_key(call.identity(), request.keys_only() ? VariableAccess::kList : VariableAccess::kRead, item.id()))
+      const VariableAccess access = request.keys_only() ? VariableAccess::kList : VariableAccess::kRead;
+      if (!allows_key(call.identity(), access, item.id())) {
+        note_hidden_key(call.identity(), access, request.key(), item.id());
         return true;
+      }
       shown = show_pair(*core_.keyring, item, request.keys_only(), *reply.add_pairs());
       return shown.ok() && (bytes += reply.pairs().rbegin()->ByteSizeLong()) <= kLargestKvReply;
     });
@@ -106,7 +110,11 @@ io::Task<Outcome<>> KvEndpoint::erase_tree(const schema::KvWriteRequest& request
   const auto allowed = [&](const std::string& key) {
     return allows_key(call.identity(), VariableAccess::kDestroy, key);
   };
-  if (!allowed(request.key()) || !std::ranges::all_of(keys, allowed)) co_return endpoint::permission_denied();
+  if (!allowed(request.key()) || !std::ranges::all_of(keys, allowed)) {
+    call.identity().note_denied(
+        {endpoint::Right::Kind::kPrefix, "default", "kv:" + request.key(), VariableAccess::kDestroy});
+    co_return endpoint::permission_denied();
+  }
 
   for (size_t first = 0; first < keys.size(); first += kKeysErasedAtOnce) {
     const auto erase = [&](KeyDraft& draft) {

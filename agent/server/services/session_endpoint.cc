@@ -16,7 +16,11 @@ using endpoint::Outcome;
 using endpoint::VariableAccess;
 
 bool allows_session(const endpoint::Call& call, VariableAccess access, const schema::KvSession& session) {
-  return call.identity().allows_variable(access, "default", "session:" + session.node());
+  if (call.identity().allows_variable(access, "default", "session:" + session.node())) return true;
+
+  // A job may run on any node next.
+  call.identity().note_denied({endpoint::Right::Kind::kPrefix, "default", "session:", access});
+  return false;
 }
 
 }  // namespace

@@ -67,13 +67,21 @@ std::optional<schema::ItemWrite> variable_conflict(schema::VariableWriteReply& r
   return std::nullopt;
 }
 
+// A denial names what was asked for, since the hidden path is not the job's to know.
+bool may_list(const endpoint::Identity& who, const VariableRow& row, const std::string& space,
+              const std::string& prefix) {
+  if (who.allows_variable(VariableAccess::kList, row.space(), row.path())) return true;
+  who.note_denied({endpoint::Right::Kind::kPrefix, space, prefix, VariableAccess::kList});
+  return false;
+}
+
 }  // namespace
 
 io::Task<Outcome<>> VariableEndpoint::read(const schema::VariableReadRequest& request, const Call& call,
                                            schema::VariableReadReply& reply) {
   const std::string& path = request.variable_path();
   if (path.empty()) co_return bad_request("missing variable path");
-  if (!call.identity().allows_variable(VariableAccess::kRead, call.space(), path))
+  if (!call.identity().demand_variable(VariableAccess::kRead, call.space(), path))
     co_return endpoint::permission_denied();
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {WatchKey::item(kVariableItems, variable_id(call.space(), path))};
@@ -95,7 +103,7 @@ io::Task<Outcome<>> VariableEndpoint::list(const schema::VariableReadRequest& re
     STEPPE_TRY(Page page, Page::open(request.query(), *schema::Variable::descriptor(), key_of_job_token));
     const auto order = page.reverse() ? state::Order::kReverse : state::Order::kForward;
     each_variable(snapshot, {call.space(), request.query().prefix(), order}, [&](const VariableRow& row) {
-      if (!call.identity().allows_variable(VariableAccess::kList, row.space(), row.path())) return true;
+      if (!may_list(call.identity(), row, call.space(), request.query().prefix())) return true;
       schema::Variable shown = row.metadata(lock_shown_to(call));
       const std::string token = std::format("{}.{}", row.space(), row.path());
       if (page.take(row.item.id(), token, [&]() -> const schema::Variable& { return shown; }))
@@ -103,7 +111,7 @@ io::Task<Outcome<>> VariableEndpoint::list(const schema::VariableReadRequest& re
       return !page.done();
     });
     STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
-    return snapshot.item_index(kVariableItems);
+    return std::max(snapshot.item_index(kVariableItems), watch_policies(snapshot, call, keys));
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -125,7 +133,7 @@ io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& 
       if (ask.list()) {
         const std::string prefix = ask.namespace_() == "*" ? "" : ask.path();  // so that all rows on the way count
         each_variable(snapshot, {ask.namespace_(), prefix}, [&](const VariableRow& one) {
-          if (one.path().starts_with(ask.path()) && who.allows_variable(VariableAccess::kList, one.space(), one.path()))
+          if (one.path().starts_with(ask.path()) && may_list(who, one, ask.namespace_(), ask.path()))
             *found.add_variables() = one.metadata(VariableRow::Lock::kHidden);
           return ++scanned <= kMostVariablesScanned;
         });
@@ -133,7 +141,7 @@ io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& 
           return bad_request(std::format("a task's templates list more than {} variables in all: name longer prefixes",
                                          kMostVariablesScanned));
         }
-      } else if (who.allows_variable(VariableAccess::kRead, ask.namespace_(), ask.path())) {
+      } else if (who.demand_variable(VariableAccess::kRead, ask.namespace_(), ask.path())) {
         row = find_variable(snapshot, ask.namespace_(), ask.path());
       } else {
         found.set_denied(true);
@@ -144,7 +152,7 @@ io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& 
       shown = row->metadata(VariableRow::Lock::kHidden);
       STEPPE_TRY_VOID(open_variable(*core_.keyring, *row, shown));
     }
-    return index;
+    return std::max(index, watch_policies(snapshot, call, keys));
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -157,7 +165,7 @@ io::Task<Outcome<>> VariableEndpoint::apply(const schema::VariableWriteRequest& 
   schema::Variable& sent = order.variable;
   sent.set_path(request.variable_path());
   if (sent.namespace_().empty()) sent.set_namespace_(call.space());
-  if (!call.identity().allows_variable(VariableAccess::kWrite, sent.namespace_(), sent.path()))
+  if (!call.identity().demand_variable(VariableAccess::kWrite, sent.namespace_(), sent.path()))
     co_return endpoint::permission_denied();
   if (request.lock_operations_size() > 1) co_return bad_request("multiple lock operations");
   STEPPE_CO_TRY(order.cas, variable_cas(request.cas()));
@@ -189,7 +197,7 @@ io::Task<Outcome<>> VariableEndpoint::apply(const schema::VariableWriteRequest& 
 io::Task<Outcome<>> VariableEndpoint::remove(const schema::VariableWriteRequest& request, const Call& call,
                                              schema::VariableWriteReply& reply) {
   if (request.variable_path().empty()) co_return bad_request("missing variable path");
-  if (!call.identity().allows_variable(VariableAccess::kDestroy, call.space(), request.variable_path()))
+  if (!call.identity().demand_variable(VariableAccess::kDestroy, call.space(), request.variable_path()))
     co_return endpoint::permission_denied();
   Order order{.kind = Order::Kind::kDelete};
   order.variable.set_namespace_(call.space());

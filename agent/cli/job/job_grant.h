@@ -1,0 +1,15 @@
+#pragma once
+
+#include "agent/cli/core/command.h"
+#include "agent/schema/job.pb.h"
+
+namespace steppe::cli {
+
+enum class Granting : uint8_t { kShow, kCreate };
+
+// Prints the policies and intentions that the job's text needs, and creates them by the ordinary routes.
+io::Task<Result<>> grant_rights(Context& context, const schema::Job& job, Granting granting);
+
+io::Task<int> job_grant(Context& context, const Flags& flags);
+
+}  // namespace steppe::cli
