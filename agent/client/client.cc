@@ -14,6 +14,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/node_boot.h"
 #include "agent/model/node_class.h"
+#include "agent/model/node_logs.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -128,6 +129,8 @@ void Client::fill_meta(schema::Node& node) const {
   if (config_.volumes != nullptr) config_.volumes->describe(node);
   node.mutable_attributes()->erase(std::string(model::kDiskTroubleAttribute));
   if (!disk_trouble().empty()) (*node.mutable_attributes())[std::string(model::kDiskTroubleAttribute)] = disk_trouble();
+  if (log_trouble_.empty()) node.mutable_attributes()->erase(model::kLogTroubleAttribute);
+  else (*node.mutable_attributes())[model::kLogTroubleAttribute] = log_trouble_;
   for (const std::string_view key : {model::kDiskFullAttribute, model::kDiskUsersAttribute}) {
     if (disk_users_.empty()) node.mutable_attributes()->erase(std::string(key));
     else (*node.mutable_attributes())[std::string(key)] = key == model::kDiskFullAttribute ? "true" : disk_users_;
@@ -167,6 +170,12 @@ void Client::disk_health_changed() {
   if (disk_trouble().empty()) logger_.info("the node's disk answers again");
   else logger_.error("the node takes no new work", {{"why", disk_trouble()}});
   refresh_node();
+}
+
+void Client::set_log_trouble(std::string cause) {
+  if (cause == log_trouble_) return;
+  log_trouble_ = std::move(cause);
+  if (context_) refresh_node();
 }
 
 void Client::refresh_node() {

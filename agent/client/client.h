@@ -125,6 +125,9 @@ class Client {
   const std::map<std::string, std::string>& configured_meta() const { return configured_meta_; }
   const MetaChanges& meta_changes() const { return meta_changes_; }
   io::Task<Result<>> change_meta(MetaChanges changes);
+  // Has the servers raise a condition with this cause. Empty: it is over.
+  void set_log_trouble(std::string cause);
+
   const std::string& alloc_dir() const { return config_.alloc_dir; }
   const drivers::DeviceHost* devices() const { return config_.devices; }  // may be null
   io::Loop& loop() { return loop_; }
@@ -212,6 +215,7 @@ class Client {
   DeclaredVolumes declared_volumes_{loop_, rng_, logger_, config_.host_volumes};
   std::optional<DiskHealth> disk_health_;
   std::string disk_users_;  // while the disk is nearly full
+  std::string log_trouble_;
   std::unique_ptr<StartGate> gate_;
   HookFactories hooks_;
   NodeIdentity identity_;

@@ -10,7 +10,7 @@
 namespace steppe::logs {
 
 inline constexpr int64_t kDefaultLines = 200, kMostLines = 5000;
-inline constexpr size_t kLongestLine = 16 << 10;  // a search cuts longer ones, and forwarding splits them
+inline constexpr size_t kLongestLine = 16 << 10;  // a search cuts longer ones
 
 // Whether the request asks for this task.
 bool selects(const schema::NodeOutputRequest& request, const Source& source);

@@ -28,6 +28,7 @@ Result<schema::SnapshotScheduleRequest> schedule_of(Environment environment, con
   if (schedule.target().starts_with("s3://")) {
     schedule.set_access_key_id(environment["AWS_ACCESS_KEY_ID"]);
     schedule.set_secret_access_key(environment["AWS_SECRET_ACCESS_KEY"]);
+    schedule.set_session_token(environment["AWS_SESSION_TOKEN"]);
   }
   return request;
 }

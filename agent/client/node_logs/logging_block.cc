@@ -120,6 +120,14 @@ Result<logs::Receiver> receiver_for(const schema::OutputRoute& route, const logs
   if (!node.allows(out.address))
     return Error(Code::kDenied, std::format("{} is not in the node's logs.allowed_receivers", out.name));
 
+  // Loki believes the tenant's header, and a proxy before it may let the node's address pass.
+  for (const logs::Receiver& own : node.receivers) {
+    const bool same_tenant = own.address.origin() == out.name && !own.tenant.empty() && own.tenant == out.tenant;
+    if (same_tenant && !own.address.credentials.empty() && out.address.credentials.empty())
+      return Error(Code::kDenied,
+                   "that tenant is the node's own: give a user and password in loki-url, or another loki-tenant-id");
+  }
+
   STEPPE_TRY(out.facility, logs::parse_facility(route.facility()));
   for (const auto& [name, value] : route.labels()) out.labels[name] = value;
   STEPPE_TRY_VOID(logs::check_labels(out.labels));

@@ -9,6 +9,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "init/base/or_default.h"
+#include "init/base/text.h"
 #include "init/io/hang_guard.h"
 #include "init/io/path_file.h"
 #include "init/io/posix_net.h"
@@ -51,6 +52,9 @@ NodeLogs::NodeLogs(Parts parts)
 
 void NodeLogs::serve(Client& client, endpoint::Dispatcher& dispatcher) {
   client_ = &client;
+  forwarding_.troubles_changed = [this] {
+    client_->set_log_trouble(forwarding_.troubles.empty() ? "" : to_utf8(*forwarding_.troubles.begin()));
+  };
   failures_.emplace(client, parts_.servers, parts_.rng);
 
   dispatcher.add<endpoint::Method::kClientLogsSearch>(

@@ -14,6 +14,9 @@ Labels all_labels(const Receiver& receiver, const std::string& node, const LineG
   Labels labels = group.labels;
   labels.emplace("node", node);
   labels.insert(receiver.labels.begin(), receiver.labels.end());
+
+  // Each allocation is a stream of its own, and Loki limits their number.
+  if (receiver.labels.contains("alloc") && receiver.labels.at("alloc").empty()) labels.erase("alloc");
   return labels;
 }
 
@@ -30,12 +33,14 @@ std::string header_field(std::string_view text, size_t longest) {
 std::string structured_data(const Labels& labels) {
   std::string out = "[steppe@32473";
   for (const auto& [name, value] : labels) {
+    const size_t before = out.size();
     out += " " + name + "=\"";
     for (const char c : plain_text(value)) {
       if (c == '"' || c == '\\' || c == ']') out += '\\';
       out += c;
     }
     out += '"';
+    if (out.size() > kLongestSyslogMessage * 3 / 4) out.resize(before);  // The line needs room, too.
   }
   return out + "]";
 }
@@ -55,6 +60,16 @@ void write_loki_values(const std::vector<Line>& lines, json::Writer& out) {
 
 }  // namespace
 
+std::string_view whole_characters(std::string_view text, size_t limit) {
+  if (text.size() <= limit) return text;
+
+  constexpr size_t kMostContinuationBytes = 3;
+  size_t end = limit;
+  while (end > 1 && limit - end < kMostContinuationBytes && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80)
+    --end;
+  return text.substr(0, end);
+}
+
 std::vector<std::string> syslog_messages(const Receiver& receiver, const std::string& node,
                                          const std::vector<LineGroup>& groups) {
   std::vector<std::string> out;
@@ -67,7 +82,15 @@ std::vector<std::string> syslog_messages(const Receiver& receiver, const std::st
 
     for (const Line& line : group.lines) {
       const std::string time = format_rfc3339({line.time.unix_ns / 1000 * 1000});  // at most six digits of a second
-      out.push_back(std::format("<{}>1 {} {} {}", facility * 8 + line.severity, time, origin, plain_text(line.text)));
+      const std::string header = std::format("<{}>1 {} {} ", facility * 8 + line.severity, time, origin);
+      const std::string text = plain_text(line.text);
+
+      std::string_view rest = text;
+      do {
+        const std::string_view piece = whole_characters(rest, kLongestSyslogMessage - header.size());
+        out.emplace_back(header).append(piece);
+        rest.remove_prefix(piece.size());
+      } while (!rest.empty());
     }
   }
   return out;

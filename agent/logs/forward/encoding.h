@@ -23,7 +23,14 @@ struct LineGroup {
   std::vector<Line> lines = {};
 };
 
-// One RFC 5424 message for each line, with the labels as structured data. None holds a line break.
+// Returns the start of `text` with at most `limit` bytes. It does not end inside a UTF-8 character.
+std::string_view whole_characters(std::string_view text, size_t limit);
+
+// rsyslog cuts at 8,096 bytes by default, and reads the rest as a message of its own.
+inline constexpr size_t kLongestSyslogMessage = 8000;
+
+// One RFC 5424 message for each line, or several for a long one, with the labels as structured data. None holds a line
+// break.
 std::vector<std::string> syslog_messages(const Receiver& receiver, const std::string& node,
                                          const std::vector<LineGroup>& groups);
 

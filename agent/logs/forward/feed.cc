@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <cerrno>
+#include <format>
 
 #include "init/io/backoff.h"
 #include "init/io/path_file.h"
@@ -13,7 +14,7 @@ namespace {
 
 constexpr Duration kFeedPeriod = std::chrono::seconds(1), kStopGrace = std::chrono::seconds(1);
 constexpr Duration kSendLimit = std::chrono::seconds(30), kLongestRetry = std::chrono::seconds(5);
-constexpr Duration kWarningPeriod = std::chrono::minutes(5);
+constexpr Duration kWarningPeriod = std::chrono::minutes(5), kFailingAfter = std::chrono::seconds(20);
 
 class Forwarder {
  public:
@@ -39,6 +40,7 @@ class Forwarder {
       if (!batch.ok() || !batch->more) (void)co_await io::sleep_for(loop, kFeedPeriod, stop_);
     }
     if (grace) loop.cancel_timer(*grace);
+    note_success();
   }
 
  private:
@@ -52,23 +54,24 @@ class Forwarder {
   // False: it was stopped first.
   io::Task<bool> deliver(const Batch& batch) {
     count_dropped(batch.dropped);
-    uint64_t lines = 0;
-    for (const LineGroup& group : batch.groups) lines += group.lines.size();
+    const uint64_t lines = line_count(batch.groups);
     if (lines == 0) co_return true;
 
     io::Backoff backoff(context_.loop, context_.rng, {kFeedPeriod, kLongestRetry});
     while (true) {
       const io::Deadline deadline = io::Deadline::in(context_.loop, kSendLimit, abort_.get_token());
-      const Result<Sender::Verdict> verdict = co_await sender_.deliver(batch.groups, deadline);
+      const Result<Refusal> verdict = co_await sender_.deliver(batch.groups, deadline);
       if (verdict.ok()) {
-        if (*verdict == Sender::Verdict::kTaken) context_.counters.add(receiver_.name, {.sent = lines});
-        else count_dropped(lines);
+        context_.counters.add(receiver_.name, {.sent = lines - verdict->lines});
+        count_dropped(verdict->lines);
+        if (verdict->lines == 0) note_success();
+        else note_failure("a log receiver rejects lines", verdict->reason);
         break;
       }
       if (stop_.stop_requested()) co_return false;
 
       context_.counters.add(receiver_.name, {.errors = 1});
-      warn("a log receiver is unavailable; its lines wait", verdict.error().message());
+      note_failure("a log receiver is unavailable; its lines wait", verdict.error().message());
       count_dropped(co_await on_pool([this] { return feed_.stalled(); }));
       (void)co_await backoff.wait(stop_);
     }
@@ -77,6 +80,25 @@ class Forwarder {
     const Result<> saved = co_await io::run_blocking(context_.loop, [this] { return feed_.save(); });
     if (!saved.ok()) warn("the position of log forwarding is not saved", saved.error().message());
     co_return true;
+  }
+
+  // The first reason stands, since each change has the node register again.
+  void note_failure(std::string_view message, const std::string& reason) {
+    warn(message, reason);
+    if (!failing_since_) failing_since_ = context_.loop.now();
+    if (!trouble_.empty() || context_.loop.now() - *failing_since_ < kFailingAfter) return;
+
+    trouble_ = std::format("the log receiver \"{}\" does not take its lines: {}", receiver_.name, reason);
+    context_.troubles.insert(trouble_);
+    context_.troubles_changed();
+  }
+
+  void note_success() {
+    failing_since_.reset();
+    if (trouble_.empty()) return;
+
+    context_.troubles.extract(std::exchange(trouble_, {}));
+    context_.troubles_changed();
   }
 
   void count_dropped(uint64_t lines) {
@@ -99,6 +121,8 @@ class Forwarder {
   const std::stop_token stop_;
   std::stop_source abort_;
   Sender sender_;
+  std::optional<MonoTime> failing_since_;
+  std::string trouble_;
   std::map<std::string_view, MonoTime> quiet_until_;
 };
 

@@ -1,5 +1,6 @@
 // An address that parses has an origin that parses to itself, and no name or line can end a syslog message early.
 #include "agent/logs/forward/encoding.h"
+#include "agent/logs/forward/loki_refusal.h"
 #include "init/base/assert.h"
 #include "init/base/text.h"
 
@@ -15,5 +16,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const logs::LineGroup group{input, {{"job", input}}, {{.text = input}}};
   const std::string message = logs::syslog_messages({}, input, {group}).at(0);
   STEPPE_ASSERT(is_utf8(message) && !message.contains('\n') && !message.contains('\0'));
+  STEPPE_ASSERT(message.size() <= logs::kLongestSyslogMessage &&
+                logs::read_loki_refusal(400, input, {group}).lines == 1);
   return 0;
 }

@@ -6,6 +6,8 @@
 #include "agent/logs/forward/kernel_feed.h"
 #include "agent/logs/forward/task_feed.h"
 #include "agent/logs/search.h"
+#include "agent/logs/source.h"
+#include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "tests/support/scratch_directory.h"
 
@@ -74,9 +76,9 @@ TEST_F(Feeds, LinesThatRotateAwayUnsentAreCounted) {
 }
 
 TEST_F(Feeds, LongLinesAreSplitAndAnEndedTaskNeedsNoLineBreak) {
-  dir_.append(file(0), std::string(kLongestLine, 'x') + "rest");
+  dir_.append(file(0), std::string(kLongestForwardedLine, 'x') + "rest");
   const auto feed = task_feed();
-  EXPECT_EQ(texts_of(feed->next()), Texts{std::string(kLongestLine, 'x')});
+  EXPECT_EQ(texts_of(feed->next()), Texts{std::string(kLongestForwardedLine, 'x')});
 
   sources_[0].ended = true;
   feed->refresh();
@@ -128,6 +130,50 @@ TEST(Encoding, NamesAndLinesStayText) {
   const LineGroup twice{"t", {{"job", "j"}}, {{{5}, 0, "\""}, {{5}, 0, "\""}}};
   EXPECT_EQ(loki_push(receiver, "n", {twice}),
             R"({"streams":[{"stream":{"job":"j","node":"n"},"values":[["5","\""],["6","\""]]}]})");
+}
+
+TEST_F(Feeds, TimesRiseThroughABurstAndARestart) {
+  dir_.append(file(0), std::string(3 * Batch::kMostLines, '\n'));
+
+  WallTime last;
+  for (int push = 0; push < 3; ++push) {
+    const auto feed = task_feed();
+    const Batch batch = feed->next().value();
+    for (const Line& line : batch.groups.at(0).lines)
+      ASSERT_LT(std::exchange(last, line.time).unix_ns, line.time.unix_ns);
+    ASSERT_TRUE(feed->save().ok());
+  }
+}
+
+TEST(Encoding, EachPieceOfALongLineIsAWholeSyslogMessage) {
+  SeededRng rng(5);
+  for (int round = 0; round < 20; ++round) {
+    std::string line, joined;
+    for (uint64_t n = rng.below(12'000); n > 0; --n) line += std::array{"a", "\x01", "ä", "€", "😀"}.at(rng.below(5));
+
+    for (const std::string& message : syslog_messages({}, "n", {{"t", {}, {{.text = line}}}})) {
+      EXPECT_TRUE(message.size() <= kLongestSyslogMessage && message.starts_with("<30>1 ") && is_utf8(message));
+      joined += message.substr(message.find("] ") + 2);
+    }
+    EXPECT_EQ(joined, plain_text(line));
+  }
+}
+
+TEST(Encoding, AnEmptyAllocLabelLeavesItOut) {
+  const LineGroup group{"t", {{"alloc", "a"}, {"job", "j"}}};
+  EXPECT_TRUE(loki_push({.labels = {{"alloc", ""}, {"job", ""}}}, "n", {group}).contains(R"({"job":"j","node":"n"})"));
+}
+
+TEST(LokiRefusal, CountsOnlyTheNamedLinesAndQuotesNone) {
+  const std::vector<LineGroup> sent{{"t", {}, {{{1}}, {{5'000'000'000}}, {{6'000'000'000}}}}};
+  const Refusal old = read_loki_refusal(
+      400, "s3cret has timestamp too old: x, oldest acceptable timestamp is: 1970-01-01T00:00:02Z\n", sent);
+  EXPECT_EQ(old.lines, 1U);
+  EXPECT_EQ(old.reason, "it answered 400: lines are older than it accepts");
+
+  EXPECT_EQ(read_loki_refusal(400, "total ignored: 2 out of 3", sent).lines, 2U);
+  EXPECT_EQ(read_loki_refusal(400, "total ignored: 99 out of 99", sent).lines, 3U);
+  EXPECT_EQ(read_loki_refusal(400, "has 16 label names; limit 15", sent).lines, 3U);
 }
 
 TEST(Address, OnlyAllowedOriginsPass) {

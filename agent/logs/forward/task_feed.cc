@@ -7,7 +7,7 @@
 namespace steppe::logs {
 namespace {
 
-constexpr size_t kFeedPiece = 128 << 10;
+constexpr size_t kFeedPiece = 256 << 10;
 constexpr uint64_t kMostBytesCounted = 64 << 20;
 
 // Extrapolated for a file above kMostBytesCounted.
@@ -23,6 +23,11 @@ uint64_t count_lines(StreamFiles& files, const StreamFiles::File& file) {
   if (counted == 0 || counted == file.size) return lines;
   return static_cast<uint64_t>(static_cast<double>(file.size) / static_cast<double>(counted) *
                                static_cast<double>(lines));
+}
+
+// The lines of one write share a time, and Loki sorts by time. A clock that was set back is followed.
+WallTime time_after(WallTime last, WallTime written) {
+  return written > last || last - written > std::chrono::seconds(1) ? written : last + Duration(1);
 }
 
 LineGroup group_for(const Source& source, size_t stream) {
@@ -42,7 +47,8 @@ Result<> TaskFeed::load() {
   if (std::exchange(loaded_, true)) return {};
 
   const schema::ForwardingRecord record = file_.read();
-  for (const auto& [key, saved] : record.positions()) cursors_[key] = {{saved.file(), saved.offset()}, saved.lines()};
+  for (const auto& [key, saved] : record.positions())
+    cursors_[key] = {{saved.file(), saved.offset()}, saved.lines(), {saved.last_time()}};
   return route_ ? save() : Result<>();
 }
 
@@ -55,6 +61,7 @@ Result<> TaskFeed::save() {
     saved.set_file(cursor.position.file);
     saved.set_offset(cursor.position.offset);
     saved.set_lines(cursor.lines);
+    saved.set_last_time(cursor.last_time.unix_ns);
   }
   return file_.write(record);
 }
@@ -101,15 +108,15 @@ Result<> TaskFeed::read_lines(const Source& source, StreamFiles& files, Cursor& 
 
   std::vector<Line> lines;
   for (std::string_view rest = piece; !rest.empty();) {
-    const std::string_view text = rest.substr(0, std::min(rest.find('\n'), kLongestLine));
+    const std::string_view text = whole_characters(rest.substr(0, rest.find('\n')), kLongestForwardedLine);
     const bool has_break = rest.substr(text.size()).starts_with('\n');
     if (text.size() == rest.size() && !(source.ended && reaches_end)) break;
 
     const size_t length = text.size() + (has_break ? 1 : 0);
     rest.remove_prefix(length);
     offset += length;
-    lines.push_back(
-        {files.time_at(offset - 1), files.stream() == 0 ? kSeverityInfo : kSeverityError, std::string(text)});
+    cursor.last_time = time_after(cursor.last_time, files.time_at(offset - 1));
+    lines.push_back({cursor.last_time, files.stream() == 0 ? kSeverityInfo : kSeverityError, std::string(text)});
 
     const Position position = files.position_of(offset);
     if (position.file != cursor.position.file) cursor.lines = 0;

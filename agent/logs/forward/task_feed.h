@@ -11,6 +11,9 @@
 
 namespace steppe::logs {
 
+// Longer lines are split. Loki takes 256 KiB by default.
+inline constexpr size_t kLongestForwardedLine = 240 << 10;
+
 // The output of tasks. Their log files are the queue, so a line is lost only when its file is removed unread.
 class TaskFeed final : public Feed {
  public:
@@ -29,6 +32,7 @@ class TaskFeed final : public Feed {
   struct Cursor {
     Position position;
     uint64_t lines = 0;  // of the position's file, before it
+    WallTime last_time = {};  // of the line before the position
     std::map<uint64_t, uint64_t> file_lines = {};  // of finished files that wait, counted while the receiver is away
   };
   struct Room {

@@ -2,4 +2,5 @@
 steppe_room(agent/server/backups
   ROOMS agent/lib/resolver agent/endpoint agent/fetch agent/http agent/services/providers agent/schema agent/server/core agent/server/keyring
         agent/state init/base init/io init/sys/kernel init/upgrade
+  SYSTEM crypto
   TEST_ROOMS tests/sim)

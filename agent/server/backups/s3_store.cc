@@ -11,6 +11,7 @@ namespace steppe::server {
 namespace {
 
 constexpr size_t kLongestS3Reason = 200;
+constexpr Bytes kLargestAmazonPut = Bytes::gib(5);
 
 // The text behind each `tag`. Entities stay as they are: the names that matter here have none.
 std::vector<std::string_view> texts_behind(std::string_view xml, std::string_view tag) {
@@ -44,14 +45,22 @@ class S3Store final : public SnapshotStore {
   struct Place {
     client::Url endpoint;
     client::S3Source key;
-    std::string bucket, prefix;  // the prefix is empty or ends with a slash
+    std::string bucket;  // its path, below that of the endpoint
+    std::string prefix;  // is empty or ends with a slash
   };
 
   S3Store(const Clock& clock, providers::HttpPeer peer, Place place, io::Deadline deadline)
       : clock_(clock), peer_(std::move(peer)), place_(std::move(place)), deadline_(std::move(deadline)) {}
 
   io::Task<Result<>> put(File file, http::BodySource content) override {
-    http::Request request = signed_request({"PUT", file.sha256}, path_of(file.name));
+    if (file.size > kLargestAmazonPut.count && place_.endpoint.host.ends_with(".amazonaws.com"))
+      co_return Error(Code::kExhausted,
+                      "the snapshot is above Amazon's 5 GiB for one upload: use a directory as the target");
+
+    // A bucket with Object Lock demands a checksum beside the signed digest.
+    std::map<std::string, std::string> headers;
+    if (!file.md5.empty()) headers["Content-MD5"] = file.md5;
+    http::Request request = signed_request({"PUT", file.sha256}, path_of(file.name), std::move(headers));
     STEPPE_CO_TRY_VOID(s3_body(co_await peer_.upload(std::move(request), file.size, std::move(content), deadline_)));
     co_return Result<>();
   }
@@ -64,16 +73,24 @@ class S3Store final : public SnapshotStore {
     co_return hex(digest);
   }
 
-  // One page: the first 1,000 names, which are the oldest. That is more than a schedule retains.
+  // A page may have any number of names, even none.
   io::Task<Result<std::vector<std::string>>> list(std::string prefix) override {
-    const std::string target =
-        std::format("/{}?list-type=2&prefix={}", place_.bucket, http::percent_encode(place_.prefix + prefix));
-    STEPPE_CO_TRY(const std::string xml, s3_body(co_await peer_.call(signed_request({}, target), deadline_)));
-
     std::vector<std::string> names;
-    for (const std::string_view key : texts_behind(xml, "<Key>")) {
-      const std::string_view name = key.substr(key.rfind('/') + 1);
-      if (name.starts_with(prefix)) names.emplace_back(name);
+    for (std::string next;;) {
+      const std::string target =
+          std::format("{}?{}list-type=2&prefix={}", place_.bucket, next, http::percent_encode(place_.prefix + prefix));
+      STEPPE_CO_TRY(const std::string xml, s3_body(co_await peer_.call(signed_request({}, target), deadline_)));
+      for (const std::string_view key : texts_behind(xml, "<Key>")) {
+        const std::string_view name = key.substr(key.rfind('/') + 1);
+        if (name.starts_with(prefix)) names.emplace_back(name);
+      }
+
+      const auto token = texts_behind(xml, "<NextContinuationToken>");
+      if (token.empty() || !xml.contains("<IsTruncated>true")) break;
+
+      const std::string parameter = std::format("continuation-token={}&", http::percent_encode(token[0]));
+      if (std::exchange(next, parameter) == parameter)
+        co_return Error(Code::kUnavailable, "the S3 server repeats a page of its list");
     }
     co_return names;
   }
@@ -85,16 +102,17 @@ class S3Store final : public SnapshotStore {
 
  private:
   std::string path_of(const std::string& name) const {
-    return std::format("/{}/{}", place_.bucket, providers::encode_path(place_.prefix + name));
+    return std::format("{}/{}", place_.bucket, providers::encode_path(place_.prefix + name));
   }
 
-  http::Request signed_request(const client::S3Call& call, const std::string& target) const {
+  http::Request signed_request(const client::S3Call& call, const std::string& target,
+                               std::map<std::string, std::string> headers = {}) const {
     client::Url url = place_.endpoint;
     url.target = target;
     std::string host = io::Address{.ip = url.host, .port = url.port}.text();
     if (url.port == (url.scheme == "https" ? 443 : 80)) host.erase(host.rfind(':'));
 
-    std::map<std::string, std::string> headers{{"Host", host}};
+    headers["Host"] = host;
     client::sign_s3_request(url, place_.key, clock_.wall(), headers, call);
     return {.method = call.method, .path = target, .headers = {headers.begin(), headers.end()}};
   }
@@ -112,14 +130,13 @@ Result<std::unique_ptr<SnapshotStore>> make_s3_store(io::Loop& loop, io::Network
                                                      const schema::SnapshotSchedule& schedule, io::Deadline deadline) {
   S3Store::Place place;
   place.key = {schedule.region().empty() ? "us-east-1" : schedule.region(), schedule.access_key_id(),
-               schedule.secret_access_key()};
+               schedule.secret_access_key(), schedule.session_token()};
   if (place.key.key_id.empty() || place.key.secret.empty())
     return Error(Code::kInvalid, "S3 needs an access key: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
 
   const std::vector<std::string_view> parts = split(schedule.target(), '/');  // "s3:", "", the bucket, ...
   if (parts.size() < 3 || parts[2].empty())
     return Error(Code::kInvalid, "the target has no bucket: write s3://BUCKET/PREFIX");
-  place.bucket = http::percent_encode(parts[2]);
   for (const std::string_view part : std::span(parts).subspan(3)) {
     if (!part.empty()) place.prefix.append(part).append("/");
   }
@@ -127,11 +144,14 @@ Result<std::unique_ptr<SnapshotStore>> make_s3_store(io::Loop& loop, io::Network
   const std::string url =
       schedule.endpoint().empty() ? std::format("https://s3.{}.amazonaws.com", place.key.region) : schedule.endpoint();
   const Result<client::Url> endpoint = client::Url::parse(url);
-  if (!endpoint.ok() || !endpoint->scheme.starts_with("http") || endpoint->target.size() > 1)
-    return Error(Code::kInvalid, "the endpoint must be http://HOST:PORT or https://HOST:PORT, without a path");
+  if (!endpoint.ok() || !endpoint->scheme.starts_with("http") || endpoint->target.contains('?'))
+    return Error(Code::kInvalid,
+                 "the endpoint must be http://HOST:PORT or https://HOST:PORT, with a path if the provider has one");
   place.endpoint = *endpoint;
+  place.bucket = endpoint->target + (endpoint->target.ends_with('/') ? "" : "/") + http::percent_encode(parts[2]);
 
-  const providers::HttpPeer peer(loop, network, rng, {url, {.authority = schedule.ca_certificate()}, {}, catalog});
+  const std::string origin = url.substr(0, url.find('/', endpoint->scheme.size() + std::string_view("://").size()));
+  const providers::HttpPeer peer(loop, network, rng, {origin, {.authority = schedule.ca_certificate()}, {}, catalog});
   return std::make_unique<S3Store>(loop, peer, std::move(place), std::move(deadline));
 }
 

@@ -1,5 +1,7 @@
 #include "agent/server/backups/saving.h"
 
+#include <openssl/evp.h>
+
 #include <algorithm>
 #include <format>
 
@@ -12,6 +14,23 @@ namespace {
 std::string snapshot_prefix(const std::string& cluster_id) {
   return std::format("steppe-{}-", cluster_id.substr(0, 8));
 }
+
+class Md5Sum {
+ public:
+  void add(std::string_view bytes) {
+    works_ = works_ && EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()) == 1;
+  }
+
+  std::string finish_as_base64() {
+    std::array<unsigned char, 16> digest{};
+    works_ = works_ && EVP_DigestFinal_ex(context_.get(), digest.data(), nullptr) == 1;
+    return works_ ? base64(std::as_bytes(std::span(digest))) : "";
+  }
+
+ private:
+  std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
+  bool works_ = context_ != nullptr && EVP_DigestInit_ex(context_.get(), EVP_md5(), nullptr) == 1;
+};
 
 http::BodySource pieces_on_pool(io::Loop& loop, const SnapshotContent& content) {
   return [&loop, next = content.from_start()] {
@@ -28,14 +47,17 @@ io::Task<Result<SnapshotStore::File>> save_verified(io::Loop& loop, SnapshotStor
   SnapshotStore::File file{std::format("{}{}Z-{:010}.snap", snapshot_prefix(content.cluster_id), stamp, content.index)};
 
   upgrade::Sha256 sum;
+  Md5Sum md5;
   for (const http::BodySource next = pieces_on_pool(loop, content);;) {
     STEPPE_CO_TRY(const std::string piece, co_await next());
     if (piece.empty()) break;
     sum.add(as_bytes(piece));
+    md5.add(piece);
     file.size += piece.size();
   }
   STEPPE_CO_TRY(const upgrade::Digest digest, sum.finish());
   file.sha256 = hex(digest);
+  file.md5 = md5.finish_as_base64();
 
   STEPPE_CO_TRY_VOID(co_await store.put(file, pieces_on_pool(loop, content)));
   const Result<std::string> stored = co_await store.read_back(file.name);

@@ -16,6 +16,7 @@ class SnapshotStore {
     std::string name;
     uint64_t size = 0;
     std::string sha256 = {};  // in hex
+    std::string md5 = {};  // in base64; empty where the host forbids MD5
   };
 
   virtual ~SnapshotStore() = default;

@@ -1,6 +1,8 @@
 #include "agent/server/notifications/courier.h"
 
 #include "agent/server/conditions/end_reason.h"
+#include "agent/server/conditions/receiver_conditions.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/server/notifications/presets.h"
 #include "init/io/backoff.h"
 
@@ -9,11 +11,27 @@ namespace {
 
 constexpr int kMostPerMessage = 500;
 constexpr Duration kGatherNews = std::chrono::milliseconds(500);
-// With the gathering, a target gets one message a second at most, which is Slack's limit.
-constexpr Duration kPauseAfterMessage = std::chrono::milliseconds(500);
 constexpr Duration kRefreshAlerts = std::chrono::minutes(1);
 
+// The lasting rates are one message in 5 s at ntfy.sh, 20 a minute in a Telegram group, and one a second at Slack.
+Duration time_between_messages(const std::string& type) {
+  if (type == "ntfy") return std::chrono::seconds(5);
+  return std::chrono::seconds(type == "telegram" || type == "discord" ? 3 : 1);
+}
+
 }  // namespace
+
+io::Task<void> note_delivery(server::Core& core, std::string target, std::string error) {
+  const bool was_failing = core.store.snapshot().item(conditions::kFailingTargetItems, target).has_value();
+  if (was_failing == !error.empty()) co_return;
+
+  server::ItemBatch batch;
+  if (was_failing) batch.erase(conditions::kFailingTargetItems, target);
+  else batch.put(conditions::kFailingTargetItems, target, std::move(error));
+
+  const auto stored = co_await batch.commit(core);
+  if (!stored.ok()) core.log.debug("a target's state was not stored", {{"error", stored.error().message()}});
+}
 
 Courier::Courier(server::Core& core, conditions::Monitor& monitor, const Sender& send,
                  schema::NotificationTarget target)
@@ -42,7 +60,10 @@ bool Courier::is_current() const { return monitor_.ready() && monitor_.epoch() =
 schema::Notification Courier::pending_changes() const {
   const conditions::ConditionMap& active = monitor_.tracker().active();
   schema::Notification out;
+  // If the target gets a message, its own failure is over.
+  const std::string own_failure = conditions::Findings().id_of(conditions::kNotificationFailing, target_.name());
   for (const auto& [id, condition] : active) {
+    if (id == own_failure) continue;
     if (out.begun_size() < kMostPerMessage && !announced_.contains(id) && wants(target_, condition))
       *out.add_begun() = conditions::without_output(condition);
   }
@@ -63,10 +84,12 @@ io::Task<Result<>> Courier::deliver(schema::Notification message, std::stop_toke
   message.set_region(core_.settings.region);
   STEPPE_CO_TRY(const Target target, open_target(core_, target_.name()));
   STEPPE_CO_TRY(Post post, compose(target, std::move(message), core_.loop.wall()));
+  post.on_retry_after = [this](Duration pause) { asked_pause_ = pause; };
   STEPPE_CO_TRY_VOID(co_await send_(std::move(post), std::move(stop)));
 
   last_success_ = core_.loop.wall();
   last_error_.clear();
+  co_await note_delivery(core_, target_.name(), "");
   co_return Result<>();
 }
 
@@ -88,7 +111,7 @@ io::Task<Result<>> Courier::announce(std::stop_token stop) {
     if (target_index() == 0) break;
 
     stored_ = (co_await conditions::store_set(core_, announced_set(target_.name()), announced_)).ok();
-    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, kPauseAfterMessage, stop));
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(core_.loop, time_between_messages(target_.type()) - kGatherNews, stop));
     STEPPE_CO_TRY_VOID(co_await repeat(stop));
   }
   co_return Result<>();
@@ -124,7 +147,8 @@ io::Task<void> Courier::run(std::stop_token stop) {
         backoff.reset();
       } else if (!stop.stop_requested()) {
         last_error_ = done.error().message();
-        retry_at = core_.loop.now() + backoff.next();
+        retry_at = core_.loop.now() + std::max(backoff.next(), std::exchange(asked_pause_, {}));
+        if (is_current()) co_await note_delivery(core_, target_.name(), last_error_);
         if (backoff.failures() == 1 || backoff.worth_logging())
           core_.log.warn("a notification was not delivered, and is tried again",
                          {{"target", target_.name()}, {"error", last_error_}});

@@ -13,6 +13,9 @@ namespace steppe::notifications {
 // The conditions that a target has been told about, and whose end it has not.
 inline conditions::StoredSet announced_set(const std::string& target) { return {kAnnouncedItems, target + "/"}; }
 
+// Begins the condition of a target that fails, or ends it with an empty `error`.
+io::Task<void> note_delivery(server::Core& core, std::string target, std::string error);
+
 // Delivers to one target. There is no queue: a message is the difference between the active conditions and those that
 // the target knows, so a dead receiver costs no memory. What it knows is stored after each delivery. A message is thus
 // repeated only if the leader dies between the receiver's answer and that commit. Loop thread only.
@@ -42,6 +45,7 @@ class Courier {
   std::optional<uint64_t> announced_version_;  // of the tracker
   bool stored_ = true;
   MonoTime repeat_at_;
+  Duration asked_pause_{};  // by the receiver's last refusal
   WallTime last_success_;
   std::string last_error_;
 };

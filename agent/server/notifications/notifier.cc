@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/schema/agent.pb.h"
+#include "agent/server/conditions/receiver_conditions.h"
 #include "agent/server/conditions/stored_set.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
@@ -76,7 +77,10 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
   STEPPE_CO_TRY(schema::ItemWrite write,
                 core_.keyring->seal_item(kTargetItems, request.name(), target.settings.SerializeAsString(),
                                          target.secrets.SerializeAsString()));
-  co_return co_await server::ItemBatch().add(std::move(write)).commit(core_, *reply.mutable_meta());
+  co_return co_await server::ItemBatch()
+      .add(std::move(write))
+      .erase(conditions::kFailingTargetItems, request.name())
+      .commit(core_, *reply.mutable_meta());
 }
 
 Notifier::Done Notifier::remove(const schema::NotificationRequest& request, const endpoint::Call&,
@@ -85,6 +89,8 @@ Notifier::Done Notifier::remove(const schema::NotificationRequest& request, cons
 
   STEPPE_CO_TRY_VOID(
       co_await server::ItemBatch().erase(kTargetItems, request.name()).commit(core_, *reply.mutable_meta()));
+
+  co_await note_delivery(core_, request.name(), "");
 
   const conditions::ConditionMap nothing;
   co_return co_await conditions::store_set(core_, announced_set(request.name()), nothing);
@@ -99,6 +105,8 @@ Notifier::Done Notifier::test(const schema::NotificationRequest& request, const 
   const Result<> sent = co_await send_(std::move(post), call.deadline().stop);
   if (!sent.ok())
     co_return endpoint::Failure(500, Code::kIo, "the message was not delivered: " + sent.error().message());
+
+  co_await note_delivery(core_, request.name(), "");
   co_return Outcome<>();
 }
 

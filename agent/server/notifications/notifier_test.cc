@@ -31,6 +31,7 @@ class Notifications : public conditions::WatchedCluster {
 
   io::Task<Result<>> receive(Post post) {
     ++attempts;
+    post.on_retry_after(retry_after);
     if (refuses) co_return Error(Code::kUnavailable, "refused");
     bodies.push_back(std::move(post.body));
     co_return Result<>();
@@ -41,6 +42,7 @@ class Notifications : public conditions::WatchedCluster {
   std::string shop = deploy("shop", 1)[0], wiki = deploy("wiki", 1)[0];
   std::vector<std::string> bodies;
   int attempts = 0;
+  Duration retry_after{};
   bool refuses = false;
 };
 
@@ -75,6 +77,46 @@ TEST_F(Notifications, ADeadReceiverIsTriedLessOftenAndThenToldOnce) {
   refuses = false;
   pass(70s);
   EXPECT_EQ(bodies, std::vector<std::string>{"shop"});
+}
+
+TEST_F(Notifications, ARefusingTargetGetsItsPauseAndIsAConditionAcrossElections) {
+  refuses = true;
+  retry_after = 100s;
+  set_target(R"({"Target":{"Type":"heartbeat","Interval":"10s"}})");
+  pass(90s);
+  EXPECT_EQ(attempts, 1);
+
+  elect_again();
+  pass(3s);
+  EXPECT_EQ(account(), "notification-failing: Notifications do not reach the target \"ops\": refused.\n");
+
+  refuses = false;
+  pass(110s);
+  EXPECT_EQ(account(), "");
+}
+
+TEST_F(Notifications, ADeadNodeOutlastsItsCollectionAndEndsAsRemoved) {
+  set_target(R"({"Target":{"Kinds":["node-down"]}})");
+  cluster.run_for(25h);
+  ASSERT_EQ(cluster.snapshot().node_count(), 0U);
+  EXPECT_TRUE(account().contains("node-down")) << account();
+  ASSERT_EQ(bodies.size(), 1U);
+
+  cluster.call<Method::kSystemGarbageCollect>({});
+  cluster.run_for(5s);
+  ASSERT_EQ(bodies.size(), 2U);
+  EXPECT_TRUE(bodies[1].contains(R"("EndReason":"removed")") && !bodies[1].contains("resolved")) << bodies[1];
+}
+
+TEST(RetryAfter, IsSecondsOrADateWithinTheLimit) {
+  const std::pair<const char*, Duration> cases[] = {{" 60 ", 60s},
+                                                    {"2.5", 2s},
+                                                    {"Thu, 01 Jan 1970 00:02:00 GMT", 120s},
+                                                    {"9999999999999", kLongestRetryAfter},
+                                                    {"-4", 0s},
+                                                    {"soon", 0s},
+                                                    {"", 0s}};
+  for (const auto& [text, pause] : cases) EXPECT_EQ(parse_retry_after(text, {}), pause) << text;
 }
 
 TEST_F(Notifications, AFullLogNeitherStopsNorRepeatsAMessage) {

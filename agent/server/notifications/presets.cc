@@ -149,6 +149,10 @@ Result<std::string> body_for(const Target& target, const schema::Notification& m
 
 std::string url_for(const Target& target) {
   std::string url = target.secrets.url();
+  // Without this, Discord reports success for a message that it has not saved.
+  if (target.settings.type() == "discord" && !url.contains("wait="))
+    return url + (url.contains('?') ? "&" : "?") + "wait=true";
+
   std::string_view path;
   if (target.settings.type() == kAlertmanager) path = "/api/v2/alerts";
   if (target.settings.type() == "telegram") path = "/sendMessage";
