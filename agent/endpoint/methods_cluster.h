@@ -13,6 +13,8 @@
   X(ClusterRevokeToken, "Cluster.RevokeToken", kWrite, kLeader, ClusterChangeRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
   X(ClusterListMembers, "Cluster.ListMembers", kRead, kFresh, EmptyRequest, ClusterMemberListReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClusterRemoveMember, "Cluster.RemoveMember", kWrite, kLeader, ClusterChangeRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
+  X(ClusterUpdateMember, "Cluster.UpdateMember", kWrite, kLeader, MemberUpdateRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
+  X(ClusterRenewServer, "Cluster.RenewServer", kWrite, kServer, EnrollRequest, EnrollGrant, kNone, kAnyone, kSmall) \
   X(NodeReportCertificate, "Node.ReportCertificate", kWrite, kLeader, CertificateReport, GenericReply, kNone, kClient, kSmall, kNodeSelf) \
   X(ServerReportCertificate, "Server.ReportCertificate", kWrite, kLeader, CertificateReport, GenericReply, kNone, kServer, kSmall, kNodeWrite)
 // clang-format on

@@ -9,3 +9,5 @@
     {kDelete, "/v1/cluster/token/:id", kClusterRevokeToken, kNone, kEmpty},
     {kGet, "/v1/cluster/members", kClusterListMembers, kNone, kField, "members"},
     {kDelete, "/v1/cluster/member/:id", kClusterRemoveMember, kNone, kEmpty},
+    {kWrites, "/v1/cluster/member/:id", kClusterUpdateMember, kJson, kEmpty},
+    {kWrites, "/v1/cluster/renew-server", kClusterRenewServer, kJson},

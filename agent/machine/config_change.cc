@@ -5,6 +5,7 @@
 
 #include "agent/config/load.h"
 #include "init/machine/config_trial.h"
+#include "init/machine/join_token.h"
 #include "init/machine/machine_config.h"
 #include "init/machine/sources.h"
 
@@ -27,6 +28,12 @@ machine::MachineConfig together(const std::optional<std::string>& applied, const
   return machine::merge(fragments, refused).config;
 }
 
+bool uses_issued_certificates(const machine::MachineConfig& whole) {
+  config::AgentConfig agent;
+  agent.cluster.enabled = machine::is_join_token(whole.join.token);
+  return config::load({{"agent", whole.agent}}, &agent, nullptr).ok() && agent.cluster.enabled;
+}
+
 }  // namespace
 
 Result<ConfigChange> plan_config_change(const ConfigBefore& before, const std::string& text) {
@@ -36,6 +43,11 @@ Result<ConfigChange> plan_config_change(const ConfigBefore& before, const std::s
   // A block of another source stays, and so does a machine without any: whoever asks reaches it already.
   if (machine::opens_api(together(before.started, before.esp)) && !machine::opens_api(after))
     return {Code::kInvalid, std::format("config: it leaves out the agent block that this machine has, and without one {}", machine::kUnreached)};
+  if (uses_issued_certificates(together(before.started, before.esp)) && !uses_issued_certificates(after)) {
+    return {Code::kInvalid,
+            "config: this machine is a member of a secure cluster, and the document would turn TLS and ACLs off: keep "
+            "its join token, or `cluster { enabled = true }` in the agent block; `steppe machine wipe` takes it out"};
+  }
   if (before.has_file && wanted.given.contains(Section::kAgent)) {
     const auto is_there = [&](const std::string& path) {
       const bool goes = together(before.started, before.esp).files.contains(path) || (!after.files.empty() && path.starts_with(machine::kFilesDirectory));

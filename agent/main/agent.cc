@@ -364,8 +364,14 @@ Result<> Agent::renew_certificates(const Settings& fresh) {
 
 io::Task<void> Agent::keep_certificates(std::stop_token stop) {
   certificate_ = certificate_life(settings_);
+  const auto start_again = [this, stop](const Error& why) {
+    if (stop.stop_requested()) return;
+    cluster_->plan_restart();
+    fail(why);
+  };
   return watch_certificates({*loop_, *network_, logger_, metrics_, router_, settings_, cluster_->server(), client_.get(), certificate_,
-                             certificate_changed_, std::bind_front(&Agent::renew_certificates, this)},
+                             certificate_changed_, std::bind_front(&Agent::renew_certificates, this),
+                             cluster_->turned_away(), start_again},
                             std::move(stop));
 }
 
@@ -536,7 +542,8 @@ void Agent::clean_up() {
 
 Result<int> run_agent(Settings settings, const std::map<std::string, std::string, std::less<>>& environment) {
   signal(SIGPIPE, SIG_IGN);
-  STEPPE_TRY_VOID(enroll_agent(settings));
+  STEPPE_TRY(const bool as_granted, enroll_agent(settings));
+  if (!as_granted) return kStartAgain;
   STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP}));
   STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(kPoolThreads + std::max<size_t>(scheduler_workers(settings.server_config), 2)));
   Agent agent(std::move(settings), std::move(loop), std::move(signals));

@@ -4,9 +4,11 @@
 #include <cstdio>
 #include <format>
 
+#include "agent/client/node_home.h"
 #include "agent/cluster/enrollment/renewer.h"
 #include "agent/cluster/enrollment/server_api.h"
 #include "agent/cluster/gossip/keyring.h"
+#include "agent/main/granted_settings.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/server/enrollment/stored_authority.h"
@@ -29,7 +31,12 @@ enrollment::Applicant applicant_of(const Settings& settings) {
   std::vector<std::string> names = settings.host_names;
   names.push_back(settings.bind_address);
   names.insert(names.end(), settings.more_bind_addresses.begin(), settings.more_bind_addresses.end());
-  return enrollment::this_host(settings.name, std::move(names));
+
+  enrollment::Applicant who = enrollment::this_host(settings.name, std::move(names));
+  who.node_pool = settings.node.node_pool;
+  who.hardware = client::hardware_digest("");
+  who.unattended = !settings.cluster.join_token.empty();
+  return who;
 }
 
 io::Task<void> keep_joining(io::Loop& loop, const Settings& settings, machine::JoinToken token,
@@ -39,8 +46,14 @@ io::Task<void> keep_joining(io::Loop& loop, const Settings& settings, machine::J
   io::Backoff backoff(loop, io::system_rng(), {std::chrono::seconds(1), std::chrono::seconds(8)});
   const MonoTime limit = loop.now() + kJoinPatience;
 
+  // All tries use one secret, so that a lost answer leaves no second member behind.
+  const Result<schema::Enrollment> kept = enrollment::read_enrollment(settings.data_dir);
+  const std::string secret = kept.ok() ? kept->member_secret() : enrollment::new_member_secret(io::system_rng());
+
   while (true) {
-    joined = co_await api.join(token, applicant_of(settings));
+    enrollment::Applicant who = applicant_of(settings);
+    who.member_secret = secret;
+    joined = co_await api.join(token, std::move(who));
     if (joined.ok() || joined.error().code() == Code::kDenied || loop.now() >= limit) co_return;
     (void)co_await backoff.wait({});
   }
@@ -97,8 +110,10 @@ Result<> add_known_servers(const schema::Enrollment& own, std::vector<connection
 
 Result<> set_up_server(const schema::Enrollment& own, Settings& settings) {
   if (own.grant().role() != machine::kServerRole)
-    return {Code::kDenied, "this agent joined as a client: set cluster.join_token to a server's token"};
-  if (own.origin() == enrollment::kAdopted) return {};
+    return {Code::kDenied,
+            "this agent joined as a client: turn `server` off and run `steppe cluster member promote`, or set "
+            "cluster.join_token to a server's token"};
+  if (own.origin() == enrollment::kAdopted && !own.grant().role_assigned()) return {};
 
   if (settings.join.key.empty() && !own.grant().gossip_key().empty()) {
     STEPPE_TRY(settings.join.key, gossip::parse_key(own.grant().gossip_key()));
@@ -109,8 +124,16 @@ Result<> set_up_server(const schema::Enrollment& own, Settings& settings) {
   if (settings.acl.enabled)
     settings.acl.first_token = Secret(own.bootstrap_token().empty() ? own.member_secret() : own.bootstrap_token());
 
-  settings.join.joined = own.origin() == enrollment::kJoined || own.grant().servers().rpc_size() > 1;
+  settings.join.joined =
+      own.origin() == enrollment::kJoined || own.grant().role_assigned() || own.grant().servers().rpc_size() > 1;
   return settings.join.joined ? add_known_servers(own, settings.join.servers) : Result<>();
+}
+
+Result<> set_up_client(const schema::Enrollment& own, Settings& settings) {
+  if (own.grant().role_assigned()) STEPPE_TRY_VOID(drop_server_data(settings));
+
+  settings.join.introduction_token = std::string(server::kByMember) + own.member_secret();
+  return add_known_servers(own, settings.join.client_servers);
 }
 
 // ---- While it runs ----
@@ -136,9 +159,13 @@ io::Task<Result<>> finish_founding(const CertificateParts& parts, schema::Enroll
   STEPPE_CO_TRY_VOID(co_await parts.cluster.call<endpoint::Method::kConnectBind>(names, as_administrator));
 
   server::Core& core = parts.server->core();
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.member_changes.take());
   server::StoredMember member = server::find_member(core.store.snapshot(), server::member_id(own.member_secret()));
   member.row.set_name(parts.settings.name);
   member.row.set_role(own.grant().role());
+  member.row.set_follows_grants(true);
+  *member.row.mutable_names() = own.grant().names();
+  member.row.set_issued(own.grant().issued());
   member.row.set_expires(own.grant().expires());
   member.row.set_generation(own.grant().authority().generation());
   STEPPE_CO_TRY_VOID(co_await server::store_member(core, std::move(member)));
@@ -170,9 +197,14 @@ io::Task<void> keep_issued(const CertificateParts& parts, std::stop_token stop) 
     set_certificates(renewed, fresh);
     return parts.use(fresh);
   };
-  enrollment::Renewer renewer({parts.loop, parts.network, io::system_rng(), parts.logger, parts.cluster,
-                               parts.settings.data_dir, [&parts] { return applicant_of(parts.settings); }, use},
-                              *std::move(own));
+  const auto saved = [&parts](const schema::Enrollment& renewed) {
+    if (runs_as_granted(parts.settings, renewed.grant())) return;
+    parts.start_again(Error(Code::kUnavailable, "the servers have changed this member's role, name or pool"));
+  };
+  enrollment::Renewer renewer(
+      {parts.loop, parts.network, io::system_rng(), parts.logger, parts.cluster, parts.settings.data_dir,
+       [&parts] { return applicant_of(parts.settings); }, use, saved, parts.turned_away},
+      *std::move(own));
   io::Scope beside(parts.loop);
   beside.spawn(renewer.run(stop));
 
@@ -235,20 +267,20 @@ io::Task<bool> await_next_look(const CertificateParts& parts, std::stop_token st
 
 }  // namespace
 
-Result<> enroll_agent(Settings& settings) {
-  if (!settings.cluster.enabled) return {};
+Result<bool> enroll_agent(Settings& settings) {
+  if (!settings.cluster.enabled) return true;
 
   STEPPE_TRY(const schema::Enrollment own, find_enrollment(settings).wrap("cluster"));
   if (own.grant().region() != settings.region)
     return {Code::kInvalid, std::format("the cluster is in region {0}: set region = \"{0}\"", own.grant().region())};
+  if (!runs_as_granted(settings, own.grant())) return false;
 
   set_certificates(own, settings);
+  settings.member_id = server::member_id(own.member_secret());
   settings.node.tls_enabled = true;
   settings.host_names.push_back(enrollment::role_name(own.grant().role(), settings.region));
-  if (settings.server) return set_up_server(own, settings);
-
-  settings.join.introduction_token = std::string(server::kByMember) + own.member_secret();
-  return add_known_servers(own, settings.join.client_servers);
+  STEPPE_TRY_VOID(settings.server ? set_up_server(own, settings) : set_up_client(own, settings));
+  return true;
 }
 
 enrollment::CertificateLife certificate_life(const Settings& settings) {

@@ -11,8 +11,8 @@
 namespace steppe::agent {
 
 // (blocks) With `cluster.enabled`: creates or joins the cluster if that is still to do, and puts certificates, keys and
-// the servers' addresses into the settings.
-Result<> enroll_agent(Settings& settings);
+// the servers' addresses into the settings. False: the grant differs from the settings, which have to be read again.
+Result<bool> enroll_agent(Settings& settings);
 
 enrollment::CertificateLife certificate_life(const Settings& settings);
 
@@ -28,6 +28,8 @@ struct CertificateParts {
   const enrollment::CertificateLife& life;  // of the certificate in use
   io::Event& life_changed;  // pulsed
   std::function<Result<>(const Settings&)> use;  // takes the certificates of these settings
+  io::Event& turned_away;  // of the connection pool
+  std::function<void(const Error&)> start_again;
 };
 
 // Until it is stopped: renews an issued certificate, and tells log, metrics and servers when any certificate ends.

@@ -10,6 +10,7 @@
 #include "agent/cluster/discover/srv.h"
 #include "agent/main/server_settings.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
+#include "agent/server/enrollment/peer_check.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/membership/federation.h"
 #include "agent/services/providers/provider_link.h"
@@ -98,6 +99,9 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
       return it->server_ == nullptr ? connections::NodeKeys()
                                     : server::keys_of_node(it->server_->core(), id, introduction);
     };
+    connections.trust.admits = [it = role.get()](const connections::Peer& peer) {
+      return it->server_ == nullptr ? Result<>() : server::check_peer(it->server_->core(), peer);
+    };
   }
   connections.card = {.region = settings.region, .name = settings.name};
   connections.connections_per_address = join.connections_per_address;
@@ -152,6 +156,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   own.version = kProgramVersion;
   own.newest_cluster_version = state::newest_cluster_version();
   own.as_needed = join.as_needed;
+  own.member_id = settings_.member_id;
   own.zone = join.zone;
   own.http_address = settings_.node.http_addr;
   server::Replica::Parts parts{loop,        io::system_rng(), parts_.logger, parts_.metrics,
@@ -163,6 +168,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   operators_ = std::make_unique<server::RaftEndpoint>(*server_, loop);
   operators_->add_methods(parts_.dispatcher);
   server::serve_enrollment(server_->core(), parts_.dispatcher);
+  members_ = std::make_unique<server::MemberDuties>(*server_, *conn_pool_, parts_.dispatcher);
   health_ = std::make_unique<HealthDuties>(*server_, parts_.router, parts_.network);
   health_->add_methods(parts_.dispatcher);
   rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
@@ -191,6 +197,7 @@ io::Task<Result<>> ClusterRole::start() {
     co_return Result<>();
   }
   STEPPE_CO_TRY_VOID(co_await server_->start());
+  members_->start();
   health_->start();
   rollouts_->start();
   netboot_->start();
@@ -352,11 +359,13 @@ void ClusterRole::hear_of_servers(const std::vector<std::string>& addresses) {
 
 io::Task<void> ClusterRole::stop() {
   if (server_ != nullptr) {
+    members_->request_stop();
     health_->request_stop();
     rollouts_->request_stop();
     netboot_->request_stop();
     data_->request_stop();
     co_await server_->stop();
+    co_await members_->join();
     co_await health_->join();
     co_await rollouts_->join();
     co_await netboot_->join();

@@ -14,6 +14,7 @@
 #include "agent/main/settings.h"
 #include "agent/os/netboot/service.h"
 #include "agent/os/rollout/service.h"
+#include "agent/server/enrollment/member_duties.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/routes.h"
@@ -59,8 +60,10 @@ class ClusterRole {
   io::Task<void> lose_patience(std::function<void(const Error&)> failed, std::stop_token stop);
   // After a reload: the certificate for connections that are made from now on, and what is asked of peers.
   void renew(tls::Credentials credentials, const JoinSettings& fresh);
-  // The server has failed only to join as a new one: the agent starts again.
-  bool starts_again() const { return server_ != nullptr && server_->rejoins(); }
+  // The server has failed only to join as a new one, or the member's grant has changed: the agent starts again.
+  bool starts_again() const { return restart_planned_ || (server_ != nullptr && server_->rejoins()); }
+  void plan_restart() { restart_planned_ = true; }
+  io::Event& turned_away() { return conn_pool_->turned_away(); }
   // The addresses that heartbeats bring: a client finds its next server among them.
   void hear_of_servers(const std::vector<std::string>& addresses);
   io::Task<void> stop();
@@ -84,6 +87,8 @@ class ClusterRole {
   std::unique_ptr<HealthDuties> health_;
   std::unique_ptr<rollout::Service> rollouts_;
   std::unique_ptr<netboot::Service> netboot_;
+  std::unique_ptr<server::MemberDuties> members_;
+  bool restart_planned_ = false;
   bool rpc_listens_ = false;
   bool ports_taken_ = false;  // a server that is alone runs without them, and tries again
   bool introduced_ =

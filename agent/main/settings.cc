@@ -15,6 +15,7 @@
 #include "agent/config/load.h"
 #include "agent/config/places.h"
 #include "agent/config/shown.h"
+#include "agent/main/granted_settings.h"
 #include "agent/main/service_settings.h"
 #include "agent/main/volume_settings.h"
 #include "agent/tls/certificate.h"
@@ -276,6 +277,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   STEPPE_TRY_VOID(config::load(files, &config, &settings.ignored));
   STEPPE_TRY_VOID(apply_flags(flags, config));
   STEPPE_TRY_VOID(config::check(config, settings.dev));
+  STEPPE_TRY_VOID(apply_grant(config));
   settings.options = config::read_client_options(config.client.options);
   for (const std::string& key : settings.options.unknown) settings.ignored.push_back("client.options." + key);
   settings.server = config.server.enabled;

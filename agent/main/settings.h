@@ -51,6 +51,7 @@ struct Settings {
   uint16_t serf_port = 4648;
   std::string advertise_rpc;        // "HOST:PORT" by which other agents reach this one; empty: as advertise_address
   JoinSettings join;
+  std::string member_id;  // of an agent whose certificates the cluster issues
   config::Cluster cluster;
   acl::Settings acl;
   bool machine_debug = false;

@@ -32,6 +32,9 @@ inline constexpr ItemKind kAll[] = {
     {"root_key", "RootKey", kBookkeeping},
     {"cluster_ca", "ClusterAuthority", kBookkeeping, kSealed},
     {"member", "ClusterMember", kBookkeeping},
+    {"member_notice", "MemberMetadata", kBookkeeping},
+    {"member_horizon", "MemberMetadata", kBookkeeping},
+    {"agent_refusal", "MemberMetadata", kBookkeeping},
     {"join_token", "JoinToken"},
     {"certificate", "NodeMetadata", kBookkeeping},
 

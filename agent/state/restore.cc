@@ -24,6 +24,12 @@ bool belongs_to_cluster(std::string_view key) {
   return kind_of_item(key) == kServerItems || key == item_key(kClusterItems, "cluster");
 }
 
+bool grants_membership(std::string_view key) {
+  static constexpr std::string_view kKinds[] = {declared_kind("member"), declared_kind("member_notice"),
+                                                declared_kind("member_horizon"), declared_kind("join_token")};
+  return std::ranges::contains(kKinds, kind_of_item(key));
+}
+
 ItemRow* copy_of(const ItemRow& row) {
   auto* copy = new ItemRow();
   copy->key = row.key;
@@ -63,7 +69,7 @@ Result<std::unique_ptr<Writer>> Staging::finish(const Root& root, const schema::
   return reader->finish();
 }
 
-Result<> succeed(const Root& current, uint64_t index, Writer& restored) {
+Result<> succeed(const Root& current, uint64_t index, const schema::LogRestore& command, Writer& restored) {
   Root& root = restored.root();
   if (root.cluster_version > current.cluster_version) {
     return Error(Code::kUnsupported,
@@ -74,14 +80,17 @@ Result<> succeed(const Root& current, uint64_t index, Writer& restored) {
   const uint64_t now = std::max(index, root.index + 1);
   const uint64_t offset = current.log_offset + (now - index);
   restored.begin(now, false);
+  const auto kept = [&](std::string_view key) {
+    return belongs_to_cluster(key) || (command.keep_members() && grants_membership(key));
+  };
   std::vector<const ItemRow*> dropped;
   for (auto at = root.items.keys.first(); at.valid(); at.next()) {
     const std::string& key = at.key();
-    if (kind_of_item(key) == kRestoreItems || belongs_to_cluster(key)) dropped.push_back(root.items.at(at.value()));
+    if (kind_of_item(key) == kRestoreItems || kept(key)) dropped.push_back(root.items.at(at.value()));
   }
   for (const ItemRow* row : dropped) restored.erase_item(*row);
   for (auto at = current.items.keys.first(); at.valid(); at.next()) {
-    if (belongs_to_cluster(at.key())) restored.put_item(copy_of(*current.items.at(at.value())));
+    if (kept(at.key())) restored.put_item(copy_of(*current.items.at(at.value())));
   }
   schema::LogOriginRecord origin;
   origin.set_offset(offset);

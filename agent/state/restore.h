@@ -29,6 +29,7 @@ class Writer;
 // Kept from before: who the cluster and its servers are (items "server", and "cluster" of kind "cluster"), and the cluster
 // version. Indexes only rise: where the saved state is ahead of the log, as in a new cluster, the state's indexes go on from
 // the saved ones, and are ahead of the log's by Root::log_offset from then on.
+// With LogRestore.keep_members, the members and join tokens are kept too: what was taken back stays so.
 inline constexpr std::string_view kRestoreItems = declared_kind("restore");
 // The id of a slice; they count from 0.
 std::string restore_slice_id(std::string_view attempt, uint32_t number);
@@ -49,6 +50,6 @@ class Staging {
 };
 
 // Makes `restored` the state that comes after `current` with the entry `index`. kUnsupported when a newer cluster saved it.
-Result<> succeed(const Root& current, uint64_t index, Writer& restored);
+Result<> succeed(const Root& current, uint64_t index, const schema::LogRestore& command, Writer& restored);
 
 }  // namespace steppe::state

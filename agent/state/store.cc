@@ -192,7 +192,7 @@ Result<Outcome> Store::restore(uint64_t index, ByteView bytes) {
     return Error(Code::kCorrupt, std::format("apply entry {}: a restore does not decode", index));
   Outcome outcome{.index = index, .log_type = schema::LOG_RESTORE};
   Result<std::unique_ptr<Writer>> restored = staging_.finish(writer_->root(), command);
-  Result<> follows = restored.ok() ? succeed(writer_->root(), index, **restored) : Result<>(restored.error());
+  Result<> follows = restored.ok() ? succeed(writer_->root(), index, command, **restored) : Result<>(restored.error());
   if (follows.ok()) {
     install(*std::move(restored));
     outcome.index = writer_->root().index;

@@ -23,6 +23,7 @@ struct Credentials::State {
   Secret key;
   std::string public_key;
   std::string pin;
+  std::vector<std::string> root_pins;
   std::shared_ptr<SSL_CTX> context;
   const Clock* clock = nullptr;
   bool has_authority = false;
@@ -230,6 +231,11 @@ Result<> SecureLink::look_at_peer() {
   STEPPE_TRY(certificate_.key_pin, pin_of(certificate));
   certificate_.trusted = verdict_.fault == X509_V_OK && verdict_.dates == X509_V_OK;
   certificate_.fault = verdict_.text;
+
+  const STACK_OF(X509)* chain = SSL_get0_verified_chain(records_.ssl());
+  if (certificate_.trusted && chain != nullptr) {
+    STEPPE_TRY(certificate_.root_pin, pin_of(sk_X509_value(chain, sk_X509_num(chain) - 1)));
+  }
   return {};
 }
 
@@ -306,6 +312,9 @@ Result<Credentials> Credentials::from_pem(std::string_view certificate, std::str
   STEPPE_TRY(state->context, make_context(chain, private_key.get(), roots));
   STEPPE_TRY(state->pin, pin_of(chain.front().get()));
   STEPPE_TRY(state->public_key, write_public_pem(private_key.get()));
+  for (const Certificate& root : roots) {
+    STEPPE_TRY(state->root_pins.emplace_back(), pin_of(root.get()));
+  }
   state->certificate = certificate;
   state->key = Secret(std::string(key));
   state->clock = &clock;
@@ -323,6 +332,9 @@ std::string Credentials::certificate_pem() const { return state_->certificate; }
 std::string Credentials::key_pem() const { return state_->key.reveal(); }
 std::string Credentials::public_key_pem() const { return state_->public_key; }
 const std::string& Credentials::key_pin() const { return state_->pin; }
+bool Credentials::trusts(const std::string& root_pin) const {
+  return std::ranges::contains(state_->root_pins, root_pin);
+}
 
 io::Task<Result<std::unique_ptr<Link>>> Credentials::connect(std::unique_ptr<io::Stream> below,
                                                              io::Deadline deadline) const {

@@ -22,6 +22,7 @@ struct PeerCertificate {
   std::string key_pin;  // "sha256//…", as ServerIdentity::pin()
   bool trusted = false;  // it chains to our authority and is within its dates
   std::string fault;  // why it is not trusted; empty when it is
+  std::string root_pin;  // of the authority by which it is trusted
 };
 
 // An established connection. Reading and writing may overlap. Its end is the peer's word only where the protocol inside
@@ -54,6 +55,8 @@ class Credentials {
   // What an Authority signs: the key stays here.
   std::string public_key_pem() const;
   const std::string& key_pin() const;
+  // Whether PeerCertificate::root_pin is that of one of our authorities.
+  bool trusts(const std::string& root_pin) const;
 
   // The handshake as the end that dialled, and as the one that was called. Both return only once each end has taken the
   // other's certificate. kDenied when one has not, with what was wrong with it; kUnavailable when only its dates are wrong,

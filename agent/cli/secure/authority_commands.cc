@@ -22,10 +22,21 @@ Step cluster_token_create(Context& context, const Flags& flags) {
   request.set_role(flags.text("role", machine::kClientRole));
   request.set_ttl(flags.text("ttl"));
   request.set_description(flags.text("description"));
+  request.set_node_pool(flags.text("node-pool"));
+  request.set_name(flags.text("name"));
+  STEPPE_CO_TRY(const int64_t uses, flags.number("uses", 0));
+  if (flags.given("uses") && uses < 1) co_return Error(Code::kInvalid, "-uses: expected a number from 1 up");
+  request.set_max_uses(uses);
   for (const std::string& address : flags.list("server")) request.add_addresses(address);
 
   schema::JoinTokenReply reply;
   STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/cluster/tokens", {}, request, &reply));
+  const schema::JoinTokenRecord& made = reply.record();
+  if (made.node_pool() != request.node_pool() || made.max_uses() != uses || made.name() != request.name()) {
+    STEPPE_CO_TRY_VOID(co_await context.request("DELETE", "/v1/cluster/token/" + made.id(), {}));
+    co_return Error(Code::kUnsupported, "the servers are too old to limit a token: upgrade them first");
+  }
+
   context.ui().line(reply.token());
   co_return Result<>();
 }
@@ -34,10 +45,12 @@ Step cluster_token_list(Context& context, const Flags& flags) {
   schema::JoinTokenListReply reply;
   STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/cluster/tokens", {}, &reply, "Tokens"));
 
-  std::vector<Row> rows{{"ID", "Role", "Expires", "Description"}};
+  std::vector<Row> rows{{"ID", "Role", "Expires", "Node Pool", "Uses", "Name", "Description"}};
   for (const schema::JoinTokenRecord& token : reply.tokens()) {
     const std::string end = token.expires() <= context.now_ns() ? "expired" : date(token.expires());
-    rows.push_back({token.id(), token.role(), token.expires() == 0 ? "never" : end, token.description()});
+    const std::string uses = token.max_uses() == 0 ? "any" : std::format("{} of {}", token.uses(), token.max_uses());
+    rows.push_back({token.id(), token.role(), token.expires() == 0 ? "never" : end, token.node_pool(), uses,
+                    token.name(), token.description()});
   }
 
   if (flags.on("json")) print_json(context, reply, "tokens");
@@ -65,21 +78,14 @@ Step cluster_member_list(Context& context, const Flags& flags) {
   std::vector<Row> rows;
   for (const schema::ClusterMember& member : reply.members()) {
     const bool current = member.generation() >= authority.generation();
-    rows.push_back({member.name(), member.role(), date(member.expires()), current ? "current" : "former", member.id()});
+    rows.push_back({member.name(), member.role(), date(member.expires()), current ? "current" : "former",
+                    member.node_pool(), member.ineligible() ? "ineligible" : "eligible", member.id()});
   }
   std::ranges::sort(rows);
-  rows.insert(rows.begin(), {"Name", "Role", "Certificate Expires", "Authority", "ID"});
+  rows.insert(rows.begin(), {"Name", "Role", "Certificate Expires", "Authority", "Node Pool", "Eligibility", "ID"});
 
   if (flags.on("json")) print_json(context, reply, "members");
   else context.ui().line(table(rows));
-  co_return Result<>();
-}
-
-Step cluster_member_remove(Context& context, const Flags& flags) {
-  const std::string path = "/v1/cluster/member/" + http::percent_encode(flags.words()[0]);
-  STEPPE_CO_TRY_VOID(co_await context.request("DELETE", path, {}));
-  context.ui().line(
-      "The member is removed. To end its present certificate too, rotate the authority and retire the old one.");
   co_return Result<>();
 }
 

@@ -48,6 +48,9 @@ std::vector<Command> membership_rows() {
        "print a new join token",
        {{"role", kText, "client (default) or server"},
         {"ttl", kText, "its lifetime, 24h by default, or never"},
+        {"node-pool", kText, "the pool of those who join by it; by default each chooses its own"},
+        {"uses", kText, "how many members it admits, any number by default"},
+        {"name", kText, "the name of the member that it admits; it replaces a member of that name which is down"},
         {"description", kText, "shown in the list"},
         {"server", kList, "an address of the servers' API, instead of those that they advertise; may be repeated"}},
        as_command<cluster_token_create>},
@@ -57,17 +60,6 @@ std::vector<Command> membership_rows() {
        "revoke a join token; those who joined by it stay",
        {},
        as_command<cluster_token_revoke, 1>},
-      {"cluster member", "", "agents whose certificates the cluster issues"},
-      {"cluster member list",
-       "",
-       "list them, with the end of each certificate",
-       {kJson},
-       as_command<cluster_member_list>},
-      {"cluster member remove",
-       "<id>",
-       "renew an agent's certificate no more",
-       {},
-       as_command<cluster_member_remove, 1>},
       {"cluster ca", "", "the cluster's certificate authority"},
       {"cluster ca show", "", "print its root certificate", {kJson}, as_command<cluster_ca_show>},
       {"cluster ca rotate",
@@ -80,6 +72,40 @@ std::vector<Command> membership_rows() {
        "stop trusting its former keys",
        {{"force", kSwitch, "do not wait for agents that have not renewed yet"}},
        as_command<cluster_ca_retire>},
+  };
+}
+
+std::vector<Command> member_rows() {
+  return {
+      {"cluster member", "", "agents whose certificates the cluster issues"},
+      {"cluster member list",
+       "",
+       "list them, with the end of each certificate",
+       {kJson},
+       as_command<cluster_member_list>},
+      {"cluster member update",
+       "<name or id>",
+       "change a member's name, its pool, or the public names that it may have",
+       {{"name", kText, "its new name"},
+        {"node-pool", kText, "its new pool"},
+        {"allow-name", kList, "a public DNS name or address that its certificate may have; may be repeated"},
+        {"deny-name", kList, "takes back an -allow-name; may be repeated"}},
+       as_command<cluster_member_update, 1>},
+      {"cluster member promote",
+       "<name or id>",
+       "make a client a server; its tasks keep running",
+       {},
+       as_command<cluster_member_promote, 1>},
+      {"cluster member demote",
+       "<name or id>",
+       "make a server a client; its tasks keep running",
+       {},
+       as_command<cluster_member_demote, 1>},
+      {"cluster member remove",
+       "<name or id>",
+       "lock a member out, and purge its node",
+       {},
+       as_command<cluster_member_remove, 1>},
   };
 }
 
@@ -106,6 +132,7 @@ std::vector<Command> context_rows() {
 
 void add_secure_commands(std::vector<Command>& all) {
   add_rows(all, membership_rows());
+  add_rows(all, member_rows());
   add_rows(all, context_rows());
 }
 

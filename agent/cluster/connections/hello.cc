@@ -8,6 +8,7 @@
 #include <array>
 #include <format>
 
+#include "agent/cluster/connections/member_id.h"
 #include "agent/schema/cluster.pb.h"
 #include "init/base/bytes.h"
 
@@ -146,6 +147,8 @@ Result<Peer> meet(const tls::Link& link, const schema::Hello& hello, const Card&
   STEPPE_TRY(const Secret proved, common_key(link, trust.keys, end, hello));
   STEPPE_TRY(peer.role, judge(link.peer_certificate(), peer.card, own, trust, !proved.empty()));
   peer.certified = by_certificate(link.peer_certificate(), trust);
+  peer.root_pin = link.peer_certificate().root_pin;
+  if (peer.certified) peer.member_id = certified_member(link.peer_certificate().names);
   return peer;
 }
 
@@ -219,12 +222,16 @@ io::Task<Result<Peer>> welcome(tls::Link& link, const Card& own, const Trust& tr
   answer.set_takes_doors(true);
   STEPPE_CO_TRY(const Secret key, common_key(link, trust.keys, End::kDialled, hello));
   if (peer.ok() && trust.rule.keys_of && peer->role == endpoint::CertificateRole::kClient) {
-    NodeKeys keys = trust.rule.keys_of(peer->card.node_id, hello.introduction());
-    STEPPE_CO_TRY(const NodeKeys shown, shown_keys(link, std::move(keys), End::kDialled, hello));
+    const NodeKeys keys = trust.rule.keys_of(peer->card.node_id, hello.introduction());
+    STEPPE_CO_TRY(const NodeKeys shown, shown_keys(link, keys, End::kDialled, hello));
     STEPPE_CO_TRY_VOID(add_node_proofs(link, shown, End::kWasDialled, answer));
     peer->knows_node = any(shown) || !key.empty() || peer->certified;
+    peer->false_node = !keys.own.empty() && shown.own.empty();
     answer.set_nodes_prove(trust.rule.nodes_prove);
     if (trust.rule.nodes_prove && !peer->knows_node) peer = not_introduced();
+  }
+  if (peer.ok() && trust.admits) {
+    if (const Result<> admitted = trust.admits(*peer); !admitted.ok()) peer = admitted.error();
   }
   if (!peer.ok() && peer.error().code() != Code::kExists) answer.set_refusal(peer.error().message());
   // Only to one that has shown the key itself: else anybody could collect proofs to guess at.

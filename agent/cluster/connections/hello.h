@@ -50,11 +50,14 @@ struct CertificateRules {
   bool upgrade_mode = false;  // tls.rpc_upgrade_mode
 };
 
+struct Peer;
+
 struct Trust {
   CertificateRules certificates;
   std::vector<Secret> keys;  // that servers share, the one in use first
   NodeRule rule;  // of a server
   NodeStanding node;  // of a client
+  std::function<Result<>(const Peer&)> admits;  // a server's check of those who dial it; may be empty
 };
 
 struct Peer {
@@ -65,6 +68,9 @@ struct Peer {
   bool knows_node = false;  // a server that proved that it knows this node, or a node that proved itself
   bool nodes_prove = false;  // it takes only nodes that do
   bool takes_doors = false;  // a server that calls this node over this very connection (reverse_sessions.cc)
+  std::string member_id;  // that its certificate names (member_id.h)
+  std::string root_pin;  // of the authority that certified it
+  bool false_node = false;  // its card names a known node, whose secret it has not proved
 };
 
 // Errors: kDenied for a peer that may not do this, kExists when it is this agent itself, kUnsupported for a newer protocol,

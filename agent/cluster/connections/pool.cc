@@ -15,6 +15,8 @@ constexpr io::Backoff::Steps kConnectBackoff{std::chrono::milliseconds(300), std
 constexpr io::Backoff::Steps kAboutASecond{std::chrono::milliseconds(1200), std::chrono::milliseconds(1200)};
 // When no server has a leader, a client stays this long with each: thousands of handshakes would slow the election.
 constexpr Duration kStayWithoutLeader = std::chrono::seconds(15);
+constexpr Duration kLastAnswers =
+    std::chrono::milliseconds(250);  // among them the one to the call that ended the trust
 constexpr Duration kNodeKnown = std::chrono::seconds(5);
 
 // `dialled` is the card of the end that did; `called` of the server at the other.
@@ -61,15 +63,40 @@ void Pool::set_node(std::string node_id, NodeStanding standing) {
   if (one_ != nullptr && !settings_.card.node_id.empty() && settings_.card.node_id != node_id) one_->session->close({});
   settings_.card.node_id = std::move(node_id);
   settings_.trust.node = std::move(standing);
+  worth_dialling_.pulse();
   changed_.pulse();
 }
 
 void Pool::renew(tls::Credentials credentials, CertificateRules rules) {
   settings_.credentials = std::move(credentials);
   settings_.trust.certificates = rules;
+  worth_dialling_.pulse();
   if (!rules.authority || rules.upgrade_mode) return;
   for (const auto& [number, connection] : std::map(sessions_)) {
     if (!connection->peer.certified) connection->session->close({});
+    else if (!settings_.credentials.trusts(connection->peer.root_pin)) connection->session->close(kLastAnswers);
+  }
+}
+
+void Pool::drop_refused() {
+  if (!settings_.trust.admits) return;
+
+  for (const auto& [number, connection] : std::map(sessions_)) {
+    if (!settings_.trust.admits(connection->peer).ok()) connection->session->close(kLastAnswers);
+  }
+}
+
+void Pool::note_turned_away() {
+  was_turned_away_ = true;
+  turned_away_.pulse();
+}
+
+// Each refusal costs a handshake, which adds up on a metered link.
+io::Task<void> Pool::pause_before_dialling(io::Backoff& usual, std::stop_token stop) {
+  if (std::exchange(was_turned_away_, false)) {
+    (void)co_await worth_dialling_.wait(io::Deadline::in(loop_, after_refusal_.next(), stop));
+  } else {
+    (void)co_await usual.wait(stop);
   }
 }
 
@@ -273,12 +300,16 @@ io::Task<void> Pool::keep(std::shared_ptr<Held> held) {
       continue;
     }
     if (made.error().code() == Code::kExists) co_return;  // ourselves: nobody to talk to
+    if (made.error().code() == Code::kDenied) turned_away_.pulse();
     tell(held->address.text(), made.error());
     (void)co_await backoff.wait(stop);
   }
 }
 
 void Pool::hold_one(std::vector<ServerAddress> addresses) {
+  const auto is_new = [&](const ServerAddress& address) { return !std::ranges::contains(any_of_, address); };
+  if (std::ranges::any_of(addresses, is_new)) worth_dialling_.pulse();
+
   any_of_.clear();
   for (ServerAddress& address : addresses) {
     if (!std::ranges::contains(any_of_, address)) any_of_.push_back(std::move(address));
@@ -339,8 +370,9 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
     }
     if (!made.ok()) {
       tell(address.text(), made.error());
+      if (made.error().code() == Code::kDenied) note_turned_away();
       const bool looked_at_all = ++failures % any_of_.size() == 0;
-      if (looked_at_all) (void)co_await backoff.wait(stop);
+      if (looked_at_all) co_await pause_before_dialling(backoff, stop);
       continue;
     }
     failures = 0;
@@ -348,7 +380,12 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
     cluster_id = (*made)->peer.card.cluster_id;
     told_.erase(address.text());
     co_await work_for(*std::move(made), address, stop);
-    (void)co_await backoff.wait(stop);
+
+    // Servers soon drop an agent that names no node, which is what a refused copy of a disk does.
+    was_turned_away_ = false;
+    if (settings_.card.node_id.empty()) note_turned_away();
+    else after_refusal_.reset();
+    co_await pause_before_dialling(backoff, stop);
   }
 }
 

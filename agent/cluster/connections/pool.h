@@ -15,6 +15,7 @@
 #include "init/base/ids.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"
+#include "init/io/backoff.h"
 #include "init/io/loop.h"
 #include "init/io/scope.h"
 #include "init/io/stream.h"
@@ -68,7 +69,8 @@ class Pool {
   // A connection of its own, to a server of any region: whoever gets it closes its session.
   io::Task<Result<ConnectionPtr>> dial(ServerAddress address, io::Deadline deadline);
 
-  // For new connections. Those that stand go on, unless certificates are required now and their peer has shown none.
+  // For new connections. Those that stand go on, unless certificates are required now and their peer has shown none,
+  // or the authority that certified their peer is trusted no more.
   void renew(tls::Credentials credentials, CertificateRules rules);
   void set_keys(std::vector<Secret> keys) { settings_.trust.keys = std::move(keys); }
   const std::vector<Secret>& keys() const { return settings_.trust.keys; }
@@ -82,6 +84,8 @@ class Pool {
   void set_node(std::string node_id, NodeStanding standing = {});
   // Ends the connections of those nodes that are older than `age`: they may come again, and are judged anew.
   void drop_nodes(Duration age, const std::function<bool(const std::string& node_id)>& which);
+  // Ends the connections of peers that Trust::admits would refuse now.
+  void drop_refused();
   const Card& card() const { return settings_.card; }
 
   // Those that are held and stand now. Null: none.
@@ -99,6 +103,8 @@ class Pool {
 
   // Pulses when one of them came or went.
   io::Event& changed() { return changed_; }
+  // Pulses when a server has turned this agent away.
+  io::Event& turned_away() { return turned_away_; }
 
   io::Task<void> stop();
 
@@ -124,6 +130,8 @@ class Pool {
   ConnectionPtr join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, rpc::Session::Side side,
                         const rpc::SessionLimits& limits);
   io::Task<void> serve(const Connection& from, std::unique_ptr<rpc::Channel> channel);
+  void note_turned_away();
+  io::Task<void> pause_before_dialling(io::Backoff& usual, std::stop_token stop);
   void tell(const std::string& address, const Error& error);
 
   // reverse_sessions.cc
@@ -142,6 +150,10 @@ class Pool {
   NodeHeard node_heard_;
   io::Scope scope_;
   io::Event changed_;
+  io::Event turned_away_{loop_};
+  io::Event worth_dialling_{loop_};  // pulsed for a new node id, address or authority
+  bool was_turned_away_ = false;  // since the last pause
+  io::Backoff after_refusal_{loop_, rng_, {std::chrono::milliseconds(300), std::chrono::minutes(2)}};
   std::map<std::string, std::shared_ptr<Held>> held_;  // by address
   std::vector<ServerAddress> any_of_;  // hold_one(), in the order in which this client tries them
   size_t moves_ = 0;  // by try_another_server(), since a connection last held

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cluster/connections/member_id.h"
 #include "agent/lib/cipher/cipher.h"
 #include "agent/tls/certificate.h"
 #include "agent/tls/mutual.h"
@@ -15,6 +16,7 @@ namespace {
 
 constexpr Duration kShortestTtl = std::chrono::seconds(10);
 constexpr Duration kLongestTtl = std::chrono::days(365);
+constexpr size_t kVoucherSealDigits = 64;
 
 struct Root {
   tls::Key key;
@@ -45,6 +47,23 @@ Result<std::string> cross_sign(const Authority& issuer, const Root& root) {
   return tls::write_pem(cross.get());
 }
 
+// A voucher is a seal followed by the sealed facts, both in hexadecimal. Members' secrets have one length.
+Result<std::string> seal_voucher(const Authority& authority, const schema::EnrollRequest& request,
+                                 const std::string& facts) {
+  const Secret member(std::format("voucher {} {}{}", request.role(), request.member_secret(), facts));
+  STEPPE_TRY(const Secret derived, cipher::derive(authority.key, member));
+  return hex(as_bytes(derived.reveal())) + facts;
+}
+
+Result<std::string> make_voucher(const Authority& authority, const schema::EnrollRequest& request, WallTime now) {
+  schema::MemberVoucher voucher;
+  voucher.set_name(request.name());
+  voucher.set_node_pool(request.node_pool());
+  voucher.set_role_assigned(request.role_assigned());
+  voucher.set_issued(now.unix_ns);
+  return seal_voucher(authority, request, hex(as_bytes(voucher.SerializeAsString())));
+}
+
 }  // namespace
 
 Result<Duration> parse_certificate_ttl(std::string_view text) {
@@ -69,6 +88,7 @@ Result<Authority> rotate(const Authority& current, WallTime now) {
   next.set_id(current.shown.id());
   next.set_generation(current.shown.generation() + 1);
   next.set_certificate_ttl(current.shown.certificate_ttl());
+  *next.mutable_restored_from() = current.shown.restored_from();
 
   schema::ClusterFormerRoot& former = *next.add_former();
   former.set_certificate(current.shown.certificate());
@@ -129,10 +149,14 @@ bool may_request(std::string_view name) {
   return (address && tls::is_ip_address(name)) || (tls::is_dns_name(name) && !lower(name).ends_with(".nomad"));
 }
 
-Result<std::string> voucher_for(const Authority& authority, const schema::EnrollRequest& request) {
-  const Secret member(std::format("voucher {} {}", request.role(), request.member_secret()));
-  STEPPE_TRY(const Secret derived, cipher::derive(authority.key, member));
-  return hex(as_bytes(derived.reveal()));
+Result<schema::MemberVoucher> open_voucher(const Authority& authority, const schema::EnrollRequest& request) {
+  const std::string facts = request.voucher().substr(std::min(request.voucher().size(), kVoucherSealDigits));
+  STEPPE_TRY(const std::string expected, seal_voucher(authority, request, facts));
+
+  schema::MemberVoucher voucher;
+  if (!equal_in_constant_time(expected, request.voucher()) || !voucher.ParseFromString(unhex(facts).value_or("")))
+    return {Code::kDenied, "the voucher is not one of this authority"};
+  return voucher;
 }
 
 Result<schema::EnrollGrant> issue(const Authority& authority, const schema::EnrollRequest& request,
@@ -142,6 +166,9 @@ Result<schema::EnrollGrant> issue(const Authority& authority, const schema::Enro
 
   std::vector<std::string> names{role_name(request.role(), region)};
   names.insert(names.end(), request.names().begin(), request.names().end());
+  names.push_back(connections::member_certificate_name(connections::member_id(request.member_secret())));
+  // The context on a promoted host still expects a client.
+  if (request.role() == machine::kServerRole) names.push_back(role_name(machine::kClientRole, region));
   const Duration ttl(authority.shown.certificate_ttl());
 
   schema::EnrollGrant grant;
@@ -150,12 +177,15 @@ Result<schema::EnrollGrant> issue(const Authority& authority, const schema::Enro
   for (const auto& former : authority.shown.former()) *grant.mutable_certificate() += former.cross_certificate();
 
   grant.set_role(request.role());
+  grant.set_name(request.name());
+  grant.set_node_pool(request.node_pool());
+  grant.set_role_assigned(request.role_assigned());
   grant.set_region(region);
   grant.set_issued(now.unix_ns);
   grant.set_expires((now + ttl).unix_ns);
   *grant.mutable_names() = request.names();
   *grant.mutable_authority() = authority.shown;
-  STEPPE_TRY(*grant.mutable_voucher(), voucher_for(authority, request));
+  STEPPE_TRY(*grant.mutable_voucher(), make_voucher(authority, request, now));
   if (request.role() == machine::kServerRole) grant.set_authority_key(authority.key.reveal());
   return grant;
 }

@@ -45,10 +45,11 @@ std::string role_name(std::string_view role, std::string_view region);
 // Whether an agent may ask for this name. The names of roles are the authority's to give.
 bool may_request(std::string_view name);
 
-// Signs the request's key for its role and names. The caller has checked that the role is due.
+// Signs the request's key for its role and names. The caller has checked that role, names and pool are due.
 Result<schema::EnrollGrant> issue(const Authority& authority, const schema::EnrollRequest& request,
                                   const std::string& region, WallTime now);
-// EnrollGrant::voucher for the request's member and role. A rotation ends it.
-Result<std::string> voucher_for(const Authority& authority, const schema::EnrollRequest& request);
+// Returns what the request's voucher attests, which is nothing for one of an older server. kDenied: it is not one for
+// the request's member and role. A rotation ends all vouchers.
+Result<schema::MemberVoucher> open_voucher(const Authority& authority, const schema::EnrollRequest& request);
 
 }  // namespace steppe::enrollment

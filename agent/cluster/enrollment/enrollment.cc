@@ -34,6 +34,13 @@ Result<> check_usable(const schema::Enrollment& enrollment) {
   return {};
 }
 
+// An older server knows none of these, and a server that signs for itself does not decide them.
+void keep_decisions(const schema::EnrollGrant& before, schema::EnrollGrant& grant) {
+  grant.set_name(before.name());
+  grant.set_node_pool(before.node_pool());
+  grant.set_role_assigned(before.role_assigned());
+}
+
 }  // namespace
 
 Result<schema::Enrollment> parse_enrollment(std::string_view text) {
@@ -79,11 +86,13 @@ Applicant this_host(std::string name, std::vector<std::string> configured) {
   return who;
 }
 
+std::string new_member_secret(Rng& rng) { return hex(as_bytes(cipher::random_key(rng).reveal())); }
+
 Result<Application> first_application(const Applicant& who, std::string_view role, std::string_view origin, Rng& rng) {
   schema::Enrollment blank;
   blank.set_format(kFileFormat);
   blank.set_origin(std::string(origin));
-  blank.set_member_secret(hex(as_bytes(cipher::random_key(rng).reveal())));
+  blank.set_member_secret(who.member_secret.empty() ? new_member_secret(rng) : who.member_secret);
   blank.mutable_grant()->set_role(std::string(role));
   return renewal(who, std::move(blank));
 }
@@ -97,6 +106,11 @@ Result<Application> renewal(const Applicant& who, schema::Enrollment current) {
   request.set_voucher(current.grant().voucher());
   request.set_role(current.grant().role());
   request.set_name(who.name);
+  request.set_node_pool(who.node_pool);
+  request.set_hardware(who.hardware);
+  request.set_unattended(who.unattended);
+  request.set_follows_grants(true);
+  request.set_generation(current.grant().authority().generation());
   request.set_public_key(keys.public_key);
   add_new(*request.mutable_names(), who.required);
   add_new(*request.mutable_names(), who.optional);
@@ -111,7 +125,8 @@ Result<schema::Enrollment> accept_grant(Application application, schema::EnrollG
       return {Code::kUnavailable, "the servers have an older authority than this agent, or another one"};
 
     // It stands for `encrypt`: a changed one would override the keyring that the server has kept since.
-    grant.set_gossip_key(before.gossip_key());
+    if (grant.role() == before.role()) grant.set_gossip_key(before.gossip_key());
+    if (grant.name().empty()) keep_decisions(before, grant);
     if (!grant.has_servers()) *grant.mutable_servers() = before.servers();
   }
 
@@ -134,6 +149,8 @@ Result<schema::Enrollment> renew_alone(const Applicant& who, const schema::Enrol
   const Authority authority{current.grant().authority(), Secret(current.grant().authority_key())};
   STEPPE_TRY(Application application, renewal(who, current));
   STEPPE_TRY(schema::EnrollGrant grant, issue(authority, application.request, current.grant().region(), now));
+  keep_decisions(current.grant(), grant);
+  grant.set_voucher(current.grant().voucher());
   return accept_grant(std::move(application), std::move(grant));
 }
 

@@ -23,9 +23,15 @@ struct Applicant {
   std::string name;
   std::vector<std::string> required;  // a certificate that lacks one of these names is replaced
   std::vector<std::string> optional;  // addresses that come and go
+  std::string node_pool;  // empty: its first registration says it
+  std::string hardware;  // a digest of the machine's serial number
+  bool unattended = false;  // the join token is in its configuration, so it joins again whenever its state is lost
+  std::string member_secret;  // by which it joins; empty: a new one
 };
 // (blocks) With this host's addresses beside the `configured` names. What cannot be in a certificate is left out.
 Applicant this_host(std::string name, std::vector<std::string> configured);
+
+std::string new_member_secret(Rng& rng);
 
 // A request for a certificate over a new key, and the enrollment that lacks only the answer.
 struct Application {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/cluster/connections/member_id.h"
 #include "agent/cluster/enrollment/server_api.h"
 #include "init/base/text.h"
 #include "init/io/backoff.h"
@@ -16,6 +17,7 @@ using endpoint::Method;
 constexpr Duration kLongestLook = 15s;  // addresses change, and clocks are set
 constexpr Duration kRpcTimeout = 3s;
 constexpr Duration kLongestPoll = 6min;
+constexpr io::Backoff::Steps kWhileRefused{2s, 5min};
 
 endpoint::CallContext as_agent(io::Loop& loop, Duration patience, std::stop_token stop) {
   return {.home = &loop,
@@ -39,6 +41,9 @@ void Renewer::heard(const schema::ClusterAuthorityReply& reply) {
   if (reply.authority().id() != grant.authority().id()) return;
 
   if (reply.authority().generation() > grant.authority().generation()) must_ask_ = true;
+  // The leader has no record of a grant that came from an older server, or while there was no leader.
+  if (reply.grants_names() && (grant.name().empty() || grant.voucher().empty())) must_ask_ = true;
+  if (std::ranges::contains(reply.outdated(), connections::member_id(enrollment_.member_secret()))) must_ask_ = true;
   if (!reply.servers().rpc().empty() && reply.servers().SerializeAsString() != grant.servers().SerializeAsString()) {
     *enrollment_.mutable_grant()->mutable_servers() = reply.servers();
     unsaved_ = true;
@@ -66,9 +71,25 @@ io::Task<void> Renewer::follow_authority(std::stop_token stop) {
 
     // The root of this agent's certificate may have been retired while it was away.
     request.mutable_query()->clear_min_query_index();
+    if (denied_) continue;
     const auto by_https = co_await api.authority(enrollment_);
     if (by_https.ok()) heard(*by_https);
   } while ((co_await backoff.wait(stop)).ok());
+}
+
+// The answer brings a new role or authority, or says why this agent is out.
+io::Task<void> Renewer::follow_refusals(std::stop_token stop) {
+  io::Backoff backoff(parts_.loop, parts_.rng, kWhileRefused);
+  while (!stop.stop_requested()) {
+    const Result<> refused = co_await parts_.turned_away.wait(io::Deadline::in(parts_.loop, kWhileRefused.max, stop));
+    if (!refused.ok()) backoff.reset();
+    if (!refused.ok() || denied_) continue;
+
+    refused_ = true;
+    must_ask_ = true;
+    news_.set();
+    (void)co_await backoff.wait(stop);
+  }
 }
 
 io::Task<Result<schema::EnrollGrant>> Renewer::ask_servers(const Application& application, std::stop_token stop) {
@@ -87,6 +108,11 @@ Result<> Renewer::take(schema::Enrollment fresh) {
   unsaved_ = true;
 
   parts_.logger.info("certificate renewed", {{"expires", format_rfc3339({enrollment_.grant().expires()})}});
+  if (const auto& withheld = enrollment_.grant().withheld_names(); !withheld.empty()) {
+    parts_.logger.info(
+        "the certificate lacks names that are public or another member's: see `steppe cluster member update -h`",
+        {{"names", join(std::vector<std::string>(withheld.begin(), withheld.end()), ", ")}});
+  }
   return {};
 }
 
@@ -101,9 +127,11 @@ io::Task<Result<>> Renewer::renew_if_due(std::stop_token stop) {
   }
 
   STEPPE_CO_TRY(Application application, renewal(who, enrollment_));
+  application.request.set_refused(std::exchange(refused_, false));
   must_ask_ = false;  // what is heard from here on may be newer than the answer
   STEPPE_CO_TRY(schema::EnrollGrant grant, co_await ask_servers(application, stop));
   STEPPE_CO_TRY(schema::Enrollment fresh, accept_grant(std::move(application), std::move(grant)));
+  if (fresh.grant().voucher().empty()) must_ask_ = true;
   co_return take(std::move(fresh));
 }
 
@@ -112,13 +140,16 @@ io::Task<Result<>> Renewer::save() {
 
   auto work = [directory = parts_.data_dir, copy = enrollment_] { return write_enrollment(directory, copy); };
   Result<> written = co_await io::run_blocking(parts_.loop, std::move(work));
-  if (!written.ok()) unsaved_ = true;
+  if (written.ok()) parts_.saved(enrollment_);
+  else unsaved_ = true;
   co_return written;
 }
 
 io::Task<void> Renewer::run(std::stop_token stop) {
   io::Scope beside(parts_.loop);
   beside.spawn(follow_authority(stop));
+  beside.spawn(follow_refusals(stop));
+  io::Backoff while_denied(parts_.loop, parts_.rng, kWhileRefused);
   io::Backoff backoff(parts_.loop, parts_.rng, {500ms, 1min});
 
   while (!stop.stop_requested()) {
@@ -126,6 +157,14 @@ io::Task<void> Renewer::run(std::stop_token stop) {
     const Result<> renewed = co_await renew_if_due(stop);
     const Result<> saved = co_await save();
     if (!renewed.ok()) must_ask_ = true;
+
+    denied_ = !renewed.ok() && renewed.error().code() == Code::kDenied;
+    if (denied_) {
+      parts_.logger.error("the servers refuse this agent", {{"error", renewed.error()}});
+      (void)co_await while_denied.wait(stop);
+      continue;
+    }
+    while_denied.reset();
 
     const Duration often((enrollment_.grant().expires() - enrollment_.grant().issued()) / 20);
     if (renewed.ok() && saved.ok()) backoff.reset();

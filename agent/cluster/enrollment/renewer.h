@@ -18,9 +18,11 @@ namespace steppe::enrollment {
 //   it is overdue, on a server               signs one itself first
 //   the authority has a new generation       asks the servers
 //                                            (a restore raises it, so that they learn of each member again)
+//   its member's record has changed          asks the servers
+//   a server refuses its connections         asks the servers, less and less often
 //   the servers have changed                 saves their addresses, for the next start
 //
-// Open connections stay as they are. A certificate that cannot be saved is used all the same.
+// A certificate that cannot be saved is used all the same.
 class Renewer {
  public:
   struct Parts {
@@ -32,6 +34,8 @@ class Renewer {
     std::string data_dir;
     std::function<Applicant()> applicant;  // called on the pool
     std::function<Result<>(const schema::Enrollment&)> use;
+    std::function<void(const schema::Enrollment&)> saved;
+    io::Event& turned_away;  // of the connection pool
   };
 
   Renewer(Parts parts, schema::Enrollment enrollment);
@@ -42,6 +46,7 @@ class Renewer {
 
  private:
   io::Task<void> follow_authority(std::stop_token stop);
+  io::Task<void> follow_refusals(std::stop_token stop);
   void heard(const schema::ClusterAuthorityReply& reply);
   io::Task<Result<>> renew_if_due(std::stop_token stop);
   io::Task<Result<schema::EnrollGrant>> ask_servers(const Application& application, std::stop_token stop);
@@ -52,6 +57,8 @@ class Renewer {
   schema::Enrollment enrollment_;
   io::Event news_;
   bool must_ask_ = false;
+  bool refused_ = false;  // a connection was, since the last request
+  bool denied_ = false;  // the last request was: this agent is no member
   bool unsaved_ = false;
 };
 

@@ -17,6 +17,7 @@ constexpr uint16_t kApiPort = 4646, kRpcPort = 4647;
 constexpr size_t kLongestRefusal = 300;
 constexpr const char* kAuthorityPath = "/v1/cluster/ca";
 constexpr const char* kEnrollPath = "/v1/cluster/enroll";
+constexpr const char* kRenewServerPath = "/v1/cluster/renew-server";
 
 // A token may name addresses that the servers do not know themselves, such as one before a NAT.
 schema::ClusterServers servers_of_token(const machine::JoinToken& token, schema::ClusterServers advertised) {
@@ -110,7 +111,13 @@ io::Task<Result<schema::EnrollGrant>> ServerApi::present(const machine::JoinToke
 
 io::Task<Result<schema::Enrollment>> ServerApi::join(machine::JoinToken token, Applicant who) {
   STEPPE_CO_TRY(Application application, first_application(who, token.role, kJoined, rng_));
-  STEPPE_CO_TRY(schema::EnrollGrant grant, co_await present(token, application.request));
+  Result<schema::EnrollGrant> answer = co_await present(token, application.request);
+  if (!answer.ok() && answer.error().code() == Code::kDenied && !who.member_secret.empty()) {
+    who.member_secret.clear();
+    STEPPE_CO_TRY(application, first_application(who, token.role, kJoined, rng_));
+    answer = co_await present(token, application.request);
+  }
+  STEPPE_CO_TRY(schema::EnrollGrant grant, std::move(answer));
 
   application.enrollment.set_token_id(token.id);
   *application.enrollment.mutable_first_servers() = servers_of_token(token, grant.servers());
@@ -127,7 +134,13 @@ io::Task<Result<std::string>> ServerApi::check(machine::JoinToken token) {
 io::Task<Result<schema::EnrollGrant>> ServerApi::renew(Application application) {
   schema::EnrollGrant grant;
   const Exchange exchange{kEnrollPath, schema::write_json(application.request), &grant};
-  STEPPE_CO_TRY_VOID(co_await ask_any(application.enrollment, exchange));
+  const Result<> by_leader = co_await ask_any(application.enrollment, exchange);
+  if (by_leader.ok()) co_return grant;
+  if (by_leader.error().code() == Code::kDenied || application.request.role() != machine::kServerRole)
+    co_return by_leader.error();
+
+  const Result<> by_any = co_await ask_any(application.enrollment, {kRenewServerPath, exchange.body, &grant});
+  if (!by_any.ok()) co_return by_leader.error();
   co_return grant;
 }
 

@@ -18,10 +18,12 @@ class ServerApi {
   ServerApi(io::Loop& loop, io::Network& network, Rng& rng, std::stop_token stop = {})
       : loop_(loop), network_(network), rng_(rng), stop_(std::move(stop)) {}
 
+  // A member that joins by its own secret stays the same member. If that one was removed, it joins as a new one.
   io::Task<Result<schema::Enrollment>> join(machine::JoinToken token, Applicant who);
   // Whether join() would work. Changes nothing, and gives the cluster's region.
   io::Task<Result<std::string>> check(machine::JoinToken token);
 
+  // A server that has missed a rotation also gets an answer while there is no leader.
   io::Task<Result<schema::EnrollGrant>> renew(Application application);
   io::Task<Result<schema::ClusterAuthorityReply>> authority(schema::Enrollment enrollment);
 

@@ -305,6 +305,8 @@ io::Task<Outcome<std::string>> NetbootEndpoint::document_for(const schema::Netbo
     wanted.set_role(as_server ? "server" : "client");
     wanted.set_ttl("15m");
     wanted.set_description("network boot");
+    wanted.set_name(identity.name());
+    wanted.set_node_pool(identity.node_pool());
     STEPPE_CO_TRY(const schema::JoinTokenReply made, co_await server::create_join_token(core_, wanted));
     join.token = made.token();
   } else if (as_server) {

@@ -9,6 +9,7 @@
 #include "agent/schema/rollout.pb.h"
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/conditions/volume_conditions.h"
+#include "agent/server/core/refusals.h"
 #include "agent/server/nodes/absent_nodes.h"
 #include "init/base/text.h"
 
@@ -88,6 +89,32 @@ void examine_servers(const std::vector<server::MemberHealth>& members, Findings&
            "start or replace that server; `steppe operator autopilot health` lists them all"});
 }
 
+void examine_server_pair(const std::vector<server::MemberHealth>& members, Findings& out) {
+  if (members.size() != 2) return;
+
+  const bool both_vote =
+      std::ranges::all_of(members, [](const auto& one) { return one.voter || !one.server.as_needed; });
+  if (both_vote) {
+    out.add(kTwoServers, "",
+            {"the cluster has two servers, and stops if either of them fails",
+             "add a third server, or go back to one; see `steppe cluster member promote` and `demote`"});
+    return;
+  }
+
+  const std::string& voter = members[members[0].voter ? 0 : 1].server.name;
+  out.add(kTwoServers, "",
+          {std::format("of two servers only {} votes, and the cluster stops if it fails", voter),
+           "add a third server: then all three vote, and any one of them may fail"});
+}
+
+void examine_refusals(const state::Snapshot& snapshot, WallTime now, Findings& out) {
+  for (const server::RefusedAgent& agent : server::refused_agents(snapshot)) {
+    if (!out.before(now, agent.at + server::kRefusalShown)) continue;
+    out.add(kAgentRefused, agent.name,
+            {std::format("agent {} is refused: {}", agent.name, agent.cause), agent.next_step});
+  }
+}
+
 void examine_backups(const state::Snapshot& snapshot, WallTime now, Findings& out) {
   const auto backup = server::backup_state(snapshot);
   if (!backup || out.before(now, backup->stale_at())) return;
@@ -129,6 +156,8 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
                          const std::vector<server::ExpiringCertificate>& certificates, WallTime now) {
   Findings out{{}, "cluster"};
   examine_servers(members, out);
+  examine_server_pair(members, out);
+  examine_refusals(snapshot, now, out);
   examine_certificates(certificates, now, out);
   examine_backups(snapshot, now, out);
   examine_moves(snapshot, now, out);

@@ -51,18 +51,19 @@ inline constexpr Kind kDiskFailing{"disk-failing", kCritical};
 inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
+inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)};
+inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
 inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
 inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 
-inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing, kServiceStarting, kPortUnpublished,
-                                  kItemMissing,      kTaskFailing,  kTaskWaiting,     kUnplaced,
-                                  kDeploymentFailed, kRunFailed,    kRestartFailed,   kNodeDown,
-                                  kNodeDisconnected, kNodeFull,     kDiskFailing,     kDeviceUnhealthy,
-                                  kServerDown,       kQuorumAtRisk, kRolloutPaused,   kCertificateExpiring,
-                                  kChannelFailing,   kBackupStale,  kVolumeFull,      kVolumeMoving,
-                                  kVolumeMoveFailed, kTaskHeldBack, kWaitsForHome,    kDataSplit,
-                                  kDataLost,         kDataNotKept,  kHomesNotAwaited, kRunsSkipped};
+inline constexpr Kind kKinds[] = {
+    kServiceDown,      kCheckFailing, kServiceStarting,  kPortUnpublished,     kItemMissing,    kTaskFailing,
+    kTaskWaiting,      kUnplaced,     kDeploymentFailed, kRunFailed,           kRestartFailed,  kNodeDown,
+    kNodeDisconnected, kNodeFull,     kDiskFailing,      kDeviceUnhealthy,     kServerDown,     kQuorumAtRisk,
+    kTwoServers,       kAgentRefused, kRolloutPaused,    kCertificateExpiring, kChannelFailing, kBackupStale,
+    kVolumeFull,       kVolumeMoving, kVolumeMoveFailed, kTaskHeldBack,        kWaitsForHome,   kDataSplit,
+    kDataLost,         kDataNotKept,  kHomesNotAwaited,  kRunsSkipped};
 
 }  // namespace steppe::conditions

@@ -42,6 +42,7 @@ class SchedulerConfiguration;
 namespace steppe::server {
 
 class Keyring;
+class MemberIndex;
 
 // Which machines may become nodes (introduction.h), and how long the tokens last that let them in.
 struct Introduction {
@@ -150,6 +151,12 @@ struct Core {
   io::Event workers_changed{loop};
   io::Event purged{loop};   // a job was purged, or an allocation of a purged job has ended
   io::Permits holds{loop, 1};  // whoever changes why a node is ineligible (node_holds.h)
+  io::Permits member_changes{loop, 1};  // whoever changes a member or a join token (members.h)
+  std::shared_ptr<MemberIndex> member_index;  // made at its first use
+  struct {
+    uint64_t index = 0;  // the count holds while this is the index of the table
+    size_t count = 0;
+  } join_tokens;
   io::Permits long_lists{loop, 1};  // threads of the pool that readers may take from the log and the workers
 };
 

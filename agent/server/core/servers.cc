@@ -25,7 +25,8 @@ ServerInfo server_info(const schema::ServerRecord& record) {
           .newest_cluster_version = record.newest_cluster_version(),
           .as_needed = record.as_needed(),
           .zone = record.zone(),
-          .http_address = record.http_address()};
+          .http_address = record.http_address(),
+          .member_id = record.member_id()};
 }
 
 void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
@@ -41,6 +42,7 @@ void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
   record.set_as_needed(server.as_needed);
   record.set_zone(server.zone);
   record.set_http_address(server.http_address);
+  record.set_member_id(server.member_id);
 }
 
 std::vector<ServerInfo> stored_servers(const state::Snapshot& snapshot) {

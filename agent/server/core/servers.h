@@ -32,6 +32,7 @@ struct ServerInfo {
   bool as_needed = false;  // a server only while the cluster has too few
   std::string zone;  // servers of one may fail together; empty: not known
   std::string http_address;  // empty: not known
+  std::string member_id;  // empty: it has no issued certificate, or an older program
   friend bool operator==(const ServerInfo&, const ServerInfo&) = default;
 };
 

@@ -8,11 +8,11 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
+#include "agent/server/enrollment/grants.h"
 #include "agent/server/enrollment/join_tokens.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/members.h"
 #include "agent/state/items.h"
-#include "init/machine/join_token.h"
 
 namespace steppe::server {
 namespace {
@@ -22,56 +22,50 @@ using endpoint::Method;
 using endpoint::Outcome;
 using Done = io::Task<Outcome<>>;
 
-constexpr size_t kMemberSecretSize = 64;
-constexpr size_t kLongestMemberName = 256;
-
-Outcome<> check_application(const schema::EnrollRequest& request) {
-  if (request.member_secret().size() != kMemberSecretSize)
-    return endpoint::bad_request("MemberSecret: expected 64 random hexadecimal digits");
-  if (request.name().size() > kLongestMemberName) return endpoint::bad_request("Name: expected at most 256 bytes");
-  return check_agent_role(request.role());
-}
-
 class EnrollmentEndpoint {
  public:
   explicit EnrollmentEndpoint(Core& core) : core_(core) {}
 
   Done authority(const schema::EmptyRequest& request, const Call& call, schema::ClusterAuthorityReply& reply) {
     auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-      keys = {state::WatchKey::item(kClusterAuthorityItems, ""), state::WatchKey::item(state::kServerItems, "")};
+      keys = {state::WatchKey::item(kClusterAuthorityItems, ""), state::WatchKey::item(state::kServerItems, ""),
+              state::WatchKey::item(kMemberNotices, "")};
       if (auto shown = cluster_authority(snapshot)) {
         *reply.mutable_authority() = *std::move(shown);
         *reply.mutable_servers() = server_addresses(core_);
       }
       reply.set_region(core_.settings.region);
-      return std::max<uint64_t>(
-          {snapshot.item_index(kClusterAuthorityItems), snapshot.item_index(state::kServerItems), 1});
+      reply.set_grants_names(true);
+
+      reply.clear_outdated();
+      snapshot.each_item(kMemberNotices, "", state::Order::kForward, [&](const state::ItemView& item) {
+        reply.add_outdated(std::string(item.id()));
+        return true;
+      });
+      return std::max<uint64_t>({snapshot.item_index(kClusterAuthorityItems), snapshot.item_index(state::kServerItems),
+                                 snapshot.item_index(kMemberNotices), 1});
     };
     co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
   }
 
   Done enroll(const schema::EnrollRequest& request, const Call&, schema::EnrollGrant& reply) {
-    STEPPE_CO_TRY_VOID(check_application(request));
-    STEPPE_CO_TRY(const enrollment::Authority authority, open_cluster_authority(core_));
-
-    if (!request.join_token().empty()) {
-      STEPPE_CO_TRY_VOID(check_join_token(core_, request.join_token(), request.role()));
-    } else if (find_member(core_.store.snapshot(), member_id(request.member_secret())).index == 0) {
-      STEPPE_CO_TRY(const std::string voucher, enrollment::voucher_for(authority, request));
-      if (!equal_in_constant_time(voucher, request.voucher())) co_return not_a_member();
-    }
-    co_return co_await grant(request, reply);
+    STEPPE_CO_TRY(reply, co_await grant_membership(core_, request, Sponsor::kNobody));
+    co_return Outcome<>();
   }
 
   Done adopt(const schema::EnrollRequest& request, const Call&, schema::EnrollGrant& reply) {
     STEPPE_CO_TRY_VOID(check_application(request));
-    if (!cluster_authority(core_.store.snapshot()) && !request.dry_run()) {
+    reply.set_region(core_.settings.region);
+    if (request.dry_run()) co_return Outcome<>();
+
+    if (!cluster_authority(core_.store.snapshot())) {
       if (known_regions(core_).size() > 1)
         co_return endpoint::bad_request("an authority serves one region, and this cluster is federated with others");
       STEPPE_CO_TRY(enrollment::Authority first, enrollment::new_authority(enrollment::kDefaultTtl));
       STEPPE_CO_TRY_VOID(co_await store_cluster_authority(core_, std::move(first)));
     }
-    co_return co_await grant(request, reply);
+    STEPPE_CO_TRY(reply, co_await grant_membership(core_, request, Sponsor::kAdministrator));
+    co_return Outcome<>();
   }
 
   Done rotate(const schema::ClusterChangeRequest& request, const Call&, schema::GenericReply& reply) {
@@ -134,18 +128,6 @@ class EnrollmentEndpoint {
     co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
   }
 
-  Done remove_member(const schema::ClusterChangeRequest& request, const Call&, schema::GenericReply& reply) {
-    StoredMember member = request.id().empty() ? StoredMember() : find_member(core_.store.snapshot(), request.id());
-    if (member.index == 0 || member.row.removed())
-      co_return endpoint::Failure(404, Code::kNotFound,
-                                  "member not found: give its whole ID, from `steppe cluster member list`");
-
-    member.row.set_removed(true);
-    STEPPE_CO_TRY(const uint64_t index, co_await store_member(core_, std::move(member)));
-    reply.mutable_meta()->set_index(index);
-    co_return Outcome<>();
-  }
-
   Done node_reports(const schema::CertificateReport& request, const Call&, schema::GenericReply&) {
     STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
     const state::Snapshot snapshot = core_.store.snapshot();
@@ -160,31 +142,6 @@ class EnrollmentEndpoint {
   }
 
  private:
-  // For a request whose sender may become a member, or is one. A member's role never changes.
-  Done grant(const schema::EnrollRequest& request, schema::EnrollGrant& reply) {
-    StoredMember member = find_member(core_.store.snapshot(), member_id(request.member_secret()));
-    if (member.row.removed()) co_return not_a_member();
-    if (member.index != 0 && member.row.role() != request.role()) co_return endpoint::permission_denied();
-    reply.set_region(core_.settings.region);
-    if (request.dry_run()) co_return Outcome<>();
-
-    STEPPE_CO_TRY(const enrollment::Authority authority, open_cluster_authority(core_));
-    STEPPE_CO_TRY(reply, enrollment::issue(authority, request, core_.settings.region, core_.loop.wall()));
-    *reply.mutable_servers() = server_addresses(core_);
-    if (const auto& keys = core_.shared_keys.keys(); request.role() == machine::kServerRole && !keys.empty())
-      reply.set_gossip_key(base64(as_bytes(keys.front().reveal())));
-
-    member.row.set_name(request.name());
-    member.row.set_role(request.role());
-    member.row.set_expires(reply.expires());
-    member.row.set_generation(authority.shown.generation());
-    STEPPE_CO_TRY(const uint64_t index, co_await store_member(core_, member));
-    if (member.index == 0)
-      core_.log.info("an agent has enrolled", {{"name", request.name()}, {"role", request.role()}});
-    reply.mutable_meta()->set_index(index);
-    co_return Outcome<>();
-  }
-
   Done note_expiry(std::string id, schema::CertificateExpiry expiry) {
     expiry.DiscardUnknownFields();
     const std::string value = expiry.expires() == 0 ? "" : expiry.SerializeAsString();
@@ -201,6 +158,11 @@ class EnrollmentEndpoint {
 
   Core& core_;
 };
+
+Done answer_lagging_server(Core& core, const schema::EnrollRequest& request, schema::EnrollGrant& reply) {
+  STEPPE_CO_TRY(reply, renew_lagging_server(core, request));
+  co_return Outcome<>();
+}
 
 template <Method M, class Handler>
 void add_enrollment_method(Core& core, endpoint::Dispatcher& dispatcher, Handler handler) {
@@ -222,9 +184,11 @@ void serve_enrollment(Core& core, endpoint::Dispatcher& dispatcher) {
   add_enrollment_method<Method::kClusterListTokens>(core, dispatcher, &EnrollmentEndpoint::list_tokens);
   add_enrollment_method<Method::kClusterRevokeToken>(core, dispatcher, &EnrollmentEndpoint::revoke_token);
   add_enrollment_method<Method::kClusterListMembers>(core, dispatcher, &EnrollmentEndpoint::list_members);
-  add_enrollment_method<Method::kClusterRemoveMember>(core, dispatcher, &EnrollmentEndpoint::remove_member);
   add_enrollment_method<Method::kNodeReportCertificate>(core, dispatcher, &EnrollmentEndpoint::node_reports);
   add_enrollment_method<Method::kServerReportCertificate>(core, dispatcher, &EnrollmentEndpoint::server_reports);
+  dispatcher.add<Method::kClusterRenewServer>(core.loop, [&core](const auto& request, const Call&, auto& reply) {
+    return answer_lagging_server(core, request, reply);
+  });
 }
 
 }  // namespace steppe::server

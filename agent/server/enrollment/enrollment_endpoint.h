@@ -5,7 +5,7 @@
 
 namespace steppe::server {
 
-// Adds the methods of the authority, of join tokens and of members. `core` outlives every call.
+// Adds the methods of the authority, of join tokens and of enrolling. `core` outlives every call.
 void serve_enrollment(Core& core, endpoint::Dispatcher& dispatcher);
 
 }  // namespace steppe::server

@@ -1,5 +1,6 @@
 #include "agent/server/enrollment/join_tokens.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/endpoint/identity.h"
@@ -7,6 +8,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/enrollment/stored_authority.h"
+#include "agent/server/nodes/node_pool_endpoint.h"
 #include "init/base/text.h"
 #include "init/machine/join_token.h"
 #include "init/machine/machine_config.h"
@@ -18,7 +20,7 @@ using endpoint::Outcome;
 using machine::JoinToken;
 
 constexpr Duration kLongestTokenTtl = std::chrono::days(365);
-constexpr Duration kKeepExpired = std::chrono::days(1);  // so that a refusal can say why
+constexpr size_t kLongestMemberName = 256;
 constexpr size_t kMostJoinTokens = 10'000;
 constexpr size_t kLongestTokenDescription = 256;
 
@@ -33,6 +35,10 @@ Outcome<int64_t> token_expiry(const std::string& ttl, WallTime now) {
 
 Outcome<JoinToken> new_join_token(Core& core, const schema::JoinTokenRequest& request) {
   STEPPE_TRY_VOID(check_agent_role(request.role()));
+  STEPPE_TRY_VOID(check_member_name(request.name()));
+  STEPPE_TRY_VOID(check_member_pool(request.node_pool()));
+  if (request.max_uses() < 0) return endpoint::bad_request("MaxUses: expected a number from 1 up, or 0 for no limit");
+
   STEPPE_TRY(const enrollment::Authority authority, open_cluster_authority(core));
   if (static_cast<size_t>(request.addresses_size()) > JoinToken::kMostAddresses)
     return endpoint::bad_request("a token names at most 8 addresses");
@@ -51,21 +57,40 @@ Outcome<JoinToken> new_join_token(Core& core, const schema::JoinTokenRequest& re
   return token;
 }
 
-Outcome<ItemBatch> make_room_for_token(const state::Snapshot& snapshot, WallTime now) {
-  const std::vector<schema::JoinTokenRecord> tokens = join_tokens(snapshot);
-  const bool full = tokens.size() >= kMostJoinTokens;
-  const int64_t before = now.unix_ns - (full ? 0 : kKeepExpired.count());
+io::Task<Outcome<uint64_t>> store_join_token(Core& core, schema::JoinTokenRecord record) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.member_changes.take());
+  const state::Snapshot snapshot = core.store.snapshot();
+  const bool counted = core.join_tokens.index == snapshot.item_index(kJoinTokenItems);
+  size_t count = counted ? core.join_tokens.count : join_tokens(snapshot).size();
 
   ItemBatch batch;
-  for (const schema::JoinTokenRecord& token : tokens) {
-    if (token.expires() != 0 && token.expires() < before) batch.erase(kJoinTokenItems, token.id());
+  if (count >= kMostJoinTokens) {
+    erase_expired_tokens(snapshot, core.loop.wall(), batch);
+    if (batch.empty()) co_return endpoint::too_many("there are 10,000 join tokens: revoke some");
+    count -= static_cast<size_t>(batch.size());
   }
-  if (full && batch.empty()) return endpoint::too_many("there are 10,000 join tokens: revoke some");
-  return batch;
+
+  batch.put(kJoinTokenItems, record.id(), record.SerializeAsString()).if_index(0);
+  STEPPE_CO_TRY(const uint64_t index, co_await batch.commit(core));
+  core.join_tokens = {.index = index, .count = count + 1};
+  co_return index;
 }
 
 endpoint::Failure token_refused(std::string_view why) {
   return {403, Code::kDenied, std::format("the join token {}: `steppe cluster token create` makes a new one", why)};
+}
+
+Outcome<schema::JoinTokenRecord> find_join_token(Core& core, std::string_view text) {
+  STEPPE_TRY(const JoinToken token, JoinToken::parse(text));
+  const state::Snapshot snapshot = core.store.snapshot();
+  const auto item = snapshot.item(kJoinTokenItems, token.id);
+
+  schema::JoinTokenRecord record;
+  if (!item || !record.ParseFromString(item->value()) ||
+      !equal_in_constant_time(record.secret_digest() + record.limited_digest(),
+                              endpoint::token_digest(token.secret.reveal())))
+    return token_refused("was revoked, or this cluster does not know it");
+  return record;
 }
 
 }  // namespace
@@ -73,6 +98,17 @@ endpoint::Failure token_refused(std::string_view why) {
 Outcome<> check_agent_role(std::string_view role) {
   if (role == machine::kServerRole || role == machine::kClientRole) return {};
   return endpoint::bad_request(R"(the role is "server" or "client")");
+}
+
+Outcome<> check_member_name(std::string_view name) {
+  const auto is_control = [](unsigned char letter) { return letter < ' ' || letter == 0x7f; };
+  if (name.size() <= kLongestMemberName && std::ranges::none_of(name, is_control)) return {};
+  return endpoint::bad_request("a member's name has at most 256 bytes, and no control characters");
+}
+
+Outcome<> check_member_pool(std::string_view pool) {
+  if (pool.empty() || (is_pool_name(pool) && pool != "all")) return {};
+  return endpoint::bad_request(R"(a member's node pool has up to 128 letters, digits, "-" and "_", and is not "all")");
 }
 
 std::vector<schema::JoinTokenRecord> join_tokens(const state::Snapshot& snapshot) {
@@ -96,11 +132,14 @@ io::Task<Outcome<schema::JoinTokenReply>> create_join_token(Core& core, schema::
   record.set_role(token.role);
   record.set_description(request.description());
   record.set_expires(expires);
-  record.set_secret_digest(endpoint::token_digest(token.secret.reveal()));
+  record.set_node_pool(request.node_pool());
+  record.set_max_uses(request.max_uses());
+  record.set_name(request.name());
 
-  STEPPE_CO_TRY(ItemBatch batch, make_room_for_token(core.store.snapshot(), core.loop.wall()));
-  batch.put(kJoinTokenItems, token.id, record.SerializeAsString()).if_index(0);
-  STEPPE_CO_TRY(const uint64_t index, co_await batch.commit(core));
+  const bool limited = !request.node_pool().empty() || request.max_uses() != 0;
+  *(limited ? record.mutable_limited_digest() : record.mutable_secret_digest()) =
+      endpoint::token_digest(token.secret.reveal());
+  STEPPE_CO_TRY(const uint64_t index, co_await store_join_token(core, record));
 
   reply.set_token(token.text());
   reply.mutable_meta()->set_index(index);
@@ -108,24 +147,35 @@ io::Task<Outcome<schema::JoinTokenReply>> create_join_token(Core& core, schema::
 }
 
 io::Task<Outcome<uint64_t>> revoke_join_token(Core& core, std::string id) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.member_changes.take());
   if (id.empty() || !core.store.snapshot().item(kJoinTokenItems, id)) co_return endpoint::not_found("join token");
 
   co_return co_await ItemBatch().erase(kJoinTokenItems, id).commit(core);
 }
 
-Outcome<> check_join_token(Core& core, std::string_view text, std::string_view role) {
-  STEPPE_TRY(const JoinToken token, JoinToken::parse(text));
-  const state::Snapshot snapshot = core.store.snapshot();
-  const auto item = snapshot.item(kJoinTokenItems, token.id);
-
-  schema::JoinTokenRecord record;
-  if (!item || !record.ParseFromString(item->value()) ||
-      !equal_in_constant_time(record.secret_digest(), endpoint::token_digest(token.secret.reveal())))
-    return token_refused("was revoked, or this cluster does not know it");
+Outcome<schema::JoinTokenRecord> check_join_token(Core& core, std::string_view text, std::string_view role) {
+  STEPPE_TRY(schema::JoinTokenRecord record, find_join_token(core, text));
   if (record.expires() != 0 && record.expires() <= core.loop.wall().unix_ns)
     return token_refused("expired at " + format_rfc3339({record.expires() - record.expires() % 1'000'000'000}));
   if (record.role() != role) return token_refused(std::format("is for a {}, not for a {}", record.role(), role));
+  return record;
+}
+
+bool is_known_join_token(Core& core, std::string_view text) { return find_join_token(core, text).ok(); }
+
+Outcome<> spend_join_token(schema::JoinTokenRecord token, ItemBatch& batch) {
+  if (token.max_uses() == 0) return {};
+  if (token.uses() >= token.max_uses()) return token_refused("is used up");
+
+  token.set_uses(token.uses() + 1);
+  batch.put(kJoinTokenItems, token.id(), token.SerializeAsString());
   return {};
+}
+
+void erase_expired_tokens(const state::Snapshot& snapshot, WallTime before, ItemBatch& batch) {
+  for (const schema::JoinTokenRecord& token : join_tokens(snapshot)) {
+    if (token.expires() != 0 && token.expires() < before.unix_ns) batch.erase(kJoinTokenItems, token.id());
+  }
 }
 
 }  // namespace steppe::server

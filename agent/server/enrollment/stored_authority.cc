@@ -1,5 +1,7 @@
 #include "agent/server/enrollment/stored_authority.h"
 
+#include <algorithm>
+
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/item_batch.h"
@@ -55,6 +57,8 @@ io::Task<endpoint::Outcome<>> assert_authority(Core& core, enrollment::Authority
     if (!restored) co_return endpoint::Outcome<>();
     STEPPE_CO_TRY(own, open_cluster_authority(core));
   }
+  if (stored && stored->id() != own.shown.id() && !std::ranges::contains(own.shown.restored_from(), stored->id()))
+    own.shown.add_restored_from(stored->id());
   if (restored) own.shown.set_generation(own.shown.generation() + 1);
 
   STEPPE_CO_TRY_VOID(co_await store_cluster_authority(core, std::move(own)));

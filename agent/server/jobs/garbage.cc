@@ -12,6 +12,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/nodes/lost_allocs.h"
+#include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/node_identities.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/jobs/periodic.h"
@@ -242,6 +243,7 @@ io::Task<endpoint::Outcome<uint64_t>> collect_garbage(Core& core, GcScope scope)
     for (const std::string& id : command.node_ids()) remember_absent_node(core.store.snapshot(), id, absent);
     if (scope != GcScope::kForced && !absent.empty()) STEPPE_CO_TRY_VOID(co_await absent.commit(core));
 
+    for (const std::string& id : command.node_ids()) STEPPE_CO_TRY_VOID(co_await remember_in_member(core, *NodeId::parse(id)));
     STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.propose(schema::LOG_GC_REAP, command));
     index = done.index;
     if (!command.node_ids().empty()) STEPPE_CO_TRY_VOID(co_await forget_nodes(core, {command.node_ids().begin(), command.node_ids().end()}));

@@ -68,7 +68,8 @@ io::Task<Outcome<>> write_down(Core& core, const schema::Node& node) {
 
 io::Task<Outcome<>> admit_node(Core& core, const schema::Node& node, const std::string& token) {
   const bool member = token.starts_with(kByMember);
-  if (member) STEPPE_CO_TRY_VOID(co_await bind_member(core, token.substr(kByMember.size()), node.id()));
+  if (member && !find_member(core.store.snapshot(), member_id(token.substr(kByMember.size()))).present())
+    co_return not_a_member();
   const Introduction& rule = core.settings.introduction;
   const auto id = NodeId::parse(node.id());
   const bool strict = rule.enforcement == Introduction::Enforcement::kStrict;
@@ -130,6 +131,10 @@ bool brings_key(const Core& core, const schema::Node& node, const std::string& t
   return std::ranges::any_of(core.shared_keys.keys(), [&](const Secret& key) {
     return equal_in_constant_time(token, introduction_by_key(key, node.id(), node.secret_id()));
   });
+}
+
+bool brings_introduction(Core& core, const schema::Node& node, const std::string& token) {
+  return !token.empty() && fault_of(core, node, token).empty();
 }
 
 std::string keyed_digest(const Secret& key, std::string_view text) {

@@ -33,6 +33,8 @@ connections::NodeKeys keys_of_node(Core& core, const std::string& node_id, std::
 std::string introduction_by_key(const Secret& key, const std::string& node_id, const std::string& secret_id);
 // Whether `token` is such an introduction of this node, by a key that the servers have.
 bool brings_key(const Core& core, const schema::Node& node, const std::string& token);
+// Whether the token is the servers' key, or a valid introduction of this node.
+bool brings_introduction(Core& core, const schema::Node& node, const std::string& token);
 // HMAC-SHA-256, hexadecimal.
 std::string keyed_digest(const Secret& key, std::string_view text);
 

@@ -149,6 +149,7 @@ Result<endpoint::Workload> verify_workload(const state::Snapshot& snapshot, std:
   const auto alloc = snapshot.alloc(*id);
   if (!alloc || alloc->client_terminal() || alloc->ns() != claims.namespace_())
     return Error(Code::kDenied, "the allocation of the workload identity has ended");
+  if (!snapshot.node(alloc->node_id())) return Error(Code::kDenied, "the node of the workload identity was purged");
   if (expires != nullptr) *expires = {std::min(claims.exp(), INT64_MAX / kNsPerTokenSecond) * kNsPerTokenSecond};
   return endpoint::Workload{.space = claims.namespace_(),
                             .job_id = claims.job_id(),

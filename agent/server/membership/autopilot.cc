@@ -96,8 +96,11 @@ std::optional<AutopilotStep> next_autopilot_step(const std::vector<MemberHealth>
   const auto voters = static_cast<size_t>(std::ranges::count_if(members, &MemberHealth::voter));
   const size_t spare = voters - std::min<size_t>(voters, rules.min_quorum);
   if (auto step = retire_replaced(members, spare)) return step;
+  const auto candidates =
+      std::ranges::count_if(members, [](const MemberHealth& one) { return !one.voter && one.stable_for; });
   for (const MemberHealth& member : members) {
     if (member.voter || !member.stable_for) continue;
+    if (member.server.as_needed && voters == 1 && candidates == 1) continue;
     // A vote that does not raise the quorum can only help, even if its server flaps.
     if (quorum_of(voters + 1) > quorum_of(voters) && *member.stable_for < rules.server_stabilization_time) continue;
     return AutopilotStep{.kind = AutopilotStep::Kind::kPromote, .server = member.server, .why = "it is stable"};

@@ -19,6 +19,7 @@ class AutopilotConfiguration;
 //   unreachable, and a newer non-voter with its name has caught up     remove    names need not be unique
 //   non-voter that has kept up for server_stabilization_time           promote   a flapping voter raises the quorum
 //     or has caught up, if the quorum stays the same
+//     but an automatic server beside the only voter                    wait      two voters stop if either fails
 //   voter that is unreachable for as long, if the quorum then shrinks  remove    failure tolerance rises
 //   voter that is unreachable for ten minutes, if three voters remain  remove    tolerance is the same without it, and
 //     or a machine waits for its place                                           would be higher were it only rebooting

@@ -8,6 +8,7 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/key_keeper.h"
+#include "agent/server/keyring/members.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/server_selection.h"
 #include "agent/volumes/homes.h"
@@ -195,6 +196,7 @@ io::Task<Outcome<>> Replica::answer_join(const schema::ServerJoinRequest& reques
   const std::vector<ServerInfo> before = stored_servers(snapshot());
   const ServerInfo* known = find_server(before, server.id);
   if (yielding_) co_return endpoint::no_cluster_leader();
+  if (known == nullptr) STEPPE_CO_TRY_VOID(check_new_server(core, server));
   const bool replaces = std::ranges::any_of(before, [&](const ServerInfo& old) {
     return !reaches(old) && (old.rpc_address == server.rpc_address || old.name == server.name);
   });
@@ -282,6 +284,13 @@ io::Task<Outcome<>> Replica::remove(ServerInfo server) {
 }
 
 io::Task<Outcome<>> Replica::hand_over(ServerInfo to) {
+  // The second automatic server has no vote until it is needed.
+  const auto waits_for_vote = [&](const MemberHealth& one) {
+    return one.server.id == to.id && !one.voter && one.stable_for;
+  };
+  if (to.as_needed && members().voters.size() == 1 && std::ranges::any_of(member_health(), waits_for_vote))
+    co_await change_member({raft::ChangeType::kAddVoter, to.raft_id}, std::format("{} votes", to.name));
+
   if (!std::ranges::contains(members().voters, to.raft_id))
     co_return endpoint::rpc_error(std::format("{} has no vote yet", to.name));
   STEPPE_CO_TRY_VOID(node_->transfer_leader(to.raft_id));

@@ -1,5 +1,6 @@
 #include "agent/server/membership/snapshot_endpoint.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/schema/cluster.pb.h"
@@ -8,6 +9,7 @@
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
+#include "agent/server/keyring/members.h"
 #include "agent/server/membership/restored_clusters.h"
 #include "agent/server/membership/snapshot_file.h"
 #include "agent/state/packed.h"
@@ -30,6 +32,25 @@ io::Task<std::string> next_piece(io::Loop& loop, SnapshotFileWriter& file) {
 
 endpoint::Failure not_restored(const Error& why) {
   return {500, why.code(), std::format("snapshot not restored, nothing has changed: {}", why.message())};
+}
+
+// A cluster knows its members better than its own snapshots do. Those of another cluster bring their members along.
+bool keeps_members(Replica& replica, const std::string& saved_by) {
+  const state::Snapshot snapshot = replica.snapshot();
+  schema::ClusterRecord cluster;
+  const auto stored = snapshot.item(state::kClusterItems, "cluster");
+  if (snapshot.item_index(kMemberItems) == 0 || !stored || !cluster.ParseFromString(stored->value())) return false;
+
+  const bool own = saved_by == cluster.id() || std::ranges::contains(cluster.replaces(), saved_by) ||
+                   std::ranges::contains(restored_clusters(snapshot), saved_by);
+  if (!own) return false;
+
+  // An older program would apply the entry differently from the others.
+  const auto is_older = [](const ServerInfo& server) { return server.member_id.empty(); };
+  if (std::ranges::none_of(replica.servers(), is_older)) return true;
+  replica.core().log.warn(
+      "not all servers are upgraded: the restore brings back the snapshot's members and join tokens");
+  return false;
 }
 
 }  // namespace
@@ -134,6 +155,7 @@ io::Task<Outcome<>> SnapshotEndpoint::restore(const schema::SnapshotRestoreReque
     command.set_attempt(upload->attempt);
     command.set_pieces(upload->slices);
     command.set_unix_ns(loop_.wall().unix_ns);
+    command.set_keep_members(keeps_members(replica_, head.cluster_id()));
     upload.reset();
     done = co_await replica_.restore(command, call.deadline());
     if (done.ok()) {

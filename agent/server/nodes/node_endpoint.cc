@@ -16,6 +16,7 @@
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/nodes/device_events.h"
 #include "agent/server/nodes/lost_allocs.h"
+#include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/moved_ports.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_holds.h"
@@ -87,7 +88,7 @@ io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterReques
   if (node.node_pool().empty()) node.set_node_pool("default");
   if (node.scheduling_eligibility().empty()) node.set_scheduling_eligibility("eligible");
   STEPPE_CO_TRY_VOID(check_registration(node));
-  STEPPE_CO_TRY_VOID(co_await admit_node(core_, node, request.write().auth_token()));
+  STEPPE_CO_TRY_VOID(co_await admit_granted_node(core_, node, request.write().auth_token()));
   schema::NodeHello hello;
   if (!hello.ParseFromString(request.identity())) co_return rpc_error("invalid identity for client registration");
   schema::NodeWelcome welcome;
@@ -182,6 +183,7 @@ io::Task<Outcome<>> NodeEndpoint::update_status(const schema::NodeUpdateStatusRe
     id = node.id();
     STEPPE_CO_TRY_VOID(identities_.beat(snapshot, id, request.identity()));
     before = node.status();
+    if (before != NodeStatus::kReady && lost_its_member(core_, id)) co_return not_a_member();
     after = next_status(snapshot, node, *wanted);
     if (request.has_node_event()) *command.mutable_event() = request.node_event();
     if (before == NodeStatus::kDown && after != NodeStatus::kDown && !command.has_event()) *command.mutable_event() = cluster_event(core_, "Node reregistered by heartbeat");
@@ -218,35 +220,39 @@ io::Task<Outcome<>> NodeEndpoint::update_alloc(const schema::AllocUpdateRequest&
 }
 
 io::Task<Outcome<>> NodeEndpoint::deregister(const schema::NodeDeregisterRequest& request, const Call&, schema::NodeUpdateReply& reply) {
+  return purge_nodes(core_, request, reply);
+}
+
+io::Task<Outcome<>> purge_nodes(Core& core, const schema::NodeDeregisterRequest& request, schema::NodeUpdateReply& reply) {
   if (request.node_ids().empty()) co_return rpc_error("missing node IDs for client deregistration");
-  if (request.node_ids_size() == 1 && absent_node_name(core_.store.snapshot(), request.node_ids(0))) {
-    STEPPE_CO_TRY_VOID(co_await remove_members_of(core_, request.node_ids(0)));
-    co_return co_await ItemBatch().erase(kAbsentNodeItems, request.node_ids(0)).commit(core_, *reply.mutable_meta());
+  if (request.node_ids_size() == 1 && absent_node_name(core.store.snapshot(), request.node_ids(0))) {
+    STEPPE_CO_TRY_VOID(co_await remove_members_of(core, request.node_ids(0)));
+    co_return co_await ItemBatch().erase(kAbsentNodeItems, request.node_ids(0)).commit(core, *reply.mutable_meta());
   }
 
   schema::LogNodeDeregister command;
   std::vector<schema::Evaluation> evals;
   {
-    const state::Snapshot snapshot = core_.store.snapshot();
+    const state::Snapshot snapshot = core.store.snapshot();
     for (const std::string& text : request.node_ids()) {
       STEPPE_CO_TRY(const Uuid id, parse_id("node", text));
       const auto node = snapshot.node(NodeId(id));
       if (!node) co_return endpoint::not_found("node");
       command.add_node_ids(text);
-      for (schema::Evaluation& eval : node_evals(core_, snapshot, NodeId(id), node->modify_index())) evals.push_back(std::move(eval));
+      for (schema::Evaluation& eval : node_evals(core, snapshot, NodeId(id), node->modify_index())) evals.push_back(std::move(eval));
     }
   }
-  command.set_unix_ns(core_.loop.wall().unix_ns);
+  command.set_unix_ns(core.loop.wall().unix_ns);
   for (const std::string& id : request.node_ids()) {
-    STEPPE_CO_TRY_VOID(co_await remove_members_of(core_, id));
-    STEPPE_CO_TRY_VOID(co_await forget_introduction(core_, id));
+    STEPPE_CO_TRY_VOID(co_await remove_members_of(core, *NodeId::parse(id), NodeEnd::kPurged));
+    STEPPE_CO_TRY_VOID(co_await forget_introduction(core, id));
   }
-  STEPPE_CO_TRY_VOID(co_await forget_nodes(core_, {request.node_ids().begin(), request.node_ids().end()}));
-  STEPPE_CO_TRY(state::Outcome done, co_await core_.commands.request(schema::LOG_NODE_DEREGISTER, command));
+  STEPPE_CO_TRY_VOID(co_await forget_nodes(core, {request.node_ids().begin(), request.node_ids().end()}));
+  STEPPE_CO_TRY(state::Outcome done, co_await core.commands.request(schema::LOG_NODE_DEREGISTER, command));
   reply.set_node_modify_index(done.index);
   if (!evals.empty()) {
     for (const schema::Evaluation& eval : evals) reply.add_eval_ids(eval.id());
-    STEPPE_CO_TRY(done, co_await store_evals(core_, std::move(evals), Proposer::Patience::kRefuse));
+    STEPPE_CO_TRY(done, co_await store_evals(core, std::move(evals), Proposer::Patience::kRefuse));
     reply.set_eval_create_index(done.index);
   }
   reply.mutable_meta()->set_index(done.index);
@@ -308,6 +314,7 @@ io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& re
   command.set_updated_at(now / 1'000'000'000);
   if (request.has_drain_spec()) STEPPE_CO_TRY_VOID(co_await end_stay(core_, NodeId(id)));
   STEPPE_CO_TRY(const state::Outcome done, co_await core_.commands.request(schema::LOG_NODE_DRAIN, command));
+  STEPPE_CO_TRY_VOID(co_await remember_in_member(core_, NodeId(id)));
   reply.set_node_modify_index(done.index);
   reply.mutable_meta()->set_index(done.index);
   if (needs_evals) {
@@ -351,6 +358,7 @@ io::Task<Outcome<>> NodeEndpoint::eligibility(const schema::NodeUpdateEligibilit
       reply.set_eval_create_index(evals.index);
     }
   }
+  STEPPE_CO_TRY_VOID(co_await remember_in_member(core_, NodeId(id)));
   reply.set_node_modify_index(index);
   reply.mutable_meta()->set_index(index);
   co_return Outcome<>();

@@ -49,4 +49,8 @@ class NodeEndpoint {
 // kDenied unless `secret` is the node's. An unknown node is 500 "node not found", which makes the client register again.
 endpoint::Outcome<state::NodeView> node_of_request(const state::Snapshot& snapshot, std::string_view node_id, const std::string& secret);
 
+// Does what Node.Deregister does.
+io::Task<endpoint::Outcome<>> purge_nodes(Core& core, const schema::NodeDeregisterRequest& request,
+                                          schema::NodeUpdateReply& reply);
+
 }  // namespace steppe::server

@@ -7,11 +7,13 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/server/core/certificate_expiry.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
+#include "agent/server/core/refusals.h"
 #include "agent/server/keyring/introduction.h"
-#include "agent/server/keyring/members.h"
+#include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/node_drains.h"
 
 namespace steppe::server {
@@ -129,7 +131,7 @@ io::Task<Outcome<>> NodeIdentities::change_secret(NodeId id, const std::string& 
   schema::LogNodeDeregister gone;
   gone.add_node_ids(id.text());
   gone.set_unix_ns(again.unix_ns());
-  STEPPE_CO_TRY_VOID(co_await remove_members_of(core_, id.text()));
+  STEPPE_CO_TRY_VOID(co_await remove_members_of(core_, id, NodeEnd::kReplaced));
   STEPPE_CO_TRY_VOID(co_await forget_introduction(core_, id.text()));
   STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_NODE_DEREGISTER, gone));
   STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_NODE_REGISTER, again));
@@ -177,6 +179,9 @@ io::Task<Outcome<>> NodeIdentities::hold(const schema::Node& node, const schema:
     if (now == Holder::kHeard) {
       co_await tell_of_identity(core_, id,
                                 std::format("A copy of this node's disk was refused ({})", node.http_addr()));
+      co_await note_refusal(
+          core_, {node.name(), std::format("the machine at {} has a copy of that node's disk", node.http_addr()),
+                  "erase the copy's data directory, or run `steppe machine wipe` on it, and let it join by itself"});
       co_return endpoint::Failure(
           409, Code::kExists,
           std::format("this disk is a copy: node {} runs elsewhere with the same identity", id.text()));
@@ -229,6 +234,10 @@ io::Task<Outcome<>> NodeIdentities::meet(const schema::Node& node, const schema:
 io::Task<Outcome<>> NodeIdentities::replace(const schema::NodeReplaceRequest& request, const endpoint::Call&,
                                             schema::NodeReplaceReply& reply) {
   STEPPE_CO_TRY(const Uuid id, parse_id("node", request.node_id()));
+  const state::Snapshot before = core_.store.snapshot();
+  if (const auto old = before.node(NodeId(id)); old && holder_is_gone(*old) && !request.cancel())
+    STEPPE_CO_TRY_VOID(co_await pass_name_on(core_, std::string(old->name()), old->create_index()));
+
   ItemBatch batch;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
@@ -270,7 +279,7 @@ io::Task<Outcome<>> forget_nodes(Core& core, std::vector<std::string> ids) {
   {
     const state::Snapshot snapshot = core.store.snapshot();
     for (const std::string& id : ids) {
-      for (const std::string_view kind : {kNodeHolders, kShutdownDrains}) {
+      for (const std::string_view kind : {kNodeHolders, kShutdownDrains, kCertificateItems}) {
         if (snapshot.item(kind, id)) add_identity_write(batch, kind, id, nullptr);
       }
     }

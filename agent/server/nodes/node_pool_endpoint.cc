@@ -37,12 +37,6 @@ void show_pool(const schema::NodePool& pool, schema::NodePoolView* out) {
   out->set_modify_index(pool.modify_index());
 }
 
-bool is_pool_name(std::string_view name) {
-  return !name.empty() && name.size() <= 128 && std::ranges::all_of(name, [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
-  });
-}
-
 Outcome<> check_pool(const schema::NodePoolView& pool) {
   std::vector<std::string> errors;
   if (!is_pool_name(pool.name())) {
@@ -85,6 +79,12 @@ Outcome<> check_unused(const Snapshot& snapshot, const std::string& region, cons
 }
 
 }  // namespace
+
+bool is_pool_name(std::string_view name) {
+  return !name.empty() && name.size() <= 128 && std::ranges::all_of(name, [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
+  });
+}
 
 io::Task<Outcome<>> NodePoolEndpoint::list(const schema::NodePoolRequest& request, const Call& call,
                                            schema::NodePoolListReply& reply) {

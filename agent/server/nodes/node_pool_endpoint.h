@@ -5,6 +5,8 @@
 
 namespace steppe::server {
 
+bool is_pool_name(std::string_view name);
+
 // The NodePool.* methods: the places that a job may name.
 class NodePoolEndpoint {
  public:

@@ -1,0 +1,124 @@
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/secure/commands.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/enrollment.pb.h"
+#include "init/base/text.h"
+#include "init/io/wait.h"
+#include "init/machine/join_token.h"
+
+namespace steppe::cli {
+namespace {
+
+constexpr Duration kMemberChangePatience = std::chrono::seconds(20);
+constexpr Duration kMemberChangePause = std::chrono::milliseconds(300);
+
+struct NamedMember {
+  schema::ClusterMember member;
+  size_t other_servers = 0;
+};
+
+io::Task<Result<NamedMember>> look_up_member(Context& context, std::string word) {
+  schema::ClusterMemberListReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/cluster/members", {}, &reply, "Members"));
+
+  NamedMember found;
+  size_t matches = 0;
+  for (const schema::ClusterMember& member : reply.members()) {
+    if (member.id() == word || member.name() == word) {
+      found.member = member;
+      ++matches;
+    } else if (member.role() == machine::kServerRole) {
+      ++found.other_servers;
+    }
+  }
+
+  if (matches == 1) co_return found;
+  co_return Error(Code::kNotFound,
+                  std::format("{} the name or ID \"{}\": see `{} cluster member list`",
+                              matches == 0 ? "no member has" : "several members have", word, context.program()));
+}
+
+// A leader that is itself concerned hands over first, and the request is then repeated. An empty `body` removes.
+Step send_member_change(Context& context, std::string id, std::string body) {
+  const MonoTime limit = context.loop().now() + kMemberChangePatience;
+  while (true) {
+    STEPPE_CO_TRY(const http::Response response,
+                  co_await context.exchange(body.empty() ? "DELETE" : "PUT", "/v1/cluster/member/" + id, {}, body));
+    if (response.status == 200) co_return Result<>();
+    if (response.status == 405 || response.status == 501)
+      co_return Error(Code::kUnsupported, "the servers are too old to change a member: upgrade them first");
+    if (response.status != 500 || context.loop().now() >= limit)
+      co_return Error(Code::kInvalid, std::string(trim(response.body)));
+
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), kMemberChangePause, {}));
+  }
+}
+
+void warn_of_server_pair(Context& context, size_t servers) {
+  if (servers == 2)
+    context.ui().warn("The cluster now has two servers, and stops if either of them fails. Add a third.");
+}
+
+void advise_after_server(Context& context, const NamedMember& former) {
+  if (former.member.role() != machine::kServerRole) return;
+
+  context.ui().line(std::format(
+      "It had the authority's key. If you do not trust it, run `{0} cluster ca rotate` and `{0} cluster ca retire`.",
+      context.program()));
+  warn_of_server_pair(context, former.other_servers);
+}
+
+io::Task<Result<NamedMember>> assign_member_role(Context& context, std::string word, std::string role) {
+  STEPPE_CO_TRY(NamedMember found, co_await look_up_member(context, word));
+  schema::MemberUpdateRequest request;
+  request.set_role(role);
+  STEPPE_CO_TRY_VOID(co_await send_member_change(context, found.member.id(), schema::write_json(request)));
+
+  context.ui().line(std::format("{} is a {} now. Its agent takes the role by itself, and its tasks keep running.",
+                                found.member.name(), role));
+  co_return found;
+}
+
+}  // namespace
+
+Step cluster_member_update(Context& context, const Flags& flags) {
+  schema::MemberUpdateRequest request;
+  request.set_name(flags.text("name"));
+  request.set_node_pool(flags.text("node-pool"));
+  for (const std::string& name : flags.list("allow-name")) request.add_allow_names(name);
+  for (const std::string& name : flags.list("deny-name")) request.add_deny_names(name);
+  if (request.ByteSizeLong() == 0) co_return Error(Code::kInvalid, "give -name, -node-pool, -allow-name or -deny-name");
+
+  STEPPE_CO_TRY(const NamedMember found, co_await look_up_member(context, flags.words()[0]));
+  STEPPE_CO_TRY_VOID(co_await send_member_change(context, found.member.id(), schema::write_json(request)));
+  context.ui().line(std::format("{} is updated.", found.member.name()));
+  co_return Result<>();
+}
+
+Step cluster_member_promote(Context& context, const Flags& flags) {
+  STEPPE_CO_TRY(const NamedMember found,
+                co_await assign_member_role(context, flags.words()[0], std::string(machine::kServerRole)));
+  warn_of_server_pair(context, found.other_servers + 1);
+  co_return Result<>();
+}
+
+Step cluster_member_demote(Context& context, const Flags& flags) {
+  STEPPE_CO_TRY(const NamedMember found,
+                co_await assign_member_role(context, flags.words()[0], std::string(machine::kClientRole)));
+  advise_after_server(context, found);
+  co_return Result<>();
+}
+
+Step cluster_member_remove(Context& context, const Flags& flags) {
+  STEPPE_CO_TRY(const NamedMember found, co_await look_up_member(context, flags.words()[0]));
+  STEPPE_CO_TRY_VOID(co_await send_member_change(context, found.member.id(), ""));
+
+  context.ui().line(
+      std::format("{} is removed. If it has a join token that is still valid, revoke that too.", found.member.name()));
+  advise_after_server(context, found);
+  co_return Result<>();
+}
+
+}  // namespace steppe::cli

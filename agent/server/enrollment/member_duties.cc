@@ -1,0 +1,92 @@
+#include "agent/server/enrollment/member_duties.h"
+
+#include <tuple>
+
+#include "agent/server/core/led.h"
+#include "agent/server/enrollment/member_removal.h"
+#include "agent/server/enrollment/member_sweep.h"
+#include "agent/server/enrollment/member_update.h"
+#include "agent/server/nodes/member_nodes.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Outcome;
+
+constexpr Duration kLookAtMembers = std::chrono::seconds(1);
+constexpr Duration kSweepInterval = std::chrono::minutes(1);
+
+endpoint::Failure member_not_found() {
+  return {404, Code::kNotFound, "member not found: give its whole ID, from `steppe cluster member list`"};
+}
+
+}  // namespace
+
+MemberDuties::MemberDuties(Replica& replica, connections::Pool& pool, endpoint::Dispatcher& dispatcher)
+    : replica_(replica), core_(replica.core()), pool_(pool), scope_(core_.loop) {
+  dispatcher.add<endpoint::Method::kClusterUpdateMember>(
+      core_.loop, [this](const auto& request, const auto& call, auto& reply) {
+        return led(core_, *this, &MemberDuties::update, request, call, reply);
+      });
+  dispatcher.add<endpoint::Method::kClusterRemoveMember>(
+      core_.loop, [this](const auto& request, const auto& call, auto& reply) {
+        return led(core_, *this, &MemberDuties::remove, request, call, reply);
+      });
+}
+
+void MemberDuties::start() {
+  scope_.spawn(guard_connections(scope_.token()));
+  scope_.spawn(keep_sweeping(scope_.token()));
+}
+
+io::Task<Outcome<>> MemberDuties::update(const schema::MemberUpdateRequest& request, const endpoint::Call& call,
+                                         schema::GenericReply& reply) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core_.member_changes.take(call.deadline()));
+  const StoredMember before = find_member(core_.store.snapshot(), request.id());
+  if (!before.present()) co_return member_not_found();
+  STEPPE_CO_TRY(const StoredMember after, updated_member(core_, before, request));
+
+  // The seat goes first: one of two voters is needed to agree to its own removal.
+  if (!after.is_server()) STEPPE_CO_TRY_VOID(co_await release_seat(replica_, before.row));
+
+  MemberChange change(core_);
+  change.put(after);
+  change.notify(after.row);
+  STEPPE_CO_TRY(const uint64_t index, co_await change.commit());
+  core_.log.info("an operator has changed a member",
+                 {{"name", after.row.name()}, {"role", after.row.role()}, {"node_pool", after.row.node_pool()}});
+
+  reply.mutable_meta()->set_index(index);
+  co_return co_await align_member_nodes(core_, after.row);
+}
+
+io::Task<Outcome<>> MemberDuties::remove(const schema::ClusterChangeRequest& request, const endpoint::Call&,
+                                         schema::GenericReply& reply) {
+  if (find_member(core_.store.snapshot(), request.id()).index == 0) co_return member_not_found();
+
+  STEPPE_CO_TRY_VOID(co_await remove_member(replica_, request.id()));
+  reply.mutable_meta()->set_index(core_.store.snapshot().item_index(kMemberItems));
+  co_return Outcome<>();
+}
+
+io::Task<void> MemberDuties::guard_connections(std::stop_token stop) {
+  std::tuple<uint64_t, uint64_t, std::string> judged;
+  while ((co_await io::sleep_for(core_.loop, kLookAtMembers, stop)).ok()) {
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const std::tuple now(snapshot.item_index(kMemberItems), snapshot.item_index(state::kServerItems),
+                         core_.leader_address);
+    if (std::exchange(judged, now) != now) pool_.drop_refused();
+  }
+}
+
+io::Task<void> MemberDuties::keep_sweeping(std::stop_token stop) {
+  // The replica's event pulses when this server begins to lead, and after a restore.
+  while (!stop.stop_requested() && (co_await core_.leads.wait({.stop = stop})).ok()) {
+    const Outcome<> swept = co_await sweep_members(core_);
+    if (!swept.ok()) core_.log.debug("the members were not swept", {{"error", swept.error()}});
+    (void)co_await replica_.changed().wait(
+        io::Deadline::in(core_.loop, swept.ok() ? kSweepInterval : kLookAtMembers, stop));
+  }
+}
+
+}  // namespace steppe::server

@@ -1,0 +1,123 @@
+#include "agent/server/enrollment/member_sweep.h"
+
+#include <algorithm>
+
+#include "agent/server/core/certificate_expiry.h"
+#include "agent/server/core/refusals.h"
+#include "agent/server/enrollment/join_tokens.h"
+#include "agent/server/keyring/introduction.h"
+#include "agent/server/nodes/member_nodes.h"
+#include "agent/server/nodes/node_endpoint.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Outcome;
+
+constexpr std::string_view kHorizonItems = state::declared_kind("member_horizon");
+constexpr std::string_view kHorizonRow = "vouchers";  // holds a decimal number
+constexpr Duration kKeepExpiredToken = std::chrono::days(1);  // so that a refusal can say why
+constexpr Duration kRemovalUnderWay =
+    std::chrono::seconds(5);  // the call that removes a member purges its nodes itself
+constexpr size_t kMostRemovedMembers = 1000;
+constexpr int kMostSweptRows = 2000;
+
+void erase_removed_members(Core& core, MemberChange& change) {
+  const state::Snapshot snapshot = core.store.snapshot();
+  std::vector<StoredMember> removed = all_members(snapshot);
+  std::erase_if(removed, [&](const StoredMember& member) {
+    return member.present() || !nodes_of_member(core, member.row).empty();
+  });
+  std::ranges::sort(removed, std::greater(), &StoredMember::index);
+
+  int64_t horizon = 0;
+  size_t kept = 0;
+  for (const StoredMember& member : removed) {
+    const bool may_call = !member.row.replaced() && member.row.expires() > core.loop.wall().unix_ns;
+    if (may_call && ++kept <= kMostRemovedMembers) continue;
+    if (change.items().size() >= kMostSweptRows) break;
+
+    change.erase(member);
+    horizon = std::max(horizon, member.row.issued() + 1);
+    for (const std::string& node : member.row.node_ids()) {
+      if (members_by(core, MemberKey::kNode, node).empty()) change.erase_if_stored(kIntroducedNodes, node);
+    }
+  }
+  if (horizon > voucher_horizon(snapshot)) change.items().put(kHorizonItems, kHorizonRow, std::to_string(horizon));
+}
+
+void erase_orphaned_rows(const state::Snapshot& snapshot, ItemBatch& batch) {
+  snapshot.each_item(kMemberNotices, "", state::Order::kForward, [&](const state::ItemView& item) {
+    if (!find_member(snapshot, item.id()).present()) batch.erase(kMemberNotices, item.id());
+    return batch.size() < kMostSweptRows;
+  });
+
+  snapshot.each_item(kCertificateItems, "", state::Order::kForward, [&](const state::ItemView& item) {
+    const bool of_node = snapshot.node(NodeId::parse(item.id()).value_or(NodeId())).has_value();
+    if (!of_node && !snapshot.item(state::kServerItems, item.id())) batch.erase(kCertificateItems, item.id());
+    return batch.size() < kMostSweptRows;
+  });
+}
+
+io::Task<Outcome<>> erase_spent_rows(Core& core) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.member_changes.take());
+  const state::Snapshot snapshot = core.store.snapshot();
+  const WallTime now = core.loop.wall();
+
+  MemberChange change(core);
+  erase_removed_members(core, change);
+  erase_orphaned_rows(snapshot, change.items());
+  erase_expired_tokens(snapshot, now + -kKeepExpiredToken, change.items());
+  for (const RefusedAgent& agent : refused_agents(snapshot)) {
+    if ((agent.at + kRefusalShown).unix_ns < now.unix_ns) change.items().erase(kRefusalItems, agent.name);
+  }
+
+  STEPPE_CO_TRY_VOID(co_await change.commit());
+  co_return Outcome<>();
+}
+
+io::Task<Outcome<>> settle_member(Core& core, std::string id) {
+  const state::Snapshot snapshot = core.store.snapshot();
+  const StoredMember member = find_member(snapshot, id);
+  if (!member.present()) {
+    const bool restored = member.index <= snapshot.restored_index();
+    const bool under_way = !restored && core.loop.wall().unix_ns - member.row.removed_at() < kRemovalUnderWay.count();
+    if (member.row.replaced() || under_way) co_return Outcome<>();
+    co_return co_await purge_member_nodes(core, member.row);
+  }
+
+  if (!member.row.node_pool().empty() && !member.row.node_ids().empty())
+    co_return co_await align_member_nodes(core, member.row);
+
+  const std::vector<NodeId> nodes = nodes_of_member(core, member.row);
+  if (nodes.size() == 1) STEPPE_CO_TRY_VOID(co_await remember_in_member(core, nodes.front()));
+  co_return Outcome<>();
+}
+
+}  // namespace
+
+int64_t voucher_horizon(const state::Snapshot& snapshot) {
+  const auto row = snapshot.item(kHorizonItems, kHorizonRow);
+  return row ? parse_int(row->value()).value_or(INT64_MAX) : 0;
+}
+
+io::Task<Outcome<>> purge_member_nodes(Core& core, schema::ClusterMember member) {
+  schema::NodeDeregisterRequest request;
+  for (const NodeId& id : nodes_of_member(core, member)) request.add_node_ids(id.text());
+  if (request.node_ids().empty()) co_return Outcome<>();
+
+  schema::NodeUpdateReply reply;
+  co_return co_await purge_nodes(core, request, reply);
+}
+
+io::Task<Outcome<>> sweep_members(Core& core) {
+  const std::vector<StoredMember> members = all_members(core.store.snapshot());
+  for (const StoredMember& member : members) {
+    STEPPE_CO_TRY_VOID(co_await settle_member(core, member.row.id()));
+    co_await io::yield(core.loop);
+  }
+  co_return co_await erase_spent_rows(core);
+}
+
+}  // namespace steppe::server
