@@ -78,6 +78,7 @@ constexpr auto kActedOn = std::to_array<std::string_view>({
     "cluster.create",
     "cluster.enabled",
     "cluster.join_token",
+    "cluster.mdns",
     "consul.address",
     "consul.auth",
     "consul.auto_advertise",

@@ -188,6 +188,7 @@ struct Tls {
 // Certificates that the cluster issues (agent/enrollment).
 struct Cluster {
   bool enabled = false, create = false;
+  bool mdns = true;
   Secret join_token, bootstrap_token;
 };
 

@@ -30,6 +30,7 @@ void describe_acl(Fields& f, Acl& acl) {
 void describe_cluster(Fields& f, Cluster& cluster) {
   f.flag("enabled", cluster.enabled);
   f.flag("create", cluster.create);
+  f.flag("mdns", cluster.mdns);
   f.secret("join_token", cluster.join_token);
   f.secret("bootstrap_token", cluster.bootstrap_token);
 }

@@ -15,6 +15,8 @@
   X(ClusterRemoveMember, "Cluster.RemoveMember", kWrite, kLeader, ClusterChangeRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
   X(ClusterUpdateMember, "Cluster.UpdateMember", kWrite, kLeader, MemberUpdateRequest, GenericReply, kNone, kClient, kSmall, kManagement) \
   X(ClusterRenewServer, "Cluster.RenewServer", kWrite, kServer, EnrollRequest, EnrollGrant, kNone, kAnyone, kSmall) \
+  X(ClusterLeave, "Cluster.Leave", kWrite, kLeader, MemberLeaveRequest, MemberLeaveReply, kNone, kAnyone, kSmall) \
+  X(ClusterAdminToken, "Cluster.AdminToken", kWrite, kLeader, AdminTokenRequest, AdminTokenReply, kNone, kAnyone, kSmall) \
   X(NodeReportCertificate, "Node.ReportCertificate", kWrite, kLeader, CertificateReport, GenericReply, kNone, kClient, kSmall, kNodeSelf) \
   X(ServerReportCertificate, "Server.ReportCertificate", kWrite, kLeader, CertificateReport, GenericReply, kNone, kServer, kSmall, kNodeWrite)
 // clang-format on

@@ -4,6 +4,8 @@
     {kWrites, "/v1/cluster/ca/retire", kClusterRetire, kOptional, kEmpty},
     {kWrites, "/v1/cluster/enroll", kClusterEnroll, kJson},
     {kWrites, "/v1/cluster/adopt", kClusterAdopt, kJson},
+    {kWrites, "/v1/cluster/leave", kClusterLeave, kJson},
+    {kWrites, "/v1/cluster/admin-token", kClusterAdminToken, kJson},
     {kGet, "/v1/cluster/tokens", kClusterListTokens, kNone, kField, "tokens"},
     {kWrites, "/v1/cluster/tokens", kClusterCreateToken, kJson},
     {kDelete, "/v1/cluster/token/:id", kClusterRevokeToken, kNone, kEmpty},

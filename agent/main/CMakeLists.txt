@@ -3,7 +3,7 @@ steppe_room(agent/main
         drivers/isolate init/sys/access
         agent/client/lifecycle
         agent/cluster/joining agent/telemetry/logging agent/http/routes agent/cli/server_files agent/services/proxy agent/services/proxy/launch drivers/sidecar
-        agent/cluster/enrollment agent/server/enrollment init/machine
+        agent/cluster/enrollment agent/server/enrollment agent/server/hosts agent/client/network init/machine
         agent/client/dns agent/client/services agent/services/providers agent/lib/resolver
         init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
         agent/cluster/rpc agent/cluster/discover agent/cluster/connections agent/http agent/machine agent/raft agent/acl agent/cluster/gossip

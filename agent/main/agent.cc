@@ -156,6 +156,7 @@ class Agent {
   io::Event certificate_changed_{*loop_};
   io::Address http_address_;
   bool failing_ = false;
+  bool stops_tasks_ = false;  // by SIGUSR2, which `cluster leave` and `cluster stop-host` send
   bool leaves_ = false;  // the cluster, by the signal that ends it
 };
 
@@ -371,7 +372,7 @@ io::Task<void> Agent::keep_certificates(std::stop_token stop) {
   };
   return watch_certificates({*loop_, *network_, logger_, metrics_, router_, settings_, cluster_->server(), client_.get(), certificate_,
                              certificate_changed_, std::bind_front(&Agent::renew_certificates, this),
-                             cluster_->turned_away(), start_again},
+                             cluster_->turned_away(), start_again, *cluster_},
                             std::move(stop));
 }
 
@@ -437,7 +438,8 @@ io::Task<void> Agent::wait_for_the_end() {
       continue;
     }
     if (!failing_) logger_.info("signal received, stopping", {{"signal", *signal == SIGINT ? "interrupt" : "terminated"}});
-    leaves_ = !failing_ && (*signal == SIGINT ? settings_.leave_on_interrupt : settings_.leave_on_terminate);
+    stops_tasks_ = *signal == SIGUSR2;
+    leaves_ = !failing_ && !stops_tasks_ && (*signal == SIGINT ? settings_.leave_on_interrupt : settings_.leave_on_terminate);
     co_return;
   }
 }
@@ -476,6 +478,7 @@ io::Task<void> Agent::shut_down() {
     std::optional<Duration> limit;
     if (!settings_.dev) limit = co_await time_for_host_shutdown(*loop_, settings_.max_kill_timeout);
     if (limit) logger_.info("the host shuts down: its tasks are stopped, and run again at its next start");
+    if (stops_tasks_ && !limit) limit = settings_.max_kill_timeout + kLastCalls;
     if (with_machine || limit) leave = client::Client::Leave::kWithMachine;
     auto work = [this, leave, limit] {
       client_->end(leave, limit);
@@ -528,7 +531,7 @@ io::Task<void> Agent::life(int& exit_code) {
   failed_.set();
   scope.request_stop();
   co_await scope.join();
-  exit_code = cluster_->starts_again() ? kStartAgain : failing_ ? 1 : 0;
+  exit_code = cluster_->starts_again() && !stops_tasks_ ? kStartAgain : failing_ ? 1 : 0;
 }
 
 void Agent::clean_up() {
@@ -544,7 +547,7 @@ Result<int> run_agent(Settings settings, const std::map<std::string, std::string
   signal(SIGPIPE, SIG_IGN);
   STEPPE_TRY(const bool as_granted, enroll_agent(settings));
   if (!as_granted) return kStartAgain;
-  STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP}));
+  STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP, SIGUSR2}));
   STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(kPoolThreads + std::max<size_t>(scheduler_workers(settings.server_config), 2)));
   Agent agent(std::move(settings), std::move(loop), std::move(signals));
   Result<> prepared = agent.prepare(environment);

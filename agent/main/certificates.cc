@@ -207,6 +207,7 @@ io::Task<void> keep_issued(const CertificateParts& parts, std::stop_token stop) 
       *std::move(own));
   io::Scope beside(parts.loop);
   beside.spawn(renewer.run(stop));
+  beside.spawn(parts.role.follow_moved_servers(renewer, stop));
 
   io::Backoff backoff(parts.loop, io::system_rng(), {std::chrono::milliseconds(200), kExpiryPollInterval});
   while (parts.server != nullptr && (co_await parts.server->core().leads.wait({.stop = stop})).ok()) {

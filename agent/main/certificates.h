@@ -4,6 +4,7 @@
 
 #include "agent/cluster/enrollment/certificate_life.h"
 #include "agent/main/client_role.h"
+#include "agent/main/cluster_role.h"
 #include "agent/main/settings.h"
 #include "agent/server/membership/replica.h"
 
@@ -30,6 +31,7 @@ struct CertificateParts {
   std::function<Result<>(const Settings&)> use;  // takes the certificates of these settings
   io::Event& turned_away;  // of the connection pool
   std::function<void(const Error&)> start_again;
+  ClusterRole& role;
 };
 
 // Until it is stopped: renews an issued certificate, and tells log, metrics and servers when any certificate ends.

@@ -6,11 +6,15 @@
 #include <format>
 
 #include "agent/client/dns/records.h"
+#include "agent/cluster/discover/cluster_service.h"
 #include "agent/cluster/discover/neighbours.h"
 #include "agent/cluster/discover/srv.h"
+#include "agent/cluster/enrollment/renewer.h"
+#include "agent/cluster/enrollment/server_search.h"
 #include "agent/main/server_settings.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/enrollment/peer_check.h"
+#include "agent/server/hosts/host_methods.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/membership/federation.h"
 #include "agent/services/providers/provider_link.h"
@@ -70,6 +74,15 @@ server::Replica::Joining joining_of(const JoinSettings& join) {
   if (joining.as_needed && joining.expects <= 1) joining.expects = many ? kFounders : 1;
   if (join.joined) joining.expects = 0;
   return joining;
+}
+
+std::vector<connections::ServerAddress> parse_servers(const std::vector<std::string>& addresses) {
+  std::vector<connections::ServerAddress> parsed;
+  for (const std::string& text : addresses) {
+    if (auto address = connections::ServerAddress::parse(text, 4647); address.ok())
+      parsed.push_back(*std::move(address));
+  }
+  return parsed;
 }
 
 io::Task<std::string> service_address(server::Core& core, std::string host) {
@@ -169,6 +182,7 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   operators_->add_methods(parts_.dispatcher);
   server::serve_enrollment(server_->core(), parts_.dispatcher);
   members_ = std::make_unique<server::MemberDuties>(*server_, *conn_pool_, parts_.dispatcher);
+  server::serve_hosts(*server_, parts_.dispatcher);
   health_ = std::make_unique<HealthDuties>(*server_, parts_.router, parts_.network);
   health_->add_methods(parts_.dispatcher);
   rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
@@ -343,18 +357,56 @@ io::Task<void> ClusterRole::lose_patience(std::function<void(const Error&)> fail
 }
 
 void ClusterRole::hear_of_servers(const std::vector<std::string>& addresses) {
-  if (server_ != nullptr && !server_->works_for_others()) return;
-  std::vector<connections::ServerAddress> known;
-  for (const std::string& text : addresses) {
-    if (auto address = connections::ServerAddress::parse(text, 4647); address.ok())
-      known.push_back(*std::move(address));
-  }
+  if (has_seat()) return;
+  heard_servers_ = addresses;
+  std::vector<connections::ServerAddress> known = parse_servers(addresses);
+  std::ranges::move(parse_servers(found_servers_), std::back_inserter(known));
   // Those of the configuration stay: the others may all have moved.
   const auto& configured = server_ == nullptr ? settings_.join.client_servers : settings_.join.servers;
   for (const connections::ServerAddress& address : configured) {
     if (!std::ranges::contains(known, address)) known.push_back(address);
   }
   if (!known.empty()) conn_pool_->hold_one(std::move(known));
+}
+
+void ClusterRole::use_found_servers(const std::vector<std::string>& addresses) {
+  const bool news = std::exchange(found_servers_, addresses) != addresses;
+  if (server_ != nullptr && news) server_->look_also_at(parse_servers(addresses));
+  if (has_seat()) return;
+
+  // Each dead address takes seconds, so new ones are first tried alone.
+  if (news && !addresses.empty()) conn_pool_->hold_one(parse_servers(addresses));
+  else if (news || !addresses.empty()) hear_of_servers(heard_servers_);
+}
+
+io::Task<void> ClusterRole::offer_api(std::string authority_id, std::stop_token stop) {
+  const bool only_local = discover::is_on_loopback(authority(settings_.join.rpc_bind, settings_.rpc_port));
+  if (server_ == nullptr || only_local) co_return;
+
+  const auto offer = [this]() -> std::optional<discover::Offer> {
+    Result<io::Address> at = io::Address::parse(server_->own().rpc_address);
+    if (!at.ok() || !server_->enrolled() || discover::is_on_loopback(at->text())) return std::nullopt;
+    at->port = settings_.advertise_http_port;
+    return discover::Offer{.name = settings_.name, .at = *at};
+  };
+  co_await discover::answer_neighbours(parts_.loop, parts_.logger, discover::cluster_service(authority_id).type, offer,
+                                       stop);
+}
+
+io::Task<void> ClusterRole::follow_moved_servers(enrollment::Renewer& renewer, std::stop_token stop) {
+  if (!settings_.cluster.mdns) co_return;
+  io::Scope beside(parts_.loop);
+  beside.spawn(offer_api(renewer.enrollment().grant().authority().id(), stop));
+
+  const auto is_lost = [this] { return has_seat() ? !server_->trouble().empty() : conn_pool_->servers().empty(); };
+  const auto found = [&](const schema::ClusterServers& servers) {
+    renewer.add_servers(servers);
+    use_found_servers({servers.rpc().begin(), servers.rpc().end()});
+  };
+  co_await enrollment::keep_searching({parts_.loop, parts_.network, io::system_rng(), parts_.logger,
+                                       renewer.enrollment(), conn_pool_->changed(), is_lost, found},
+                                      stop);
+  co_await beside.join();
 }
 
 io::Task<void> ClusterRole::stop() {

@@ -24,6 +24,10 @@
 #include "init/io/loop.h"
 #include "init/io/stream.h"
 
+namespace steppe::enrollment {
+class Renewer;
+}
+
 namespace steppe::agent {
 
 // In place of an exit code from run_agent(): the configuration is read again, and the agent runs anew in this process.
@@ -66,6 +70,8 @@ class ClusterRole {
   io::Event& turned_away() { return conn_pool_->turned_away(); }
   // The addresses that heartbeats bring: a client finds its next server among them.
   void hear_of_servers(const std::vector<std::string>& addresses);
+  // Until it is stopped: searches the local networks for moved servers, and lets the members find this one.
+  io::Task<void> follow_moved_servers(enrollment::Renewer& renewer, std::stop_token stop);
   io::Task<void> stop();
 
  private:
@@ -76,6 +82,9 @@ class ClusterRole {
   std::string rpc_address() const;
   connections::NodeStanding standing_of(const ClientRole::Standing& node) const;
   void remember_introduction();
+  bool has_seat() const { return server_ != nullptr && !server_->works_for_others(); }
+  void use_found_servers(const std::vector<std::string>& addresses);
+  io::Task<void> offer_api(std::string authority_id, std::stop_token stop);
 
   const Settings& settings_;
   Parts parts_;
@@ -89,6 +98,7 @@ class ClusterRole {
   std::unique_ptr<netboot::Service> netboot_;
   std::unique_ptr<server::MemberDuties> members_;
   bool restart_planned_ = false;
+  std::vector<std::string> heard_servers_, found_servers_;  // by the last heartbeat, and by the last search
   bool rpc_listens_ = false;
   bool ports_taken_ = false;  // a server that is alone runs without them, and tries again
   bool introduced_ =

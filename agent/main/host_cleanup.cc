@@ -8,6 +8,7 @@
 
 #include "agent/client/dns/dns_process.h"
 #include "agent/client/network/removal.h"
+#include "agent/main/granted_settings.h"
 #include "agent/main/settings.h"
 #include "agent/main/volume_settings.h"
 #include "drivers/executor/host.h"
@@ -61,7 +62,7 @@ void add_subdirectories(const std::string& parent, std::vector<std::string>& int
 }  // namespace
 
 Result<cli::CleanedHost> clean_host(const std::vector<std::string>& agent_arguments) {
-  STEPPE_TRY(const Settings settings, read_settings(agent_arguments, {}));
+  STEPPE_TRY(const Settings settings, read_settings(agent_arguments, {}, Grant::kIgnore));
   const auto place = [&](const std::string& configured, const char* usual) {
     return configured.empty() ? settings.data_dir + usual : configured;
   };
@@ -85,6 +86,7 @@ Result<cli::CleanedHost> clean_host(const std::vector<std::string>& agent_argume
   add_subdirectories(containers + "/volumes", host.volumes);
   add_subdirectories(volumes.volumes_dir, host.volumes);
   for (const auto& [name, volume] : settings.node.host_volumes) host.volumes.push_back(volume.path);
+  host.drop_server_data = [settings] { return drop_server_data(settings); };
   return host;
 }
 

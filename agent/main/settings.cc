@@ -264,7 +264,7 @@ std::string directory_of_program() {
   return program.substr(0, program.rfind('/'));
 }
 
-Result<Settings> read_settings(const std::vector<std::string>& words, const std::map<std::string, std::string, std::less<>>& environment) {
+Result<Settings> read_settings(const std::vector<std::string>& words, const std::map<std::string, std::string, std::less<>>& environment, Grant grant) {
   STEPPE_TRY(const Flags flags, Flags::parse(agent_flags(), words));
   if (!flags.words().empty()) return Error(Code::kInvalid, std::format("agent takes no argument \"{}\" (flags stand before arguments; see -help)", flags.words()[0]));
   Settings settings;
@@ -277,7 +277,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   STEPPE_TRY_VOID(config::load(files, &config, &settings.ignored));
   STEPPE_TRY_VOID(apply_flags(flags, config));
   STEPPE_TRY_VOID(config::check(config, settings.dev));
-  STEPPE_TRY_VOID(apply_grant(config));
+  if (grant == Grant::kApply) STEPPE_TRY_VOID(apply_grant(config));
   settings.options = config::read_client_options(config.client.options);
   for (const std::string& key : settings.options.unknown) settings.ignored.push_back("client.options." + key);
   settings.server = config.server.enabled;

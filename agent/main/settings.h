@@ -103,7 +103,9 @@ struct Settings {
 std::string authority(std::string_view host, uint16_t port);
 
 // From the words behind "agent". kInvalid: what is wrong, where, and what to do. `environment` as the process has it.
-Result<Settings> read_settings(const std::vector<std::string>& words, const std::map<std::string, std::string, std::less<>>& environment);
+enum class Grant : uint8_t { kApply, kIgnore };  // What the servers have granted overrides the configuration.
+Result<Settings> read_settings(const std::vector<std::string>& words, const std::map<std::string, std::string, std::less<>>& environment,
+                               Grant grant = Grant::kApply);
 
 // This program's file, by /proc/self/exe, and where it lies: its siblings are beside it, whatever folder that is.
 std::string path_of_program();

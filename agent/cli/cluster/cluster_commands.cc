@@ -161,7 +161,7 @@ io::Task<int> status(Context& context, const Flags& flags) {
 // Prints and opens the page of the web UI that shows something.
 io::Task<int> web_address(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes no or one optional argument, [<identifier>]");
-  std::string url = context.options().address;
+  std::string url = co_await context.public_address();
   while (url.ends_with('/')) url.pop_back();
   if (!flags.words().empty()) {
     const std::string& id = flags.words()[0];

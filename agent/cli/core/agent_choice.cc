@@ -118,6 +118,10 @@ io::Task<AgentChoice> choose_agent(Context& context, schema::SavedContext saved,
   if (saved.authority().empty() || !saved.address().starts_with(kHttpsScheme)) co_return own;
 
   complete_older_context(saved);
+  // The host's own agent knows where the servers are now.
+  if (reach == Reach::kFromAnywhere && is_local_choice(own) && co_await agent_answers(context, saved, own))
+    saved = context_for(context.environment(), "").value_or(saved);
+
   for (const AgentChoice& choice : candidates_of(saved, reach)) {
     if (co_await agent_answers(context, saved, choice)) co_return choice;
   }

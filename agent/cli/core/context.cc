@@ -152,6 +152,12 @@ io::Task<Result<>> Context::use_answering_agent() {
   co_return Result<>();
 }
 
+io::Task<std::string> Context::public_address() {
+  const Result<schema::SavedContext> saved = context_for(environment_, "");
+  if (!may_choose_agent_ || !saved.ok()) co_return options_.address;
+  co_return (co_await choose_agent(*this, *saved, Reach::kFromAnywhere)).address;
+}
+
 // Names are looked up once, and only by commands that ask an agent.
 io::Task<Result<http::Target>> Context::target(const http::Request& request) {
   if (std::exchange(may_choose_agent_, false)) STEPPE_CO_TRY_VOID(co_await use_answering_agent());

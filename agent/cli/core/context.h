@@ -88,6 +88,8 @@ class Context {
   Rng& rng() { return rng_; }
   const Environment& environment() const { return environment_; }
   const Options& options() const { return options_; }
+  // Returns the address, or for a host's own context that of a server, which other computers can use.
+  io::Task<std::string> public_address();
   // What follows is asked in the region of a job, if that names one.
   void go_to_region(const std::string& of_job) {
     if (!of_job.empty() && of_job != "global") options_.region = of_job;

@@ -11,6 +11,7 @@ namespace steppe::cli {
 struct CleanedHost {
   std::string server_dir, state_dir, alloc_dir;
   std::vector<std::string> volumes;  // the paths of those that were kept
+  std::function<Result<>()> drop_server_data;  // deletes the server's log and keys
 };
 
 // Ends the tasks and helper processes of the stopped agent that these arguments would start, and removes its mounts,

@@ -6,6 +6,7 @@
 
 #include "agent/cli/core/server_files.h"
 #include "agent/cli/operator/commands.h"
+#include "agent/schema/enrollment.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/io/posix_disk.h"
@@ -86,6 +87,13 @@ io::Task<Result<>> send_snapshot(Context& context, const std::string& path) {
   const http::BodySource source = [&] { return Source::next(*file, at); };
   const io::Deadline deadline = io::Deadline::in(context.loop(), kLongest);
   co_return co_await context.upload("/v1/operator/snapshot", size, source, deadline);
+}
+
+// Returns an empty one for a cluster that issues no certificates.
+io::Task<schema::ClusterAuthority> authority_of_cluster(Context& context) {
+  schema::ClusterAuthorityReply reply;
+  (void)co_await context.get_into("/v1/cluster/ca", {}, &reply);
+  co_return reply.authority();
 }
 
 int no_snapshot(Context& context, const std::string& path) {
@@ -178,9 +186,20 @@ io::Task<int> snapshot_save(Context& context, const Flags& flags) {
 io::Task<int> snapshot_restore(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return usage(context, "This command takes one argument: <filename>");
   if (io::kind_of_path(flags.words()[0]) == io::PathKind::kMissing) co_return no_snapshot(context, flags.words()[0]);
+  const schema::ClusterAuthority before = co_await authority_of_cluster(context);
   const Result<> sent = co_await send_snapshot(context, flags.words()[0]);
   if (!sent.ok()) co_return fail(context, "restoring the snapshot", sent.error());
   context.ui().line("Snapshot Restored");
+  if (before.id().empty()) co_return 0;
+
+  // The leader soon replaces the snapshot's authority with its own, and notes that it did.
+  const schema::ClusterAuthority after = co_await authority_of_cluster(context);
+  if (after.id() != before.id() || after.restored_from_size() != before.restored_from_size()) {
+    context.ui().warn(
+        "The snapshot is of another cluster. Give its recovery key to `steppe operator root keyring recover`.\n"
+        "Its clients need a new join token: run `steppe cluster token create`, and `steppe cluster join TOKEN` on "
+        "each.");
+  }
   co_return 0;
 }
 

@@ -34,7 +34,8 @@ std::vector<Command> membership_rows() {
        as_command<cluster_init>},
       {"cluster join",
        "<token>",
-       "join this host to a cluster, and start its agent; - reads the token from standard input",
+       "join this host to a cluster, or to its moved or restored one, and start its agent; - reads the token from "
+       "standard input",
        {kConfigDir, kDataDir, kAdvertise, kAgentName},
        as_command<cluster_join, 1>},
       {"cluster adopt",
@@ -109,6 +110,40 @@ std::vector<Command> member_rows() {
   };
 }
 
+std::vector<Command> leaving_and_recovery_rows() {
+  return {
+      {"cluster leave",
+       "",
+       "drain this host, remove it from its cluster and clean it up; its volumes are kept",
+       {kConfigDir,
+        {"deadline", kText, "how long the drain may take, 1h by default"},
+        {"force", kSwitch, "the cluster is gone: stop the tasks without asking a server"},
+        {"yes", kSwitch, "do not ask before leaving with a job's data"}},
+       as_command<cluster_leave>},
+      {"cluster stop-host",
+       "",
+       "stop this host's agent and tasks, and remove their mounts and firewall rules; it stays a member",
+       {kConfigDir},
+       as_command<cluster_stop_host>},
+      {"cluster admin-token",
+       "",
+       "as root on a server: create an administrator's token, and save it in the context",
+       {kConfigDir},
+       as_command<cluster_admin_token>},
+      {"cluster restore",
+       "<snapshot>",
+       "make this blank host the first server of a snapshot's cluster, and start its agent",
+       {kConfigDir,
+        kDataDir,
+        kAdvertise,
+        kAgentName,
+        {"recovery-key", kText, "the file with the snapshot's recovery key; - is standard input"},
+        {"old-cluster-is-gone", kSwitch, "take the old cluster's place: its members come here"},
+        {"drill", kSwitch, "only try the backup: attract no member, and run no task"}},
+       as_command<cluster_restore, 1>},
+  };
+}
+
 std::vector<Command> context_rows() {
   return {
       {"context", "", "saved addresses and credentials of clusters"},
@@ -133,6 +168,7 @@ std::vector<Command> context_rows() {
 void add_secure_commands(std::vector<Command>& all) {
   add_rows(all, membership_rows());
   add_rows(all, member_rows());
+  add_rows(all, leaving_and_recovery_rows());
   add_rows(all, context_rows());
 }
 

@@ -14,6 +14,10 @@ using Step = io::Task<Result<>>;
 Step cluster_init(Context& context, const Flags& flags);
 Step cluster_join(Context& context, const Flags& flags);
 Step cluster_adopt(Context& context, const Flags& flags);
+Step cluster_leave(Context& context, const Flags& flags);
+Step cluster_stop_host(Context& context, const Flags& flags);
+Step cluster_admin_token(Context& context, const Flags& flags);
+Step cluster_restore(Context& context, const Flags& flags);
 
 Step cluster_token_create(Context& context, const Flags& flags);
 Step cluster_token_list(Context& context, const Flags& flags);

@@ -1,5 +1,6 @@
 #include <format>
 
+#include "agent/cli/core/agent_choice.h"
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/core/shell_quoted.h"
 #include "agent/cli/core/tls_settings.h"
@@ -95,9 +96,14 @@ Step context_env(Context& context, const Flags& flags) {
   const std::string shell = flags.text("shell", "sh");
   if (shell != "sh" && shell != "powershell") co_return Error(Code::kInvalid, "-shell is sh or powershell");
 
-  STEPPE_CO_TRY(const schema::SavedContext saved, context_for(context.environment(), ""));
+  STEPPE_CO_TRY(schema::SavedContext saved, context_for(context.environment(), ""));
   if (saved.name().empty()) co_return Error(Code::kNotFound, "no context is selected: see `steppe context list`");
   STEPPE_CO_TRY_VOID(check_context_name(saved.name()));
+
+  // Other tools take one address, and may run on another computer.
+  const AgentChoice choice = co_await choose_agent(context, saved, Reach::kFromAnywhere);
+  saved.set_address(choice.address);
+  saved.set_server_name(choice.server_name);
 
   context.ui().raw(shell == "sh" ? posix_script(saved) : powershell_script(saved));
   co_return Result<>();

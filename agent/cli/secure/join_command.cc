@@ -39,6 +39,8 @@ void report_joined(Context& context, const LocalAgent& agent, const schema::Enro
   const std::string& name = grant.name().empty() ? agent.config().name : grant.name();
   context.ui().line(std::format("{} has joined the cluster as a {}.", printable(name), grant.role()));
 
+  if (name != agent.config().name)
+    context.ui().warn("The cluster has chosen this name; `steppe cluster member update` changes it.");
   if (!grant.withheld_names().empty()) {
     const std::string names = join({grant.withheld_names().begin(), grant.withheld_names().end()}, ", ");
     context.ui().warn(
@@ -110,7 +112,7 @@ Step join_again(Context& context, const Flags& flags, const LocalAgent& agent, c
 
   STEPPE_CO_TRY_VOID(co_await agent.stop(context, LocalAgent::Tasks::kKeep));
   if (before.grant().role() == machine::kServerRole && grant.authority().id() != before.grant().authority().id()) {
-    STEPPE_CO_TRY(const std::string kept, put_aside(agent.server_dir(), context.loop().wall()));
+    STEPPE_CO_TRY(const std::string kept, agent.put_aside(agent.server_dir(), context.loop().wall()));
     if (!kept.empty()) context.ui().line(std::format("The old cluster's state is kept in {}.", kept));
   }
 

@@ -1,7 +1,7 @@
 // `cluster leave` and `cluster stop-host`. Each step may be repeated, so an interrupted command is simply run again.
 #include <unistd.h>
 
-#include <filesystem>
+#include <algorithm>
 #include <format>
 #include <set>
 
@@ -80,12 +80,11 @@ void print_kept_volumes(Context& context, const CleanedHost& host, const schema:
 }
 
 // A later agent must find the host blank, and would delete the sticky disks of allocations that it does not know.
-Result<> put_state_aside(Context& context, const CleanedHost& host) {
+Result<> put_state_aside(Context& context, const LocalAgent& agent, const CleanedHost& host) {
   for (const auto& [directory, content] :
        {std::pair{host.alloc_dir, "The allocations' logs and disks are"},
-        std::pair{host.state_dir, "The node's state is"},
-        std::pair{host.server_dir, "The server's state, with the cluster's keys, is"}}) {
-    STEPPE_TRY(const std::string kept, put_aside(directory, context.loop().wall()));
+        std::pair{host.state_dir, "The node's state is"}, std::pair{host.server_dir, "The server's files are"}}) {
+    STEPPE_TRY(const std::string kept, agent.put_aside(directory, context.loop().wall()));
     if (!kept.empty()) context.ui().line(std::format("{} kept in {}", content, kept));
   }
   return {};
@@ -117,12 +116,11 @@ Step cluster_leave(Context& context, const Flags& flags) {
   }
   STEPPE_CO_TRY(const CleanedHost host, co_await agent.stop_and_clean(context));
 
-  // After an orderly leave the other servers have all that this one had. A client has only an empty directory there.
-  std::error_code ignored;  // What cannot be deleted is put aside.
-  if (!forced) std::filesystem::remove_all(host.server_dir, ignored);
-  else std::filesystem::remove(host.server_dir + "/raft", ignored);
+  // After an orderly leave, the other servers have all that this one had.
+  if (!forced) STEPPE_CO_TRY_VOID(host.drop_server_data());
+  (void)::rmdir((host.server_dir + "/raft").c_str());  // A client has an empty one.
   print_kept_volumes(context, host, plan);
-  STEPPE_CO_TRY_VOID(put_state_aside(context, host));
+  STEPPE_CO_TRY_VOID(put_state_aside(context, agent, host));
 
   if (const auto own = agent.read_enrollment(); own.ok())
     STEPPE_CO_TRY_VOID(drop_unused_context(context, context_name(own->grant())));

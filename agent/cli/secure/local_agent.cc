@@ -344,7 +344,8 @@ io::Task<Result<>> LocalAgent::uninstall(Context& context) const {
   co_return Result<>();
 }
 
-Result<std::string> put_aside(const std::string& directory, WallTime now) {
+Result<std::string> LocalAgent::put_aside(const std::string& directory, WallTime now) const {
+  if ((absolute_path(config_.data_dir) + "/").starts_with(absolute_path(directory) + "/")) return directory;
   if (io::list_path(directory).value_or(std::vector<std::string>()).empty()) return std::string();
 
   std::string aside = std::format("{}.left-{}", absolute_path(directory), now.unix_ns / 1'000'000'000);

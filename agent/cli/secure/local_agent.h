@@ -52,6 +52,9 @@ class LocalAgent {
   io::Task<Result<>> stop(Context& context, Tasks tasks) const;
   // Stops it with its tasks, and runs the HostCleanup.
   io::Task<Result<CleanedHost>> stop_and_clean(Context& context) const;
+  // Renames a directory to DIRECTORY.left-SECONDS, and returns that. Returns "" for one that is missing or empty. One
+  // that contains the data directory stays where it is.
+  Result<std::string> put_aside(const std::string& directory, WallTime now) const;
   // Disables the service, and deletes the enrollment and zz-cluster.hcl.
   io::Task<Result<>> uninstall(Context& context) const;
 
@@ -62,8 +65,5 @@ class LocalAgent {
   bool overrides_bind_ = false;
   bool runs_tasks_ = true;
 };
-
-// Renames a directory to DIRECTORY.left-SECONDS, and returns that. Returns "" for one that is missing or empty.
-Result<std::string> put_aside(const std::string& directory, WallTime now);
 
 }  // namespace steppe::cli

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/cluster/enrollment/succession.h"
 #include "agent/lib/cipher/cipher.h"
 #include "agent/schema/codec.h"
 #include "agent/tls/mutual.h"
@@ -125,7 +126,9 @@ Result<schema::Enrollment> accept_grant(Application application, schema::EnrollG
       return {Code::kUnavailable, "the servers have an older authority than this agent, or another one"};
 
     // It stands for `encrypt`: a changed one would override the keyring that the server has kept since.
-    if (grant.role() == before.role()) grant.set_gossip_key(before.gossip_key());
+    // A restored cluster has a key of its own.
+    if (grant.role() == before.role() && !succeeds(offered, before.authority()))
+      grant.set_gossip_key(before.gossip_key());
     if (grant.name().empty()) keep_decisions(before, grant);
     if (!grant.has_servers()) *grant.mutable_servers() = before.servers();
   }
@@ -137,6 +140,11 @@ Result<schema::Enrollment> accept_grant(Application application, schema::EnrollG
 
 Result<schema::Enrollment> create_cluster(const Applicant& who, const NewCluster& cluster, Rng& rng, WallTime now) {
   STEPPE_TRY(const Authority authority, new_authority(cluster.certificate_ttl));
+  return first_server(who, cluster, authority, rng, now);
+}
+
+Result<schema::Enrollment> first_server(const Applicant& who, const NewCluster& cluster, const Authority& authority,
+                                        Rng& rng, WallTime now) {
   STEPPE_TRY(Application application, first_application(who, machine::kServerRole, kCreated, rng));
   application.enrollment.set_bootstrap_token(cluster.bootstrap_token.reveal());
 

@@ -50,6 +50,9 @@ struct NewCluster {
 };
 // Of the first server.
 Result<schema::Enrollment> create_cluster(const Applicant& who, const NewCluster& cluster, Rng& rng, WallTime now);
+// Does the same with an authority that exists.
+Result<schema::Enrollment> first_server(const Applicant& who, const NewCluster& cluster, const Authority& authority,
+                                        Rng& rng, WallTime now);
 // A server signs its own certificate: servers that were all off past their expiry could otherwise elect no leader.
 Result<schema::Enrollment> renew_alone(const Applicant& who, const schema::Enrollment& current, WallTime now);
 

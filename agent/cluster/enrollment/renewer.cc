@@ -36,6 +36,21 @@ void Renewer::forget_bootstrap_token() {
   news_.set();
 }
 
+void Renewer::add_servers(schema::ClusterServers found) {
+  schema::ClusterServers& known = *enrollment_.mutable_grant()->mutable_servers();
+  const auto is_known = [&](const std::string& address) { return std::ranges::contains(known.http(), address); };
+  if (std::ranges::all_of(found.http(), is_known)) return;
+
+  for (int at = 0; at < std::min({known.http_size(), known.rpc_size(), kMostNames}); ++at) {
+    if (std::ranges::contains(found.http(), known.http(at))) continue;
+    found.add_http(known.http(at));
+    found.add_rpc(known.rpc(at));
+  }
+  known = std::move(found);
+  unsaved_ = true;
+  news_.set();
+}
+
 void Renewer::heard(const schema::ClusterAuthorityReply& reply) {
   const schema::EnrollGrant& grant = enrollment_.grant();
   if (reply.authority().id() != grant.authority().id()) return;

@@ -43,6 +43,8 @@ class Renewer {
   io::Task<void> run(std::stop_token stop);
   const schema::Enrollment& enrollment() const { return enrollment_; }
   void forget_bootstrap_token();
+  // Puts servers that a search has found before the known ones.
+  void add_servers(schema::ClusterServers found);
 
  private:
   io::Task<void> follow_authority(std::stop_token stop);

@@ -16,6 +16,7 @@ constexpr Duration kOneServer = std::chrono::seconds(10);
 constexpr uint16_t kApiPort = 4646, kRpcPort = 4647;
 constexpr size_t kLongestRefusal = 300;
 constexpr const char* kAuthorityPath = "/v1/cluster/ca";
+constexpr const char* kStaleAuthorityPath = "/v1/cluster/ca?stale";
 constexpr const char* kEnrollPath = "/v1/cluster/enroll";
 constexpr const char* kRenewServerPath = "/v1/cluster/renew-server";
 
@@ -33,6 +34,11 @@ schema::ClusterServers servers_of_token(const machine::JoinToken& token, schema:
 }
 
 }  // namespace
+
+tls::ClientTls server_trust(const schema::EnrollGrant& grant, WallTime now) {
+  return {.authority = trusted_roots(grant.authority(), now),
+          .server_name = role_name(machine::kServerRole, grant.region())};
+}
 
 io::Task<Result<>> ServerApi::ask(std::string address, tls::ClientTls trust, Exchange exchange) {
   STEPPE_CO_TRY(const auto place, connections::ServerAddress::parse(address, kApiPort));
@@ -59,8 +65,7 @@ io::Task<Result<>> ServerApi::ask(std::string address, tls::ClientTls trust, Exc
 }
 
 io::Task<Result<>> ServerApi::ask_any(const schema::Enrollment& enrollment, Exchange exchange) {
-  const tls::ClientTls trust{.authority = trusted_roots(enrollment.grant().authority(), loop_.wall()),
-                             .server_name = role_name(machine::kServerRole, enrollment.grant().region())};
+  const tls::ClientTls trust = server_trust(enrollment.grant(), loop_.wall());
   const schema::ClusterServers servers = known_servers(enrollment);
 
   Result<> last = Error(Code::kUnavailable, "no server is known");
@@ -74,7 +79,7 @@ io::Task<Result<>> ServerApi::ask_any(const schema::Enrollment& enrollment, Exch
 // The roots are public, so they may come from anybody. The pin picks one, and the next connection is verified by it.
 io::Task<Result<tls::ClientTls>> ServerApi::trust_by_pin(std::string address, std::string pin) {
   schema::ClusterAuthorityReply shown;
-  STEPPE_CO_TRY_VOID(co_await ask(address, {.verify = tls::Verify::kNo}, {kAuthorityPath, "", &shown}));
+  STEPPE_CO_TRY_VOID(co_await ask(address, {.verify = tls::Verify::kNo}, {kStaleAuthorityPath, "", &shown}));
 
   tls::ClientTls trust{.authority = pinned_root(shown.authority(), pin),
                        .server_name = role_name(machine::kServerRole, shown.region())};
@@ -87,6 +92,19 @@ io::Task<Result<tls::ClientTls>> ServerApi::trust_by_pin(std::string address, st
 io::Task<Result<schema::EnrollGrant>> ServerApi::present(const machine::JoinToken& token,
                                                          schema::EnrollRequest request) {
   request.set_join_token(token.text());
+  schema::EnrollGrant grant;
+  STEPPE_CO_TRY_VOID(co_await ask_by_token(token, {kEnrollPath, schema::write_json(request), &grant}));
+  co_return grant;
+}
+
+io::Task<Result<schema::ClusterAuthorityReply>> ServerApi::look(machine::JoinToken token) {
+  schema::ClusterAuthorityReply reply;
+  STEPPE_CO_TRY_VOID(co_await ask_by_token(token, {kStaleAuthorityPath, "", &reply}));
+  *reply.mutable_servers() = servers_of_token(token, reply.servers());
+  co_return reply;
+}
+
+io::Task<Result<>> ServerApi::ask_by_token(const machine::JoinToken& token, Exchange exchange) {
   std::vector<std::string> faults;
   bool all_strangers = true;
 
@@ -98,10 +116,8 @@ io::Task<Result<schema::EnrollGrant>> ServerApi::present(const machine::JoinToke
       continue;
     }
 
-    schema::EnrollGrant grant;
-    const Result<> asked = co_await ask(address, *trust, {kEnrollPath, schema::write_json(request), &grant});
-    if (asked.ok()) co_return grant;
-    if (asked.error().code() == Code::kDenied) co_return asked.error();
+    Result<> asked = co_await ask(address, *trust, exchange);
+    if (asked.ok() || asked.error().code() == Code::kDenied) co_return asked;
     faults.push_back(asked.error().message());
   }
 

@@ -11,6 +11,9 @@
 
 namespace steppe::enrollment {
 
+// Accepts only the servers of the grant's authority.
+tls::ClientTls server_trust(const schema::EnrollGrant& grant, WallTime now);
+
 // The servers' HTTPS API, for an agent that has no certificate which their RPC port would accept. A secret is sent only to
 // a peer whose certificate has the name of the server role. Errors: kDenied is final, all others may pass.
 class ServerApi {
@@ -22,12 +25,13 @@ class ServerApi {
   io::Task<Result<schema::Enrollment>> join(machine::JoinToken token, Applicant who);
   // Whether join() would work. Changes nothing, and gives the cluster's region.
   io::Task<Result<std::string>> check(machine::JoinToken token);
+  // Returns the authority of the token's cluster, and its servers with those of the token. It sends no secret.
+  io::Task<Result<schema::ClusterAuthorityReply>> look(machine::JoinToken token);
 
   // A server that has missed a rotation also gets an answer while there is no leader.
   io::Task<Result<schema::EnrollGrant>> renew(Application application);
   io::Task<Result<schema::ClusterAuthorityReply>> authority(schema::Enrollment enrollment);
 
- private:
   struct Exchange {
     std::string path;
     std::string body;  // empty: GET
@@ -35,8 +39,12 @@ class ServerApi {
   };
 
   io::Task<Result<>> ask(std::string address, tls::ClientTls trust, Exchange exchange);
+  // Tries the known servers in turn, until one answers or refuses.
   io::Task<Result<>> ask_any(const schema::Enrollment& enrollment, Exchange exchange);
+
+ private:
   io::Task<Result<tls::ClientTls>> trust_by_pin(std::string address, std::string pin);
+  io::Task<Result<>> ask_by_token(const machine::JoinToken& token, Exchange exchange);
   io::Task<Result<schema::EnrollGrant>> present(const machine::JoinToken& token, schema::EnrollRequest request);
 
   io::Loop& loop_;

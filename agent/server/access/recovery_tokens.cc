@@ -45,13 +45,13 @@ std::optional<schema::ACLToken> token_to_keep(Core& core, std::string_view acces
   return token;
 }
 
-io::Task<void> keep_token(Core& core, schema::ACLToken token, std::stop_token stop) {
+io::Task<void> keep_token(Core& core, schema::ACLToken token) {
   const MonoTime limit = core.loop.now() + kOwnRootKeyComesWithin;
   while (!token_by_digest(core.store.snapshot(), token.digest())) {
     const endpoint::Outcome<> stored = co_await store_admin_token(core, token);
     if (stored.ok()) co_return;
 
-    const Result<> paused = co_await io::sleep_for(core.loop, std::chrono::milliseconds(100), stop);
+    const Result<> paused = co_await io::sleep_for(core.loop, std::chrono::milliseconds(100), {});
     if (paused.ok() && core.leader && core.loop.now() < limit) continue;
     core.log.warn("the restore has ended its own token: run `steppe cluster admin-token` on a server",
                   {{"error", stored.error()}});

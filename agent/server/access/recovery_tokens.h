@@ -13,6 +13,6 @@ io::Task<endpoint::Outcome<schema::ACLToken>> create_admin_token(Core& core, std
 // Returns the management token with this accessor, if there is one, before another cluster's snapshot replaces it.
 std::optional<schema::ACLToken> token_to_keep(Core& core, std::string_view accessor);
 // Stores it in the restored state, once that has a root key which this server can open. A failure is logged.
-io::Task<void> keep_token(Core& core, schema::ACLToken token, std::stop_token stop);
+io::Task<void> keep_token(Core& core, schema::ACLToken token);
 
 }  // namespace steppe::server

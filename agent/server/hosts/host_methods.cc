@@ -116,6 +116,7 @@ class HostMethods {
 
   // A purge of the node would release its homes, and their jobs would start elsewhere without their data.
   Done keep_node_of(std::string id) {
+    STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core_.member_changes.take());
     StoredMember member = find_member(core_.store.snapshot(), id);
     member.row.set_replaced(true);
     STEPPE_CO_TRY_VOID(co_await store_member(core_, std::move(member)));

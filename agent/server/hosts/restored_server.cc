@@ -37,6 +37,7 @@ schema::ClusterMember member_of_restored(const std::string& name, const schema::
   member.set_expires(own.grant().expires());
   member.set_generation(own.grant().authority().generation());
   member.set_follows_grants(true);
+  *member.mutable_names() = own.grant().names();
   return member;
 }
 
@@ -87,7 +88,7 @@ void RestoredServer::erase_all(std::string_view kind, ItemBatch& batch) {
   });
 }
 
-Result<> RestoredServer::free_name(const std::string& name, ItemBatch& batch) {
+Result<> RestoredServer::free_name(const std::string& name, WallTime now, ItemBatch& batch) {
   for (StoredMember& member : present_members(snapshot())) {
     if (member.row.name() != name) continue;
     if (member.row.role() != machine::kServerRole)
@@ -95,6 +96,7 @@ Result<> RestoredServer::free_name(const std::string& name, ItemBatch& batch) {
 
     member.row.set_removed(true);
     member.row.set_replaced(true);
+    member.row.set_removed_at(now.unix_ns);
     batch.put(kMemberItems, member.row.id(), member.row.SerializeAsString());
   }
   return {};
@@ -147,7 +149,7 @@ Result<schema::Enrollment> RestoredServer::take_over(const enrollment::Applicant
   if (purpose == Purpose::kDrill) {
     for (const std::string_view kind : kErasedInDrill) erase_all(kind, batch);
   } else {
-    STEPPE_TRY_VOID(free_name(who.name, batch));
+    STEPPE_TRY_VOID(free_name(who.name, now, batch));
   }
 
   const schema::ClusterMember member = member_of_restored(who.name, own);

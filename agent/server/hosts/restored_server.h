@@ -38,7 +38,7 @@ class RestoredServer {
 
  private:
   Result<enrollment::Authority> authority_for(Purpose purpose, WallTime now);
-  Result<> free_name(const std::string& name, ItemBatch& batch);
+  Result<> free_name(const std::string& name, WallTime now, ItemBatch& batch);
   void found_cluster(const std::string& name, Purpose purpose, ItemBatch& batch);
   void erase_all(std::string_view kind, ItemBatch& batch);
   Result<> apply(uint32_t log_type, const google::protobuf::Message& command);

@@ -6,6 +6,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/access/recovery_tokens.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
@@ -157,12 +158,16 @@ io::Task<Outcome<>> SnapshotEndpoint::restore(const schema::SnapshotRestoreReque
     command.set_unix_ns(loop_.wall().unix_ns);
     command.set_keep_members(keeps_members(replica_, head.cluster_id()));
     upload.reset();
+    // The only token of a new cluster would end here, before its owner has given the snapshot's recovery key.
+    const bool foreign = head.cluster_id() != replica_.identity().cluster_id && !replica_.own().member_id.empty();
+    const auto token = foreign ? token_to_keep(core_, call.identity().accessor()) : std::nullopt;
     done = co_await replica_.restore(command, call.deadline());
     if (done.ok()) {
       core_.log.warn(
           "the state was replaced by a saved one",
           {{"saved_index", head.index()}, {"saved_by", head.cluster_id()}, {"index", replica_.snapshot().index()}});
       if (head.cluster_id() != replica_.identity().cluster_id) co_await note_restored_cluster(core_, head.cluster_id());
+      if (token) co_await keep_token(core_, *token);
     }
   }
   if (!done.ok()) co_await replica_.forget_slices();
