@@ -99,6 +99,7 @@ io::Task<Result<>> Client::open() {
   context_->without_servers = [this] { return !heartbeat_ok_ || loop_.now() - last_heartbeat_ > ttl_; };
   context_->disk_patience = config_.disk_patience;
   if (config_.containers != nullptr) context_->container_roots = config_.containers->data_root() + "/roots";
+  context_->alloc_dir_users = config_.alloc_dir_users;
   context_->hold_to_disk = config_.hold_to_disk;
   context_->disk_interval = config_.disk_interval;
   context_->unfinished = [this](std::string_view id) {

@@ -47,6 +47,7 @@ struct ClientConfig {
   docker::NodeContainers* docker_sockets = nullptr;  // likewise
   LogKeeper* logs = nullptr;  // likewise
   size_t gc_max_allocs = 50;
+  std::vector<uint32_t> alloc_dir_users = {};
   bool hold_to_disk = false;  // see ClientContext
   std::vector<DiskPlaces> disk_places;
   Duration disk_interval = std::chrono::seconds(30);

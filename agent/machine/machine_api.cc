@@ -16,6 +16,7 @@
 #include "init/machine/applied_document.h"
 #include "init/machine/document_edits.h"
 #include "init/machine/machine_config.h"
+#include "init/machine/secret_settings.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/process.h"
@@ -325,7 +326,7 @@ io::Task<endpoint::Outcome<>> MachineApi::config_get(schema::MachineConfigReply&
   Result<std::optional<machine::AppliedDocument>> found = co_await io::run_blocking(loop_, work);
   if (!found.ok()) co_return Failure(std::move(found).error());
   if (!*found) co_return Failure(404, Code::kNotFound, "no configuration was applied to this machine: what it has comes from other sources (its ESP, the kernel's arguments, the firmware, the network)");
-  reply.set_text(machine::hide_secrets((*found)->text));
+  reply.set_text(machine::hide_secret_settings(machine::hide_secrets((*found)->text)));
   reply.set_stored((*found)->shown);
   reply.set_kept((*found)->stays);
   co_return Outcome<>();
@@ -360,11 +361,12 @@ io::Task<endpoint::Outcome<>> MachineApi::config_apply(const schema::MachineConf
     ConfigBefore before{last ? std::optional(last->text) : std::nullopt, document_at(root + "run/steppe/" + std::string(machine::kStartedName)), document_at(root + "efi/steppe.hcl")};
     if (auto interfaces = device::enumerate_interfaces(); interfaces.ok()) before.interfaces = *std::move(interfaces);
     before.has_file = [&root](const std::string& path) { return ::access((root + path).c_str(), F_OK) == 0; };
-    STEPPE_TRY(change, plan_config_change(before, request.data()));  // its findings quote lines: first without the secrets
+    STEPPE_TRY(const std::string sent, machine::restore_secret_settings(request.data(), before.applied.value_or("")));
+    STEPPE_TRY(change, plan_config_change(before, sent));  // its findings quote lines: first without the secret files
 
     hcl::Diagnostics ignored;
-    STEPPE_TRY(const std::string text, machine::restore_secrets(request.data(), machine::read_machine_config("config", before.applied.value_or(""), ignored).files));
-    if (text != request.data()) {
+    STEPPE_TRY(const std::string text, machine::restore_secrets(sent, machine::read_machine_config("config", before.applied.value_or(""), ignored).files));
+    if (text != sent) {
       STEPPE_TRY(change, plan_config_change(before, text));
     }
 

@@ -16,6 +16,7 @@
 #include "agent/logs/forward/host_feeds.h"
 #include "agent/machine/appliance.h"
 #include "agent/machine/cluster_clock.h"
+#include "agent/machine/first_token.h"
 #include "agent/machine/machine_api.h"
 #include "agent/main/agent_endpoint.h"
 #include "agent/main/certificates.h"
@@ -26,6 +27,7 @@
 #include "agent/http/routes/host_endpoint.h"
 #include "agent/http/routes/leaving.h"
 #include "agent/http/routes/metrics_endpoint.h"
+#include "agent/main/host_file_settings.h"
 #include "agent/main/host_shutdown.h"
 #include "agent/telemetry/logging/repeated_warnings.h"
 #include "agent/http/routes/rights_endpoint.h"
@@ -56,11 +58,14 @@ constexpr size_t kPoolThreads = 2;  // beside those of the scheduler workers
 constexpr Duration kLastCalls = std::chrono::seconds(5);  // a command inside a task that ignores its end is killed by then
 
 // mkdir -p with mode 0700 below a path that only the administrator controls.
-Result<> make_directories(const std::string& path) {
+Result<> make_directories(const std::string& path, mode_t mode = 0700) {
   for (size_t at = path.find('/', 1);; at = path.find('/', at + 1)) {
     const std::string part = path.substr(0, at);
-    if (mkdir(part.c_str(), at == std::string::npos ? 0700 : 0755) != 0 && errno != EEXIST) return Error::from_errno(errno, "mkdir " + part);
-    if (at == std::string::npos) return {};
+    const bool last = path.find_first_not_of('/', at) == std::string::npos;
+    const bool made = mkdir(part.c_str(), last ? mode : 0755) == 0;
+    if (!made && errno != EEXIST) return Error::from_errno(errno, "mkdir " + part);
+    if (made && last && chmod(part.c_str(), mode) != 0) return Error::from_errno(errno, "chmod " + part);
+    if (last) return {};
   }
 }
 
@@ -184,10 +189,10 @@ io::Task<void> Agent::forward_logs(std::stop_token stop) {
 Result<> Agent::make_places() {
   if (settings_.data_dir.empty()) {
     char name[] = "/tmp/steppe-dev-XXXXXX";
-    if (mkdtemp(name) == nullptr) return Error::from_errno(errno, "make a directory in /tmp");
+    if (mkdtemp(name) == nullptr || chmod(name, 0711) != 0) return Error::from_errno(errno, "make a directory in /tmp");
     settings_.data_dir = name;
   }
-  STEPPE_TRY_VOID(make_directories(settings_.data_dir));
+  STEPPE_TRY_VOID(make_directories(settings_.data_dir, 0711));
   // Two agents in one directory would each lead a cluster of one, and write over each other's log.
   auto lock = kernel::lock_file(settings_.data_dir + "/lock");
   if (!lock.ok()) {
@@ -198,12 +203,10 @@ Result<> Agent::make_places() {
   if (settings_.server_dir.empty()) settings_.server_dir = settings_.data_dir + "/server";
   if (settings_.state_dir.empty()) settings_.state_dir = settings_.data_dir + "/client";
   if (settings_.alloc_dir.empty()) settings_.alloc_dir = settings_.data_dir + "/alloc";
-  for (const std::string& part : {settings_.server_dir + "/raft", settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run"}) STEPPE_TRY_VOID(make_directories(part));
+  for (const std::string& part : {settings_.server_dir + "/raft", settings_.state_dir, settings_.data_dir + "/run"}) STEPPE_TRY_VOID(make_directories(part));
   // Tasks of other users pass through on the way to their own directories.
-  for (const std::string& part : {settings_.data_dir, settings_.alloc_dir}) {
-    if (chmod(part.c_str(), 0711) != 0) return Error::from_errno(errno, "chmod " + part);
-  }
-  return {};
+  STEPPE_TRY_VOID(make_directories(settings_.alloc_dir, 0711));
+  return restrict_data_directories(settings_);
 }
 
 // Tools go to the address that the cluster names: "every address" would lead each of them to itself.
@@ -412,6 +415,7 @@ void Agent::tend_machine(io::Scope& scope) {
                                                .since_heartbeat = client_ ? std::optional(client_->standing().since_heartbeat) : std::nullopt};
   };
   scope.spawn(machine_->witness().run(router_, cluster, scope.token()));
+  if (settings_.cluster.create) scope.spawn(machine_api::retire_first_token(*loop_, logger_, scope.token()));
   scope.spawn(machine_api::follow_cluster_clock(*loop_, router_, logger_, scope.token()));
 }
 

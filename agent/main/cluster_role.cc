@@ -86,6 +86,7 @@ std::vector<connections::ServerAddress> parse_servers(const std::vector<std::str
 }
 
 io::Task<std::string> service_address(server::Core& core, std::string host) {
+  if (core.settings.acl.enabled) co_return client::trusted_address(core.services(), host, core.rng);
   co_return client::catalog_address(core.services(), host, core.rng);
 }
 

@@ -75,6 +75,7 @@ struct Settings {
   std::optional<Duration> drain_deadline;  // of drain_on_shutdown, as the API has it; absent: no drain
   bool drain_ignore_system_jobs = false;
   client::ArtifactSettings artifact;
+  std::vector<uint32_t> alloc_dir_users;
   drivers::ContainerOptions docker_plugin, podman_plugin;
   client::NetworkSettings network;
   client::ServiceSettings services;

@@ -52,6 +52,7 @@ inline constexpr ItemKind kAll[] = {
     {"job_scaling", "JobMetadata", kBookkeeping},
     {"job_tags", "JobMetadata", kBookkeeping},
     {"job_restart", "JobMetadata", kBookkeeping},
+    {"job_denials", "JobMetadata", kBookkeeping},
 
     {"condition", "Condition", kBookkeeping},
     {"notify_state", "Condition", kBookkeeping},

@@ -10,6 +10,7 @@
 #include "agent/tls/alert.h"
 #include "agent/tls/certificate.h"
 #include "agent/tls/host_authorities.h"
+#include "agent/tls/https_redirect.h"
 
 namespace steppe::tls {
 namespace {
@@ -105,8 +106,9 @@ class TlsStream final : public io::Stream {
     return out;
   }
   io::Task<void> answer_plainly(io::Deadline deadline) {
-    const std::string answer = std::format("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{}",
-                                           to_plain_http_.size(), to_plain_http_);
+    const std::string status = location_.empty() ? "400 Bad Request" : "307 Temporary Redirect\r\nLocation: " + location_;
+    const std::string answer = std::format("HTTP/1.1 {}\r\nContent-Type: text/plain\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{}",
+                                           status, to_plain_http_.size(), to_plain_http_);
     static_cast<void>(co_await below_->write(as_bytes(answer), deadline));
   }
   io::Task<Result<>> flush(io::Deadline deadline) {
@@ -121,6 +123,7 @@ class TlsStream final : public io::Stream {
   io::Task<Result<bool>> fill(io::Deadline deadline) {
     std::byte buffer[16384];
     STEPPE_CO_TRY(size_t n, co_await below_->read(buffer, deadline));
+    if (!to_plain_http_.empty() && BIO_number_written(in_) == 0) location_ = https_location(as_text({buffer, n}));
     if (n > 0) BIO_write(in_, buffer, static_cast<int>(n));
     co_return n > 0;
   }
@@ -131,6 +134,7 @@ class TlsStream final : public io::Stream {
   BIO* in_;
   BIO* out_;
   const std::string to_plain_http_;
+  std::string location_;  // is set if the first bytes were a browser's request in plain HTTP
 };
 
 }  // namespace

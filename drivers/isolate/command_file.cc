@@ -8,7 +8,9 @@
 #include <optional>
 #include <string_view>
 
+#include "drivers/isolate/script_faults.h"
 #include "init/sys/kernel/beneath.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::isolate {
 namespace {
@@ -44,7 +46,34 @@ std::optional<Place> place_of(const TaskConfig& config, std::string_view path, P
   return Place{&config.task_dir, path.substr(1)};
 }
 
+Result<Fd> find_script(const TaskConfig& config, const std::string& path, PathsOf paths) {
+  if (paths == PathsOf::kHost)
+    return kernel::open_host(path.starts_with('/') ? path : config.task_dir_path + "/" + path, O_PATH);
+
+  const std::string absolute = path.starts_with('/') ? path : "/" + path;
+  const auto place = place_of(config, absolute, paths);
+  if (!place || !place->directory->valid()) return Error(Code::kNotFound, "it is not in the task's directories");
+
+  STEPPE_TRY(Fd directory, place->directory->duplicate());
+  return kernel::Beneath(std::move(directory), "the task's directory", kernel::Beneath::Links::kFollow)
+      .open(place->path, O_PATH);
+}
+
 }  // namespace
+
+Result<> check_scripts(const TaskConfig& config, std::span<const std::string> candidates,
+                       const std::vector<std::string>& arguments, PathsOf paths, std::vector<std::string>& warnings) {
+  for (const std::string& path : script_arguments(arguments)) {
+    if (const Result<Fd> file = find_script(config, path, paths); file.ok())
+      STEPPE_TRY_VOID(check_line_ends(*file, path, ScriptUse::kArgument, warnings));
+  }
+
+  for (const std::string& path : candidates) {
+    if (const Result<Fd> file = find_script(config, path, paths); file.ok())
+      return check_line_ends(*file, below(path, config.task_dir_path).value_or(path), ScriptUse::kCommand, warnings);
+  }
+  return {};
+}
 
 Result<> make_executable(const TaskConfig& config, std::span<const std::string> candidates, PathsOf paths) {
   for (const std::string& candidate : candidates) {

@@ -1,6 +1,7 @@
 #include "drivers/isolate/plan_builder.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <format>
 
@@ -96,6 +97,12 @@ Error PlanBuilder::explain(StepList list, uint32_t step, int error) const {
   static constexpr std::string_view kOwn[] = {"", "watch for ended processes", "open the task's output", "clone the task's process",
                                               "make the task's namespaces"};
   if (list == StepList::kExecutor) return Error::from_errno(error, kOwn[step < std::size(kOwn) ? step : 0]);
+
+  // The step's name is "execute COMMAND".
+  const bool is_missing = list == StepList::kChild && error == ENOENT && step < steps_.size() && steps_[step].op == Op::kExec;
+  if (is_missing && names[step].find(' ') != names[step].rfind(' ')) {
+    return {Code::kNotFound, Error::from_errno(error, names[step]).message() + " (the command is the program alone: a job gives its arguments in `args`)"};
+  }
   return Error::from_errno(error, step < names.size() ? std::string_view(names[step]) : "start the task");
 }
 

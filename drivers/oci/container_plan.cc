@@ -11,6 +11,7 @@
 #include <format>
 #include <map>
 
+#include "drivers/isolate/script_faults.h"
 #include "drivers/isolate/volume_mounts.h"
 #include "drivers/oci/device_files.h"
 #include "drivers/oci/file_systems.h"
@@ -227,6 +228,23 @@ executor::Profile profile_of(const isolate::Identity& identity, uint64_t namespa
           .work_dir = identity.work_dir};
 }
 
+Result<> check_container_scripts(const Start& start, const MountTree& tree, const std::vector<std::string>& argv,
+                                 const std::vector<std::string>& candidates, const std::string& work_dir) {
+  const auto find = [&](const std::string& path) {
+    return tree.resolve(path.starts_with('/') ? path : work_dir + "/" + path, MountTree::Missing::kFail);
+  };
+
+  for (const std::string& path : isolate::script_arguments({argv.begin() + 1, argv.end()})) {
+    if (const auto file = find(path); file.ok())
+      STEPPE_TRY_VOID(isolate::check_line_ends(file->fd, path, isolate::ScriptUse::kArgument, start.warnings));
+  }
+  for (const std::string& path : candidates) {
+    if (const auto file = find(path); file.ok())
+      return isolate::check_line_ends(file->fd, path, isolate::ScriptUse::kCommand, start.warnings);
+  }
+  return {};
+}
+
 }  // namespace
 
 executor::Preparation usual_preparation(const isolate::TemplateRoot& base, kernel::CapabilitySet bounding) {
@@ -303,7 +321,9 @@ Result<> compose_container(const Start& start, const Runtime& runtime, executor:
   isolate::add_identity(plan, identity);
   plan.step(Op::kExec, "execute " + argv.front());
   const std::vector<std::string> env = container_environment(start, identity.account);
-  plan.command(isolate::command_candidates(argv.front(), env), argv, env);
+  const std::vector<std::string> candidates = isolate::command_candidates(argv.front(), env);
+  STEPPE_TRY_VOID(check_container_scripts(start, tree, argv, candidates, identity.work_dir));
+  plan.command(candidates, argv, env);
   launch.profile.set_env(env, start.task);
   return {};
 }

@@ -140,6 +140,27 @@ Result<> fill_durably(const kernel::Fd& image, const Beneath& parent, const std:
   return parent.remove_tree(staged);
 }
 
+// A missing source is made as a directory, as Docker does, so a mistyped one has no error of its own. An empty one is
+// suspect if it is named like a file, lies where templates do, cannot be filled, or hides files of the image.
+void warn_of_empty_source(const Start& start, const ContainerMount& mount, const kernel::Fd& source,
+                          const MountTree& tree) {
+  const auto is_empty = [](const kernel::Fd& place) {
+    std::error_code failed;
+    const std::string path = std::format("/proc/self/fd/{}", place.get());
+    return std::filesystem::is_directory(path, failed) && std::filesystem::is_empty(path, failed);
+  };
+  if (!is_empty(source)) return;
+
+  const auto target = tree.resolve(mount.target, MountTree::Missing::kFail);
+  const bool hides_files = target.ok() && target->fd && !is_empty(target->fd);
+  const bool is_for_templates = mount.source.starts_with("local/") || mount.source.starts_with("secrets/");
+  if (!hides_files && !is_for_templates && !mount.read_only && !std::filesystem::path(mount.source).has_extension())
+    return;
+
+  start.warnings.push_back(std::format("the bind source {} did not exist or is empty, so {} is an empty directory",
+                                       mount.source, mount.target));
+}
+
 // An empty volume gets what the image has at its target.
 Result<kernel::Fd> open_volume(const Start& start, const ContainerMount& mount, const MountTree& tree, size_t number) {
   const bool named = !mount.source.empty();
@@ -238,6 +259,7 @@ Result<kernel::DetachedMount> make_mount(const Start& start, const Wanted& wante
   STEPPE_TRY(const kernel::Fd source,
              bind ? open_bind_source(start, mount, tree, attributes) : open_volume(start, mount, tree, number));
   if (!source) return kernel::DetachedMount();
+  if (bind) warn_of_empty_source(start, mount, source, tree);
   if (mount.chown) {
     STEPPE_TRY(to_own.emplace_back(), source.duplicate());
   }

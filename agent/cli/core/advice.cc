@@ -12,6 +12,12 @@ struct Advice {
 };
 
 constexpr Advice kAdvice[] = {
+    {"this port speaks HTTPS only",
+     "`cluster init` saves the address and the token for the user who ran it: run this command with sudo, or first run "
+     "eval \"$(sudo steppe context env)\""},
+    {"expiration time cannot be more than",
+     "the servers' acl { token_max_expiration_ttl } sets this limit; a token without -ttl never expires"},
+    {"expiration time cannot be less than", "the servers' acl { token_min_expiration_ttl } sets this limit"},
     {"Invalid namespace policy", R"(policy is "read", "write", "scale" or "deny")"},
     {"Invalid plugin policy", R"(policy is "list", "read", "write" or "deny")"},
     {" policy: &acl.", R"(policy is "read", "write" or "deny")"},

@@ -16,11 +16,17 @@ std::string powershell_quoted(const std::string& text) {
   return out + "'";
 }
 
+// Consul's API has no TLS, so the token goes to this computer's port only.
+constexpr std::string_view kLocalConsul = "http://127.0.0.1:8500";
+
 // The authority is part of the output, so that it works on another computer.
 std::string posix_script(const schema::SavedContext& saved) {
   std::string out =
       std::format("export NOMAD_ADDR={}\nexport NOMAD_TOKEN={}\nexport NOMAD_TLS_SERVER_NAME={}\n",
                   shell_quoted(saved.address()), shell_quoted(saved.token()), shell_quoted(saved.server_name()));
+  if (!saved.token().empty())
+    out += std::format("export CONSUL_HTTP_ADDR={}\nexport CONSUL_HTTP_TOKEN={}\n", kLocalConsul,
+                       shell_quoted(saved.token()));
   if (saved.authority().empty()) return out + "unset NOMAD_CACERT\n";
 
   out += std::format("export NOMAD_CACERT=\"$HOME/.steppe-{}-ca.pem\"\n", saved.name());
@@ -31,6 +37,9 @@ std::string powershell_script(const schema::SavedContext& saved) {
   std::string out = std::format("$env:NOMAD_ADDR = {}\n$env:NOMAD_TOKEN = {}\n$env:NOMAD_TLS_SERVER_NAME = {}\n",
                                 powershell_quoted(saved.address()), powershell_quoted(saved.token()),
                                 powershell_quoted(saved.server_name()));
+  if (!saved.token().empty())
+    out += std::format("$env:CONSUL_HTTP_ADDR = '{}'\n$env:CONSUL_HTTP_TOKEN = {}\n", kLocalConsul,
+                       powershell_quoted(saved.token()));
   if (saved.authority().empty()) return out + "$env:NOMAD_CACERT = ''\n";
 
   out += std::format("$env:NOMAD_CACERT = \"$HOME/.steppe-{}-ca.pem\"\n", saved.name());

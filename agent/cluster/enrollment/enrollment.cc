@@ -62,7 +62,9 @@ Result<schema::Enrollment> read_enrollment(const std::string& data_dir) {
 
 Result<> write_enrollment(const std::string& data_dir, const schema::Enrollment& enrollment) {
   std::error_code failed;
-  std::filesystem::create_directories(data_dir, failed);
+  // Tasks of other users pass through it, whatever the umask is.
+  if (std::filesystem::create_directories(data_dir, failed))
+    std::filesystem::permissions(data_dir, std::filesystem::perms{0711}, failed);
   if (failed) return Error::from_errno(failed.value(), "mkdir " + data_dir);
 
   STEPPE_TRY(const kernel::Beneath directory, kernel::Beneath::at(data_dir));

@@ -30,6 +30,8 @@ inline constexpr Kind kPortUnpublished{"port-unpublished", kInfo};
 inline constexpr Kind kItemMissing{"item-missing", kInfo};
 inline constexpr Kind kTaskFailing{"task-failing", kCritical};
 inline constexpr Kind kTaskWaiting{"task-waiting", kWarning, std::chrono::seconds(3)};
+inline constexpr Kind kAccessDenied{"access-denied", kWarning};
+inline constexpr Kind kCallDenied{"call-denied", kWarning, std::chrono::seconds(3)};
 inline constexpr Kind kUnplaced{"unplaced", kWarning, std::chrono::seconds(3)};
 inline constexpr Kind kTaskHeldBack{"task-held-back", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kWaitsForHome{"waits-for-home", kCritical, std::chrono::seconds(3)};
@@ -59,11 +61,11 @@ inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 
 inline constexpr Kind kKinds[] = {
-    kServiceDown,      kCheckFailing, kServiceStarting,  kPortUnpublished,     kItemMissing,    kTaskFailing,
-    kTaskWaiting,      kUnplaced,     kDeploymentFailed, kRunFailed,           kRestartFailed,  kNodeDown,
-    kNodeDisconnected, kNodeFull,     kDiskFailing,      kDeviceUnhealthy,     kServerDown,     kQuorumAtRisk,
-    kTwoServers,       kAgentRefused, kRolloutPaused,    kCertificateExpiring, kChannelFailing, kBackupStale,
-    kVolumeFull,       kVolumeMoving, kVolumeMoveFailed, kTaskHeldBack,        kWaitsForHome,   kDataSplit,
-    kDataLost,         kDataNotKept,  kHomesNotAwaited,  kRunsSkipped};
+    kAccessDenied,   kCallDenied,   kServiceDown,      kCheckFailing, kServiceStarting,  kPortUnpublished,
+    kItemMissing,    kTaskFailing,  kTaskWaiting,      kUnplaced,     kDeploymentFailed, kRunFailed,
+    kRestartFailed,  kNodeDown,     kNodeDisconnected, kNodeFull,     kDiskFailing,      kDeviceUnhealthy,
+    kServerDown,     kQuorumAtRisk, kTwoServers,       kAgentRefused, kRolloutPaused,    kCertificateExpiring,
+    kChannelFailing, kBackupStale,  kVolumeFull,       kVolumeMoving, kVolumeMoveFailed, kTaskHeldBack,
+    kWaitsForHome,   kDataSplit,    kDataLost,         kDataNotKept,  kHomesNotAwaited,  kRunsSkipped};
 
 }  // namespace steppe::conditions

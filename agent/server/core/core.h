@@ -26,6 +26,10 @@
 #include "init/io/scope.h"
 #include "init/io/wait.h"
 
+namespace steppe::acl {
+class DenialLog;
+}
+
 namespace steppe::catalog {
 class Catalog;
 }
@@ -125,6 +129,7 @@ struct Core {
   std::function<const catalog::Catalog&()> services;  // the catalogue as it is now
   // Resolves service names for outgoing requests, as a resolver::CatalogLookup. May be empty.
   std::function<io::Task<std::string>(std::string, io::Deadline)> find_service;
+  std::shared_ptr<acl::DenialLog> denials;  // is set by whoever reports them
   gossip::Keyring shared_keys;  // shared_keys.h; a node whose agent has one needs no introduction
 
   bool leader = false;        // the leader's duties run here

@@ -23,7 +23,7 @@ bool still_counts(const state::Snapshot& snapshot, std::span<const schema::ACLPo
   const auto job = snapshot.job(row.task().namespace_(), row.task().job_id());
   const auto alloc = alloc_of(snapshot, row);
   if (!is_known || !job || !alloc || now - WallTime{row.time()} >= kDenialLife) return false;
-  if (alloc->terminal() && alloc->job().submit_time() < job->submit_time()) return false;
+  if (alloc->terminal() && alloc->create_index() < job->job_modify_index()) return false;
 
   // The owner knows of what a rule denies.
   const acl::Denial denial = from_row(row);
