@@ -83,7 +83,7 @@ io::Task<Result<>> run_script(Context& context, std::string script, std::vector<
   options.arguments.insert(options.arguments.end(), arguments.begin(), arguments.end());
   options.descriptors = {{STDIN_FILENO, 0}, {STDOUT_FILENO, 1}, {STDERR_FILENO, 2}};
   for (const auto& [key, value] : context.environment()) {
-    if (key != "NOMAD_TOKEN" && key != "STEPPE_TOKEN" && key != "SUDO_COMMAND")
+    if (key != "NOMAD_TOKEN" && key != "STEPPE_TOKEN" && key != "CONSUL_HTTP_TOKEN" && key != "SUDO_COMMAND")
       options.environment.push_back(std::format("{}={}", key, value));
   }
 

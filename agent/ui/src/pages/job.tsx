@@ -13,6 +13,7 @@ import { Action, type Field, type Values } from "../parts/action";
 import { Allocations } from "../parts/allocations";
 import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
 import { Conditions } from "../parts/conditions";
+import { MissingRights } from "../parts/missing_rights";
 import { Changes } from "../parts/diff";
 import { Instances } from "../parts/instances";
 import { LastRun, NextRun, RestartProgress } from "../parts/job_progress";
@@ -238,6 +239,7 @@ function Diagnosis({ job, allocs }: { job: Job; allocs: Allocation[] }) {
   return (
     <>
       <Conditions of={conditions} />
+      {conditions.some((one) => one.Kind.endsWith("-denied")) && <MissingRights job={job} />}
       {unreplaced && (
         <p>
           <Action

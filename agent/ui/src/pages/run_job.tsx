@@ -10,6 +10,7 @@ import { Card, Choice, Notice, Page } from "../parts/basics";
 import { Changes } from "../parts/diff";
 import type { EditorProps } from "../parts/editor";
 import { lazy } from "../parts/lazy";
+import { MissingRights } from "../parts/missing_rights";
 import { WhyUnplaced } from "../parts/why";
 import { go, jobLink, useNamespacedName, useParameter } from "../router";
 import type { PageProps } from "../routes";
@@ -155,6 +156,7 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
     if (editing) draftOf({ ID, Namespace }, form).then(setDraft, fail);
   }, [editing, ID, Namespace, form]);
   const edit = (change: Partial<Draft>) => setDraft((before) => ({ ...before, ...change }));
+  const showPlan = () => makePlan(draft, namespace).then((plan) => setResult({ plan }), fail);
   const above: [string, string][] = editing
     ? [
         ["Jobs", "jobs"],
@@ -180,12 +182,13 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
         label="Plan"
         kind="primary"
         allowed={allowed}
-        run={() => makePlan(draft, namespace).then((plan) => setResult({ plan }), fail)}
+run={showPlan}
       />
     </>
   );
   return (
     <Page title={editing ? `Edit ${ID}` : "Run a job"} above={above}>
+      {result.plan?.Warnings && <MissingRights job={result.plan.job} planned onGranted={showPlan} />}
       {result.plan && <Review plan={result.plan} back={() => setResult({})} />}
       <div hidden={!!result.plan}>
         {draft.note && <Notice tone="warn">{draft.note}</Notice>}

@@ -1,0 +1,59 @@
+import { useEffect, useState } from "preact/hooks";
+import { api, put } from "../api/http";
+import { useRights } from "../api/session";
+import type { Job } from "../api/types";
+import { jobPath } from "../model/job_actions";
+import { Action } from "./action";
+import { Card, Text } from "./basics";
+
+interface Needed {
+  Policies: { Name: string; Rules: string; JobACL: { Group: string; Task: string } }[];
+  Intentions: { SourceName: string; DestinationName: string }[];
+}
+
+interface Props {
+  job: Job;
+  /** The job is sent along, since the servers do not have this version yet. */
+  planned?: boolean;
+  onGranted?: () => Promise<unknown>;
+}
+
+/** Shows the policies and intentions that a job's text needs, and creates just those that it has shown. */
+export function MissingRights({ job, planned, onGranted }: Props) {
+  const rights = useRights(job.Namespace);
+  const [needed, setNeeded] = useState<Needed>();
+  const path = jobPath(job, "/rights");
+  const draft = planned ? job : undefined;
+
+  // Servers of an earlier release lack the route. Warnings and conditions do not depend on it.
+  useEffect(() => {
+    put<Needed>(path, { Job: draft }).then(setNeeded, () => setNeeded(undefined));
+  }, [path, draft, job.Version]);
+  if (!needed || needed.Policies.length + needed.Intentions.length === 0) return null;
+
+  const grant = async () => {
+    for (const policy of needed.Policies) await put(api`/v1/acl/policy/${policy.Name}`, policy);
+    for (const intention of needed.Intentions) await put("/v1/connect/intentions", intention);
+    setNeeded(undefined);
+    await onGranted?.();
+  };
+  const allowed = rights.has(needed.Policies.length > 0 ? "management" : "operator:write");
+
+  return (
+    <Card title="Missing rights" actions={<Action label="Grant" allowed={allowed} run={grant} done="The rights were granted" />}>
+      {needed.Policies.map(({ Name, Rules, JobACL }) => (
+        <div key={Name}>
+          <p>
+            A policy for task <strong>{JobACL.Task}</strong> of group <strong>{JobACL.Group}</strong>:
+          </p>
+          <Text label={`Policy ${Name}`}>{Rules.trimEnd()}</Text>
+        </div>
+      ))}
+      {needed.Intentions.map(({ SourceName, DestinationName }) => (
+        <p key={`${SourceName} ${DestinationName}`}>
+          An intention that lets <strong>{SourceName}</strong> call <strong>{DestinationName}</strong>.
+        </p>
+      ))}
+    </Card>
+  );
+}
