@@ -175,6 +175,11 @@ TEST(ConfigChange, says_what_counts_now_and_what_needs_a_reboot) {
   ASSERT_FALSE(locked_out.ok()) << "nobody would reach it after its next start";
   EXPECT_TRUE(locked_out.error().message().contains("leaves out the agent block")) << locked_out.error().message();
   EXPECT_TRUE(plan_config_change({.applied = reached, .started = reached, .esp = reached}, base).ok()) << "the ESP has one, too";
+  const std::string secure = base + "agent {\n  cluster {\n    enabled = true\n  }\n}\n";
+  const Result<ConfigChange> opened = plan_config_change({.applied = secure, .started = secure}, reached);
+  ASSERT_FALSE(opened.ok());
+  EXPECT_TRUE(opened.error().message().contains("would turn TLS and ACLs off")) << opened.error().message();
+  EXPECT_TRUE(plan_config_change({.applied = secure, .started = secure}, secure).ok());
   const std::vector<device::Interface> eth0 = {{"eth0", true, false, {{"10.0.0.7", 24}}}};
   const std::string away = base + "agent {\n  bind_addr = \"10.0.0.8\"\n}\n", network = "network {\n  link \"a\" {\n    name      = \"eth0\"\n    addresses = [\"10.0.0.8/24\"]\n  }\n}\n";
   const Result<ConfigChange> not_there = plan_config_change({.applied = reached, .started = reached, .interfaces = eth0}, away);

@@ -6,6 +6,8 @@
 
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/access/acl_records.h"
+#include "agent/server/enrollment/enrollment_endpoint.h"
+#include "agent/server/enrollment/peer_check.h"
 #include "agent/server/membership/federation.h"
 #include "agent/state/table.h"
 #include "init/base/assert.h"
@@ -34,11 +36,29 @@ std::vector<connections::ServerAddress> rpc_addresses(const std::vector<std::str
   return out;
 }
 
+connections::Pool::Settings pool_settings(SimServer::Program& program, const SimServer::Options& options,
+                                          const std::string& name) {
+  connections::Pool::Settings settings{.credentials =
+                                           options.issued ? *options.issued : *tls::Credentials::generate(name)};
+  if (!options.key.empty()) settings.trust.keys = {Secret(options.key)};
+  settings.card = {.region = options.region, .name = name};
+
+  settings.trust.certificates.authority = options.issued.has_value();
+  settings.trust.admits = [&program](const connections::Peer& peer) {
+    return server::check_peer(program.replica->core(), peer);
+  };
+  return settings;
+}
+
 void add_server_methods(SimServer::Program& program, const std::string& images) {
   program.replica->add_methods(*program.dispatcher);
   program.replica->reach_nodes_by(*program.router);
   program.operators = std::make_unique<server::RaftEndpoint>(*program.replica, program.loop);
   program.operators->add_methods(*program.dispatcher);
+  if (!program.replica->own().member_id.empty()) {
+    server::serve_enrollment(program.replica->core(), *program.dispatcher);
+    program.members = std::make_unique<server::MemberDuties>(*program.replica, *program.conn_pool, *program.dispatcher);
+  }
   if (images.empty()) return;
   program.rollouts = std::make_unique<rollout::Service>(*program.replica, program.ways, images);
   program.rollouts->add_methods(*program.dispatcher);
@@ -127,11 +147,8 @@ void SimServer::boot(const Options& options) {
   if (program->reach != nullptr) reach = program->reach.get();
   program->router = std::make_unique<endpoint::Router>(own_loop_, *answers, *reach);
   const std::string name = "server-" + ip_.substr(ip_.rfind('.') + 1);
-  connections::Pool::Settings connections{.credentials = *tls::Credentials::generate(name)};
-  if (!options.key.empty()) connections.trust.keys = {Secret(options.key)};
-  connections.card = {.region = options.region, .name = name};
   program->conn_pool = std::make_unique<connections::Pool>(own_loop_, *program->network, rng_, logger, *program->router,
-                                                           std::move(connections));
+                                                           pool_settings(*program, options, name));
   server::Settings settings;
   settings.name = name;
   settings.region = options.region;
@@ -147,7 +164,8 @@ void SimServer::boot(const Options& options) {
                                .version = "test",
                                .newest_cluster_version = state::newest_cluster_version(),
                                .as_needed = options.as_needed,
-                               .zone = options.zone};
+                               .zone = options.zone,
+                               .member_id = options.member_id};
   server::Replica::Joining joining{.expects = options.expects};
   joining.as_needed = options.as_needed;
   joining.target = options.target;
@@ -176,6 +194,7 @@ io::Task<void> SimServer::bring_up(std::shared_ptr<Program> program) {
   Result<> started = co_await program->replica->start();
   if (started.ok()) {
     if (program->rollouts != nullptr) program->rollouts->start();
+    if (program->members != nullptr) program->members->start();
     const auto listens = program->conn_pool->listen({.ip = ip_, .port = 4647});
     if (!listens.ok()) started = listens.error();
     else
@@ -194,7 +213,9 @@ bool SimServer::start(const Options& options) {
 io::Task<void> SimServer::bury(std::shared_ptr<Program> program) {
   while (!program->begun) (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(10), {});
   if (program->rollouts != nullptr) program->rollouts->request_stop();
+  if (program->members != nullptr) program->members->request_stop();
   co_await program->replica->stop();
+  if (program->members != nullptr) co_await program->members->join();
   if (program->rollouts != nullptr) co_await program->rollouts->join();
   co_await program->conn_pool->stop();
   while (program->dispatcher->busy()) (void)co_await io::sleep_for(loop_, std::chrono::milliseconds(10), {});

@@ -11,6 +11,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/os/rollout/service.h"
+#include "agent/server/enrollment/member_duties.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/routes.h"
@@ -54,6 +55,8 @@ class SimServer {
     Seams seams = {};
     std::string images = {};  // a real directory for their files; empty: this server knows no rollouts
     server::AutopilotRules autopilot = {};
+    std::optional<tls::Credentials> issued = {};  // by the cluster's authority, to the member `member_id`
+    std::string member_id = {};
   };
   // Starts the program; false when it ended with an error, which `failure` has.
   bool start(const Options& options);
@@ -140,6 +143,7 @@ struct SimServer::Program {
   std::unique_ptr<acl::Records> acl_records;  // with ACLs
   std::unique_ptr<server::RaftEndpoint> operators;
   std::unique_ptr<rollout::Service> rollouts;
+  std::unique_ptr<server::MemberDuties> members;  // with issued certificates
   bool begun = false;  // start() has returned
 };
 

@@ -140,10 +140,11 @@ io::Task<void> report_refused_agent(Core& core, const schema::EnrollRequest& req
     co_return;
   }
 
-  // Whoever types `cluster join` sees the error. A diskless machine waits like this at each restart.
-  if (!request.unattended() || why.code() != Code::kDenied || member.index != 0) co_return;
+  // Whoever types `cluster join` sees the error.
+  if (!request.unattended() || member.index != 0 || !check_member_name(request.name()).ok()) co_return;
   if (!is_known_join_token(core, request.join_token())) co_return;
-  co_await note_refusal(core, {request.name(), why.message(), "put a new join token into its configuration"});
+  co_await note_refusal(core,
+                        {request.name(), why.message(), "check the join token and the name in its configuration"});
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "agent/server/core/refusals.h"
 #include "agent/server/enrollment/join_tokens.h"
 #include "agent/server/keyring/introduction.h"
+#include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "init/base/text.h"
@@ -41,7 +42,9 @@ void erase_removed_members(Core& core, MemberChange& change) {
     change.erase(member);
     horizon = std::max(horizon, member.row.issued() + 1);
     for (const std::string& node : member.row.node_ids()) {
-      if (members_by(core, MemberKey::kNode, node).empty()) change.erase_if_stored(kIntroducedNodes, node);
+      if (!members_by(core, MemberKey::kNode, node).empty()) continue;
+      change.erase_if_stored(kIntroducedNodes, node);
+      change.erase_if_stored(kAbsentNodeItems, node);
     }
   }
   if (horizon > voucher_horizon(snapshot)) change.items().put(kHorizonItems, kHorizonRow, std::to_string(horizon));

@@ -64,6 +64,7 @@ void MemberChange::remove(StoredMember member) {
   member.row.clear_names();
   put(member);
   erase_if_stored(kMemberNotices, member.row.id());
+  for (const std::string& node : member.row.node_ids()) erase_if_stored(state::declared_kind("absent_node"), node);
 }
 
 void MemberChange::replace(StoredMember member) {

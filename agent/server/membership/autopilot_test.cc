@@ -36,6 +36,17 @@ std::string step_of(const std::vector<MemberHealth>& members, const AutopilotRul
   return (step->kind == AutopilotStep::Kind::kPromote ? "promote " : "remove ") + step->server.id;
 }
 
+TEST(Autopilot, ASecondAutomaticServerWaitsForAThird) {
+  const std::pair<std::string_view, std::string_view> cases[] = {
+      {"VL", ""}, {"VLl", "promote 2"}, {"VVl", "promote 3"}, {"VLx", "remove 3"}};
+  for (const auto& [letters, wanted] : cases) {
+    std::vector<MemberHealth> members = members_of(letters);
+    for (MemberHealth& member : members) member.server.as_needed = true;
+    EXPECT_EQ(step_of(members), wanted) << letters;
+  }
+  EXPECT_EQ(step_of(members_of("VL")), "promote 2");
+}
+
 TEST(Autopilot, TakesOneStep) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {"VVV", ""},          {"VVl", "promote 3"}, {"VVVl", ""},          {"VVVL", "promote 4"},
