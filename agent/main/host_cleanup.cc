@@ -78,7 +78,8 @@ Result<cli::CleanedHost> clean_host(const std::vector<std::string>& agent_argume
     STEPPE_TRY_VOID(client::end_dns_process(host.state_dir));
 
   // Other mounts below the data directory may be the administrator's own.
-  for (const std::string& directory : {host.alloc_dir, host.state_dir, containers + "/roots", volumes.csi_dir})
+  for (const std::string& directory :
+       {host.alloc_dir, host.state_dir, containers + "/roots", volumes.csi_dir, volumes.volumes_dir})
     STEPPE_TRY_VOID(unmount_all_below(directory));
   if (::geteuid() == 0)
     STEPPE_TRY_VOID(network::remove_from_host(settings.network.bridge_name, settings.docker_plugin.bridge_name));

@@ -103,8 +103,9 @@ struct Settings {
 // "HOST:PORT", with brackets around an IPv6 address.
 std::string authority(std::string_view host, uint16_t port);
 
-// From the words behind "agent". kInvalid: what is wrong, where, and what to do. `environment` as the process has it.
 enum class Grant : uint8_t { kApply, kIgnore };  // What the servers have granted overrides the configuration.
+
+// From the words behind "agent". kInvalid: what is wrong, where, and what to do. `environment` as the process has it.
 Result<Settings> read_settings(const std::vector<std::string>& words, const std::map<std::string, std::string, std::less<>>& environment,
                                Grant grant = Grant::kApply);
 
