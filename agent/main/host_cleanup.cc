@@ -86,6 +86,7 @@ Result<cli::CleanedHost> clean_host(const std::vector<std::string>& agent_argume
 
   add_subdirectories(containers + "/volumes", host.volumes);
   add_subdirectories(volumes.volumes_dir, host.volumes);
+  std::erase(host.volumes, volumes.volumes_dir + "/mounts");  // It has only the mount points of disks and shares.
   for (const auto& [name, volume] : settings.node.host_volumes) host.volumes.push_back(volume.path);
   host.drop_server_data = [settings] { return drop_server_data(settings); };
   return host;

@@ -10,6 +10,7 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/hosts.pb.h"
 #include "init/base/text.h"
+#include "init/io/path_file.h"
 #include "init/io/wait.h"
 
 namespace steppe::cli {
@@ -75,7 +76,9 @@ io::Task<Result<schema::MemberLeaveReply>> drain_and_resign(Context& context, co
 void print_kept_volumes(Context& context, const CleanedHost& host, const schema::MemberLeaveReply& plan) {
   for (const std::string& path : host.volumes) {
     const std::string name = plan.volumes().contains(path) ? plan.volumes().at(path) : path.substr(path.rfind('/') + 1);
-    context.ui().line(printable(std::format("The volume {} is kept in {}", name, path)));
+    const bool has_size = io::kind_of_path(path + ".img") == io::PathKind::kFile;
+    const std::string place = has_size ? std::format("the ext4 image {}.img", path) : path;
+    context.ui().line(printable(std::format("The volume {} is kept in {}", name, place)));
   }
 }
 

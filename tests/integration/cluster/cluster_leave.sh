@@ -14,6 +14,17 @@ remains_on() {
 is_clean() { ! remains_on "$1" | grep .; }
 rows_on() { on "$1" find /var/lib/steppe/containers/volumes -name rows -type f -exec cat {} + | xargs; }
 
+# Puts the program and its configuration where the package has them, for that host alone.
+unpack_on() {
+  local top
+  for top in /usr/bin /etc; do
+    must on "$1" mkdir -p /var/lib/{upper,work}$top /var/lib/dpkg/alternatives
+    must on "$1" mount -t overlay overlay -o lowerdir=$top,upperdir=/var/lib/upper$top,workdir=/var/lib/work$top $top
+  done
+  must on "$1" cp "$bin/steppe" "$bin/steppe-executor" /usr/bin
+  must on "$1" ln -s "$work/$1/config" /etc/steppe.d
+}
+
 agent_settings='cluster { mdns = false }'
 form_cluster s1
 add_host c1
@@ -45,7 +56,16 @@ expect_text "a deadline is a duration" 'deadline' cluster_on c1 leave -deadline 
 expect_text "neither drains a node" '^true$' query nodes 'all(.SchedulingEligibility == "eligible")'
 
 expect "a host with tasks has things to clean" not is_clean c1
-expect_text "stop-host, which the package's removal runs, keeps the member" 'still a member' cluster_on c1 stop-host
+unpack_on c1
+stop_agent_on c1
+program[c1]=/usr/bin/steppe
+start_agent_on c1
+await answers c1
+on c1 cp --remove-destination "$bin/steppe" /usr/bin/steppe
+expect_text "an upgraded package asks for a restart" 'systemctl restart steppe' on c1 sh /src/tools/package/postinst configure 0.0.1
+expect_text "servers show both versions" ' 2\.0\.6 .* [0-9]+\.[0-9]+\.[0-9]+$' steppe server members
+expect_text "and so do nodes" ' 2\.0\.6 .* [0-9]+\.[0-9]+\.[0-9]+$' steppe node status -verbose
+expect_text "the package's removal keeps the member" 'still a member' on c1 sh /src/tools/package/prerm remove
 await is_clean c1
 expect_text "and stops tasks gracefully" '^start end$' rows_on c1
 start_agent_on c1
