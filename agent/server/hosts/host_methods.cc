@@ -43,12 +43,18 @@ class HostMethods {
   Done leave(const schema::MemberLeaveRequest& request, const endpoint::Call&, schema::MemberLeaveReply& reply) {
     const std::string id = member_id(request.member_secret());
     const StoredMember member = find_member(core_.store.snapshot(), id);
-    if (member.index == 0) co_return endpoint::Failure(403, Code::kDenied, "the cluster does not know this member");
+    if (member.index == 0)
+      co_return endpoint::Failure(403, Code::kDenied,
+                                  "the cluster does not know this member: run `steppe cluster leave -force`");
     reply.set_removed(member.row.removed());
     if (reply.removed()) co_return Outcome<>();
 
     if (request.deadline() <= 0 || request.deadline() > kLongestLeaveDeadline.count())
       co_return endpoint::bad_request("the deadline of the drain is above 0s and at most 8760h");
+    if (core_.servers.size() == 1 && seat_of_member(core_, member.row)) {
+      co_return endpoint::bad_request(std::format(
+          "{} is the last server: add another one first, or end the cluster with -force", member.row.name()));
+    }
     STEPPE_CO_TRY_VOID(check_departure(replica_, member.row));
 
     for (const NodeId& node : nodes_of_member(core_, member.row)) {
