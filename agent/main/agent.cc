@@ -183,6 +183,7 @@ Result<> Agent::open_logs() {
 
 io::Task<void> Agent::forward_logs(std::stop_token stop) {
   logs::ForwardContext context{*loop_, *network_, io::system_rng(), logger_, host_logs_.counters(), settings_.name, forwarding_dir()};
+  if (cluster_->server() != nullptr) context.catalog = cluster_->server()->core().find_service;
   co_await host_logs_.run(context, std::move(stop));
 }
 

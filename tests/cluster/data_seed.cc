@@ -1,5 +1,7 @@
 #include "tests/cluster/data_seed.h"
 
+#include <format>
+
 #include "agent/client/client.h"
 #include "init/base/assert.h"
 #include "tests/cluster/data_owner.h"
@@ -9,6 +11,32 @@ namespace steppe::cluster {
 namespace {
 
 using namespace std::chrono_literals;
+
+// Reboots the node, and checks that it starts nothing that has been replaced while it still waits for servers.
+io::Task<void> reboot(World& world, SimNode& node) {
+  if (world.leader() == nullptr) co_return;
+
+  const uint64_t history = world.leader()->replica().snapshot().restored_index();
+  std::vector<std::string> replaced;
+  {
+    const state::Snapshot snapshot = world.leader()->replica().snapshot();
+    for (const auto& alloc : snapshot.allocs_by_node(*NodeId::parse(node.node_id()))) {
+      if (alloc.terminal() && !alloc.decode(state::WithJob::kNo).next_allocation().empty())
+        replaced.push_back(alloc.id().text());
+    }
+  }
+
+  world.tell(node.ip() + " reboots");
+  node.end(End::kPowerCut);
+  for (int tenths = 0; tenths < 150; ++tenths) {
+    (void)co_await io::sleep_for(world.loop, 100ms, {});
+    if (world.leader() == nullptr || world.leader()->replica().snapshot().restored_index() != history) co_return;
+
+    for (const std::string& id : replaced) {
+      if (world.ground.running().contains(id)) world.violate(std::format("the replaced {:.8} runs after a reboot", id));
+    }
+  }
+}
 
 // The other faults are mostly over before a node counts as down.
 io::Task<void> keep_nodes_away(World& world) {
@@ -26,6 +54,7 @@ io::Task<void> keep_nodes_away(World& world) {
       (void)co_await io::sleep_for(world.loop, 100ms, {});
     }
     world.network.heal();
+    if (world.storm && world.rng.chance(1, 2)) co_await reboot(world, node);
   }
 }
 

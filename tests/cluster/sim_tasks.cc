@@ -149,8 +149,7 @@ std::shared_ptr<SimTasks::Process> SimTasks::begin(const std::string& driver, co
     storage.ledger->begin(config.id, entry.substr(entry.find('=') + 1), machine_.ip(), process->data);
   }
 
-  // Nobody places a failed instance of a system job anew before something else changes.
-  const bool fails = machine_.tasks_fail && config.job_id != "every" && rng_.chance(1, 6);
+  const bool fails = machine_.tasks_fail && rng_.chance(1, 6);
   if (fails || config.job_id == "batch")
     exit_after(process, std::chrono::milliseconds(100 + rng_.below(8000)), {.code = fails ? 1 : 0});
   return process;

@@ -8,6 +8,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/server/backups/backup_state.h"
+#include "agent/server/conditions/receiver_conditions.h"
 #include "agent/server/conditions/volume_conditions.h"
 #include "agent/server/core/refusals.h"
 #include "agent/server/nodes/absent_nodes.h"
@@ -149,6 +150,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject) {
   // What a silent node has last reported still counts: its fault has not ended.
   examine_hardware(node, out);
   examine_full_volumes(node, out);
+  examine_log_receivers(node, out);
   return out;
 }
 
@@ -161,6 +163,7 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
   examine_certificates(certificates, now, out);
   examine_backups(snapshot, now, out);
   examine_moves(snapshot, now, out);
+  examine_notification_targets(snapshot, out);
 
   if (const auto open = rollout::open_rollout(snapshot); open && open->status() == "paused") {
     out.add(kRolloutPaused, "",

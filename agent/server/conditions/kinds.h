@@ -58,14 +58,47 @@ inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
 inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
 inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};
+inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::seconds(40)};
+inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 
-inline constexpr Kind kKinds[] = {
-    kAccessDenied,   kCallDenied,   kServiceDown,      kCheckFailing, kServiceStarting,  kPortUnpublished,
-    kItemMissing,    kTaskFailing,  kTaskWaiting,      kUnplaced,     kDeploymentFailed, kRunFailed,
-    kRestartFailed,  kNodeDown,     kNodeDisconnected, kNodeFull,     kDiskFailing,      kDeviceUnhealthy,
-    kServerDown,     kQuorumAtRisk, kTwoServers,       kAgentRefused, kRolloutPaused,    kCertificateExpiring,
-    kChannelFailing, kBackupStale,  kVolumeFull,       kVolumeMoving, kVolumeMoveFailed, kTaskHeldBack,
-    kWaitsForHome,   kDataSplit,    kDataLost,         kDataNotKept,  kHomesNotAwaited,  kRunsSkipped};
+inline constexpr Kind kKinds[] = {kServiceDown,
+                                  kCheckFailing,
+                                  kServiceStarting,
+                                  kPortUnpublished,
+                                  kItemMissing,
+                                  kTaskFailing,
+                                  kTaskWaiting,
+                                  kAccessDenied,
+                                  kCallDenied,
+                                  kUnplaced,
+                                  kTaskHeldBack,
+                                  kWaitsForHome,
+                                  kDataSplit,
+                                  kDataLost,
+                                  kDataNotKept,
+                                  kHomesNotAwaited,
+                                  kRunsSkipped,
+                                  kDeploymentFailed,
+                                  kRunFailed,
+                                  kRestartFailed,
+                                  kNodeDown,
+                                  kNodeDisconnected,
+                                  kNodeFull,
+                                  kVolumeFull,
+                                  kVolumeMoving,
+                                  kVolumeMoveFailed,
+                                  kDiskFailing,
+                                  kDeviceUnhealthy,
+                                  kServerDown,
+                                  kQuorumAtRisk,
+                                  kTwoServers,
+                                  kAgentRefused,
+                                  kRolloutPaused,
+                                  kCertificateExpiring,
+                                  kChannelFailing,
+                                  kLogsFailing,
+                                  kNotificationFailing,
+                                  kBackupStale};
 
 }  // namespace steppe::conditions

@@ -6,6 +6,9 @@ import ssl
 import sys
 from http.server import BaseHTTPRequestHandler
 
+MOST_LABELS = 15  # This is Loki's default.
+LARGEST_PUSH = 20_000  # A proxy may have any limit.
+
 
 def show(line: bytes) -> None:
     sys.stdout.buffer.write(line + b"\n")
@@ -25,6 +28,13 @@ class Syslog(socketserver.StreamRequestHandler):
 class Loki(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if any(len(stream["stream"]) > MOST_LABELS for stream in body["streams"]):
+            self.send_error(400, explain=f"a stream has more label names; limit {MOST_LABELS}")
+            return
+        if int(self.headers["Content-Length"]) > LARGEST_PUSH:
+            self.send_error(413)
+            return
+
         sender = f"{self.path} {self.headers['X-Scope-OrgID']} {self.headers['Authorization']}"
         for stream in body["streams"]:
             labels = ",".join(f"{name}={value}" for name, value in stream["stream"].items())
