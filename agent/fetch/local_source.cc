@@ -45,7 +45,9 @@ std::string entry_holding(const std::string& directory, const std::string& path)
   return path.substr(0, path.find('/', directory.size() + 1));
 }
 
-Result<> check_host_source(const std::string& place, const std::string& allocs, const ArtifactOrder& order) {
+Result<> check_host_source(const std::string& place, const std::string& allocs, const std::string& own,
+                           const ArtifactOrder& order) {
+  if (!entry_holding(own, place).empty()) return {};
   if (!entry_holding(allocs, place).empty()) return {Code::kDenied, "the file belongs to another allocation"};
 
   const auto holds_it = [&](const std::string& path) {
@@ -65,7 +67,7 @@ Result<kernel::Fd> open_local_source(const std::string& path, const kernel::Bene
   const std::string wanted = without_links(path);
   STEPPE_TRY(const std::string task, place_of_descriptor(task_dir.fd()));
 
-  // The allocation's own directory is closed to nobody, so the search starts below it.
+  // The allocation's own directory is closed to that user, so the search starts below it.
   const std::string own = entry_holding(allocs, task);
   if (const std::string part = entry_holding(own, wanted); !part.empty() && part != wanted) {
     STEPPE_TRY(const kernel::Beneath alloc, kernel::Beneath::at(own));
@@ -74,10 +76,10 @@ Result<kernel::Fd> open_local_source(const std::string& path, const kernel::Bene
   }
 
   // The first check hides whether a forbidden file exists, and the second finds a link that was swapped in.
-  STEPPE_TRY_VOID(check_host_source(wanted, allocs, order).wrap("file://" + path));
+  STEPPE_TRY_VOID(check_host_source(wanted, allocs, own, order).wrap("file://" + path));
   STEPPE_TRY(kernel::Fd file, open_as_nobody([&] { return kernel::open_ordinary_file(path); }));
   STEPPE_TRY(const std::string opened, place_of_descriptor(file.get()));
-  STEPPE_TRY_VOID(check_host_source(opened, allocs, order).wrap("file://" + path));
+  STEPPE_TRY_VOID(check_host_source(opened, allocs, own, order).wrap("file://" + path));
   return file;
 }
 

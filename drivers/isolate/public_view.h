@@ -14,7 +14,7 @@ namespace steppe::isolate {
 // "Permission model"), so it is mounted as nobody. It caches names, so each task gets a new one.
 struct PublicView {
   kernel::DetachedMount top;
-  // Holds the mounts below it that nobody can reach. That of a file is not valid: the template's own is used.
+  // Holds the mounts below it that this user can reach. That of a file is not valid: the template's own is used.
   std::map<std::string, kernel::DetachedMount> below = {};
 };
 using PublicViews = std::map<std::string, PublicView, std::less<>>;  // by the entry's destination

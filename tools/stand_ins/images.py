@@ -2,7 +2,7 @@
 """Builds stand-ins for public container images from Debian's packages, and prints the registry storage that has them.
 
     images.py NAME...    busybox, nginx, redis, postgres, haproxy, game, wireguard;
-                         traefik, from the program that $TRAEFIK names
+                         traefik and prometheus, from the programs that $TRAEFIK and $PROMETHEUS name
 
 They behave as the public ones do where a runtime can tell: who they start as, where they log, their volumes and their
 stop signals.
@@ -179,6 +179,15 @@ def traefik() -> None:
     STORAGE.image("library/traefik:v3", layers, {"Entrypoint": ["traefik"], "Env": [PATH]})
 
 
+def prometheus() -> None:
+    def fill(tar: tarfile.TarFile) -> None:
+        add(tar, "usr/local/bin/prometheus", Path(os.environ["PROMETHEUS"]).read_bytes(), mode=0o755)
+        add(tar, "prometheus/", uid=65534, gid=65534, mode=0o755)
+
+    config = {"Entrypoint": ["prometheus"], "Env": [PATH], "User": "65534", "WorkingDir": "/prometheus"}
+    STORAGE.image("prom/prometheus:latest", [base(), make_layer(fill)], config)
+
+
 IMAGES: dict[str, tuple[str, Callable[[], None]]] = {
     "busybox": ("library/busybox:latest", busybox),
     "nginx": ("library/nginx:latest", lambda: web_server("library/nginx:latest", 80)),
@@ -188,6 +197,7 @@ IMAGES: dict[str, tuple[str, Callable[[], None]]] = {
     "haproxy": ("library/haproxy:3.0", haproxy),
     "wireguard": ("linuxserver/wireguard:latest", wireguard),
     "traefik": ("library/traefik:v3", traefik),
+    "prometheus": ("prom/prometheus:latest", prometheus),
 }
 
 if __name__ == "__main__":

@@ -106,7 +106,10 @@ Step context_env(Context& context, const Flags& flags) {
   if (shell != "sh" && shell != "powershell") co_return Error(Code::kInvalid, "-shell is sh or powershell");
 
   STEPPE_CO_TRY(schema::SavedContext saved, context_for(context.environment(), ""));
-  if (saved.name().empty()) co_return Error(Code::kNotFound, "no context is selected: see `steppe context list`");
+  if (saved.name().empty())
+    co_return Error(
+        Code::kNotFound,
+        "no context is selected: see `steppe context list`, or use sudo for the one that `cluster init` gave root");
   STEPPE_CO_TRY_VOID(check_context_name(saved.name()));
 
   // Other tools take one address, and may run on another computer.

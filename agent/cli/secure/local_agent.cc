@@ -74,7 +74,10 @@ Result<> check_writable(files::path path) {
 
 Result<std::vector<config::File>> files_in(const std::string& directory) {
   if (!is_there(directory)) return std::vector<config::File>();
-  return read_config_files({directory});
+
+  Result<std::vector<config::File>> read = read_config_files({directory});
+  if (read.ok() || read.error().code() != Code::kDenied) return read;
+  return {Code::kDenied, read.error().message() + ": run this command with sudo"};
 }
 
 // The script gets `arguments` as $1 and so on. The agent inherits the environment, but no credential of the caller.

@@ -54,5 +54,34 @@ TEST(DnsRecords, TheAgentResolvesAsItsTasksDo) {
   EXPECT_EQ(catalog_address(catalog, "web.example.org", rng), "");
 }
 
+TEST(DnsRecords, AConfiguredNameStaysInTheNamespaceThatItNames) {
+  catalog::Catalog catalog;
+  SeededRng rng(1);
+  schema::ServiceSet set = web_set();
+  set.mutable_services(0)->set_provider("consul");
+  catalog.put(set, 1);
+  EXPECT_EQ(trusted_address(catalog, "web.service.team.ns.consul", rng), "10.0.0.1");
+  for (const char* name : {"web.service.consul", "Blue.WEB.service.dc1.nomad.", "_web._tcp.consul"})
+    EXPECT_TRUE(trusted_address(catalog, name, rng).contains(".service.NAMESPACE.ns.")) << name;
+
+  // This one is registered from outside, so the job hides it from tasks.
+  set.set_id("outside");
+  set.clear_job_id();
+  set.set_namespace_("default");
+  set.set_node_address("10.0.0.2");
+  catalog.put(set, 2);
+  for (int turn = 0; turn < 20; ++turn) EXPECT_EQ(trusted_address(catalog, "web.service.consul", rng), "10.0.0.2");
+}
+
+TEST(DnsRecords, AnotherNamespaceDoesNotGetTheNameOfConsulsApi) {
+  catalog::Catalog catalog;
+  SeededRng rng(1);
+  schema::ServiceSet set = web_set();
+  set.mutable_services(0)->set_provider("consul");
+  set.mutable_services(0)->set_name("Consul");
+  catalog.put(set, 1);
+  EXPECT_EQ(catalog_address(catalog, "consul.service.consul", rng), "127.0.0.1");
+}
+
 }  // namespace
 }  // namespace steppe::client

@@ -72,6 +72,14 @@ Listeners::Workload workload_of(const std::map<std::string, const AllocChecks*, 
   return workload;
 }
 
+// A check is the job's own, and reaches what its tasks reach.
+io::Task<std::string> address_for_check(ServiceHost* services, Rng* rng, std::string host, io::Deadline deadline) {
+  const resolver::CatalogLookup lookup = services->catalog_lookup();
+  std::string trusted = co_await lookup(host, std::move(deadline));
+  if (trusted.empty() || services->last_known_catalog() == nullptr) co_return trusted;
+  co_return catalog_address(*services->last_known_catalog(), host, *rng);
+}
+
 }  // namespace
 
 struct ServiceHost::Parts {
@@ -315,7 +323,8 @@ void ServiceHost::script_has_run(const std::string& check_id, std::string_view s
 }
 
 io::Task<ProbeResult> ServiceHost::probe(const CheckSpec& spec, io::Deadline deadline) {
-  return probe_network({loop_, *network_, rng_, catalog_lookup()}, spec, std::move(deadline));
+  return probe_network({loop_, *network_, rng_, std::bind_front(address_for_check, this, &rng_)}, spec,
+                       std::move(deadline));
 }
 
 const catalog::Catalog* ServiceHost::last_known_catalog() { return parts_->copy.last_known(); }

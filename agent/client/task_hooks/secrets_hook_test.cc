@@ -25,9 +25,14 @@ TEST_F(SecretsHookTest, PrepareWaitsForTheVariableAndKeepsItOutOfTheEnvironment)
   EXPECT_TRUE(env_.variables.empty());
 }
 
-TEST_F(SecretsHookTest, ADenialIsRetriedAndAnUnknownProviderIsNot) {
+TEST_F(SecretsHookTest, ADenialIsWaitedOutAndAnUnknownProviderIsNot) {
   servers_.deny("app/db");
-  EXPECT_TRUE(fails_with(prepare(), Code::kUnavailable, "may not read app/db@default"));
+  const auto pending = begin_prepare();
+  loop_.run_for(1min);
+  EXPECT_EQ(events_with("Permission denied"), 1u);
+  servers_.put("app/db", "hunter2");
+  EXPECT_TRUE(finish(pending).ok());
+
   task().mutable_secrets(0)->set_provider("aws");
   EXPECT_TRUE(fails_with(prepare(), Code::kUnsupported, "aws"));
 }
