@@ -1,5 +1,6 @@
 #include "agent/machine/first_token.h"
 
+#include "agent/config/load.h"
 #include "init/machine/config_trial.h"
 #include "init/machine/secret_settings.h"
 
@@ -19,6 +20,22 @@ Result<> remove_first_token(const std::string& root) {
   const Result<std::string> started = run.read(machine::kStartedName, Bytes(machine::kMaxConfigBytes));
   if (!started.ok()) return {};
   return run.write(machine::kStartedName, as_bytes(machine::without_first_token(*started)), 0600);
+}
+
+Result<> check_starts_without_state(const std::string& root) {
+  const Result<std::optional<machine::AppliedDocument>> applied = machine::read_applied(root);
+  if (!applied.ok() || !*applied) return {};
+
+  hcl::Diagnostics ignored;
+  const machine::MachineConfig document = machine::read_machine_config("config", (*applied)->text, ignored);
+  config::AgentConfig agent;
+  std::vector<std::string> warnings;
+  if (!config::load({{"agent", document.agent}}, &agent, &warnings).ok() || !agent.cluster.enabled) return {};
+  if (agent.cluster.create || !agent.cluster.join_token.empty() || !document.join.token.empty()) return {};
+
+  return {Code::kInvalid,
+          "without its state, this machine could neither create a cluster nor join one: first apply a configuration "
+          "with a join token, or with cluster.create and a new cluster.bootstrap_token"};
 }
 
 io::Task<void> retire_first_token(io::Loop& loop, log::Logger logger, std::stop_token stop) {

@@ -15,4 +15,8 @@ Result<> remove_first_token(const std::string& root);
 // Tries that until it succeeds.
 io::Task<void> retire_first_token(io::Loop& loop, log::Logger logger, std::stop_token stop);
 
+// Refuses to keep the applied document for an empty state partition, if it can neither create a cluster nor join one:
+// the agent would never start. Blocks.
+Result<> check_starts_without_state(const std::string& root);
+
 }  // namespace steppe::machine_api

@@ -24,11 +24,13 @@ TEST(FirstToken, LeavesTheDocumentOnceItsTrialIsOver) {
   std::ofstream(root + "run/steppe/started.hcl") << founding;
   ASSERT_TRUE(machine::apply_on_trial(root, founding, {.running = true}).ok());
   EXPECT_FALSE(remove_first_token(root).ok());
+  EXPECT_TRUE(check_starts_without_state(root).ok());
 
   ASSERT_TRUE(machine::pass_trial(root, machine::read_trial(root).value()).ok());
   ASSERT_TRUE(remove_first_token(root).ok());
   const std::string kept = machine::read_applied(root).value()->text;
   EXPECT_EQ(kept, start + end);
+  EXPECT_FALSE(check_starts_without_state(root).ok());
 
   const auto change = plan_config_change({kept, kernel::read_host_file(root + "run/steppe/started.hcl").value()}, kept);
   ASSERT_TRUE(change.ok()) << change.error().message();

@@ -8,6 +8,7 @@
 #include <span>
 
 #include "agent/machine/config_change.h"
+#include "agent/machine/first_token.h"
 #include "agent/machine/trial.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/machine.pb.h"
@@ -271,6 +272,8 @@ io::Task<endpoint::Outcome<>> MachineApi::install(const schema::MachineInstallRe
   const std::string& disk = request.disk();
   // Also keeps what looks like an option from being one.
   if (!disk.starts_with("/dev/") || disk.contains("..")) co_return endpoint::bad_request(std::format("install: \"{}\" is no disk: expected its path, such as /dev/sda (GET /v1/machine/disks lists them)", disk));
+  auto check = [root = options_.root + "/"] { return check_starts_without_state(root); };
+  STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, check));
   std::vector<std::string> words{"install", disk};
   if (request.wipe()) words.push_back("-wipe");
   if (request.encrypt()) words.push_back("-encrypt");
@@ -290,6 +293,8 @@ io::Task<endpoint::Outcome<>> MachineApi::install(const schema::MachineInstallRe
 
 io::Task<endpoint::Outcome<>> MachineApi::wipe(const schema::MachineWipeRequest& request, std::stop_token stop, schema::MachineSlotsChangeReply& reply) {
   STEPPE_CO_TRY_VOID(guard());
+  auto check = [root = options_.root + "/"] { return check_starts_without_state(root); };
+  if (request.keep_config() && !request.cancel()) STEPPE_CO_TRY_VOID(co_await io::run_blocking(loop_, check));
   std::vector<std::string> words{"reset"};
   if (request.keep_config()) words.push_back("-keep-config");
   if (request.cancel()) words.push_back("-cancel");

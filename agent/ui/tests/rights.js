@@ -16,7 +16,7 @@ assert.deepEqual(await accessibilityFindings(page), []);
 await press("Grant");
 await see("The rights were granted");
 
-await page.goto(`${agent}/ui/run`);
+await page.goto(`${agent}/ui/jobs/run`);
 await page.locator("input[type=file]").setInputFiles(file);
 await see("app/level");
 await press("Plan");
