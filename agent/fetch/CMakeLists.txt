@@ -1,7 +1,8 @@
 # Bytes by URL: downloaded, verified and unpacked in a confined child process.
 steppe_room(agent/fetch
   ROOMS agent/lib/sigv4 agent/lib/resolver agent/tls init/base init/frame init/io init/sys/kernel
-  SYSTEM crypto lzma ssl z zstd)
+  SYSTEM crypto lzma ssl z zstd
+  TEST_ROOMS tests/sim)
 if(TARGET agent_fetch_test)
   add_dependencies(agent_fetch_test steppe-client-child)
 endif()

@@ -16,6 +16,7 @@
 #include "agent/fetch/http_get.h"
 #include "agent/fetch/local_source.h"
 #include "agent/fetch/resolving_connector.h"
+#include "agent/fetch/resuming_get.h"
 #include "agent/fetch/s3_signature.h"
 #include "agent/tls/host_authorities.h"
 #include "init/base/text.h"
@@ -241,17 +242,33 @@ Result<kernel::Fd> decode_body(kernel::Fd came, std::string_view encoding, const
   }
 }
 
-io::Task<void> download(io::Loop& loop, const ArtifactPlan& plan, const ArtifactOrder& order, const kernel::Fd& into, Result<HttpAnswer>& result) {
-  auto network = io::make_posix_network(loop);
-  ResolvingConnector connector(loop, *network, proxies_of_environment());
+HttpGetRequest artifact_request(const Clock& clock, const ArtifactPlan& plan, const ArtifactOrder& order) {
   HttpGetRequest request{plan.url, plan.headers, plan.insecure, order.max_download, 10};
   if (std::optional<S3Source> key = plan.s3) {
     const auto variable = [](const char* name) { return std::string(::getenv(name) != nullptr ? ::getenv(name) : ""); };
     if (key->key_id.empty()) key = {key->region, variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")};
-    if (!key->key_id.empty()) sign_s3_request(plan.url, *key, loop.wall(), request.headers);
+    if (!key->key_id.empty()) sign_s3_request(plan.url, *key, clock.wall(), request.headers);
   }
-  auto take = [&into](ByteView bytes) { return kernel::write_all(into, "artifact", bytes); };
-  result = co_await http_get(connector, std::move(request), take, io::Deadline::in(loop, std::chrono::seconds(order.time_limit_s)));
+  request.idle = {&clock, std::chrono::seconds(order.time_limit_s)};
+  return request;
+}
+
+io::Task<void> download(io::Loop& loop, const ArtifactPlan& plan, const ArtifactOrder& order, PartialFile& into, Result<HttpAnswer>& result) {
+  auto network = io::make_posix_network(loop);
+  ResolvingConnector connector(loop, *network, proxies_of_environment());
+
+  // The default limit counts only a stall, so that a slow link gets there in the end.
+  io::Deadline deadline;
+  if (order.time_limit_s != ArtifactOrder().time_limit_s) deadline = io::Deadline::in(loop, std::chrono::seconds(order.time_limit_s));
+  const auto make_request = [&] { return artifact_request(loop, plan, order); };
+  result = co_await resuming_get(connector, make_request, into, deadline);
+}
+
+Result<PartialFile> file_for_download(const Clock& clock, const kernel::Beneath& task_dir) {
+  if (Result<PartialFile> kept = PartialFile::inherited(clock); kept.ok()) return kept;
+
+  STEPPE_TRY(kernel::Fd unnamed, unnamed_file(task_dir));
+  return PartialFile::open(clock, std::move(unnamed), {});
 }
 
 Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::FileGuard strongest) {
@@ -280,10 +297,11 @@ Result<ArtifactFetcher::Notes> work(int order_fd, int directory_fd, kernel::File
   if (!plan.directory.empty()) STEPPE_TRY_VOID(task_dir.make_directories(plan.directory, 0777));
   STEPPE_TRY(kernel::Beneath into, task_dir.sub(plan.directory.empty() ? "." : plan.directory));
   if (plan.url.scheme != "file") {
-    STEPPE_TRY(source, unnamed_file(task_dir));
     STEPPE_TRY(auto loop, io::EpollLoop::create(1));
+    STEPPE_TRY(PartialFile file, file_for_download(*loop, task_dir));
+    STEPPE_TRY(source, file.data().duplicate());
     Result<HttpAnswer> fetched;
-    io::start_root(*loop, download(*loop, plan, order, source, fetched), [&] { loop->stop(); });
+    io::start_root(*loop, download(*loop, plan, order, file, fetched), [&] { loop->stop(); });
     loop->run();
     STEPPE_TRY(const HttpAnswer answer, std::move(fetched));
     STEPPE_TRY(source, decode_body(std::move(source), answer.encoding, plan, task_dir, order.max_download).wrap(plan.url.shown()));

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <array>
+#include <csignal>
 #include <format>
 #include <set>
 
+#include "agent/fetch/partial_downloads.h"
 #include "agent/lib/resolver/name_channel.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
@@ -45,6 +47,22 @@ io::Task<std::string> look_up_for_job(const ArtifactSettings* settings, std::str
   co_return co_await settings->catalog(std::move(host), std::move(deadline));
 }
 
+// (blocks) What is meant for secrets/ is not left on the disk.
+Result<PartialDownload> claim_partial(const ArtifactPlan& plan, const ArtifactOrder& order) {
+  if (plan.git || plan.url.scheme == "file" || order.alloc_dir.empty() || (plan.directory + "/").starts_with("secrets/"))
+    return Error(Code::kUnsupported, "this artifact is not resumed");
+  return PartialDownload::claim(order.alloc_dir, order.request.space + '\0' + ArtifactOrder{order.request}.encode());
+}
+
+Result<ArtifactFetcher::Notes> read_child_answer(const kernel::Fd& answer, const Result<io::ExitStatus>& exit) {
+  if (!exit.ok()) return exit.error().wrap("artifact");
+
+  std::array<std::byte, kMaxAnswer> text;
+  Result<size_t> n = kernel::read_now(answer.get(), text);
+  if (n.ok() && *n > 0) return decode_answer(as_text({text.data(), *n}));
+  return Error(Code::kUnavailable, std::format("the artifact process ended without an answer (exit code {}, signal {})", exit->code, exit->signal));
+}
+
 // Gives the place back when the fetch ends, however it does.
 struct Place {
   int& running;
@@ -59,7 +77,7 @@ struct Place {
 
 io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kernel::Beneath& task_dir, Request request, io::Deadline deadline) {
   // What is plainly wrong is said without a process.
-  STEPPE_CO_TRY([[maybe_unused]] ArtifactPlan plan, ArtifactPlan::make(request));
+  STEPPE_CO_TRY(const ArtifactPlan plan, ArtifactPlan::make(request));
   STEPPE_CO_TRY(kernel::Fd directory, task_dir.open(".", O_RDONLY | O_DIRECTORY));
   while (running_ >= kMaxConcurrent) STEPPE_CO_TRY_VOID(co_await freed_.wait(deadline));
   ++running_;
@@ -83,14 +101,20 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   if (settings_.catalog) lookup = std::bind_front(look_up_for_job, &settings_, order.request.space);
   resolver::NameChannel names(loop_, std::move(lookup));
   STEPPE_CO_TRY_VOID(names.offer_to(options));
+  const Result<PartialDownload> partial = co_await io::run_blocking(loop_, [&] { return claim_partial(plan, order); });
+  if (partial.ok()) partial->offer_to(options);
   STEPPE_CO_TRY(std::unique_ptr<io::Child> child, processes_.spawn(options));
   STEPPE_CO_TRY_VOID(answer.write.close());
   Result<io::ExitStatus> exit = co_await names.serve_and_wait(*child, deadline);
-  if (!exit.ok()) co_return std::move(exit).error().wrap("artifact");  // the child dies with its object
-  std::array<std::byte, kMaxAnswer> text;
-  Result<size_t> n = kernel::read_now(answer.read.get(), text);
-  if (n.ok() && *n > 0) co_return decode_answer(as_text({text.data(), *n}));
-  co_return Error(Code::kUnavailable, std::format("the artifact process ended without an answer (exit code {}, signal {})", exit->code, exit->signal));
+  if (!exit.ok()) {
+    // It may be in a sync: waiting for that in its destructor would stall the loop.
+    (void)child->signal(SIGKILL);
+    (void)co_await child->wait({});
+  }
+
+  Result<Notes> notes = read_child_answer(answer.read, exit);
+  if (partial.ok()) co_await partial->finish(loop_, notes.ok() ? Result<>() : notes.error());
+  co_return notes;
 }
 
 namespace {

@@ -29,7 +29,7 @@ struct ContainerOptions {
   std::vector<RegistryOptions> registries;
   std::string auth_config, auth_helper;
   std::string docker_socket = "/var/run/docker.sock";  // empty: no image is imported from a Docker daemon
-  Duration pull_timeout = std::chrono::minutes(5), pull_idle_limit = std::chrono::minutes(2);
+  Duration pull_timeout = std::chrono::hours(24), pull_idle_limit = std::chrono::minutes(2);
   bool collect_images = true;
   Duration image_delay = std::chrono::minutes(3);  // an image stays at least this long after its last use
 

@@ -9,7 +9,7 @@
 namespace steppe::client {
 namespace {
 
-constexpr Duration kArtifactTimeLimit = std::chrono::minutes(30);
+constexpr Duration kArtifactTimeLimit = std::chrono::hours(24);  // The fetcher has the node's own limits.
 
 bool is_needed(const TaskInput& input, const TaskFile& target) {
   const bool secret = target.directory == input.name() && (target.path + "/").starts_with("secrets/");

@@ -80,7 +80,7 @@ io::Task<Result<ImagePuller::Turn>> ImagePuller::take_turn(std::string key, io::
 }
 
 io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
-                                                    io::Deadline deadline) {
+                                                    io::Deadline deadline, const client::PartialDownload* partial) {
   order.image = pull.name.text();
   order.patience.idle = std::min(order.patience.idle, settings_.options.pull_idle_limit);
   if (order.step == Step::kUnpack) order.patience = {8, settings_.options.pull_idle_limit};
@@ -94,6 +94,7 @@ io::Task<Result<PullAnswer>> ImagePuller::run_child(Pull& pull, PullOrder order,
   resolver::NameChannel names(loop_, catalog_);
   STEPPE_CO_TRY_VOID(names.offer_to(options));
 
+  if (partial != nullptr) partial->offer_to(options);
   STEPPE_CO_TRY(const auto child, processes_->spawn(options));
   pull.running.insert(&answer);
   const Result<io::ExitStatus> exit = co_await names.serve_and_wait(*child, std::move(deadline));
@@ -122,8 +123,14 @@ io::Task<Result<>> ImagePuller::unpack_one(Pull& pull, Layer layer, std::string 
   STEPPE_CO_TRY(const io::Permits::Held place, co_await downloads_.take(deadline));
   STEPPE_CO_TRY(ImageStore::Staging staging, co_await io::run_blocking(loop_, [&] { return store_.stage(); }));
   PullOrder order{.step = Step::kUnpack, .endpoint = pull.endpoint, .layer = layer};
-  const Result<PullAnswer> answer = co_await run_child(pull, std::move(order), staging, deadline);
+  // A namespace proves by its own download that it may have a private layer, so the scope is part of the key.
+  const auto claim = [&] { return client::PartialDownload::claim(store_.path(), scope + "\n" + layer.digest); };
+  const Result<client::PartialDownload> partial = co_await io::run_blocking(loop_, claim);
+  const Result<PullAnswer> answer =
+      co_await run_child(pull, std::move(order), staging, deadline, partial.ok() ? &*partial : nullptr);
   Result<> done = answer.ok() ? Result<>() : answer.error();
+  if (partial.ok()) co_await partial->finish(loop_, done);
+
   if (answer.ok()) {
     for (const std::string& note : answer->unpacked.notes) {
       pull.request.tell(std::format("Layer {}: {}", layer.diff_id.substr(7, 12), note));
@@ -363,7 +370,7 @@ io::Task<Result<Image>> ImagePuller::pull(const Request& request, std::stop_toke
   Result<Image> image = co_await obtain(pull);
   if (!image.ok() && image.error().code() == Code::kTimeout) {
     image = Error(Code::kTimeout,
-                  std::format("it took longer than image_pull_timeout, {}; the layers that are complete are kept",
+                  std::format("it took longer than image_pull_timeout, {}; the next attempt goes on from there",
                               format_duration(limit)));
   }
   co_return std::move(image).wrap(std::format("Failed to pull `{}`", request.config.image));

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/fetch/partial_downloads.h"
 #include "agent/fetch/registry/credentials.h"
 #include "agent/fetch/registry/image_store.h"
 #include "agent/fetch/registry/pull_order.h"
@@ -55,7 +56,7 @@ class ImagePuller {
   io::Task<Result<>> unpack_one(Pull& pull, Layer layer, std::string scope, io::Deadline deadline);
   io::Task<void> report_progress(Pull& pull, std::stop_token stop);
   io::Task<Result<PullAnswer>> run_child(Pull& pull, PullOrder order, const ImageStore::Staging& staging,
-                                         io::Deadline deadline);
+                                         io::Deadline deadline, const client::PartialDownload* partial = nullptr);
   io::Task<void> discard(ImageStore::Staging staging);
 
   io::Loop& loop_;

@@ -32,6 +32,7 @@ struct Stored {
 //   uses/ALLOC.HASH            a Stored that a task runs or is pulling, whose layers therefore stay
 //   ended/ALLOC.HASH           the same after its allocation has ended; it keeps no layers
 //   tmp/                       what is being unpacked or removed; emptied by the next agent
+//   .downloads/                the starts of layers whose download has broken off (partial_downloads.h)
 //
 // Nothing is made on disk before the first pull. All calls block. Thread-safe.
 class ImageStore {
@@ -61,6 +62,7 @@ class ImageStore {
   };
   Result<std::vector<Listed>> list() const;
 
+  const std::string& path() const { return path_; }
   bool has_layer(const std::string& diff_id, const std::string& scope) const;
   std::string layer_path(const std::string& diff_id) const;
   // A new directory in tmp/ with an empty "root" in it.

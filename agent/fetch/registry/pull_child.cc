@@ -90,7 +90,8 @@ Result<PullAnswer> unpack(const PullOrder& order, client::ByteSource& from, cons
 }
 
 // This thread downloads and digests; a second one decompresses and unpacks what comes through a pipe.
-io::Task<Result<PullAnswer>> download_layer(RegistryClient& registry, const PullOrder& order, const Fd& directory) {
+io::Task<Result<PullAnswer>> download_layer(const Clock& clock, RegistryClient& registry, const PullOrder& order,
+                                            const Fd& directory) {
   STEPPE_CO_TRY(kernel::Pipe pipe, kernel::make_pipe());
   (void)::fcntl(pipe.write.get(), F_SETPIPE_SZ, 1 << 20);
   Result<PullAnswer> unpacked;
@@ -108,7 +109,8 @@ io::Task<Result<PullAnswer>> download_layer(RegistryClient& registry, const Pull
     refused = !passed.ok();
     return passed;
   };
-  const Result<> downloaded = co_await registry.read_blob(order.layer, take);
+  Result<client::PartialFile> kept = client::PartialFile::inherited(clock);
+  const Result<> downloaded = co_await registry.read_blob(order.layer, take, kept.ok() ? &*kept : nullptr);
   pipe.write.reset();
   unpacker.join();
   if (!downloaded.ok() && (!refused || unpacked.ok())) co_return downloaded.error();
@@ -192,7 +194,7 @@ io::Task<Result<PullAnswer>> carry_out(io::Loop& loop, PullOrder order, const Fd
   connector.trust(order.endpoint.authority);
   connector.identify(order.endpoint.certificate, order.endpoint.key);
   RegistryClient registry(loop, connector, order.endpoint, order.patience);
-  if (order.step == Step::kUnpack) co_return co_await download_layer(registry, order, directory);
+  if (order.step == Step::kUnpack) co_return co_await download_layer(loop, registry, order, directory);
 
   const std::string& reference = wanted.digest.empty() ? wanted.tag : wanted.digest;
   if (!order.known_id.empty()) {

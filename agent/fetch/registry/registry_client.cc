@@ -251,15 +251,27 @@ io::Task<Result<Image>> RegistryClient::resolve(std::string reference) {
   co_return Error(Code::kInvalid, "the image's indexes are nested more than 3 deep");
 }
 
-io::Task<Result<>> RegistryClient::read_blob(Layer layer, std::function<Result<>(ByteView)> take) {
+io::Task<Result<>> RegistryClient::read_blob(Layer layer, std::function<Result<>(ByteView)> take,
+                                             client::PartialFile* kept) {
   if (!is_digest(layer.digest)) co_return Error(Code::kInvalid, "the layer has no digest");
   upgrade::Sha256 sum;
   Transfer transfer{.path = "blobs/" + layer.digest, .limit = layer.size};
-  transfer.take = [&](ByteView bytes) {
+  const auto pass_on = [&](ByteView bytes) {
     sum.add(bytes);
     return take(bytes);
   };
-  STEPPE_CO_TRY_VOID(co_await get(transfer));
+
+  if (kept != nullptr) {
+    STEPPE_CO_TRY_VOID(kept->version() == layer.digest ? kept->replay(pass_on) : kept->start_over(layer.digest));
+    transfer.have = kept->size();
+  }
+  // The copy is only a saving, so it ends where the link is fast or the disk is full.
+  transfer.take = [&](ByteView bytes) {
+    if (kept != nullptr && (kept->is_fast() || !kept->append(bytes).ok())) kept = nullptr;
+    return pass_on(bytes);
+  };
+  if (transfer.have < layer.size) STEPPE_CO_TRY_VOID(co_await get(transfer));
+
   STEPPE_CO_TRY(const upgrade::Digest found, sum.finish());
   if ("sha256:" + hex(found) == layer.digest) co_return Result<>();
   co_return Error(Code::kCorrupt, std::format("its digest is wrong: the registry sent sha256:{}", hex(found)));

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "agent/fetch/http_get.h"
+#include "agent/fetch/partial_file.h"
 #include "agent/fetch/registry/manifest.h"
 #include "init/base/secret.h"
 #include "init/io/loop.h"
@@ -43,7 +44,9 @@ class RegistryClient {
   // when the registry refuses or does not say: resolve() then tells.
   io::Task<Result<bool>> is_unchanged(std::string reference, std::string digest);
   // Passes each byte of the blob once, in order, and goes on where a connection broke. Checks size and digest at the end.
-  io::Task<Result<>> read_blob(Layer layer, std::function<Result<>(ByteView)> take);
+  // It begins with what `kept` has, if that is given, and adds to it.
+  io::Task<Result<>> read_blob(Layer layer, std::function<Result<>(ByteView)> take,
+                               client::PartialFile* kept = nullptr);
 
  private:
   struct Transfer;

@@ -1,0 +1,32 @@
+#pragma once
+
+#include "init/io/child.h"
+#include "init/sys/kernel/beneath.h"
+
+namespace steppe::client {
+
+// Is the agent's hold on the files of one PartialFile, in a directory that has all of them.
+class PartialDownload {
+ public:
+  // Blocks. `key` says what is downloaded, for whom and with which credentials. It fails while another has that key.
+  static Result<PartialDownload> claim(const std::string& parent, std::string_view key);
+
+  void offer_to(io::SpawnOptions& child) const;
+
+  // Keeps the files only after an error that a later attempt may get past. Then it removes those of other downloads that
+  // are a week old, and the oldest while all together take more than a tenth of the disk.
+  io::Task<void> finish(io::Loop& loop, Result<> outcome) const;
+
+ private:
+  PartialDownload(kernel::Beneath directory, std::string name)
+      : directory_(std::move(directory)), name_(std::move(name)) {}
+
+  void remove(const std::string& name) const;
+  Result<> trim(WallTime now) const;
+
+  kernel::Beneath directory_;
+  std::string name_;
+  kernel::Fd data_, mark_;
+};
+
+}  // namespace steppe::client
