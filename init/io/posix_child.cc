@@ -89,6 +89,10 @@ class PosixProcesses final : public Processes {
     int keep = 2;
     for (const auto& [from, to] : options.descriptors) keep = std::max(keep, to);
     posix_spawn_file_actions_addclosefrom_np(&actions, keep + 1);
+    // A library's descriptor between those may lack close-on-exec.
+    for (int number = 3; number < keep; ++number) {
+      if (!std::ranges::contains(options.descriptors, number, &std::pair<int, int>::second)) posix_spawn_file_actions_addclose(&actions, number);
+    }
     sigset_t none, all;
     sigemptyset(&none);
     sigfillset(&all);

@@ -226,7 +226,7 @@ io::Task<Outcome<>> NodeEndpoint::deregister(const schema::NodeDeregisterRequest
 io::Task<Outcome<>> purge_nodes(Core& core, const schema::NodeDeregisterRequest& request, schema::NodeUpdateReply& reply) {
   if (request.node_ids().empty()) co_return rpc_error("missing node IDs for client deregistration");
   if (request.node_ids_size() == 1 && absent_node_name(core.store.snapshot(), request.node_ids(0))) {
-    STEPPE_CO_TRY_VOID(co_await remove_members_of(core, request.node_ids(0)));
+    STEPPE_CO_TRY_VOID(co_await remove_members_of(core, *NodeId::parse(request.node_ids(0)), NodeEnd::kPurged));
     co_return co_await ItemBatch().erase(kAbsentNodeItems, request.node_ids(0)).commit(core, *reply.mutable_meta());
   }
 
