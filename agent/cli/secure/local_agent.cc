@@ -19,6 +19,9 @@
 #include "init/machine/machine_config.h"
 #include "init/sys/device/interfaces.h"
 #include "init/sys/kernel/beneath.h"
+#include "init/sys/kernel/file_access.h"
+#include "init/sys/kernel/host_file.h"
+#include "init/sys/kernel/process.h"
 
 namespace steppe::cli {
 namespace {
@@ -35,9 +38,6 @@ constexpr Duration kStopPatience = std::chrono::minutes(5);
 std::string unit_for(const std::string& program) {
   constexpr std::string_view kUnit =
 #include "agent/cli/secure/steppe_service.inc"
-#include "init/sys/kernel/file_access.h"
-#include "init/sys/kernel/host_file.h"
-#include "init/sys/kernel/process.h"
       ;
   constexpr std::string_view kPackaged = "/usr/bin/steppe";
   static_assert(kUnit.contains(kPackaged));
