@@ -84,7 +84,9 @@ Result<cli::CleanedHost> clean_host(const std::vector<std::string>& agent_argume
   if (::geteuid() == 0)
     STEPPE_TRY_VOID(network::remove_from_host(settings.network.bridge_name, settings.docker_plugin.bridge_name));
 
-  add_subdirectories(containers + "/volumes", host.volumes);
+  std::vector<std::string> namespaces;
+  add_subdirectories(containers + "/volumes", namespaces);
+  for (const std::string& directory : namespaces) add_subdirectories(directory, host.volumes);
   add_subdirectories(volumes.volumes_dir, host.volumes);
   std::erase(host.volumes, volumes.volumes_dir + "/mounts");  // It has only the mount points of disks and shares.
   for (const auto& [name, volume] : settings.node.host_volumes) host.volumes.push_back(volume.path);

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/cluster/enrollment/succession.h"
+#include "agent/raft/log.h"
 #include "agent/raft/snapshot.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/enrollment/stored_authority.h"
@@ -162,6 +163,13 @@ Result<schema::Enrollment> RestoredServer::take_over(const enrollment::Applicant
 io::Task<Result<>> RestoredServer::write(io::Loop& loop, io::Directory& directory, io::Directory& raft_directory) {
   raft::SnapshotPoint point{.index = snapshot().index(), .term = 1, .conf = {}};
   point.conf.voters = {identity_.raft_id};
+
+  // A snapshot without a log beside it counts as damage.
+  STEPPE_CO_TRY(const auto opened, co_await raft::DiskLog::open(raft_directory, {}, {}, {}));
+  raft::LogBatch first;
+  first.hard = raft::HardState{.term = point.term};
+  STEPPE_CO_TRY_VOID(co_await opened.log->write(first));
+  STEPPE_CO_TRY_VOID(co_await opened.log->close());
 
   StateImage image(snapshot(), loop);
   STEPPE_CO_TRY(const auto file, co_await raft::SnapshotWriter::create(raft_directory, "restored.part", point));

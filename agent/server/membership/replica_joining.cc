@@ -498,8 +498,12 @@ io::Task<Replica::Joined> Replica::join_others(std::vector<connections::ServerAd
 
 io::Task<Outcome<>> Replica::answer_look(const schema::ServerLookRequest& request, const Call&,
                                          schema::ServerLookReply& reply) {
-  // A machine that is a server as needed finds the founders by itself, and may be one of thousands.
   const schema::ServerRecord& asker = request.asker();
+  // A member that has moved and hears no leader may send no Raft message, so this is how its address becomes known.
+  if (proposals_ != nullptr && !left_ && !asker.rpc_address().empty() && find_server(servers(), asker.id()) != nullptr)
+    meet(server_info(asker));
+
+  // A machine that is a server as needed finds the founders by itself, and may be one of thousands.
   const bool may_move = !identity_.enrolled() || may_give_up_cluster();
   if (may_move && !asker.rpc_address().empty() && (!asker.as_needed() || asker.raft_id() != 0))
     note_contact(asker.rpc_address());

@@ -17,7 +17,7 @@ rows_on() { on "$1" find /var/lib/steppe/containers/volumes -name rows -type f -
 # Puts the program and its configuration where the package has them, for that host alone.
 unpack_on() {
   local top
-  for top in /usr/bin /etc; do
+  for top in /usr/bin /etc /var/log; do
     must on "$1" mkdir -p /var/lib/{upper,work}$top /var/lib/dpkg/alternatives
     must on "$1" mount -t overlay overlay -o lowerdir=$top,upperdir=/var/lib/upper$top,workdir=/var/lib/work$top $top
   done
