@@ -1,5 +1,7 @@
 #include "agent/server/enrollment/peer_check.h"
 
+#include <algorithm>
+
 #include "agent/server/keyring/members.h"
 
 namespace steppe::server {
@@ -16,7 +18,8 @@ Result<> check_peer(Core& core, const connections::Peer& peer) {
   if (member.row.removed()) return Error(not_a_member());
 
   // A server without a leader may be far behind, and must not turn away the one that would bring it up to date.
-  const bool current = core.leader || (core.leader_known && !as_server);
+  const auto leads = [&](const ServerInfo& one) { return one.rpc_address == core.leader_address && core.reaches(one); };
+  const bool current = core.leader || std::ranges::any_of(core.servers, leads);
   if (!current || snapshot.item_index(kMemberItems) == 0) return {};
 
   if (!member.present()) return {Code::kDenied, "the servers have no record of this member"};

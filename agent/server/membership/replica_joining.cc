@@ -416,6 +416,9 @@ io::Task<void> Replica::watch_membership() {
     const bool removed = co_await was_removed();
     signs = removed ? signs + 1 : 0;
     if (signs < 2 || leaving_) continue;
+    // A member that was demoted needs a moment to fetch its new role, and then starts again as a client.
+    const bool may_be_demoted = !own_.member_id.empty() && !snapshot().item(state::kServerItems, own_.id);
+    if (may_be_demoted && signs < 8) continue;
     if (std::exchange(yielding_, true)) co_return;
     // A server that has applied its own removal was running then: an operator wants it gone.
     const std::vector<ServerInfo> rows = stored_servers(snapshot());

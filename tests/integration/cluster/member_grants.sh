@@ -17,7 +17,7 @@ expect_text "a name in use is made unique" '^s1-[0-9a-f]{4}$' echo "$device"
 until_text "the token decides the pool" '^edge$' node_field "$device" NodePool
 certificate_of c2 >names
 expect_text "the certificate has the host's address" '10\.96\.0\.12' cat names
-no_match "but no other member and no public name" -E 'DNS:s1,|10\.96\.0\.1,|shop' names
+expect "but no other member and no public name" not grep -E 'DNS:s1,|10\.96\.0\.1,|shop' names
 
 add_host c3
 expect_text "a used-up token is refused" 'is used up' steppe_on c3 cluster join -config-dir "$work/c3/config" "$once"

@@ -40,6 +40,11 @@ join_hosts c4
 lead s3
 rotate "under an old leader again"
 
+stop_agent_on c1
+program[c1]=$STEPPE_BEFORE_GRANTS
+start_agent_on c1
+until_text "a host can go back to the old release" '^start$' rows_of db
+
 upgrade s1
 upgrade s3
 rotate "under new servers"
