@@ -227,6 +227,16 @@ Result<client::ArtifactSettings> artifact_of(const config::ArtifactLimits& artif
   return out;
 }
 
+Result<> read_exec_plugins(const config::AgentConfig& config, Settings& settings) {
+  if (const auto plugin = config.plugins.find("exec"); plugin != config.plugins.end()) {
+    STEPPE_TRY(settings.exec_plugin, drivers::ExecOptions::parse(plugin->second.config));
+  }
+  if (const auto plugin = config.plugins.find("raw_exec"); plugin != config.plugins.end()) {
+    STEPPE_TRY(settings.raw_exec_plugin, drivers::RawExecOptions::parse(plugin->second.config));
+  }
+  return {};
+}
+
 void set_leaving(const config::AgentConfig& config, Settings& settings) {
   settings.leave_on_interrupt = config.leave_on_interrupt;
   settings.leave_on_terminate = config.leave_on_terminate;
@@ -324,12 +334,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   STEPPE_TRY(settings.artifact, artifact_of(config.client.artifact, environment));
   STEPPE_TRY_VOID(read_container_settings(config, environment, settings));
   STEPPE_TRY_VOID(read_service_settings(config, environment, settings));
-  if (const auto plugin = config.plugins.find("exec"); plugin != config.plugins.end()) {
-    STEPPE_TRY(settings.exec_plugin, drivers::ExecOptions::parse(plugin->second.config));
-  }
-  if (const auto plugin = config.plugins.find("raw_exec"); plugin != config.plugins.end()) {
-    STEPPE_TRY(settings.raw_exec_plugin, drivers::RawExecOptions::parse(plugin->second.config));
-  }
+  STEPPE_TRY_VOID(read_exec_plugins(config, settings));
   STEPPE_TRY_VOID(read_volume_settings(config, settings));
   STEPPE_TRY_VOID(read_host_file_settings(config, settings));
   STEPPE_TRY(settings.logs, config::log_settings(config.logs));

@@ -228,6 +228,7 @@ int fail(Context& context, std::string_view doing, const Error& error) {
 int usage(Context& context, std::string_view what) {
   context.note_failure(what);
   context.ui().error(tidy(what));
+  advise(context, what);
   return 1;
 }
 

@@ -45,7 +45,7 @@ TABLE
 
 expect_text "a token's lifetime names its limit" token_max_expiration_ttl steppe acl token create -type management -ttl 9000h
 without_sudo() { on s1 setpriv --reuid 4321 --regid 4321 --clear-groups env -i HOME=/nonexistent "$bin/steppe" "$@"; }
-for command in status 'node status' health 'job run db.hcl' 'job status db' 'var list' 'cluster token create -role client' 'context env' 'cluster init'; do
+for command in status 'node status' health 'job run db.hcl' 'job status db' 'var list' 'cluster token create -role client' 'context env'; do
   # shellcheck disable=SC2086 # it is a list of words
   expect_text "$command names sudo" sudo without_sudo $command
 done

@@ -178,12 +178,7 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
       ) : (
         <Choice name="namespace" label="Namespace" options={spaces} />
       )}
-      <Action
-        label="Plan"
-        kind="primary"
-        allowed={allowed}
-run={showPlan}
-      />
+      <Action label="Plan" kind="primary" allowed={allowed} run={showPlan} />
     </>
   );
   return (

@@ -40,7 +40,10 @@ export function MissingRights({ job, planned, onGranted }: Props) {
   const allowed = rights.has(needed.Policies.length > 0 ? "management" : "operator:write");
 
   return (
-    <Card title="Missing rights" actions={<Action label="Grant" allowed={allowed} run={grant} done="The rights were granted" />}>
+    <Card
+      title="Missing rights"
+      actions={<Action label="Grant" allowed={allowed} run={grant} done="The rights were granted" />}
+    >
       {needed.Policies.map(({ Name, Rules, JobACL }) => (
         <div key={Name}>
           <p>
