@@ -334,8 +334,11 @@ io::Task<void> TaskRunner::await_sync(uint64_t serial) {
   if (detached_ || serial != sync_serial_) co_return;
   if (!synced.ok()) co_return logger_.warn("the task's files are not synced", {{"error", synced.error()}});
 
+  // A power cut may take the store's last transaction, so a second one follows it.
   unsynced_ = false;
   context_.state.post(record());
+  const Result<> stored = co_await context_.state.flush({.stop = parent_.scope.token()});
+  if (stored.ok() && !detached_) context_.state.post(record());
 }
 
 void TaskRunner::restore_boot(StoredTask& stored, Record record) {

@@ -77,6 +77,7 @@ has_ended() { [ "$(query "job/$run/allocations" 'all(.ClientStatus | IN("complet
 has_verdict() { [ -s "verdicts/$1" ] || [ "$(query "job/$run/allocations" 'any(.ClientStatus == "failed")')" = true ]; }
 is_cut_or_started() { grep -qx cut cutter.log || has_verdict "$1"; }
 end_round() {
+  on c1 pkill -f cut_at_open.py # It would hold up power_off, which opens the disk.
   power_off c1
   : >"verdicts/$1"
   power_on c1

@@ -8,8 +8,10 @@ close_node s1
 
 # The image's largest layer also serves as the artifact.
 repository=http://$gateway:5000/v2/library/busybox
-read -r size digest < <(curl -sS -H 'Accept: application/vnd.oci.image.manifest.v1+json' "$repository/manifests/1" |
-  jq -r '.layers | max_by(.size) | "\(.size) \(.digest)"')
+types=application/vnd.oci.image
+manifest() { curl -sS -H "Accept: $types.manifest.v1+json, $types.index.v1+json" "$repository/manifests/$1"; }
+image=$(manifest 1 | jq -r '.manifests[0].digest // "1"')
+read -r size digest < <(manifest "$image" | jq -r '.layers | max_by(.size) | "\(.size) \(.digest)"')
 must tc qdisc add dev lan root tbf rate $((size / 8))bps burst 16k latency 100ms
 
 must steppe job run -detach - <<HCL
