@@ -17,6 +17,7 @@ constexpr io::Backoff::Steps kAboutASecond{std::chrono::milliseconds(1200), std:
 constexpr Duration kStayWithoutLeader = std::chrono::seconds(15);
 constexpr Duration kLastAnswers =
     std::chrono::milliseconds(250);  // among them the one to the call that ended the trust
+constexpr Duration kPauseWithoutNode = std::chrono::minutes(1);
 constexpr Duration kNodeKnown = std::chrono::seconds(5);
 
 // `dialled` is the card of the end that did; `called` of the server at the other.
@@ -34,6 +35,11 @@ rpc::SessionLimits limits_between(const Card& dialled, const Card& called, Ours 
     limits.silence = called.pings * (ours == Ours::kCalled ? 8 : 4);
   }
   return limits;
+}
+
+// The refused copy of a disk has a node's secret, but names that node no more.
+bool gave_up_node(const Pool::Settings& settings) {
+  return settings.card.node_id.empty() && !settings.trust.node.keys.own.empty();
 }
 
 }  // namespace
@@ -70,7 +76,7 @@ void Pool::set_node(std::string node_id, NodeStanding standing) {
 void Pool::renew(tls::Credentials credentials, CertificateRules rules) {
   settings_.credentials = std::move(credentials);
   settings_.trust.certificates = rules;
-  worth_dialling_.pulse();
+  if (!gave_up_node(settings_)) worth_dialling_.pulse();
   if (!rules.authority || rules.upgrade_mode) return;
   for (const auto& [number, connection] : std::map(sessions_)) {
     if (!connection->peer.certified) connection->session->close({});
@@ -94,7 +100,8 @@ void Pool::note_turned_away() {
 // Each refusal costs a handshake, which adds up on a metered link.
 io::Task<void> Pool::pause_before_dialling(io::Backoff& usual, std::stop_token stop) {
   if (std::exchange(was_turned_away_, false)) {
-    (void)co_await worth_dialling_.wait(io::Deadline::in(loop_, after_refusal_.next(), stop));
+    const Duration least = gave_up_node(settings_) ? kPauseWithoutNode : Duration::zero();
+    (void)co_await worth_dialling_.wait(io::Deadline::in(loop_, std::max(least, after_refusal_.next()), stop));
   } else {
     (void)co_await usual.wait(stop);
   }
@@ -381,9 +388,9 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
     told_.erase(address.text());
     co_await work_for(*std::move(made), address, stop);
 
-    // Servers soon drop an agent that names no node, which is what a refused copy of a disk does.
+    // Servers soon drop an agent that names no node.
     was_turned_away_ = false;
-    if (settings_.card.node_id.empty()) note_turned_away();
+    if (gave_up_node(settings_)) note_turned_away();
     else after_refusal_.reset();
     co_await pause_before_dialling(backoff, stop);
   }

@@ -120,6 +120,16 @@ TEST_F(Enrolling, WarnsAheadOfTheEnd) {
   EXPECT_EQ(issued_life(chain).warn_from, kStart + kDefaultTtl / 4 * 3);
 }
 
+TEST(EnrollmentFile, AStoredGrantAndItsVoucherStillOpen) {
+  const schema::Enrollment own = read_enrollment("tests/data/enrollment-1-granted").value();
+  const schema::EnrollGrant grant = renew_alone({.name = "other"}, own, kStart).value().grant();
+  EXPECT_EQ(grant.name(), "c1");
+  EXPECT_TRUE(grant.role_assigned());
+
+  const Authority authority{grant.authority(), Secret(grant.authority_key())};
+  EXPECT_EQ(open_voucher(authority, renewal({}, own)->request).value().node_pool(), "edge");
+}
+
 TEST(EnrollmentFile, Format1StillOpens) {
   const Result<schema::Enrollment> own = read_enrollment("tests/data/enrollment-1");
   ASSERT_TRUE(own.ok()) << own.error().message();

@@ -69,6 +69,8 @@ void Renewer::heard(const schema::ClusterAuthorityReply& reply) {
 io::Task<void> Renewer::follow_authority(std::stop_token stop) {
   io::Backoff backoff(parts_.loop, parts_.rng, {500ms, 30s});
   ServerApi api(parts_.loop, parts_.network, parts_.rng, stop);
+  io::Backoff after_https(parts_.loop, parts_.rng, {10s, 5min});
+  MonoTime https_due = parts_.loop.now();
   schema::EmptyRequest request;
   request.mutable_query()->set_allow_stale(true);
 
@@ -86,9 +88,12 @@ io::Task<void> Renewer::follow_authority(std::stop_token stop) {
 
     // The root of this agent's certificate may have been retired while it was away.
     request.mutable_query()->clear_min_query_index();
-    if (denied_) continue;
+    if (denied_ || parts_.loop.now() < https_due) continue;
     const auto by_https = co_await api.authority(enrollment_);
-    if (by_https.ok()) heard(*by_https);
+    if (!by_https.ok()) continue;
+
+    heard(*by_https);
+    https_due = parts_.loop.now() + after_https.next();
   } while ((co_await backoff.wait(stop)).ok());
 }
 

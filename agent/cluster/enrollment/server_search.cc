@@ -83,6 +83,7 @@ io::Task<std::vector<FoundServer>> find_servers(io::Loop& loop, ServerApi& api, 
 
 io::Task<void> keep_searching(ServerSearch search, std::stop_token stop) {
   io::Backoff backoff(search.loop, search.rng, kSearchPauses);
+  io::Backoff after_find(search.loop, search.rng, {kTimeToConnect, kLookWhileConnected});  // The servers may refuse it.
   MonoTime routine_due = search.loop.now();
   std::string logged;
 
@@ -90,6 +91,7 @@ io::Task<void> keep_searching(ServerSearch search, std::stop_token stop) {
     const bool is_server = search.enrollment.grant().role() == machine::kServerRole;
     if (!search.is_lost() && (!is_server || search.loop.now() < routine_due)) {
       backoff.reset();
+      after_find.reset();
       if (!is_server)
         (void)co_await search.connections_changed.wait(io::Deadline::in(search.loop, kLookWhileConnected, stop));
       (void)co_await io::sleep_for(search.loop, kLostFor, stop);
@@ -110,7 +112,7 @@ io::Task<void> keep_searching(ServerSearch search, std::stop_token stop) {
 
     // After a find, one more search makes a server forget the addresses that it no longer needs.
     routine_due = search.loop.now() + (addresses.empty() ? kLookWhileConnected : Duration::zero());
-    const Duration pause = backoff.next() + (addresses.empty() || is_server ? Duration::zero() : kTimeToConnect);
+    const Duration pause = backoff.next() + (addresses.empty() || is_server ? Duration::zero() : after_find.next());
     (void)co_await io::sleep_for(search.loop, pause, stop);
   }
 }

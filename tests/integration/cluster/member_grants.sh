@@ -69,7 +69,7 @@ job "reader" {
 }
 HCL
 await runs_on reader c2
-identity=$(in_task reader 'printenv NOMAD_TOKEN')
+identity=$(in_task reader 'echo $NOMAD_TOKEN')
 as_task() { NOMAD_TOKEN=$identity api var/nomad/jobs/reader -w ' %{http_code}'; }
 expect_text "a task reads its variable" sesame as_task
 revoked=$(join_token client)
@@ -79,7 +79,7 @@ must steppe cluster token revoke "$revoked"
 expect "its member is removed" steppe cluster member remove c2
 until_text "the task's identity ends" ' 403$' as_task
 until_text "the agent says why it is out" 'servers refuse this agent.*removed' cat c2/agent.log
-until_text "and appears in health" 'agent c2 is refused' conditions
+until_text "and appears in health" 'Agent c2 is refused' conditions
 
 must steppe operator snapshot restore before.snap
 until_text "a restore brings back neither its node" '^c1 s1$' query nodes 'map(.Name) | sort | join(" ")'
