@@ -8,6 +8,7 @@
 #include "init/base/or_default.h"
 #include "init/io/host_address.h"
 #include "init/io/resolve.h"
+#include "init/sys/device/interfaces.h"
 
 namespace steppe::cli {
 namespace {
@@ -41,6 +42,18 @@ void complete_older_context(schema::SavedContext& saved) {
   const auto place = io::HostAddress::parse(saved.servers(0), 443);
   if (place.ok() && !discover::is_on_loopback(saved.servers(0)))
     saved.set_address(std::format("https://127.0.0.1:{}", place->port));
+}
+
+void put_own_host_first(schema::SavedContext& saved) {
+  std::vector<std::string> own;
+  for (const device::Interface& card : or_default(device::enumerate_interfaces())) {
+    for (const device::InterfaceAddress& address : card.addresses) own.push_back(address.text);
+  }
+
+  for (int at = 1; at < saved.servers_size(); ++at) {
+    const auto place = io::HostAddress::parse(saved.servers(at), 443);
+    if (place.ok() && std::ranges::contains(own, place->host)) saved.mutable_servers()->SwapElements(0, at);
+  }
 }
 
 Result<> remember_servers(const Environment& environment, const schema::SavedContext& used,
@@ -119,8 +132,10 @@ io::Task<AgentChoice> choose_agent(Context& context, schema::SavedContext saved,
 
   complete_older_context(saved);
   // The host's own agent knows where the servers are now.
-  if (reach == Reach::kFromAnywhere && is_local_choice(own) && co_await agent_answers(context, saved, own))
+  if (reach == Reach::kFromAnywhere && is_local_choice(own) && co_await agent_answers(context, saved, own)) {
     saved = context_for(context.environment(), "").value_or(saved);
+    put_own_host_first(saved);
+  }
 
   for (const AgentChoice& choice : candidates_of(saved, reach)) {
     if (co_await agent_answers(context, saved, choice)) co_return choice;

@@ -94,8 +94,9 @@ Result<schema::SavedContext> context_for(const Environment& environment, std::st
   STEPPE_TRY(const schema::SavedContext* context, find_context(*contexts, name));
   if (address.empty() || without_last_slash(address) == without_last_slash(context->address())) return *context;
 
+  // A host's context has its agent's loopback address, while variables and scripts name the advertised one.
   const auto is_named = [&](const std::string& server) { return without_last_slash(address) == "https://" + server; };
-  if (std::ranges::any_of(context->servers(), is_named)) {
+  if (context->address().starts_with("https://127.") && std::ranges::any_of(context->servers(), is_named)) {
     schema::SavedContext for_server = *context;
     for_server.set_server_name(std::format("server.{}.nomad", context->region()));
     return for_server;

@@ -22,8 +22,8 @@ std::string selected_context(const Environment& environment, const schema::Saved
 Result<schema::SavedContext*> find_context(schema::SavedContexts& contexts, std::string_view name);
 Result<> check_context_name(std::string_view name);
 
-// The selected context if `address` is empty, its own or one of its servers'. Otherwise an empty one: a token
-// goes to no other address.
+// The selected context if `address` is empty or its own; for a host's context, also a server's. Otherwise an empty one:
+// a token goes to no other address.
 Result<schema::SavedContext> context_for(const Environment& environment, std::string_view address);
 
 }  // namespace steppe::cli

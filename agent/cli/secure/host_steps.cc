@@ -106,7 +106,7 @@ Step ask_own_servers(Context& context, const LocalAgent& agent, enrollment::Serv
       own.mutable_grant()->mutable_servers()->add_http(agent.api_address());
 
     Result<> asked = co_await api.ask_any(own, exchange);
-    if (asked.ok() || asked.error().code() == Code::kDenied || context.loop().now() >= limit) co_return asked;
+    if (asked.ok() || asked.error().code() != Code::kUnavailable || context.loop().now() >= limit) co_return asked;
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), std::chrono::milliseconds(500), {}));
   }
 }

@@ -24,7 +24,7 @@ io::Task<Result<schema::MemberLeaveReply>> ask_to_leave(Context& context, const 
   const Result<> asked =
       co_await ask_own_servers(context, agent, {"/v1/cluster/leave", schema::write_json(request), &reply});
   if (asked.ok()) co_return reply;
-  if (asked.error().code() == Code::kDenied) co_return asked.error();
+  if (asked.error().code() == Code::kDenied || asked.error().code() == Code::kUnsupported) co_return asked.error();
 
   co_return Error(Code::kUnavailable,
                   std::format("no server takes the request ({}): if the cluster is gone, run `{} cluster leave -force`",
@@ -75,7 +75,11 @@ io::Task<Result<schema::MemberLeaveReply>> drain_and_resign(Context& context, co
 
 void print_kept_volumes(Context& context, const CleanedHost& host, const schema::MemberLeaveReply& plan) {
   for (const std::string& path : host.volumes) {
-    const std::string name = plan.volumes().contains(path) ? plan.volumes().at(path) : path.substr(path.rfind('/') + 1);
+    std::string name = path.substr(path.rfind('/') + 1);
+    for (const std::string& mounted : {path, path + "/data"}) {
+      if (plan.volumes().contains(mounted)) name = plan.volumes().at(mounted);
+    }
+
     const bool has_size = io::kind_of_path(path + ".img") == io::PathKind::kFile;
     const std::string place = has_size ? std::format("the ext4 image {}.img", path) : path;
     context.ui().line(printable(std::format("The volume {} is kept in {}", name, place)));

@@ -59,6 +59,10 @@ io::Task<Result<>> ServerApi::ask(std::string address, tls::ClientTls trust, Exc
 
   if (trust.verify == tls::Verify::kNo)
     co_return Error(Code::kUnavailable, std::format("{} answers with status {}", address, response->status));
+  if (response->status == 404 || response->status == 501)
+    co_return Error(Code::kUnsupported,
+                    std::format("{} or its leader is too old for this: upgrade the servers first", address));
+
   const bool refused = response->status == 400 || response->status == 403;
   co_return Error(refused ? Code::kDenied : Code::kUnavailable,
                   std::string(trim(response->body).substr(0, kLongestRefusal)));
