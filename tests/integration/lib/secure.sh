@@ -39,7 +39,9 @@ stop_host() {
   local pid
   pid=$(cat "$work/$1/lib/steppe/agent.pid" 2>/dev/null) || return 0
   kill "-${2:-TERM}" "$pid" 2>/dev/null
-  flock "$work/$1/lib/steppe/lock" rm "$work/$1/lib/steppe/agent.pid"
+  # The agent holds an fcntl lock, which flock(1) does not wait for.
+  python3 -c 'import fcntl, sys; fcntl.lockf(open(sys.argv[1], "a"), fcntl.LOCK_EX)' "$work/$1/lib/steppe/lock"
+  rm "$work/$1/lib/steppe/agent.pid"
 }
 
 admin() { on 1 steppe "$@"; }
