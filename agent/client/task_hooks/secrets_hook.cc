@@ -46,7 +46,7 @@ Result<EnvMap> secret_items(const SecretBlocks& blocks, const KnownVariables& kn
     if (const auto found = known.by_key.find(source); found != known.by_key.end()) {
       if (found->second.denied) {
         cause = {TaskCause::Kind::kDenied, describe(source)};
-        return Error(Code::kNotFound, std::format("Missing: {} (Permission denied)", cause.subject));
+        return Error(Code::kNotFound, std::format("Missing: {}: Permission denied", cause.subject));
       }
       if (!found->second.error.empty())
         return Error(Code::kDenied, std::format("secret \"{}\": {}", name, found->second.error));

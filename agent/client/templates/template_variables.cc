@@ -153,7 +153,7 @@ KnownVariable KnownVariable::of(const VariableRead& key, const schema::Variables
 
 void VariableReads::note_denied(const Dependency& dependency) {
   cause = {schema::TaskCause::Kind::kDenied, describe(dependency)};
-  missing.push_back(cause.subject + " (Permission denied)");
+  missing.push_back(cause.subject + ": Permission denied");
 }
 
 bool VariableReads::unknown() const {

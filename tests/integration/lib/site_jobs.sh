@@ -17,7 +17,7 @@ job "$1" {
       config {
         $3
       }
-      resources { memory = 32 }
+      resources { memory = ${memory:-32} }
       ${4:-}
     }
   }

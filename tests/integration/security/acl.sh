@@ -118,7 +118,7 @@ HCL
 }
 reader own own >/dev/null; reader curious other >/dev/null
 until_text "a task reads its job's variable" "^${#client_secret}$" steppe alloc logs -job own
-until_text "and not another job's" 'nomad/jobs/other@default. .Permission denied' steppe operator api /v1/job/curious/allocations
+until_text "and not another job's" 'nomad/jobs/other@default.: Permission denied' steppe operator api /v1/job/curious/allocations
 
 openssl genrsa -out provider.key 2048 2>/dev/null
 python3 "$here/../programs/identity_provider.py" "$port" provider.key "$client_secret" 2>provider.out & writer=$!

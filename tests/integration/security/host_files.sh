@@ -61,7 +61,7 @@ row exec-public 'public-words new public-words' exec "$(shell 'echo new >>/etc/o
 row exec-work-dir 'No such file' exec "$(shell 'cat diary')"$'\nwork_dir = "/srv/photos"'
 row exec-task-root 'not a path' exec "$closed"$'\ntask_root = "/srv"'
 row exec-processes allow_host_modes exec "$closed"$'\npid_mode = "host"'
-row qemu-image image_paths qemu "image_path = \"$diary\""
+memory=128 row qemu-image image_paths qemu "image_path = \"$diary\""
 row bind 'volumes . enabled' docker "$(mounting 'volumes = ["/srv/photos:/x"]')"
 row bind-dots 'volumes . enabled' podman "$(mounting 'volumes = ["../../../../../../srv/photos:/x"]')"
 row mount 'volumes . enabled' docker "$(mounting 'mounts = [{ type = "bind", source = "/srv/photos", target = "/x" }]')"
