@@ -140,6 +140,7 @@ class SecretsHook final : public TaskHook {
       TaskCause cause;
       Result<EnvMap> items = secret_items(blocks, *sources_->known(), cause);
       if (items.ok() || items.error().code() != Code::kNotFound) co_return items;
+      if (lost_ && cause.kind == TaskCause::Kind::kDenied) co_return items;  // watch() says what that means.
 
       if (items.error().message() != reported) {
         reported = items.error().message();

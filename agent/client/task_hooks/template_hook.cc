@@ -246,7 +246,8 @@ class TemplateHook final : public TaskHook {
       const bool stale = co_await may_be_stale(position, entry, *out);
       if (stale) co_return;
     }
-    if (out.ok() && !out->reads.missing.empty()) co_return context_.task.emit_event(missing_event(out->reads));
+    if (out.ok() && !out->reads.missing.empty() && out->reads.cause.kind != TaskCause::Kind::kDenied)
+      co_return context_.task.emit_event(missing_event(out->reads));
 
     Result<bool> changed = out.ok() ? Result<bool>(false) : out.error();
     if (changed.ok()) changed = co_await write(entry, *out, stop);

@@ -21,6 +21,7 @@ TEST(DenialRows, TheFirstVersionIsRead) {
 
 TEST(DenialRows, AreBoundedWrittenOnceAndExpire) {
   server::TestCluster cluster;
+  cluster.make_keys();
   server::Core& core = cluster.server->core();
   DenialReporter reporter(core, *cluster.dispatcher);
   reporter.add_methods(*cluster.dispatcher);

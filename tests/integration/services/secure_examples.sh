@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The manual's jobs for Traefik's Nomad provider and for Prometheus work as written on a secure cluster. (long) (host)
-# shellcheck disable=SC2016,SC2034 # jobs expand their own variables, and lib/site.sh reads the settings
+# shellcheck disable=SC2016,SC2034,SC2154 # jobs expand their own variables, and the libraries read and set the others
 peers="traefik prometheus" images="busybox traefik prometheus" harness=site
 . "$(dirname "$0")/../lib/service_peers.sh"
 . /src/tests/integration/lib/site_jobs.sh

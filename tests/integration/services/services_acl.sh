@@ -70,7 +70,7 @@ prints "but no key" tool '403 Forbidden'
 job plain "$(script 'echo "token=$CONSUL_HTTP_TOKEN."')"
 prints "a task that has no use for one gets none" plain '^token=\.$'
 job denied "$(script true)" "$(template '{{ key "app/word" }}')"
-fails "a template is told why it gets no key" denied 'kv.block\(app/word\): Permission denied'
+until_text "a template is told why it gets no key" 'kv.block\(app/word\): Permission denied' events_of denied
 steppe acl policy apply -namespace default -job granted granted - <<<"$keys" >/dev/null
 job granted "$(script 'cat /local/out')" "$(template '{{ key "app/word" }} {{ range services }}{{ .Name }}{{ end }}')"
 prints "a job's policy gives it keys" granted '^granted .*shop'
