@@ -13,6 +13,7 @@
 #include "agent/schema/connect.pb.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/members.h"
+#include "agent/tls/certificate.h"
 #include "init/base/text.h"
 #include "init/io/backoff.h"
 #include "init/io/posix_net.h"
@@ -32,7 +33,16 @@ enrollment::Applicant applicant_of(const Settings& settings) {
   names.push_back(settings.bind_address);
   names.insert(names.end(), settings.more_bind_addresses.begin(), settings.more_bind_addresses.end());
 
-  enrollment::Applicant who = enrollment::this_host(settings.name, std::move(names));
+  enrollment::Applicant who = enrollment::this_host(settings.name, names);
+  if (!std::ranges::contains(names, std::string("0.0.0.0")) && !std::ranges::contains(names, std::string("::"))) {
+    // The host's other addresses may be those of another agent.
+    names.insert(names.end(), {"127.0.0.1", "::1"});
+    std::erase_if(who.required, [&](const std::string& name) {
+      return tls::is_ip_address(name) && !std::ranges::contains(names, name);
+    });
+    who.optional.clear();
+  }
+
   who.node_pool = settings.node.node_pool;
   who.hardware = client::hardware_digest("");
   who.unattended = !settings.cluster.join_token.empty();
@@ -163,6 +173,7 @@ io::Task<Result<>> finish_founding(const CertificateParts& parts, schema::Enroll
   server::StoredMember member = server::find_member(core.store.snapshot(), server::member_id(own.member_secret()));
   member.row.set_name(parts.settings.name);
   member.row.set_role(own.grant().role());
+  member.row.set_node_pool(parts.settings.node.node_pool.empty() ? "default" : parts.settings.node.node_pool);
   member.row.set_follows_grants(true);
   *member.row.mutable_names() = own.grant().names();
   member.row.set_issued(own.grant().issued());

@@ -241,7 +241,13 @@ io::Task<Result<ConnectionPtr>> Pool::connect(const ServerAddress& address, Purp
   STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream,
                 co_await io::connect_any(loop_, network_, some_at_random(std::move(places), rng_), deadline));
   const std::string dialled = several ? stream->peer().text() : address.text();
-  STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, co_await settings_.credentials.connect(std::move(stream), deadline));
+
+  auto secured = co_await settings_.credentials.connect(std::move(stream), deadline);
+  const bool wrong_dates =
+      !secured.ok() && secured.error().code() == Code::kUnavailable && secured.error().sys_errno() == 0;
+  if (wrong_dates) was_turned_away_ = true;
+  STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, std::move(secured));
+
   STEPPE_CO_TRY(Peer peer, co_await greet(*link, settings_.card, purpose, settings_.trust, deadline));
   if (peer.role <= endpoint::CertificateRole::kClient)
     co_return Error(Code::kDenied, std::format("{} is no server", peer.card.name));

@@ -58,7 +58,7 @@ stop_host 4
 expect "a client is purged" admin operator api -X PUT "/v1/node/$(node_id 4)/purge" </dev/null
 outlast 4
 start_host 4
-until_text "it is told why it gets no certificate" 'not renewed.*purged' tail -n 20 "$work/4/lib/steppe/agent.log"
+until_text "it is told why it gets no certificate" 'refuse this agent.*purged' tail -n 20 "$work/4/lib/steppe/agent.log"
 stop_host 4
 by_file 4 client
 until_text "a new token lets it in" '^reached$' reached 4
