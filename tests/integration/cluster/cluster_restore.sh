@@ -35,6 +35,8 @@ expect_text "and opens its secrets" sesame as_root s2 var get shop/db
 join_hosts c2
 power_off s1
 set_address s2 10.96.0.1
+on c1 ip neigh flush all
+await grep -E 'address=10.96.0.1:4647 .*(certificate|authority)' c1/agent.log
 await grep -q 'no server is found' c1/agent.log
 expect "a client that searches stays away from a drill, even at its server's address" not grep 'connected to a server.*s2' c1/agent.log
 expect_text "it does not take the drill's token either" 'of another one' \
@@ -49,6 +51,7 @@ await answers c2
 expect_text "the clients return, and the task has run on" '^start$' rows_of db
 
 power_on s1
+on s2 ip neigh flush all
 await voters_are s1 s2
 expect "a server that was given up joins, and keeps its state aside" on s1 sh -c 'ls /var/lib/steppe/server/left-*.snap'
 
