@@ -241,7 +241,8 @@ io::Task<endpoint::Outcome<uint64_t>> collect_garbage(Core& core, GcScope scope)
   for (const schema::LogGcReap& command : commands) {
     ItemBatch absent;
     for (const std::string& id : command.node_ids()) remember_absent_node(core.store.snapshot(), id, absent);
-    if (scope != GcScope::kForced && !absent.empty()) STEPPE_CO_TRY_VOID(co_await absent.commit(core));
+    const bool has_items = core.commands.allowed(absent.command()).ok();
+    if (has_items && scope != GcScope::kForced && !absent.empty()) STEPPE_CO_TRY_VOID(co_await absent.commit(core));
 
     for (const std::string& id : command.node_ids()) STEPPE_CO_TRY_VOID(co_await remember_in_member(core, *NodeId::parse(id)));
     STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.propose(schema::LOG_GC_REAP, command));

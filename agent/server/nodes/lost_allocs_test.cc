@@ -100,7 +100,10 @@ TEST_F(Outage, AnOlderAgentDoesNotAskAndGetsAReplacement) {
 }
 
 TEST_F(Outage, AFailedSystemAllocationIsRetriedWithGrowingPauses) {
-  submit(test_job("web", 1, "system"));
+  schema::Job job = test_job("web", 1, "system");
+  job.mutable_task_groups(0)->mutable_update()->set_max_parallel(
+      0);  // The end of a deployment would cut a pause short.
+  submit(job);
 
   for (const int pause : {10, 20, 40, 80, 160, 300, 300}) {
     const std::vector<schema::Allocation> all = cluster.allocs("web");
