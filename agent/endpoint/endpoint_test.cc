@@ -96,7 +96,7 @@ TEST(TableTest, OpenRowsAreTheListedOnes) {
                                              "ServiceRegistration.GetService", "Catalog.Read", "Connect.Sign", "KV.Read", "KV.Write",
                                              "KV.Transact", "Session.Read", "Session.Apply"};
   const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth",
-                                             "Cluster.Authority", "Cluster.Enroll", "Cluster.RenewServer"};
+                                             "Cluster.Authority", "Cluster.Enroll", "Cluster.RenewServer", "Cluster.Leave", "Cluster.AdminToken"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;
 }
 

@@ -183,7 +183,7 @@ io::Task<Result<>> SecureLink::shake_hands(bool dialled, io::Deadline deadline) 
   } else {
     SSL_set_accept_state(records_.ssl());
   }
-  while (true) {
+  for (bool first = true;; first = false) {
     ERR_clear_error();
     const int code = SSL_do_handshake(records_.ssl());
     if (code == 1) break;
@@ -194,6 +194,8 @@ io::Task<Result<>> SecureLink::shake_hands(bool dialled, io::Deadline deadline) 
     }
     STEPPE_CO_TRY_VOID(co_await records_.flush(deadline));
     STEPPE_CO_TRY(const bool more, co_await records_.fill(kFlight, deadline));
+    if (!more && first && !dialled)
+      co_return Error(Code::kCancelled, "the peer cut the connection before it sent anything");
     if (!more) co_return Error(Code::kIo, "the peer cut the connection");
   }
   STEPPE_CO_TRY_VOID(look_at_peer());

@@ -155,6 +155,9 @@ io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream) {
     changed_.pulse();
     co_await carry(*met);
     changed_.pulse();
+  } else if (met.error().code() == Code::kCancelled) {
+    // `cluster join` and load balancers only try the port.
+    logger_.debug("a connection ended before its handshake", {{"address", ip}});
   } else if (met.error().code() != Code::kExists && !scope_.token().stop_requested()) {
     settings_.refused();
     tell(ip, met.error());

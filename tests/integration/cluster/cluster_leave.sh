@@ -36,6 +36,7 @@ on s1 nft delete table inet f
 
 on c1 nft 'add table inet own; add chain inet own f { type filter hook forward priority 0; policy drop; }'
 must cluster_on c1 join "$(join_token client)"
+expect "trying an open port is no fault for the server" not grep 'no connection with another agent' s1/agent.log
 close_node s1
 keeper db "$(named_volume rows)"
 site_job web 1
