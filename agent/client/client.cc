@@ -11,7 +11,9 @@
 #include "agent/client/homes/start_gate.h"
 #include "agent/client/hooks/log_keeper.h"
 #include "agent/client/services/service_host.h"
+#include "agent/client/updates/node_updates.h"
 #include "agent/model/alloc_status.h"
+#include "agent/model/edge.h"
 #include "agent/model/node_boot.h"
 #include "agent/model/node_class.h"
 #include "agent/model/node_logs.h"
@@ -69,6 +71,7 @@ io::Task<Result<>> Client::open() {
   draft_->set_id(identity_.id);
   draft_->set_secret_id(identity_.secret);
   (*draft_->mutable_attributes())["unique.host_id"] = identity_.id;
+  (*draft_->mutable_attributes())[model::kPreparesUpdatesAttribute] = "true";
   if (!config_.boot_id.empty()) (*draft_->mutable_attributes())[model::kBootIdAttribute] = config_.boot_id;
   for (const auto& [key, value] : draft_->meta()) configured_meta_[key] = value;
   Result<MetaChanges> changes = co_await read_meta_changes(loop_, state_dir);
@@ -79,6 +82,7 @@ io::Task<Result<>> Client::open() {
   context_ = std::unique_ptr<ClientContext>(new ClientContext{loop_, rng_, logger_, *writer_, drivers_, *alloc_root_, config_.alloc_dir, config_.region,
                           std::make_shared<const EnvMap>(config_.host_env), config_.max_kill_timeout, std::shared_ptr<const schema::Node>(std::move(draft_))});
   make_gate();
+  updates_ = std::make_unique<NodeUpdates>(DownloadParts{*context_, artifacts_, config_.containers}, allocs_, scope_, std::bind_front(&Client::mark, this));
   hooks_ = node_hooks({.context = *context_,
                        .users = config_.users,
                        .templates = config_.templates,
@@ -215,6 +219,7 @@ io::Task<Result<>> Client::run(std::stop_token stop, Leave how, Duration stop_li
   co_await await_devices();
   scope_.spawn(serve_registration());
   scope_.spawn(start_without_servers());
+  if (model::is_edge(node())) scope_.spawn(fall_back_without_servers());
   scope_.spawn(end_cut_off());
   scope_.spawn(watch_network());
   scope_.spawn(watch_allocs());
@@ -415,7 +420,7 @@ void Client::add(std::unique_ptr<schema::Allocation> alloc) {
   if (AllocRunner* known = find(id)) {
     // Servers that were restored from a snapshot have forgotten what we told them since.
     const bool forgotten = !known->recovering() && known->status()->client_status() != alloc->client_status();
-    known->update(std::move(alloc));
+    updates_->deliver(*known, std::move(alloc));
     if (forgotten) mark(id);
     allocs_changed_.pulse();
     return;
@@ -435,6 +440,7 @@ void Client::add(std::unique_ptr<schema::Allocation> alloc) {
   started.start();
   // Stopped before we saw it, or our record of it is lost: the servers wait to hear that it is over.
   if (!started.desired_to_run()) started.request_stop(TaskMachine::KillMode::kOrderly);
+  else if (model::asked_version(started.alloc())) updates_->deliver(started, std::make_unique<schema::Allocation>(started.alloc()));
 }
 
 AllocRunner* Client::find(std::string_view alloc_id) {
@@ -564,6 +570,7 @@ io::Task<void> Client::destroy(std::string alloc_id) {
     Result<> done = co_await alloc->destroy(scope_.token());
     if (!done.ok() && done.error().code() == Code::kCancelled) co_return;  // we leave; the next agent learns of it, too
     if (!done.ok()) logger_.warn("alloc is not removed", {{"alloc_id", alloc_id}, {"error", done.error()}});
+    updates_->forget(alloc_id);
     if (!leaving_) allocs_.erase(alloc_id);  // else somebody waits for its end
     dirty_.erase(alloc_id);
     reclaimed_.erase(alloc_id);
@@ -589,10 +596,19 @@ io::Task<Result<>> Client::flush_updates(Duration limit) {
     if (!waiting_.empty() || history_.orphans.contains(id)) continue;  // these servers do not know it
     if (alloc != nullptr && !alloc->recovering()) states.push_back(alloc->status());  // it marks itself once it is recovered
   }
+  std::vector<std::string> judged;
+  for (const auto& state : states) {
+    updates_->describe(*state);
+    if (state->deployment_status().has_healthy()) judged.push_back(state->id());
+  }
   Result<> sent;
   if (!states.empty() && !refused_) {
     io::Deadline deadline = io::Deadline::in(loop_, limit);
     sent = co_await servers_.update_allocs(identity_.id, identity_.secret, std::move(states), deadline);
+    reports_fail_ = !sent.ok();
+  }
+  for (const std::string& id : judged) {
+    if (AllocRunner* alloc = find(id); alloc != nullptr && sent.ok()) alloc->note_reported();
   }
   for (const std::string& id : sending) {
     sending_.erase(id);
@@ -634,8 +650,9 @@ bool Client::reported(const std::string& alloc_id) const { return !dirty_.contai
 
 std::vector<std::string> Client::finished_oldest_first() const {
   std::vector<std::pair<int64_t, std::string>> found;
+  const std::set<std::string> reserves = model::is_edge(node()) ? fallback_reserves(allocs_) : std::set<std::string>();
   for (const auto& [id, alloc] : allocs_) {
-    if (!waiting_.empty() || history_.orphans.contains(id)) continue;
+    if (!waiting_.empty() || history_.orphans.contains(id) || reserves.contains(id)) continue;
     if (alloc->disk().over() == 0 && gate_->records().holds_sticky_disk(alloc->alloc())) continue;
     if (alloc->finished() && !alloc->disk().wanted() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
   }
@@ -649,6 +666,7 @@ io::Task<void> Client::collect_garbage() {
   while (!scope_.token().stop_requested()) {
     Result<> slept = co_await io::sleep_for(loop_, config_.gc_interval, scope_.token());
     if (!slept.ok()) co_return;
+    co_await updates_->sweep();
     Result<kernel::FileSystemUsage> usage = co_await look_at_disk();
     bool full = usage.ok() && (usage->used_percent > config_.gc_disk_usage_threshold ||
                                usage->inodes_used_percent > config_.gc_inode_usage_threshold);

@@ -25,6 +25,7 @@
 
 namespace steppe::client {
 
+class NodeUpdates;
 class NodeVolumes;
 
 // Settings of the client part of an agent; the defaults are Nomad's.
@@ -149,6 +150,7 @@ class Client {
   io::Task<void> mark_live_allocs();
   bool should_reclaim(const schema::Allocation& theirs);
   io::Task<void> reclaim_lost();
+  io::Task<void> fall_back_without_servers();
 
   // client_devices.cc
   io::Task<void> await_devices();
@@ -218,6 +220,7 @@ class Client {
   std::string disk_users_;  // while the disk is nearly full
   std::string log_trouble_;
   std::unique_ptr<StartGate> gate_;
+  std::unique_ptr<NodeUpdates> updates_;
   HookFactories hooks_;
   NodeIdentity identity_;
   std::map<std::string, std::string> configured_meta_;
@@ -232,6 +235,7 @@ class Client {
   io::Event back_in_touch_{loop_};  // pulsed when the node has registered: the watch of its allocs need not pause any longer
   std::map<std::string, uint64_t> reclaimed_;  // alloc id -> the modify index at which it was lost
   bool reclaim_due_ = false, report_all_ = true;
+  bool reports_fail_ = false;
   io::Event reported_all_{loop_};  // pulsed
   struct KnownHistory {
     std::string cluster_id;  // empty: none yet

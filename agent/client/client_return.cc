@@ -3,6 +3,8 @@
 
 #include "agent/client/alloc/reboot_rules.h"
 #include "agent/client/client.h"
+#include "agent/client/updates/fallback.h"
+#include "agent/model/edge.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::client {
@@ -15,18 +17,33 @@ constexpr Duration kRecoveryPatience = std::chrono::seconds(2), kRecoveryLook = 
 
 io::Task<void> Client::start_without_servers() {
   const MonoTime began = loop_.now();
-  for (const Duration waited : {std::min(kBriefRebootWait, config_.reboot_wait), config_.reboot_wait}) {
+  const Duration brief = std::min(kBriefRebootWait, config_.reboot_wait);
+  for (const Duration waited : {brief, config_.reboot_wait}) {
     const Result<> slept = co_await io::sleep_until(loop_, began + waited, scope_.token());
     if (!slept.ok()) co_return;
 
     for (const auto& [id, alloc] : allocs_) {
-      if (reboot_patience(alloc->alloc(), config_.reboot_wait) != waited || collecting_.contains(id)) continue;
+      const schema::TaskGroup* group = group_of(alloc->alloc());
+      const bool kept_for_it = model::is_edge(node()) && group != nullptr && !group->has_disconnect();
+      if (reboot_patience(alloc->alloc(), kept_for_it ? brief : config_.reboot_wait) != waited ||
+          collecting_.contains(id))
+        continue;
       if (awaits_reconnect_verdict(alloc->alloc())) continue;
 
       if (alloc->held())
         logger_.warn("no server has answered since the reboot: an allocation starts", {{"alloc_id", id}});
       alloc->allow_start();
     }
+  }
+}
+
+io::Task<void> Client::fall_back_without_servers() {
+  constexpr Duration kFallbackLook = std::chrono::seconds(3);
+  while ((co_await io::sleep_for(loop_, kFallbackLook, scope_.token())).ok() && !leaving_) {
+    if (!collecting_.empty() || (!reports_fail_ && !context_->without_servers())) continue;
+
+    // The servers' order to stop is fetched again with their next list.
+    for (const std::string& id : fall_back(allocs_)) seen_.erase(id);
   }
 }
 

@@ -150,6 +150,8 @@ struct Client {
   std::string reservable_cores;
   int64_t min_dynamic_port = 20000, max_dynamic_port = 32000;
   Duration max_kill_timeout = seconds(30), reboot_wait = seconds(30), gc_interval = minutes(1);
+  bool edge = false;
+  Duration edge_ping_interval = minutes(2), edge_alert_after{}, edge_batch_deadline = std::chrono::hours(24);
   int64_t gc_parallel_destroys = 2, gc_max_allocs = 50, node_max_allocs = 0;
   double gc_disk_usage_threshold = 80, gc_inode_usage_threshold = 70;
   bool no_host_uuid = true, disable_remote_exec = false, bind_wildcard_default_host_network = true,

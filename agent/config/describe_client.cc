@@ -118,6 +118,10 @@ void describe_client(Fields& f, Client& client) {
   f.map("chroot_env", client.chroot_env);
   f.duration("max_kill_timeout", client.max_kill_timeout);
   f.duration("reboot_wait", client.reboot_wait);
+  f.flag("edge", client.edge);
+  f.duration("edge_ping_interval", client.edge_ping_interval);
+  f.duration("edge_alert_after", client.edge_alert_after);
+  f.duration("edge_batch_deadline", client.edge_batch_deadline);
   f.flag("no_host_uuid", client.no_host_uuid);
   f.flag("disable_remote_exec", client.disable_remote_exec);
   f.flag("default_ineligible", client.default_ineligible);

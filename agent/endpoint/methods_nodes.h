@@ -12,6 +12,7 @@
   X(ServerLeave, "Server.Leave", kWrite, kLeader, RaftPeerRequest, GenericReply, kNone, kServer, kSmall, kOperatorWrite) \
   X(NodeHistory, "Node.History", kRead, kFresh, NodeHistoryRequest, NodeHistoryReply, kNone, kClient, kBulk, kNodeSelf) \
   X(NodeAllocChanges, "Node.AllocChanges", kRead, kFresh, AllocChangesRequest, AllocChangesReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(AllocNextJob, "Alloc.NextJob", kRead, kFresh, NextJobRequest, NextJobReply, kNone, kClient, kSmall, kNodeSelf) \
   X(ClientHistoryRead, "ClientHistory.Read", kRead, kNode, ClientHistoryRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientHistoryResolve, "ClientHistory.Resolve", kWrite, kNode, ClientHistoryResolveRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeWrite)
 // clang-format on

@@ -12,6 +12,7 @@
 #include "agent/lib/resolver/name_channel.h"
 #include "init/base/text.h"
 #include "init/io/posix_child.h"
+#include "init/io/scope.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/process.h"
 
@@ -63,6 +64,16 @@ Result<ArtifactFetcher::Notes> read_child_answer(const kernel::Fd& answer, const
   return Error(Code::kUnavailable, std::format("the artifact process ended without an answer (exit code {}, signal {})", exit->code, exit->signal));
 }
 
+// Reports less and less often, since a task keeps only its last few events.
+io::Task<void> report_arrived(io::Loop& loop, const PartialDownload& partial, const ArtifactFetcher::Request& request, std::stop_token stop) {
+  for (Duration pause = std::chrono::seconds(10);; pause = std::min<Duration>(pause * 3 / 2, std::chrono::minutes(2))) {
+    const Result<> slept = co_await io::sleep_for(loop, pause, stop);
+    if (!slept.ok()) co_return;
+    const double mebibytes = static_cast<double>(partial.arrived().count) / (1 << 20);
+    if (mebibytes > 0) request.on_progress(std::format("Artifact download progress: {:.1f} MiB", mebibytes));
+  }
+}
+
 // Gives the place back when the fetch ends, however it does.
 struct Place {
   int& running;
@@ -105,7 +116,11 @@ io::Task<Result<ArtifactFetcher::Notes>> ChildArtifactFetcher::fetch(const kerne
   if (partial.ok()) partial->offer_to(options);
   STEPPE_CO_TRY(std::unique_ptr<io::Child> child, processes_.spawn(options));
   STEPPE_CO_TRY_VOID(answer.write.close());
+  io::Scope progress(loop_);
+  if (partial.ok() && order.request.on_progress) progress.spawn(report_arrived(loop_, *partial, order.request, progress.token()));
   Result<io::ExitStatus> exit = co_await names.serve_and_wait(*child, deadline);
+  progress.request_stop();
+  co_await progress.join();
   if (!exit.ok()) {
     // It may be in a sync: waiting for that in its destructor would stall the loop.
     (void)child->signal(SIGKILL);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -29,6 +30,7 @@ class ArtifactFetcher {
     std::optional<std::pair<uint32_t, uint32_t>> owner;
     Bytes max_bytes;  // of what it unpacks to, beside the fetcher's own limit; 0: no other
     std::string space = {};  // the job's namespace, in which a service's name is looked up first
+    std::function<void(std::string)> on_progress = {};  // gets a sentence now and then while a long download runs
   };
   // What of an archive was left out, and why: for a task event. Mostly empty.
   using Notes = std::vector<std::string>;

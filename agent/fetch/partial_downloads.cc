@@ -46,6 +46,11 @@ void PartialDownload::offer_to(io::SpawnOptions& child) const {
   child.descriptors.emplace_back(mark_.get(), kPartialMarkFd);
 }
 
+Bytes PartialDownload::arrived() const {
+  const auto info = kernel::stat_fd(data_, name_);
+  return info.ok() ? info->size : Bytes();
+}
+
 // What cannot be removed now goes with a later trim().
 void PartialDownload::remove(const std::string& name) const {
   if (directory_.remove_tree(name + kMarkSuffix).ok()) (void)directory_.remove_tree(name);

@@ -12,6 +12,7 @@ class PartialDownload {
   static Result<PartialDownload> claim(const std::string& parent, std::string_view key);
 
   void offer_to(io::SpawnOptions& child) const;
+  Bytes arrived() const;
 
   // Keeps the files only after an error that a later attempt may get past. Then it removes those of other downloads that
   // are a week old, and the oldest while all together take more than a tenth of the disk.

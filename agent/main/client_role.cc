@@ -213,6 +213,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   role->node_name_ = node->name();
   (*node->mutable_attributes())["nomad.bridge.hairpin_mode"] = settings.network.hairpin ? "true" : "false";
   role->open_devices(settings, places, *node, servers);
+  model::describe_edge(settings.edge, *node);
   client::ClientConfig config;
   config.devices = role->devices_.get();
   config.state_dir = real_path(places.state_dir);

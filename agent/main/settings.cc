@@ -330,6 +330,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.gc_interval = std::max<Duration>(config.client.gc_interval, std::chrono::seconds(1));
   settings.max_kill_timeout = config.client.max_kill_timeout;
   settings.reboot_wait = config.client.reboot_wait;
+  settings.edge = {config.client.edge, config.client.edge_ping_interval, config.client.edge_alert_after, config.client.edge_batch_deadline};
   set_leaving(config, settings);
   STEPPE_TRY(settings.artifact, artifact_of(config.client.artifact, environment));
   STEPPE_TRY_VOID(read_container_settings(config, environment, settings));

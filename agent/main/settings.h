@@ -16,6 +16,7 @@
 #include "agent/client/context/template_rules.h"
 #include "agent/client/volumes/volume_settings.h"
 #include "agent/cluster/joining/joining.h"
+#include "agent/model/edge.h"
 #include "agent/telemetry/logging/log_file.h"
 #include "agent/telemetry/logging/log_sink.h"
 #include "agent/logs/settings/settings.h"
@@ -71,6 +72,7 @@ struct Settings {
   Duration gc_interval = std::chrono::minutes(1);
   Duration max_kill_timeout = std::chrono::seconds(30);
   Duration reboot_wait = std::chrono::seconds(30);
+  model::EdgeSettings edge;
   bool leave_on_interrupt = false, leave_on_terminate = false;
   std::optional<Duration> drain_deadline;  // of drain_on_shutdown, as the API has it; absent: no drain
   bool drain_ignore_system_jobs = false;

@@ -17,6 +17,8 @@ namespace steppe::scheduler {
 struct JobAlloc {
   const schema::Allocation* alloc = nullptr;
   const schema::Job* job = nullptr;  // null: that version is kept no more
+  bool edge = false;  // Its node is an edge node. This is looked up only if that node is absent, or has been.
+  bool away = false;  // That edge node is absent now.
   friend bool operator==(const JobAlloc& a, const JobAlloc& b) { return a.alloc == b.alloc; }
 };
 

@@ -46,7 +46,7 @@ AllocSet& set_of(const ReconcileInput& input, const JobAlloc& item, TaintSets& s
   }
   if (fate == NodeFate::kFine) return sets.untainted;
   const bool allowed = lost_after(item) > Duration::zero();
-  if (alloc.client_status() != "running") return sets.lost;
+  if (alloc.client_status() != "running" && !item.edge) return sets.lost;
   if (fate == NodeFate::kDisconnected) return allowed ? sets.disconnecting : sets.lost;
   // Down: only a group that wants no replacement keeps waiting for its node.
   return allowed && !replace_on_disconnect(item) ? sets.disconnecting : sets.lost;
@@ -147,14 +147,30 @@ model::Reschedule decide(const ReconcileInput& input, const schema::Deployment* 
 
 }  // namespace
 
+bool waits_without_limit(const JobAlloc& item) { return item.edge && disconnect_of(item) == nullptr; }
+
 Duration lost_after(const JobAlloc& item) {
+  if (waits_without_limit(item)) return std::chrono::years(100);
   const auto* strategy = disconnect_of(item);
   return strategy == nullptr ? Duration::zero() : Duration(strategy->lost_after());
 }
 
 bool replace_on_disconnect(const JobAlloc& item) {
+  if (waits_without_limit(item)) return false;
   const auto* strategy = disconnect_of(item);
   return strategy == nullptr || !strategy->has_replace() || strategy->replace();
+}
+
+void note_status(schema::Allocation& alloc, std::string_view status, WallTime now) {
+  constexpr int kMostStates = 10;
+  auto& states = *alloc.mutable_alloc_states();
+  // The first may be a request for the next version.
+  if (states.size() >= kMostStates) states.DeleteSubrange(1, states.size() - kMostStates + 1);
+
+  schema::AllocState& state = *states.Add();
+  state.set_field("ClientStatus");
+  state.set_value(std::string(status));
+  state.set_time(now.unix_ns);
 }
 
 std::optional<WallTime> unknown_since(const schema::Allocation& alloc) {

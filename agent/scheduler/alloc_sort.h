@@ -33,9 +33,14 @@ RescheduleSets sort_by_reschedule(const ReconcileInput& input, const schema::Dep
 // Batch: terminal allocs of an older version do not count.
 AllocSet without_old_terminal(const ReconcileInput& input, const AllocSet& allocs);
 
+// An allocation on an edge node waits for it without limit, unless its group has a `disconnect` block.
+bool waits_without_limit(const JobAlloc& item);
 // lost_after of the group under the alloc's own job; 0 when absent.
 Duration lost_after(const JobAlloc& item);
 bool replace_on_disconnect(const JobAlloc& item);
+
+// Appends a change of client status to its AllocStates, of which only the newest few are kept.
+void note_status(schema::Allocation& alloc, std::string_view status, WallTime now);
 
 // When the alloc last became unknown; nullopt when it did not, or reconnected since.
 std::optional<WallTime> unknown_since(const schema::Allocation& alloc);

@@ -8,6 +8,7 @@
 #include "agent/scheduler/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/preemption.h"
+#include "agent/state/edge_nodes.h"
 #include "agent/state/encoding/carried_scores.h"
 #include "agent/state/row_facts.h"
 #include "init/base/assert.h"
@@ -87,7 +88,10 @@ AllocSet EvalRun::load_allocs() {
     if (added) it->second = &jobs_.emplace_back(spec.decode());
     const schema::Allocation& alloc = allocs_.emplace_back(options.carry_scores ? state::alloc_with_carried_scores(view) : view.decode(state::WithJob::kNo));
     views_.emplace(&alloc, view);
-    set.push_back({&alloc, it->second});
+    const auto node = view.terminal() ? std::nullopt : snapshot.node(view.node_id());
+    const bool absent = node && node->status() != state::NodeStatus::kReady;
+    const bool edge = node && (absent || !alloc.alloc_states().empty()) && state::is_edge(*node);
+    set.push_back({&alloc, it->second, edge, edge && absent});
   }
   sort_allocs(set);
   members_ = set;

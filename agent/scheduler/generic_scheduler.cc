@@ -7,6 +7,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/scheduler/leaving.h"
+#include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/eval_run.h"
 #include "agent/volumes/rows.h"
@@ -84,7 +85,26 @@ class GenericRun {
     return refusal.ok() ? model::UpdateKind::kInPlace : model::UpdateKind::kDestructive;
   }
 
+  // Takes those updates out of `result` whose nodes are not ready for them.
+  void hold_unprepared(ReconcileResult& result) {
+    std::set<std::string> written;
+    std::erase_if(result.destructive, [&](const DestructiveAsk& ask) {
+      const JobAlloc& item = ask.stop.alloc;
+      const UpdateTurn turn = update_turn(run_, item, *run_.group_of(*run_.job, ask.place.group));
+      if (turn == UpdateTurn::kPrepared) prepared_.insert(item.alloc->id());
+      if (turn == UpdateTurn::kToAsk) ask_to_prepare(run_, item);
+      if (turn == UpdateTurn::kToAsk || replaces_now(turn)) written.insert(item.alloc->id());
+      return !replaces_now(turn);
+    });
+    if (result.reconnect_updates.empty()) return;
+
+    // A second update of an allocation in the plan would undo the first.
+    for (const JobAlloc& item : result.in_place) written.insert(item.alloc->id());
+    std::erase_if(result.reconnect_updates, [&](const schema::Allocation& one) { return written.contains(one.id()); });
+  }
+
   void apply(ReconcileResult& result) {
+    hold_unprepared(result);
     for (const StopAsk& ask : result.stop) run_.stop(ask);
     for (const JobAlloc& item : result.in_place) update_in_place(item);
     for (schema::Allocation& update : result.disconnect_updates) keep_job(std::move(update));
@@ -149,7 +169,7 @@ class GenericRun {
       if (previous->client_status() == "failed") request.penalised.insert(previous->node_id());
       for (const auto& event : previous->reschedule_tracker().events()) request.penalised.insert(event.prev_node_id());
     }
-    if (group.ephemeral_disk().sticky() || group.ephemeral_disk().migrate()) {
+    if (group.ephemeral_disk().sticky() || group.ephemeral_disk().migrate() || prepared_.contains(previous->id())) {
       const auto node = run_.snapshot.node(run_.view_of(*previous).node_id());
       if (node && node->placeable()) request.preferred = node->ordinal();
     }
@@ -222,6 +242,7 @@ class GenericRun {
   std::string deployment_id_;    // of what is placed
   std::string told_deployment_;  // of the evaluation
   std::map<std::string, int64_t> queued_;
+  std::set<std::string> prepared_;  // allocs whose nodes have downloaded the new version
   std::set<std::string> full_;  // groups of which no further instance fits; one that waits for its home holds up no other
   std::map<std::pair<const schema::Job*, std::string>, model::UpdateKind> kinds_;
   std::map<std::string, GroupAsk> asks_;

@@ -5,6 +5,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/group_index.h"
 #include "agent/scheduler/reconciler.h"
+#include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
 
 namespace steppe::scheduler {
@@ -262,13 +263,15 @@ void Reconciler::commit_placements(GroupState& g) {
 }
 
 void Reconciler::commit_destructive(GroupState& g, uint64_t limit) {
+  AllocSet due = g.destructive;
+  if (limit > 0) order_for_update(due, in_.job->version());
   const uint64_t now = std::min<uint64_t>(limit, g.destructive.size());
   for (uint64_t i = 0; i < now; ++i) {
     DestructiveAsk ask;
-    ask.stop = {g.destructive[i], kAllocUpdating, {}, {}};
+    ask.stop = {due[i], kAllocUpdating, {}, {}};
     ask.place.group = g.name;
-    ask.place.name = g.destructive[i].alloc->name();
-    ask.place.previous = g.destructive[i];
+    ask.place.name = due[i].alloc->name();
+    ask.place.previous = due[i];
     out_.destructive.push_back(std::move(ask));
   }
   g.desired->set_destructive_update(g.desired->destructive_update() + now);

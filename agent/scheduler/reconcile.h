@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/model/next_version.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -30,7 +31,7 @@ namespace steppe::scheduler {
 
 // Texts that programs match on.
 inline constexpr std::string_view kAllocNotNeeded = "alloc not needed due to job update";
-inline constexpr std::string_view kAllocUpdating = "alloc is being updated due to job update";
+inline constexpr std::string_view kAllocUpdating = model::kStoppedForUpdate;
 inline constexpr std::string_view kAllocMigrating = "alloc is being migrated";
 inline constexpr std::string_view kAllocRescheduled = "alloc was rescheduled because it failed";
 inline constexpr std::string_view kAllocLost = "alloc is lost since its node is down";

@@ -59,7 +59,7 @@ uint64_t Reconciler::update_limit(const GroupState& g) const {
     const auto& status = item.alloc->deployment_status();
     if (status.has_healthy() && !status.healthy()) return 0;
     const bool unknown = !item.alloc->has_deployment_status() || !status.has_healthy();
-    if (unknown && limit > 0) --limit;
+    if (unknown && !item.away && limit > 0) --limit;
   }
   return limit;
 }

@@ -33,10 +33,7 @@ int64_t running_since(const schema::Allocation& alloc) {
 schema::Allocation with_state(const schema::Allocation& alloc, std::string_view client_status, WallTime now) {
   schema::Allocation out = alloc;
   out.set_client_status(std::string(client_status));
-  auto& state = *out.add_alloc_states();
-  state.set_field("ClientStatus");
-  state.set_value(std::string(client_status));
-  state.set_time(now.unix_ns);
+  note_status(out, client_status, now);
   return out;
 }
 
@@ -179,7 +176,9 @@ void Reconciler::stop_excess(GroupState& g, NameIndex& names) {
 void Reconciler::handle_disconnecting(GroupState& g, const AllocSet& disconnecting) {
   if (disconnecting.empty()) return;
   std::vector<DueLater> timeouts;
-  for (const JobAlloc& item : disconnecting) timeouts.push_back({item, in_.now + lost_after(item)});
+  for (const JobAlloc& item : disconnecting) {
+    if (!waits_without_limit(item)) timeouts.push_back({item, in_.now + lost_after(item)});
+  }
   make_followups(timeouts, "max-disconnect-timeout", "created for delayed disconnect timeout");
   for (const JobAlloc& item : disconnecting) {
     schema::Allocation update = with_state(*item.alloc, "unknown", in_.now);
@@ -220,7 +219,8 @@ void Reconciler::handle_reconnecting(GroupState& g, const AllocSet& reconnecting
       return other.alloc != &alloc && other.alloc->name() == alloc.name() && !model::terminal(*other.alloc);
     });
     const bool replaced = successor != g.untainted.end();
-    const bool old = item.job == nullptr || item.job->version() < in_.job->version() ||
+    // What an edge node has kept running is updated like any other allocation.
+    const bool old = item.job == nullptr || (item.job->version() < in_.job->version() && (!item.edge || replaced)) ||
                      item.job->create_index() != in_.job->create_index();
     if (alloc.client_status() == "failed" && !replaced && !old) {
       g.reschedule_now.push_back({item, Duration::zero()});

@@ -9,6 +9,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/system_retry.h"
+#include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/alloc_sort.h"
 #include "agent/scheduler/eval_run.h"
@@ -61,8 +62,11 @@ class SystemRun {
     std::vector<JobAlloc> destructive;
     std::map<Seat, const JobAlloc*> failed;  // the last of each seat, so that its data and its history are found
     bool had_current = false;          // some alloc already runs this version
-    bool changed = false;
     int64_t unhealthy = 0, unknown = 0;
+    int64_t settled = 0;  // run this version since before the deployment
+    int64_t late = 0;     // begin with this version now, or have yet to prove it
+    int64_t away = 0;     // of the deployment, on nodes that left before their verdict
+    std::map<Seat, const JobAlloc*> ended;  // the last of each seat
     int64_t canaries = 0, desired_canaries = 0;  // both 0 after the promotion
   };
 
@@ -79,7 +83,7 @@ class SystemRun {
 
   int64_t desired_canaries(const schema::TaskGroup& group, const GroupWork& work) const {
     if (const auto* state = state_of(group)) return state->promoted() ? 0 : state->desired_canaries();
-    if (!rolls(group) || deployment_ || was_deployed_) return 0;
+    if (!rolls(group) || deployment_ || was_deployed_ || work.had_current) return 0;
     const int64_t percent = std::clamp<int64_t>(group.update().canary(), 0, 100);
     return std::min((percent * std::ssize(work.destructive) + 99) / 100, group.update().max_parallel());
   }
@@ -97,9 +101,26 @@ class SystemRun {
   bool deployed(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) const {
     const auto* state = state_of(group);
     if (state == nullptr) return true;
-    const int64_t nodes = std::max<int64_t>(std::ssize(table.feasible().nodes), 1);
-    return work.desired_canaries == 0 && work.unknown + work.unhealthy == 0 &&
-           state->healthy_allocs() >= std::min(state->desired_total(), nodes);
+    if (work.desired_canaries != 0 || work.unknown + work.unhealthy != 0) return false;
+    if (proven()) return state->healthy_allocs() > 0 || work.away == 0;
+
+    const int64_t nodes = std::max<int64_t>(std::ssize(table.feasible().nodes) - work.settled, 1);
+    return state->healthy_allocs() >= std::min(state->desired_total(), nodes);
+  }
+
+  // Whether a deployment of this version has succeeded, so that any further one is for late nodes.
+  bool proven() const { return run_.job->stable(); }
+
+  bool in_deployment(const JobAlloc& item) const { return deployment_ && item.alloc->deployment_id() == deployment_->id(); }
+
+  // Its node left, and its deployment ended without it.
+  bool is_unproven(const JobAlloc& item) const {
+    return of_current_version(item) && !item.alloc->deployment_id().empty() && !in_deployment(item) && !item.alloc->deployment_status().healthy();
+  }
+
+  // A new node is not late: its failure says nothing against the version.
+  bool missed_version(const JobAlloc& ended) const {
+    return is_unproven(ended) || (!of_current_version(ended) && ended.alloc->client_status() == "lost");
   }
 
   // A sysbatch job runs on the nodes that were there when it was registered, and on later ones only when it is asked
@@ -170,6 +191,7 @@ class SystemRun {
     const auto ordinal = run_.cluster.columns().ordinal(run_.view_of(alloc).node_id());
     if (model::terminal(alloc)) {
       if (ordinal && alloc.client_status() == "failed") work.failed[{*ordinal, index_of(item)}] = &item;
+      if (ordinal) work.ended[{*ordinal, index_of(item)}] = &item;
       // A sysbatch run that ended, well or not, is over for this version.
       const auto& transition = alloc.desired_transition();
       const bool ran = !model::server_terminal(alloc) ||
@@ -182,6 +204,7 @@ class SystemRun {
     }
     const auto fate = tainted_.find(alloc.node_id());
     if (fate != tainted_.end()) {
+      work.away += item.away && in_deployment(item) && !alloc.deployment_status().has_healthy();
       keep_or_lose(item, fate->second);
       return;
     }
@@ -196,6 +219,7 @@ class SystemRun {
     const Seat seat{*ordinal, index_of(item)};
     if (!node->placeable()) {
       // What runs on a node that takes nothing new stays as it is.
+      work.away += item.away && in_deployment(item) && !alloc.deployment_status().healthy();
       work.occupied.insert(seat);
       desired.set_ignore(desired.ignore() + 1);
       return;
@@ -216,14 +240,11 @@ class SystemRun {
     const auto since = unknown_since(*item.alloc);
     const bool may_wait = lost_after(item) > Duration::zero() &&
                           !(unknown && since && run_.options.now >= *since + lost_after(item));
-    if (fate == NodeFate::kDisconnected && may_wait && item.alloc->client_status() == "running") {
+    if (fate == NodeFate::kDisconnected && may_wait && (item.alloc->client_status() == "running" || (item.edge && !unknown))) {
       schema::Allocation update = *item.alloc;
       update.set_client_status("unknown");
       update.set_client_description(std::string(kAllocUnknown));
-      auto& state = *update.add_alloc_states();
-      state.set_field("ClientStatus");
-      state.set_value("unknown");
-      state.set_time(run_.options.now.unix_ns);
+      note_status(update, "unknown", run_.options.now);
       if (item.job != nullptr) *update.mutable_job() = *item.job;
       run_.plan.add(std::move(update));
       auto& desired = desired_[item.alloc->task_group()];
@@ -238,14 +259,19 @@ class SystemRun {
     auto& desired = desired_[group.name()];
     if (of_current_version(item)) {
       const auto& status = item.alloc->deployment_status();
-      if (deployment_ && item.alloc->deployment_id() == deployment_->id()) {
+      if (in_deployment(item)) {
         work.unhealthy += status.has_healthy() && !status.healthy();
         work.unknown += !status.has_healthy();
+      } else if (rolls(group) && is_unproven(item) && (!deployment_ || deployment_active(*deployment_))) {
+        in_place_.push_back(item);
+        ++work.late;
+        ++work.unknown;
+      } else {
+        ++work.settled;
       }
       desired.set_ignore(desired.ignore() + 1);
       return;
     }
-    work.changed = true;
     const model::UpdateKind kind = item.job == nullptr ? model::UpdateKind::kDestructive
                                                        : model::update_kind(*item.job, *run_.job, group.name());
     if (kind == model::UpdateKind::kDestructive) {
@@ -253,6 +279,7 @@ class SystemRun {
       return;
     }
     in_place_.push_back(item);
+    ++work.late;
     desired.set_in_place_update(desired.in_place_update() + 1);
   }
 
@@ -268,8 +295,14 @@ class SystemRun {
     auto& desired = desired_[group.name()];
     int64_t left = limit_of(group, work);
     unfinished_ = unfinished_ || left < static_cast<int64_t>(work.destructive.size());
+    if (left > 0) order_for_update(work.destructive, run_.job->version());
     for (const JobAlloc& item : work.destructive) {
-      if (left <= 0) {
+      const UpdateTurn turn = left > 0 ? update_turn(run_, item, group) : UpdateTurn::kParked;
+      if (!replaces_now(turn)) {
+        if (turn == UpdateTurn::kToAsk) ask_to_prepare(run_, item);
+        left -= turn != UpdateTurn::kParked;
+        ++work.late;
+        unfinished_ = true;
         desired.set_ignore(desired.ignore() + 1);
         continue;
       }
@@ -279,6 +312,7 @@ class SystemRun {
       run_.touch(ordinal, group.name(), -1);
       if (place_on(group, table, {ordinal, index_of(item)}, &item)) {
         --left;
+        ++work.late;
         count_canary(group, work);
         desired.set_destructive_update(desired.destructive_update() + 1);
         continue;
@@ -308,6 +342,10 @@ class SystemRun {
         desired.set_place(desired.place() + 1);
         // A canary that was stopped comes back on its node, and costs no further node its old alloc.
         const bool placed = place_on(group, table, seat, failed);
+        const bool late = placed && work.ended.contains(seat) && missed_version(*work.ended.at(seat));
+        work.late += late;
+        // A node that was broken anyway must not fail the deployment of the late ones.
+        if (placed && !late && proven() && (failed == nullptr || !in_deployment(*failed))) unjudged_.insert(placed_.back());
         if (placed && retries) retries_.track(*failed->alloc, *placed_.back());
         if (placed && deployment_ && deployment_active(*deployment_)) count_canary(group, work);
       }
@@ -340,10 +378,11 @@ class SystemRun {
     return true;
   }
 
-  // One deployment per new version that has something to do.
+  // One deployment per new version that has something to do, and another whenever nodes return that have missed it.
   void record_deployment(const schema::TaskGroup& group, const GroupTable& table, const GroupWork& work) {
-    if (!rolls(group) || deployment_ || was_deployed_ || (work.had_current && !work.changed)) return;
-    if (table.feasible().nodes.empty()) return;
+    if (!rolls(group) || deployment_ || table.feasible().nodes.empty()) return;
+    const bool again = was_deployed_ || work.had_current || proven();
+    if (again && work.late == 0) return;
     auto& d = *run_.out.plan.mutable_deployment();
     if (d.id().empty()) {
       d.set_id(Uuid::random(run_.rng).text());
@@ -363,7 +402,7 @@ class SystemRun {
     state.set_auto_revert(group.update().auto_revert());
     state.set_auto_promote(group.update().auto_promote());
     state.set_progress_deadline(group.update().progress_deadline());
-    state.set_desired_total(static_cast<int64_t>(table.feasible().nodes.size()));
+    state.set_desired_total(again ? work.late : std::ssize(table.feasible().nodes));
     state.set_desired_canaries(work.desired_canaries);
     describe_promotion(d);
   }
@@ -372,7 +411,9 @@ class SystemRun {
     std::string id = deployment_ ? deployment_->id() : run_.out.plan.deployment().id();
     const bool active = !deployment_ || deployment_active(*deployment_);
     if (!active) id.clear();
-    for (schema::Allocation* alloc : placed_) alloc->set_deployment_id(id);
+    for (schema::Allocation* alloc : placed_) {
+      if (!unjudged_.contains(alloc)) alloc->set_deployment_id(id);
+    }
     for (const JobAlloc& item : in_place_) {
       schema::Allocation update = *item.alloc;
       update.set_eval_id(run_.eval.id());
@@ -384,7 +425,7 @@ class SystemRun {
       run_.plan.add(std::move(update));
     }
     if (!id.empty()) run_.out.eval.set_deployment_id(id);
-    if (!deployment_ || !active || unfinished_ || !placed_.empty() || !in_place_.empty()) return;
+    if (!deployment_ || !active || unfinished_ || placed_.size() > unjudged_.size() || !in_place_.empty()) return;
     update_deployment("successful", "Deployment completed successfully");
   }
 
@@ -406,12 +447,11 @@ class SystemRun {
   AllocSet allocs_;
   std::map<std::string, NodeFate> tainted_;
   std::optional<schema::Deployment> deployment_;
-  // This version's is over. A node that comes back later with the version before gets the new one without another: that
-  // would wait for all the nodes that have it already.
-  bool was_deployed_ = false;
+  bool was_deployed_ = false;  // this version's is over
   std::map<std::string, schema::DesiredUpdates> desired_;
   std::vector<JobAlloc> in_place_;
   std::vector<schema::Allocation*> placed_;
+  std::set<const schema::Allocation*> unjudged_;  // of placed_; looked up only
   std::set<uint32_t> full_nodes_;
   std::map<std::string, schema::AllocMetric> nowhere_;  // groups that no node may run
   bool unfinished_ = false;  // some group's deployment

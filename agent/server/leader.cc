@@ -11,6 +11,7 @@
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/jobs/garbage.h"
 #include "agent/server/nodes/node_evals.h"
+#include "agent/state/edge_nodes.h"
 #include "agent/state/job_key.h"
 #include "agent/state/row_facts.h"
 
@@ -186,6 +187,9 @@ void Leader::node_changed(const Snapshot& before, const Snapshot& after, const N
 void Leader::alloc_changed(const Snapshot& before, const Snapshot& after, const AllocId& id, uint64_t index) {
   const auto now = after.alloc(id);
   if (now) deployments_.note(now->deployment_id());
+  // It may be preparing the update of a newer deployment.
+  const auto newest = now && state::has_alloc_states(*now) ? after.latest_deployment(now->ns(), now->job_id()) : std::nullopt;
+  if (newest) deployments_.note(newest->id());
   drainer_.note_alloc();
   if (now && !now->client_terminal()) return;
   const auto was = before.alloc(id);
@@ -268,6 +272,7 @@ io::Task<void> Leader::node_missed(NodeId node) {
     const Snapshot snapshot = core_.store.snapshot();
     const auto view = snapshot.node(node);
     if (!view || view->status() == NodeStatus::kDown) co_return;
+    if (view->status() == NodeStatus::kDisconnected && state::is_edge(*view)) co_return;
     if (const auto until = core_.suspects.respite(node, view->datacenter(), core_.loop.now())) {
       core_.heartbeats.set(node, *until);
       core_.beats_changed.pulse();

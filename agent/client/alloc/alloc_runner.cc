@@ -353,6 +353,7 @@ void AllocRunner::step_health() {
   if (!*verdict && trouble)
     emit_event("", event::with_cause(event::with_message(event::kAllocUnhealthy, *trouble), report.unhealthy_cause));
   healthy_ = verdict;
+  verdict_sent_ = false;
   healthy_at_ = context_.loop.wall();
   logger_.info(*verdict ? "alloc is healthy" : "alloc is unhealthy");
   context_.state.post(StateWrite::health(alloc_->id(), *verdict));
@@ -516,6 +517,30 @@ Result<> AllocRunner::restart(Restart which, const std::string& reason) {
   if (delay > Duration::zero() && restarting()) scope_.spawn(restart_after(delay, which, reason));
   else restart_now(which, reason);
   return {};
+}
+
+void AllocRunner::give_up(const std::string& reason) {
+  if (!ready_ || stopping()) return;
+
+  fail_tasks(event::with_detail(event::kKilling, "kill_reason", reason));
+  request_stop(TaskMachine::KillMode::kNoDelay);
+}
+
+bool AllocRunner::run_again(const std::string& reason) {
+  if (!ready_ || detached_) return false;
+
+  auto wanted = std::make_unique<schema::Allocation>(*alloc_);
+  wanted->set_desired_status("run");
+  wanted->set_client_status("pending");
+  wanted->clear_alloc_states();
+  stop_asked_.reset();
+  stop_delayed_ = false;
+  update(std::move(wanted));
+
+  logger_.warn("a stopped allocation runs again", {{"why", reason}});
+  emit_event("", event::with_message(event::kTaskSetup, reason));
+  restart_now(Restart::kAllTasks, reason);
+  return true;
 }
 
 bool AllocRunner::restarting() const {

@@ -50,6 +50,11 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   enum class Restart : uint8_t { kRunningTasks, kAllTasks };
   Result<> restart(Restart which, const std::string& reason);
 
+  // These two serve a node that goes back to an earlier version. The first fails all tasks. The second revives an allocation
+  // that the servers have stopped, also across reboots, until update() repeats their order. False: it is being removed.
+  void give_up(const std::string& reason);
+  bool run_again(const std::string& reason);
+
   // Ends every task, forgets the allocation and removes its directory, once. kCancelled when stopped while a task still
   // runs: then all is as it was, except that the tasks have been told to end.
   io::Task<Result<>> destroy(std::stop_token stop = {});
@@ -82,6 +87,10 @@ class AllocRunner final : private TaskOwner, private AllocActions {
   bool stopping() const { return stop_asked_ || (machine_ && machine_->stopping()); }
   bool ending_for_disk() const { return ended_for_disk_ && !finished(); }
   bool destroyed() const { return destroyed_; }
+  std::optional<bool> healthy() const { return healthy_; }
+  // Whether the servers may know of healthy(). An earlier agent's verdict counts as sent.
+  bool verdict_sent() const { return verdict_sent_; }
+  void note_reported() { verdict_sent_ = true; }
 
  private:
   io::Task<Result<>> prepare_for_task() override;
@@ -146,6 +155,7 @@ class AllocRunner final : private TaskOwner, private AllocActions {
 
   std::optional<HealthMachine> health_;
   std::optional<bool> healthy_;
+  bool verdict_sent_ = true;
   WallTime healthy_at_;
   uint64_t health_serial_ = 0;
   std::map<std::string, uint64_t> restarted_attempts_;  // by task: what the last restart() is to end

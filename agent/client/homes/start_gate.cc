@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/model/edge.h"
 #include "agent/model/group_data.h"
 #include "init/io/backoff.h"
 
@@ -24,6 +25,16 @@ bool is_leaving(const AllocRunner& other, const AllocRunner& own) {
 
   const bool has_canary = own.alloc().deployment_status().canary() || other.alloc().deployment_status().canary();
   return other.stopping() || (!has_canary && is_earlier_namesake(other.alloc(), own.alloc()));
+}
+
+// An edge node may lose its link between a stop and the next start. A predecessor that has run here has waited for its own.
+bool knows_predecessors(const HomeNode& node, const schema::PredecessorRequest& request) {
+  const schema::Allocation& alloc = node.allocs.at(request.successor())->alloc();
+  if (!model::is_edge(*node.context.node) || model::has_sticky_disk(*group_of(alloc))) return false;
+  if (request.by_name() && alloc.job().type() != "system") return false;
+
+  const auto previous = node.allocs.find(alloc.previous_allocation());
+  return previous != node.allocs.end() && std::ranges::any_of(previous->second->tasks(), &TaskRunner::ever_started);
 }
 
 io::Task<void> report_lasting(io::Loop& loop, const std::string& waiting_for, const StartGate::Report& report,
@@ -98,6 +109,7 @@ io::Task<Result<std::string>> StartGate::ask_for_predecessors(schema::Predecesso
 io::Task<Result<schema::PredecessorReply>> StartGate::await_predecessors(schema::PredecessorRequest request,
                                                                          Report report, std::stop_token stop) {
   Result<schema::PredecessorReply> reply = schema::PredecessorReply();
+  if (knows_predecessors(node_, request)) reply = Error(Code::kUnsupported, "the servers are not asked");
   const Look look = [&] { return ask_for_predecessors(request, reply, stop); };
   STEPPE_CO_TRY_VOID(co_await until_free(look, std::move(report), stop));
   co_return reply;

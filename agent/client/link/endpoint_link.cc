@@ -163,6 +163,17 @@ io::Task<Result<std::vector<std::unique_ptr<schema::Allocation>>>> EndpointLink:
   co_return out;
 }
 
+io::Task<Result<std::string>> EndpointLink::next_job(std::string node_id, std::string secret, std::string alloc_id, io::Deadline deadline) {
+  schema::NextJobRequest request;
+  request.mutable_query()->set_region(region_);
+  request.set_node_id(node_id);
+  request.set_secret_id(secret);
+  request.set_asker(alloc_id);
+  auto reply = co_await caller_.call<endpoint::Method::kAllocNextJob>(request, context(deadline, secret));
+  if (!reply.ok()) co_return Error(reply.error());
+  co_return (*reply)->job();
+}
+
 io::Task<Result<>> EndpointLink::update_allocs(std::string node_id, std::string secret,
                                                std::vector<std::unique_ptr<schema::Allocation>> allocs, io::Deadline deadline) {
   for (size_t at = 0; at < allocs.size();) {

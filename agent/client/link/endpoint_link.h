@@ -35,6 +35,7 @@ class EndpointLink final : public ServerLink, public WorkloadLink, public HomeLi
                                    std::vector<std::unique_ptr<schema::Allocation>> allocs, io::Deadline deadline) override;
   io::Task<Result<History>> history(std::string node_id, std::string secret, std::vector<std::string> alloc_ids,
                                     io::Deadline deadline) override;
+  io::Task<Result<std::string>> next_job(std::string node_id, std::string secret, std::string alloc_id, io::Deadline deadline) override;
   io::Task<Result<>> disk_piece(const schema::DiskPieceRequest& request, schema::DiskPieceReply& reply, io::Deadline deadline) override;
 
   HomeLink* homes() override { return this; }

@@ -80,6 +80,10 @@ class ServerLink {
   virtual io::Task<Result<History>> history(std::string /*node_id*/, std::string /*secret*/, std::vector<std::string> /*alloc_ids*/, io::Deadline) {
     co_return Error(Code::kUnsupported, "the servers do not name their history");
   }
+  // The encoded version of the job that an alloc was asked to prepare. Empty: that update is off.
+  virtual io::Task<Result<std::string>> next_job(std::string /*node_id*/, std::string /*secret*/, std::string /*alloc_id*/, io::Deadline) {
+    co_return Error(Code::kUnsupported, "the servers prepare no updates");
+  }
   // Of an alloc on another node. Request and reply outlive the call.
   virtual io::Task<Result<>> disk_piece(const schema::DiskPieceRequest&, schema::DiskPieceReply&, io::Deadline) {
     co_return Error(Code::kUnsupported, "no other node is reached from here");

@@ -4,26 +4,15 @@
 
 #include "agent/client/context/task_group.h"
 #include "agent/fetch/artifact_plan.h"
+#include "agent/fetch/staged_artifacts.h"
 #include "agent/schema/job.pb.h"
 
 namespace steppe::client {
 namespace {
 
-constexpr Duration kArtifactTimeLimit = std::chrono::hours(24);  // The fetcher has the node's own limits.
-
 bool is_needed(const TaskInput& input, const TaskFile& target) {
   const bool secret = target.directory == input.name() && (target.path + "/").starts_with("secrets/");
   return !input.prepared_once || (secret && input.secrets_lost);
-}
-
-ArtifactFetcher::Request request_for(const schema::TaskArtifact& artifact, const TaskEnv& env, const TaskFile& target) {
-  ArtifactFetcher::Request request{.source = env.replace(artifact.getter_source()),
-                                   .destination = target.path,
-                                   .mode = artifact.getter_mode().empty() ? "any" : artifact.getter_mode(),
-                                   .insecure = artifact.getter_insecure()};
-  for (const auto& [key, value] : artifact.getter_options()) request.options[key] = env.replace(value);
-  for (const auto& [key, value] : artifact.getter_headers()) request.headers[key] = env.replace(value);
-  return request;
 }
 
 class ArtifactHook final : public TaskHook {
@@ -57,13 +46,23 @@ class ArtifactHook final : public TaskHook {
             std::format("{}; the group's ephemeral_disk is {} MiB", error.message(), disk.count >> 20)};
   }
 
+  io::Task<bool> take_staged(const TaskInput& input, const ArtifactFetcher::Request& request,
+                             const kernel::Beneath& directory) const {
+    if (input.alloc->previous_allocation().empty()) co_return false;
+
+    const std::string own = input.directory->path();
+    const StagedArtifacts staged(own.substr(0, own.rfind('/')), input.alloc->previous_allocation(),
+                                 input.alloc->job().version());
+    co_return co_await io::run_blocking(context_.loop,
+                                        [&] { return staged.take(input.name(), request, directory).ok(); });
+  }
+
   io::Task<Result<>> fetch(const TaskInput& input, const schema::TaskArtifact& artifact, const TaskFile& target,
                            std::stop_token stop) {
     const TaskEnv env = input.env();
-    const Bytes disk = limit_ == ArtifactLimit::kEphemeralDisk ? Bytes::mib(disk_limit_mb(*input.alloc)) : Bytes{};
-    ArtifactFetcher::Request request = request_for(artifact, env, target);
-    request.max_bytes = disk;
-    request.space = input.alloc->namespace_();
+    ArtifactFetcher::Request request = artifact_request(input, artifact, limit_);
+    request.on_progress = [this](std::string text) { context_.task.emit_event(driver_message(std::move(text))); };
+    const Bytes disk = request.max_bytes;
     if (const Result<ArtifactPlan> plan = ArtifactPlan::make(request); !plan.ok())
       co_return Error(Code::kInvalid, plan.error().message());
 
@@ -71,7 +70,9 @@ class ArtifactHook final : public TaskHook {
     if (!directory.ok()) co_return download_failure(directory.error(), {});
 
     const io::Deadline deadline = io::Deadline::in(context_.loop, kArtifactTimeLimit, std::move(stop));
-    const Result<ArtifactFetcher::Notes> notes = co_await fetcher_.fetch(*directory, std::move(request), deadline);
+    Result<ArtifactFetcher::Notes> notes = ArtifactFetcher::Notes();
+    const bool was_staged = co_await take_staged(input, request, *directory);
+    if (!was_staged) notes = co_await fetcher_.fetch(*directory, std::move(request), deadline);
     if (!notes.ok()) co_return download_failure(notes.error(), disk);
 
     if (artifact.chown()) {
@@ -93,6 +94,21 @@ class ArtifactHook final : public TaskHook {
 };
 
 }  // namespace
+
+ArtifactFetcher::Request artifact_request(const TaskInput& input, const schema::TaskArtifact& artifact,
+                                          ArtifactLimit limit) {
+  const TaskEnv env = input.env();
+  ArtifactFetcher::Request request{.source = env.replace(artifact.getter_source()),
+                                   .destination = input.locate(artifact.relative_dest()).path,
+                                   .mode = artifact.getter_mode().empty() ? "any" : artifact.getter_mode(),
+                                   .insecure = artifact.getter_insecure(),
+                                   .space = input.alloc->namespace_()};
+  if (limit == ArtifactLimit::kEphemeralDisk) request.max_bytes = Bytes::mib(disk_limit_mb(*input.alloc));
+
+  for (const auto& [key, value] : artifact.getter_options()) request.options[key] = env.replace(value);
+  for (const auto& [key, value] : artifact.getter_headers()) request.headers[key] = env.replace(value);
+  return request;
+}
 
 std::unique_ptr<TaskHook> make_artifact_hook(const TaskHookContext& context, const TaskInput& input,
                                              ArtifactFetcher& fetcher, ArtifactLimit limit) {

@@ -2,6 +2,7 @@
 
 #include "agent/client/hooks/task_hook.h"
 #include "agent/fetch/fetcher.h"
+#include "agent/schema/job.pb.h"
 
 namespace steppe::client {
 
@@ -11,5 +12,10 @@ enum class ArtifactLimit : uint8_t { kNode, kEphemeralDisk };
 // Fetches a task's artifacts before its first attempt, and again those in secrets/ when that was lost. Null without any.
 std::unique_ptr<TaskHook> make_artifact_hook(const TaskHookContext& context, const TaskInput& input,
                                              ArtifactFetcher& fetcher, ArtifactLimit limit);
+
+inline constexpr Duration kArtifactTimeLimit = std::chrono::hours(24);  // The fetcher has the node's own limits.
+
+ArtifactFetcher::Request artifact_request(const TaskInput& input, const schema::TaskArtifact& artifact,
+                                          ArtifactLimit limit);
 
 }  // namespace steppe::client

@@ -7,6 +7,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/jobs/deployment_waits.h"
 
 namespace steppe::server {
 
@@ -19,6 +20,22 @@ namespace {
 // Changes within this share one look: a rolling update reports its allocs one by one.
 constexpr Duration kGather = std::chrono::milliseconds(250);
 
+// A version of a system job that fails on its late nodes is none to go back to.
+io::Task<Outcome<>> revoke_stability(Core& core, DeploymentId id) {
+  schema::LogJobStability command;
+  {
+    const Snapshot snapshot = core.store.snapshot();
+    const auto view = snapshot.deployment(id);
+    const auto job = view && view->active() ? snapshot.job(view->ns(), view->job_id()) : std::nullopt;
+    if (!job || job->type() != state::JobType::kSystem || job->version() != view->job_version() || !job->decode().stable()) co_return Outcome<>();
+    command.set_namespace_(std::string(job->ns()));
+    command.set_job_id(std::string(job->id()));
+    command.set_job_version(job->version());
+  }
+  STEPPE_CO_TRY_VOID(co_await core.commands.propose(schema::LOG_JOB_STABILITY, command));
+  co_return Outcome<>();
+}
+
 }  // namespace
 
 schema::Evaluation deployment_eval(Core& core, const schema::Deployment& deployment, const state::JobView& job) {
@@ -30,6 +47,7 @@ schema::Evaluation deployment_eval(Core& core, const schema::Deployment& deploym
 }
 
 io::Task<Outcome<FailedDeployment>> fail_deployment(Core& core, DeploymentId id, std::string_view why, bool rollback) {
+  if (rollback) STEPPE_CO_TRY_VOID(co_await revoke_stability(core, id));
   schema::LogDeploymentStatus command;
   FailedDeployment failed;
   {
@@ -146,7 +164,12 @@ io::Task<void> DeploymentWatcher::look_at(DeploymentId id) {
     watched_.erase(id);
     co_return;
   }
-  const Watched& watched = watched_[id];
+  Watched& watched = watched_[id];
+  const DeploymentWaits waits = deployment_waits(core_.store.snapshot(), picture->deployment);
+  if (std::exchange(watched.excused, waits.excused) || waits.excused) {
+    watched.progress = {};
+    watched.progress.look(picture->deployment, core_.loop.now());
+  }
   DeploymentLook look{.deployment = &picture->deployment,
                       .job = &picture->job,
                       .seen_index = watched.seen_index,
@@ -154,7 +177,8 @@ io::Task<void> DeploymentWatcher::look_at(DeploymentId id) {
                       .now = core_.loop.now(),
                       .wall = core_.loop.wall()};
   for (const schema::Allocation& alloc : picture->allocs) look.allocs.push_back(&alloc);
-  const DeploymentVerdict verdict = judge_deployment(look);
+  DeploymentVerdict verdict = judge_deployment(look);
+  if (!waits.failure.empty()) verdict = {.act = Act::kFail, .description = waits.failure, .rollback = waits.rollback};
   Outcome<> done;
   switch (verdict.act) {
     case Act::kNone: break;

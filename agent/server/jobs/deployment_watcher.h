@@ -24,6 +24,7 @@ class DeploymentWatcher {
 
  private:
   struct Watched {
+    bool excused = false;  // DeploymentWaits::excused, at the last look
     uint64_t seen_index = 0;
     ProgressClock progress;
     std::optional<MonoTime> deadline;

@@ -16,6 +16,7 @@
 #include "agent/server/nodes/node_identities.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/jobs/periodic.h"
+#include "agent/state/edge_nodes.h"
 #include "agent/state/job_key.h"
 #include "agent/volumes/homes.h"
 
@@ -134,7 +135,21 @@ class Collector {
     return !model::reschedule_enabled(group->reschedule_policy()) || !model::attempts_left(group->reschedule_policy(), tracker, now_);
   }
 
+  // A sysbatch job may still run on an edge node that returns.
+  bool awaits_edge_nodes(const state::JobView& job) {
+    if (forced_ || job.type() != state::JobType::kSysBatch || job.stop()) return false;
+    if (!batch_deadline_) {
+      batch_deadline_.emplace();
+      snapshot_.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+        if (node.status() != state::NodeStatus::kReady) batch_deadline_ = std::max(*batch_deadline_, state::edge_settings(node).batch_deadline);
+        return true;
+      });
+    }
+    return *batch_deadline_ > Duration::zero() && !aged(job.decode().submit_time(), *batch_deadline_);
+  }
+
   void collect_job(const state::JobView& job) {
+    if (awaits_edge_nodes(job)) return;
     if (job.status() != state::JobStatus::kDead) return;
     const bool batch = job.type() == state::JobType::kBatch || job.type() == state::JobType::kSysBatch;
     const bool parent = job.periodic() || job.parameterized();
@@ -205,6 +220,7 @@ class Collector {
   WallTime now_;
   bool forced_;
   std::set<std::string> last_launches_;  // keys of jobs that say when their periodic parent launched last
+  std::optional<Duration> batch_deadline_;  // the longest of the absent edge nodes
   Garbage found_;
 };
 

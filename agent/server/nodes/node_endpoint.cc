@@ -18,6 +18,7 @@
 #include "agent/server/nodes/lost_allocs.h"
 #include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/moved_ports.h"
+#include "agent/server/nodes/next_job.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/core/query.h"
@@ -381,6 +382,7 @@ void NodeEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kNodeGetAllocs>(&NodeEndpoint::allocs);
   drains_.add_methods(dispatcher);
   feed_.add_methods(dispatcher);
+  serve_next_job(core_, dispatcher);
   identities_.add_methods(dispatcher);
 }
 

@@ -7,6 +7,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/eval_writes.h"
+#include "agent/state/edge_nodes.h"
 #include "agent/state/job_key.h"
 
 namespace steppe::server {
@@ -28,6 +29,21 @@ bool everywhere(const state::JobView& job) {
   return job.type() == JobType::kSystem && !job.stop();
 }
 
+// Whether it is a sysbatch job that still waits for this edge node.
+bool waits_for_node(const state::Snapshot& snapshot, const state::JobView& job, const NodeId& id, WallTime now) {
+  const auto node = job.type() == JobType::kSysBatch && !job.stop() ? snapshot.node(id) : std::nullopt;
+  if (!node || !node->placeable() || !state::is_edge(*node)) return false;
+
+  const auto is_its_run = [&](const state::AllocView& alloc) {
+    return alloc.job().create_index() == job.create_index() && alloc.job_id() == job.id() && alloc.job().version() == job.version();
+  };
+  if (std::ranges::any_of(snapshot.allocs_by_node(id), is_its_run)) return false;
+
+  const schema::Job spec = job.decode();
+  const bool only_launches = spec.has_periodic() || (spec.has_parameterized_job() && !spec.dispatched());
+  return !only_launches && now < WallTime{spec.submit_time()} + state::edge_settings(*node).batch_deadline;
+}
+
 }  // namespace
 
 std::vector<schema::Evaluation> node_evals(Core& core, const state::Snapshot& snapshot, const NodeId& node, uint64_t node_index) {
@@ -44,7 +60,7 @@ std::vector<schema::Evaluation> node_evals(Core& core, const state::Snapshot& sn
     jobs.try_emplace(state::job_key(job.ns(), job.id()), Affected{std::string(job.ns()), std::string(job.id()), job.type(), job.priority(), job.job_modify_index()});
   }
   snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
-    if (everywhere(job)) {
+    if (everywhere(job) || waits_for_node(snapshot, job, node, core.loop.wall())) {
       jobs.try_emplace(state::job_key(job.ns(), job.id()), Affected{std::string(job.ns()), std::string(job.id()), job.type(), job.priority(), job.job_modify_index()});
     }
     return true;
@@ -92,6 +108,7 @@ io::Task<Outcome<StoredEvals>> store_node_evals(Core& core, NodeId node, uint64_
 }
 
 NodeStatus status_after_silence(const state::Snapshot& snapshot, const state::NodeView& node, WallTime now) {
+  if (state::is_edge(node)) return NodeStatus::kDisconnected;
   if (node.status() != NodeStatus::kReady && node.status() != NodeStatus::kDisconnected) return NodeStatus::kDown;
   for (const state::AllocView& view : snapshot.allocs_by_node(node.id())) {
     if (view.terminal()) continue;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "agent/model/alloc_status.h"
+#include "agent/model/next_version.h"
 #include "agent/model/reschedule.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/alloc.pb.h"
@@ -15,6 +16,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/state/edge_nodes.h"
 #include "agent/state/job_key.h"
 
 namespace steppe::server {
@@ -63,6 +65,16 @@ bool is_overtaken(const state::AllocView& known, const schema::Allocation& repor
 
 bool was_stopped_before(const state::AllocView& view) {
   return view.job().type() != state::JobType::kBatch && !view.decode(state::WithJob::kNo).desired_description().empty();
+}
+
+// Whether the node says for the first time that an update can go on, or that others may go ahead of it.
+bool advances_update(const state::AllocView& known, const schema::Allocation& update) {
+  using Stage = model::UpdateReport::Stage;
+  const auto now = model::update_report(update);
+  if (!now || known.terminal() || (now->stage != Stage::kReady && now->stage != Stage::kLocked)) return false;
+
+  const auto before = model::update_report(known.decode(state::WithJob::kNo));
+  return !before || before->version != now->version || before->stage != now->stage;
 }
 
 // Whether the policy lets the failed alloc be replaced, now or later.
@@ -162,15 +174,18 @@ void UpdateBatcher::add_evals(schema::LogAllocClientUpdate* command) {
     const bool failed = *after == ClientStatus::kFailed && view->client_status() != ClientStatus::kFailed;
     // A restore has brought back one that was stopped after the snapshot, or a lost one was kept too late.
     const bool outlived = *after == ClientStatus::kComplete && !view->terminal() && (view->create_index() < snapshot.restored_index() || was_stopped_before(*view));
-    if (!back && !failed && !outlived) continue;
+    // No report will come from one that ends while its node prepares an update.
+    const bool gave_up = !view->terminal() && model::client_terminal(update) && state::has_alloc_states(*view);
+    const bool advances = gave_up || advances_update(*view, update);
+    if (!back && !failed && !outlived && !advances) continue;
     const auto current = snapshot.job(view->ns(), view->job_id());
     if (!current || current->stop()) continue;
     const schema::Job job = current->decode();
     if (!back && outlived && job.type() != "service" && job.type() != "system") continue;
-    if (!back && failed && !reschedulable(*view, update, job, now)) continue;
+    if (!back && !advances && failed && !reschedulable(*view, update, job, now)) continue;
     const std::string key = state::job_key(view->ns(), view->job_id());
     if (evals.contains(key)) continue;
-    schema::Evaluation eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), back ? "reconnect" : failed ? "alloc-failure" : "alloc-stop");
+    schema::Evaluation eval = new_eval(core_, job.namespace_(), job.id(), job.type(), job.priority(), back ? "reconnect" : failed ? "alloc-failure" : advances ? "rolling-update" : "alloc-stop");
     eval.set_job_modify_index(job.job_modify_index());
     evals.emplace(key, std::move(eval));
   }

@@ -1,0 +1,23 @@
+#pragma once
+
+#include "agent/client/alloc/alloc_runner.h"
+#include "agent/client/containers/node_images.h"
+#include "agent/fetch/fetcher.h"
+
+namespace steppe::client {
+
+// All of these outlive a download.
+struct DownloadParts {
+  const ClientContext& context;
+  ArtifactFetcher& artifacts;
+  NodeImages* images = nullptr;
+};
+
+// Returns the tasks of the job's version `next`, as far as the allocation that it will replace can tell.
+std::vector<TaskInput> future_tasks(const ClientContext& context, const AllocRunner& running, schema::Job next);
+
+// Brings the task's image and artifacts to the node. It leaves out what only the new allocation can name.
+io::Task<Result<>> download_early(DownloadParts parts, TaskInput task, std::function<void(std::string)> progress,
+                                  std::stop_token stop);
+
+}  // namespace steppe::client

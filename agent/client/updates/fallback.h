@@ -1,0 +1,22 @@
+#pragma once
+
+#include <set>
+
+#include "agent/client/alloc/alloc_runner.h"
+
+// Under auto_revert, an edge node without servers goes back from a version that has not become healthy. The allocation
+// of the version before runs again, until the servers are heard and decide.
+namespace steppe::client {
+
+using AllocRunners = std::map<std::string, std::unique_ptr<AllocRunner>, std::less<>>;
+
+// Whether the job lets a node do that: it reverts, and nothing replaces the allocation elsewhere.
+bool allows_fallback(const schema::Allocation& alloc);
+
+// Returns the ids of the allocations that must not be collected, since the node may go back to them.
+std::set<std::string> fallback_reserves(const AllocRunners& allocs);
+
+// Takes the next step for each unhealthy allocation, and returns the ids of those that run again because of it.
+std::vector<std::string> fall_back(const AllocRunners& allocs);
+
+}  // namespace steppe::client

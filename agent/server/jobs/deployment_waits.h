@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+
+#include "agent/state/snapshot.h"
+
+// Finds what a deployment waits for beside the health of its allocations. Pure.
+namespace steppe::server {
+
+struct DeploymentWaits {
+  // A node downloads, a task holds its update lock, or an edge node owes a verdict. The progress deadline does not run.
+  bool excused = false;
+  std::string failure;  // describes a download that has failed for good
+  bool rollback = false;
+};
+
+DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::Deployment& deployment);
+
+}  // namespace steppe::server
