@@ -6,6 +6,7 @@
 #include "agent/cli/core/command.h"
 #include "agent/cli/core/conditions.h"
 #include "agent/cli/core/show.h"
+#include "agent/cli/core/stragglers.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -47,6 +48,20 @@ class Teller {
         if (troubles_.insert(stub.id() + text).second) tell(std::format("Allocation \"{}\" {}", short_id(stub.id(), verbose_), text));
       }
     }
+  }
+
+  // What the allocations of earlier versions say of the update that they prepare. True: one of them holds it up.
+  io::Task<bool> preparations(JobName job, uint64_t version) {
+    schema::JobAllocationsReply allocs;
+    // The deployment is followed without this, too.
+    (void)co_await context_.get_into("/v1/job/" + http::percent_encode(job.id) + "/allocations", in_space(job.space), &allocs, "Allocations");
+    bool waits = false;
+    for (const Straggler& one : stragglers(allocs, version)) {
+      if (one.reason.empty()) continue;
+      waits = waits || one.holds_up;
+      if (troubles_.insert(one.alloc_id + one.reason).second) tell(std::format("Allocation \"{}\" on {}: {}", short_id(one.alloc_id, verbose_), one.node, one.reason));
+    }
+    co_return waits;
   }
 
   // Each cause once, and again when there is output to quote.
@@ -127,7 +142,7 @@ io::Task<std::string> rollback_of(Context& context, const schema::Deployment& fa
 io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
   static constexpr const char* kWait = "2s";  // what happens to a task is no change of its deployment
   Teller teller(context, verbose);
-  const MonoTime begun = context.loop().now();
+  MonoTime begun = context.loop().now();
   std::string told;
   uint64_t index = 0;
   while (true) {
@@ -142,6 +157,11 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
     index = deployment.modify_index();
     const std::string& status = deployment.status();
     const bool over = status != "running" && status != "paused" && status != "pending" && status != "initializing";
+    const JobName job{deployment.job_id(), deployment.namespace_()};
+    if (!over && deployment.job_version() > 0) {
+      const bool prepares = co_await teller.preparations(job, deployment.job_version());
+      if (prepares) begun = context.loop().now();
+    }
     const bool stuck = found_no_room(deployment, context.loop().now() - begun);
     schema::EvalAllocationsReply allocs;
     if (verbose || (!over && !stuck)) {
@@ -152,7 +172,6 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
     if (verbose) news += "\n\n" + context.ui().bold("Allocations") + "\n" + show_allocs(allocs.allocations(), context.now_ns(), true);
     if (news != told) context.ui().line(std::format("    \n{}\n{}", date(context.now_ns()), news));
     told = std::move(news);
-    const JobName job{deployment.job_id(), deployment.namespace_()};
     co_await teller.problems(job, status == "failed" || stuck ? Conditions::kAlsoPending : Conditions::kActive);
     if (over) {
       const std::string next = status == "failed" && reverts(deployment) ? co_await rollback_of(context, deployment) : "";

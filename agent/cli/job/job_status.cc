@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "agent/cli/core/conditions.h"
+#include "agent/cli/core/stragglers.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/codec.h"
@@ -201,6 +202,8 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
   show_failures(context, status->evals);
   show_next_attempts(context, *status, verbose);
   if (status->deployment) context.ui().line("\n" + context.ui().bold("Latest Deployment") + "\n" + show_deployment(*status->deployment, verbose));
+  if (const auto behind = stragglers(status->allocs, job.version()); !behind.empty() && !job.stop())
+    context.ui().line("\n" + context.ui().bold("Nodes Behind") + "\n" + show_stragglers(behind, job.version()));
   show_actions(context, job);
   context.ui().line("\n" + context.ui().bold("Allocations") + "\n" + show_allocs(status->allocs.allocations(), context.now_ns(), verbose, false, &job));
   co_return 0;

@@ -1,0 +1,228 @@
+// A real server updates devices that come and go. The test plays the devices.
+#include <gtest/gtest.h>
+
+#include "agent/model/edge.h"
+#include "agent/model/next_version.h"
+#include "agent/server/test_cluster.h"
+
+namespace steppe::server::edge_fleet_test {
+
+using namespace std::chrono_literals;
+using endpoint::Method;
+using Stage = model::UpdateReport::Stage;
+
+struct Device {
+  std::string id;
+  bool online = true;
+  bool fragile = false;  // The release "bad" fails on it.
+  Stage prepares = Stage::kReady;
+  std::string runs = {};
+};
+
+class EdgeFleet : public testing::Test {
+ protected:
+  static constexpr Duration kTick = 30s;
+
+  static Settings patient() {
+    Settings settings;
+    settings.heartbeats.min_ttl = settings.heartbeats.grace = 40s;
+    settings.update_batch = 1ms;
+    return settings;
+  }
+
+  void add_devices(size_t count) {
+    while (devices.size() < count) {
+      const Device& device = devices.emplace_back(Device{cluster.add_node()});
+      schema::NodeRegisterRequest request;
+      *request.mutable_node() = cluster.snapshot().node(*NodeId::parse(device.id))->decode();
+      model::describe_edge({.enabled = true, .ping_interval = 40s, .batch_deadline = 1h}, *request.mutable_node());
+      (*request.mutable_node()->mutable_attributes())[model::kPreparesUpdatesAttribute] = "true";
+      cluster.call<Method::kNodeRegister>(request);
+    }
+  }
+
+  void release(const std::string& name, const std::string& type = "system", int64_t parallel = 1) {
+    schema::Job job = test_job("app", 1, type);
+    schema::TaskGroup& group = *job.mutable_task_groups(0);
+    (*group.mutable_tasks(0)->mutable_env())["RELEASE"] = name;
+    if (type != "sysbatch") {
+      group.mutable_update()->set_max_parallel(parallel);
+      group.mutable_update()->set_auto_revert(true);
+    }
+    cluster.call<Method::kJobRegister>(registration(job));
+  }
+
+  // Returns what the device says of the allocation one step later.
+  static schema::Allocation advance(Device& device, const schema::Allocation& alloc) {
+    schema::Allocation next;
+    next.set_id(alloc.id());
+    next.set_client_status(alloc.desired_status() == "run" ? "running" : "complete");
+    (*next.mutable_task_states())["t"].set_started_at(1);
+    if (alloc.desired_status() != "run") return next;
+
+    device.runs = alloc.job().task_groups(0).tasks(0).env().at("RELEASE");
+    const bool works = !device.fragile || device.runs != "bad";
+    if (!alloc.task_states().empty()) {
+      next.mutable_deployment_status()->set_healthy(works);
+      if (!works) next.set_client_status("failed");
+    }
+
+    if (const auto asked = model::asked_version(alloc))
+      model::add_update_report({*asked, device.prepares, "404"}, next);
+    return next;
+  }
+
+  void step(Device& device) {
+    cluster.heartbeat(device.id);
+    schema::AllocUpdateRequest report;
+    report.set_node_id(device.id);
+    report.set_secret_id("secret-" + device.id);
+
+    const state::Snapshot snapshot = cluster.snapshot();
+    for (const state::AllocView& view : snapshot.allocs_by_node(*NodeId::parse(device.id))) {
+      if (view.client_terminal()) continue;
+      const schema::Allocation alloc = view.decode(state::WithJob::kNo);
+      const bool steady = alloc.client_status() == "running" && alloc.deployment_status().has_healthy();
+      if (!steady || view.terminal() || model::asked_version(alloc))
+        *report.add_alloc() = advance(device, view.decode(state::WithJob::kYes));
+    }
+    if (!report.alloc().empty()) cluster.call<Method::kNodeUpdateAlloc>(report);
+  }
+
+  void pass(Duration time) {
+    for (; time > 0s; time -= kTick) {
+      for (Device& device : devices) {
+        if (device.online) step(device);
+      }
+      cluster.run_for(kTick);
+    }
+  }
+
+  // Each device is online for 10 of 20 minutes, at times of its own.
+  void pass_coming_and_going(Duration time) {
+    for (; time > 0s; time -= kTick, ++ticks) {
+      for (size_t i = 0; i < devices.size(); ++i) devices[i].online = (ticks + i * 7) % 40 < 20;
+      pass(kTick);
+    }
+  }
+
+  ptrdiff_t running(const std::string& name) const { return std::ranges::count(devices, name, &Device::runs); }
+  schema::Deployment deployment() { return cluster.snapshot().latest_deployment("default", "app")->decode(); }
+
+  void begin_with(size_t count, const std::string& type = "system") {
+    add_devices(count);
+    release("first", type);
+    pass(2min);
+    ASSERT_EQ(deployment().status(), "successful");
+  }
+
+  TestCluster cluster{1, patient()};
+  std::vector<Device> devices;
+  size_t ticks = 0;
+};
+
+TEST_F(EdgeFleet, ADownloadOutlastsTheProgressDeadline) {
+  begin_with(2);
+  devices[1].online = false;
+  pass(5min);
+  devices[1].prepares = Stage::kDownloading;
+  release("good", "system", 2);
+  devices[1].online = true;
+  pass(30min);
+  EXPECT_EQ(running("good"), 1);
+  EXPECT_EQ(deployment().status(), "running");
+
+  devices[1].prepares = Stage::kReady;
+  pass(3min);
+  EXPECT_EQ(running("good"), 2);
+  EXPECT_EQ(deployment().status(), "successful");
+}
+
+TEST_F(EdgeFleet, AFailedDownloadFailsTheDeploymentAndStopsNothing) {
+  begin_with(1, "service");
+  devices[0].prepares = Stage::kFailed;
+  release("good", "service");
+  cluster.settle();
+  const DeploymentId id = *DeploymentId::parse(deployment().id());
+
+  pass(3min);
+  EXPECT_EQ(cluster.snapshot().deployment(id)->decode().status_description(),
+            "Failed due to a download on node n: 404 - rolling back to job version 0");
+  ASSERT_EQ(cluster.allocs("app").size(), 1U);
+  EXPECT_EQ(cluster.allocs("app")[0].desired_status(), "run");
+}
+
+TEST_F(EdgeFleet, LockedDevicesLetOthersGoAhead) {
+  begin_with(4);
+  for (size_t i = 1; i < devices.size(); ++i) devices[i].prepares = Stage::kLocked;
+  release("good");
+  pass(20min);
+  EXPECT_EQ(running("good"), 1);
+  EXPECT_EQ(deployment().status(), "running");
+}
+
+TEST_F(EdgeFleet, AServiceWaitsForItsDeviceAndIsUpdatedThere) {
+  begin_with(1, "service");
+  add_devices(2);
+  devices[0].online = false;
+  pass(10min);
+  release("good", "service");
+  pass(30h);
+  ASSERT_EQ(cluster.allocs("app").size(), 1U);
+
+  devices[0].online = true;
+  pass(4min);
+  EXPECT_EQ(devices[0].runs, "good");
+  EXPECT_EQ(deployment().status(), "successful");
+}
+
+TEST_F(EdgeFleet, TheFirstLateFailureSparesTheOtherLateDevices) {
+  begin_with(3);
+  devices[1].online = devices[2].online = false;
+  devices[1].fragile = devices[2].fragile = true;
+  pass(5min);
+  release("bad");
+  pass(5min);
+  ASSERT_EQ(deployment().status(), "successful");
+
+  devices[1].online = devices[2].online = true;
+  pass(10min);
+  EXPECT_EQ(running("first"), 3);
+  EXPECT_EQ(std::ranges::count(cluster.allocs("app"), "failed", &schema::Allocation::client_status), 1);
+}
+
+TEST_F(EdgeFleet, ASysbatchJobWaitsUntilTheDeadline) {
+  add_devices(2);
+  pass(1min);
+  devices[0].online = devices[1].online = false;
+  pass(5min);
+  release("once", "sysbatch");
+
+  for (Device& device : devices) {
+    pass(40min);
+    device.online = true;
+  }
+  pass(3min);
+  EXPECT_EQ(devices[0].runs, "once");
+  EXPECT_EQ(devices[1].runs, "");
+}
+
+TEST_F(EdgeFleet, FiveHundredDevicesThatAreOfflineHalfOfTheTimeEndOnAVersionThatWorks) {
+  begin_with(500);
+  pass_coming_and_going(5min);
+  release("good", "system", 100);
+  pass_coming_and_going(40min);
+  EXPECT_EQ(running("good"), 500);
+
+  // Only those that have just left cannot run it, so that it succeeds at first.
+  for (size_t i = 0; i < devices.size(); ++i) devices[i].fragile = (ticks + i * 7) % 40 == 21;
+  release("bad", "system", 100);
+  pass_coming_and_going(8min);
+  EXPECT_GT(running("bad"), 100);
+
+  pass_coming_and_going(50min);
+  EXPECT_EQ(running("good"), 500);
+  EXPECT_EQ(deployment().status(), "successful");
+}
+
+}  // namespace steppe::server::edge_fleet_test
