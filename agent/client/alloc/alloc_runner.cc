@@ -334,7 +334,7 @@ void AllocRunner::fail_tasks(const TaskEvent& why) {
 }
 
 void AllocRunner::step_health() {
-  if (!health_ || healthy_) return;
+  if (!health_ || healthy_ || context_.machine_ends) return;
   if (stop_asked_ && alloc_->deployment_id().empty()) return;  // no drain asks any more
 
   std::vector<uint64_t> restarts;

@@ -83,6 +83,12 @@ TEST_F(Outage, AChangedJobWins) {
   EXPECT_FALSE(is_kept_on_return());
 }
 
+TEST_F(Outage, TwoHeartbeatsAtOnceDoNotSkipTheReport) {
+  run_and_lose(test_job("web"));
+  cluster.heartbeat(node);
+  EXPECT_TRUE(is_kept_on_return());
+}
+
 TEST_F(Outage, ADrainWhileTheNodeWasOffWins) {
   run_and_lose(test_job("web"));
   schema::NodeUpdateDrainRequest drain;

@@ -154,12 +154,23 @@ io::Task<Outcome<>> NodeEndpoint::answer_update(NodeId node, bool matters, uint6
 
 namespace {
 
+constexpr const char* kBackByHeartbeat = "Node reregistered by heartbeat";
+
+// A heartbeat that a link has held up may arrive together with the next, before the node has learnt that it was lost.
+bool has_just_returned(const state::NodeView& node, WallTime now) {
+  if (node.status() != NodeStatus::kInitializing) return node.status() == NodeStatus::kDown;
+
+  const schema::Node row = node.decode();
+  if (row.events().empty() || row.events().rbegin()->message() != kBackByHeartbeat) return false;
+  return std::chrono::abs(now - WallTime{row.events().rbegin()->timestamp()}) < std::chrono::seconds(10);
+}
+
 // A node that was thought lost comes back through initializing: it is ready only once it has told what became of its allocs.
-NodeStatus next_status(const state::Snapshot& snapshot, const state::NodeView& node, NodeStatus wanted) {
+NodeStatus next_status(const state::Snapshot& snapshot, const state::NodeView& node, NodeStatus wanted, WallTime now) {
   if (wanted != NodeStatus::kReady) return wanted;
   const bool was_lost = node.status() == NodeStatus::kDisconnected || node.status() == NodeStatus::kDown || node.status() == NodeStatus::kInitializing;
   if (!was_lost || node.last_missed_heartbeat_index() == 0) return wanted;
-  if (node.status() == NodeStatus::kDown && has_lost_allocs_to_report(snapshot, node)) return NodeStatus::kInitializing;
+  if (has_just_returned(node, now) && has_lost_allocs_to_report(snapshot, node)) return NodeStatus::kInitializing;
   if (node.last_alloc_update_index() > node.last_missed_heartbeat_index()) return wanted;
   for (const state::AllocView& alloc : snapshot.allocs_by_node(node.id())) {
     if (!alloc.client_terminal()) return NodeStatus::kInitializing;
@@ -184,9 +195,9 @@ io::Task<Outcome<>> NodeEndpoint::update_status(const schema::NodeUpdateStatusRe
     STEPPE_CO_TRY_VOID(identities_.beat(snapshot, id, request.identity()));
     before = node.status();
     if (before != NodeStatus::kReady && lost_its_member(core_, id)) co_return not_a_member();
-    after = next_status(snapshot, node, *wanted);
+    after = next_status(snapshot, node, *wanted, core_.loop.wall());
     if (request.has_node_event()) *command.mutable_event() = request.node_event();
-    if (before == NodeStatus::kDown && after != NodeStatus::kDown && !command.has_event()) *command.mutable_event() = cluster_event(core_, "Node reregistered by heartbeat");
+    if (before == NodeStatus::kDown && after != NodeStatus::kDown && !command.has_event()) *command.mutable_event() = cluster_event(core_, kBackByHeartbeat);
   }
   uint64_t index = core_.commands.applied_index();
   if (before != after || command.has_event()) {

@@ -15,6 +15,11 @@ survives() {
   has_all_rows "$1"
   expect "$1: it runs on $2" runs_on db "$2"
 }
+# is_kept WHAT: the same allocation runs again, with all rows.
+is_kept() {
+  until_text "$1: its allocation is kept" "^$alloc\$" live db ID
+  has_all_rows "$1"
+}
 
 close_node s1
 run_database 1
@@ -35,7 +40,7 @@ survives "stop and run" c1
 cut_link c1
 until_text "without a link it waits" 'waits-for-home: .* node c1, .*named volume pgdata.*job home release db c1' conditions_of db
 restore_link c1
-survives "a cut link" c1
+is_kept "a cut link"
 
 power_off c1
 await node_is c1 down

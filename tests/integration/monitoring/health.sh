@@ -63,7 +63,7 @@ expect_text "a node tells the size of a volume" '"uploads".*"UsedBytes":10[0-9]{
 expect_text "and its agent's log" 'node is registered' steppe operator api /v1/agent/log
 
 steppe job stop -detach mailer >/dev/null
-until_text "the failure's end is sent" 'resolved. job mailer' posts /hook '.[1].body'
+until_text "the failure's end is sent" 'ended. job mailer.*The job was stopped' posts /hook '.[1].body'
 until_text "heartbeats arrive" '^true$' posts /alive 'length > 1'
 until_text "the restart completes" '^complete$' restart_status
 expect_text "with each allocation restarted once" '^\[1,1\]$' restart_counts

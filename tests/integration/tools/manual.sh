@@ -43,5 +43,5 @@ done 8<"$work/commands"
 # The backup commands of the disaster recovery page.
 while read -r -u 8 line; do
   expect_text "$line" 'State file written to backup.snap|Snapshot Restored' as_written "$line"
-done 8< <(commands_of /src/docs/disaster-recovery.md | grep -E 'snapshot (save|restore) backup.snap$')
+done 8< <(commands_of <(sed 's|sudo ||' /src/docs/disaster-recovery.md) | grep -E 'snapshot (save|restore) backup.snap$')
 end_test
