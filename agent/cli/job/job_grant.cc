@@ -64,6 +64,22 @@ io::Task<Result<>> grant_rights(Context& context, const schema::Job& job, Granti
   co_return co_await grant_by(context, request, job.namespace_(), granting);
 }
 
+io::Task<Result<>> grant_for_run(Context& context, const schema::JobRegisterRequest& request) {
+  const schema::Job& job = request.job();
+  if (request.enforce_index()) {
+    if (context.options().region.empty()) context.go_to_region(job.region());
+    STEPPE_CO_TRY(
+        const http::Response answer,
+        co_await context.exchange("GET", "/v1/job/" + http::percent_encode(job.id()), in_space(job.namespace_()), ""));
+
+    schema::Job current;
+    if (answer.status == 200) STEPPE_CO_TRY_VOID(read_answer(answer.body, &current));
+    else if (answer.status != 404) co_return refusal(answer);
+    if (current.job_modify_index() != request.job_modify_index()) co_return Result<>();
+  }
+  co_return co_await grant_rights(context, job, Granting::kCreate);
+}
+
 io::Task<int> job_grant(Context& context, const Flags& flags) {
   if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <job>");
   const Result<JobName> name = co_await find_job(context, flags.words()[0]);

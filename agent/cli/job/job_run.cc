@@ -100,7 +100,7 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
   request.set_preserve_counts(flags.on("preserve-counts"));
   request.set_preserve_resources(flags.on("preserve-resources"));
   if (flags.on("grant")) {
-    const Result<> granted = co_await grant_rights(context, request.job(), Granting::kCreate);
+    const Result<> granted = co_await grant_for_run(context, request);
     if (!granted.ok()) co_return fail(context, "granting rights", granted.error());
   }
   schema::JobRegisterReply reply;

@@ -12,6 +12,7 @@ EndReason end_reason(const state::Snapshot& snapshot, const Tracker& tracker, co
     const auto job = snapshot.job(subject.space, subject.id);
     if (!job) return kEndRemoved;
     if (job->stop()) return kEndStopped;
+    if (ended.kind() == kAccessDenied.name || ended.kind() == kCallDenied.name) return kEndRecovered;
   }
 
   for (const schema::Condition* other : tracker.all_of(subject)) {

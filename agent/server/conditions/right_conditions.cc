@@ -44,7 +44,8 @@ bool examine_call(const state::Snapshot& snapshot, const rights::ServiceCall& ca
   const std::string both = rights::shell_word(call.source) + " " + rights::shell_word(call.destination);
   const Diagnosis diagnosis{
       std::format("{}: {}", rights::describe(call), denied ? "an intention denies it" : "no intention allows it"),
-      std::format("if it should, allow it with `steppe intention create {}`", both)};
+      std::format("if it should, allow it with `steppe intention create {}`{}", both,
+                  denied ? "; otherwise remove the upstream from the job" : "")};
   out.add(kCallDenied, both, diagnosis).condition.set_count(1);
   return true;
 }

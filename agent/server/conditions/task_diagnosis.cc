@@ -83,10 +83,12 @@ std::optional<Diagnosis> waiting_diagnosis(const schema::Allocation& alloc, cons
                        "create the key, or read it with `keyOrDefault`");
     case EventCause::kDependencyMissing:
       return diagnosis(std::format("waits for {}, which is missing", cause.subject),
-                       "create it, or correct the template");
+                       cause.subject.starts_with("kv.") ? "create the keys, or allow the task to read them"
+                                                        : "create it, or correct the template");
     case EventCause::kDenied:
       return diagnosis(std::format("waits for the right to read {}", cause.subject),
-                       "allow it with `steppe job grant` or `steppe acl policy apply`; it then starts by itself");
+                       "allow it with `steppe job grant JOB`, or with the policy that its `access-denied` condition "
+                       "gives; it then starts by itself");
     case EventCause::kWaiting:
       return diagnosis(
           (cause.subject.empty() ? "cannot start yet" : "waits for " + cause.subject) + ": " + cause.reason,

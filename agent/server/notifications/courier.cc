@@ -11,6 +11,7 @@ namespace {
 
 constexpr int kMostPerMessage = 500;
 constexpr Duration kGatherNews = std::chrono::milliseconds(500);
+constexpr Duration kTimeToFailAgain = std::chrono::minutes(2);
 constexpr Duration kRefreshAlerts = std::chrono::minutes(1);
 
 // The lasting rates are one message in 5 s at ntfy.sh, 20 a minute in a Telegram group, and one a second at Slack.
@@ -57,7 +58,21 @@ uint64_t Courier::target_index() const {
 
 bool Courier::is_current() const { return monitor_.ready() && monitor_.epoch() == epoch_ && target_index() == index_; }
 
-schema::Notification Courier::pending_changes() const {
+// One that the last leader has announced but not stored is pending here.
+bool Courier::has_ended(const schema::Condition& announced) {
+  const std::string& id = announced.id();
+  if (monitor_.tracker().active().contains(id) || monitor_.tracker().pending().contains(id)) {
+    gone_since_.erase(id);
+    return false;
+  }
+
+  // An agent that has restarted takes a while to learn that its receiver still refuses.
+  if (announced.kind() != conditions::kLogsFailing.name) return true;
+  const MonoTime now = core_.loop.now();
+  return now - gone_since_.try_emplace(id, now).first->second >= kTimeToFailAgain;
+}
+
+schema::Notification Courier::pending_changes() {
   const conditions::ConditionMap& active = monitor_.tracker().active();
   schema::Notification out;
   // If the target gets a message, its own failure is over.
@@ -68,10 +83,9 @@ schema::Notification Courier::pending_changes() const {
       *out.add_begun() = conditions::without_output(condition);
   }
 
-  // One that the last leader has announced but not stored is pending here.
+  std::erase_if(gone_since_, [this](const auto& entry) { return !announced_.contains(entry.first); });
   for (const auto& [id, condition] : announced_) {
-    if (out.ended_size() == kMostPerMessage || active.contains(id) || monitor_.tracker().pending().contains(id))
-      continue;
+    if (!has_ended(condition) || out.ended_size() == kMostPerMessage) continue;
 
     schema::Condition& ended = *out.add_ended();
     ended = condition;

@@ -27,10 +27,18 @@ class Courier {
   io::Task<void> run(std::stop_token stop);
   void describe(schema::NotificationTarget& out) const;
 
+  // A restore turns the stored set back, but not what the target has been told. remember() comes before run().
+  const conditions::ConditionMap& announced() const { return announced_; }
+  void remember(conditions::ConditionMap announced) {
+    announced_ = std::move(announced);
+    stored_ = false;
+  }
+
  private:
   uint64_t target_index() const;
   bool is_current() const;
-  schema::Notification pending_changes() const;
+  schema::Notification pending_changes();
+  bool has_ended(const schema::Condition& announced);
   io::Task<Result<>> deliver(schema::Notification message, std::stop_token stop);
   io::Task<Result<>> announce(std::stop_token stop);
   io::Task<Result<>> repeat(std::stop_token stop);
@@ -42,6 +50,7 @@ class Courier {
   const uint64_t epoch_, index_;
 
   conditions::ConditionMap announced_;
+  std::map<std::string, MonoTime> gone_since_;  // of announced conditions that may be found again
   std::optional<uint64_t> announced_version_;  // of the tracker
   bool stored_ = true;
   MonoTime repeat_at_;

@@ -111,7 +111,11 @@ Notifier::Done Notifier::test(const schema::NotificationRequest& request, const 
 }
 
 io::Task<void> Notifier::serve_target(std::string name, std::stop_token stop) {
-  co_await couriers_.at(name)->run(std::move(stop));
+  const uint64_t restored = core_.store.snapshot().restored_index();
+  Courier& courier = *couriers_.at(name);
+  co_await courier.run(std::move(stop));
+
+  if (core_.leader && core_.store.snapshot().restored_index() != restored) before_restore_[name] = courier.announced();
   couriers_.erase(name);
 }
 
@@ -123,8 +127,11 @@ io::Task<void> Notifier::run(std::stop_token stop) {
     for (const schema::NotificationTarget& target : stored_targets(core_.store.snapshot())) {
       if (couriers_.contains(target.name())) continue;
       couriers_[target.name()] = std::make_unique<Courier>(core_, monitor_, send_, target);
+      if (auto told = before_restore_.extract(target.name()))
+        couriers_[target.name()]->remember(std::move(told.mapped()));
       running.spawn(serve_target(target.name(), stop));
     }
+    before_restore_.clear();
   }
   co_await running.join();
 }

@@ -32,6 +32,7 @@ class Notifier {
   conditions::Monitor& monitor_;
   const Sender send_;
   std::map<std::string, std::unique_ptr<Courier>> couriers_;  // by the target's name
+  std::map<std::string, conditions::ConditionMap> before_restore_;  // what each was told, until its next courier
 };
 
 }  // namespace steppe::notifications
