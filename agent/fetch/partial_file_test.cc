@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/fetch/resuming_get.h"
+#include "init/io/scope.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/process.h"

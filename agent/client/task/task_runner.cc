@@ -342,6 +342,13 @@ io::Task<void> TaskRunner::await_sync(uint64_t serial) {
 }
 
 void TaskRunner::restore_boot(StoredTask& stored, Record record) {
+  // Only the servers know that it has finished, so its files may be lost like its record.
+  if (record == Record::kGuessed && stored.snapshot.phase == TaskPhase::kDead && !context_.boot_id.empty()) {
+    boot_id_ = "unknown";
+    unsynced_ = true;
+    return;
+  }
+
   const bool vanished = may_run(stored.snapshot.phase) && !process_.exists();
   // A record of an older release has no boot id. Only a vanished process tells of a reboot then.
   const bool same_boot = stored.boot_id == context_.boot_id || (stored.boot_id.empty() && !vanished);
