@@ -1,5 +1,7 @@
 #pragma once
 
+#include <map>
+
 #include "agent/endpoint/dispatcher.h"
 
 namespace steppe::client {
@@ -17,6 +19,7 @@ class NodeMeta {
   endpoint::Outcome<> show(schema::NodeMetaReply& reply);
 
   Client& client_;
+  std::map<std::string, MonoTime> set_at_;  // when each key was last set directly
 };
 
 }  // namespace steppe::client

@@ -13,6 +13,11 @@
   X(NodeHistory, "Node.History", kRead, kFresh, NodeHistoryRequest, NodeHistoryReply, kNone, kClient, kBulk, kNodeSelf) \
   X(NodeAllocChanges, "Node.AllocChanges", kRead, kFresh, AllocChangesRequest, AllocChangesReply, kNone, kClient, kSmall, kNodeSelf) \
   X(AllocNextJob, "Alloc.NextJob", kRead, kFresh, NextJobRequest, NextJobReply, kNone, kClient, kSmall, kNodeSelf) \
+  X(NodeFleet, "Node.Fleet", kRead, kFresh, EmptyRequest, FleetReply, kNone, kClient, kSmall, kNodeRead) \
+  X(NodeMetaQueue, "NodeMeta.Queue", kWrite, kLeader, NodeMetaApplyRequest, NodeMetaReply, kNone, kClient, kSmall, kNodeWrite) \
+  X(NodeMetaQueued, "NodeMeta.Queued", kRead, kFresh, NodeMetaRequest, NodeMetaReply, kNone, kClient, kSmall, kNodeRead) \
+  X(ClientMetaApply, "ClientMeta.Apply", kWrite, kNode, NodeMetaApplyRequest, NodeMetaReply, kNone, kServer, kSmall, kManagement) \
+  X(AllocationsPortForward, "Allocations.PortForward", kStream, kNode, PortForwardRequest, StreamReply, kObject, kClient, kSmall, kAllocExec) \
   X(ClientHistoryRead, "ClientHistory.Read", kRead, kNode, ClientHistoryRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientHistoryResolve, "ClientHistory.Resolve", kWrite, kNode, ClientHistoryResolveRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeWrite)
 // clang-format on

@@ -66,6 +66,7 @@ class Router final : public Caller {
   Reply call_region(std::string region, Method method, const Message& request, CallContext context);
   Reply call_authority(std::string region, Method method, const Message& request, CallContext context);
   Reply call_leader(Method method, const Message& request, CallContext context);
+  Reply call_node_or_queue(Method method, const Message& request, CallContext context);
   Reply call_node(Method method, const Message& request, CallContext context);
   // Asks whoever leads, here or there, until one of them has taken the question.
   template <class Ask>

@@ -3,3 +3,5 @@
 {kWrites, "/v1/node/:node_id/replace", kNodeReplace, kOptional},
 {kGet, "/v1/client/history", kClientHistoryRead, kNone, kReply, "", "", "node_id"},
 {kWrites, "/v1/client/history", kClientHistoryResolve, kJson, kReply, "", "", "node_id"},
+{kGet, "/v1/nodes/edge", kNodeFleet, kNone, kField, "nodes"},
+{kGet, "/v1/client/allocation/:alloc_id/port-forward", kAllocationsPortForward, kNone, kWebSocket, "", "", "port check"},

@@ -11,6 +11,7 @@
 #include "init/base/log.h"
 #include "init/base/rng.h"
 #include "init/io/loop.h"
+#include "init/sys/kernel/fd.h"
 
 namespace steppe::machine_api {
 
@@ -67,6 +68,8 @@ class LeaseFollower {
     endpoint::Caller& servers;
     Replaceable& machine;
     std::function<Who()> who;
+    // The error names who holds one. It is empty on a node without update locks.
+    std::function<io::Task<Result<std::vector<kernel::Fd>>>()> take_update_locks = {};
   };
   explicit LeaseFollower(Parts parts);
 
@@ -83,6 +86,7 @@ class LeaseFollower {
   Done report();
   // Gives how long nothing is left to do unless the lease changes.
   io::Task<endpoint::Outcome<Duration>> obey();
+  io::Task<bool> await_update_locks();
   io::Task<void> follow_share();
   io::Task<std::optional<std::string>> piece_of_neighbours(uint64_t offset, uint64_t most);
   io::Task<endpoint::Outcome<std::string>> next_piece(uint64_t offset);
@@ -109,6 +113,7 @@ class LeaseFollower {
   std::deque<std::string> sources_;  // that have not failed yet
   MonoTime leased_at_, grown_at_;
   bool began_again_ = false;
+  std::vector<kernel::Fd> update_locks_;  // are held while the machine goes down
 };
 
 }  // namespace steppe::machine_api

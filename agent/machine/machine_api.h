@@ -56,6 +56,7 @@ class MachineApi {
   void serve(endpoint::Dispatcher& dispatcher);
   bool appliance() const { return appliance_; }
   ConfigWitness& witness() { return witness_; }
+  bool edge = false;  // A trial that lacks only a link may be repeated.
   std::function<void()> on_change;  // after a verb that has changed slots, refusals or extensions
   // Whether PID 1 is ending this process because the machine ends. False on no appliance.
   io::Task<bool> going_down();

@@ -78,6 +78,8 @@ class ClientRole {
   std::string node_id() const { return standing().node_id; }
   std::shared_ptr<const telemetry::Report> metrics() const;  // any thread
   io::Task<void> update_metrics(io::Loop& home) const;       // on the thread that called start(); comes back to `home`
+  // Takes the update locks of all allocations, or says who holds one. It is called like update_metrics().
+  io::Task<Result<std::vector<kernel::Fd>>> take_update_locks(io::Loop& home) const;
   bool healthy() const { return heartbeating_.load(); }
   // Any thread, but one only. Whether the client's loop has turned since the last question, or has no more to do.
   bool turned();

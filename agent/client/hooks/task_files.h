@@ -24,6 +24,9 @@ class TaskFiles {
   // file held something else before, or was not there.
   io::Task<Result<bool>> write(TaskFile file, Secret content, FileAccess access = {});
 
+  // Replaces a file that only the agent can read, unless it is the same. It then outlasts a power cut.
+  io::Task<Result<>> store(TaskFile file, Secret content);
+
   io::Task<Result<std::string>> read(TaskFile file, Bytes limit) const;
   io::Task<Result<WallTime>> modified(TaskFile file) const;
   // The bytes that a directory can still take. 0 unless it is in memory.

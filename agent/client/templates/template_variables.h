@@ -39,6 +39,7 @@ struct VariableReads {
   std::map<Dependency, std::string> versions;  // "": unknown
   std::vector<std::string> missing;             // what it waits for: "nomad.var.block(path@default.global)"
   std::map<std::string, size_t> files;          // read by `file`: a hash of the content, or of the error
+  std::map<std::string, std::optional<std::string>> node_meta;  // read by `env "meta.KEY"`
   bool files_changed = false;                   // set by whoever looked at them again
   bool recalled = false;                        // one of its values was
 
@@ -49,7 +50,7 @@ struct VariableReads {
   // Makes the task wait for a policy as it waits for a missing value.
   void note_denied(const Dependency& dependency);
 
-  bool any() const { return !versions.empty() || !files.empty(); }
+  bool any() const { return !versions.empty() || !files.empty() || !node_meta.empty(); }
   bool unknown() const;
   bool outdated_by(const KnownVariables& known) const;
 };
