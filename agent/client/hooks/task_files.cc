@@ -28,6 +28,17 @@ io::Task<Result<bool>> TaskFiles::write(TaskFile file, Secret content, FileAcces
   co_return co_await io::run_blocking(loop_, [&] { return replace_file(*directory_, file, content.reveal(), access); });
 }
 
+io::Task<Result<>> TaskFiles::store(TaskFile file, Secret content) {
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take());
+  co_return co_await io::run_blocking(loop_, [&]() -> Result<> {
+    STEPPE_TRY(const kernel::Beneath tree, directory_->root().sub(file.directory));
+    const Result<std::string> before = tree.read(file.path, Bytes{content.reveal().size() + 1});
+    if (before.ok() && *before == content.reveal()) return {};
+
+    return tree.write(file.path, as_bytes(content.reveal()), 0600, kernel::Beneath::Sync::kYes);
+  });
+}
+
 io::Task<Result<std::string>> TaskFiles::read(TaskFile file, Bytes limit) const {
   return io::run_blocking(loop_, [this, file = std::move(file), limit]() -> Result<std::string> {
     STEPPE_TRY(const kernel::Beneath tree, directory_->root().sub(file.directory));

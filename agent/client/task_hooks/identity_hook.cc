@@ -135,10 +135,12 @@ class IdentityHook final : public TaskHook {
   }
 
   // Each attempt begins with new tokens. While no server answers, those of the attempt before do until they are due.
+  // An edge node uses them also after that, and watch() renews them when it can.
   io::Task<Result<>> hand_out(const TaskInput& input, std::stop_token stop) {
     const Identities identities = identities_of(*input.task);
-    const auto held = [this](const schema::WorkloadIdentity& one) {
-      return !token_of(one).empty() && (one.ttl() <= 0 || !renewals_[one.name()].over(context_.loop));
+    const auto held = [&](const schema::WorkloadIdentity& one) {
+      return !token_of(one).empty() &&
+             (one.ttl() <= 0 || stores_values(input) || !renewals_[one.name()].over(context_.loop));
     };
 
     io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);

@@ -42,15 +42,7 @@ class VaultHook final : public TaskHook {
   io::Task<HookEnv> recover(const TaskInput&) override {
     if (vault_ == nullptr) co_return HookEnv();
 
-    Result<std::string> kept = co_await context_.files.read({task_, kKeptVaultToken}, Bytes::kib(64));
-    if (kept.ok()) sources_->vault().set_session({Secret(*std::move(kept)), block_.namespace_()});
-    co_await sources_->vault().recall_leases();
-
-    // Its term is learned by renewing it.
-    term_ = kSoonestTokenRenewal;
-    end_ = {};
-    const Result<std::string> kind = co_await context_.files.read({task_, kKeptTokenKind}, Bytes::kib(1));
-    renewable_ = !kind.ok() || *kind != kNotRenewable;
+    co_await recall_token();
     keep_token();
     co_return token_env();
   }
@@ -77,6 +69,18 @@ class VaultHook final : public TaskHook {
     return env;
   }
 
+  io::Task<void> recall_token() {
+    Result<std::string> kept = co_await context_.files.read({task_, kKeptVaultToken}, Bytes::kib(64));
+    if (kept.ok()) sources_->vault().set_session({Secret(*std::move(kept)), block_.namespace_()});
+    co_await sources_->vault().recall_leases();
+
+    // Its term is learned by renewing it.
+    term_ = kSoonestTokenRenewal;
+    end_ = {};
+    const Result<std::string> kind = co_await context_.files.read({task_, kKeptTokenKind}, Bytes::kib(1));
+    renewable_ = !kind.ok() || *kind != kNotRenewable;
+  }
+
   io::Task<Result<>> log_in(std::stop_token stop) {
     std::vector<std::string> names(1, "vault_" + (block_.cluster().empty() ? "default" : block_.cluster()));
     STEPPE_CO_TRY_VOID(co_await sources_->identities().sign(names, stop));
@@ -100,6 +104,11 @@ class VaultHook final : public TaskHook {
       const Result<> done = co_await log_in(stop);
       if (done.ok() || !worth_retrying(done.error()) || stop.stop_requested()) co_return done;
 
+      if (stores_values(context_.task.input())) {
+        co_await recall_token();
+        if (!token().empty()) co_return Result<>();
+      }
+
       STEPPE_CO_TRY_VOID(co_await pause_with_event(context_, backoff, done.error(), stop));
     }
   }
@@ -107,7 +116,11 @@ class VaultHook final : public TaskHook {
   io::Task<Result<>> write_token() {
     Secret kind(renewable_ ? "renewable" : kNotRenewable);
     STEPPE_CO_TRY_VOID(co_await context_.files.write({task_, kKeptTokenKind}, std::move(kind), {.mode = 0600}));
-    STEPPE_CO_TRY_VOID(co_await context_.files.write({task_, kKeptVaultToken}, token(), {.mode = 0600}));
+    if (stores_values(context_.task.input())) {
+      STEPPE_CO_TRY_VOID(co_await context_.files.store({task_, kKeptVaultToken}, token()));
+    } else {
+      STEPPE_CO_TRY_VOID(co_await context_.files.write({task_, kKeptVaultToken}, token(), {.mode = 0600}));
+    }
     if (!block_.disable_file())
       STEPPE_CO_TRY_VOID(co_await context_.files.write({task_, "secrets/vault_token"}, token()));
     co_return Result<>();

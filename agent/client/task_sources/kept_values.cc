@@ -1,6 +1,10 @@
 #include "agent/client/task_sources/kept_values.h"
 
+#include <algorithm>
+
 #include "agent/client/templates/template_lookups.h"
+#include "agent/model/edge.h"
+#include "agent/schema/alloc.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/frame/frame.h"
 
@@ -11,40 +15,93 @@ constexpr uint16_t kValuesVersion = 1;
 constexpr Bytes kLargestValuesFile = Bytes::mib(4);
 constexpr uint64_t kShareOfSecrets = 8;  // the file takes at most one part in so many of the free room
 
-// A variable has a namespace, and its answer is a VariablesFound. A key's answer is JSON.
-enum ValueField : uint16_t { kValueNamespace = 1, kValuePath, kValueIsList, kValueAnswer };
+// A template with `once`, or one that has not been rendered yet, needs values that nobody follows at the moment.
+constexpr size_t kMostUnwantedValues = 256;
+
+// The fields that a frame has say what was read. A variable's answer is a VariablesFound, and all others are JSON.
+enum ValueField : uint16_t {
+  kValueNamespace = 1,
+  kValuePath,
+  kValueIsList,
+  kValueAnswer,
+  kValueVaultBody,
+  kValueSubject,
+  kValueTag,
+  kValueDatacenter,
+  kValueServiceNamespace,
+  kValueChoiceCount,
+  kValueChoiceKey,
+};
+
+void add_dependency(const Dependency& dependency, frame::Builder& frame) {
+  if (const auto* key = std::get_if<KeyRead>(&dependency)) {
+    frame.text(kValuePath, key->key).integer(kValueIsList, key->recurse ? 1 : 0);
+  } else if (const auto* variable = std::get_if<VariableRead>(&dependency)) {
+    frame.text(kValueNamespace, variable->namespace_name);
+    frame.text(kValuePath, variable->path).integer(kValueIsList, variable->list ? 1 : 0);
+  } else if (const auto* request = std::get_if<VaultRequest>(&dependency)) {
+    frame.text(kValuePath, request->target).text(kValueVaultBody, request->body);
+  } else if (const auto* query = std::get_if<CatalogQuery>(&dependency)) {
+    frame.text(kValuePath, query->name).integer(kValueSubject, static_cast<int64_t>(query->subject));
+    frame.text(kValueTag, query->tag).text(kValueDatacenter, query->datacenter);
+  } else {
+    const auto& service = std::get<NomadServiceQuery>(dependency);
+    frame.text(kValuePath, service.name).text(kValueServiceNamespace, service.namespace_name);
+    if (!service.choice) return;
+    frame.integer(kValueChoiceCount, static_cast<int64_t>(service.choice->count));
+    frame.text(kValueChoiceKey, service.choice->key);
+  }
+}
+
+Dependency dependency_in(const frame::Message& frame) {
+  const auto text = [&](ValueField field) { return std::string(frame.text(field)); };
+  const bool is_list = frame.integer(kValueIsList) != 0;
+
+  if (frame.has(kValueNamespace)) return VariableRead{text(kValueNamespace), text(kValuePath), is_list};
+  if (frame.has(kValueVaultBody)) return VaultRequest{text(kValuePath), text(kValueVaultBody)};
+  if (frame.has(kValueSubject)) {
+    const auto subject = static_cast<CatalogQuery::Subject>(frame.integer(kValueSubject));
+    return CatalogQuery{subject, text(kValuePath), text(kValueTag), text(kValueDatacenter)};
+  }
+  if (!frame.has(kValueServiceNamespace)) return KeyRead{text(kValuePath), is_list};
+
+  NomadServiceQuery service{text(kValueServiceNamespace), text(kValuePath)};
+  if (frame.has(kValueChoiceCount))
+    service.choice =
+        NomadServiceQuery::Choice{static_cast<uint64_t>(frame.integer(kValueChoiceCount)), text(kValueChoiceKey)};
+  return service;
+}
 
 Result<ValuesByKey::value_type> value_in(const frame::Message& frame) {
-  const std::string path(frame.text(kValuePath)), answer(frame.text(kValueAnswer));
-  const bool is_list = frame.integer(kValueIsList) != 0;
-  if (!frame.has(kValueNamespace)) {
-    KnownVariable key{.encoded = Secret(answer)};
-    STEPPE_TRY(key.value, value_of_answer(answer));
-    return ValuesByKey::value_type(KeyRead{path, is_list}, std::move(key));
+  const Dependency dependency = dependency_in(frame);
+  const std::string answer(frame.text(kValueAnswer));
+  const auto* variable = std::get_if<VariableRead>(&dependency);
+  if (variable == nullptr) {
+    KnownVariable other{.encoded = Secret(answer)};
+    STEPPE_TRY(other.value, value_of_answer(answer));
+    return ValuesByKey::value_type(dependency, std::move(other));
   }
 
   schema::VariablesFound found;
   if (!found.ParseFromString(answer)) return {Code::kCorrupt, "a variable cannot be read"};
-  const VariableRead read{std::string(frame.text(kValueNamespace)), path, is_list};
-  return ValuesByKey::value_type(read, KnownVariable::of(read, found));
+  return ValuesByKey::value_type(dependency, KnownVariable::of(*variable, found));
 }
 
 }  // namespace
 
+bool stores_values(const TaskInput& input) {
+  const std::string& type = input.alloc->job().type();
+  return model::is_edge(*input.node) && (type == "service" || type == "system");
+}
+
 std::string encode_values(const ValuesByKey& values) {
   std::string bytes;
   for (const auto& [dependency, value] : values) {
-    const auto* key = std::get_if<KeyRead>(&dependency);
-    const auto* variable = std::get_if<VariableRead>(&dependency);
-    if ((key == nullptr && variable == nullptr) || value.denied || !value.error.empty()) continue;
+    const bool has_answer = !value.encoded.empty() || std::holds_alternative<VariableRead>(dependency);
+    if (!has_answer || value.denied || !value.error.empty()) continue;
 
     frame::Builder frame(frame::kTemplateValue, kValuesVersion);
-    if (key != nullptr) {
-      frame.text(kValuePath, key->key).integer(kValueIsList, key->recurse ? 1 : 0);
-    } else {
-      frame.text(kValueNamespace, variable->namespace_name);
-      frame.text(kValuePath, variable->path).integer(kValueIsList, variable->list ? 1 : 0);
-    }
+    add_dependency(dependency, frame);
     bytes += frame.text(kValueAnswer, value.encoded.reveal()).finish();
   }
   return bytes;
@@ -66,16 +123,18 @@ Result<ValuesByKey> decode_values(std::string_view bytes) {
 }
 
 io::Task<void> KeptValues::load() {
+  const Result<io::Permits::Held> turn = co_await loading_.take();
   if (std::exchange(loaded_, true)) co_return;
 
-  const TaskFile file{context_.task.input().name(), kFile};
+  on_disk_ = stores_values(context_.task.input());
+  const TaskFile file{context_.task.input().name(), on_disk_ ? kStoredFile : kFile};
   const Result<std::string> bytes = co_await context_.files.read(file, kLargestValuesFile);
   if (!bytes.ok()) co_return;
   saved_hash_ = std::hash<std::string>()(*bytes);
   saved_size_ = bytes->size();
 
   Result<ValuesByKey> values = decode_values(*bytes);
-  if (values.ok()) recalled_ = *std::move(values);
+  if (values.ok()) (on_disk_ ? stored_ : recalled_) = *std::move(values);
   else context_.logger.warn("the kept keys and variables are not used", {{"error", values.error()}});
 }
 
@@ -87,12 +146,45 @@ bool KeptValues::fill_in(KnownVariables& known, const std::set<Dependency>& want
       if (unconfirmed) recalls = true;
       else recalled_.erase(kept);
     }
+    if (const auto stored = stored_.find(dependency); stored != stored_.end()) known.by_key.insert(*stored);
     complete = complete && known.by_key.contains(dependency);
   }
   return complete && recalls;
 }
 
+bool KeptValues::fall_back(KnownVariables& known, const std::set<Dependency>& wanted) const {
+  known.by_key.insert(stored_.begin(), stored_.end());
+  return on_disk_ && std::ranges::all_of(wanted, [&](const Dependency& one) { return known.by_key.contains(one); });
+}
+
+io::Task<void> KeptValues::store(const KnownVariables& known, const std::set<Dependency>& wanted) {
+  for (const auto& [dependency, value] : known.by_key) {
+    if (wanted.contains(dependency)) stored_[dependency] = value;
+  }
+
+  std::string bytes = encode_values(stored_);
+  if (stored_.size() > wanted.size() + kMostUnwantedValues || bytes.size() > kLargestValuesFile.count) {
+    std::erase_if(stored_, [&](const auto& value) { return !wanted.contains(value.first); });
+    bytes = encode_values(stored_);
+  }
+  const size_t hash = std::hash<std::string>()(bytes);
+  if (std::exchange(saved_hash_, hash) == hash) co_return;
+
+  if (bytes.size() > kLargestValuesFile.count) {
+    context_.task.emit_event(setup_message("The task reads more than 4 MiB of values, so it cannot start offline"));
+    bytes.clear();
+  }
+  const TaskFile file{context_.task.input().name(), kStoredFile};
+  const Result<> written = co_await context_.files.store(file, Secret(std::move(bytes)));
+  if (written.ok()) co_return;
+
+  saved_hash_ = 0;
+  context_.logger.warn("values are not stored for a start without servers", {{"error", written.error()}});
+}
+
 io::Task<void> KeptValues::save(std::shared_ptr<const KnownVariables> known, std::set<Dependency> wanted) {
+  if (on_disk_) co_return co_await store(*known, wanted);
+
   ValuesByKey values = recalled_;  // a template that has not been rendered yet may want them
   for (const auto& value : known->by_key) {
     if (wanted.contains(value.first)) values.insert(value);

@@ -12,16 +12,22 @@ namespace steppe::client {
 
 using ValuesByKey = std::map<Dependency, KnownVariable>;
 
-// A frame for each key and variable. Other values, and refusals, are left out.
+// Whether the task is one of a service or system job on an edge node, which starts without servers (decision 0292).
+bool stores_values(const TaskInput& input);
+
+// Returns a frame for each value that has its answer. Refusals are left out.
 std::string encode_values(const ValuesByKey& values);
 // All of them, marked as recalled, or none.
 Result<ValuesByKey> decode_values(std::string_view bytes);
 
 // Keeps the keys and variables that one task reads for the next agent, so that the task can restart while no server
 // answers. They are in a file in the task's secrets/, and only if that is in memory and has room to spare. Loop thread only.
+//
+// Under stores_values() the file is on the disk instead, and also has what came from the catalogue and from Vault.
 class KeptValues {
  public:
   static constexpr const char* kFile = "secrets/.template_values";
+  static constexpr const char* kStoredFile = "private/values";
 
   explicit KeptValues(const TaskHookContext& context) : context_(context) {}
 
@@ -29,14 +35,21 @@ class KeptValues {
   io::Task<void> load();
   // Adds what `known` lacks. True: it has all that is wanted, and only thanks to recalled values.
   bool fill_in(KnownVariables& known, const std::set<Dependency>& wanted);
+  // Adds all stored values that `known` lacks, so that later templates do not wait for the servers again. True: it has
+  // all that is wanted.
+  bool fall_back(KnownVariables& known, const std::set<Dependency>& wanted) const;
   // Writes only after a change.
   io::Task<void> save(std::shared_ptr<const KnownVariables> known, std::set<Dependency> wanted);
 
  private:
+  io::Task<void> store(const KnownVariables& known, const std::set<Dependency>& wanted);
+
   const TaskHookContext context_;
   ValuesByKey recalled_;  // until a server has answered for them
   size_t saved_hash_ = std::hash<std::string>()(""), saved_size_ = 0;
-  bool loaded_ = false;
+  ValuesByKey stored_;
+  io::Permits loading_{context_.loop, 1};
+  bool loaded_ = false, on_disk_ = false;
 };
 
 }  // namespace steppe::client

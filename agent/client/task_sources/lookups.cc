@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/client/task_sources/kept_values.h"
 #include "agent/client/templates/template_lookups.h"
 
 namespace steppe::client {
@@ -21,7 +22,7 @@ Lookups::Lookups(const TaskHookContext& context, CatalogReader* catalog, TaskIde
 
 void Lookups::begin(const Dependency& dependency) {
   const auto followed = std::make_shared<Followed>();
-  followed->is_key = std::holds_alternative<KeyRead>(dependency);
+  followed->is_kept = std::holds_alternative<KeyRead>(dependency) || stores_values(context_.task.input());
   followed_[dependency] = followed;
   context_.scope.spawn(follow(dependency, followed));
 }
@@ -54,7 +55,7 @@ Result<> Lookups::take_answer(Followed& followed, std::string_view json, std::st
   if (next.version == followed.last.version) return {};
 
   STEPPE_TRY(next.value, value_of_answer(json.empty() ? "{}" : json));
-  if (followed.is_key) next.encoded = Secret(std::string(json));
+  if (followed.is_kept) next.encoded = Secret(std::string(json.empty() ? "{}" : json));
   followed.last = std::move(next);
   changed_.pulse();
   return {};

@@ -32,7 +32,7 @@ class Lookups {
     KnownVariable last;  // without a version until there is an answer
     std::string trouble;
     uint64_t index = 0;
-    bool is_key = false;
+    bool is_kept = false;
     std::stop_source stop;
   };
   void begin(const Dependency& dependency);

@@ -12,13 +12,14 @@ namespace steppe::client {
 
 inline constexpr std::string_view kDefaultIdentity = "default";
 
-// The workload identities that the servers have signed for one task. They are kept in memory alone. Loop thread only.
+// The workload identities that the servers have signed for one task. They are in memory, and under stores_values()
+// also on the disk. Loop thread only.
 class TaskIdentities {
  public:
   // `servers` may be null: then nothing is signed.
   TaskIdentities(const TaskHookContext& context, WorkloadLink* servers) : context_(context), servers_(servers) {}
 
-  // One try. New tokens replace those of the same names.
+  // One try. New tokens replace those of the same names. If no server answers, stored ones stand in for missing ones.
   io::Task<Result<>> sign(std::vector<std::string> names, std::stop_token stop);
   // The default identity, which is signed if there is none yet. One try.
   io::Task<Result<Secret>> own(std::stop_token stop);
@@ -27,9 +28,16 @@ class TaskIdentities {
   void forget(std::string_view name);
 
  private:
+  using Tokens = std::map<std::string, Secret, std::less<>>;
+
+  io::Task<void> load();
+  io::Task<void> store(const std::vector<std::string>& names);
+
   const TaskHookContext context_;
   WorkloadLink* servers_;
-  std::map<std::string, Secret, std::less<>> tokens_;
+  Tokens tokens_, stored_;
+  io::Permits loading_{context_.loop, 1};
+  bool loaded_ = false;
 };
 
 // Pauses before the next try to reach the servers, and logs a lasting failure. kCancelled when stopped.

@@ -85,7 +85,8 @@ io::Task<Result<>> TaskSources::fetch(Wait wait, std::stop_token stop) {
 
   std::set<Dependency> wanted = wanted_[0];
   wanted.insert(wanted_[1].begin(), wanted_[1].end());
-  const bool complete_again = kept_.fill_in(next, wanted);
+  bool complete_again = kept_.fill_in(next, wanted);
+  if (!done.ok() && kept_.fall_back(next, wanted)) complete_again = true;
   known_ = std::make_shared<const KnownVariables>(std::move(next));
 
   co_await kept_.save(known_, std::move(wanted));
