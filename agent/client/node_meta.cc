@@ -4,11 +4,10 @@
 #include <format>
 
 #include "agent/client/client.h"
+#include "agent/model/meta_change.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/node.pb.h"
-#include "init/base/text.h"
-#include "init/hcl/lexer.h"
 #include "init/io/posix_disk.h"
 
 namespace steppe::client {
@@ -24,20 +23,12 @@ void show_changes(const MetaChanges& changes, google::protobuf::Map<std::string,
   }
 }
 
-// Keys are names in constraints: ${meta.rack.row}.
 endpoint::Outcome<MetaChanges> changes_of(const google::protobuf::Map<std::string, schema::Value>& meta) {
   MetaChanges changes;
   for (const auto& [key, value] : meta) {
-    if (key.empty()) return endpoint::bad_request("metadata keys must not be empty");
-    if (!std::ranges::all_of(split(key, '.'), hcl::is_identifier)) {
-      return endpoint::bad_request(
-          std::format("\"{}\" is invalid; metadata keys must be valid dotted hcl identifiers", key));
-    }
-    const bool none = value.kind_case() == schema::Value::kNull || value.kind_case() == schema::Value::KIND_NOT_SET;
-    if (!none && value.kind_case() != schema::Value::kText) {
-      return endpoint::bad_request(std::format("Meta.{}: expected a string, or null to take it away", key));
-    }
-    changes[key] = none ? std::nullopt : std::optional(value.text());
+    if (const Result<> valid = model::check_meta_change(key, value); !valid.ok())
+      return endpoint::bad_request(valid.error().message());
+    changes[key] = value.has_text() ? std::optional(value.text()) : std::nullopt;
   }
   return changes;
 }
@@ -70,9 +61,10 @@ void NodeMeta::serve(endpoint::Dispatcher& dispatcher) {
       client_.loop(), [this](const auto&, const endpoint::Call&, auto& reply) -> io::Task<endpoint::Outcome<>> {
         co_return show(reply);
       });
-  dispatcher.add<endpoint::Method::kNodeMetaApply>(
-      client_.loop(),
-      [this](const auto& request, const endpoint::Call&, auto& reply) { return apply(request, reply); });
+
+  const auto change = [this](const auto& request, const endpoint::Call&, auto& reply) { return apply(request, reply); };
+  dispatcher.add<endpoint::Method::kNodeMetaApply>(client_.loop(), change);
+  dispatcher.add<endpoint::Method::kClientMetaApply>(client_.loop(), change);
 }
 
 endpoint::Outcome<> NodeMeta::show(schema::NodeMetaReply& reply) {
@@ -89,6 +81,17 @@ io::Task<endpoint::Outcome<>> NodeMeta::apply(const schema::NodeMetaApplyRequest
   STEPPE_CO_TRY(MetaChanges changes, changes_of(request.meta()));
   if (client_.left() || client_.node().id().empty())
     co_return endpoint::Failure(503, Code::kUnavailable, "the client is starting or stopping");
+  if (!request.node_id().empty() && request.node_id() != client_.node().id())
+    co_return endpoint::Failure(404, Code::kNotHere, "No path to node");
+
+  // A queued change must not undo one that has overtaken it.
+  const MonoTime now = client_.loop().now();
+  for (const auto& [key, value] : request.meta()) {
+    const auto age = request.age_ns().find(key);
+    if (age == request.age_ns().end()) set_at_[key] = now;
+    else if (set_at_.contains(key) && now - set_at_[key] < Duration(age->second)) changes.erase(key);
+  }
+
   STEPPE_CO_TRY_VOID(co_await client_.change_meta(std::move(changes)));
   co_return show(reply);
 }

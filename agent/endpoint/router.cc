@@ -130,6 +130,9 @@ Router::Reply Router::route(Method method, const Message& request, CallContext c
     return call_region(std::move(region), method, request, std::move(context));
   if (std::string region = reach_.authority_for(method, request); !region.empty())
     return call_authority(std::move(region), method, request, std::move(context));
+  const bool is_meta = method == Method::kNodeMetaApply || method == Method::kNodeMetaRead;
+  if (is_meta && context.hops == 0 && !text_field(request, "node_id").empty())
+    return call_node_or_queue(method, request, std::move(context));
   if (at.place == Place::kNode) return call_node(method, request, std::move(context));
 
   const bool any_server = at.place == Place::kServer || takes_stale(request);
@@ -162,6 +165,23 @@ Router::Reply Router::call_leader(Method method, const Message& request, CallCon
   if (!reply.ok() && at.kind == Kind::kWrite && reply.error().message() == no_cluster_leader().message())
     reach_.found_no_leader();
   co_return reply;
+}
+
+// The servers keep changes of meta for a node that does not answer (agent/server/nodes/meta_queue.h).
+Router::Reply Router::call_node_or_queue(Method method, const Message& request, CallContext context) {
+  constexpr Duration kNodeAnswersWithin = std::chrono::seconds(10);
+  CallContext direct = context;
+  direct.deadline.at = std::min(direct.deadline.at, loop_.now() + kNodeAnswersWithin);
+  auto reply = co_await call_node(method, request, std::move(direct));
+
+  static constexpr Code kAbsent[] = {Code::kNotHere, Code::kTimeout, Code::kUnavailable, Code::kUncertain};
+  if (reply.ok() || !std::ranges::contains(kAbsent, reply.error().code())) co_return reply;
+
+  const Method instead = method == Method::kNodeMetaApply ? Method::kNodeMetaQueue : Method::kNodeMetaQueued;
+  auto queued = co_await call_leader(instead, request, std::move(context));
+  if (!queued.ok() && (queued.error().code() == Code::kUnsupported || queued.error().code() == Code::kNotFound))
+    co_return reply;
+  co_return queued;
 }
 
 Router::Reply Router::call_node(Method method, const Message& request, CallContext context) {

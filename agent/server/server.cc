@@ -9,6 +9,7 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/keyring/keyring_endpoint.h"
 #include "agent/server/leader.h"
+#include "agent/server/nodes/meta_queue.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/server/scheduling/object_endpoint.h"
 #include "agent/server/nodes/node_pool_endpoint.h"
@@ -76,6 +77,7 @@ struct Server::Parts {
   Homes homes;
   WorkerEndpoint workers;
   KeyringEndpoint keys;
+  MetaQueue meta{core};
 };
 
 Server::Server(io::Loop& loop, Rng& rng, log::Logger log, telemetry::Registry& metrics, Settings settings)
@@ -98,9 +100,14 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->homes.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);
   parts_->keys.add_methods(dispatcher);
+  parts_->meta.add_methods(dispatcher);
 }
 
-void Server::reach_nodes_by(endpoint::Caller& nodes) { parts_->volumes.reach_nodes_by(nodes); }
+void Server::reach_nodes_by(endpoint::Caller& nodes) {
+  parts_->volumes.reach_nodes_by(nodes);
+  parts_->meta.reach_nodes_by(nodes);
+}
+
 void Server::set_proposer(Proposer* proposer) { parts_->core.commands.set_proposer(proposer); }
 Result<> Server::apply(uint64_t index, ByteView entry) { return parts_->core.commands.apply(index, entry); }
 state::Store& Server::store() { return parts_->core.store; }
@@ -114,6 +121,7 @@ void Server::establish() {
   parts_->homes.lead();
   parts_->tenancy.lead();
   parts_->services.lead();
+  parts_->meta.lead();
 }
 
 io::Task<void> Server::revoke() {
@@ -124,6 +132,7 @@ io::Task<void> Server::revoke() {
   co_await parts_->leader.stop();
   co_await parts_->tenancy.stop();
   co_await parts_->services.stop();
+  co_await parts_->meta.stop();
 }
 
 void Server::set_leader(std::string rpc_address) {
@@ -137,6 +146,7 @@ io::Task<void> Server::stop() {
   co_await parts_->leader.stop();
   co_await parts_->tenancy.stop();
   co_await parts_->services.stop();
+  co_await parts_->meta.stop();
   co_await parts_->updates.stop();
 }
 

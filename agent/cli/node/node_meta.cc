@@ -24,6 +24,12 @@ std::string meta_rows(const google::protobuf::Map<std::string, std::string>& met
   return key_values(rows);
 }
 
+std::string meta_change_rows(const google::protobuf::Map<std::string, schema::Value>& changes) {
+  std::vector<Row> rows;
+  for (const auto& [key, value] : sorted(changes)) rows.push_back({key, value.has_text() ? value.text() : "<unset>"});
+  return key_values(rows);
+}
+
 }  // namespace
 
 io::Task<int> node_meta_apply(Context& context, const Flags& flags) {
@@ -44,6 +50,10 @@ io::Task<int> node_meta_apply(Context& context, const Flags& flags) {
   }
   const Result<http::Response> done = co_await context.request("POST", kMetaPath, {}, schema::write_json(request));
   if (!done.ok()) co_return fail(context, "applying dynamic node metadata", done.error());
+
+  schema::NodeMetaReply reply;
+  if (schema::read_json(done->body, &reply).ok() && !reply.queued().empty())
+    context.ui().line("The node is offline. It gets the change when it returns.");
   co_return 0;
 }
 
@@ -56,12 +66,13 @@ io::Task<int> node_meta_read(Context& context, const Flags& flags) {
   const Result<> got = co_await context.get_into(kMetaPath, std::move(query), &reply);
   if (!got.ok()) co_return fail(context, "reading dynamic node metadata", got.error());
   if (flags.on("json")) co_return print_json(context, reply);
-  std::vector<Row> changed;
-  for (const auto& [key, value] : sorted(reply.dynamic()))
-    changed.push_back({key, value.kind_case() == schema::Value::kText ? value.text() : "<unset>"});
+
   context.ui().line(context.ui().bold("All Meta") + "\n" + meta_rows(reply.all()) + "\n\n" +
-                    context.ui().bold("Dynamic Meta") + "\n" + key_values(changed) + "\n\n" +
+                    context.ui().bold("Dynamic Meta") + "\n" + meta_change_rows(reply.dynamic()) + "\n\n" +
                     context.ui().bold("Static Meta") + "\n" + meta_rows(reply.static_()));
+  if (!reply.queued().empty())
+    context.ui().line("\n" + context.ui().bold("Queued Until the Node Returns") + "\n" +
+                      meta_change_rows(reply.queued()));
   co_return 0;
 }
 

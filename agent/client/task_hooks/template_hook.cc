@@ -154,8 +154,13 @@ class TemplateHook final : public TaskHook {
   bool reads_outside() const {
     return std::ranges::any_of(reads_, [](const VariableReads& reads) { return !reads.versions.empty(); });
   }
+  bool is_outdated(const VariableReads& reads) const {
+    return reads.outdated_by(*sources_->known()) || std::ranges::any_of(reads.node_meta, [this](const auto& read) {
+             return meta_value(*context_.task.input().node, read.first) != read.second;
+           });
+  }
   bool any_outdated() const {
-    return std::ranges::any_of(reads_, [this](const auto& reads) { return reads.outdated_by(*sources_->known()); });
+    return std::ranges::any_of(reads_, [this](const auto& reads) { return is_outdated(reads); });
   }
 
   void add_env(const EnvMap& env) {
@@ -280,13 +285,13 @@ class TemplateHook final : public TaskHook {
   io::Task<void> render_outdated(const TaskInput& input, std::stop_token stop) {
     TemplateChanges changes;
     for (size_t i = 0; i < reads_.size(); ++i) {
-      if (reads_[i].outdated_by(*sources_->known())) co_await render_again(i, entry_at(input, i), changes, stop);
+      if (is_outdated(reads_[i])) co_await render_again(i, entry_at(input, i), changes, stop);
     }
     changes.lists_own_service = lists_own_service(input, sources_->wanted(TaskSources::Reader::kTemplates));
     co_await carry_out_changes(context_, std::move(changes), stop);
   }
 
-  // Stops `waiting` once a file that a template has read is different.
+  // Stops `waiting` once a file or node meta that a template has read is different.
   io::Task<void> await_changed_file(TemplateFiles files, io::Scope& waiting) {
     const std::stop_token stop = waiting.token();
     while ((co_await io::sleep_for(context_.loop, kFileLook, stop)).ok()) {
@@ -299,7 +304,7 @@ class TemplateHook final : public TaskHook {
         if (stop.stop_requested()) co_return;
         reads.files_changed = differ.ok() && *differ;
       }
-      if (std::ranges::any_of(reads_, &VariableReads::files_changed)) waiting.request_stop();
+      if (any_outdated()) waiting.request_stop();
     }
   }
 
@@ -307,7 +312,8 @@ class TemplateHook final : public TaskHook {
   io::Task<Result<>> await_change(const TaskInput& input, std::stop_token stop) {
     io::Scope waiting(context_.loop);
     const std::stop_callback relay(stop, [&waiting] { waiting.request_stop(); });
-    if (std::ranges::any_of(reads_, [](const VariableReads& reads) { return !reads.files.empty(); }))
+    if (std::ranges::any_of(
+            reads_, [](const VariableReads& reads) { return !reads.files.empty() || !reads.node_meta.empty(); }))
       waiting.spawn(await_changed_file(TemplateFiles(input, rules_), waiting));
 
     Result<> fetched;

@@ -31,6 +31,11 @@ TemplateSyntax syntax_of(const schema::Template& entry) {
   return syntax;
 }
 
+std::optional<std::string> meta_value(const schema::Node& node, const std::string& key) {
+  const auto found = node.meta().find(key);
+  return found == node.meta().end() ? std::nullopt : std::optional(found->second);
+}
+
 TemplateFiles::TemplateFiles(const TaskInput& input, const TemplateRules& rules)
     : root_(std::make_shared<const kernel::Beneath>(input.directory->root())),
       task_(input.name()),
@@ -83,6 +88,7 @@ Rendered TemplateJob::run() const {
     return content;
   };
   out.text = render_template(*source, env, syntax_of(entry), {noted_file, now, &scope, rules.denied_functions});
+  for (auto& [key, value] : out.reads.node_meta) value = meta_value(*input.node, key);
 
   if (out.text.ok() && entry.envvars()) {
     Result<EnvMap> parsed = parse_env_file(*out.text);

@@ -16,6 +16,8 @@ inline constexpr Bytes kLargestTemplate = Bytes::mib(4);
 
 TemplateSyntax syntax_of(const schema::Template& entry);
 
+std::optional<std::string> meta_value(const schema::Node& node, const std::string& key);
+
 // The files that a task's templates may read: by the paths that the task has for its directories, or by those of the host.
 class TemplateFiles {
  public:

@@ -26,19 +26,26 @@ Result<std::string> name_in(Arguments arguments, size_t count) {
   return *arguments[0].text();
 }
 
-void add_environment(gotemplate::Functions& out, const TaskEnv& env) {
-  out["env"] = [&env](Arguments arguments) -> Result<Value> {
-    STEPPE_TRY(const std::string name, name_in(arguments, 1));
-    return Value(env.lookup(name).value_or(""));
+void add_environment(gotemplate::Functions& out, const TaskEnv& env, const VariableScope* scope) {
+  const auto lookup = [&env, scope](const std::string& name) {
+    constexpr std::string_view kMeta = "meta.";
+    std::optional<std::string> value = env.lookup(name);
+    if (scope != nullptr && name.starts_with(kMeta)) scope->reads.node_meta.try_emplace(name.substr(kMeta.size()));
+    return value;
   };
-  out["mustEnv"] = [&env](Arguments arguments) -> Result<Value> {
+
+  out["env"] = [lookup](Arguments arguments) -> Result<Value> {
     STEPPE_TRY(const std::string name, name_in(arguments, 1));
-    if (auto value = env.lookup(name); value && !value->empty()) return Value(*std::move(value));
+    return Value(lookup(name).value_or(""));
+  };
+  out["mustEnv"] = [lookup](Arguments arguments) -> Result<Value> {
+    STEPPE_TRY(const std::string name, name_in(arguments, 1));
+    if (auto value = lookup(name); value && !value->empty()) return Value(*std::move(value));
     return Error(Code::kInvalid, std::format("\"{}\" is not set", name));
   };
-  out["envOrDefault"] = [&env](Arguments arguments) -> Result<Value> {
+  out["envOrDefault"] = [lookup](Arguments arguments) -> Result<Value> {
     STEPPE_TRY(const std::string name, name_in(arguments, 2));
-    const auto value = env.lookup(name);
+    const auto value = lookup(name);
     return value ? Value(*value) : arguments[1];
   };
 }
@@ -73,7 +80,7 @@ Result<std::string> render_template(std::string_view text, const TaskEnv& env, c
   options.missing_key = syntax.missing_is_error ? gotemplate::Options::MissingKey::kError : gotemplate::Options::MissingKey::kZero;
   STEPPE_TRY(const std::vector<gotemplate::Call> calls, gotemplate::find_calls(text, options));
   gotemplate::Functions functions = gotemplate::consul_template_functions(sources.now);
-  add_environment(functions, env);
+  add_environment(functions, env, sources.variables);
   functions["sockaddr"] = machine_address;
   if (sources.variables != nullptr) add_variable_functions(functions, *sources.variables);
   if (sources.variables != nullptr) add_lookup_functions(functions, *sources.variables);
@@ -90,7 +97,8 @@ Result<std::string> render_template(std::string_view text, const TaskEnv& env, c
 
 bool reads_what_changes(std::string_view text, const TemplateSyntax& syntax) {
   const auto calls = gotemplate::find_calls(text, {.left = syntax.left, .right = syntax.right});
-  const auto changes = [](const gotemplate::Call& call) {
+  const auto changes = [names_meta = text.contains("meta.")](const gotemplate::Call& call) {
+    if (call.function == "env" || call.function == "mustEnv" || call.function == "envOrDefault") return names_meta;
     return call.function == "file" || call.function.starts_with("nomadVar") || gotemplate::is_lookup_function(call.function);
   };
   return calls.ok() && std::ranges::any_of(*calls, changes);
