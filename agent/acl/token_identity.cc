@@ -1,5 +1,6 @@
 #include "agent/acl/token_identity.h"
 
+#include <algorithm>
 #include <format>
 #include <optional>
 
@@ -29,6 +30,11 @@ class TokenIdentity final : public endpoint::Identity {
     const schema::ACLJobLink& task = grant.workload();
     workload_ = {task.namespace_(), task.job_id(), task.group(), task.task(), grant.alloc_id()};
     name_ = std::format("task {} of alloc {}", task.task(), grant.alloc_id());
+
+    for (const std::string& node : grant.node_names()) {
+      node_paths_.push_back("nomad/nodes/" + node);
+      node_paths_.push_back(std::format("nomad/nodes/{}/{}", node, task.job_id()));
+    }
   }
 
   std::string_view name() const override { return name_; }
@@ -53,7 +59,8 @@ class TokenIdentity final : public endpoint::Identity {
   }
   bool allows_variable(VariableAccess access, std::string_view space, std::string_view path) const override {
     Rights rights = rules_->rights(Area::kVariable, space, path);
-    if (rights != kDeny && workload_ && workload_->space == space && is_own_variable(*workload_, path))
+    if (rights != kDeny && workload_ && workload_->space == space &&
+        (is_own_variable(*workload_, path) || std::ranges::contains(node_paths_, path)))
       rights |= rights_of(VariableAccess::kRead, VariableAccess::kList);
     return holds(rights, rights_of(access));
   }
@@ -72,6 +79,7 @@ class TokenIdentity final : public endpoint::Identity {
   std::shared_ptr<const RuleSet> rules_;
   std::shared_ptr<DenialLog> denials_;
   std::optional<endpoint::Workload> workload_;
+  std::vector<std::string> node_paths_;
 };
 
 }  // namespace

@@ -40,6 +40,7 @@ Result<> apply_grant(config::AgentConfig& config) {
   const schema::EnrollGrant& grant = own->grant();
   override_setting("name", grant.name(), config.name);
   override_setting("client.node_pool", grant.node_pool(), config.client.node_pool);
+  if (grant.edge()) config.client.edge = true;
   if (grant.role_assigned()) {
     config.server.enabled = grant.role() == machine::kServerRole;
     config.server.as_needed = false;
@@ -50,6 +51,7 @@ Result<> apply_grant(config::AgentConfig& config) {
 
 bool runs_as_granted(const Settings& settings, const schema::EnrollGrant& grant) {
   if (!grant.name().empty() && grant.name() != settings.name) return false;
+  if (grant.edge() && !settings.edge.enabled) return false;
 
   const std::string pool = settings.node.node_pool.empty() ? "default" : settings.node.node_pool;
   if (settings.client && !grant.node_pool().empty() && grant.node_pool() != pool) return false;

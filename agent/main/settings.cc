@@ -145,6 +145,17 @@ client::TemplateRules template_rules(const config::TemplateSettings& config) {
           .most_wait = or_none(config.bounds_max)};
 }
 
+// This is no error, because a join token may still make the node an edge node.
+void note_idle_edge_keys(const config::AgentConfig& config, Settings& settings) {
+  if (config.client.edge) return;
+
+  const decltype(config.client) usual{};
+  const auto note = [&](const std::string& key) { settings.ignored.push_back(key + " (it needs client.edge = true)"); };
+  if (config.client.edge_ping_interval != usual.edge_ping_interval) note("client.edge_ping_interval");
+  if (config.client.edge_alert_after != usual.edge_alert_after) note("client.edge_alert_after");
+  if (config.client.edge_batch_deadline != usual.edge_batch_deadline) note("client.edge_batch_deadline");
+}
+
 // Where the API listens, and by which addresses and names it is reached.
 Result<> set_places(config::AgentConfig& config, Settings& settings) {
   const std::vector<device::Interface> machine = device::enumerate_with_routes().value_or(std::vector<device::Interface>{});
@@ -331,6 +342,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   settings.max_kill_timeout = config.client.max_kill_timeout;
   settings.reboot_wait = config.client.reboot_wait;
   settings.edge = {config.client.edge, config.client.edge_ping_interval, config.client.edge_alert_after, config.client.edge_batch_deadline};
+  note_idle_edge_keys(config, settings);
   set_leaving(config, settings);
   STEPPE_TRY(settings.artifact, artifact_of(config.client.artifact, environment));
   STEPPE_TRY_VOID(read_container_settings(config, environment, settings));

@@ -24,6 +24,7 @@ Step cluster_token_create(Context& context, const Flags& flags) {
   request.set_description(flags.text("description"));
   request.set_node_pool(flags.text("node-pool"));
   request.set_name(flags.text("name"));
+  request.set_edge(flags.on("edge"));
   STEPPE_CO_TRY(const int64_t uses, flags.number("uses", 0));
   if (flags.given("uses") && uses < 1) co_return Error(Code::kInvalid, "-uses: expected a number from 1 up");
   request.set_max_uses(uses);
@@ -32,7 +33,8 @@ Step cluster_token_create(Context& context, const Flags& flags) {
   schema::JoinTokenReply reply;
   STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/cluster/tokens", {}, request, &reply));
   const schema::JoinTokenRecord& made = reply.record();
-  if (made.node_pool() != request.node_pool() || made.max_uses() != uses || made.name() != request.name()) {
+  if (made.node_pool() != request.node_pool() || made.max_uses() != uses || made.name() != request.name() ||
+      made.edge() != request.edge()) {
     STEPPE_CO_TRY_VOID(co_await context.request("DELETE", "/v1/cluster/token/" + made.id(), {}));
     co_return Error(Code::kUnsupported, "the servers are too old to limit a token: upgrade them first");
   }
@@ -49,8 +51,8 @@ Step cluster_token_list(Context& context, const Flags& flags) {
   for (const schema::JoinTokenRecord& token : reply.tokens()) {
     const std::string end = token.expires() <= context.now_ns() ? "expired" : date(token.expires());
     const std::string uses = token.max_uses() == 0 ? "any" : std::format("{} of {}", token.uses(), token.max_uses());
-    rows.push_back({token.id(), token.role(), token.expires() == 0 ? "never" : end, token.node_pool(), uses,
-                    token.name(), token.description()});
+    rows.push_back({token.id(), token.role() + (token.edge() ? " (edge)" : ""), token.expires() == 0 ? "never" : end,
+                    token.node_pool(), uses, token.name(), token.description()});
   }
 
   if (flags.on("json")) print_json(context, reply, "tokens");

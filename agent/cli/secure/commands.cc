@@ -50,6 +50,7 @@ std::vector<Command> membership_rows() {
        {{"role", kText, "client (default) or server"},
         {"ttl", kText, "its lifetime, 24h by default, or never"},
         {"node-pool", kText, "the pool of those who join by it; by default each chooses its own"},
+        {"edge", kSwitch, "those who join by it are edge nodes, whose absence is normal"},
         {"uses", kText, "how many members it admits, any number by default"},
         {"name", kText, "the name of the member that it admits; it replaces a member of that name which is down"},
         {"description", kText, "shown in the list"},

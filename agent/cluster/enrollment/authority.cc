@@ -60,6 +60,7 @@ Result<std::string> make_voucher(const Authority& authority, const schema::Enrol
   voucher.set_name(request.name());
   voucher.set_node_pool(request.node_pool());
   voucher.set_role_assigned(request.role_assigned());
+  voucher.set_edge(request.edge());
   voucher.set_issued(now.unix_ns);
   return seal_voucher(authority, request, hex(as_bytes(voucher.SerializeAsString())));
 }
@@ -180,6 +181,7 @@ Result<schema::EnrollGrant> issue(const Authority& authority, const schema::Enro
   grant.set_name(request.name());
   grant.set_node_pool(request.node_pool());
   grant.set_role_assigned(request.role_assigned());
+  grant.set_edge(request.edge());
   grant.set_region(region);
   grant.set_issued(now.unix_ns);
   grant.set_expires((now + ttl).unix_ns);

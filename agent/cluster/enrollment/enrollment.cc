@@ -38,6 +38,7 @@ Result<> check_usable(const schema::Enrollment& enrollment) {
 // An older server knows none of these, and a server that signs for itself does not decide them.
 void keep_decisions(const schema::EnrollGrant& before, schema::EnrollGrant& grant) {
   grant.set_name(before.name());
+  grant.set_edge(before.edge());
   grant.set_node_pool(before.node_pool());
   grant.set_role_assigned(before.role_assigned());
 }

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "agent/server/core/item_batch.h"
+#include "agent/server/keyring/members.h"
 #include "agent/server/keyring/workload_identity.h"
 
 namespace steppe::server {
@@ -108,6 +109,18 @@ std::set<std::string> AclRecords::policies_of_workload(const state::Snapshot& sn
   return names;
 }
 
+// Any agent can claim a name, so only a member's counts. It must not pass for the id or the path of another node.
+static void add_node_names(Core& core, const state::Snapshot& snapshot, schema::ACLGrant& grant) {
+  const auto alloc = snapshot.alloc(AllocId::parse(grant.alloc_id()).value_or(AllocId()));
+  if (!alloc) return;
+
+  grant.add_node_names(alloc->node_id().text());
+  for (const StoredMember& member : members_by(core, MemberKey::kNode, alloc->node_id().text())) {
+    const std::string& name = member.row.name();
+    if (!name.empty() && !name.contains('/') && !NodeId::parse(name).ok()) grant.add_node_names(name);
+  }
+}
+
 endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
   const state::Snapshot snapshot = core_.store.snapshot();
   schema::ACLGrant grant;
@@ -122,6 +135,7 @@ endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
     link.set_group(task->group);
     link.set_task(task->task);
     grant.set_alloc_id(task->alloc_id);
+    add_node_names(core_, snapshot, grant);
     grant.set_expiration_time(expires.unix_ns);
     policies = policies_of_workload(snapshot, *task);
   } else if (proof.digest.empty()) {

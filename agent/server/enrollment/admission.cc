@@ -110,6 +110,7 @@ endpoint::Outcome<> admit_by_token(Core& core, const schema::EnrollRequest& requ
   // What an operator has decided since the token was first used counts for more than the token.
   const bool returns = former && former->row.token_id() == token.id();
   if (!returns && !token.node_pool().empty()) row.set_node_pool(token.node_pool());
+  row.set_edge(token.edge());
   if (returns && former->row.role_assigned() && !former->is_server()) {
     row.set_role(former->row.role());
     row.set_role_assigned(true);
@@ -123,6 +124,7 @@ void admit_by_voucher(Core& core, const schema::EnrollRequest& request, const sc
   row.set_role(request.role());
   row.set_name(voucher.name().empty() ? request.name() : voucher.name());
   row.set_node_pool(voucher.node_pool());
+  row.set_edge(voucher.edge());
   row.set_role_assigned(voucher.role_assigned());
 
   const std::vector<StoredMember> holders = members_by(core, MemberKey::kName, row.name());

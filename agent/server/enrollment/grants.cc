@@ -26,6 +26,7 @@ Outcome<> rejoin_by_token(const schema::JoinTokenRecord& token, StoredMember& me
   if (!token.name().empty() && token.name() != member.row.name()) return endpoint::permission_denied();
 
   if (!token.node_pool().empty()) member.row.set_node_pool(token.node_pool());
+  member.row.set_edge(token.edge());
   member.row.set_token_id(token.id());
   return {};
 }
@@ -77,6 +78,7 @@ Outcome<schema::EnrollGrant> sign_for_member(Core& core, const enrollment::Autho
   schema::EnrollRequest due = request;
   due.set_role(member.row.role());
   due.set_role_assigned(member.row.role_assigned());
+  due.set_edge(member.row.edge());
   due.set_name(member.row.name());
   due.set_node_pool(member.row.node_pool());
   *due.mutable_names() = member.row.names();

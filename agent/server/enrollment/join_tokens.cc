@@ -37,6 +37,8 @@ Outcome<JoinToken> new_join_token(Core& core, const schema::JoinTokenRequest& re
   STEPPE_TRY_VOID(check_agent_role(request.role()));
   STEPPE_TRY_VOID(check_member_name(request.name()));
   STEPPE_TRY_VOID(check_member_pool(request.node_pool()));
+  if (request.edge() && request.role() == machine::kServerRole)
+    return endpoint::bad_request("an edge token is for clients: servers have to stay connected");
   if (request.max_uses() < 0) return endpoint::bad_request("MaxUses: expected a number from 1 up, or 0 for no limit");
 
   STEPPE_TRY(const enrollment::Authority authority, open_cluster_authority(core));
@@ -134,6 +136,7 @@ io::Task<Outcome<schema::JoinTokenReply>> create_join_token(Core& core, schema::
   record.set_expires(expires);
   record.set_node_pool(request.node_pool());
   record.set_max_uses(request.max_uses());
+  record.set_edge(request.edge());
   record.set_name(request.name());
 
   const bool limited = !request.node_pool().empty() || request.max_uses() != 0;

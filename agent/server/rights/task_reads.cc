@@ -132,6 +132,8 @@ class TaskText {
     // Such a list shows a task its own variables. It is no reason to give it those of all other jobs.
     const bool lists_jobs = path.starts_with("nomad/jobs") || std::string_view("nomad/jobs").starts_with(path);
     if (path.empty() || (kind == Right::Kind::kPrefix && lists_jobs)) return;
+    // A policy would let the job read one node's variable on every node.
+    if (path.starts_with("nomad/nodes")) return;
     reads_.insert({kind, space.empty() ? job_.namespace_() : space, path, access});
   }
 

@@ -96,7 +96,9 @@ Result<> open_variable(Keyring& keyring, const VariableRow& row, schema::Variabl
 
 Result<> check_variable_path(std::string_view path) {
   const auto refuse = [](std::string why) { return Error(Code::kInvalid, std::move(why)); };
-  const auto plain = [](char c) {
+  const bool of_node = path.starts_with("nomad/nodes/");
+  const auto plain = [&](char c) {
+    if (c == '.') return of_node && !path.contains("/.");  // Host names have dots.
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
            std::string_view("-_~/").contains(c);
   };
@@ -104,11 +106,11 @@ Result<> check_variable_path(std::string_view path) {
   if (path.size() > kLongestVariablePath || !std::ranges::all_of(path, plain))
     return refuse("invalid path " + model::go_quoted(path));
   const std::vector<std::string_view> parts = split(path, '/');
-  if (parts[0] != "nomad") return {};
+  if (parts[0] != "nomad" || of_node) return {};
   const std::string_view below = parts.size() > 1 ? parts[1] : "";
   if (below == "jobs" || below == "sentinel" || (below == "job-templates" && parts.size() == 3)) return {};
   return refuse(
-      R"("nomad" is a reserved top-level directory: it holds "nomad/jobs", what is below that, and "nomad/job-templates/NAME")");
+      R"("nomad" is a reserved top-level directory: it holds "nomad/jobs", what is below that, "nomad/nodes/NODE" and "nomad/job-templates/NAME")");
 }
 
 Result<> check_variable_size(const schema::Variable& variable) {
