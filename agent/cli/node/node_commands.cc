@@ -2,6 +2,7 @@
 #include <format>
 
 #include "agent/cli/node/commands.h"
+#include "agent/cli/node/fleet_view.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
@@ -58,6 +59,8 @@ io::Task<int> list_nodes(Context& context, const Flags& flags) {
     }
     rows.push_back(std::move(row));
   }
+  // The next request would replace the token of the next page.
+  if (context.program() != "nomad" && context.next_token().empty()) co_await add_fleet_columns(context, reply, rows);
   context.ui().line(table(rows));
   tell_next_page(context);
   co_return 0;

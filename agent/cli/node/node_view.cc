@@ -7,6 +7,7 @@
 #include "agent/cli/core/conditions.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/node/node_devices_view.h"
+#include "agent/model/edge.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -98,7 +99,7 @@ class NodeView {
     for (const schema::Allocation& alloc : allocs_.allocs()) {
       if (alloc.client_status() == "running") *running_.add_allocs() = alloc;
     }
-    if (!short_) co_await fetch_stats();
+    if (!short_ && !offline()) co_await fetch_stats();
     show_basics();
     const auto blocked = node_.attributes().find("unique.firewall.blocked");
     if (blocked != node_.attributes().end()) section("Host Firewall", blocked->second);
@@ -107,8 +108,10 @@ class NodeView {
       if (verbose_) show_parts();
       show_events();
       show_allocated();
-      co_await show_used();
-      show_host();
+      if (!offline()) {
+        co_await show_used();
+        show_host();
+      }
       if (const std::string devices = device_table(node_, stats_); !devices.empty()) {
         section("Device Resource Utilization", devices);
         if (verbose_) section("Device Group Attributes", device_attribute_tables(node_));
@@ -120,6 +123,8 @@ class NodeView {
   }
 
  private:
+  bool offline() const { return model::is_edge(node_) && node_.status() == "disconnected"; }
+
   void section(std::string_view title, const std::string& body) {
     context_.ui().line("\n" + context_.ui().bold(title) + "\n" + body);
   }
@@ -153,6 +158,9 @@ class NodeView {
                           {"Status", node_.status()},
                           {"CSI Controllers", names_in(node_.csi_controller_plugins())},
                           {"CSI Drivers", names_in(node_.csi_node_plugins())}};
+    if (model::is_edge(node_))
+      rows.push_back(
+          {"Edge", offline() ? "offline since " + date(node_.status_updated_at() * 1'000'000'000) : "online"});
     if (const auto catalog = node_.attributes().find("steppe.service_catalog"); catalog != node_.attributes().end())
       rows.push_back({"Service Catalog", catalog->second});
     if (has_stats_) rows.push_back({"Uptime", format_duration(std::chrono::seconds(stats_.uptime()))});

@@ -8,6 +8,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/server/backups/backup_state.h"
+#include "agent/server/conditions/edge_fleet.h"
 #include "agent/server/conditions/receiver_conditions.h"
 #include "agent/server/conditions/volume_conditions.h"
 #include "agent/server/core/refusals.h"
@@ -128,14 +129,20 @@ void examine_backups(const state::Snapshot& snapshot, WallTime now, Findings& ou
 
 }  // namespace
 
-Findings examine_node(const state::Snapshot& snapshot, const Subject& subject) {
+Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, WallTime now) {
   const Result<NodeId> id = NodeId::parse(subject.id);
   const auto view = id.ok() ? snapshot.node(*id) : std::nullopt;
   if (!view) return examine_absent_node(snapshot, subject);
 
   const schema::Node node = view->decode();
   Findings out{subject, "node " + node.name()};
-  if (view->status() == state::NodeStatus::kDown) {
+  if (const std::optional<WallTime> excused = absence_excused_until(*view)) {
+    if (!out.before(now, *excused)) {
+      out.add(kNodeDisconnected, "",
+              {"the edge node is offline since " + whole_seconds(offline_since(*view).value_or(now)),
+               "check its power and its link, or raise its `client.edge_alert_after`"});
+    }
+  } else if (view->status() == state::NodeStatus::kDown) {
     Finding& down =
         out.add(kNodeDown, "",
                 {"the node is down: the servers get no heartbeats from it",

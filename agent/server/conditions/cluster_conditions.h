@@ -10,7 +10,7 @@
 namespace steppe::conditions {
 
 // A node, its disk and its devices. Any thread.
-Findings examine_node(const state::Snapshot& snapshot, const Subject& subject);
+Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, WallTime now);
 
 // The servers, certificates, the open rollout and scheduled snapshots. It reads no row of a node or job.
 Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members,

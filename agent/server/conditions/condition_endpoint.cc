@@ -3,6 +3,9 @@
 #include <algorithm>
 
 #include "agent/model/cron.h"
+#include "agent/os/rollout/rows.h"
+#include "agent/schema/nodes.pb.h"
+#include "agent/server/conditions/edge_fleet.h"
 #include "agent/server/conditions/right_conditions.h"
 #include "agent/server/conditions/stored_set.h"
 #include "agent/server/core/led.h"
@@ -72,6 +75,25 @@ void ConditionEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   };
   dispatcher.add<endpoint::Method::kConditionList>(core_.loop, led(&ConditionEndpoint::list));
   dispatcher.add<endpoint::Method::kPeriodicNext>(core_.loop, led(&ConditionEndpoint::next_launch));
+  dispatcher.add<endpoint::Method::kNodeFleet>(core_.loop, led(&ConditionEndpoint::fleet));
+}
+
+ConditionEndpoint::Done ConditionEndpoint::fleet(const schema::EmptyRequest& request, const endpoint::Call& call,
+                                                 schema::FleetReply& reply) {
+  auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> endpoint::Outcome<uint64_t> {
+    describe_fleet(snapshot, call.identity(), reply);
+
+    // A cluster without edge nodes does not wake this query for its allocations.
+    keys = {state::WatchKey::whole(state::Table::kNodes)};
+    if (reply.nodes().empty()) return snapshot.table_index(state::Table::kNodes);
+
+    for (const state::Table table : {state::Table::kAllocs, state::Table::kJobs})
+      keys.push_back(state::WatchKey::whole(table));
+    for (const std::string_view kind : {rollout::kMachineItems, rollout::kRolloutItems})
+      keys.push_back(state::WatchKey::item(kind, ""));
+    return snapshot.index();
+  };
+  co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
 
 ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListRequest& request, const endpoint::Call& call,

@@ -15,6 +15,7 @@ class ConditionEndpoint {
   using Done = io::Task<endpoint::Outcome<>>;
 
   Done list(const schema::ConditionListRequest& request, const endpoint::Call& call, schema::ConditionListReply& reply);
+  Done fleet(const schema::EmptyRequest& request, const endpoint::Call& call, schema::FleetReply& reply);
   Done next_launch(const schema::JobSpecificRequest& request, const endpoint::Call& call,
                    schema::NextLaunchReply& reply);
 

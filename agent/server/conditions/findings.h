@@ -30,6 +30,7 @@ struct Diagnosis {
   std::string cause;  // a clause in lower case, without a full stop
   std::string next_step;
   std::string alloc_id, task, check_output;
+  std::optional<WallTime> excused_until = {};  // is set if the cause is that an edge node is away
 };
 
 struct Finding {

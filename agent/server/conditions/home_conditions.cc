@@ -6,6 +6,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
+#include "agent/server/conditions/edge_fleet.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
@@ -35,7 +36,7 @@ HomeWait wait_for_node(const schema::Job& job, const std::string& name, const sc
           std::format(", take the data along with `steppe node drain -enable -move-data {}`", node.id().short_text());
     step += ", or start it elsewhere without that data: " + home_command("release", job, name, node.name());
   }
-  return {{cause, step}, state.empty()};
+  return {{.cause = cause, .next_step = step, .excused_until = absence_excused_until(node)}, state.empty()};
 }
 
 }  // namespace

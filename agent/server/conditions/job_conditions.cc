@@ -258,12 +258,16 @@ class JobExamination {
          alloc.id()});
   }
 
-  Finding& add_unplaced(const schema::TaskGroup& group, const schema::AllocMetric& metric) {
+  void add_unplaced(const schema::TaskGroup& group, const schema::AllocMetric& metric, int64_t count) {
     const std::optional<HomeWait> wait = why_waits_for_home(snapshot_, spec_, group);
     if (wait || metric.nodes_exhausted() == 0) out_.before(now_, later_by(now_.unix_ns, kUnplacedLook));
-    if (wait && !wait->has_no_room) return add(kWaitsForHome, group.name(), wait->diagnosis);
-    return add(kUnplaced, group.name(),
-               why_unplaced(snapshot_, spec_, group, metric, wait ? std::optional(wait->diagnosis) : std::nullopt));
+
+    const bool awaits_home = wait && !wait->has_no_room;
+    const std::optional<Diagnosis> home = wait ? std::optional(wait->diagnosis) : std::nullopt;
+    const Diagnosis why = awaits_home ? wait->diagnosis : why_unplaced(snapshot_, spec_, group, metric, home);
+    if (why.excused_until && out_.before(now_, *why.excused_until)) return;
+
+    add(awaits_home ? kWaitsForHome : kUnplaced, group.name(), why).condition.set_count(count);
   }
 
   void examine_placement() {
@@ -285,7 +289,7 @@ class JobExamination {
       for (const auto& [group, metric] : eval.failed_tg_allocs()) {
         const auto waiting = queued.extract(group);
         if (!waiting || group_named(group).name() != group) continue;
-        add_unplaced(group_named(group), metric).condition.set_count(waiting.mapped());
+        add_unplaced(group_named(group), metric, waiting.mapped());
       }
     }
 

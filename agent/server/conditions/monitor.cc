@@ -33,7 +33,7 @@ std::vector<Examined> examine_batch(const state::Snapshot& snapshot, std::vector
   for (Examined& one : batch) {
     const Subject subject = one.findings.subject;
     one.findings = subject.type == Subject::Type::kJob ? examine_job(snapshot, subject, now, one.history)
-                                                       : examine_node(snapshot, subject);
+                                                       : examine_node(snapshot, subject, now);
   }
   return batch;
 }

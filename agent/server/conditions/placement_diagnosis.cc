@@ -8,6 +8,7 @@
 #include "agent/scheduler/placement_causes.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/conditions/edge_fleet.h"
 #include "agent/server/conditions/home_conditions.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
@@ -125,6 +126,7 @@ std::optional<Diagnosis> closed_node(const Unplaced& what, const scheduler::Grou
     if (!scheduler::check_node(checker, ask, node.decode()).ok()) return ++searched < kMostClosedNodes;
 
     found = {std::format("node {} suits it, but {}", node.name(), why_takes_no_work(node)), how_to_reopen(node)};
+    found->excused_until = absence_excused_until(node);
     return node.status() != state::NodeStatus::kReady && ++searched < kMostClosedNodes;
   });
   return found;
@@ -216,8 +218,9 @@ Diagnosis why_unplaced(const state::Snapshot& snapshot, const schema::Job& job, 
   std::vector<std::string> causes;
   causes.reserve(reasons.size());
   for (const Diagnosis& reason : reasons) causes.push_back(reason.cause);
-  return {std::format("group \"{}\" cannot be placed: {}", group.name(), join(causes, "; ")),
-          reasons.front().next_step};
+  return {.cause = std::format("group \"{}\" cannot be placed: {}", group.name(), join(causes, "; ")),
+          .next_step = reasons.front().next_step,
+          .excused_until = reasons.front().excused_until};
 }
 
 }  // namespace steppe::conditions
