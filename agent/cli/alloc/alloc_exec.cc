@@ -30,13 +30,18 @@ std::string json_array(const std::vector<std::string>& words, size_t from) {
   return text;
 }
 
-// {"stdout":{"data":b64}} and its like: the object behind `key`.
-void read_channel(json::Reader& reader, std::string* into) {
-  if (reader.next() != json::Kind::kObject) return;
+// {"stdout":{"data":b64}} and its like: the object behind `key`. Returns whether it closes the channel.
+bool read_channel(json::Reader& reader, std::string* into) {
+  if (reader.next() != json::Kind::kObject) return false;
+
+  bool closed = false;
   while (reader.next() == json::Kind::kKey) {
-    const bool data = reader.text() == "data";
-    if (reader.next() == json::Kind::kString && data) *into = unbase64(reader.text()).value_or("");
+    const bool data = reader.text() == "data", close = reader.text() == "close";
+    const json::Kind kind = reader.next();
+    if (kind == json::Kind::kString && data) *into = unbase64(reader.text()).value_or("");
+    if (kind == json::Kind::kTrue && close) closed = true;
   }
+  return closed;
 }
 
 }  // namespace
@@ -48,7 +53,7 @@ Result<ExecFrame> parse_exec_frame(std::string_view text) {
   while (reader.next() == json::Kind::kKey) {
     const std::string key(reader.text());
     if (key == "stdout") {
-      read_channel(reader, &frame.out);
+      frame.out_closed = read_channel(reader, &frame.out);
     } else if (key == "stderr") {
       read_channel(reader, &frame.err);
     } else if (key == "exited") {

@@ -40,6 +40,11 @@ std::vector<Command> alloc_exec_rows() {
                       {"failed", kSwitch, "on the files of the last failed attempt, though the task runs again"}}),
        alloc_debug},
       {"alloc cp", "<source> <destination>", "copy files to or from <allocation>:<path> in a task", task, alloc_copy},
+      {"alloc port-forward",
+       "<allocation> [local-port:]<port>",
+       "reach a port of an allocation from this computer",
+       {kJob, kGroup},
+       alloc_port_forward},
   };
 }
 

@@ -15,6 +15,7 @@ io::Task<int> alloc_fs(Context& context, const Flags& flags);
 io::Task<int> alloc_exec(Context& context, const Flags& flags);
 io::Task<int> alloc_debug(Context& context, const Flags& flags);
 io::Task<int> alloc_copy(Context& context, const Flags& flags);
+io::Task<int> alloc_port_forward(Context& context, const Flags& flags);
 io::Task<int> alloc_restart(Context& context, const Flags& flags);
 io::Task<int> alloc_signal(Context& context, const Flags& flags);
 io::Task<int> alloc_stop(Context& context, const Flags& flags);

@@ -17,6 +17,7 @@ Result<std::string> task_of(const schema::Allocation& alloc, const std::string& 
 struct ExecFrame {
   std::string out;
   std::string err;
+  bool out_closed = false;
   bool exited = false;
   int64_t exit_code = 0;
 };

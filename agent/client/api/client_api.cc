@@ -5,12 +5,14 @@
 #include <format>
 #include <span>
 
+#include "agent/client/api/port_forward.h"
 #include "agent/client/metrics/gpu_sensors.h"
 #include "agent/client/task/task_policy.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/nodes.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/stats.pb.h"
 #include "drivers/api/device_host.h"
@@ -116,6 +118,7 @@ void ClientApi::serve(endpoint::Dispatcher& d) {
   d.add_stream<Method::kFileSystemStream>(loop_, [this](const auto& q, const Call& c, endpoint::Stream& s) { return stream(q, c, s); });
   d.add_stream<Method::kFileSystemLogs>(loop_, [this](const auto& q, const Call& c, endpoint::Stream& s) { return logs(q, c, s); });
   d.add_stream<Method::kAllocationsExec>(loop_, [this](const auto& q, const Call& c, endpoint::Stream& s) { return exec(q, c, s); });
+  d.add_stream<Method::kAllocationsPortForward>(loop_, std::bind_front(&ClientApi::port_forward, this));
 }
 
 Outcome<AllocRunner*> ClientApi::find(const std::string& id, const Call& call) {
@@ -423,6 +426,13 @@ Outcome<std::vector<std::string>> action_of(const schema::Allocation& alloc, con
 }
 
 }  // namespace
+
+io::Task<Outcome<>> ClientApi::port_forward(const schema::PortForwardRequest& request, const Call& call,
+                                            endpoint::Stream& stream) {
+  STEPPE_CO_TRY(const AllocRunner* alloc, find(request.alloc_id(), call));
+  if (!remote_exec) co_return Failure(403, Code::kDenied, "Permission denied: this node has client.disable_remote_exec");
+  co_return co_await forward_port(loop_, *alloc, request, call, stream);
+}
 
 io::Task<Outcome<>> ClientApi::exec(const schema::AllocExecRequest& request, const Call& call, endpoint::Stream& stream) {
   auto alloc = find(request.alloc_id(), call);

@@ -42,6 +42,7 @@ class ClientApi {
   io::Task<endpoint::Outcome<>> stream(const schema::FsReadRequest& request, const Call& call, endpoint::Stream& stream);
   io::Task<endpoint::Outcome<>> logs(const schema::FsLogsRequest& request, const Call& call, endpoint::Stream& stream);
   io::Task<endpoint::Outcome<>> exec(const schema::AllocExecRequest& request, const Call& call, endpoint::Stream& stream);
+  io::Task<endpoint::Outcome<>> port_forward(const schema::PortForwardRequest& request, const Call& call, endpoint::Stream& stream);
 
   Client& client_;
   io::Loop& loop_;
