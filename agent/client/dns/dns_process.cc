@@ -59,11 +59,13 @@ Result<kernel::Fd> connect_to_dns(const std::string& path) {
   return kernel::connect_packets(directory.fd(), kDnsSocket);
 }
 
-// Returns the ports that come before it.
-io::Task<Result<std::map<dns::Place, dns::Port>>> await_sync(dns::Control& control, io::Deadline deadline) {
+// Returns the ports that come before it, and passes wanted topics on.
+io::Task<Result<std::map<dns::Place, dns::Port>>> await_sync(dns::Control& control, catalog::NodeCopy& copy,
+                                                             io::Deadline deadline) {
   for (std::map<dns::Place, dns::Port> ports;;) {
     STEPPE_CO_TRY(dns::Command command, co_await control.receive(deadline));
     if (command.verb == dns::Verb::kSync) co_return ports;
+    if (command.verb == dns::Verb::kWant) copy.want(command.wanted);
     if (command.port.listener) ports[command.place] = std::move(command.port);
   }
 }
@@ -85,7 +87,7 @@ io::Task<void> DnsProcess::adopt() {
   if (!connection.ok()) co_return;  // none runs
 
   auto link = std::make_unique<Link>(dns::Control(loop_, *std::move(connection)));
-  auto ports = co_await await_sync(link->control, io::Deadline::in(loop_, kDnsProcessLimit));
+  auto ports = co_await await_sync(link->control, copy_, io::Deadline::in(loop_, kDnsProcessLimit));
   if (!ports.ok()) co_return logger_.warn("the running steppe-dns is not taken over", {{"error", ports.error()}});
 
   ports_ = *std::move(ports);
@@ -164,7 +166,12 @@ std::string DnsProcess::take_table_changes() {
 io::Task<Result<>> DnsProcess::send_changes() {
   const io::Deadline deadline = io::Deadline::in(loop_, kDnsProcessLimit);
   std::string frames = take_table_changes();
-  if (std::exchange(link_->settings, settings_) != settings_) frames += dns::encode(settings_);
+
+  dns::Settings settings = settings_;
+  settings.on_demand = copy_.on_demand();
+  if (settings.on_demand && copy_.last_known() != nullptr) settings.topics = copy_.last_known()->topics;
+  if (std::exchange(link_->settings, settings) != settings) frames += dns::encode(settings);
+
   for (const dns::Place& place : link_->ports) {
     if (!ports_.contains(place)) frames += dns::encode_close(place);
   }
@@ -180,7 +187,7 @@ io::Task<Result<>> DnsProcess::send_changes() {
   }
 
   STEPPE_CO_TRY_VOID(co_await link_->control.send(dns::encode(dns::Verb::kSync), deadline));
-  STEPPE_CO_TRY_VOID(co_await await_sync(link_->control, deadline));
+  STEPPE_CO_TRY_VOID(co_await await_sync(link_->control, copy_, deadline));
   co_return Result<>();
 }
 
@@ -188,7 +195,7 @@ io::Task<Result<>> DnsProcess::start_process() {
   STEPPE_CO_TRY(SpawnedDns spawned, co_await io::run_blocking(loop_, [this] { return spawn_dns(directory_); }));
   link_ = std::make_unique<Link>(dns::Control(loop_, std::move(spawned.connection)), std::move(spawned.process));
 
-  STEPPE_CO_TRY_VOID(co_await await_sync(link_->control, io::Deadline::in(loop_, kDnsProcessLimit)));
+  STEPPE_CO_TRY_VOID(co_await await_sync(link_->control, copy_, io::Deadline::in(loop_, kDnsProcessLimit)));
   STEPPE_CO_TRY_VOID(co_await send_changes());
   co_return co_await io::run_blocking(loop_, [this] { return rename_dns_socket(directory_); });
 }
@@ -223,7 +230,7 @@ io::Task<Result<>> DnsProcess::update() {
   co_return co_await send_changes();
 }
 
-// A process sends nothing unasked, so its connection is readable only when it has ended.
+// A process's connection is readable when it has ended, or wants a topic.
 io::Task<void> DnsProcess::await_change(std::stop_token stop) {
   io::Scope waiting(loop_);
   const std::stop_callback relay(stop, [&waiting] { waiting.request_stop(); });

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/edge_watch.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/services/catalog/consul/views.h"
@@ -58,16 +59,33 @@ std::string nomad_services_json(const catalog::Catalog& catalog, const NomadServ
   return schema::write_json(reply);
 }
 
+std::string topic_of_query(const CatalogQuery& query, const std::string& own_node) {
+  switch (query.subject) {
+    case Subject::kService: return topic::service(query.name);
+    case Subject::kServices: return topic::kEverything;
+    case Subject::kNode: return query.name == own_node ? "" : topic::kEverything;
+    case Subject::kNodes:
+    case Subject::kDatacenters: break;
+  }
+  return topic::kNodes;
+}
+
 class CopyReader : public CatalogReader {
  public:
   explicit CopyReader(CatalogReaderParts parts) : parts_(std::move(parts)) {}
 
   io::Task<Result<CatalogAnswer>> read_services(NomadServiceQuery query, uint64_t seen, std::stop_token stop) override {
+    std::string wanted = query.name.empty() ? topic::services_in(query.namespace_name) : topic::service(query.name);
+    STEPPE_CO_TRY_VOID(co_await fetch(std::move(wanted), stop));
     STEPPE_CO_TRY(const uint64_t index, co_await await_copy(query.name, seen, std::move(stop)));
     co_return CatalogAnswer{nomad_services_json(*parts_.copy.last_known(), query), index, recalled()};
   }
 
  protected:
+  io::Task<Result<>> fetch(std::string wanted, std::stop_token stop) {
+    return parts_.copy.fetch(std::move(wanted), io::Deadline::in(parts_.loop, kFirstCopyLimit, std::move(stop)));
+  }
+
   // Waits for a change that may concern `service`, or with "" for any. Returns the index of the last one.
   io::Task<Result<uint64_t>> await_copy(std::string service, uint64_t seen, std::stop_token stop) {
     STEPPE_CO_TRY_VOID(co_await parts_.copy.wait_known(io::Deadline::in(parts_.loop, kFirstCopyLimit, stop)));
@@ -96,15 +114,17 @@ class BuiltInReader final : public CopyReader {
     schema::KvReadRequest request;
     request.mutable_query()->set_region(parts_.settings.region);
     request.mutable_query()->set_min_query_index(seen);
-    request.mutable_query()->set_max_query_time_ns(kTemplateWait.count());
+    request.mutable_query()->set_max_query_time_ns(
+        (parts_.settings.edge ? endpoint::kEdgeWatchTime : kTemplateWait).count());
     if (!is_utf8(read.key)) co_return Error(Code::kInvalid, "the key is not UTF-8");
     request.set_key(std::move(read.key));
     request.set_recurse(read.recurse);
 
+    const Duration limit = parts_.settings.edge ? endpoint::kEdgeWatchLimit : kTemplateCallLimit;
     endpoint::CallContext as_task{.home = &parts_.loop,
                                   .token = std::move(identity),
                                   .peer = {.role = endpoint::CertificateRole::kClient},
-                                  .deadline = io::Deadline::in(parts_.loop, kTemplateCallLimit, std::move(stop))};
+                                  .deadline = io::Deadline::in(parts_.loop, limit, std::move(stop))};
     const auto reply = co_await parts_.servers.call<endpoint::Method::kKvRead>(request, std::move(as_task));
     if (!reply.ok()) co_return Error(reply.error());
 
@@ -122,6 +142,7 @@ class BuiltInReader final : public CopyReader {
   }
 
   io::Task<Result<CatalogAnswer>> read_catalog(CatalogQuery query, uint64_t seen, std::stop_token stop) override {
+    STEPPE_CO_TRY_VOID(co_await fetch(topic_of_query(query, parts_.self().node()), stop));
     std::string service = query.subject == Subject::kService ? query.name : "";
     STEPPE_CO_TRY(const uint64_t index, co_await await_copy(std::move(service), seen, std::move(stop)));
 

@@ -14,6 +14,7 @@
 #include "agent/schema/rpc.pb.h"
 #include "agent/services/catalog/copy_file.h"
 #include "agent/services/catalog/dns/message.h"
+#include "agent/services/catalog/dns/zone.h"
 #include "agent/services/catalog/node_checks.h"
 #include "agent/services/providers/consul_agent.h"
 #include "agent/tls/service_mesh.h"
@@ -80,6 +81,21 @@ io::Task<std::string> address_for_check(ServiceHost* services, Rng* rng, std::st
   co_return catalog_address(*services->last_known_catalog(), host, *rng);
 }
 
+std::vector<std::string> topics_of_sidecar(const schema::SidecarRoutes& routes) {
+  std::vector<std::string> topics{topic::kIntentions};
+  if (!routes.outbound().empty()) topics.emplace_back(topic::kMesh);
+  for (const schema::SidecarUpstream& upstream : routes.upstreams())
+    topics.push_back(topic::service(upstream.service()));
+  return topics;
+}
+
+// An instance's address may be another name of the catalogue, which DNS follows.
+void want_aliases(catalog::NodeCopy& copy) {
+  const catalog::Catalog& known = *copy.last_known();
+  if (known.topics.contains(topic::kEverything)) return;
+  known.each_endpoint([&](const catalog::Endpoint& one) { copy.want(dns::topic_of_host(one.address())); });
+}
+
 }  // namespace
 
 struct ServiceHost::Parts {
@@ -92,7 +108,7 @@ struct ServiceHost::Parts {
                 api.catalog_read_whole();
               },
               [&host] { return host.vouch_for_servers(); },
-              std::bind_front(&Parts::copy_changed, this, std::cref(host))}),
+              std::bind_front(&Parts::copy_changed, this, std::cref(host)), host.settings_.edge}),
         copy_file(host.loop_, host.logger_, host.settings_.state_dir),
         api(host.loop_, caller, copy, api_settings(host)),
         dns(host.loop_, host.rng_, host.logger_, copy, host.settings_.state_dir),
@@ -109,6 +125,7 @@ struct ServiceHost::Parts {
   void copy_changed(const ServiceHost& host, const catalog::NodeCopy::Change& change) {
     copy_file.changed(*copy.last_known());
     dns.catalog_changed(change);
+    want_aliases(copy);
     for (const std::string& id : change.sets) {
       if (!host.allocs_.contains(id)) continue;
 
@@ -335,7 +352,8 @@ io::Task<std::string> ServiceHost::address_of(std::string host, io::Deadline dea
   if (!reader_ || !built_in_) co_return "";
 
   deadline.at = std::min(deadline.at, loop_.now() + kCatalogNameLimit);
-  const Result<> known = co_await parts_->copy.wait_known(std::move(deadline));
+  Result<> known = co_await parts_->copy.fetch(dns::topic_of_host(host), deadline);
+  if (known.ok()) known = co_await parts_->copy.wait_known(std::move(deadline));
   if (settings_.acls) {
     co_return known.ok() ? trusted_address(*last_known_catalog(), host, rng_)
                          : resolver::refusal("this node has no copy of the service catalogue yet");
@@ -391,7 +409,11 @@ io::Task<Result<schema::SidecarIdentity>> ServiceHost::sign_sidecar(std::string 
 
 io::Task<Result<uint64_t>> ServiceHost::route_sidecar(schema::SidecarRoutes& routes, uint64_t seen,
                                                       io::Deadline deadline) {
+  const std::vector<std::string> topics = topics_of_sidecar(routes);
+  for (const std::string& name : topics) parts_->copy.want(name);
+  for (const std::string& name : topics) STEPPE_CO_TRY_VOID(co_await parts_->copy.fetch(name, deadline));
   STEPPE_CO_TRY_VOID(co_await parts_->copy.wait_ready(deadline));
+
   // After a restore of the servers the index may have fallen.
   const auto moved = [&](const catalog::Catalog& now) { return routes_index(now, routes) == seen ? seen : UINT64_MAX; };
   co_await parts_->copy.wait_past(seen, moved, deadline);

@@ -20,6 +20,7 @@ struct ServiceSettings {
   bool resolves_for_tasks = true;
 
   std::string region, state_dir;
+  bool edge = false;  // The node copies only what is asked for.
   bool acls = false, certificates = false;
   std::vector<std::string> host_names;  // that the agent's own API answers to
 };

@@ -81,6 +81,7 @@ bool DerivedCatalog::replace(const std::string& id, std::optional<schema::Servic
   touched_.emplace_back();
   for (const schema::ServiceSet* one : {old, set ? static_cast<const schema::ServiceSet*>(&*set) : nullptr}) {
     if (one == nullptr) continue;
+    touched_.push_back(catalog::node_set_id(one->node_id()));
     for (const schema::ServiceInstance& service : one->services()) touched_.push_back(lower(service.name()));
   }
   if (set) catalog_.put(*std::move(set), index);

@@ -24,7 +24,8 @@ class DerivedCatalog {
  public:
   // Builds it anew if the state was replaced, or if it has never been asked for.
   const catalog::Catalog& at(const state::Snapshot& snapshot);
-  // Returns the names of the services that have changed, in lower case; "" stands for any change.
+  // Returns the names of the services that have changed, in lower case, and "node/ID" for their nodes.
+  // "" stands for any change.
   std::vector<std::string> applied(const state::Snapshot& before, const state::Snapshot& after,
                                    const state::Outcome& outcome);
 

@@ -1,10 +1,13 @@
 // The methods of Services that read.
 #include <format>
 
+#include "agent/model/connect.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
 #include "agent/server/services/services.h"
+#include "agent/services/catalog/node_checks.h"
+#include "agent/services/catalog/selection.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -16,6 +19,7 @@ using state::Snapshot;
 using state::WatchKey;
 
 constexpr size_t kCatalogPage = 2 << 20;
+constexpr size_t kSelectionPage = 256 << 10;  // It takes 13 s at 160 kbit/s.
 
 bool may_read_services(const endpoint::Call& call, std::string_view space) {
   const endpoint::Identity& who = call.identity();
@@ -91,6 +95,22 @@ void add_page(const catalog::Catalog& catalog, const std::string& after, schema:
   for (; next != catalog.sets().end() && bytes < kCatalogPage; ++next)
     bytes += (*reply.add_sets() = next->second).ByteSizeLong();
   reply.set_more(next != catalog.sets().end());
+}
+
+std::vector<WatchKey> watches_of(const topic::Set& topics, const NodeId& node) {
+  std::set<std::string> names{catalog::node_set_id(node.text())};
+  for (const std::string& name : topics) {
+    if (!name.starts_with(topic::kServicePrefix)) return {catalog_watch("")};
+
+    const std::string service = name.substr(topic::kServicePrefix.size());
+    names.insert(service);
+    names.insert(std::format("{}{}", service, model::kSidecarSuffix));
+  }
+
+  std::vector<WatchKey> keys;
+  keys.reserve(names.size());
+  for (const std::string& name : names) keys.push_back(catalog_watch(name));
+  return keys;
 }
 
 }  // namespace
@@ -179,15 +199,44 @@ io::Task<Outcome<>> Services::of_alloc(const schema::AllocSpecificRequest& reque
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
 
+void Services::select_for(const Snapshot& snapshot, const NodeId& node, const schema::CatalogWatchRequest& request,
+                          schema::CatalogWatchReply& reply, std::vector<WatchKey>& keys) {
+  const schema::CatalogSelection& selection = request.selection();
+  const topic::Set topics(selection.topics().begin(), selection.topics().end());
+  std::vector<std::string> own_ids = set_ids_of_node(snapshot, node);
+  own_ids.push_back(catalog::node_set_id(node.text()));
+  catalog::Catalog::Sets selected = catalog::select_sets(catalog_.at(snapshot), topics, own_ids);
+
+  reply.Clear();
+  reply.set_whole(!selection.continues() || request.history() != catalog_.history());
+  std::set<uint64_t> held;
+  if (!reply.whole()) held.insert(selection.held().begin(), selection.held().end());
+  const bool differs = catalog::add_differences(std::move(selected), std::move(held), kSelectionPage, reply);
+
+  if (topics.contains(topic::kIntentions) &&
+      (reply.whole() || request.intentions_index() != intentions_index(snapshot)))
+    *reply.mutable_intentions() = connect_.intentions(snapshot);
+
+  const bool due = differs || reply.whole() || reply.has_intentions() || !selection.waits();
+  keys = due ? std::vector<WatchKey>() : watches_of(topics, node);
+}
+
 io::Task<Outcome<>> Services::watch(const schema::CatalogWatchRequest& request, const Call& call,
                                     schema::CatalogWatchReply& reply) {
   STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.node_id()));
+  if (std::cmp_greater(request.selection().topics_size(), topic::kMostTopics))
+    co_return endpoint::bad_request(std::format("a node follows at most {} topics", topic::kMostTopics));
+
   const uint64_t since = request.query().min_query_index();
   std::optional<uint64_t> answer_index;
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {catalog_watch("")};
     const auto node = snapshot.node(NodeId(node_id));
     if (!node || !node->proves(request.secret_id())) return endpoint::permission_denied();
+    if (request.has_selection()) {
+      select_for(snapshot, node->id(), request, reply, keys);
+      return snapshot.index();
+    }
 
     const catalog::Catalog& catalog = catalog_.at(snapshot);
     const auto changed =
@@ -207,8 +256,10 @@ io::Task<Outcome<>> Services::watch(const schema::CatalogWatchRequest& request, 
     return UINT64_MAX;  // answer at once, whatever index the node has
   };
 
+  schema::QueryOptions options = request.query();
+  if (request.has_selection()) options.set_min_query_index(UINT64_MAX);  // No index ends its wait.
   schema::QueryMeta meta;
-  STEPPE_CO_TRY_VOID(co_await answer(core_, request.query(), call, &meta, look));
+  STEPPE_CO_TRY_VOID(co_await answer(core_, options, call, &meta, look));
   if (answer_index) meta.set_index(*answer_index);
   *reply.mutable_meta() = meta;
   reply.set_history(catalog_.history());

@@ -35,6 +35,9 @@ class Services {
   Done of_job(const schema::ServiceRequest& request, const Call& call, Registrations& reply);
   Done of_alloc(const schema::AllocSpecificRequest& request, const Call& call, Registrations& reply);
   Done watch(const schema::CatalogWatchRequest& request, const Call& call, schema::CatalogWatchReply& reply);
+  // Answers an edge node. It leaves `keys` empty if the reply is due.
+  void select_for(const state::Snapshot& snapshot, const NodeId& node, const schema::CatalogWatchRequest& request,
+                  schema::CatalogWatchReply& reply, std::vector<state::WatchKey>& keys);
 
   Done allow_probe(const schema::CatalogAccess& request, const Call& call, schema::CatalogAccess& reply);
   Done report(const schema::CatalogReportRequest& request, const Call& call, schema::GenericReply& reply);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "agent/schema/services.pb.h"
+#include "agent/services/catalog/dns/topics.h"
 
 namespace steppe::catalog {
 
@@ -58,6 +59,7 @@ class Catalog {
 
   std::vector<schema::CatalogServer> servers;
   schema::IntentionSet intentions;  // in a node's copy
+  topic::Set topics{topic::kEverything};  // An edge node's copy is complete only for these.
 
  private:
   struct Name {

@@ -26,6 +26,8 @@ std::string encode_copy(const Catalog& catalog) {
   for (const auto& [id, set] : catalog.sets()) *whole.add_sets() = set;
   whole.mutable_servers()->Add(catalog.servers.begin(), catalog.servers.end());
   *whole.mutable_intentions() = catalog.intentions;
+  if (!catalog.topics.contains(topic::kEverything))
+    whole.mutable_selected()->mutable_topics()->Add(catalog.topics.begin(), catalog.topics.end());
 
   const std::string body = whole.SerializeAsString();
   return header_of(body) + body;
@@ -43,6 +45,8 @@ Result<Catalog> decode_copy(std::string_view bytes) {
   for (schema::ServiceSet& set : *whole.mutable_sets()) catalog.put(std::move(set), whole.meta().index());
   catalog.servers.assign(whole.servers().begin(), whole.servers().end());
   catalog.intentions = whole.intentions();
+  if (whole.has_selected())
+    catalog.topics = topic::Set(whole.selected().topics().begin(), whole.selected().topics().end());
   return catalog;
 }
 

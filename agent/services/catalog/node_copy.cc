@@ -1,6 +1,7 @@
 #include "agent/services/catalog/node_copy.h"
 
 #include <algorithm>
+#include <format>
 
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
@@ -59,6 +60,32 @@ io::Task<Result<>> NodeCopy::wait_ready(io::Deadline deadline) {
 void NodeCopy::recall(Catalog kept) {
   catalog_ = std::move(kept);
   recalled_at_ = loop_.now();
+  for (const std::string& name : catalog_->topics) {
+    if (name != topic::kEverything) want(name);
+  }
+}
+
+void NodeCopy::want(const std::string& name) {
+  if (settings_.on_demand && wanted_topics_.use(name, loop_.now())) watching_.request_stop();
+}
+
+io::Task<Result<>> NodeCopy::fetch(std::string name, io::Deadline deadline) {
+  if (!settings_.on_demand) co_return Result<>();
+
+  want(name);
+  while (last_known() == nullptr || !topic::covers(last_known()->topics, name)) {
+    const Result<> changed = co_await changed_.wait(deadline);
+    if (changed.ok()) continue;
+
+    // Tasks of one node find each other without the servers.
+    if (catalog_ && name.starts_with(topic::kServicePrefix) &&
+        !catalog_->named(name.substr(topic::kServicePrefix.size())).empty())
+      break;
+    co_return Error(
+        Code::kUnavailable,
+        std::format("no server answers, and this edge node has not yet copied \"{}\" of the catalogue", to_utf8(name)));
+  }
+  co_return Result<>();
 }
 
 io::Task<Result<>> NodeCopy::wait_known(io::Deadline deadline) {
@@ -90,6 +117,23 @@ io::Task<void> NodeCopy::wait_past(uint64_t seen, std::function<uint64_t(const C
   }
 }
 
+void NodeCopy::add_selection(schema::CatalogWatchRequest& request) {
+  if (in_touch_) wanted_topics_.expire(loop_.now());
+  asked_topics_ = wanted_topics_.topics();
+  if (asked_topics_.contains(topic::kEverything)) return;
+
+  schema::CatalogSelection& selection = *request.mutable_selection();
+  selection.mutable_topics()->Add(asked_topics_.begin(), asked_topics_.end());
+  selection.set_waits(in_touch_ && catalog_ && catalog_->topics == asked_topics_);
+  held_.describe(selection);
+}
+
+topic::Set NodeCopy::topics_after(const schema::CatalogWatchReply& reply) const {
+  if (!reply.has_selected()) return topic::Set{topic::kEverything};
+  if (!reply.selected().cut_short()) return asked_topics_;
+  return reply.whole() || !catalog_ ? topic::Set() : catalog_->topics;
+}
+
 io::Task<Result<NodeCopy::Reply>> NodeCopy::ask(uint64_t since, std::string after, std::stop_token stop) {
   schema::CatalogWatchRequest request;
   request.mutable_query()->set_region(settings_.region);
@@ -99,11 +143,16 @@ io::Task<Result<NodeCopy::Reply>> NodeCopy::ask(uint64_t since, std::string afte
   request.set_secret_id(settings_.node().secret_id());
   request.set_after(std::move(after));
   if (catalog_) request.set_intentions_index(catalog_->intentions.index());
-  endpoint::CallContext context{
-      .home = &loop_,
-      .token = Secret(request.secret_id()),
-      .peer = {.role = endpoint::CertificateRole::kClient},
-      .deadline = io::Deadline::in(loop_, since == 0 ? kPageLimit : kWatchLimit, std::move(stop))};
+  if (settings_.on_demand && request.after().empty()) add_selection(request);
+
+  const bool waits = since != 0 || request.selection().waits();
+  watching_ = std::stop_source();
+  const std::stop_callback relay(stop, [this] { watching_.request_stop(); });
+  endpoint::CallContext context{.home = &loop_,
+                                .token = Secret(request.secret_id()),
+                                .peer = {.role = endpoint::CertificateRole::kClient},
+                                .deadline = waits ? io::Deadline::in(loop_, kWatchLimit, watching_.get_token())
+                                                  : io::Deadline::in(loop_, kPageLimit, stop)};
   auto reply = co_await servers_.call<endpoint::Method::kCatalogWatch>(request, std::move(context));
   if (!reply.ok()) co_return Error(reply.error());
   co_return *std::move(reply);
@@ -113,7 +162,11 @@ io::Task<Result<NodeCopy::Reply>> NodeCopy::ask(uint64_t since, std::string afte
 io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
   const std::string history = page->history();
   const uint64_t index = page->meta().index();
+  HeldSets held;
+  held.take(*page);
+
   Catalog whole;
+  whole.topics = topics_after(*page);
   whole.servers.assign(page->servers().begin(), page->servers().end());
   // Older servers send them with the next answer only.
   whole.intentions = page->has_intentions() || !catalog_ ? page->intentions() : catalog_->intentions;
@@ -137,7 +190,8 @@ io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
   own_.lay_over(whole);
   catalog_ = std::move(whole);
   history_ = history;
-  index_ = index;
+  index_ = page->has_selected() ? 0 : index;
+  held_ = std::move(held);
   confirmed_ = true;
 
   settings_.on_whole();
@@ -146,8 +200,16 @@ io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
 }
 
 void NodeCopy::take_changes(schema::CatalogWatchReply& changes) {
-  const bool has_news = std::exchange(index_, changes.meta().index()) != changes.meta().index();
-  const uint64_t index = next_index(index_);
+  bool has_news = false;
+  if (changes.has_selected()) {
+    held_.take(changes);
+    const topic::Set topics = topics_after(changes);
+    has_news = std::exchange(catalog_->topics, topics) != topics;
+  } else {
+    has_news = std::exchange(index_, changes.meta().index()) != changes.meta().index();
+  }
+
+  const uint64_t index = next_index(changes.meta().index());
   const OwnSets::Link link = link_of(settings_.node().id(), *catalog_, changes);
 
   Change change;
@@ -181,6 +243,8 @@ io::Task<void> NodeCopy::run(std::stop_token stop) {
   io::Backoff backoff(loop_, rng_, kFollowBackoff);
   while (!stop.stop_requested()) {
     const Result<> done = co_await follow_once(stop);
+    if (!done.ok() && watching_.stop_requested()) continue;
+
     in_touch_ = done.ok();
     if (done.ok()) {
       backoff.reset();

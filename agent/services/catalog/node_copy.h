@@ -8,6 +8,7 @@
 #include "agent/endpoint/caller.h"
 #include "agent/services/catalog/catalog.h"
 #include "agent/services/catalog/own_sets.h"
+#include "agent/services/catalog/selection.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"
 #include "init/io/wait.h"
@@ -34,6 +35,7 @@ class NodeCopy {
     // Asked before a copy is replaced. Blank servers of another cluster must not empty it under running tasks.
     std::function<io::Task<Result<>>()> vouch;
     std::function<void(const Change&)> on_change = {};
+    bool on_demand = false;  // It follows only the topics that are wanted (selection.h).
   };
   NodeCopy(io::Loop& loop, Rng& rng, endpoint::Caller& servers, log::Logger logger, Settings settings)
       : loop_(loop), rng_(rng), servers_(servers), logger_(std::move(logger)), settings_(std::move(settings)) {}
@@ -50,6 +52,12 @@ class NodeCopy {
   const Catalog* last_known();
   io::Task<Result<>> wait_known(io::Deadline deadline);
 
+  // Readers name their topic at each use. Both do nothing unless the copy is on demand.
+  void want(const std::string& name);
+  // Also waits until the copy has the topic, which the recalled one may. kUnavailable when the deadline passes first.
+  io::Task<Result<>> fetch(std::string name, io::Deadline deadline);
+  bool on_demand() const { return settings_.on_demand; }
+
   // The services of one of this node's allocations: see OwnSets.
   void offer_own(schema::ServiceSet set);
   void forget_own(const std::string& id) { own_.forget(id); }
@@ -64,6 +72,8 @@ class NodeCopy {
   using Reply = std::unique_ptr<schema::CatalogWatchReply>;
   io::Task<Result<Reply>> ask(uint64_t since, std::string after, std::stop_token stop);
   io::Task<Result<>> read_whole(Reply page, std::stop_token stop);
+  void add_selection(schema::CatalogWatchRequest& request);
+  topic::Set topics_after(const schema::CatalogWatchReply& reply) const;
   void take_changes(schema::CatalogWatchReply& changes);
   uint64_t next_index(uint64_t of_servers) const;
   void announce(const Change& change);
@@ -77,7 +87,11 @@ class NodeCopy {
   std::optional<Catalog> catalog_;
   std::string history_;
   std::string awaited_history_;  // of a restore after which the nodes were given time to report again
-  uint64_t index_ = 0;  // the servers'
+  uint64_t index_ = 0;  // the servers'; 0 while the copy is a selection
+  WantedTopics wanted_topics_;
+  topic::Set asked_topics_;
+  HeldSets held_;
+  std::stop_source watching_;  // A new topic ends the watch.
   OwnSets own_;
   MonoTime recalled_at_;
   bool confirmed_ = false, in_touch_ = false;

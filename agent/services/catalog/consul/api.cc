@@ -39,6 +39,17 @@ io::Task<Outcome<>> grant_registration(const schema::CatalogAccess&, const endpo
   co_return Outcome<>();
 }
 
+// Is empty for the routes that show only this node or the servers.
+std::string topic_of_route(const ReadRoute& route, const std::string& argument, const std::string& own_node) {
+  const std::string_view path = route.path;
+  if (route.by_service || path.ends_with("/connect/")) return topic::service(argument);
+  if (path == "/v1/catalog/nodes" || path == "/v1/catalog/datacenters" || path == "/v1/agent/members")
+    return topic::kNodes;
+
+  const bool of_own_node = path.starts_with("/v1/agent/") || (path.contains("/node") && argument == own_node);
+  return of_own_node || path.starts_with("/v1/status/") ? "" : topic::kEverything;
+}
+
 }  // namespace
 
 http::Response Api::with_index(http::Response response, uint64_t index, bool known_leader) {
@@ -118,6 +129,11 @@ Api::Answer Api::read_catalog(Exchange& exchange, const ReadRoute& route) {
   if (judged) STEPPE_CO_TRY_VOID(co_await caller_.call<Method::kCatalogRead>(anywhere, context(exchange, kCallLimit)));
   STEPPE_CO_TRY_VOID(co_await copy_.wait_known(io::Deadline::in(loop_, kCallLimit, exchange.stop)));
   const std::string argument = exchange.path.substr(route.path.size());
+  if (copy_.on_demand()) {
+    STEPPE_CO_TRY_VOID(co_await copy_.fetch(topic_of_route(route, argument, settings_.self().node()),
+                                            io::Deadline::in(loop_, kCallLimit, exchange.stop)));
+  }
+
   const auto index_of = [&](const catalog::Catalog& now) {
     return route.by_service ? now.index_of(argument) : now.index();
   };
@@ -149,6 +165,7 @@ io::Task<Outcome<>> Api::check_datacenter(const Exchange& exchange) {
     co_return Outcome<>();
 
   STEPPE_CO_TRY_VOID(co_await copy_.wait_known(io::Deadline::in(loop_, kCallLimit, exchange.stop)));
+  STEPPE_CO_TRY_VOID(co_await copy_.fetch(topic::kNodes, io::Deadline::in(loop_, kCallLimit, exchange.stop)));
   if (std::ranges::contains(copy_.last_known()->nodes(), wanted, &schema::ServiceSet::datacenter))
     co_return Outcome<>();
   co_return endpoint::rpc_error("No path to datacenter");
@@ -183,7 +200,10 @@ Api::Answer Api::route(Exchange& exchange) {
   if (of_keys && reads) co_return co_await read_keys(exchange, exchange.path.substr(kKeys.size()));
   if (of_keys && (puts || request.method == "DELETE"))
     co_return co_await write_key(exchange, exchange.path.substr(kKeys.size()));
-  if (of_connect) co_return co_await route_connect(exchange);
+  if (of_connect) {
+    STEPPE_CO_TRY_VOID(co_await copy_.fetch(topic::kIntentions, io::Deadline::in(loop_, kCallLimit, exchange.stop)));
+    co_return co_await route_connect(exchange);
+  }
   if (changes) co_return co_await change_services(exchange);
   const ReadRoute* found = reads ? find_read_route(exchange.path) : nullptr;
   if (found == nullptr) co_return not_served(exchange);

@@ -35,6 +35,9 @@ enum Field : uint16_t {
   kSpace,
   kDatacenter,
   kTags,
+  kOnDemand,
+  kTopics,
+  kWanted,
 };
 
 frame::Builder frame_of(Verb verb) {
@@ -89,7 +92,11 @@ Result<Settings> settings_in(const frame::Message& frame) {
   Settings settings{.upstreams = words_in(frame.text(kUpstreams)),
                     .bridge_servers = words_in(frame.text(kBridgeServers)),
                     .http_port = static_cast<uint16_t>(frame.integer(kHttpPort)),
-                    .outlives_agent = frame.integer(kOutlivesAgent) != 0};
+                    .outlives_agent = frame.integer(kOutlivesAgent) != 0,
+                    .on_demand = frame.integer(kOnDemand) != 0};
+  if (const std::string_view topics = frame.text(kTopics); !topics.empty()) {
+    for (const std::string_view name : split(topics, '\n')) settings.topics.emplace(name);
+  }
   for (const std::string& subnet : words_in(frame.text(kTaskSubnets))) {
     STEPPE_TRY(settings.task_subnets.emplace_back(), kernel::IpPrefix::parse(subnet));
   }
@@ -119,6 +126,8 @@ std::string encode(const Settings& settings) {
       .text(kTaskSubnets, join(subnets, " "))
       .integer(kHttpPort, settings.http_port)
       .integer(kOutlivesAgent, settings.outlives_agent ? 1 : 0)
+      .integer(kOnDemand, settings.on_demand ? 1 : 0)
+      .text(kTopics, join(std::vector<std::string>(settings.topics.begin(), settings.topics.end()), "\n"))
       .finish();
 }
 
@@ -140,7 +149,8 @@ Result<Command> take_command(std::string_view& bytes) {
                  .place = {std::string(frame.text(kPlaceIp)), static_cast<uint16_t>(frame.integer(kPlacePort))},
                  .port = {static_cast<uint16_t>(frame.integer(kBoundPort))},
                  .record = record_in(frame),
-                 .set_id = std::string(frame.text(kSetId))};
+                 .set_id = std::string(frame.text(kSetId)),
+                 .wanted = std::string(frame.text(kWanted))};
 }
 
 io::Task<Result<>> Control::send(std::string frames, io::Deadline deadline, std::vector<int> descriptors) {
@@ -160,6 +170,11 @@ io::Task<Result<>> Control::send_port(const Place& place, const Port& port, io::
 
   return send(frame_of(Verb::kPort, place).integer(kBoundPort, port.number).finish(), std::move(deadline),
               {port.listener.get(), port.datagram.get()});
+}
+
+Result<> Control::send_want(std::string_view wanted) {
+  const std::string bytes = frame_of(Verb::kWant).text(kWanted, wanted).finish();
+  return kernel::send_packet(connection_, as_bytes(bytes), Duration::zero(), {});
 }
 
 io::Task<Result<>> Control::read_packet(io::Deadline deadline) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/services/catalog/dns/table.h"
+#include "agent/services/catalog/dns/topics.h"
 #include "init/frame/frame.h"
 #include "init/io/stream.h"
 #include "init/sys/kernel/fd.h"
@@ -20,9 +21,10 @@
 //                                            kRecord... kSet                   replaces one set
 //                                            kBegin (kRecord... kSet)... kEnd  replaces the table, at kEnd
 //                                            kSync                             is sent back when all before it is done
+//   on an edge node, the process sends       kWant                             for a topic that was asked for
 namespace steppe::dns {
 
-enum class Verb : uint8_t { kSync = 1, kSettings, kPort, kClose, kRecord, kSet, kBegin, kEnd, kHeldPort };
+enum class Verb : uint8_t { kSync = 1, kSettings, kPort, kClose, kRecord, kSet, kBegin, kEnd, kHeldPort, kWant };
 
 struct Settings {
   std::vector<std::string> upstreams = {};      // the host's name servers
@@ -30,6 +32,8 @@ struct Settings {
   std::vector<kernel::IpPrefix> task_subnets = {};
   uint16_t http_port = 0;
   bool outlives_agent = false;
+  bool on_demand = false;  // The table is complete only for `topics`.
+  topic::Set topics = {};
 
   bool operator==(const Settings&) const = default;
 };
@@ -69,6 +73,7 @@ struct Command {
   Port port = {};
   Record record = {};
   std::string set_id = {};
+  std::string wanted = {};
 };
 // Takes the first frame off `bytes`. kUnavailable: it is not whole yet.
 Result<Command> take_command(std::string_view& bytes);
@@ -80,6 +85,8 @@ class Control {
 
   io::Task<Result<>> send(std::string frames, io::Deadline deadline, std::vector<int> descriptors = {});
   io::Task<Result<>> send_port(const Place& place, const Port& port, io::Deadline deadline);
+  // Never waits, so it may be called beside a sender of single frames. It fails if the socket is full.
+  Result<> send_want(std::string_view wanted);
   // kUnavailable: the other end has gone.
   io::Task<Result<Command>> receive(io::Deadline deadline);
 

@@ -32,6 +32,13 @@ class Daemon {
       STEPPE_CO_TRY_VOID(co_await agent.send_port(place, port, io::Deadline::in(loop_, kAgentLimit)));
     STEPPE_CO_TRY_VOID(co_await agent.send(encode(Verb::kSync), io::Deadline::in(loop_, kAgentLimit)));
 
+    demand_.attach(&agent);
+    const Result<> ended = co_await follow(agent);
+    demand_.attach(nullptr);
+    co_return ended;
+  }
+
+  io::Task<Result<>> follow(Control& agent) {
     for (Staged staged;;) {
       STEPPE_CO_TRY(Command command, co_await agent.receive({}));
       if (command.verb == Verb::kClose) co_await close_port(command.place);
@@ -61,7 +68,7 @@ class Daemon {
   Result<> apply(Command command, Staged& staged) {
     Table& table = staged.table ? *staged.table : sources_.table;
     switch (command.verb) {
-      case Verb::kSettings: sources_.settings = std::move(command.settings); break;
+      case Verb::kSettings: configure(std::move(command.settings)); break;
       case Verb::kPort: return open_port(command.place, std::move(command.port));
       case Verb::kHeldPort: held_[command.place] = std::move(command.port); break;
       case Verb::kRecord: staged.records.push_back(std::move(command.record)); break;
@@ -71,6 +78,12 @@ class Daemon {
       default: break;
     }
     return {};
+  }
+
+  void configure(Settings settings) {
+    sources_.settings = std::move(settings);
+    sources_.demand = sources_.settings.on_demand ? &demand_ : nullptr;
+    demand_.settings_changed();
   }
 
   void replace_table(Staged& staged) {
@@ -109,6 +122,7 @@ class Daemon {
   Rng& rng_;
   const std::unique_ptr<io::Network> network_ = io::make_posix_network(loop_);
   Sources sources_{io::Event(loop_)};
+  Demand demand_{loop_, sources_.settings};
   std::map<Place, Served> ports_;
   std::map<Place, Port> held_;
   std::stop_source draining_;

@@ -12,9 +12,11 @@ constexpr int kBetweenYields = 64;
 
 std::string refusal(const Query& query, Status status) { return Reply(query, status, kPlainDatagram).finish(); }
 
+Status status_in_reply(std::string_view reply) { return static_cast<Status>(u16_at(reply, 2) & 0xf); }
+
 // The C library, too, asks the next server after these. The reply has a whole header.
 bool is_failure(std::string_view reply) {
-  const auto status = static_cast<Status>(u16_at(reply, 2) & 0xf);
+  const auto status = status_in_reply(reply);
   return status == Status::kFailure || status == Status::kNotImplemented || status == Status::kRefused;
 }
 
@@ -64,6 +66,7 @@ std::optional<std::string> Server::answer_at_once(std::string_view packet, const
     if (!reply.empty()) return reply;
     return local ? std::nullopt : std::optional(refusal(*query, Status::kRefused));
   }
+  if (sources_.demand != nullptr && !sources_.demand->use(topic_of(*query))) return std::nullopt;
   if (!sources_.has_table.is_set()) return std::nullopt;
 
   OutsideHosts hosts;
@@ -123,8 +126,14 @@ io::Task<std::string> Server::answer_later(std::string packet, bool stream) {
   const Result<> known = co_await sources_.has_table.wait(io::Deadline::in(loop_, kTablePatience, scope_.token()));
   if (!known.ok()) co_return refusal(query, Status::kFailure);
 
+  bool complete = true;
+  if (sources_.demand != nullptr) complete = co_await sources_.demand->wait_for(topic_of(query), scope_.token());
+
+  // A name that could not be fetched may well exist.
   OutsideHosts hosts;
-  answer_from_table(query, stream, hosts);
+  const std::string draft = answer_from_table(query, stream, hosts);
+  if (!complete && status_in_reply(draft) == Status::kNoSuchName) co_return refusal(query, Status::kFailure);
+
   io::Scope lookups(loop_);
   for (auto& [host, addresses] : hosts) {
     if (query.type != Type::kAaaa) lookups.spawn(look_up(host, Type::kA, addresses));

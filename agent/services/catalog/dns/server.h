@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/services/catalog/dns/control.h"
+#include "agent/services/catalog/dns/demand.h"
 #include "agent/services/catalog/dns/zone.h"
 #include "init/io/scope.h"
 #include "init/io/stream.h"
@@ -17,6 +18,7 @@ struct Sources {
   io::Event has_table;  // until it is set, a query for the zone waits for a moment and then fails
   Table table = {};
   Settings settings = {};
+  Demand* demand = nullptr;  // is set on an edge node
 };
 
 // Answers on one address, by UDP and TCP. Only the node and its tasks have names outside the zone resolved. Other hosts

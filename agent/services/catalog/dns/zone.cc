@@ -4,6 +4,7 @@
 #include <set>
 #include <span>
 
+#include "agent/services/catalog/dns/topics.h"
 #include "init/base/bytes.h"
 #include "init/base/concat.h"
 #include "init/base/text.h"
@@ -107,11 +108,16 @@ std::vector<Target> find_targets(const Zone& zone, const Asked& asked) {
   return {};
 }
 
-// Absent for a name outside the zone.
-std::optional<std::vector<Target>> find_host(const Zone& zone, std::string_view name) {
+Query query_for_host(std::string_view name) {
   if (name.ends_with('.')) name.remove_suffix(1);
   Query query;
   for (const std::string_view label : split(name, '.')) query.labels.push_back(lower(label));
+  return query;
+}
+
+// Absent for a name outside the zone.
+std::optional<std::vector<Target>> find_host(const Zone& zone, std::string_view name) {
+  const Query query = query_for_host(name);
   if (!is_in_zone(query)) return std::nullopt;
 
   const std::optional<Asked> asked = read_name(query.labels);
@@ -232,6 +238,14 @@ bool is_in_zone(const Query& query) {
          (query.labels.back() == "consul" || query.labels.back() == "nomad") &&
          (query.labels.size() > 1 || query.type == Type::kSoa);  // a host may well be called "nomad"
 }
+
+std::string topic_of(const Query& query) {
+  const std::optional<Asked> asked = is_in_zone(query) ? read_name(query.labels) : std::nullopt;
+  if (!asked || asked->kind == "addr") return "";
+  return asked->kind == "node" ? topic::node(asked->name) : topic::service(asked->name);
+}
+
+std::string topic_of_host(std::string_view name) { return topic_of(query_for_host(name)); }
 
 std::string address_of(const Table& table, std::string_view name, Rng& rng) {
   const std::vector<Target> targets = find_host({table, "127.0.0.1"}, name).value_or(std::vector<Target>());

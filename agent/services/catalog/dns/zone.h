@@ -32,6 +32,10 @@ bool is_in_zone(const Query& query);
 // addresses: the caller may look them up and ask again.
 std::string answer(const Zone& zone, const Query& query, size_t limit, Rng& rng, OutsideHosts& hosts);
 
+// Return the topic (topics.h) that the answer depends on, or "" if there is none.
+std::string topic_of(const Query& query);
+std::string topic_of_host(std::string_view name);
+
 // The answer to a PTR query for the address of a node or an instance. Empty for any other query.
 std::string answer_reverse(const Table& table, const Query& query, size_t limit);
 
