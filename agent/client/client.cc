@@ -342,17 +342,26 @@ io::Task<Result<>> Client::heartbeat() {
   ttl_ = beat.heartbeat_ttl;
   if (!waits) last_heartbeat_ = asked;
   // The servers may have given its allocations up meanwhile, and wait to hear of them.
-  if (late) back_in_touch_.pulse();
+  if (late || model::is_edge(node())) back_in_touch_.pulse();
   co_return Result<>();
 }
 
+void Client::link_changed() {
+  link_changed_ = true;
+  node_changed_.pulse();
+}
+
 io::Task<void> Client::serve_registration() {
+  const bool edge = model::is_edge(node());
   bool known = false;
   io::Backoff backoff(loop_, rng_, kRetrySteps);
   while (!scope_.token().stop_requested()) {
     Result<> done;
     if (node_changed_.is_set()) known = false;
+    // The servers may count it as disconnected, and then wait to hear of its allocations.
+    if (edge && waiting_.empty() && loop_.now() - last_heartbeat_ > ttl_) known = false;
     node_changed_.reset();
+    link_changed_ = false;
     if (!known) {
       done = co_await register_and_report();
       if (refused_) co_return;
@@ -374,6 +383,8 @@ io::Task<void> Client::serve_registration() {
     Duration half = std::max<Duration>(ttl_ / 2, std::chrono::milliseconds(100));
     Duration pause = !done.ok() ? std::min(backoff.next(), std::max<Duration>(half, kRetryBase))
                                 : half + Duration(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(half.count()) / 2 + 1)));
+    if (edge && done.ok()) pause = half;  // That is its ping interval.
+    if (link_changed_ && !done.ok()) continue;
     (void)co_await node_changed_.wait(io::Deadline::in(loop_, pause, scope_.token()));
   }
 }
@@ -639,7 +650,7 @@ io::Task<void> Client::send_updates() {
       continue;
     }
     logger_.warn("alloc states are not reported", {{"error", sent.error()}});
-    (void)co_await backoff.wait(scope_.token());
+    (void)co_await back_in_touch_.wait(io::Deadline::in(loop_, backoff.next(), scope_.token()));
   }
 }
 

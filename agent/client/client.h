@@ -106,6 +106,8 @@ class Client {
   std::string disk_trouble() const { return disk_health_ ? disk_health_->trouble() : ""; }
   Duration heartbeat_ttl() const { return ttl_; }
   MonoTime last_heartbeat() const { return last_heartbeat_; }  // that the servers took: when it was sent
+  // The connection to the servers has come or gone: the next heartbeat is due at once.
+  void link_changed();
   // True once run() lets go of the allocs: nobody asks anything of them any more.
   bool left() const { return left_; }
 
@@ -254,6 +256,7 @@ class Client {
   bool leaving_ = false;  // no new alloc is taken, and none forgotten
   bool left_ = false;
   bool heartbeat_ok_ = false;
+  bool link_changed_ = false;  // since the last heartbeat began
   bool leftovers_cleared_ = false;
   bool compared_ = false;  // its allocs with those that the servers list, at least once
   bool doubted_ = false;  // its state may be a copy: the allocs in it wait for the servers' word

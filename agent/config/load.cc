@@ -190,6 +190,8 @@ Result<> check(const AgentConfig& config, bool dev) {
   if (!config.server.encrypt.empty()) judge(gossip::parse_key(config.server.encrypt.reveal()).wrap("server.encrypt"));
   if (const Duration after = config.server.suspect_after; after != Duration::zero() && (after < seconds(1) || after > hours(1)))
     fault(R"(server.suspect_after: expected "1s" to "1h", or "0s" for never)");
+  if (const Duration interval = config.client.edge_ping_interval; interval < seconds(1) || interval > hours(1))
+    fault(R"(client.edge_ping_interval: expected "1s" to "1h")");
   if (const std::string& issuer = config.server.oidc_issuer;
       !issuer.empty() && !issuer.starts_with("https://") && !issuer.starts_with("http://"))
     fault(R"(server.oidc_issuer: expected the URL by which others reach the API, such as "https://cluster.example")");

@@ -18,6 +18,7 @@
   X(NodeMetaQueued, "NodeMeta.Queued", kRead, kFresh, NodeMetaRequest, NodeMetaReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientMetaApply, "ClientMeta.Apply", kWrite, kNode, NodeMetaApplyRequest, NodeMetaReply, kNone, kServer, kSmall, kManagement) \
   X(AllocationsPortForward, "Allocations.PortForward", kStream, kNode, PortForwardRequest, StreamReply, kObject, kClient, kSmall, kAllocExec) \
+  X(ClientLinkRead, "ClientLink.Read", kRead, kNode, ClientLinkRequest, ClientLinkReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientHistoryRead, "ClientHistory.Read", kRead, kNode, ClientHistoryRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeRead) \
   X(ClientHistoryResolve, "ClientHistory.Resolve", kWrite, kNode, ClientHistoryResolveRequest, ClientHistoryReply, kNone, kClient, kSmall, kNodeWrite)
 // clang-format on

@@ -5,3 +5,4 @@
 {kWrites, "/v1/client/history", kClientHistoryResolve, kJson, kReply, "", "", "node_id"},
 {kGet, "/v1/nodes/edge", kNodeFleet, kNone, kField, "nodes"},
 {kGet, "/v1/client/allocation/:alloc_id/port-forward", kAllocationsPortForward, kNone, kWebSocket, "", "", "port check"},
+{kGet, "/v1/client/link", kClientLinkRead, kNone, kReply, "", "", "node_id"},

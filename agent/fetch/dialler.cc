@@ -57,6 +57,14 @@ Dialler::Resolving resolve_blocking(std::string host, uint16_t port, io::Deadlin
 
 }  // namespace
 
+Dialler::Connecting open_tunnel(Url url, Url proxy, std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
+  if (speaks_tls(proxy)) {
+    STEPPE_CO_TRY(stream, co_await tls::start_tls(std::move(stream), proxy.host, tls::Verify::kYes, deadline));
+  }
+  STEPPE_CO_TRY_VOID(co_await ask_proxy(*stream, std::move(url), std::move(proxy), deadline));
+  co_return stream;
+}
+
 std::string host_header(const Url& url) {
   const std::string both = host_and_port(url);
   return url.port == (url.scheme == "https" ? 443 : 80) ? both.substr(0, both.rfind(':')) : both;

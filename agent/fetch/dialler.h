@@ -46,6 +46,9 @@ class Dialler {
   Proxies proxies_;
 };
 
+// Turns a connection to `proxy` into one to the host and port of `url`, by CONNECT.
+Dialler::Connecting open_tunnel(Url url, Url proxy, std::unique_ptr<io::Stream> stream, io::Deadline deadline);
+
 // Returns the host, with the port unless it is the scheme's default.
 std::string host_header(const Url& url);
 

@@ -15,7 +15,9 @@ constexpr size_t kFirstReadSize = 1000;  // enough for a health check, of which 
 }
 
 io::Task<Result<std::unique_ptr<io::Stream>>> Client::send(const Request& request, uint64_t body_size, io::Deadline deadline) {
-  STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream, co_await io::connect_any(clock_, network_, target_.addresses, deadline));
+  auto connecting =
+      target_.connect ? target_.connect(deadline) : io::connect_any(clock_, network_, target_.addresses, deadline);
+  STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream, co_await std::move(connecting));
   if (target_.secure) {
     STEPPE_CO_TRY(stream, co_await target_.secure(std::move(stream), deadline));
   }

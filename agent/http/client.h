@@ -18,6 +18,8 @@ struct Target {
   std::string host;  // value of the Host header
   // Makes the connection a secure one (https); empty: as it is.
   std::function<io::Task<Result<std::unique_ptr<io::Stream>>>(std::unique_ptr<io::Stream>, io::Deadline)> secure = {};
+  // If set, it opens the connection, and `addresses` is not used.
+  std::function<io::Task<Result<std::unique_ptr<io::Stream>>>(io::Deadline)> connect = {};
 };
 
 // Gives the body in pieces as they arrive; an error ends the exchange.

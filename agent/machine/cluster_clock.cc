@@ -8,7 +8,7 @@
 namespace steppe::machine_api {
 namespace {
 
-constexpr Duration kClockRetry = std::chrono::seconds(10), kClockPeriod = std::chrono::minutes(2);
+constexpr Duration kClockRetry = std::chrono::seconds(10);
 
 void move_clock(Duration by, std::string_view source, const log::Logger& logger) {
   const Result<> moved = kernel::shift_clock(by);
@@ -24,11 +24,11 @@ bool follows(const LeaderReading& reading) {
   return reading.synchronized || reading.ahead > -std::chrono::minutes(1);
 }
 
-io::Task<void> follow_cluster_clock(io::Loop& loop, endpoint::Caller& servers, log::Logger logger,
+io::Task<void> follow_cluster_clock(io::Loop& loop, endpoint::Caller& servers, log::Logger logger, Duration period,
                                     std::stop_token stop) {
   const schema::EmptyRequest request;
   for (Duration pause = kClockRetry; (co_await io::sleep_for(loop, pause, stop)).ok();) {
-    pause = kClockPeriod;
+    pause = period;
     if (kernel::clock_is_kept()) continue;
 
     // Until then no server's certificate is valid here.

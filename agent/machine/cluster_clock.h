@@ -17,7 +17,7 @@ struct LeaderReading {
 // keeps sets others back by a minute at most. Pure.
 bool follows(const LeaderReading& reading);
 
-io::Task<void> follow_cluster_clock(io::Loop& loop, endpoint::Caller& servers, log::Logger logger,
+io::Task<void> follow_cluster_clock(io::Loop& loop, endpoint::Caller& servers, log::Logger logger, Duration period,
                                     std::stop_token stop);
 
 }  // namespace steppe::machine_api

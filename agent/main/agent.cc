@@ -10,8 +10,10 @@
 #include <format>
 
 #include "agent/acl/resolver.h"
+#include "agent/cluster/connections/shared_port.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/http/api.h"
+#include "agent/http/routes/link_endpoint.h"
 #include "agent/http/server.h"
 #include "agent/logs/forward/host_feeds.h"
 #include "agent/machine/appliance.h"
@@ -115,6 +117,7 @@ class Agent {
   void name_addresses();
   std::string address_for_neighbours() const;
   Result<> listen();
+  void serve_api(std::unique_ptr<io::Listener> listener);
   void announce();
   void report(io::Scope& scope);
   io::Task<void> wait_for_the_end();
@@ -237,6 +240,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
     const ClientRole::Places places{settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run", forwarding_dir(), host_logs_};
     STEPPE_TRY(client_, ClientRole::create(settings_, places, host_environment(environment, settings_.options), logger_, router_).wrap("client"));
     client_->add_methods(dispatcher_);
+    serve_link(*loop_, cluster_->pool(), dispatcher_);
     client_->on_standing([this] { loop_->post([this] { node_changed_.pulse(); }); });
     client_->on_servers([this](std::vector<std::string> servers) {
       loop_->post([this, servers = std::move(servers)] { cluster_->hear_of_servers(servers); });
@@ -250,6 +254,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   if (client_) {
     measured.client = std::bind_front(&ClientRole::metrics, client_.get());
     measured.update_client = std::bind_front(&ClientRole::update_metrics, client_.get());
+    measured.link = [this](telemetry::Report& into) { report_link(*loop_, cluster_->pool().link(), into); };
   }
   measured.forwarding = [this](telemetry::Report& into) { host_logs_.counters().report(into); };
   if (const auto* monitor = cluster_->conditions()) measured.conditions = std::bind_front(&conditions::Monitor::report, monitor);
@@ -297,9 +302,17 @@ Result<> Agent::listen() {
   for (const std::string& ip : settings_.more_bind_addresses) {
     STEPPE_TRY(more.emplace_back(), network_->listen({.ip = ip, .port = http_address_.port}).wrap("HTTP API"));
   }
-  http_->serve(tls_when_set(std::move(*listener), identity_));
-  for (std::unique_ptr<io::Listener>& one : more) http_->serve(tls_when_set(std::move(one), identity_));
+  serve_api(std::move(*listener));
+  for (std::unique_ptr<io::Listener>& one : more) serve_api(std::move(one));
   return {};
+}
+
+void Agent::serve_api(std::unique_ptr<io::Listener> listener) {
+  if (settings_.server) {
+    const auto adopt = std::bind_front(&connections::Pool::adopt, &cluster_->pool());
+    listener = connections::divert_agents(std::move(listener), adopt);
+  }
+  http_->serve(tls_when_set(std::move(listener), identity_));
 }
 
 void Agent::announce() {
@@ -417,7 +430,8 @@ void Agent::tend_machine(io::Scope& scope) {
   };
   scope.spawn(machine_->witness().run(router_, cluster, scope.token()));
   if (settings_.cluster.create) scope.spawn(machine_api::retire_first_token(*loop_, logger_, scope.token()));
-  scope.spawn(machine_api::follow_cluster_clock(*loop_, router_, logger_, scope.token()));
+  const Duration clock_period = std::chrono::minutes(settings_.edge.enabled ? 60 : 2);
+  scope.spawn(machine_api::follow_cluster_clock(*loop_, router_, logger_, clock_period, scope.token()));
 }
 
 io::Task<void> Agent::follow_leases(std::stop_token stop) {
@@ -524,6 +538,7 @@ io::Task<void> Agent::life(int& exit_code) {
     if (sd_notify(0, "READY=1") > 0) report(scope);
     scope.spawn(machine_->watch_trial([this] { return client_ ? std::optional(client_->healthy()) : std::nullopt; }, scope.token()));
     leases.spawn(follow_leases(leases.token()));
+    if (client_) leases.spawn(cluster_->watch_edge_link([this] { client_->link_changed(); }, leases.token()));
     tend_machine(leases);
     leases.spawn(keep_certificates(leases.token()));
   }

@@ -195,6 +195,11 @@ io::Task<Result<>> lead_enrollment(const CertificateParts& parts, enrollment::Re
   co_return Result<>();
 }
 
+void tell_of_apis(const schema::Enrollment& own, ClusterRole& role) {
+  const schema::ClusterServers known = enrollment::known_servers(own);
+  role.hear_of_apis({known.http().begin(), known.http().end()});
+}
+
 io::Task<void> keep_issued(const CertificateParts& parts, std::stop_token stop) {
   auto read = [&parts] { return enrollment::read_enrollment(parts.settings.data_dir); };
   Result<schema::Enrollment> own = co_await io::run_blocking(parts.loop, read);
@@ -202,6 +207,7 @@ io::Task<void> keep_issued(const CertificateParts& parts, std::stop_token stop) 
     parts.logger.error("the certificate will not be renewed", {{"error", own.error()}});
     co_return;
   }
+  tell_of_apis(*own, parts.role);
 
   const auto use = [&parts](const schema::Enrollment& renewed) {
     Settings fresh = parts.settings;
@@ -209,13 +215,14 @@ io::Task<void> keep_issued(const CertificateParts& parts, std::stop_token stop) 
     return parts.use(fresh);
   };
   const auto saved = [&parts](const schema::Enrollment& renewed) {
+    tell_of_apis(renewed, parts.role);
     if (runs_as_granted(parts.settings, renewed.grant())) return;
     parts.start_again(Error(Code::kUnavailable, "the servers have changed this member's role, name or pool"));
   };
-  enrollment::Renewer renewer(
-      {parts.loop, parts.network, io::system_rng(), parts.logger, parts.cluster, parts.settings.data_dir,
-       [&parts] { return applicant_of(parts.settings); }, use, saved, parts.turned_away},
-      *std::move(own));
+  enrollment::Renewer renewer({parts.loop, parts.network, io::system_rng(), parts.logger, parts.cluster,
+                               parts.settings.data_dir, [&parts] { return applicant_of(parts.settings); }, use, saved,
+                               parts.turned_away, parts.server == nullptr ? parts.role.edge_pings() : Duration::zero()},
+                              *std::move(own));
   io::Scope beside(parts.loop);
   beside.spawn(renewer.run(stop));
   beside.spawn(parts.role.follow_moved_servers(renewer, stop));

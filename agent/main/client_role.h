@@ -62,6 +62,11 @@ class ClientRole {
   // (blocks) After end(), and when no call is under way.
   void stop();
 
+  // Any thread. Passes Client::link_changed() on.
+  void link_changed() {
+    loop_->post([this] { client_->link_changed(); });
+  }
+
   const std::string& node_name() const { return node_name_; }
   // Any thread. As the client's loop left it a moment ago.
   struct Standing {

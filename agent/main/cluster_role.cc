@@ -85,6 +85,15 @@ std::vector<connections::ServerAddress> parse_servers(const std::vector<std::str
   return parsed;
 }
 
+// A port other than the usual one may be the API's already, and is then reached through a proxy too.
+std::vector<connections::ServerAddress> apis_beside(std::vector<connections::ServerAddress> servers) {
+  std::erase_if(servers, [](const auto& one) { return one.source != nullptr || discover::is_srv_name(one.host); });
+  for (connections::ServerAddress& one : servers) {
+    if (one.port == 4647) one.port = 4646;
+  }
+  return servers;
+}
+
 io::Task<std::string> service_address(server::Core& core, std::string host) {
   if (core.settings.acl.enabled) co_return client::trusted_address(core.services(), host, core.rng);
   co_return client::catalog_address(core.services(), host, core.rng);
@@ -120,6 +129,7 @@ Result<std::unique_ptr<ClusterRole>> ClusterRole::create(const Settings& setting
   connections.card = {.region = settings.region, .name = settings.name};
   connections.connections_per_address = join.connections_per_address;
   connections.handshake = join.handshake;
+  connections.edge_pings = role->edge_pings();
   const Parts& with = role->parts_;
   connections.refused = [&metrics = with.metrics] { metrics.count(telemetry::Metric::kPeersRefused); };
   role->conn_pool_ = std::make_unique<connections::Pool>(with.loop, with.network, io::system_rng(), with.logger,
@@ -208,6 +218,8 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
 
 io::Task<Result<>> ClusterRole::start() {
   if (server_ == nullptr) {
+    if (!settings_.join.authority.empty() && !settings_.cluster.enabled)
+      conn_pool_->set_api_addresses(apis_beside(settings_.join.client_servers));
     conn_pool_->hold_one(settings_.join.client_servers);
     co_return Result<>();
   }
@@ -370,6 +382,16 @@ void ClusterRole::hear_of_servers(const std::vector<std::string>& addresses) {
   if (!known.empty()) conn_pool_->hold_one(std::move(known));
 }
 
+void ClusterRole::hear_of_apis(const std::vector<std::string>& addresses) {
+  if (server_ == nullptr) conn_pool_->set_api_addresses(parse_servers(addresses));
+}
+
+io::Task<void> ClusterRole::watch_edge_link(std::function<void()> changed, std::stop_token stop) {
+  while (settings_.edge.enabled && (co_await conn_pool_->changed().wait({.stop = stop})).ok()) {
+    if (!has_seat()) changed();
+  }
+}
+
 void ClusterRole::use_found_servers(const std::vector<std::string>& addresses) {
   const bool news = std::exchange(found_servers_, addresses) != addresses;
   if (server_ != nullptr && news) server_->look_also_at(parse_servers(addresses));
@@ -404,9 +426,10 @@ io::Task<void> ClusterRole::follow_moved_servers(enrollment::Renewer& renewer, s
     renewer.add_servers(servers);
     use_found_servers({servers.rpc().begin(), servers.rpc().end()});
   };
-  co_await enrollment::keep_searching({parts_.loop, parts_.network, io::system_rng(), parts_.logger,
-                                       renewer.enrollment(), conn_pool_->changed(), is_lost, found},
-                                      stop);
+  co_await enrollment::keep_searching(
+      {parts_.loop, parts_.network, io::system_rng(), parts_.logger, renewer.enrollment(), conn_pool_->changed(),
+       is_lost, found, server_ == nullptr ? edge_pings() : Duration::zero()},
+      stop);
   co_await beside.join();
 }
 

@@ -68,6 +68,13 @@ class ClusterRole {
   bool starts_again() const { return restart_planned_ || (server_ != nullptr && server_->rejoins()); }
   void plan_restart() { restart_planned_ = true; }
   io::Event& turned_away() { return conn_pool_->turned_away(); }
+  connections::Pool& pool() { return *conn_pool_; }
+  // Is zero unless this agent is an edge node.
+  Duration edge_pings() const { return settings_.edge.enabled ? settings_.edge.ping_interval : Duration::zero(); }
+  // A client tries these API addresses when it reaches no RPC port.
+  void hear_of_apis(const std::vector<std::string>& addresses);
+  // Until it is stopped: calls `changed` when an edge node's connection has come or gone.
+  io::Task<void> watch_edge_link(std::function<void()> changed, std::stop_token stop);
   // The addresses that heartbeats bring: a client finds its next server among them.
   void hear_of_servers(const std::vector<std::string>& addresses);
   // Until it is stopped: searches the local networks for moved servers, and lets the members find this one.

@@ -347,6 +347,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   STEPPE_TRY(settings.artifact, artifact_of(config.client.artifact, environment));
   STEPPE_TRY_VOID(read_container_settings(config, environment, settings));
   STEPPE_TRY_VOID(read_service_settings(config, environment, settings));
+  settings.services.edge = settings.edge.enabled;
   STEPPE_TRY_VOID(read_exec_plugins(config, settings));
   STEPPE_TRY_VOID(read_volume_settings(config, settings));
   STEPPE_TRY_VOID(read_host_file_settings(config, settings));

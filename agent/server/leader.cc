@@ -43,7 +43,8 @@ void give_nodes_time(Core& core) {
   const Snapshot snapshot = core.store.snapshot();
   const MonoTime now = core.loop.now();
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-    if (node.status() != NodeStatus::kDown) core.heartbeats.give_time(node.id(), now, snapshot.node_count());
+    if (node.status() != NodeStatus::kDown)
+      core.heartbeats.give_time(node.id(), now, snapshot.node_count(), state::edge_settings(node).ping_interval);
     return true;
   });
 }

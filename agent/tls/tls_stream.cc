@@ -39,9 +39,11 @@ class TlsStream final : public io::Stream {
       if (step.why != SSL_ERROR_WANT_READ) {
         if (step.reason == SSL_R_WRONG_VERSION_NUMBER) co_return Error(Code::kInvalid, "TLS handshake: the peer speaks something else: is it http:// in place of https://?");
         const long verdict = SSL_get_verify_result(ssl_);
+        const bool dates = verdict == X509_V_ERR_CERT_NOT_YET_VALID || verdict == X509_V_ERR_CERT_HAS_EXPIRED;
+        const char* hint = dates ? ", or this host's clock is wrong" : "";
         // Such a certificate is rare, and a machine whose clock is not set yet is not: it is worth another try.
         co_return Error(verdict == X509_V_ERR_CERT_NOT_YET_VALID ? Code::kUnavailable : Code::kDenied,
-                        "TLS handshake: " + (verdict != X509_V_OK ? X509_verify_cert_error_string(verdict) : step.text));
+                        "TLS handshake: " + (verdict != X509_V_OK ? X509_verify_cert_error_string(verdict) : step.text) + hint);
       }
       STEPPE_CO_TRY(bool more, co_await fill(deadline));
       if (!more) co_return Error(Code::kIo, "TLS handshake: the peer closed the connection");

@@ -434,4 +434,10 @@ Task<Result<>> read_exactly(Stream& stream, ByteSpan into, Deadline deadline) {
   co_return Result<>();
 }
 
+void stop_keepalive(Stream& stream) {
+  const int off = 0;
+  if (const auto* socket = dynamic_cast<const FdStream*>(&stream))
+    setsockopt(socket->fd(), SOL_SOCKET, SO_KEEPALIVE, &off, sizeof off);
+}
+
 }  // namespace steppe::io

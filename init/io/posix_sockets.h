@@ -28,4 +28,7 @@ Result<int> accept_descriptor(int listener);
 // The IPv4 address that the peer dialled before netfilter redirected it. Requires a stream of make_posix_network().
 Result<Address> original_destination(const Stream& stream);
 
+// Turns TCP's keepalive probes off, for a protocol that has pings of its own. It ignores a stream that is no socket.
+void stop_keepalive(Stream& stream);
+
 }  // namespace steppe::io

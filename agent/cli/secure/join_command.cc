@@ -4,6 +4,7 @@
 
 #include "agent/cli/secure/host_steps.h"
 #include "agent/cli/secure/port_check.h"
+#include "agent/cli/secure/service_proxy.h"
 #include "agent/cluster/enrollment/succession.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -12,10 +13,18 @@ namespace steppe::cli {
 namespace {
 
 // A server that is down keeps nobody from joining, and neither does one that is reached by another address.
-Step check_rpc_ports(Context& context, const schema::ClusterServers& servers) {
+Step check_rpc_ports(Context& context, const schema::ClusterAuthorityReply& cluster, std::string_view role) {
+  const schema::ClusterServers& servers = cluster.servers();
   const std::vector<std::string> closed =
       co_await closed_ports(context.loop(), context.network(), {servers.rpc().begin(), servers.rpc().end()});
   if (closed.empty()) co_return Result<>();
+
+  if (std::ssize(closed) == servers.rpc_size() && role != machine::kServerRole && cluster.one_port()) {
+    context.ui().line(
+        std::format("The servers' RPC port cannot be reached, so this client works through the API's port{}.",
+                    names_proxy(context.environment()) ? ", by HTTPS_PROXY if necessary" : ""));
+    co_return Result<>();
+  }
 
   const std::string fault = std::format("this host cannot connect to the servers' RPC port at {}", join(closed, ", "));
   if (std::ssize(closed) == servers.rpc_size())
@@ -56,7 +65,7 @@ Step join_blank_host(Context& context, const LocalAgent& agent, const machine::J
 
   enrollment::ServerApi api(context.loop(), context.network(), context.rng());
   STEPPE_CO_TRY(const schema::ClusterAuthorityReply cluster, co_await api.look(token));
-  STEPPE_CO_TRY_VOID(co_await check_rpc_ports(context, cluster.servers()));
+  STEPPE_CO_TRY_VOID(co_await check_rpc_ports(context, cluster, token.role));
 
   STEPPE_CO_TRY(const schema::Enrollment own, co_await api.join(token, agent.applicant()));
   std::string settings = agent.settings_for(own.grant().role(), own.origin(), own.grant().region());
@@ -102,7 +111,8 @@ Step join_again(Context& context, const Flags& flags, const LocalAgent& agent, c
     co_return Error(
         Code::kExists,
         "this host is in a cluster already, and the token is of another one: run `steppe cluster leave` first");
-  STEPPE_CO_TRY_VOID(co_await check_rpc_ports(context, cluster.servers()));
+  const bool is_server = before.grant().role() == machine::kServerRole;
+  STEPPE_CO_TRY_VOID(co_await check_rpc_ports(context, cluster, is_server ? before.grant().role() : token.role));
 
   STEPPE_CO_TRY(const schema::Enrollment own, co_await enroll_again(api, agent.applicant(), token, before, cluster));
   const schema::EnrollGrant& grant = own.grant();
@@ -111,7 +121,7 @@ Step join_again(Context& context, const Flags& flags, const LocalAgent& agent, c
     settings = agent.settings_for(grant.role(), enrollment::kJoined, grant.region());
 
   STEPPE_CO_TRY_VOID(co_await agent.stop(context, LocalAgent::Tasks::kKeep));
-  if (before.grant().role() == machine::kServerRole && grant.authority().id() != before.grant().authority().id()) {
+  if (is_server && grant.authority().id() != before.grant().authority().id()) {
     STEPPE_CO_TRY(const std::string kept, agent.put_aside(agent.server_dir(), context.loop().wall()));
     if (!kept.empty()) context.ui().line(std::format("The old cluster's state is kept in {}.", kept));
   }

@@ -9,6 +9,7 @@
 #include <format>
 
 #include "agent/cli/core/config_files.h"
+#include "agent/cli/secure/service_proxy.h"
 #include "agent/config/load.h"
 #include "agent/config/places.h"
 #include "init/base/text.h"
@@ -32,6 +33,7 @@ using machine::hcl_text;
 constexpr std::string_view kUsualConfigDir = "/etc/steppe.d";
 constexpr std::string_view kSettingsFile = "zz-cluster.hcl";
 constexpr const char* kOwnUnit = "/etc/systemd/system/steppe.service";
+constexpr const char* kUnitDropIns = "/etc/systemd/system/steppe.service.d";
 constexpr Duration kStopPatience = std::chrono::minutes(5);
 
 // Returns the package's unit, adapted to a program that no package installed.
@@ -275,6 +277,10 @@ io::Task<Result<std::string>> LocalAgent::start(Context& context) const {
   if (is_service(directory_)) {
     const Result<> known = co_await run_script(context, "systemctl cat steppe.service >/dev/null 2>&1");
     if (!known.ok()) STEPPE_CO_TRY_VOID(io::create_path(kOwnUnit, unit_for(program)));
+    if (names_proxy(context.environment())) {
+      STEPPE_CO_TRY_VOID(write_service_proxy(kUnitDropIns, context.environment()));
+      context.ui().line(std::format("The agent gets this command's proxy variables from {}.", kUnitDropIns));
+    }
     STEPPE_CO_TRY_VOID(
         co_await run_script(context, "systemctl daemon-reload && systemctl enable --quiet --now steppe.service"));
     co_return "journalctl -u steppe";
@@ -338,6 +344,7 @@ io::Task<Result<>> LocalAgent::uninstall(Context& context) const {
   if (is_service(directory_))
     STEPPE_CO_TRY_VOID(co_await run_script(
         context, "! systemctl cat steppe.service >/dev/null 2>&1 || systemctl disable --quiet steppe.service"));
+  if (is_service(directory_)) STEPPE_CO_TRY_VOID(remove_service_proxy(kUnitDropIns));
 
   for (const std::string& path : {std::format("{}/{}", config_.data_dir, enrollment::kFileName), settings_path()}) {
     std::error_code failed;

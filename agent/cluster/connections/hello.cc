@@ -123,12 +123,20 @@ schema::Hello hello_of(const Card& card) {
   hello.set_cluster_id(card.cluster_id);
   hello.set_node_id(card.node_id);
   hello.set_pings_ms(static_cast<uint32_t>(card.pings / std::chrono::milliseconds(1)));
+  hello.set_edge_pings_ms(static_cast<uint32_t>(card.edge_pings / std::chrono::milliseconds(1)));
+  hello.set_clock_s(static_cast<uint32_t>(card.clock.unix_ns / 1'000'000'000));
   return hello;
 }
 
 Card card_of(const schema::Hello& hello) {
-  return {hello.region(),     hello.name(),    hello.server_id(),
-          hello.cluster_id(), hello.node_id(), std::chrono::milliseconds(hello.pings_ms())};
+  Card card{hello.region(), hello.name(), hello.server_id(), hello.cluster_id(), hello.node_id()};
+  card.pings = std::chrono::milliseconds(hello.pings_ms());
+  card.clock = WallTime{int64_t{hello.clock_s()} * 1'000'000'000};
+  if (hello.edge_pings_ms() != 0) {
+    card.edge_pings = std::clamp<Duration>(std::chrono::milliseconds(hello.edge_pings_ms()), std::chrono::seconds(1),
+                                           std::chrono::hours(1));
+  }
+  return card;
 }
 
 Result<Peer> meet(const tls::Link& link, const schema::Hello& hello, const Card& own, const Trust& trust, End end) {

@@ -39,6 +39,8 @@ struct Card {
   std::string cluster_id;  // of a server that belongs to one
   std::string node_id;  // of its client, once that has one
   Duration pings{};  // of a server: after so much silence it asks a node for a word; zero: by SessionLimits
+  Duration edge_pings{};  // is an edge node's ping interval, and zero for other agents
+  WallTime clock{};  // is a server's time at the greeting; 1970 if unknown
 };
 
 // Which end calls methods on the connection.

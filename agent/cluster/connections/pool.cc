@@ -3,9 +3,14 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cluster/connections/api_routes.h"
+#include "agent/cluster/connections/edge_link.h"
+#include "agent/cluster/connections/shared_port.h"
 #include "agent/endpoint/remote.h"
 #include "init/base/assert.h"
+#include "init/base/text.h"
 #include "init/io/backoff.h"
+#include "init/io/posix_sockets.h"
 #include "init/io/resolve.h"
 
 namespace steppe::connections {
@@ -19,10 +24,26 @@ constexpr Duration kLastAnswers =
     std::chrono::milliseconds(250);  // among them the one to the call that ended the trust
 constexpr Duration kPauseWithoutNode = std::chrono::minutes(1);
 constexpr Duration kNodeKnown = std::chrono::seconds(5);
+// The API's port is the last resort, also for a link that is too slow for Settings::handshake.
+constexpr Duration kSlowHandshake = std::chrono::seconds(45), kSlowDial = std::chrono::seconds(12);
+constexpr Duration kLastingConnection = std::chrono::seconds(30);
+
+bool is_edge(const Card& card) { return card.edge_pings != Duration::zero() && card.cluster_id.empty(); }
+
+std::string name_in_log(const ServerAddress& address) {
+  return address.host.empty() ? "the servers' API port" : address.text();
+}
+
+void shuffle(std::vector<ServerAddress>& addresses, Rng& rng) {
+  for (size_t i = addresses.size(); i > 1; --i) std::swap(addresses[i - 1], addresses[rng.below(i)]);
+}
 
 // `dialled` is the card of the end that did; `called` of the server at the other.
 enum class Ours : uint8_t { kDialled, kCalled };
 rpc::SessionLimits limits_between(const Card& dialled, const Card& called, Ours ours) {
+  if (is_edge(dialled))
+    return edge_limits(dialled.edge_pings, ours == Ours::kCalled ? EdgeEnd::kServer : EdgeEnd::kNode);
+
   rpc::SessionLimits limits;
   if (!dialled.cluster_id.empty()) {
     // Servers notice each other's silence soon: who asks one that is gone waits for as long.
@@ -102,6 +123,8 @@ io::Task<void> Pool::pause_before_dialling(io::Backoff& usual, std::stop_token s
   if (std::exchange(was_turned_away_, false)) {
     const Duration least = gave_up_node(settings_) ? kPauseWithoutNode : Duration::zero();
     (void)co_await worth_dialling_.wait(io::Deadline::in(loop_, std::max(least, after_refusal_.next()), stop));
+  } else if (is_edge(settings_.card)) {
+    (void)co_await worth_dialling_.wait(io::Deadline::in(loop_, usual.next(), stop));
   } else {
     (void)co_await usual.wait(stop);
   }
@@ -119,14 +142,19 @@ Result<io::Address> Pool::listen(const io::Address& at) {
   STEPPE_TRY(std::unique_ptr<io::Listener> listener, network_.listen(at));
   io::Address local = listener->local();
   scope_.spawn(accept(std::move(listener)));
+  listens_ = true;
   return local;
+}
+
+void Pool::adopt(std::unique_ptr<io::Stream> stream, std::string first_bytes) {
+  if (listens_ && !scope_.token().stop_requested()) scope_.spawn(receive(std::move(stream), std::move(first_bytes)));
 }
 
 io::Task<void> Pool::accept(std::shared_ptr<io::Listener> listener) {
   while (!scope_.token().stop_requested()) {
     auto stream = co_await listener->accept({.stop = scope_.token()});
     if (stream.ok()) {
-      scope_.spawn(receive(*std::move(stream)));
+      scope_.spawn(receive(*std::move(stream), ""));
       continue;
     }
     if (stream.error().code() == Code::kCancelled) co_return;
@@ -135,7 +163,7 @@ io::Task<void> Pool::accept(std::shared_ptr<io::Listener> listener) {
   }
 }
 
-io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream) {
+io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream, std::string diverted) {
   const std::string ip = stream->peer().ip;
   size_t& count = from_[ip];
   const bool too_many = settings_.connections_per_address != 0 && count >= settings_.connections_per_address;
@@ -147,7 +175,7 @@ io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream) {
   }
   ++count;
   ++incoming_;
-  const Result<ConnectionPtr> met = co_await let_in(std::move(stream));
+  const Result<ConnectionPtr> met = co_await let_in(std::move(stream), std::move(diverted));
   if (met.ok()) {
     const Peer& peer = (*met)->peer;
     const bool of_node = !peer.card.node_id.empty() && peer.role != endpoint::CertificateRole::kOtherRegion;
@@ -166,11 +194,25 @@ io::Task<void> Pool::receive(std::unique_ptr<io::Stream> stream) {
   if (--from_[ip] == 0) from_.erase(ip);
 }
 
-io::Task<Result<ConnectionPtr>> Pool::let_in(std::unique_ptr<io::Stream> stream) {
+io::Task<Result<ConnectionPtr>> Pool::let_in(std::unique_ptr<io::Stream> stream, std::string diverted) {
   std::string address = stream->peer().text();
-  const io::Deadline soon = io::Deadline::in(loop_, settings_.handshake, scope_.token());
+  io::Stream& socket = *stream;
+  const bool by_api = !diverted.empty();
+  if (by_api) stream = with_first_bytes(std::move(stream), std::move(diverted));
+
+  const io::Deadline soon = io::Deadline::in(loop_, by_api ? kSlowHandshake : settings_.handshake, scope_.token());
   STEPPE_CO_TRY(std::unique_ptr<tls::Link> link, co_await settings_.credentials.accept(std::move(stream), soon));
+  // Without certificates, a firewall before the RPC port may be all that keeps strangers out.
+  if (by_api && !link->peer_certificate().trusted)
+    co_return Error(Code::kDenied,
+                    "the API's port takes only agents with a certificate of the cluster: use the RPC port");
+
+  settings_.card.clock = loop_.wall();
   STEPPE_CO_TRY(Peer peer, co_await welcome(*link, settings_.card, settings_.trust, soon));
+  if (by_api && peer.role != endpoint::CertificateRole::kClient)
+    co_return Error(Code::kDenied, "the API's port takes only clients: a server must use the RPC port");
+  if (is_edge(peer.card)) io::stop_keepalive(socket);
+
   const auto side = peer.purpose == Purpose::kCalled ? rpc::Session::Side::kOpens : rpc::Session::Side::kServes;
   const rpc::SessionLimits limits = limits_between(peer.card, settings_.card, Ours::kCalled);
   co_return join_up(std::move(link), std::move(peer), std::move(address), side, limits);
@@ -202,12 +244,14 @@ ConnectionPtr Pool::join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::
     };
   }
   connection->session = std::make_shared<rpc::Session>(loop_, std::move(stream), side, limits, std::move(serve_it));
-  if (!connection->node.nil()) {
+  if (!connection->node.nil() && !is_edge(connection->peer.card)) {
     connection->session->on_heard([this, node = connection->node](MonoTime at) {
       if (node_heard_) node_heard_(node, at);
     });
   }
-  if (side == rpc::Session::Side::kOpens)
+  if (side == rpc::Session::Side::kOpens && is_edge(settings_.card))
+    connection->caller = make_edge_caller(loop_, connection->session, settings_.card.edge_pings);
+  else if (side == rpc::Session::Side::kOpens)
     connection->caller = std::make_shared<endpoint::Remote>(loop_, connection->session);
   return connection;
 }
@@ -244,7 +288,34 @@ io::Task<Result<ConnectionPtr>> Pool::connect(const ServerAddress& address, Purp
   STEPPE_CO_TRY(std::unique_ptr<io::Stream> stream,
                 co_await io::connect_any(loop_, network_, some_at_random(std::move(places), rng_), deadline));
   const std::string dialled = several ? stream->peer().text() : address.text();
+  if (is_edge(settings_.card)) io::stop_keepalive(*stream);
+  co_return co_await shake_hands(std::move(stream), dialled, purpose, std::move(deadline));
+}
 
+io::Task<Result<ConnectionPtr>> Pool::connect_by_api(Purpose purpose, std::stop_token stop) {
+  shuffle(api_addresses_, rng_);
+  std::vector<ApiRoute> routes = api_routes(api_addresses_);
+  const bool edge = is_edge(settings_.card);
+
+  // Whatever answers first may be no server, such as a captive portal.
+  std::optional<Error> fault;
+  while (true) {
+    Result<OpenRoute> open = co_await open_first(loop_, network_, routes, edge ? kSlowDial : settings_.handshake, stop);
+    if (!open.ok()) co_return fault.value_or(open.error());
+
+    const io::Deadline deadline = io::Deadline::in(loop_, edge ? kSlowHandshake : settings_.handshake, stop);
+    auto made = co_await shake_hands(std::move(open->stream), open->route.address.text(), purpose, deadline);
+    if (made.ok()) link_.way = open->route.proxied ? kByProxy : kByApiPort;
+    if (made.ok() || made.error().code() == Code::kDenied || was_turned_away_) co_return made;
+
+    fault = made.error();
+    std::erase(routes, open->route);
+  }
+}
+
+io::Task<Result<ConnectionPtr>> Pool::shake_hands(std::unique_ptr<io::Stream> stream, std::string dialled,
+                                                  Purpose purpose, io::Deadline deadline) {
+  if (holds_one_) stream = metered(std::move(stream), link_);
   auto secured = co_await settings_.credentials.connect(std::move(stream), deadline);
   const bool wrong_dates =
       !secured.ok() && secured.error().code() == Code::kUnavailable && secured.error().sys_errno() == 0;
@@ -264,7 +335,8 @@ io::Task<Result<ConnectionPtr>> Pool::connect(const ServerAddress& address, Purp
 io::Task<Result<ConnectionPtr>> Pool::connect_in_region(const ServerAddress& address, Purpose purpose,
                                                         std::stop_token stop) {
   const io::Deadline soon = io::Deadline::in(loop_, settings_.handshake, std::move(stop));
-  STEPPE_CO_TRY(ConnectionPtr made, co_await connect(address, purpose, soon));
+  auto connecting = address.host.empty() ? connect_by_api(purpose, soon.stop) : connect(address, purpose, soon);
+  STEPPE_CO_TRY(ConnectionPtr made, co_await std::move(connecting));
   if (made->peer.role == endpoint::CertificateRole::kServer) co_return made;
   co_return Error(Code::kDenied, std::format("it is of region \"{}\", this agent of region \"{}\"",
                                              made->peer.card.region, settings_.card.region));
@@ -331,7 +403,8 @@ void Pool::hold_one(std::vector<ServerAddress> addresses) {
     if (!std::ranges::contains(any_of_, address)) any_of_.push_back(std::move(address));
   }
   // An order of its own for each client: those of a failed server spread over the others.
-  for (size_t i = any_of_.size(); i > 1; --i) std::swap(any_of_[i - 1], any_of_[rng_.below(i)]);
+  shuffle(any_of_, rng_);
+  settings_.card.edge_pings = settings_.edge_pings;
   if (!std::exchange(holds_one_, true)) scope_.spawn(keep_one(scope_.token()));
 }
 
@@ -357,7 +430,7 @@ size_t Pool::release_clients() {
 
 io::Task<void> Pool::keep_one(std::stop_token stop) {
   size_t failures = 0;
-  io::Backoff backoff(loop_, rng_, kConnectBackoff);
+  io::Backoff backoff(loop_, rng_, {kConnectBackoff.first, std::max(kConnectBackoff.max, settings_.edge_pings)});
   // Servers may ask which node this is.
   const io::Deadline known = io::Deadline::in(loop_, kNodeKnown, stop);
   while (settings_.card.node_id.empty()) {
@@ -367,12 +440,17 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
   while (any_of_.empty()) {
     if (!(co_await io::sleep_for(loop_, std::chrono::seconds(5), stop)).ok()) co_return;
   }
-  ServerAddress address;
+
+  ServerAddress in_turn;
+  bool api_next = false;
   std::string cluster_id;  // of the last server
   while (!stop.stop_requested()) {
     // In turn, so the one that has just failed comes last: a dead machine takes seconds to say so.
-    const auto last = std::ranges::find(any_of_, address);
-    address = last == any_of_.end() || last + 1 == any_of_.end() ? any_of_.front() : *(last + 1);
+    const auto last = std::ranges::find(any_of_, in_turn);
+    const bool by_api = std::exchange(api_next, false);
+    if (!by_api) in_turn = last == any_of_.end() || last + 1 == any_of_.end() ? any_of_.front() : *(last + 1);
+    const ServerAddress address = by_api ? ServerAddress() : in_turn;
+
     auto made = co_await connect_in_region(address, Purpose::kCalls, stop);
     if (stop.stop_requested()) co_return;
     if (made.ok()) {
@@ -385,17 +463,23 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
       }
     }
     if (!made.ok()) {
-      tell(address.text(), made.error());
+      tell(name_in_log(address), made.error());
+      link_.last_error = made.error().message();
       if (made.error().code() == Code::kDenied) note_turned_away();
-      const bool looked_at_all = ++failures % any_of_.size() == 0;
-      if (looked_at_all) co_await pause_before_dialling(backoff, stop);
+
+      const bool looked_at_all = by_api || ++failures % any_of_.size() == 0;
+      api_next = looked_at_all && !by_api && !was_turned_away_ && !api_addresses_.empty();
+      if (looked_at_all && !api_next) co_await pause_before_dialling(backoff, stop);
       continue;
     }
+
     failures = 0;
-    backoff.reset();
+    api_next = by_api;
     cluster_id = (*made)->peer.card.cluster_id;
-    told_.erase(address.text());
+    const MonoTime began = loop_.now();
     co_await work_for(*std::move(made), address, stop);
+    // Servers without a leader send their clients away again and again.
+    if (!is_edge(settings_.card) || loop_.now() - began >= kLastingConnection) backoff.reset();
 
     // Servers soon drop an agent that names no node.
     was_turned_away_ = false;
@@ -405,14 +489,31 @@ io::Task<void> Pool::keep_one(std::stop_token stop) {
   }
 }
 
+void Pool::note_connected(const Connection& server, const ServerAddress& address) {
+  const Card& card = server.peer.card;
+  told_.erase(name_in_log(address));
+  ++link_.connections;
+  link_.last_error.clear();
+  if (!address.host.empty()) link_.way = kByRpcPort;
+  logger_.info(
+      "connected to a server",
+      {{"server", card.name}, {"address", address.host.empty() ? server.address : address.text()}, {"way", link_.way}});
+
+  if (card.clock.unix_ns != 0) link_.server_epoch_ns = card.clock.unix_ns - loop_.now().ns;
+  if (!link_.clock_is_wrong(loop_)) return;
+  logger_.warn("this host's clock differs from the server's: set the wrong one, or certificates will be refused",
+               {{"ahead_by", format_duration(std::chrono::round<std::chrono::seconds>(link_.clock_offset(loop_)))}});
+}
+
 io::Task<void> Pool::work_for(ConnectionPtr server, ServerAddress address, std::stop_token stop) {
-  logger_.info("connected to a server", {{"server", server->peer.card.name}, {"address", address.text()}});
+  note_connected(*server, address);
   one_ = server;
   std::stop_source with_it;
   const std::stop_callback end(stop, [&] { server->session->close(); });
   io::Scope beside(loop_);
   // To the same server, where the address stands for several.
-  const ServerAddress same = ServerAddress::parse(server->address, address.port).value_or(address);
+  const ServerAddress same =
+      address.host.empty() ? address : ServerAddress::parse(server->address, address.port).value_or(address);
   beside.spawn(server->peer.takes_doors ? offer_doors(server, with_it.get_token())
                                         : be_called(same, with_it.get_token()));
   changed_.pulse();

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "agent/cluster/connections/hello.h"
+#include "agent/cluster/connections/link_record.h"
 #include "agent/cluster/connections/server_address.h"
 #include "agent/cluster/rpc/session.h"
 #include "agent/endpoint/caller.h"
@@ -48,6 +49,7 @@ class Pool {
     size_t connections_per_address = 100;  // that others may have here; 0: as many as come
     Duration handshake = std::chrono::seconds(5);
     std::function<void()> refused = [] {};  // a connection that came in was, or it broke the protocol
+    Duration edge_pings{};  // makes the connection of hold_one() an edge node's (edge_link.h)
   };
   // A channel that is no method call: RAFT frames. The peer is a server.
   using Raw = std::function<io::Task<void>(const Peer& peer, std::unique_ptr<rpc::Channel> channel)>;
@@ -57,11 +59,16 @@ class Pool {
   ~Pool();  // after stop()
 
   Result<io::Address> listen(const io::Address& at);
+  // Serves a connection that came to the API's port (shared_port.h). Only a client with a certificate gets in.
+  void adopt(std::unique_ptr<io::Stream> stream, std::string first_bytes);
   // Channels of this name go to `handler`. Before listen().
   void serve_raw(std::string name, Raw handler) { raw_[std::move(name)] = std::move(handler); }
 
   void hold(std::vector<ServerAddress> addresses);
   void hold_one(std::vector<ServerAddress> addresses);
+  // hold_one() tries these when none of its own addresses leads to a server.
+  void set_api_addresses(std::vector<ServerAddress> addresses) { api_addresses_ = std::move(addresses); }
+  const LinkRecord& link() const { return link_; }
   // The server of hold_one() cannot serve this client: the next one is tried. While none can, each gets some time.
   void try_another_server();
   // This server cannot serve its clients: their connections are closed, and they go on to other servers. Returns how many.
@@ -117,19 +124,25 @@ class Pool {
   static constexpr std::string_view kDoor = "door";
 
   io::Task<void> accept(std::shared_ptr<io::Listener> listener);
-  io::Task<void> receive(std::unique_ptr<io::Stream> stream);
-  io::Task<Result<ConnectionPtr>> let_in(std::unique_ptr<io::Stream> stream);
+  // `diverted` holds the first bytes of a connection to the API's port, and is empty for others.
+  io::Task<void> receive(std::unique_ptr<io::Stream> stream, std::string diverted);
+  io::Task<Result<ConnectionPtr>> let_in(std::unique_ptr<io::Stream> stream, std::string diverted);
   io::Task<void> carry(ConnectionPtr connection);
   io::Task<void> keep(std::shared_ptr<Held> held);
   io::Task<void> keep_one(std::stop_token stop);
   io::Task<void> work_for(ConnectionPtr server, ServerAddress address, std::stop_token stop);
   io::Task<void> be_called(ServerAddress address, std::stop_token stop);
   io::Task<Result<ConnectionPtr>> connect(const ServerAddress& address, Purpose purpose, io::Deadline deadline);
+  io::Task<Result<ConnectionPtr>> connect_by_api(Purpose purpose, std::stop_token stop);
+  io::Task<Result<ConnectionPtr>> shake_hands(std::unique_ptr<io::Stream> stream, std::string dialled, Purpose purpose,
+                                              io::Deadline deadline);
+  // An address without a host stands for the API addresses.
   io::Task<Result<ConnectionPtr>> connect_in_region(const ServerAddress& address, Purpose purpose,
                                                     std::stop_token stop);
   ConnectionPtr join_up(std::unique_ptr<io::Stream> stream, Peer peer, std::string address, rpc::Session::Side side,
                         const rpc::SessionLimits& limits);
   io::Task<void> serve(const Connection& from, std::unique_ptr<rpc::Channel> channel);
+  void note_connected(const Connection& server, const ServerAddress& address);
   void note_turned_away();
   io::Task<void> pause_before_dialling(io::Backoff& usual, std::stop_token stop);
   void tell(const std::string& address, const Error& error);
@@ -157,7 +170,9 @@ class Pool {
   std::map<std::string, std::shared_ptr<Held>> held_;  // by address
   std::vector<ServerAddress> any_of_;  // hold_one(), in the order in which this client tries them
   size_t moves_ = 0;  // by try_another_server(), since a connection last held
-  bool holds_one_ = false;
+  std::vector<ServerAddress> api_addresses_;
+  LinkRecord link_;
+  bool holds_one_ = false, listens_ = false;
   ConnectionPtr one_;
   std::map<std::string, ConnectionPtr, std::less<>> nodes_;  // that are called over connections which end here
   std::map<std::string, Door, std::less<>> doors_;  // by node

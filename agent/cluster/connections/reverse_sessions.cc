@@ -1,6 +1,7 @@
 // How a server calls a node, which can only dial. The node keeps one channel open, its door. A server that has a call for
 // it begins a session inside that channel, with the roles turned, and the node opens the next door. So a node that nobody
 // asks anything costs its server one connection and one session.
+#include "agent/cluster/connections/edge_link.h"
 #include "agent/cluster/connections/pool.h"
 #include "agent/cluster/rpc/tunnel.h"
 
@@ -10,6 +11,10 @@ namespace {
 constexpr Duration kUnusedTunnel = std::chrono::minutes(1);
 
 io::Address place_of(const std::string& address) { return io::Address::parse(address).value_or(io::Address()); }
+
+rpc::SessionLimits tunnel_limits(const Card& node, EdgeEnd end) {
+  return node.edge_pings == Duration::zero() ? rpc::SessionLimits() : edge_limits(node.edge_pings, end);
+}
 
 io::Task<void> close_when_unused(io::Loop& loop, rpc::Session& session, std::stop_token stop) {
   uint64_t calls = 0;
@@ -32,7 +37,8 @@ io::Task<void> Pool::offer_doors(ConnectionPtr server, std::stop_token stop) {
       continue;
     }
     auto tunnel = rpc::make_tunnel(*std::move(door), place_of(server->address), **std::move(knock));
-    scope_.spawn(carry(join_up(std::move(tunnel), server->peer, server->address, rpc::Session::Side::kServes, {})));
+    scope_.spawn(carry(join_up(std::move(tunnel), server->peer, server->address, rpc::Session::Side::kServes,
+                               tunnel_limits(settings_.card, EdgeEnd::kNode))));
   }
 }
 
@@ -52,7 +58,8 @@ ConnectionPtr Pool::node(std::string_view node_id) {
   const Connection& from = *door->second.from;
   auto tunnel = rpc::make_tunnel(std::move(door->second.channel), place_of(from.address));
   doors_.erase(door);
-  ConnectionPtr connection = join_up(std::move(tunnel), from.peer, from.address, rpc::Session::Side::kOpens, {});
+  ConnectionPtr connection = join_up(std::move(tunnel), from.peer, from.address, rpc::Session::Side::kOpens,
+                                     tunnel_limits(from.peer.card, EdgeEnd::kServer));
   nodes_[std::string(node_id)] = connection;
   scope_.spawn(carry_tunnel(connection));
   return connection;

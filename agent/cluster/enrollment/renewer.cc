@@ -73,6 +73,8 @@ io::Task<void> Renewer::follow_authority(std::stop_token stop) {
   MonoTime https_due = parts_.loop.now();
   schema::EmptyRequest request;
   request.mutable_query()->set_allow_stale(true);
+  const bool edge = parts_.edge_pings != Duration::zero();
+  if (edge) request.mutable_query()->set_prefix(connections::member_id(enrollment_.member_secret()));
 
   do {
     const auto reply =
@@ -86,9 +88,10 @@ io::Task<void> Renewer::follow_authority(std::stop_token stop) {
       continue;
     }
 
-    // The root of this agent's certificate may have been retired while it was away.
+    // The root of this agent's certificate may have been retired while it was away. An edge node learns that from the
+    // refusal of its connection.
     request.mutable_query()->clear_min_query_index();
-    if (denied_ || parts_.loop.now() < https_due) continue;
+    if (edge || denied_ || parts_.loop.now() < https_due) continue;
     const auto by_https = co_await api.authority(enrollment_);
     if (!by_https.ok()) continue;
 
@@ -170,7 +173,7 @@ io::Task<void> Renewer::run(std::stop_token stop) {
   beside.spawn(follow_authority(stop));
   beside.spawn(follow_refusals(stop));
   io::Backoff while_denied(parts_.loop, parts_.rng, kWhileRefused);
-  io::Backoff backoff(parts_.loop, parts_.rng, {500ms, 1min});
+  io::Backoff backoff(parts_.loop, parts_.rng, {500ms, std::max<Duration>(1min, parts_.edge_pings)});
 
   while (!stop.stop_requested()) {
     news_.reset();

@@ -36,6 +36,7 @@ class Renewer {
     std::function<Result<>(const schema::Enrollment&)> use;
     std::function<void(const schema::Enrollment&)> saved;
     io::Event& turned_away;  // of the connection pool
+    Duration edge_pings{};  // is zero unless the agent is an edge node
   };
 
   Renewer(Parts parts, schema::Enrollment enrollment);

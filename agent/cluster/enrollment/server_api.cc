@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/cluster/connections/server_address.h"
+#include "agent/cluster/connections/api_routes.h"
 #include "agent/http/client.h"
 #include "agent/schema/answer.h"
 #include "init/base/text.h"
@@ -33,6 +33,14 @@ schema::ClusterServers servers_of_token(const machine::JoinToken& token, schema:
   return advertised;
 }
 
+io::Task<Result<std::unique_ptr<io::Stream>>> connect_to_api(io::Loop& loop, io::Network& network,
+                                                             connections::ServerAddress place, io::Deadline deadline) {
+  const std::vector<connections::ApiRoute> routes = connections::api_routes({std::move(place)});
+  STEPPE_CO_TRY(connections::OpenRoute open,
+                co_await connections::open_first(loop, network, routes, deadline.at - loop.now(), deadline.stop));
+  co_return std::move(open.stream);
+}
+
 }  // namespace
 
 tls::ClientTls server_trust(const schema::EnrollGrant& grant, WallTime now) {
@@ -43,7 +51,7 @@ tls::ClientTls server_trust(const schema::EnrollGrant& grant, WallTime now) {
 io::Task<Result<>> ServerApi::ask(std::string address, tls::ClientTls trust, Exchange exchange) {
   STEPPE_CO_TRY(const auto place, connections::ServerAddress::parse(address, kApiPort));
   http::Target target{.host = "localhost"};  // every API answers to it; the certificate says whose it is
-  STEPPE_CO_TRY(target.addresses, co_await connections::look_up(loop_, place, stop_));
+  target.connect = std::bind_front(connect_to_api, std::ref(loop_), std::ref(network_), place);
   target.secure = [&](std::unique_ptr<io::Stream> stream, io::Deadline deadline) {
     return tls::start_tls(std::move(stream), place.host, trust, std::move(deadline));
   };

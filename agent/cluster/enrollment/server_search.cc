@@ -82,7 +82,7 @@ io::Task<std::vector<FoundServer>> find_servers(io::Loop& loop, ServerApi& api, 
 }
 
 io::Task<void> keep_searching(ServerSearch search, std::stop_token stop) {
-  io::Backoff backoff(search.loop, search.rng, kSearchPauses);
+  io::Backoff backoff(search.loop, search.rng, {kSearchPauses.first, std::max(kSearchPauses.max, search.edge_pings)});
   io::Backoff after_find(search.loop, search.rng, {kTimeToConnect, kLookWhileConnected});  // The servers may refuse it.
   MonoTime routine_due = search.loop.now();
   std::string logged;

@@ -34,6 +34,7 @@ struct ServerSearch {
   io::Event& connections_changed;
   std::function<bool()> is_lost;
   std::function<void(const schema::ClusterServers&)> found;  // is called after each search, also with none
+  Duration edge_pings{};  // The pauses between searches grow to this.
 };
 
 // Searches while the agent is lost. A server also looks for a restored cluster that has replaced its own, at its start

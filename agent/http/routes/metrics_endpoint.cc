@@ -48,6 +48,7 @@ MetricsEndpoint::Gathered MetricsEndpoint::gather() {
   parts_.registry.report(out.registry);
   if (parts_.client) out.client = parts_.client();
   if (parts_.forwarding) parts_.forwarding(out.registry);
+  if (parts_.link) parts_.link(out.link);
   if (server::Replica* replica = parts_.server; replica != nullptr && !replica->works_for_others()) {
     const server::ClusterMetricsOptions options{labels_, !options_.disable_dispatched_job_summary_metrics};
     server::report_raft(replica->metrics(), replica->members().voters.size(), options, out.server);
@@ -67,7 +68,7 @@ io::Task<endpoint::Outcome<>> MetricsEndpoint::answer(const schema::AgentRequest
   } else {
     auto encode = [&] {
       schema::MetricsSummary summary = parts_.registry.summary();
-      telemetry::complete_summary({&gathered.server, gathered.client.get()}, filter_, summary);
+      telemetry::complete_summary({&gathered.server, &gathered.link, gathered.client.get()}, filter_, summary);
       return schema::write_json(summary);
     };
     reply.set_content_type("application/json");

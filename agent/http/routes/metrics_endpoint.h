@@ -30,6 +30,7 @@ class MetricsEndpoint {
     std::function<std::shared_ptr<const telemetry::Report>()> client = {};
     std::function<io::Task<void>(io::Loop& home)> update_client = {};
     std::function<void(telemetry::Report&)> forwarding = {};  // adds the counters of log forwarding
+    std::function<void(telemetry::Report&)> link = {};  // adds those of the connection to the servers
   };
 
   // Registers its method with the dispatcher.
@@ -39,9 +40,9 @@ class MetricsEndpoint {
 
  private:
   struct Gathered {
-    telemetry::Report registry, server;
+    telemetry::Report registry, server, link;
     std::shared_ptr<const telemetry::Report> client = std::make_shared<telemetry::Report>();
-    telemetry::Reports all() const { return {&registry, &server, client.get()}; }
+    telemetry::Reports all() const { return {&registry, &server, &link, client.get()}; }
   };
 
   Gathered gather();

@@ -15,16 +15,17 @@ Duration HeartbeatTable::base_ttl(size_t nodes) const {
   return std::max(settings_.min_ttl, scaled);
 }
 
-Duration HeartbeatTable::reset(const NodeId& node, MonoTime now) {
+Duration HeartbeatTable::reset(const NodeId& node, MonoTime now, Duration edge_pings) {
   const size_t nodes = due_.size() + (due_.contains(node) ? 0 : 1);
   const Duration base = base_ttl(nodes);
-  const Duration ttl = base + Duration(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(base.count()))));
+  const Duration jitter(static_cast<int64_t>(rng_.below(static_cast<uint64_t>(base.count()))));
+  const Duration ttl = std::max(base + jitter, 2 * edge_pings);
   set(node, now + ttl + settings_.grace);
   return ttl;
 }
 
-void HeartbeatTable::give_time(const NodeId& node, MonoTime now, size_t nodes) {
-  set(node, now + std::min(settings_.after_election, 2 * base_ttl(nodes) + 2 * settings_.grace));
+void HeartbeatTable::give_time(const NodeId& node, MonoTime now, size_t nodes, Duration edge_pings) {
+  set(node, now + 2 * edge_pings + std::min(settings_.after_election, 2 * base_ttl(nodes) + 2 * settings_.grace));
 }
 
 void HeartbeatTable::forget(const NodeId& node) {

@@ -24,11 +24,11 @@ class HeartbeatTable {
   HeartbeatTable(const Settings& settings, Rng& rng) : settings_(settings), rng_(rng) {}
 
   // The node was heard of: gives the TTL that it is told, max(min_ttl, nodes / max_per_second) plus as much again at random,
-  // and expects it within that and the grace.
-  Duration reset(const NodeId& node, MonoTime now);
+  // and expects it within that and the grace. An edge node gets at least twice its ping interval.
+  Duration reset(const NodeId& node, MonoTime now, Duration edge_pings = {});
   // This server just became leader: the node may have been heard of by the one before, and has until the longest TTL that it
   // can have been given is over, with the grace and time to find its way here. `nodes`: how many there are.
-  void give_time(const NodeId& node, MonoTime now, size_t nodes);
+  void give_time(const NodeId& node, MonoTime now, size_t nodes, Duration edge_pings = {});
   void set(const NodeId& node, MonoTime at);
   void forget(const NodeId& node);
   void clear();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/endpoint/edge_watch.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/state/item_kinds.h"
@@ -16,9 +17,11 @@ constexpr Duration kMaxWait = std::chrono::minutes(5);
 
 using endpoint::Outcome;
 
-Duration wait_of(const schema::QueryOptions& options, Rng& rng) {
+Duration wait_of(const schema::QueryOptions& options, endpoint::Method method, Rng& rng) {
   Duration wait(options.max_query_time_ns());
-  if (wait <= Duration::zero() || wait > kMaxWait) wait = kMaxWait;
+  const bool of_edge_node =
+      wait == endpoint::kEdgeWatchTime && (endpoint::is_standing_watch(method) || method == endpoint::Method::kKvRead);
+  if (wait <= Duration::zero() || (wait > kMaxWait && !of_edge_node)) wait = kMaxWait;
   return wait + Duration(static_cast<int64_t>(rng.below(static_cast<uint64_t>(wait.count()) / 16 + 1)));
 }
 
@@ -42,7 +45,7 @@ uint64_t watch_policies(const state::Snapshot& snapshot, const endpoint::Call& c
 io::Task<Outcome<>> answer(Core& core, const schema::QueryOptions& options, const endpoint::Call& call, schema::QueryMeta* meta, Look look) {
   const uint64_t after = options.min_query_index();
   io::Deadline deadline = call.deadline();
-  if (after > 0) deadline.at = std::min(deadline.at, core.loop.now() + wait_of(options, core.rng));
+  if (after > 0) deadline.at = std::min(deadline.at, core.loop.now() + wait_of(options, call.row().method, core.rng));
   io::Event changed(core.loop);
   while (true) {
     std::vector<state::WatchKey> keys;

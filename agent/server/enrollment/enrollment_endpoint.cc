@@ -29,17 +29,18 @@ class EnrollmentEndpoint {
   Done authority(const schema::EmptyRequest& request, const Call& call, schema::ClusterAuthorityReply& reply) {
     auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
       keys = {state::WatchKey::item(kClusterAuthorityItems, ""), state::WatchKey::item(state::kServerItems, ""),
-              state::WatchKey::item(kMemberNotices, "")};
+              state::WatchKey::item(kMemberNotices, request.query().prefix())};
       if (auto shown = cluster_authority(snapshot)) {
         *reply.mutable_authority() = *std::move(shown);
         *reply.mutable_servers() = server_addresses(core_);
       }
       reply.set_region(core_.settings.region);
       reply.set_grants_names(true);
+      reply.set_one_port(true);
 
       reply.clear_outdated();
       snapshot.each_item(kMemberNotices, "", state::Order::kForward, [&](const state::ItemView& item) {
-        reply.add_outdated(std::string(item.id()));
+        if (item.id().starts_with(request.query().prefix())) reply.add_outdated(std::string(item.id()));
         return true;
       });
       return std::max<uint64_t>({snapshot.item_index(kClusterAuthorityItems), snapshot.item_index(state::kServerItems),

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/schema/gossip.pb.h"
+#include "agent/state/edge_nodes.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -105,8 +106,18 @@ bool FailureDetector::gather(Reports& reports, io::Scope& polls) {
   return whole;
 }
 
-std::vector<Suspects::Ready> FailureDetector::ready_nodes(const state::Snapshot& snapshot,
-                                                          const Reports& reports) const {
+bool FailureDetector::is_edge(const state::Snapshot& snapshot, const NodeId& id) {
+  const uint64_t index = snapshot.table_index(state::Table::kNodes);
+  if (std::exchange(edge_nodes_index_, index) != index) edge_nodes_ = {};
+  if (edge_nodes_.contains(id)) return true;
+
+  const auto node = snapshot.node(id);
+  if (!node || !state::is_edge(*node)) return false;
+  edge_nodes_.note(id, {});
+  return true;
+}
+
+std::vector<Suspects::Ready> FailureDetector::ready_nodes(const state::Snapshot& snapshot, const Reports& reports) {
   std::vector<Suspects::Ready> out;
   const state::NodeColumns columns = snapshot.node_columns();
   size_t left = snapshot.node_count();
@@ -121,7 +132,7 @@ std::vector<Suspects::Ready> FailureDetector::ready_nodes(const state::Snapshot&
     const bool heard = heard_.contains(id) || std::ranges::any_of(reports, [&](const auto& entry) {
                          return entry.second->cannot_say || entry.second->nodes.contains(id);
                        });
-    out.push_back({id, columns.datacenter(facts.datacenter[row]), heard});
+    if (heard || !is_edge(snapshot, id)) out.push_back({id, columns.datacenter(facts.datacenter[row]), heard});
   }
   return out;
 }

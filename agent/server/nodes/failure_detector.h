@@ -15,7 +15,8 @@ namespace steppe::server {
 // Finds silent nodes within seconds, where heartbeats of a large cluster take minutes. Each server pings the nodes that are
 // connected to it, and knows whom it has heard of late. The leader has a long poll for that list on each, and gives
 // Core::suspects who is on none. What it knew of a server that it lost counts until that one's nodes had time to find
-// another. While any server cannot say whom it hears, nobody is suspected. Loop thread only.
+// another. While any server cannot say whom it hears, nobody is suspected. Edge nodes are quiet by design, and
+// never are. Loop thread only.
 class FailureDetector {
  public:
   // Both outlive it.
@@ -41,7 +42,8 @@ class FailureDetector {
   // False: not all is known that judging needs.
   bool gather(Reports& reports, io::Scope& polls);
   io::Task<void> poll(connections::ConnectionPtr server, std::shared_ptr<Report> report, std::stop_token stop);
-  std::vector<Suspects::Ready> ready_nodes(const state::Snapshot& snapshot, const Reports& reports) const;
+  std::vector<Suspects::Ready> ready_nodes(const state::Snapshot& snapshot, const Reports& reports);
+  bool is_edge(const state::Snapshot& snapshot, const NodeId& id);
   void tell(const Suspects::News& news);
   void wake_blocked(const std::vector<NodeId>& usable);
   io::Task<endpoint::Outcome<>> answer_leader(uint64_t version, io::Deadline deadline,
@@ -53,6 +55,8 @@ class FailureDetector {
   HeardNodes heard_;  // outlives a node's connection: an agent may restart unsuspected
   uint64_t version_;  // of who is in there
   io::Event changed_;
+  HeardNodes edge_nodes_;  // caches is_edge() while the table of nodes has the index below
+  uint64_t edge_nodes_index_ = 0;
 };
 
 }  // namespace steppe::server

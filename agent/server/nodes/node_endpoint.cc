@@ -23,6 +23,7 @@
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/update_batcher.h"
+#include "agent/state/edge_nodes.h"
 
 namespace steppe::server {
 
@@ -145,7 +146,8 @@ io::Task<Outcome<>> NodeEndpoint::answer_update(NodeId node, bool matters, uint6
   reply.set_node_modify_index(view->modify_index());
   tell_of_cluster(core_, reply);
   if (core_.leader && view->status() != NodeStatus::kDown) {
-    reply.set_heartbeat_ttl(core_.heartbeats.reset(node, core_.loop.now()).count());
+    const Duration edge_pings = state::edge_settings(*view).ping_interval;
+    reply.set_heartbeat_ttl(core_.heartbeats.reset(node, core_.loop.now(), edge_pings).count());
     core_.suspects.spoke(node);
     core_.beats_changed.pulse();
   }
@@ -189,6 +191,7 @@ io::Task<Outcome<>> NodeEndpoint::update_status(const schema::NodeUpdateStatusRe
   NodeId id;
   NodeStatus before = NodeStatus::kInitializing;
   NodeStatus after = *wanted;
+  bool edge_node_returns = false;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY(const state::NodeView node, node_of_request(snapshot, request.node_id(), request.secret_id()));
@@ -197,6 +200,7 @@ io::Task<Outcome<>> NodeEndpoint::update_status(const schema::NodeUpdateStatusRe
     before = node.status();
     if (before != NodeStatus::kReady && lost_its_member(core_, id)) co_return not_a_member();
     after = next_status(snapshot, node, *wanted, core_.loop.wall());
+    edge_node_returns = after != *wanted && state::is_edge(node);
     if (request.has_node_event()) *command.mutable_event() = request.node_event();
     if (before == NodeStatus::kDown && after != NodeStatus::kDown && !command.has_event()) *command.mutable_event() = cluster_event(core_, kBackByHeartbeat);
   }
@@ -210,7 +214,11 @@ io::Task<Outcome<>> NodeEndpoint::update_status(const schema::NodeUpdateStatusRe
     index = done.index;
   }
   if (after == NodeStatus::kDown) core_.heartbeats.forget(id);
-  co_return co_await answer_update(id, node_change_matters(before, after), index, reply);
+  STEPPE_CO_TRY_VOID(co_await answer_update(id, node_change_matters(before, after), index, reply));
+
+  // Only a later heartbeat makes it ready, and that must not wait for a ping interval.
+  if (edge_node_returns) reply.set_heartbeat_ttl(core_.settings.heartbeats.min_ttl.count());
+  co_return Outcome<>();
 }
 
 io::Task<Outcome<>> NodeEndpoint::update_alloc(const schema::AllocUpdateRequest& request, const Call&, schema::GenericReply& reply) {

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "init/base/clock.h"
+#include "init/io/stream.h"
+
+namespace steppe::connections {
+
+inline constexpr const char* kByRpcPort = "rpc port";
+inline constexpr const char* kByApiPort = "api port";
+inline constexpr const char* kByProxy = "proxy";
+
+// Describes a client's connections to its servers since the agent started.
+struct LinkRecord {
+  uint64_t bytes_sent = 0, bytes_received = 0;  // They include TLS, but not the headers of TCP and IP.
+  uint64_t connections = 0;
+  std::string way;  // of the last one
+  std::string last_error;
+  std::optional<int64_t> server_epoch_ns;  // is the last server's wall clock minus this host's monotonic one
+
+  // Is positive if this host's clock is ahead of the last server's, and zero if no server has told its time.
+  Duration clock_offset(const Clock& clock) const;
+  bool clock_is_wrong(const Clock& clock) const;
+};
+
+// Counts the stream's bytes in `record`, which outlives all reads and writes.
+std::unique_ptr<io::Stream> metered(std::unique_ptr<io::Stream> below, LinkRecord& record);
+
+}  // namespace steppe::connections
