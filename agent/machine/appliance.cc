@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/machine/failed_start.h"
+#include "agent/machine/untried_image.h"
 #include "agent/os/images/fit.h"
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
@@ -49,10 +50,13 @@ void describe_trust(const std::string& root, schema::MachineReportRequest& into)
   report.set_security_floor(std::max(report.security_floor(), rules.security_floor));
 }
 
-void describe_slots(const schema::MachineSlotsReply& slots, schema::MachineReport& report) {
+void describe_slots(const schema::MachineSlotsReply& slots, const std::string& untried, schema::MachineReport& report) {
   report.set_has_slots(!slots.slots().empty());
   report.set_security_floor(slots.security_floor());
-  *report.mutable_refused() = slots.refused();
+  for (const std::string& digest : slots.refused()) {
+    if (digest == untried) report.set_untried(digest);
+    else report.add_refused(digest);
+  }
   for (const schema::MachineSlot& slot : slots.slots()) {
     if (!slot.digest().empty()) report.add_images(slot.digest());
     if (slot.next()) report.set_next(slot.digest());
@@ -85,7 +89,9 @@ io::Task<endpoint::Outcome<>> Appliance::look(schema::MachineReportRequest& into
   report.set_arch(esp::kArch);
   report.set_boot_id(info.boot_id());
   report.set_trial(info.trial());
-  describe_slots(slots, report);
+  const std::string untried =
+      co_await io::run_blocking(api_.loop_, [this] { return untried_image(api_.options_.directory); });
+  describe_slots(slots, untried, report);
   auto work = [&into, &root = api_.options_.root] {
     describe_hardware(root, *into.mutable_report()->mutable_hardware());
     describe_trust(root, into);
@@ -133,7 +139,13 @@ io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::
   std::vector<std::string> words{"stage", path};
   if (lease.downgrade()) words.emplace_back("-downgrade");
   schema::MachineSlotsChangeReply reply;
+
+  const std::string& directory = api_.options_.directory;
+  const std::string untried = co_await io::run_blocking(api_.loop_, [&] { return untried_image(directory); });
+  // This fails if it was forgiven already. Any other failure shows when it is staged.
+  if (untried == lease.digest()) (void)co_await api_.change({"forgive", untried}, stop, reply);
   STEPPE_CO_TRY_VOID(co_await api_.change(std::move(words), stop, reply));
+  (void)co_await io::run_blocking(api_.loop_, [&] { return set_untried_image(directory, ""); });
 
   // Each version brings its own extensions, which would fill the state partition. One that stays does not fail the upgrade.
   schema::MachineSlotsReply slots;

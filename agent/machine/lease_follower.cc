@@ -23,6 +23,8 @@ constexpr uint64_t kFetchPiece = 256 << 10;  // heartbeats share the connection
 constexpr Duration kSourceMayBeLate = 10s;  // it may have got its lease at the same moment
 constexpr Duration kAskSourceAgain = 250ms;
 constexpr Duration kSourceMayWait = 5min;  // for its own source
+constexpr Duration kLookAtLocks = 200ms;
+constexpr Duration kLockedWithoutLooking = 2min;  // at the lease
 constexpr size_t kLongestError = 1000;
 
 bool will_stay(const endpoint::Failure& failure) {
@@ -66,6 +68,7 @@ io::Task<Outcome<>> LeaseFollower::ask_for_lease(Duration wait) {
   own.clear_fetched();
   own.clear_error();
   own.clear_gave_up();
+  own.clear_update_lock();
   own.clear_failed_start();
   sources_.assign(told_.lease().sources().begin(), told_.lease().sources().end());
   leased_at_ = grown_at_ = parts_.loop.now();
@@ -96,6 +99,7 @@ io::Task<Outcome<>> LeaseFollower::look() {
   now.set_fetched(before.fetched());
   now.set_error(before.error());
   now.set_gave_up(before.gave_up());
+  now.set_update_lock(before.update_lock());
   const schema::Lease& lease = told_.lease();
   if (now.digest() != lease.digest() && std::ranges::contains(now.refused(), lease.digest())) {
     const std::string kept = co_await parts_.machine.failed_start();
@@ -187,7 +191,26 @@ io::Task<Outcome<bool>> LeaseFollower::fetch_some() {
   co_return have == lease.size();
 }
 
+// Returns whether it has the locks. The servers hear of a holder before the wait for it begins.
+io::Task<bool> LeaseFollower::await_update_locks() {
+  if (!parts_.take_update_locks) co_return true;
+
+  const MonoTime until = parts_.loop.now() + (own_.report().update_lock().empty() ? 0s : kLockedWithoutLooking);
+  while (true) {
+    Result<std::vector<kernel::Fd>> locks = co_await parts_.take_update_locks();
+    own_.mutable_report()->set_update_lock(locks.ok() ? "" : to_utf8(locks.error().message().substr(0, kLongestError)));
+    if (locks.ok()) {
+      if (told_.lease().order() == "reboot") update_locks_ = *std::move(locks);
+      co_return true;
+    }
+
+    if (parts_.loop.now() >= until || stop_.stop_requested()) co_return false;
+    (void)co_await io::sleep_for(parts_.loop, kLookAtLocks, stop_);
+  }
+}
+
 io::Task<Outcome<Duration>> LeaseFollower::obey() {
+  update_locks_.clear();
   const schema::Lease& lease = told_.lease();
   const schema::MachineReport& own = own_.report();
   const bool runs_it = own.digest() == lease.digest(), starts_it = own.next() == lease.digest();
@@ -199,6 +222,7 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
       STEPPE_CO_TRY(whole, co_await fetch_extensions(lease.digest()));
     }
     own_.mutable_report()->set_fetched(whole);
+    if (whole && !stages) (void)co_await await_update_locks();
     if (!whole || !stages) co_return Duration::zero();
     looked_ = false;
     STEPPE_CO_TRY_VOID(co_await parts_.machine.stage(lease, stop_));
@@ -210,9 +234,17 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
     co_return Duration::zero();
   }
   if (lease.order() == "reboot" && lease.boot_id() == own.boot_id()) {
+    const bool unlocked = co_await await_update_locks();
+    if (!unlocked) co_return Duration::zero();
+
     STEPPE_CO_TRY_VOID(co_await parts_.machine.reboot("for rollout " + lease.rollout_id().substr(0, 8)));
     co_return kLongestBackOff;
   }
+  if (!own.update_lock().empty()) {
+    (void)co_await await_update_locks();
+    co_return Duration::zero();
+  }
+
   const Duration wait = own.trial() ? kWaitDuringTrial : kWaitForLease;
   if (told_.has_lease() || own.has_slots()) co_return wait;
   const Duration again = co_await complete_running_image();
@@ -251,6 +283,7 @@ io::Task<void> LeaseFollower::run(std::stop_token stop) {
     if (next.ok()) back_off = 1s;
     if (next.ok()) continue;
     neighbours_.expect_more(false);
+    update_locks_.clear();
     parts_.logger.debug("the servers were not told what this machine runs", {{"error", next.error()}});
     const Duration by_chance(static_cast<int64_t>(parts_.rng.below(static_cast<uint64_t>(back_off.count()))));
     (void)co_await io::sleep_for(parts_.loop, back_off / 2 + by_chance, stop_);

@@ -10,6 +10,7 @@
 #include "agent/machine/config_change.h"
 #include "agent/machine/first_token.h"
 #include "agent/machine/trial.h"
+#include "agent/machine/untried_image.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
@@ -409,7 +410,18 @@ io::Task<bool> MachineApi::going_down() {
   co_return std::ranges::any_of(std::span(state->services).first(state->count), [](const control::Service& one) { return one.pid == getpid() && one.state == control::ServiceState::kStopping; });
 }
 
+io::Task<bool> MachineApi::note_untried(std::stop_token stop) {
+  schema::MachineSlotsReply all;
+  (void)co_await slots(std::move(stop), all);
+  const auto running = std::ranges::find_if(all.slots(), &schema::MachineSlot::running);
+  if (running == all.slots().end()) co_return false;
+
+  co_return co_await io::run_blocking(loop_, [&] { return set_untried_image(options_.directory, running->digest()).ok(); });
+}
+
 io::Task<bool> MachineApi::bless(std::stop_token stop) {
+  (void)co_await io::run_blocking(loop_, [this] { return set_untried_image(options_.directory, ""); });
+
   schema::MachineSlotsChangeReply reply;
   const Outcome<> done = co_await change({"bless"}, std::move(stop), reply);
   if (!done.ok()) logger_.error("the image on trial cannot be blessed", {{"error", done.error().message()}});
@@ -426,6 +438,8 @@ io::Task<void> MachineApi::watch_trial(std::function<std::optional<bool>()> hear
   const bool had_heartbeats = co_await io::run_blocking(loop_, had);
   bool remembered = had_heartbeats || !heartbeating().has_value(), trial = true;
   TrialJudge judge;
+  const MonoTime began = loop_.now();
+  bool noted = false;
   std::string said;
   while ((trial || !remembered) && (co_await io::sleep_for(loop_, kLookAgain, stop)).ok()) {
     TrialFacts facts{.heartbeating = heartbeating(), .had_heartbeats = had_heartbeats};
@@ -452,6 +466,7 @@ io::Task<void> MachineApi::watch_trial(std::function<std::optional<bool>()> hear
     const std::string missing(what_is_missing(facts).value_or(""));
     if (missing != said && !missing.empty()) logger_.warn("the image on trial is not blessed yet", {{"reason", missing}, {"reboot_in_s", state->trial_left_s}});
     said = missing;
+    if (edge && !noted && lacks_only_link(facts, loop_.now() - began)) noted = co_await note_untried(stop);
     if (!judge.bless_now(loop_.now(), facts)) continue;
     trial = !co_await bless(stop);
     if (trial && !(co_await io::sleep_for(loop_, kAskAgain, stop)).ok()) co_return;

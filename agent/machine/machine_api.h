@@ -97,6 +97,7 @@ class MachineApi {
   io::Task<Outcome<>> config_get(schema::MachineConfigReply& reply);
   io::Task<Outcome<>> config_apply(const schema::MachineConfigApplyRequest& request, const Call& call, schema::MachineConfigApplyReply& reply);
   io::Task<Result<>> tell_machine_service();
+  io::Task<bool> note_untried(std::stop_token stop);
   io::Task<bool> bless(std::stop_token stop);
 
   io::Loop& loop_;

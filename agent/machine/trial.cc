@@ -9,6 +9,10 @@ std::optional<std::string_view> what_is_missing(const TrialFacts& facts) {
   return std::nullopt;
 }
 
+bool lacks_only_link(const TrialFacts& facts, Duration agent_uptime) {
+  return agent_uptime >= TrialJudge::kSteady && facts.state_kept && facts.had_heartbeats && facts.heartbeating == false;
+}
+
 bool TrialJudge::bless_now(MonoTime now, const TrialFacts& facts) {
   if (what_is_missing(facts)) {
     fine_since_.reset();

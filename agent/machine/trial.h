@@ -18,6 +18,9 @@ struct TrialFacts {
 // What speaks against a blessing; nullopt when nothing does. Pure.
 std::optional<std::string_view> what_is_missing(const TrialFacts& facts);
 
+// Whether a link may be all that the image lacks. Without one, the clock may be wrong too.
+bool lacks_only_link(const TrialFacts& facts, Duration agent_uptime);
+
 // When to bless: once nothing has spoken against it for kSteady in a row. An agent that asks is ready: it is what counts most. The next one after a
 // crash begins anew, so an image whose agent never lives that long is never blessed. Pure.
 class TrialJudge {

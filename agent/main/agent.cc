@@ -422,6 +422,7 @@ std::string Agent::address_for_neighbours() const {
 
 void Agent::tend_machine(io::Scope& scope) {
   if (!machine_->appliance()) return;
+  machine_->edge = settings_.edge.enabled;
   const auto cluster = [this] {
     server::Replica* server = cluster_->server();
     return machine_api::ConfigWitness::Cluster{.joined = client_ ? client_->healthy() : server != nullptr && server->leader() != nullptr,
@@ -442,7 +443,8 @@ io::Task<void> Agent::follow_leases(std::stop_token stop) {
     return machine_api::LeaseFollower::Who{node.node_id, node.node_secret, server != nullptr && server->enrolled() ? server->identity().id : "", address_for_neighbours()};
   };
   machine_api::Appliance appliance(*machine_);
-  machine_api::LeaseFollower follower({*loop_, *network_, io::system_rng(), logger_, router_, appliance, who});
+  const auto locks = [this] { return client_->take_update_locks(*loop_); };
+  machine_api::LeaseFollower follower({*loop_, *network_, io::system_rng(), logger_, router_, appliance, who, locks});
   machine_->on_change = [&follower] { follower.look_again(); };
   co_await follower.run(std::move(stop));
   machine_->on_change = nullptr;

@@ -7,6 +7,7 @@
 #include <format>
 
 #include "agent/client/api/node_sampler.h"
+#include "agent/client/api/reboot_locks.h"
 #include "agent/client/context/tick.h"
 #include "agent/main/observed_caller.h"
 #include "agent/client/node_logs/node_logs.h"
@@ -294,6 +295,15 @@ io::Task<void> ClientRole::update_metrics(io::Loop& home) const {
   co_await io::MoveTo{*loop_};
   co_await sampler_->catch_up();
   co_await io::MoveTo{home};
+}
+
+io::Task<Result<std::vector<kernel::Fd>>> ClientRole::take_update_locks(io::Loop& home) const {
+  if (!thread_.joinable() || ended_) co_return std::vector<kernel::Fd>();
+
+  co_await io::MoveTo{*loop_};
+  Result<std::vector<kernel::Fd>> locks = client::take_reboot_locks(*client_);
+  co_await io::MoveTo{home};
+  co_return locks;
 }
 
 ClientRole::Standing ClientRole::standing() const {

@@ -1,5 +1,6 @@
 #include "agent/cli/rollout/rollout_commands.h"
 
+#include <algorithm>
 #include <format>
 #include <map>
 
@@ -38,9 +39,10 @@ Result<schema::RolloutStartRequest> rollout_request(const Flags& flags) {
   return request;
 }
 
-bool anybody_has_a_turn(const schema::Rollout& rollout) {
+bool anybody_has_a_turn(const schema::RolloutReply& reply) {
   for (const char* state : {"leased", "draining", "staged", "rebooting", "trial", "soaking"}) {
-    if (rollout.nodes().contains(state)) return true;
+    const auto is_in_it = [&](const schema::RolloutNode& node) { return node.state() == state && !node.set_aside(); };
+    if (std::ranges::any_of(reply.nodes(), is_in_it)) return true;
   }
   return false;
 }
@@ -75,7 +77,12 @@ io::Task<int> follow_rollout(Context& context, std::string id) {
       const std::string status = rollout_status_text(rollout);
       if (std::exchange(said[""], status) != status) say("rollout " + status);
       index = rollout.modify_index();
-      if (rollout.status() != "running" && !anybody_has_a_turn(rollout)) {
+      if (rollout.awaits_edge() && (rollout.turning_back() || rollout.nodes().contains("done"))) {
+        context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
+        context.ui().line("\nThe rollout stays open. The remaining edge nodes take their turn when they can.");
+        co_return rollout.turning_back() ? 2 : 0;
+      }
+      if (rollout.status() != "running" && !anybody_has_a_turn(reply)) {
         context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
         co_return rollout.status() == "complete" ? 0 : 2;
       }

@@ -166,7 +166,8 @@ io::Task<Outcome<>> ChannelFollower::start_rollout(const schema::ChannelRecord& 
   const int64_t lately = core_.loop.wall().unix_ns - record.settings().interval();
   for (const schema::Rollout& other : stored_rollouts(core_.store.snapshot())) {
     if (other.status() == "paused") co_return endpoint::bad_request("an earlier rollout is paused: resume or abort it");
-    if (is_open(other) || (other.version() == spec.image() && other.end_time() > lately)) co_return Outcome<>();
+    if ((is_open(other) && !other.awaits_edge()) || (other.version() == spec.image() && other.end_time() > lately))
+      co_return Outcome<>();
   }
 
   STEPPE_CO_TRY(const std::vector<schema::Image> builds, find_images(core_.store.snapshot(), spec.image()));

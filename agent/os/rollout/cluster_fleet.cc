@@ -11,6 +11,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/edge_nodes.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {
@@ -21,6 +22,7 @@ using state::ClientStatus;
 using state::JobType;
 
 constexpr size_t kJobsNamed = 3;
+constexpr int kPingsUntilNoticed = 4;
 
 NodeId node_id_of(const schema::RolloutNode& row) { return NodeId::parse(row.node_id()).value_or(NodeId()); }
 
@@ -59,6 +61,10 @@ Sight ClusterFleet::look(const Member& member) {
   Sight sight{.exists = true, .ready = node->status() == state::NodeStatus::kReady, .draining = node->draining()};
   if (read_row(snapshot_, kMachineItems, member.row.node_id(), report_)) sight.report = &report_;
   look_at_seat(member.row.name(), sight);
+  sight.edge = sight.seat == Sight::Seat::kNone && state::is_edge(*node);
+  if (sight.edge)
+    sight.notice =
+        kPingsUntilNoticed * std::min<Duration>(state::edge_settings(*node).ping_interval, std::chrono::days(1));
   if (member.phase == Phase::kPending) return sight;
   sight.held = server::holding_rollout(snapshot_, node->id()) == rollout_.id();
   const std::set<AllocId> staying = scheduler::staying_on(snapshot_, node->id());
@@ -125,6 +131,7 @@ std::string ClusterFleet::reboot_waits_for(const Member& member, const std::set<
   const NodeId node = node_id_of(member.row);
   const auto is_down = [&](const AllocView& other) {
     if (rebooting.contains(other.node_id().text())) return true;
+    if (other.client_status() == ClientStatus::kUnknown && state::is_on_edge(snapshot_, other)) return false;
     // Waiting does not help one that was found unhealthy, nor one that fails on the image that this node is leaving.
     if (rollout_.spec().ignore_job_health() || member.row.going_back() || !other.healthy().value_or(true)) return false;
     return !serves_well(other);
@@ -155,7 +162,9 @@ Gates ClusterFleet::stayers(const schema::RolloutNode& row, const std::vector<Al
              alloc.modify_time() >= row.start_time();
     };
     const auto unwell = std::ranges::find_if(here, is_unwell);
-    if (unwell == here.end() || healthy_of(group) >= group.healthy()) continue;
+    if (unwell == here.end()) continue;
+    // The count of healthy instances says nothing where nodes come and go.
+    if (!state::is_on_edge(snapshot_, *unwell) && healthy_of(group) >= group.healthy()) continue;
 
     const bool failed = unwell->client_status() == ClientStatus::kFailed;
     return {failed ? Gates::Kind::kFailed : Gates::Kind::kWaitForNode,
@@ -250,7 +259,7 @@ Gates ClusterFleet::gates(const Member& member) {
   if (hold() && !spec.ignore_job_health()) gates = stayers(member.row, here);
   if (hold() && takes_work && !spec.ignore_system_jobs()) gates = system_jobs(member.row, here);
   if (hold() && takes_work) gates = check_job(member.row);
-  if (hold() && !spec.ignore_job_health()) gates = moved_groups(member.row);
+  if (hold() && !spec.ignore_job_health() && !(node && state::is_edge(*node))) gates = moved_groups(member.row);
   return gates;
 }
 

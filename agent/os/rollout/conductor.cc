@@ -295,6 +295,7 @@ io::Task<void> Conductor::run(std::stop_token stop) {
 // Its nodes first: those of a rollout that never came to be are leftovers.
 io::Task<Outcome<std::string>> Conductor::start(Selection selection, io::Deadline deadline) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held held, co_await turn_.take(std::move(deadline)));
+  if (load()) STEPPE_CO_TRY_VOID(co_await carry_out(rules_->give_way(selection.nodes, now())));
   if (load()) {
     co_return endpoint::Failure(409, Code::kExists,
                                 std::format("rollout {} is {}: one goes at a time; `steppe rollout abort` ends it",

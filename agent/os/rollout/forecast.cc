@@ -21,6 +21,7 @@ class WillingFleet final : public Fleet {
     Sight sight = known->second;
     sight.held = member.phase < Phase::kSoaking;
     sight.empty = true;
+    sight.ready = sight.ready || sight.edge;
     sight.draining = sight.has_successor = false;
     sight.report = &report_;
     report_.set_lease(member.row.lease());

@@ -8,6 +8,7 @@
 #include "agent/server/core/commands.h"
 #include "agent/server/scheduling/leaving_nodes.h"
 #include "agent/server/scheduling/plan_applier.h"
+#include "agent/state/edge_nodes.h"
 #include "agent/state/writer.h"
 #include "agent/volumes/homes.h"
 #include "init/io/wait.h"
@@ -103,7 +104,7 @@ io::Task<Result<bool>> Rehearsal::replace(const std::vector<NodeId>& nodes, cons
       const auto job = before.job(alloc.ns(), alloc.job_id());
       if (alloc.terminal() || !job || job->stop() || job->type() != state::JobType::kService) continue;
       moving[JobName(alloc.ns(), alloc.job_id())][alloc.name()] = node.name();
-      if (volumes::is_at_home(before, alloc) || stays_already.contains(alloc.id())) continue;
+      if (state::is_edge(node) || volumes::is_at_home(before, alloc) || stays_already.contains(alloc.id())) continue;
       (*marks.mutable_transitions())[alloc.id().text()].set_migrate(true);
     }
   }

@@ -35,7 +35,7 @@ Rules::Rules(schema::Rollout rollout, std::vector<schema::RolloutNode> nodes, No
       ++taking_part_;
       ++by_rack_[member.rack].all;
     }
-    if (!row.lease().empty()) ++begun_;
+    if (!row.lease().empty() && (member.phase != Phase::kPending || row.going_back())) ++begun_;
     member.row = std::move(row);
     members_.push_back(std::move(member));
     count(members_.size() - 1, +1);
@@ -48,7 +48,10 @@ void Rules::count(size_t at, int sign) {
   in_phase_[static_cast<size_t>(member.phase)] += sign;
   if (member.phase == Phase::kPending) keep(pending_);
   if (member.phase == Phase::kDone) by_hardware_[member.hardware].done += sign;
-  if (has_turn(member.phase) || (member.phase == Phase::kLost && !member.row.written_off())) {
+  if (has_turn(member.phase) && member.row.set_aside()) {
+    keep(aside_);
+    if (!member.row.written_off()) by_hardware_[member.hardware].unheard += sign;
+  } else if (has_turn(member.phase) || (member.phase == Phase::kLost && !member.row.written_off())) {
     keep(away_);
     by_hardware_[member.hardware].away += sign;
     by_rack_[member.rack].away += sign;
@@ -61,6 +64,8 @@ void Rules::enter(size_t at, Phase phase, std::string reason) {
   member.phase = phase;
   member.since = now_.mono;
   member.fine_since.reset();
+  member.absent_since.reset();
+  member.row.clear_set_aside();
   member.row.set_state(std::string(phase_name(phase)));
   // Why a node goes back stays with it.
   if (!member.row.going_back() || !reason.empty()) member.row.set_reason(std::move(reason));
@@ -147,7 +152,7 @@ bool Rules::wave_allows() {
 
 void Rules::lease(size_t at, const Sight& sight) {
   schema::RolloutNode& row = members_[at].row;
-  if (row.lease().empty()) {
+  if (!row.going_back()) {
     ++begun_;
     row.set_start_time(now_.wall.unix_ns);
   }
@@ -165,6 +170,8 @@ Rules::Hindrance Rules::try_lease(Fleet& fleet, size_t at, std::optional<size_t>
   if (!member.row.going_back()) {
     if (rollout_.hardware(static_cast<int>(member.hardware)).paused()) return Hindrance::kHardware;
     const Tally& same = by_hardware_[member.hardware];
+    // The image may be why they are silent.
+    if (same.unheard > same.done) return Hindrance::kUnheard;
     if (same.done < spec.canaries() && same.done + same.away >= spec.canaries()) return Hindrance::kTurn;
   }
   const Tally& rack = by_rack_[member.rack];
@@ -176,6 +183,12 @@ Rules::Hindrance Rules::try_lease(Fleet& fleet, size_t at, std::optional<size_t>
   if (!sight.exists) {
     enter(at, Phase::kSkipped, "the node is gone");
     return Hindrance::kNone;
+  }
+  members_[at].edge = sight.edge;
+  if (sight.edge) {
+    const std::string waits = fetch_waits_for(at, sight);
+    if (member.row.order() == "fetch") note(at, waits);
+    if (!waits.empty()) return Hindrance::kEdge;
   }
   if (!sight.ready) return Hindrance::kOffline;
   if (sight.report != nullptr && is_goal(at, sight.report->digest())) {
@@ -217,6 +230,11 @@ void Rules::lease_some(Fleet& fleet) {
 
 // Nobody has a turn, and nobody can begin one.
 void Rules::be_stuck(Hindrance hindrance) {
+  if (hindrance == Hindrance::kEdge) return await_edge();
+  if (hindrance == Hindrance::kUnheard)
+    return describe(
+        "running",
+        "waits for edge nodes that have not finished their turn; `steppe rollout resume` goes on without them");
   if (hindrance == Hindrance::kHardware) {
     std::vector<std::string> classes;
     for (const schema::RolloutHardware& one : rollout_.hardware()) {
@@ -233,6 +251,7 @@ void Rules::be_stuck(Hindrance hindrance) {
   if (quorum) return halt(why);
   for (const size_t at : std::vector(pending_.begin(), pending_.end())) {
     const Member& member = members_[at];
+    if (member.edge) continue;
     if (member.row.going_back() || !rollout_.hardware(static_cast<int>(member.hardware)).paused()) {
       enter(at, Phase::kSkipped, "it was offline");
     }
@@ -249,6 +268,9 @@ void Rules::settle() {
     return halt(std::format("{}: {}", lost.name(), lost.reason()));
   }
   if (!pending_.empty()) return;
+  if (ending) release_aside("the rollout was aborted");
+  if (!aside_.empty()) return await_edge();
+
   std::vector<std::string> counts;
   for (const Phase phase : {Phase::kDone, Phase::kReverted, Phase::kLost, Phase::kSkipped}) {
     if (in(phase) > 0) counts.push_back(std::format("{} {}", in(phase), phase_name(phase)));
@@ -264,6 +286,11 @@ void Rules::settle() {
 }
 
 Step Rules::finish() {
+  if (rollout_.awaits_edge() && (!away_.empty() || rollout_.status() != "running")) {
+    rollout_.clear_awaits_edge();
+    step_.rollout = true;
+  }
+
   if (!step_.members.empty() || rollout_.nodes().empty()) {
     rollout_.clear_nodes();
     for (size_t i = 0; i < in_phase_.size(); ++i) {
@@ -278,7 +305,9 @@ Step Rules::step(Fleet& fleet, Now now) {
   now_ = now;
   if (!is_open(rollout_)) return {};
   const bool back = rollout_.turning_back();
-  for (const size_t at : std::vector(away_.begin(), away_.end())) {
+  std::vector turns(away_.begin(), away_.end());
+  turns.insert(turns.end(), aside_.begin(), aside_.end());
+  for (const size_t at : turns) {
     // That it turns back is stored before any node is let go for it: the next leader would drain that node again.
     if (rollout_.turning_back() == back) advance(fleet, at);
   }
@@ -306,6 +335,12 @@ Step Rules::resume(Now now) {
     members_[at].row.set_written_off(true);
     count(at, +1);
     order(at, "");
+  }
+  for (const size_t at : std::vector(aside_.begin(), aside_.end())) {
+    count(at, -1);
+    members_[at].row.set_written_off(true);
+    count(at, +1);
+    step_.members.insert(at);
   }
   stuck_since_.reset();
   describe("running", "");

@@ -26,6 +26,8 @@
 // A node that goes back takes the same way with the order "revert", from leased to reverted. A lost node stays ineligible
 // and counts as unavailable until it is heard again, or an operator resumes without it.
 //
+// Edge nodes may be absent in any phase: edge_turn.cc has their rules.
+//
 // Whoever drives it does a step's acts first and stores its rows afterwards. Acts follow from phases that are stored
 // already and may be repeated, so a leader may die between any two of them. Deadlines count from when this object first
 // saw a phase, by the monotonic clock: after a change of leader they take longer, never less.
@@ -59,6 +61,9 @@ struct Member {
   std::optional<MonoTime> fine_since;  // its gates
   size_t hardware = 0;  // of Rollout.hardware
   size_t rack = 0;  // 0: in none
+  bool edge = false;  // as last seen
+  Duration notice{};
+  std::optional<MonoTime> absent_since = {};
 };
 
 // What the leader sees of one node.
@@ -72,6 +77,8 @@ struct Sight {
   bool spared = true;  // the servers keep their quorum without it, or are too few ever to
   bool has_successor = false;  // of a leader
   const schema::MachineReport* report = nullptr;  // valid until the next look; null: it never sent one
+  bool edge = false;
+  Duration notice{};  // An edge node may look ready for this long after it has gone.
 };
 
 // Whether a node on the new image does its work.
@@ -130,6 +137,8 @@ class Rules {
   Step resume(Now now);
   enum class Afterwards : uint8_t { kStay, kTurnBack };
   Step abort(Afterwards afterwards, Now now);
+  // Ends a rollout that only awaits edge nodes, for a newer one that has all of them. Otherwise it does nothing.
+  Step give_way(const std::vector<schema::RolloutNode>& newer, Now now);
 
   const schema::Rollout& rollout() const { return rollout_; }
   const std::vector<Member>& members() const { return members_; }
@@ -138,9 +147,10 @@ class Rules {
  private:
   struct Tally {
     int64_t all = 0, away = 0, done = 0;
+    int64_t unheard = 0;  // set aside, and not written off
   };
   // Why no further node begins its turn.
-  enum class Hindrance : uint8_t { kNone, kHardware, kOffline, kQuorum, kTurn };
+  enum class Hindrance : uint8_t { kNone, kEdge, kHardware, kOffline, kUnheard, kQuorum, kTurn };
 
   // rules.cc
   void count(size_t at, int sign);
@@ -174,14 +184,24 @@ class Rules {
   void lose(size_t at, const std::string& why);
   void send_back(size_t at, const std::string& why);
 
+  // edge_turn.cc
+  bool edge_waits(size_t at, const Sight& sight);
+  std::string fetch_waits_for(size_t at, const Sight& sight) const;
+  void requeue(size_t at, std::string why);
+  bool retry_trial(size_t at);
+  void set_aside(size_t at, bool aside);
+  void release_aside(const std::string& why);
+  void await_edge();
+
   schema::Rollout rollout_;
   std::vector<Member> members_;
   std::set<size_t> pending_;
   std::set<size_t> away_;  // in their turn, or lost and not written off
+  std::set<size_t> aside_;  // in their turn, but not counted as unavailable
   std::array<int64_t, kPhaseNames.size()> in_phase_{};
   std::vector<Tally> by_hardware_, by_rack_;
   int64_t taking_part_ = 0;  // all that were not skipped from the beginning
-  int64_t begun_ = 0;  // that ever had a turn
+  int64_t begun_ = 0;  // that had a turn, and do not wait for another
   std::optional<MonoTime> wave_ended_, stuck_since_;
   Now now_;
   Step step_;

@@ -23,7 +23,7 @@ bool Rules::is_goal(size_t at, const std::string& digest) const {
 }
 
 bool Rules::overdue(size_t at, int64_t nanoseconds) const {
-  return now_.mono - members_[at].since >= Duration(nanoseconds);
+  return now_.mono - members_[at].since >= Duration(nanoseconds) + members_[at].notice;
 }
 
 void Rules::order(size_t at, std::string_view what) {
@@ -68,6 +68,8 @@ void Rules::advance(Fleet& fleet, size_t at) {
   if (forward && untouched && (rollout_.aborting() || rollout_.turning_back())) {
     return let_go(at, Phase::kSkipped, rollout_.aborting() ? "the rollout was aborted" : "the rollout turned back");
   }
+  if (edge_waits(at, sight)) return;
+
   switch (member.phase) {
     case Phase::kLeased: return leased(fleet, at, sight);
     case Phase::kDraining: return draining(fleet, at, sight);
@@ -217,9 +219,12 @@ void Rules::restarting(Fleet& fleet, size_t at, const Sight& sight) {
       return let_go(at, Phase::kSoaking, "");
     }
   } else if (heard && !is_goal(at, report->next()) && !member.row.going_back()) {
+    const bool lacked_link = report->untried() == digest_for(rollout_, member.row);
+    if (lacked_link && retry_trial(at)) return;
+
     const std::string why =
         std::format("{} failed its trial, and the machine went back to {}", rollout_.version(), report->version());
-    const bool tried = std::ranges::contains(report->refused(), digest_for(rollout_, members_[at].row));
+    const bool tried = lacked_link || std::ranges::contains(report->refused(), digest_for(rollout_, members_[at].row));
     member.row.set_failed_start(report->failed_start());
     if (!lost) blame(at, tried ? why : "it started its old image again");
     return let_go(at, Phase::kReverted, tried ? why : "it started its old image again");
