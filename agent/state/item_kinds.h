@@ -100,6 +100,7 @@ inline constexpr ItemKind kAll[] = {
     {"image-share", "ImageMetadata", kBookkeeping},
     {"machine", "Machine", kBookkeeping},
     {"channel", "Channel"},
+    {"queued_meta", "NodeMetadata", kBookkeeping},
     {"rollout", "Rollout"},
     {"rollout-node", "RolloutNode", kBookkeeping},
     {"lease", "RolloutNode", kBookkeeping},
