@@ -26,7 +26,6 @@ class EdgeFleet : public testing::Test {
   static Settings patient() {
     Settings settings;
     settings.heartbeats.min_ttl = settings.heartbeats.grace = 40s;
-    settings.update_batch = 1ms;
     return settings;
   }
 
@@ -72,8 +71,29 @@ class EdgeFleet : public testing::Test {
     return next;
   }
 
-  void step(Device& device) {
-    cluster.heartbeat(device.id);
+  io::Task<void> step(Device& device) {
+    schema::NodeUpdateStatusRequest beat;
+    beat.set_node_id(device.id);
+    beat.set_secret_id("secret-" + device.id);
+    beat.set_status("ready");
+    const auto heard = co_await cluster.dispatcher->call<Method::kNodeUpdateStatus>(beat, cluster.context());
+    EXPECT_TRUE(heard.ok());
+
+    const schema::AllocUpdateRequest report = report_of(device);
+    if (report.alloc().empty()) co_return;
+    const auto told = co_await cluster.dispatcher->call<Method::kNodeUpdateAlloc>(report, cluster.context());
+    EXPECT_TRUE(told.ok());
+  }
+
+  io::Task<void> step_all() {
+    io::Scope steps(cluster.loop);
+    for (Device& device : devices) {
+      if (device.online) steps.spawn(step(device));
+    }
+    co_await steps.join();
+  }
+
+  schema::AllocUpdateRequest report_of(Device& device) {
     schema::AllocUpdateRequest report;
     report.set_node_id(device.id);
     report.set_secret_id("secret-" + device.id);
@@ -86,15 +106,14 @@ class EdgeFleet : public testing::Test {
       if (!steady || view.terminal() || model::asked_version(alloc))
         *report.add_alloc() = advance(device, view.decode(state::WithJob::kYes));
     }
-    if (!report.alloc().empty()) cluster.call<Method::kNodeUpdateAlloc>(report);
+    return report;
   }
 
   void pass(Duration time) {
     for (; time > 0s; time -= kTick) {
-      for (Device& device : devices) {
-        if (device.online) step(device);
-      }
-      cluster.run_for(kTick);
+      const MonoTime next = cluster.loop.now() + kTick;
+      cluster.run(step_all());
+      cluster.run_for(next - cluster.loop.now());
     }
   }
 
@@ -209,6 +228,7 @@ TEST_F(EdgeFleet, ASysbatchJobWaitsUntilTheDeadline) {
 
 TEST_F(EdgeFleet, FiveHundredDevicesThatAreOfflineHalfOfTheTimeEndOnAVersionThatWorks) {
   begin_with(500);
+  cluster.log.delay = 1s;  // More changes share an evaluation, which keeps the test short.
   pass_coming_and_going(5min);
   release("good", "system", 100);
   pass_coming_and_going(40min);
