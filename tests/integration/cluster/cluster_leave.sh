@@ -29,7 +29,7 @@ agent_settings='cluster { mdns = false }'
 form_cluster s1
 add_host c1
 on s1 nft 'add table inet f; add chain inet f i { type filter hook input priority 0; }; add rule inet f i tcp dport 4647 reject'
-expect_text "join names a closed port" 'RPC port at 10.96.0.1:4647' cluster_on c1 join "$(join_token client)"
+expect_text "join names a closed port" 'RPC port at 10.96.0.1:4647' cluster_on c1 join "$(join_token server)"
 expect_text "and admits nobody" '^1$' query cluster/members length
 expect_text "a blank host has nothing to leave" 'has not joined a cluster' cluster_on c1 leave
 on s1 nft delete table inet f
