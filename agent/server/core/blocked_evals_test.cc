@@ -111,6 +111,16 @@ TEST(HeartbeatTest, TtlGrowsWithTheCluster) {
   EXPECT_LE(crowded, 201s);
 }
 
+TEST(HeartbeatTest, AnEdgeNodeHasTwoIntervalsAlsoUnderANewLeader) {
+  SeededRng rng(1);
+  HeartbeatTable table({}, rng);
+  EXPECT_EQ(table.reset(NodeId::random(rng), {}, 10min), 20min);
+  table.give_time(NodeId::random(rng), {}, 2, 10min);
+
+  EXPECT_TRUE(table.expire(MonoTime() + 20min).empty());
+  EXPECT_EQ(table.expire(MonoTime() + 21min).size(), 2U);
+}
+
 TEST(HeartbeatTest, SilenceIsNoticedAfterTtlAndGrace) {
   SeededRng rng(2);
   HeartbeatTable table({}, rng);

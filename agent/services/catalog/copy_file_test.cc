@@ -23,6 +23,16 @@ TEST(CopyFile, VersionOneHasItsInstancesNodesServersAndIntentions) {
   }
 }
 
+TEST(CopyFile, AnEdgeNodesCopyNamesItsTopics) {
+  const Catalog part = decode_copy(kernel::read_host_file("tests/data/catalog-copy-1-edge").value()).value();
+  EXPECT_EQ(part.named("by-dns").size(), 1U);
+  EXPECT_TRUE(topic::covers(part.topics, topic::service("by-dns")));
+  EXPECT_FALSE(topic::covers(part.topics, topic::service("unasked")));
+  EXPECT_EQ(decode_copy(encode_copy(part))->topics, part.topics);
+
+  EXPECT_TRUE(topic::covers(decode_copy(first_version())->topics, topic::service("unasked")));
+}
+
 TEST(CopyFile, OneThatIsCutOrChangedIsRefused) {
   const std::string whole = first_version();
   SeededRng rng(1);

@@ -120,15 +120,17 @@ std::string encode(const Settings& settings) {
   std::vector<std::string> subnets(settings.task_subnets.size());
   std::ranges::transform(settings.task_subnets, subnets.begin(), &kernel::IpPrefix::text);
 
-  return frame_of(Verb::kSettings)
-      .text(kUpstreams, join(settings.upstreams, " "))
+  frame::Builder frame = frame_of(Verb::kSettings);
+  frame.text(kUpstreams, join(settings.upstreams, " "))
       .text(kBridgeServers, join(settings.bridge_servers, " "))
       .text(kTaskSubnets, join(subnets, " "))
       .integer(kHttpPort, settings.http_port)
-      .integer(kOutlivesAgent, settings.outlives_agent ? 1 : 0)
-      .integer(kOnDemand, settings.on_demand ? 1 : 0)
-      .text(kTopics, join(std::vector<std::string>(settings.topics.begin(), settings.topics.end()), "\n"))
-      .finish();
+      .integer(kOutlivesAgent, settings.outlives_agent ? 1 : 0);
+  if (settings.on_demand) {
+    const std::vector<std::string> topics(settings.topics.begin(), settings.topics.end());
+    frame.integer(kOnDemand, 1).text(kTopics, join(topics, "\n"));
+  }
+  return frame.finish();
 }
 
 std::string encode_close(const Place& place) { return frame_of(Verb::kClose, place).finish(); }

@@ -36,6 +36,16 @@ TEST(DnsControl, VersionOneIsReadAndWrittenAlike) {
   EXPECT_EQ(take_command(rest).error().code(), Code::kUnavailable);
 }
 
+TEST(DnsControl, SettingsCarryAnEdgeNodesTopics) {
+  Settings settings{.on_demand = true};
+  settings.topics.insert(topic::service("Web"));
+  settings.topics.insert(topic::node("rig one"));
+
+  const std::string written = encode(settings);
+  std::string_view rest = written;
+  EXPECT_EQ(take_command(rest)->settings, settings);
+}
+
 TEST(DnsControl, AnyRecordArrivesWholeOrNotYet) {
   SeededRng rng(1);
   for (int round = 0; round < 500; ++round) {
