@@ -16,7 +16,7 @@ import { Conditions } from "../parts/conditions";
 import { MissingRights } from "../parts/missing_rights";
 import { Changes } from "../parts/diff";
 import { Instances } from "../parts/instances";
-import { LastRun, NextRun, RestartProgress } from "../parts/job_progress";
+import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
 import { JobImages, TaskActions } from "../parts/job_tasks";
 import { Logs } from "../parts/logs";
 import { Table } from "../parts/table";
@@ -277,6 +277,7 @@ function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
       </Card>
       <RestartProgress job={job} />
       <DeploymentProgress job={job} />
+      <UpdateProgress allocs={allocs} />
       <Groups job={job} allocs={allocs} />
       <JobImages job={job} allocs={allocs} />
       <TaskActions job={job} allocs={allocs} />

@@ -10,6 +10,7 @@ import { Ago, Bar, Card, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs
 import { Conditions } from "../parts/conditions";
 import { ContainerImages } from "../parts/container_images";
 import { DrainActions } from "../parts/drain";
+import { EdgeCard } from "../parts/edge";
 import { NodeMoves } from "../parts/volume_transfer";
 import { gpusOf, NodeGpus } from "../parts/gpus";
 import { MachineDetails } from "../parts/machine";
@@ -89,6 +90,7 @@ function Summary({ node }: { node: Node }) {
           }}
         />
       </Card>
+      {attributes["steppe.edge"] && <EdgeCard node={node} />}
       <Card title="Resources">
         {up && (
           <Usage

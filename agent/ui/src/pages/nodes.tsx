@@ -5,6 +5,7 @@ import { distinct, groupBy, matches, plural } from "../format";
 import { isLive, nodeStatus } from "../model/status";
 import { Card, Choice, Empty, Loaded, Page, Search, Status, Tabs } from "../parts/basics";
 import { DrainActions } from "../parts/drain";
+import { behindOf, OfflineSince, useFleet, versionsOf } from "../parts/edge";
 import { HeatMap } from "../parts/gpus";
 import { NodeLoad, RESOURCES, useHostStats } from "../parts/node_load";
 import { Table, useSelection } from "../parts/table";
@@ -25,13 +26,24 @@ function NodeList({ nodes }: { nodes: Node[] }) {
   );
   const counted = useNodeAllocs();
   const count = (node: Node) => counted?.[node.ID] ?? placed.get(node.ID)?.length ?? 0;
+
+  const fleet = useFleet();
+  const versions = (node: Node) => versionsOf(fleet.get(node.ID));
+  const behind = (node: Node) => behindOf(fleet.get(node.ID));
+  const since = (node: Node) => fleet.get(node.ID)?.OfflineSince ?? "";
+  const statusOf = (node: Node) => (since(node) ? "offline" : nodeStatus(node));
+  const fleetColumns = [
+    { name: "Versions", cell: versions, sort: versions, wide: true },
+    { name: "Behind", cell: behind, sort: behind },
+  ];
+
   const [search] = useParameter("search");
   const [status] = useParameter("status");
   const [datacenter] = useParameter("datacenter");
   const rows = nodes.filter(
     (node) =>
-      matches(search, node.Name, node.ID, node.Address ?? "", node.NodeClass, node.NodePool) &&
-      (!status || nodeStatus(node) === status) &&
+      matches(search, node.Name, node.ID, node.Address ?? "", node.NodeClass, node.NodePool, versions(node)) &&
+      (!status || statusOf(node) === status) &&
       (!datacenter || node.Datacenter === datacenter),
   );
   const [shown, setShown] = useState("");
@@ -43,7 +55,7 @@ function NodeList({ nodes }: { nodes: Node[] }) {
     <Card>
       <div class="row tools">
         <Search label="Search nodes" />
-        <Choice name="status" label="Status" all="Any status" options={distinct(nodes.map(nodeStatus))} />
+        <Choice name="status" label="Status" all="Any status" options={distinct(nodes.map(statusOf))} />
         <Choice
           name="datacenter"
           label="Datacenter"
@@ -83,7 +95,12 @@ function NodeList({ nodes }: { nodes: Node[] }) {
             ),
             sort: (n) => n.Name,
           },
-          { name: "Status", cell: (n) => <Status of={nodeStatus(n)} />, sort: nodeStatus },
+          {
+            name: "Status",
+            cell: (n) => (since(n) ? <OfflineSince time={since(n)} /> : <Status of={nodeStatus(n)} />),
+            sort: (n) => statusOf(n) + since(n),
+          },
+          ...(fleet.size > 0 ? fleetColumns : []),
           { name: "Allocations", cell: count, sort: count, wide: true },
           ...RESOURCES.map((name) => ({
             name,

@@ -3,12 +3,13 @@ import { remove } from "../api/http";
 import { useJobs } from "../api/lists";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
-import type { Job } from "../api/types";
+import type { Allocation, Job } from "../api/types";
 import { jobPath } from "../model/job_actions";
 import { jobHealth } from "../model/status";
-import { jobLink } from "../router";
+import { allocationLink, jobLink } from "../router";
 import { Action } from "./action";
 import { Ago, Bar, Card, Status } from "./basics";
+import { Table } from "./table";
 
 export function RestartProgress({ job }: { job: Job }) {
   const path = jobPath(job, "/rolling-restart");
@@ -37,6 +38,33 @@ export function RestartProgress({ job }: { job: Job }) {
           {restart.Done} of {restart.Total} restarted
         </span>
       </div>
+    </Card>
+  );
+}
+
+export function UpdateProgress({ allocs }: { allocs: Allocation[] }) {
+  const rows = allocs
+    .filter((alloc) => ["pending", "running", "unknown"].includes(alloc.ClientStatus))
+    .flatMap((alloc) => {
+      const events = Object.values(alloc.TaskStates ?? {}).flatMap((task) => task.Events ?? []);
+      const event = events.find((one) => one.Type === "Preparing Update");
+      return event ? [{ alloc, event }] : [];
+    });
+  if (rows.length === 0) return null;
+
+  return (
+    <Card title="Preparing the update">
+      <Table
+        label="Nodes that prepare the update"
+        rows={rows}
+        rowKey={(row) => row.alloc.ID}
+        empty={null}
+        columns={[
+          { name: "Node", cell: (row) => <a href={allocationLink(row.alloc.ID)}>{row.alloc.NodeName}</a> },
+          { name: "Progress", cell: (row) => row.event.DisplayMessage },
+          { name: "Reported", cell: (row) => <Ago time={row.event.Time} />, wide: true },
+        ]}
+      />
     </Card>
   );
 }
