@@ -157,6 +157,65 @@ TEST_F(TemplateHookTest, AfterAKillATaskRestartsWithoutServersOnItsKeptValues) {
   EXPECT_EQ(read("local/a"), "PORT=80 1");
 }
 
+TEST_F(TemplateHookTest, AnEdgeNodeStartsWithoutServersOnItsLastValues) {
+  (*node_.mutable_attributes())["steppe.edge"] = "true";
+  alloc_.mutable_job()->set_type("system");
+  catalog_.acls = true;
+  add("local/once", R"({{ key "port" }})", "once: true");
+  add("local/a", kVariable);
+  servers_.put("app", "80");
+  catalog_.put("1");
+  start();
+  servers_.put("app", "81");
+  loop_.run_for(1min);
+
+  const auto written = std::filesystem::last_write_time(path_of(KeptValues::kStoredFile));
+  servers_.put("other", "1");
+  loop_.run_for(20min);
+  EXPECT_TRUE(std::filesystem::last_write_time(path_of(KeptValues::kStoredFile)) == written);
+  EXPECT_EQ(read(KeptValues::kFile), "");
+
+  // An allocation that has ended may run again, also after a reboot.
+  servers_.answer = away_;
+  for (const bool reboots : {false, true}) {
+    release();
+    if (reboots) kill_agent();
+    write("local/a", "");
+    write("local/once", "");
+    start();
+    EXPECT_EQ(read("local/a") + " " + read("local/once"), "PORT=81 1");
+  }
+
+  servers_.answer = {};
+  servers_.deny("app");
+  loop_.run_for(5min);
+  EXPECT_FALSE(decode_values(read(KeptValues::kStoredFile))->contains(VariableRead{"default", "app"}));
+}
+
+TEST_F(TemplateHookTest, ItFollowsTheMetaThatItReads) {
+  add("local/a", R"({{ envOrDefault "meta.rate" "1" }})");
+  start();
+  (*node_.mutable_meta())["other"] = "x";
+  loop_.run_for(1min);
+  EXPECT_TRUE(restarts_.empty());
+
+  recover();
+  loop_.run_for(1min);
+  (*node_.mutable_meta())["rate"] = "5";
+  loop_.run_for(1min);
+  EXPECT_EQ(read("local/a"), "5");
+  EXPECT_EQ(restarts_.size(), 1u);
+}
+
+TEST(KeptValues, EachKindOfReadComesBack) {
+  const Dependency reads[] = {VaultRequest{"a"}, VaultRequest{"a", "{}"}, CatalogQuery{.name = "a", .tag = "b"},
+                              NomadServiceQuery{"default"},
+                              NomadServiceQuery{"default", "a", NomadServiceQuery::Choice{2, "k"}}};
+  for (const Dependency& one : reads)
+    EXPECT_TRUE(decode_values(encode_values({{one, {.encoded = Secret("[]")}}})).value().contains(one))
+        << describe(one);
+}
+
 TEST(KeptValues, VersionOneOpensAndADamagedFileGivesNothing) {
   const std::string first = kernel::read_host_file("tests/data/template-values-1").value();
   const ValuesByKey values = decode_values(first).value();
