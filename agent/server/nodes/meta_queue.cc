@@ -12,7 +12,8 @@
 namespace steppe::server {
 namespace {
 
-constexpr std::string_view kQueuedMetaItems = state::declared_kind("queued_meta");  // QueuedMeta by node id
+constexpr std::string_view kQueuedMetaItems =
+    state::declared_kind(state::declared_kind("queued_meta"));  // QueuedMeta by node id
 constexpr size_t kLargestQueuedMeta = 32 << 10;
 constexpr Duration kLookForReturns = std::chrono::seconds(1);
 constexpr Duration kLookForQueuedMeta = std::chrono::minutes(1);  // A restore may bring rows.
