@@ -239,6 +239,8 @@ TEST(Trial, what_speaks_against_a_blessing) {
   facts.had_heartbeats = true;
   EXPECT_FALSE(what_is_missing(facts)) << "a server only since: nobody sends any";
   facts.heartbeating = false;
+  EXPECT_TRUE(lacks_only_link(facts, TrialJudge::kSteady));
+  EXPECT_FALSE(lacks_only_link(facts, TrialJudge::kSteady / 2));
   EXPECT_TRUE(what_is_missing(facts)->contains("heartbeats"));
   facts.heartbeating = true;
   EXPECT_FALSE(what_is_missing(facts));

@@ -79,6 +79,7 @@ class SimNode {
   // Gives the machine volumes and containers, and lets its tasks write. It comes before the first boot.
   void keep_records_in(Ledger& ledger);
   bool tasks_fail = true;
+  bool edge = false;  // counts from the next boot
   bool has_services = false;  // and Connect
 
  private:

@@ -5,6 +5,7 @@
 
 #include "agent/client/services/service_host.h"
 #include "agent/client/volumes/volume_host.h"
+#include "agent/model/edge.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/assert.h"
 #include "init/io/child.h"
@@ -129,6 +130,7 @@ io::Task<void> WholeClient::run(client::ServerLink& servers, endpoint::Caller& c
   };
 
   auto described = std::make_unique<schema::Node>(node);
+  if (machine_.edge) model::describe_edge({.enabled = true, .ping_interval = std::chrono::seconds(10)}, *described);
   if (machine_.has_services) add_services(*program, caller, logger, *described);
   if (has_data_) {
     add_volumes(*program, caller, logger, config, *described);

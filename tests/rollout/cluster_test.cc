@@ -406,5 +406,38 @@ TEST(Rollout, CompletesWhileLeadersAndLeasedMachinesLoseTheirPower) {
   }
 }
 
+TEST(EdgeRollout, ItWaitsForAnAbsentMachineAndForAnUpdateLock) {
+  Rack rack(1);
+  RackMachine &absent = *rack.machines[0], &busy = *rack.machines[1];
+  for (RackMachine* machine : {&absent, &busy}) {
+    machine->node.edge = true;
+    machine->power_off(cluster::End::kKilled, 5s);
+  }
+  rack.servers.loop.run_for(1min);
+  rack.run_job(job_of("every", "system", 0), 5);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+
+  absent.power_off(cluster::End::kPowerCut, 40min);
+  busy.locked = true;
+  schema::RolloutSpec spec;
+  spec.set_lease_deadline(Duration(5min).count());
+  ASSERT_TRUE(rack.start(spec).ok());
+  ASSERT_TRUE(rack.run_until([](const auto& now) { return now.rollout().awaits_edge(); }));
+  EXPECT_EQ(rack.status().rollout().nodes().at("done"), 3);
+  EXPECT_THAT(rack.status().DebugString(), HasSubstr("mixer holds the lock"));
+  EXPECT_TRUE(busy.has_a_file());
+
+  // The task takes its lock again between the start of the turn and the reboot.
+  busy.locked = false;
+  ASSERT_TRUE(rack.servers.run_until([&] { return busy.next.version == "2.0"; }, 5min));
+  busy.locked = true;
+  rack.servers.loop.run_for(10min);
+  EXPECT_EQ(busy.runs.version, "1.0");
+
+  busy.locked = false;
+  EXPECT_EQ(rack.run_to_rest().rollout().status(), "complete") << rack.status().DebugString();
+  for (const auto& machine : rack.machines) EXPECT_EQ(machine->runs.version, "2.0");
+}
+
 }  // namespace
 }  // namespace steppe::rollout_sim

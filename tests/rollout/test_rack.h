@@ -62,12 +62,14 @@ class RackMachine final : public machine_api::Replaceable {
   std::string product = "usual", arch = "x86-64";
   enum class Trial : uint8_t { kPasses, kFails, kHangs } trial = Trial::kPasses;
   int boots = 0;
+  bool locked = false;  // A task holds its update lock.
   machine_api::LeaseFollower* follower = nullptr;  // of the last start
   bool garbles = false;  // what it passes on
   uint64_t received = 0;  // bytes, ever
   bool has_a_file() { return !uploads_.list().value().empty(); }
 
  private:
+  io::Task<Result<std::vector<kernel::Fd>>> take_locks() const;
   io::Task<void> follow(std::shared_ptr<cluster::SimNode::Program> program);
 
   Rack& rack_;

@@ -99,6 +99,11 @@ RackMachine::RackMachine(Rack& rack, size_t number)
   node.tasks_fail = false;
 }
 
+io::Task<Result<std::vector<kernel::Fd>>> RackMachine::take_locks() const {
+  if (locked) co_return Error(Code::kUnavailable, "mixer holds the lock");
+  co_return std::vector<kernel::Fd>();
+}
+
 io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> program) {
   const auto who = [this] {
     const bool serves = server != nullptr && server->up();
@@ -108,7 +113,14 @@ io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> pr
                                            serves ? server->replica().identity().id : "", node.ip()};
   };
   OverTheUplink servers(*program->router, rack_.uplink);
-  machine_api::LeaseFollower own({node.loop(), *program->network, rack_.servers.rng, {}, servers, *this, who});
+  machine_api::LeaseFollower own({node.loop(),
+                                  *program->network,
+                                  rack_.servers.rng,
+                                  {},
+                                  servers,
+                                  *this,
+                                  who,
+                                  std::bind_front(&RackMachine::take_locks, this)});
   follower = &own;
   co_await own.run(program->scope.token());
 }

@@ -1,3 +1,4 @@
+#include "agent/model/edge.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/server/backups/backup_state.h"
@@ -202,6 +203,23 @@ TEST(OneLine, AnyBytesBecomeOneBoundedLineOfText) {
     EXPECT_LE(line.size(), 46U);
     EXPECT_TRUE(std::ranges::none_of(line, [](unsigned char c) { return c < ' '; }));
   }
+}
+
+TEST_F(Conditions, AnAbsentEdgeNodeAndItsJobsAreExcusedForItsTime) {
+  schema::NodeRegisterRequest request;
+  *request.mutable_node() = cluster.snapshot().node(*NodeId::parse(node))->decode();
+  model::describe_edge({.enabled = true, .ping_interval = 10s, .alert_after = 1h}, *request.mutable_node());
+  cluster.call<Method::kNodeRegister>(request);
+  deploy("web", 1);
+
+  cluster.run_for(5min);
+  submit(server::test_job("later", 1));
+  cluster.run_for(40min);
+  EXPECT_EQ(account(), "");
+
+  cluster.run_for(30min);
+  EXPECT_TRUE(account().contains("node-disconnected: The edge node is offline since")) << account();
+  EXPECT_TRUE(account().contains("waits for a node") || account().contains("cannot be placed")) << account();
 }
 
 }  // namespace
