@@ -31,6 +31,31 @@ bool has_servers_on_network(const schema::Enrollment& own) {
   return !std::ranges::all_of(known.rpc(), discover::is_on_loopback);
 }
 
+// A restored cluster refuses the connections of a server that its snapshot lacks, until it has seen that server's
+// voucher. The grant is dropped: if this server leads the replaced cluster, it would store the new authority there.
+io::Task<Result<>> show_voucher(ServerApi& api, schema::Enrollment own, std::string address) {
+  own.clear_first_servers();
+  own.mutable_grant()->clear_servers();
+  own.mutable_grant()->mutable_servers()->add_http(std::move(address));
+
+  const schema::EnrollGrant& grant = own.grant();
+  const Applicant who{
+      .name = grant.name(), .required = {grant.names().begin(), grant.names().end()}, .node_pool = grant.node_pool()};
+  STEPPE_CO_TRY(Application application, renewal(who, own));
+  STEPPE_CO_TRY_VOID(co_await api.renew(std::move(application)));
+  co_return Result<>();
+}
+
+io::Task<void> greet_successor(const ServerSearch& search, ServerApi& api, const FoundServer& server) {
+  const schema::EnrollGrant& grant = search.enrollment.grant();
+  if (grant.role() != machine::kServerRole || !succeeds(server.authority, grant.authority())) co_return;
+
+  const Result<> shown = co_await show_voucher(api, search.enrollment, server.http);
+  if (!shown.ok())
+    search.logger.warn("a restored cluster has replaced this server's, and does not admit it",
+                       {{"address", server.http}, {"error", shown.error()}});
+}
+
 io::Task<schema::ClusterServers> search_once(const ServerSearch& search, std::stop_token stop) {
   schema::ClusterServers servers;
   if (!has_servers_on_network(search.enrollment)) co_return servers;
@@ -40,6 +65,8 @@ io::Task<schema::ClusterServers> search_once(const ServerSearch& search, std::st
   const std::vector<FoundServer> found = co_await find_servers(search.loop, api, grant, stop);
   for (const FoundServer& server : found) {
     if (!search.is_lost() && !succeeds(server.authority, grant.authority())) continue;
+
+    co_await greet_successor(search, api, server);
     servers.add_http(server.http);
     servers.add_rpc(server.rpc);
   }

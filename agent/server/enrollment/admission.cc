@@ -127,7 +127,11 @@ void admit_by_voucher(Core& core, const schema::EnrollRequest& request, const sc
 
   const std::vector<StoredMember> holders = members_by(core, MemberKey::kName, row.name());
   const auto came_earlier = [&](const StoredMember& one) { return one.row.issued() < voucher.issued(); };
-  if (!member.is_server() && !std::ranges::all_of(holders, came_earlier)) {
+  const auto has_seat = [&](const StoredMember& one) {
+    const std::optional<ServerInfo> seat = seat_of_member(core, one.row);
+    return seat && seat->member_id == one.row.id();
+  };
+  if (std::ranges::any_of(holders, has_seat) || (!member.is_server() && !std::ranges::all_of(holders, came_earlier))) {
     make_name_unique(core, row);
     return;
   }

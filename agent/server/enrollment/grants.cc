@@ -40,12 +40,26 @@ Outcome<> present_token(Core& core, const schema::EnrollRequest& request, Stored
   return member.present() ? rejoin_by_token(token, member) : admit_by_token(core, request, token, member, change);
 }
 
+// A voucher that is newer than the record shows a promotion or demotion that a restore has lost.
+void recover_role(Core& core, const schema::EnrollRequest& request, const schema::MemberVoucher& voucher,
+                  StoredMember& member) {
+  const bool decided_since = member.row.role_assigned() && member.index > core.store.snapshot().restored_index();
+  if (decided_since || voucher.issued() <= member.row.issued()) return;
+
+  member.row.set_role(request.role());
+  member.row.set_role_assigned(voucher.role_assigned());
+}
+
 Outcome<> present_credential(Core& core, const enrollment::Authority& authority, const schema::EnrollRequest& request,
                              StoredMember& member, MemberChange& change) {
   if (!request.join_token().empty()) return present_token(core, request, member, change);
-  if (member.present()) return {};
 
   const Result<schema::MemberVoucher> voucher = enrollment::open_voucher(authority, request);
+  if (member.present()) {
+    if (voucher.ok()) recover_role(core, request, *voucher, member);
+    return {};
+  }
+
   if (!voucher.ok() || voucher->issued() < voucher_horizon(core.store.snapshot())) return not_a_member();
   admit_by_voucher(core, request, *voucher, member, change);
   return {};
@@ -99,6 +113,7 @@ io::Task<Outcome<schema::EnrollGrant>> store_grant(Core& core, const schema::Enr
     STEPPE_CO_TRY_VOID(check_member_pool(request.node_pool()));
   }
 
+  const std::string role_before = member.row.role();  // A new member has none.
   MemberChange change(core);
   if (sponsor == Sponsor::kNobody) STEPPE_CO_TRY_VOID(present_credential(core, authority, request, member, change));
   else if (!member.present()) admit_by_adoption(core, request, member, change);
@@ -118,7 +133,7 @@ io::Task<Outcome<schema::EnrollGrant>> store_grant(Core& core, const schema::Enr
   member.row.set_generation(authority.shown.generation());
   change.put(member);
   change.erase_if_stored(kMemberNotices, member.row.id());
-  if (!member.present()) change.erase_if_stored(kRefusalItems, member.row.name());
+  if (member.row.role() != role_before) change.erase_if_stored(kRefusalItems, member.row.name());
   STEPPE_CO_TRY(const uint64_t index, co_await change.commit());
 
   if (!member.present())
@@ -131,6 +146,12 @@ io::Task<Outcome<schema::EnrollGrant>> store_grant(Core& core, const schema::Enr
 io::Task<void> report_refused_agent(Core& core, const schema::EnrollRequest& request, const endpoint::Failure& why) {
   const StoredMember member = find_member(core.store.snapshot(), member_id(request.member_secret()));
   if (request.join_token().empty()) {
+    if (member.present() && member.row.role() != request.role() && why.code() == Code::kDenied) {
+      co_await note_refusal(core, {member.row.name(), "it runs in another role than the cluster has on record",
+                                   "run `steppe cluster join` on it with a server's token"});
+      co_return;
+    }
+
     if (!member.row.removed() || core.loop.wall().unix_ns - member.row.removed_at() < kTimeToLeave.count()) co_return;
     co_await note_refusal(core,
                           {member.row.name(),

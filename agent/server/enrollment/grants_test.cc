@@ -283,6 +283,27 @@ TEST_F(Grants, AVoucherBringsBackOnlyWhatWasGranted) {
   EXPECT_EQ(agent.grant.node_pool(), "edge");
 }
 
+TEST_F(Grants, OnlyAVoucherThatIsNewerThanTheRecordChangesTheRole) {
+  wanted_.set_role("server");
+  new_token();
+  Agent agent = join({.name = "a"});
+  const auto record_as_client = [&](int64_t issued) {
+    StoredMember stored = member(agent);
+    stored.row.set_role("client");
+    stored.row.set_issued(issued);
+    cluster_.run(succeeds(store_member(core_, stored)));
+  };
+
+  record_as_client(agent.grant.issued());
+  EXPECT_EQ(cluster_.failure<Method::kClusterEnroll>(agent.request).http_status(), 403);
+  EXPECT_EQ(refused_agents(cluster_.snapshot()).size(), 1U);
+
+  record_as_client(agent.grant.issued() - 1);
+  enroll(agent);
+  EXPECT_TRUE(member(agent).is_server());
+  EXPECT_TRUE(refused_agents(cluster_.snapshot()).empty());
+}
+
 TEST_F(Grants, ARemovedMemberStaysOutAfterItsRowIsGone) {
   const Agent agent = join({.name = "a"});
   const connections::Peer peer{.member_id = member(agent).row.id()};

@@ -141,6 +141,7 @@ io::Task<std::vector<SeenServer>> Replica::look_around(std::vector<connections::
     if (!std::ranges::contains(asked, contact)) asked.push_back(std::move(contact));
   }
   refused_.clear();
+  std::set<std::string> replaced;
   schema::ServerLookRequest request;
   fill_record(own_, *request.mutable_asker());
   // Grows while it is walked: a server names those that it knows.
@@ -155,6 +156,9 @@ io::Task<std::vector<SeenServer>> Replica::look_around(std::vector<connections::
       continue;
     }
     note_reached(asked[at].text(), {});
+    for (const std::string& cluster : (*reply)->replaces()) {
+      if (cluster != (*reply)->cluster_id()) replaced.insert(cluster);
+    }
     SeenServer one{
         .info = server_info((*reply)->self()), .cluster_id = (*reply)->cluster_id(), .expects = (*reply)->expects()};
     for (const schema::ServerRecord& record : (*reply)->known()) one.known.push_back(server_info(record));
@@ -169,6 +173,9 @@ io::Task<std::vector<SeenServer>> Replica::look_around(std::vector<connections::
     const bool known = std::ranges::any_of(seen, [&](const SeenServer& other) { return other.info.id == one.info.id; });
     if (!known) seen.push_back(std::move(one));
   }
+
+  // What is left of a replaced cluster may list more servers than its successor, but is not the one to join.
+  std::erase_if(seen, [&](const SeenServer& one) { return replaced.contains(one.cluster_id); });
   co_return seen;
 }
 
@@ -456,6 +463,8 @@ io::Task<void> Replica::invite_others() {
       if (reply.ok()) {
         note_reached(address.text(), {});
         (void)why_not_joined(**reply);
+        // yields() needs a connection, which a server that has a leader would not make.
+        if (std::ranges::contains((*reply)->replaces(), identity_.cluster_id)) look_also_at({address});
       } else if (reply.error().code() == Code::kExists || reply.error().code() == Code::kNotFound) {
         elsewhere.insert(address);
       } else if (!std::ranges::contains(servers(), address.text(), &ServerInfo::rpc_address)) {
