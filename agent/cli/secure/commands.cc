@@ -105,7 +105,7 @@ std::vector<Command> member_rows() {
       {"cluster member remove",
        "<name or id>",
        "lock a member out, and purge its node",
-       {},
+       {{"yes", kSwitch, "do not ask before giving up a job's data"}},
        as_command<cluster_member_remove, 1>},
   };
 }

@@ -1,9 +1,12 @@
+#include <unistd.h>
+
 #include <algorithm>
 #include <format>
 
 #include "agent/cli/secure/commands.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/enrollment.pb.h"
+#include "agent/schema/homes.pb.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
 #include "init/machine/join_token.h"
@@ -81,6 +84,41 @@ io::Task<Result<NamedMember>> assign_member_role(Context& context, std::string w
   co_return found;
 }
 
+// A failed look-up only warns, because a lost machine must be locked out in any case.
+io::Task<std::vector<std::string>> instances_at_home_on(Context& context, const schema::ClusterMember& member) {
+  std::vector<std::string> instances;
+  for (const std::string& node : member.node_ids()) {
+    schema::HomeListReply reply;
+    const Result<> listed = co_await context.get_into(std::format("/v1/node/{}/homes", node), {}, &reply);
+    if (!listed.ok() && listed.error().code() != Code::kNotFound)
+      context.ui().warn(printable("The jobs with data on its node cannot be listed: " + listed.error().message()));
+
+    const auto is_here = [&](const schema::HomeCopy& copy) {
+      return copy.node_id() == node && copy.status() == "home";
+    };
+    for (const schema::Home& home : reply.homes()) {
+      if (!home.job_id().empty() && std::ranges::any_of(home.copies(), is_here)) instances.push_back(home.name());
+    }
+  }
+  co_return instances;
+}
+
+Step confirm_data_is_given_up(Context& context, const Flags& flags, const schema::ClusterMember& member) {
+  const std::vector<std::string> instances = co_await instances_at_home_on(context, member);
+  if (instances.empty()) co_return Result<>();
+
+  context.ui().warn(
+      std::format("{} holds the data of {}. The data stays there. A job that needs it starts elsewhere without it, or "
+                  "waits if no other node has its host volume.\n"
+                  "`{} node drain -enable -move-data NODE` moves volumes to another node, but only before the removal.",
+                  printable(member.name()), printable(join(instances, ", ")), context.program()));
+  if (flags.on("yes") || ::isatty(STDIN_FILENO) != 1) co_return Result<>();
+
+  STEPPE_CO_TRY(const bool agreed, co_await confirm(context, "Remove the member? [y/N]"));
+  if (!agreed) co_return Error(Code::kCancelled, "the member stays in the cluster");
+  co_return Result<>();
+}
+
 }  // namespace
 
 Step cluster_member_update(Context& context, const Flags& flags) {
@@ -113,6 +151,7 @@ Step cluster_member_demote(Context& context, const Flags& flags) {
 
 Step cluster_member_remove(Context& context, const Flags& flags) {
   STEPPE_CO_TRY(const NamedMember found, co_await look_up_member(context, flags.words()[0]));
+  STEPPE_CO_TRY_VOID(co_await confirm_data_is_given_up(context, flags, found.member));
   STEPPE_CO_TRY_VOID(co_await send_member_change(context, found.member.id(), ""));
 
   context.ui().line(
