@@ -107,9 +107,9 @@ Step context_env(Context& context, const Flags& flags) {
 
   STEPPE_CO_TRY(schema::SavedContext saved, context_for(context.environment(), ""));
   if (saved.name().empty())
-    co_return Error(
-        Code::kNotFound,
-        "no context is selected: see `steppe context list`, or use sudo for the one that `cluster init` gave root");
+    co_return Error(Code::kNotFound,
+                    "no context is selected: see `steppe context list`, use sudo for the one that `cluster init` gave "
+                    "root, or run `sudo steppe cluster admin-token` on a server");
   STEPPE_CO_TRY_VOID(check_context_name(saved.name()));
 
   // Other tools take one address, and may run on another computer.

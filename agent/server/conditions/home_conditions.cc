@@ -38,6 +38,23 @@ HomeWait wait_for_node(const schema::Job& job, const std::string& name, const sc
   return {{cause, step}, state.empty()};
 }
 
+// A node starts no task on the copy that a move has left, whichever copy the owner keeps.
+std::string how_to_undo_move(const state::Snapshot& snapshot, const schema::Job& job, const std::string& name,
+                             const std::string& node_id) {
+  for (const schema::Home& home : volumes::homes_of_job(snapshot, job.namespace_(), job.id())) {
+    const schema::HomeCopy* copy = volumes::copy_on(home, node_id);
+    if (home.name() != name || copy == nullptr) continue;
+
+    for (const schema::HomeData& data : copy->data()) {
+      if (data.moved_to().empty()) continue;
+      return std::format(
+          ". A move has left that copy, so first delete the newer ones and run `steppe volume move -cancel {}{}`",
+          namespace_flag(job.namespace_()), data.name());
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 std::string why_takes_no_work(const state::NodeView& node) {
@@ -117,7 +134,8 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
       if (!node || !node->placeable()) continue;
       return HomeWait{{std::format("instance {} fits on no other node than {}, whose copy of its {} is outdated", name,
                                    node->name(), rule.data),
-                       "add a node, or start from that copy with " + home_command("keep", job, name, node->name())}};
+                       "add a node, or start from that copy with " + home_command("keep", job, name, node->name()) +
+                           how_to_undo_move(snapshot, job, name, id)}};
     }
   }
   return found;

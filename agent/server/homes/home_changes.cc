@@ -53,8 +53,10 @@ Result<> check_not_moved(const state::Snapshot& snapshot, const HomeCopy& copy) 
   for (const schema::HomeData& data : copy.data()) {
     const auto node = volumes::find_node(snapshot, data.moved_to());
     if (!node) continue;
-    return {Code::kInvalid, std::format("{} {} was moved from node {} to node {}: `steppe volume move` takes it back",
-                                        data.kind(), data.name(), copy.node_name(), node->name())};
+    return {Code::kInvalid,
+            std::format("{} {} was moved from node {} to node {}: `steppe volume move` takes it back. To use the copy "
+                        "that the move left, delete the newer ones and run `steppe volume move -cancel`",
+                        data.kind(), data.name(), copy.node_name(), node->name())};
   }
   return {};
 }
@@ -82,6 +84,25 @@ Result<std::string> named_node(const std::vector<schema::Home>& homes, const sch
   return Error(Code::kInvalid,
                std::format("\"{}\" names {} of the nodes with data of job {}: choose one of {}", request.node(),
                            ids.empty() ? "none" : "several", request.job_id(), join({all.begin(), all.end()}, ", ")));
+}
+
+// Whoever types a name means the node that runs under it, and not a former one.
+Result<> check_no_namesake(const state::Snapshot& snapshot, const std::string& node_id, const std::string& word) {
+  const auto chosen = volumes::find_node(snapshot, node_id);
+  if (!chosen || node_id.starts_with(word)) return {};
+  if (chosen->status() == state::NodeStatus::kReady && chosen->name() == word && chosen->eligible()) return {};
+
+  std::string namesake;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    if (node.id() != chosen->id() && node.name() == word && node.status() == state::NodeStatus::kReady)
+      namesake = node.id().text();
+    return namesake.empty();
+  });
+  if (namesake.empty()) return {};
+
+  return {Code::kInvalid, std::format("node {} ({:.8}) has no data of this job. The copy is on an earlier node of that "
+                                      "name, which is {}: give its ID, {:.8}, to keep that one",
+                                      word, namesake, state::text(chosen->status()), node_id)};
 }
 
 }  // namespace
@@ -165,6 +186,7 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
   std::erase_if(homes, [&](const schema::Home& home) { return volumes::copy_on(home, node_id) == nullptr; });
   if (keeps && !volumes::find_node(snapshot, node_id))
     return Error(Code::kInvalid, std::format("node {} was removed: keep the copy of another node", request.node()));
+  if (keeps) STEPPE_TRY_VOID(check_no_namesake(snapshot, node_id, request.node()));
 
   for (schema::Home& home : homes) {
     if (!keeps) {
