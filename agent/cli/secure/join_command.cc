@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/cli/secure/host_steps.h"
+#include "agent/cli/secure/left_node.h"
 #include "agent/cli/secure/port_check.h"
 #include "agent/cluster/enrollment/succession.h"
 #include "init/base/text.h"
@@ -59,9 +60,11 @@ Step join_blank_host(Context& context, const LocalAgent& agent, const machine::J
   STEPPE_CO_TRY_VOID(co_await check_rpc_ports(context, cluster.servers()));
 
   STEPPE_CO_TRY(const schema::Enrollment own, co_await api.join(token, agent.applicant()));
+  STEPPE_CO_TRY(const bool returns, take_back_left_node(agent, cluster.authority()));
   std::string settings = agent.settings_for(own.grant().role(), own.origin(), own.grant().region());
   STEPPE_CO_TRY(const auto seen, co_await start_joined(context, agent, own, std::move(settings)));
   report_joined(context, agent, own.grant(), seen);
+  if (returns) context.ui().line("It is the node that it was before it left, and has its volumes again.");
   co_return Result<>();
 }
 
@@ -106,8 +109,12 @@ Step join_again(Context& context, const Flags& flags, const LocalAgent& agent, c
 
   STEPPE_CO_TRY(const schema::Enrollment own, co_await enroll_again(api, agent.applicant(), token, before, cluster));
   const schema::EnrollGrant& grant = own.grant();
+
+  // A promotion or demotion has left the files as they were, and the new grant may no longer override them.
+  const bool files_differ =
+      !grant.role_assigned() && agent.config().server.enabled != (grant.role() == machine::kServerRole);
   std::string settings;
-  if (grant.role() != before.grant().role() || flags.given("advertise") || flags.given("name"))
+  if (files_differ || grant.role() != before.grant().role() || flags.given("advertise") || flags.given("name"))
     settings = agent.settings_for(grant.role(), enrollment::kJoined, grant.region());
 
   STEPPE_CO_TRY_VOID(co_await agent.stop(context, LocalAgent::Tasks::kKeep));

@@ -7,6 +7,7 @@
 
 #include "agent/cli/core/saved_contexts.h"
 #include "agent/cli/secure/host_steps.h"
+#include "agent/cli/secure/left_node.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/hosts.pb.h"
 #include "init/base/text.h"
@@ -35,8 +36,8 @@ Step confirm_data_stays(Context& context, const Flags& flags, const schema::Memb
   if (plan.jobs().empty()) co_return Result<>();
 
   context.ui().warn(std::format(
-      "This host holds the data of {0}. The data stays here, and a job that needs it waits until `{1} job home "
-      "release`.\n"
+      "This host holds the data of {0}. The data stays here, and a job that needs it waits until the host joins "
+      "again, or until `{1} job home release`.\n"
       "`{1} node drain -enable -move-data NODE` moves volumes to another node, but only before the host leaves.",
       printable(join({plan.jobs().begin(), plan.jobs().end()}, ", ")), context.program()));
   if (flags.on("yes") || ::isatty(STDIN_FILENO) != 1) co_return Result<>();
@@ -127,6 +128,12 @@ Step cluster_leave(Context& context, const Flags& flags) {
   if (!forced) STEPPE_CO_TRY_VOID(host.drop_server_data());
   (void)::rmdir((host.server_dir + "/raft").c_str());  // A client has an empty one.
   print_kept_volumes(context, host, plan);
+
+  // -force also serves to make a cloned disk blank, which must not return as the original's node.
+  if (!forced && (!host.volumes.empty() || !plan.jobs().empty())) {
+    STEPPE_CO_TRY(const schema::Enrollment own, agent.read_enrollment());
+    STEPPE_CO_TRY_VOID(mark_left_node(host, own.grant().authority()));
+  }
   STEPPE_CO_TRY_VOID(put_state_aside(context, agent, host));
 
   if (const auto own = agent.read_enrollment(); own.ok())

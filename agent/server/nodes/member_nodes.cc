@@ -51,6 +51,23 @@ Outcome<> add_node_to_member(Core& core, const std::string& node_id, StoredMembe
   return {};
 }
 
+// The drain of `cluster leave` has made the node ineligible, which is not meant for the host's return.
+io::Task<Outcome<>> reopen_left_node(Core& core, NodeId id) {
+  const state::Snapshot snapshot = core.store.snapshot();
+  const auto view = snapshot.node(id);
+  if (!view || view->eligible() || !lost_its_member(core, id)) co_return Outcome<>();
+
+  const schema::Node node = view->decode();
+  const auto& meta = node.last_drain().meta();
+  if (!meta.contains("message") || meta.at("message") != "cluster leave") co_return Outcome<>();
+
+  schema::LogNodeDrain command = drain_command(core, id, "Node has joined the cluster again");
+  command.set_mark_eligible(true);
+  STEPPE_CO_TRY(const state::Outcome done, co_await core.commands.request(schema::LOG_NODE_DRAIN, command));
+  STEPPE_CO_TRY_VOID(co_await store_node_evals(core, id, done.index));
+  co_return Outcome<>();
+}
+
 io::Task<Outcome<>> record_member_node(Core& core, std::string id, const schema::Node& node) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.member_changes.take());
   const state::Snapshot snapshot = core.store.snapshot();
@@ -66,6 +83,7 @@ io::Task<Outcome<>> record_member_node(Core& core, std::string id, const schema:
     if (known.empty() && !members_by(core, MemberKey::kNode, node.id()).empty())
       co_return endpoint::permission_denied();
     STEPPE_CO_TRY_VOID(add_node_to_member(core, node.id(), member, change));
+    STEPPE_CO_TRY_VOID(co_await reopen_left_node(core, *NodeId::parse(node.id())));
   }
   if (member.row.node_pool().empty()) {
     const std::vector<NodeId> nodes = nodes_of_member(core, member.row);

@@ -39,6 +39,8 @@ must cluster_on c1 join "$(join_token client)"
 expect "trying an open port is no fault for the server" not grep 'no connection with another agent' s1/agent.log
 close_node s1
 keeper db "$(named_volume rows)"
+printf 'type = "host"\nname = "pg"\nplugin_id = "mkdir"\nnode_id = "%s"\n' "$(node_id c1)" >pg.hcl
+must steppe volume create pg.hcl
 site_job web 1
 await runs_on db c1
 await serves web 1
@@ -82,7 +84,17 @@ expect "the host's own firewall stays" on c1 nft list chain inet own f
 await runs_on web s1
 until_text "the job with data waits" c1 conditions_of db
 expect "and does not start empty" runs_on db
+
+add_host c2
+enroll c2 join -name c1 "$(join_token client)"
+until_text "another host takes the name" '^2$' query nodes 'map(select(.Status == "ready" and .SchedulingEligibility == "eligible")) | length'
+expect_text "and is not mistaken for the one with the data" 'earlier node of that name' steppe job home keep db c1
+must cluster_on c2 leave
+
 expect_text "the host can join again under its name" '^c1 has joined' cluster_on c1 join "$(join_token client)"
+until_text "and the job has its data back" '^start end start end start$' rows_of db
+until_text "the node has its host volume too" '^true$' query "node/$(node_id c1)" '.HostVolumes | has("pg")'
+expect_text "a removal names the job whose data it gives up" 'c1 holds the data of db' steppe cluster member remove -yes c1
 
 stop_agent_on s1 KILL
 expect_text "-force needs neither cluster nor agent" "server's files are kept in" cluster_on s1 leave -force

@@ -71,4 +71,35 @@ add_host s4
 fixture=/src/tests/data/secure-cluster-3
 expect "an earlier release's snapshot is restored" cluster_on s4 restore -recovery-key $fixture/recovery-key -old-cluster-is-gone $fixture/snapshot
 expect_text "with its join tokens" diskless as_root s4 cluster token list
+power_off s3 s4 c1
+
+# Servers that the snapshot knows as clients, or not at all, have a quorum of their own.
+has_left_state() { on "$1" sh -c 'ls /var/lib/steppe/server/left-*.snap'; }
+agent_settings='autopilot { server_stabilization_time = "1s" }'
+unset "${!NOMAD_@}"
+form_cluster s5 c3 c4
+rm backup.snap
+back_up s5
+must steppe cluster member promote c3
+must steppe cluster member promote c4
+join_hosts s6
+await voters_are c3 c4 s5 s6
+power_off s5 s6 c3 c4
+
+add_host s7
+must restore_on s7 -old-cluster-is-gone -name s5
+talk_to s7
+
+power_on s5 s6 c3
+await voters_are c3 s5 s6
+expect "a client that was promoted since yields, although the replaced server runs" has_left_state c3
+expect "so does a server that joined since" has_left_state s6
+
+# This one cannot prove its promotion, as after a rotation that the snapshot lacks.
+must steppe cluster ca rotate
+power_on c4
+until_text "health names a server that is not admitted" 'c4 is refused' steppe health
+expect_text "it takes a server's token" 'as a server' cluster_on c4 join "$(join_token server)"
+await voters_are c3 c4 s5 s6
+expect "and keeps its state aside" has_left_state c4
 end_test
