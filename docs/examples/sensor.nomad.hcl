@@ -41,7 +41,7 @@ job "sensor" {
         data        = <<-EOT
           httpd -p 80 -h /dev/shm
           while true; do
-            flock /alloc/update.lock sh -c 'date; cat /sys/class/thermal/thermal_zone*/temp' >/dev/shm/latest
+            (date -u; cat /sys/class/thermal/thermal_zone*/temp) >/dev/shm/latest
             sleep {{ envOrDefault "meta.interval" "60" | parseInt }}
           done
         EOT

@@ -207,6 +207,21 @@ TEST_F(TemplateHookTest, ItFollowsTheMetaThatItReads) {
   EXPECT_EQ(restarts_.size(), 1u);
 }
 
+TEST_F(TemplateHookTest, TheFirstStoredFilesOfAnEdgeNodeOpen) {
+  (*node_.mutable_attributes())["steppe.edge"] = "true";
+  alloc_.mutable_job()->set_type("service");
+  for (const std::string name : {"values", "identities"})
+    write("private/" + name, kernel::read_host_file("tests/data/edge-values-1/" + name).value());
+  servers_.answer = away_;
+
+  add("local/a", R"({{ with nomadVar "nomad/nodes/c1/app" }}{{ .wallet }}{{ end }} {{ len (nomadService "none") }})");
+  start();
+  EXPECT_EQ(read("local/a"), "w2 0");
+
+  TaskIdentities identities(context(), &servers_);
+  EXPECT_THAT(finish(begin(identities.own({}))).value().reveal(), testing::StartsWith("ey"));
+}
+
 TEST(KeptValues, EachKindOfReadComesBack) {
   const Dependency reads[] = {VaultRequest{"a"}, VaultRequest{"a", "{}"}, CatalogQuery{.name = "a", .tag = "b"},
                               NomadServiceQuery{"default"},
