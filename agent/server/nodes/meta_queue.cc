@@ -54,6 +54,8 @@ endpoint::Outcome<> show_queued_meta(const state::Snapshot& snapshot, std::strin
 
 MetaQueue::Done MetaQueue::read(const schema::NodeMetaRequest& request, const endpoint::Call&,
                                 schema::NodeMetaReply& reply) {
+  // Without a queue, a read still fails for a node that does not answer.
+  if (!core_.store.snapshot().item(kQueuedMetaItems, request.node_id())) co_return endpoint::not_found("queued meta");
   co_return show_queued_meta(core_.store.snapshot(), request.node_id(), reply);
 }
 

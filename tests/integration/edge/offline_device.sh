@@ -3,6 +3,8 @@
 . /src/tests/integration/lib/site.sh
 . /src/tests/integration/lib/site_jobs.sh
 
+page_shows() { STEPPE_ADDR=$NOMAD_ADDR node /src/agent/ui/tests/edge.js "$@"; }
+
 server_settings=$short_heartbeats
 client_settings='edge_ping_interval = "2s"'
 form_cluster s1
@@ -64,10 +66,18 @@ until_text "the task starts without servers" '^w2 1 sesame once ey$' on c1 cat "
 sed 's/memory = 16/memory = 17/' /src/docs/examples/sensor.nomad.hcl >sensor.hcl
 steppe job run -detach sensor.hcl >/dev/null
 expect_text "the list says who is away and behind" 'c1 .*offline since 20.* sensor v0 +sensor v1' steppe node status
+expect "so does the UI" page_shows clients "offline since" "sensor v1"
 expect_text "its absence is no condition" '^$' query conditions '[.Conditions[] | select(.NodeID + .JobID != "").Cause] | join("; ")'
 
 restore_link c1
 until_text "its template follows the queued meta" '^w2 5 ' on c1 cat "$task/secrets/seen"
+expect "its page shows its traffic" page_shows "clients/$device" "Traffic with the servers" "received"
+
+on c1 flock "$task/../alloc/update.lock" sleep 999 &
+sed -i 's/sleep 9999/sleep 9998/' app.hcl
+must steppe job run -detach app.hcl
+expect "a job's page shows what its update waits for" page_shows jobs/app "Preparing the update" "holds the update lock"
+
 must steppe job stop -purge -detach app
 await not on c1 test -e "$task/private/values"
 ok "the values are erased with the allocation"

@@ -51,7 +51,7 @@ tolerance() { query operator/autopilot/health .FailureTolerance; }
 node_id() { query nodes ".[] | select(.Name == \"host-$1\").ID"; }
 enrolled() { jq -r "$2" "$work/$1/lib/steppe/enrollment.json"; }
 # reached N: the servers have a connection from that node.
-reached() { admin node meta apply -node-id "$(node_id "$1")" "seen=$RANDOM" && echo reached; }
+reached() { admin node meta read -node-id "$(node_id "$1")" >/dev/null && admin node meta apply -node-id "$(node_id "$1")" "seen=$RANDOM" && echo reached; }
 
 at_end() {
   local n

@@ -11,6 +11,7 @@ power_on c1
 expect_text "a power cut keeps what was synced" '^kept$' on c1 cat /srv/synced
 expect "and loses the rest" not on c1 test -s /srv/unsynced
 expect "the host has a new boot id" not on c1 grep -q "$boot_id" /proc/sys/kernel/random/boot_id
+await steppe node meta read -node-id "$(node_id c1)"
 await steppe node meta apply -node-id "$(node_id c1)" after=power
 
 cut_link c1
