@@ -7,6 +7,7 @@
 #include "agent/client/task_hooks/artifact_hook.h"
 #include "agent/fetch/artifact_plan.h"
 #include "agent/fetch/staged_artifacts.h"
+#include "agent/model/group_data.h"
 #include "agent/schema/alloc.pb.h"
 #include "drivers/api/container_config.h"
 
@@ -33,7 +34,10 @@ bool can_be_staged(const TaskInput& task, const ArtifactFetcher::Request& reques
   // A secret stays off the disk, and a local file may be made by a prestart task.
   if (("/" + request.destination + "/").contains("/secrets/")) return false;
   const Result<ArtifactPlan> plan = ArtifactPlan::make(request);
-  return !plan.ok() || plan->url.scheme != "file";
+  if (!plan.ok()) return true;
+
+  // A checkout on a sticky disk must see the one that it replaces.
+  return plan->url.scheme != "file" && (!plan->git || !model::has_sticky_disk(*group_of(*task.alloc)));
 }
 
 io::Task<Result<>> pull_early(const DownloadParts& parts, const TaskInput& task,
