@@ -76,8 +76,7 @@ class CopyReader : public CatalogReader {
 
   io::Task<Result<CatalogAnswer>> read_services(NomadServiceQuery query, uint64_t seen, std::stop_token stop) override {
     std::string wanted = query.name.empty() ? topic::services_in(query.namespace_name) : topic::service(query.name);
-    STEPPE_CO_TRY_VOID(co_await fetch(std::move(wanted), stop));
-    STEPPE_CO_TRY(const uint64_t index, co_await await_copy(query.name, seen, std::move(stop)));
+    STEPPE_CO_TRY(const uint64_t index, co_await await_copy(std::move(wanted), query.name, seen, std::move(stop)));
     co_return CatalogAnswer{nomad_services_json(*parts_.copy.last_known(), query), index, recalled()};
   }
 
@@ -87,13 +86,17 @@ class CopyReader : public CatalogReader {
   }
 
   // Waits for a change that may concern `service`, or with "" for any. Returns the index of the last one.
-  io::Task<Result<uint64_t>> await_copy(std::string service, uint64_t seen, std::stop_token stop) {
+  io::Task<Result<uint64_t>> await_copy(std::string wanted, std::string service, uint64_t seen, std::stop_token stop) {
+    STEPPE_CO_TRY_VOID(co_await fetch(wanted, stop));
     STEPPE_CO_TRY_VOID(co_await parts_.copy.wait_known(io::Deadline::in(parts_.loop, kFirstCopyLimit, stop)));
 
     const auto index_of = [&](const catalog::Catalog& now) {
       return std::max<uint64_t>(1, service.empty() ? now.index() : now.index_of(service));
     };
     co_await parts_.copy.wait_past(seen, index_of, io::Deadline::in(parts_.loop, kTemplateWait, stop));
+
+    // The change may be that other names have displaced this one.
+    if (parts_.copy.in_touch()) STEPPE_CO_TRY_VOID(co_await fetch(wanted, stop));
     co_return index_of(*parts_.copy.last_known());
   }
 
@@ -142,9 +145,10 @@ class BuiltInReader final : public CopyReader {
   }
 
   io::Task<Result<CatalogAnswer>> read_catalog(CatalogQuery query, uint64_t seen, std::stop_token stop) override {
-    STEPPE_CO_TRY_VOID(co_await fetch(topic_of_query(query, parts_.self().node()), stop));
+    std::string wanted = topic_of_query(query, parts_.self().node());
     std::string service = query.subject == Subject::kService ? query.name : "";
-    STEPPE_CO_TRY(const uint64_t index, co_await await_copy(std::move(service), seen, std::move(stop)));
+    STEPPE_CO_TRY(const uint64_t index,
+                  co_await await_copy(std::move(wanted), std::move(service), seen, std::move(stop)));
 
     const schema::ConsulNode self = parts_.self();
     const http::Query selection = selection_of(query);

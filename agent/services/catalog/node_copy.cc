@@ -186,6 +186,12 @@ io::Task<Result<>> NodeCopy::read_whole(Reply page, std::stop_token stop) {
     co_return co_await io::sleep_for(loop_, kTimeToReportAgain, stop);
   }
 
+  // A reader that has found its topic in the old copy must not see it empty in the new one.
+  const auto would_lose = [&](const std::string& name) {
+    return catalog_ && topic::covers(catalog_->topics, name) && !asked_topics_.contains(name);
+  };
+  if (page->has_selected() && std::ranges::any_of(wanted_topics_.topics(), would_lose)) co_return Result<>();
+
   whole.mark_all_changed(next_index(index));
   own_.lay_over(whole);
   catalog_ = std::move(whole);

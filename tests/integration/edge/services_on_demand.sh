@@ -69,6 +69,14 @@ expect_text "another one fails, but is not denied" SERVFAIL resolve by-nobody.se
 
 restore_link c1
 until_text "a listing gets all services" unasked consul catalog/services
+await holds unasked
+await in_task reader true
+rendered=$(in_task reader 'stat -c %z /local/out')
+stop_agent_on c1
+start_agent_on c1
+await not holds unasked
+until_text "the next agent drops the rest, and no template sees a gap" "^${rendered% *}" in_task reader 'stat -c %z /local/out'
+
 must steppe job stop -detach offers
 until_text "a stopped service goes" NXDOMAIN resolve by-dns.service.consul
 end_test
