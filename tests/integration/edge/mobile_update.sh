@@ -38,12 +38,15 @@ job "sensor" {
 HCL
 }
 works() { tail -n 1 beats/log | grep -q " $1$"; }
-# The queues hold two seconds, as a modem's do.
+# The queues hold two seconds, as a modem's do. Each direction loses 2 % of its packets after they were counted.
 throttle() {
   local side
   for side in wan to-c1; do must on_router tc qdisc replace dev $side root tbf rate 160kbit burst 4k latency 2s; done
+  must on c1 nft 'add table ip air; add chain ip air in { type filter hook input priority 0; }
+    add rule ip air in iifname eth0 numgen random mod 100 lt 2 drop'
 }
-used() { echo $(($(wire_bytes to-router) - before)); }
+# Counts the device's link, which each boot makes anew. What the router's full queue drops never gets there.
+used() { echo $((carried + $(wire_bytes to-c1 -n router))); }
 has_used() { works 2 || [ "$(used)" -ge "$1" ]; }
 # download_until BYTES: ends the script if the link idles.
 download_until() { until has_used "$1"; do sleep 5; await has_used $(($(used) + 20000)); done; }
@@ -52,15 +55,16 @@ release 1
 await works 1
 must on c1 sync -f /var/lib
 must ip link set lan gso_max_segs 1 # Packets are lost and counted one by one.
-must on_router nft add rule ip carrier pass numgen random mod 100 lt 2 drop
+must on_router nft add rule ip carrier pass iifname to-c1 numgen random mod 100 lt 2 drop
 throttle
-before=$(wire_bytes to-router) began=$SECONDS
+carried=-$(wire_bytes to-c1 -n router) before=$(wire_bytes to-router) began=$SECONDS
 release 2
 
 for cut in 1 2; do
   download_until $((cut * size / 3))
   expect "the old version works before cut $cut" works 1
   date '+%s off' >>beats/log
+  carried=$(used)
   must on_router ip link set to-c1 netns 1
   power_off c1
   date '+%s boot' >>beats/log
@@ -74,7 +78,8 @@ download_until $((2 * size))
 
 # gap_after PATTERN: the most seconds from such a line of the log to the next line.
 gap_after() { awk -v p="$1" 'kind ~ p && $1 - at > most { most = $1 - at } { at = $1; kind = $2 } END { print most + 0 }' beats/log; }
-echo "$(used) bytes in $((SECONDS - began)) s; beats were at most $(gap_after '^[12]$') s apart, and began $(gap_after boot) s after a boot"
+echo "$(used) bytes on the link and $(($(wire_bytes to-router) - before)) before the router, in $((SECONDS - began)) s"
+echo "beats were at most $(gap_after '^[12]$') s apart, and began $(gap_after boot) s after a boot"
 expect "the new version works" works 2
 expect "it took at most 1.2 times its bytes" test "$(used)" -le $((size * 12 / 10))
 expect "the task ran whenever it had power" test "$(gap_after '^[12]$')" -le 15 -a "$(gap_after boot)" -le 30
