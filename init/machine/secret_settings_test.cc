@@ -6,25 +6,25 @@ namespace steppe::machine {
 namespace {
 
 TEST(SecretSettings, AreHiddenAndRestored) {
-  for (const std::string original :
+  for (const std::string known :
        {"join { token = \"sesame\" }\n", "\xef\xbb\xbfjoin {\r\n key = \"sesame\" # why\r\n}\r\n",
         "join { servers = [\"provider=aws secret_access_key=sesame\"] }\n",
         "network {\n wifi \"a\" { passphrase = \"sesame 1\" }\n wifi \"b\" { passphrase = \"sesame 2\" }\n}\n",
         "proxy { http = \"http://me:sesame@proxy\" }\n",
         "agent {\n cluster { bootstrap_token = \"sesame\" }\n server { encrypt = \"sesame\" }\n}\n",
         "agent {\n cluster = { \"join_token\" = \"sesame\" }\n}\n"}) {
-    const std::string shown = hide_secret_settings(original);
-    EXPECT_FALSE(shown.contains("sesame")) << shown;
-    EXPECT_EQ(restore_secret_settings(shown, original).value_or(""), original);
-    EXPECT_FALSE(restore_secret_settings(shown, "").ok());
+    const std::string document = hide_secret_settings(known);
+    EXPECT_FALSE(document.contains("sesame")) << document;
+    EXPECT_EQ(restore_secret_settings(document, known).value_or(""), known);
+    EXPECT_FALSE(restore_secret_settings(document, "").ok());
   }
 }
 
 TEST(SecretSettings, AHeredocKeepsItsBlockIntact) {
-  const std::string original = "join {\n token = <<E\nsesame\nE\n rack = \"a\"\n}\n";
-  const std::string shown = hide_secret_settings(original);
-  EXPECT_EQ(shown, "join {\n token = \"(hidden)\"\n rack = \"a\"\n}\n");
-  EXPECT_TRUE(restore_secret_settings(shown, original).value_or("").contains("<<E\nsesame\nE\n"));
+  const std::string known = "join {\n token = <<E\nsesame\nE\n rack = \"a\"\n}\n";
+  const std::string document = hide_secret_settings(known);
+  EXPECT_EQ(document, "join {\n token = \"(hidden)\"\n rack = \"a\"\n}\n");
+  EXPECT_TRUE(restore_secret_settings(document, known).value_or("").contains("<<E\nsesame\nE\n"));
 }
 
 TEST(SecretSettings, APassphraseDoesNotMoveToAnotherNetwork) {
