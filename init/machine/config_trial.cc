@@ -58,7 +58,8 @@ bool differs_until_reboot(const std::string& one, const std::string& other) {
 }  // namespace
 
 bool counts_at_once(Section section) {
-  constexpr Section kLive[] = {Section::kNetwork, Section::kTime, Section::kKeys, Section::kSecurity, Section::kKernel};
+  constexpr Section kLive[] = {Section::kNetwork,  Section::kTime,   Section::kKeys,
+                               Section::kSecurity, Section::kKernel, Section::kConsole};
   return std::ranges::contains(kLive, section);
 }
 

@@ -71,6 +71,11 @@ extensions {
   use = ["amdgpu", "shares"]
 }
 
+# Allows the commands token, recover and reset on the machine's console. Without the block they are off.
+console {
+  rescue = true
+}
+
 # The cluster to join: the same block on each machine, the first ones included. servers = ["provider=mdns"] names nobody: machines of
 # one network find each other. Three of those named here found it, or the one where there are
 # fewer; the cluster keeps three servers, and every other machine works for them. Names of SRV records and the providers of clouds stand here too

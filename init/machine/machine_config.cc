@@ -285,6 +285,7 @@ void read_rest(BodyReader& reader, MachineConfig& config, const std::function<vo
   given(Section::kExtensions, reader.block("extensions", [&](BodyReader& inner) {
     if (!inner.texts("use", config.extensions, check_word)) inner.error("use", "is missing, expected a list of names");
   }));
+  given(Section::kConsole, reader.block("console", [&](BodyReader& inner) { inner.flag("rescue", config.console.rescue); }));
   given(Section::kTime, reader.block("time", [&](BodyReader& inner) { inner.texts("servers", config.time.servers, check_server); }));
   given(Section::kDisks, reader.block("disks", [&](BodyReader& inner) {
     inner.block("system", [&](BodyReader& disk) { read_disk(disk, config.disks.system); });
@@ -310,7 +311,7 @@ void read_rest(BodyReader& reader, MachineConfig& config, const std::function<vo
 }  // namespace
 
 std::string_view section_name(Section section) {
-  static constexpr std::string_view kNames[] = {"identity", "network", "join", "time", "disks", "keys", "ca", "proxy", "security", "agent", "kernel", "file", "extensions"};
+  static constexpr std::string_view kNames[] = {"identity", "network", "join", "time", "disks", "keys", "ca", "proxy", "security", "agent", "kernel", "file", "extensions", "console"};
   return kNames[static_cast<size_t>(section)];
 }
 
@@ -328,6 +329,7 @@ std::set<Section> changed_sections(const MachineConfig& a, const MachineConfig& 
   compare(Section::kNetwork, a.network == b.network);
   compare(Section::kJoin, a.join == b.join);
   compare(Section::kExtensions, a.extensions == b.extensions);
+  compare(Section::kConsole, a.console == b.console);
   compare(Section::kTime, a.time == b.time);
   compare(Section::kDisks, a.disks == b.disks);
   compare(Section::kKeys, a.keys == b.keys);

@@ -20,9 +20,10 @@ inline constexpr size_t kMaxConfigBytes = 1u << 20;  // of one document
 inline constexpr size_t kMaxItems = 64;              // of any list
 
 // The parts of the document. Each comes whole from one source.
-enum class Section : uint8_t { kIdentity, kNetwork, kJoin, kTime, kDisks, kKeys, kCa, kProxy, kSecurity, kAgent, kKernel, kFiles, kExtensions };
+enum class Section : uint8_t { kIdentity, kNetwork, kJoin, kTime, kDisks, kKeys, kCa, kProxy, kSecurity, kAgent, kKernel, kFiles, kExtensions, kConsole };
 inline constexpr Section kSections[] = {Section::kIdentity, Section::kNetwork, Section::kJoin,     Section::kTime, Section::kDisks, Section::kKeys,
-                                        Section::kCa,       Section::kProxy,   Section::kSecurity, Section::kAgent, Section::kKernel, Section::kFiles, Section::kExtensions};
+                                        Section::kCa,       Section::kProxy,   Section::kSecurity, Section::kAgent, Section::kKernel, Section::kFiles, Section::kExtensions,
+                                        Section::kConsole};
 std::string_view section_name(Section section);  // "identity", as the block is called
 
 struct Identity {
@@ -70,6 +71,10 @@ struct Proxy {
   std::vector<std::string> except;
   bool operator==(const Proxy&) const = default;
 };
+struct Console {
+  bool rescue = false;  // allows the console's commands token, recover and reset
+  bool operator==(const Console&) const = default;
+};
 struct Security {
   uint64_t version = 0;  // images below it are not taken
   bool operator==(const Security&) const = default;
@@ -91,6 +96,7 @@ struct MachineConfig {
   uint32_t agent_line = 0;     // where that begins, for messages; 0 without one
   KernelSettings kernel;
   Files files;
+  Console console;
   std::set<Section> given;     // the blocks that the document has
 };
 

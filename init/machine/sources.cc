@@ -109,6 +109,7 @@ void take_section(Section section, const MachineConfig& from, MachineConfig& int
     case Section::kNetwork: into.network = from.network; break;
     case Section::kJoin: into.join = from.join; break;
     case Section::kExtensions: into.extensions = from.extensions; break;
+    case Section::kConsole: into.console = from.console; break;
     case Section::kTime: into.time = from.time; break;
     case Section::kDisks: into.disks = from.disks; break;
     case Section::kKeys: into.keys = from.keys; break;
@@ -162,6 +163,7 @@ bool may_set(Trust trust, Section section) {
     case Section::kNetwork:
     case Section::kJoin: return true;
     case Section::kExtensions:
+    case Section::kConsole:
     case Section::kTime:
     case Section::kProxy:
     case Section::kAgent:
