@@ -279,7 +279,9 @@ io::Task<void> TaskRunner::release() { return clear_away(process_.take()); }
 // Asks the driver what is left of an attempt until it knows: a task that cannot be reached may still run, and must not get
 // a twin. Only an attempt that has ended, and cannot be cleared away, is given up.
 io::Task<void> TaskRunner::find_attempt(const StoredTask& stored) {
-  const bool ended = !may_run(stored.snapshot.phase);
+  // The note of a prestart task's exit can outlast a power cut that takes the task's files, so it does not count.
+  const bool rebooted = !stored.boot_id.empty() && stored.boot_id != context_.boot_id;
+  const bool ended = !may_run(stored.snapshot.phase) || (rebooted && task_->lifecycle().hook() == "prestart");
   const std::string id = attempt_name(alloc_->id(), name_, stored.snapshot.attempt);
   io::Backoff backoff(context_.loop, context_.rng, kRecoverBackoff);
   while (!detached_) {
@@ -346,6 +348,7 @@ void TaskRunner::restore_boot(StoredTask& stored, Record record) {
   if (record == Record::kGuessed && stored.snapshot.phase == TaskPhase::kDead && !context_.boot_id.empty()) {
     boot_id_ = "unknown";
     unsynced_ = true;
+    prepared_once_ = false;
     return;
   }
 
