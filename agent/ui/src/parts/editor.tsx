@@ -47,9 +47,12 @@ export default function Editor({ label, value, onChange }: EditorProps) {
         syntaxHighlighting(colours),
         EditorView.lineWrapping,
         EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0" }),
-        EditorView.updateListener.of(
-          (update) => update.docChanged && changed.current((typed.current = update.state.doc.toString())),
-        ),
+        EditorView.updateListener.of((update) => {
+          if (!update.docChanged) return;
+          // A value that came from the page is not sent back, since the page may have a newer one by now.
+          const text = update.state.doc.toString();
+          if (text !== typed.current) changed.current((typed.current = text));
+        }),
       ],
     });
     view.current = own;
@@ -59,8 +62,10 @@ export default function Editor({ label, value, onChange }: EditorProps) {
   latest.current = value;
   useEffect(() => {
     const own = view.current;
-    if (own && latest.current !== typed.current)
-      own.dispatch({ changes: { from: 0, to: own.state.doc.length, insert: latest.current } });
+    if (!own || latest.current === typed.current) return;
+
+    typed.current = latest.current;
+    own.dispatch({ changes: { from: 0, to: own.state.doc.length, insert: latest.current } });
   }, [value]);
   return <div class="editor" ref={box} />;
 }
