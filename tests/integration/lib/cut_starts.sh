@@ -1,5 +1,5 @@
 # Cuts a node's power at every $stride-th file that the start of an allocation opens. Source it after lib/site.sh.
-# shellcheck disable=SC2154 # the script sets stride, and lib/site.sh the rest
+# shellcheck disable=SC2154,SC2034 # the script sets stride, and lib/site.sh sets and reads the rest
 . /src/tests/integration/lib/keepers.sh
 server_settings='heartbeat_grace = "10m"'
 form_cluster s1 c1

@@ -16,7 +16,7 @@ for name in $peers; do
   [ -x "/src/build/test/peers/$name" ] || { echo "SKIPPED ${0##*/}: no $name; start the script outside the build root"; exit 0; }
 done
 export TRAEFIK=/src/build/test/peers/traefik PROMETHEUS=/src/build/test/peers/prometheus CHECKPOINT_DISABLE=1
-# shellcheck source=/dev/null # $harness may name another than lib/service.sh
+# shellcheck source=service.sh # $harness may name another
 . "/src/tests/integration/lib/${harness:-service}.sh"
 PATH=$PATH:/src/build/test/peers
 
