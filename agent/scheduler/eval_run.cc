@@ -8,7 +8,7 @@
 #include "agent/scheduler/leaving.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/preemption.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/encoding/carried_scores.h"
 #include "agent/state/row_facts.h"
 #include "init/base/assert.h"

@@ -120,7 +120,7 @@ class SystemRun {
 
   // A new node is not late: its failure says nothing against the version.
   bool missed_version(const JobAlloc& ended) const {
-    return is_unproven(ended) || (!of_current_version(ended) && ended.alloc->client_status() == "lost");
+    return is_unproven(ended) || (!of_current_version(ended) && ended.alloc->client_status() != "failed");
   }
 
   // A sysbatch job runs on the nodes that were there when it was registered, and on later ones only when it is asked

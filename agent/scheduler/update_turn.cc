@@ -8,7 +8,7 @@
 #include "agent/model/next_version.h"
 #include "agent/scheduler/alloc_sort.h"
 #include "agent/scheduler/eval_run.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 
 namespace steppe::scheduler {
 namespace {

@@ -11,7 +11,7 @@
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/jobs/garbage.h"
 #include "agent/server/nodes/node_evals.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
 #include "agent/state/row_facts.h"
 

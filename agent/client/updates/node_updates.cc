@@ -18,7 +18,7 @@ constexpr int kDownloadAttempts = 3;
 constexpr Duration kNextJobLimit = std::chrono::seconds(30), kNextJobPause = std::chrono::seconds(3);
 constexpr Duration kLockLook = std::chrono::milliseconds(200);
 // The node keeps the lock this long for the servers' order to stop. Then the task may have it again.
-constexpr Duration kLockHold = std::chrono::seconds(30);
+constexpr Duration kLockHold = std::chrono::seconds(10);
 constexpr size_t kLongestUpdateReport = 1000;
 
 Error update_is_off() { return {Code::kCancelled, "the update is off"}; }
@@ -156,6 +156,12 @@ io::Task<Result<>> NodeUpdates::await_lock(Preparation& work) const {
   if (work.stop.stop_requested()) co_return update_is_off();
 
   while (!work.lock && work.runner.has_directory() && model::honours_update_locks(*parts_.context.node)) {
+    // Only the servers order the stop, so the task keeps its lock while they are out of reach.
+    if (work.deferred_stop == nullptr && parts_.context.without_servers()) {
+      STEPPE_CO_TRY_VOID(co_await pause(work, kLockLook));
+      continue;
+    }
+
     Result<kernel::Fd> lock = take_update_lock(work.runner.directory().root());
     if (lock.ok()) {
       work.lock = *std::move(lock);

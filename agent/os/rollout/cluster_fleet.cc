@@ -11,7 +11,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/services/service_rows.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {

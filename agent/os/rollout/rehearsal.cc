@@ -8,7 +8,7 @@
 #include "agent/server/core/commands.h"
 #include "agent/server/scheduling/leaving_nodes.h"
 #include "agent/server/scheduling/plan_applier.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/writer.h"
 #include "agent/volumes/homes.h"
 #include "init/io/wait.h"

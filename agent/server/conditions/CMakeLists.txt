@@ -1,6 +1,7 @@
 # What is wrong in the cluster, derived from the state.
 steppe_room(agent/server/conditions
-  ROOMS agent/server/access
+  ROOMS agent/state/edge
+        agent/server/access
         agent/server/rights
         agent/server/nodes
         agent/scheduler

@@ -5,7 +5,7 @@
 
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/nodes.pb.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 
 namespace steppe::conditions {
 namespace {

@@ -1,11 +1,12 @@
 #include "agent/server/jobs/deployment_waits.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/model/next_version.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 
 namespace steppe::server {
 namespace {
@@ -24,12 +25,29 @@ void add_preparation(const schema::Allocation& alloc, const schema::Deployment& 
   waits.rollback = waits.rollback || group->second.auto_revert();
 }
 
+// The node may have gone back by itself, and must not get the same version again until the progress deadline.
+void add_edge_verdict(const schema::Allocation& alloc, const schema::Deployment& deployment, DeploymentWaits& waits) {
+  const auto group = deployment.task_groups().find(alloc.task_group());
+  if (group == deployment.task_groups().end() || !group->second.auto_revert()) return;
+  if (!alloc.deployment_status().has_healthy() || alloc.deployment_status().healthy()) return;
+
+  waits.failure = std::format("Failed due to an unhealthy allocation on edge node {}", alloc.node_name());
+  waits.rollback = true;
+}
+
 }  // namespace
 
 DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::Deployment& deployment) {
+  const auto has_unhealthy = [](const auto& group) { return group.second.unhealthy_allocs() > 0; };
+  const bool update_has_failures =
+      deployment.job_version() > 0 && std::ranges::any_of(deployment.task_groups(), has_unhealthy);
+
   DeploymentWaits waits;
   for (const state::AllocView& view :
        snapshot.allocs_by_job(deployment.namespace_(), deployment.job_id(), state::Incarnation::kAny)) {
+    if (update_has_failures && view.job().type() == state::JobType::kService && state::is_on_edge(snapshot, view) &&
+        view.deployment_id().text() == deployment.id())
+      add_edge_verdict(view.decode(state::WithJob::kNo), deployment, waits);
     if (view.terminal() || view.job().create_index() != deployment.job_create_index()) continue;
 
     const bool behind = view.job().version() < deployment.job_version();

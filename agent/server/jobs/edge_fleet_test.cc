@@ -210,6 +210,31 @@ TEST_F(EdgeFleet, TheFirstLateFailureSparesTheOtherLateDevices) {
   EXPECT_EQ(std::ranges::count(cluster.allocs("app"), "failed", &schema::Allocation::client_status), 1);
 }
 
+TEST_F(EdgeFleet, AServiceThatFailsOnADeviceIsRevertedAtOnce) {
+  begin_with(1, "service");
+  devices[0].fragile = true;
+  release("bad", "service");
+  pass(4min);
+  EXPECT_EQ(devices[0].runs, "first");
+  EXPECT_EQ(deployment().job_version(), 2U);
+}
+
+TEST_F(EdgeFleet, ADeviceWhoseOldAllocationWasStoppedIsStillLate) {
+  begin_with(2);
+  devices[1].online = false;
+  devices[1].fragile = true;
+  pass(5min);
+  release("bad");
+  pass(5min);
+
+  schema::AllocStopRequest stop;
+  stop.set_alloc_id(cluster.snapshot().allocs_by_node(*NodeId::parse(devices[1].id)).front().id().text());
+  cluster.call<Method::kAllocStop>(stop);
+  devices[1].online = true;
+  pass(10min);
+  EXPECT_EQ(running("first"), 2);
+}
+
 TEST_F(EdgeFleet, ASysbatchJobWaitsUntilTheDeadline) {
   add_devices(2);
   pass(1min);
@@ -219,6 +244,7 @@ TEST_F(EdgeFleet, ASysbatchJobWaitsUntilTheDeadline) {
 
   for (Device& device : devices) {
     pass(40min);
+    cluster.call<Method::kSystemGarbageCollect>({});
     device.online = true;
   }
   pass(3min);

@@ -16,7 +16,7 @@
 #include "agent/server/nodes/node_identities.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/jobs/periodic.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
 #include "agent/volumes/homes.h"
 
@@ -116,12 +116,24 @@ class Collector {
            alloc.decode(state::WithJob::kNo).next_allocation().empty();
   }
 
+  // An edge node may go back to it while a newer version has not proved healthy there.
+  bool is_fallback(const state::AllocView& alloc) const {
+    if (alloc.client_status() != state::ClientStatus::kComplete || !state::is_on_edge(snapshot_, alloc)) return false;
+
+    return std::ranges::any_of(snapshot_.allocs_by_node(alloc.node_id()), [&](const state::AllocView& other) {
+      if (other.terminal() || other.ns() != alloc.ns() || other.name() != alloc.name()) return false;
+      const schema::Allocation newer = other.decode(state::WithJob::kNo);
+      return !newer.deployment_id().empty() && !newer.deployment_status().healthy();
+    });
+  }
+
   bool alloc_over(const state::AllocView& view, Duration threshold) const {
     if (!view.terminal() || !view.client_terminal()) return false;
     if (!aged(view.modify_time(), threshold)) return false;
     const auto job = snapshot_.job(view.ns(), view.job_id());
     if (job && !job->stop() && holds_sticky_disk(view)) return false;
     if (job && !job->stop() && is_open_failure(*job, view)) return false;
+    if (job && !job->stop() && is_fallback(view)) return false;
     if (!forced_ && may_keep_lost(snapshot_, view)) return false;
     if (!job || job->stop() || job->status() == state::JobStatus::kDead) return true;
     if (view.desired_status() != state::DesiredStatus::kRun || view.client_status() != state::ClientStatus::kFailed) return true;
@@ -137,7 +149,7 @@ class Collector {
 
   // A sysbatch job may still run on an edge node that returns.
   bool awaits_edge_nodes(const state::JobView& job) {
-    if (forced_ || job.type() != state::JobType::kSysBatch || job.stop()) return false;
+    if (job.type() != state::JobType::kSysBatch || job.stop()) return false;
     if (!batch_deadline_) {
       batch_deadline_.emplace();
       snapshot_.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
@@ -145,7 +157,7 @@ class Collector {
         return true;
       });
     }
-    return *batch_deadline_ > Duration::zero() && !aged(job.decode().submit_time(), *batch_deadline_);
+    return *batch_deadline_ > Duration::zero() && now_ < WallTime{job.submit_time()} + *batch_deadline_;
   }
 
   void collect_job(const state::JobView& job) {

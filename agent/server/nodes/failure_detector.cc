@@ -4,7 +4,7 @@
 #include <set>
 
 #include "agent/schema/gossip.pb.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "init/base/text.h"
 
 namespace steppe::server {

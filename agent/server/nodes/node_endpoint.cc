@@ -23,7 +23,7 @@
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/update_batcher.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 
 namespace steppe::server {
 

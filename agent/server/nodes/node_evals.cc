@@ -7,7 +7,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/core/eval_writes.h"
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 #include "agent/state/job_key.h"
 
 namespace steppe::server {

@@ -39,6 +39,9 @@ await deployed
 publish bad 'until [ -e /log/crash ]; do sleep 0.1; done; exit 1'
 healthy_after=4m must release bad -detach
 await grep bad log/starts
+sleep 1
+must steppe system gc
+sleep 1
 cut_link c1
 touch log/crash
 until_text "without servers, the node goes back" 'bad three$' starts

@@ -1,4 +1,4 @@
-#include "agent/state/edge_nodes.h"
+#include "agent/state/edge/edge_nodes.h"
 
 #include <algorithm>
 
