@@ -17,6 +17,7 @@
 #include "init/machine/install/install.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/layout.h"
+#include "init/machine/node/extension_choice.h"
 #include "init/machine/node/machine_hardware.h"
 #include "init/machine/storage/storage.h"
 #include "init/sys/fat/mounted_directory.h"
@@ -151,8 +152,12 @@ Result<install::File> file_of(esp::ImageFile& source) {
 // An installation without them would be a machine that can never use what they hold.
 Result<std::vector<esp::ImageFile>> extensions_of(const upgrade::Manifest& manifest, const esp::Places& places) {
   std::vector<esp::ImageFile> out;
+  const extension::Chosen chosen = chosen_extensions("/");
   for (const upgrade::Extension& named : manifest.extensions) {
-    STEPPE_TRY(const extension::Found found, extension::find_whole(places.extensions, named).wrap("the image needs an extension that this machine has not"));
+    Result<extension::Found> whole = extension::find_whole(places.extensions, named);
+    if (!whole.ok() && !extension::is_chosen(chosen, named.name)) continue;  // The machine fetches it once it is used.
+
+    STEPPE_TRY(const extension::Found found, std::move(whole).wrap("the image needs an extension that this machine has not"));
     STEPPE_TRY(esp::ImageFile file, esp::ImageFile::open(found.path, extension::kMaxFile));
     out.push_back(std::move(file));
   }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,6 +39,7 @@ struct Places {
   std::string sides = "/run/steppe/card";                   // a Raspberry Pi's are mounted below it (card_slots.h)
   std::string reboot_argument = control::kRebootArgument;
   std::string encrypted = "/run/steppe/encrypted";          // is there if state and data are
+  std::function<extension::Chosen()> chosen_extensions = [] { return extension::Chosen(); };  // reads the configuration
 };
 
 // The partition of a Raspberry Pi's card that the kernel was loaded from; nullopt on every other machine.
