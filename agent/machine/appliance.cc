@@ -64,9 +64,27 @@ void describe_slots(const schema::MachineSlotsReply& slots, const std::string& u
     report.set_digest(slot.digest());
     report.set_slot(slot.file());
   }
+}
+
+// Returns the digests of those that are here by their names, the running image's first.
+std::map<std::string, std::vector<std::string>> describe_extensions(const schema::MachineSlotsReply& slots,
+                                                                    schema::MachineReport& report) {
+  schema::ExtensionUse& use = *report.mutable_extension_use();
+  use.set_all(!slots.chooses_extensions());
+  *use.mutable_chosen() = slots.chosen_extensions();
+
+  std::map<std::string, std::vector<std::string>> kept;
   for (const schema::MachineExtension& one : slots.extensions()) {
-    if (one.state() != "missing" && one.state() != "damaged") report.add_extensions(one.digest());
+    const bool offered = std::ranges::contains(one.needed_by(), std::string_view("running"));
+    if (offered && !std::ranges::contains(use.offered(), one.name())) use.add_offered(one.name());
+    if (offered && one.file().empty()) use.add_absent(one.name());
+    if (one.file().empty() || one.digest().empty() || one.state() == "damaged") continue;
+
+    report.add_extensions(one.digest());
+    std::vector<std::string>& digests = kept[one.name()];
+    digests.insert(offered ? digests.begin() : digests.end(), one.digest());
   }
+  return kept;
 }
 
 // No image on the machine needs it, and one needs another extension of its name.
@@ -89,9 +107,12 @@ io::Task<endpoint::Outcome<>> Appliance::look(schema::MachineReportRequest& into
   report.set_arch(esp::kArch);
   report.set_boot_id(info.boot_id());
   report.set_trial(info.trial());
+  report.set_crash(info.crash());
+  report.set_crash_time(info.crash_time());
   const std::string untried =
       co_await io::run_blocking(api_.loop_, [this] { return untried_image(api_.options_.directory); });
   describe_slots(slots, untried, report);
+  kept_extensions_ = describe_extensions(slots, report);
   auto work = [&into, &root = api_.options_.root] {
     describe_hardware(root, *into.mutable_report()->mutable_hardware());
     describe_trust(root, into);
@@ -111,30 +132,8 @@ io::Task<std::string> Appliance::failed_start() {
   co_return co_await io::run_blocking(api_.loop_, work);
 }
 
-io::Task<endpoint::Outcome<uint64_t>> Appliance::receive(const schema::Lease& lease, uint64_t offset,
-                                                         std::string data) {
-  auto work = [&] { return received_.write(lease.digest(), offset, lease.size(), as_bytes(data)); };
-  co_return co_await io::run_blocking(api_.loop_, work);
-}
-
-io::Task<std::string> Appliance::read(std::string digest, uint64_t offset, size_t most) {
-  auto work = [&] { return received_.read_so_far(digest, offset, most); };
-  co_return co_await io::run_blocking(api_.loop_, work);
-}
-
-io::Task<void> Appliance::forget_received() {
-  auto work = [this] {
-    for (const auto& file : received_.list().value_or(std::vector<images::Store::File>()))
-      received_.remove(file.digest);
-    for (const auto& file : extension_.list().value_or(std::vector<images::Store::File>()))
-      extension_.remove(file.digest);
-    return true;
-  };
-  (void)co_await io::run_blocking(api_.loop_, work);
-}
-
 io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::stop_token stop) {
-  auto work = [&] { return received_.find(lease.digest()); };
+  auto work = [&] { return downloads_.find(images::Downloads::Kind::kImage, lease.digest()); };
   STEPPE_CO_TRY(const std::string path, co_await io::run_blocking(api_.loop_, work));
   std::vector<std::string> words{"stage", path};
   if (lease.downgrade()) words.emplace_back("-downgrade");
@@ -147,7 +146,7 @@ io::Task<endpoint::Outcome<>> Appliance::stage(const schema::Lease& lease, std::
   STEPPE_CO_TRY_VOID(co_await api_.change(std::move(words), stop, reply));
   (void)co_await io::run_blocking(api_.loop_, [&] { return set_untried_image(directory, ""); });
 
-  // Each version brings its own extensions, which would fill the state partition. One that stays does not fail the upgrade.
+  // Replaced extensions would fill the state partition. One that stays does not fail the upgrade.
   schema::MachineSlotsReply slots;
   (void)co_await api_.slots(stop, slots);
   for (const schema::MachineExtension& one : slots.extensions()) {
@@ -163,35 +162,29 @@ io::Task<endpoint::Outcome<std::vector<Replaceable::Extension>>> Appliance::exte
       const Result<esp::RunningImage> running = esp::read_running(api_.options_.root + esp::Places().manifest);
       if (running.ok()) named = running->manifest.extensions;
     } else {
-      STEPPE_TRY(const std::string path, received_.find(image));
+      STEPPE_TRY(const std::string path, downloads_.find(images::Downloads::Kind::kImage, image));
       // What is wrong with the image is said when it is staged.
       named = images::extensions_of_file(path, esp::kArch).value_or(std::vector<upgrade::Extension>());
     }
     std::vector<Extension> out;
     out.reserve(named.size());
-    for (const upgrade::Extension& one : named) out.push_back({one.name, hex(one.digest), one.size});
+    for (const upgrade::Extension& one : named)
+      out.push_back({one.name, hex(one.digest), one.size, kept_extensions_[one.name]});
     return out;
   };
   co_return co_await io::run_blocking(api_.loop_, work);
 }
 
-io::Task<endpoint::Outcome<uint64_t>> Appliance::receive_extension(Extension which, uint64_t offset, std::string data) {
-  auto work = [&] { return extension_.write(which.digest, offset, which.size, as_bytes(data)); };
-  co_return co_await io::run_blocking(api_.loop_, work);
+io::Task<endpoint::Outcome<>> Appliance::rebuild(delta::Paths paths, Bytes size, std::stop_token stop) {
+  std::vector<std::string> words{"slots", "rebuild", paths.base, paths.delta, paths.target, std::to_string(size.count)};
+  STEPPE_CO_TRY_VOID(co_await api_.node_.run(std::move(words), std::move(stop)));
+  co_return endpoint::Outcome<>();
 }
 
-io::Task<endpoint::Outcome<>> Appliance::keep_extension(Extension received, std::stop_token stop) {
-  auto find = [&] { return extension_.find(received.digest); };
-  STEPPE_CO_TRY(const std::string path, co_await io::run_blocking(api_.loop_, find));
-  std::vector<std::string> words{"stage", path};
+io::Task<endpoint::Outcome<>> Appliance::keep_extension(std::string path, std::stop_token stop) {
+  std::vector<std::string> words{"stage", std::move(path)};
   schema::MachineSlotsChangeReply reply;
-  STEPPE_CO_TRY_VOID(co_await api_.change(std::move(words), std::move(stop), reply));
-  auto remove = [&] {
-    extension_.remove(received.digest);
-    return true;
-  };
-  (void)co_await io::run_blocking(api_.loop_, remove);
-  co_return endpoint::Outcome<>();
+  co_return co_await api_.change(std::move(words), std::move(stop), reply);
 }
 
 io::Task<endpoint::Outcome<>> Appliance::mount_extensions(std::stop_token stop) {

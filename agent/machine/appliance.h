@@ -1,5 +1,7 @@
 #pragma once
 
+#include <map>
+
 #include "agent/machine/lease_follower.h"
 #include "agent/machine/machine_api.h"
 
@@ -8,28 +10,24 @@ namespace steppe::machine_api {
 // The machine that runs, for rollouts: by the same ways as an operator's verbs. Requires MachineApi::appliance().
 class Appliance final : public Replaceable {
  public:
-  explicit Appliance(MachineApi& api)
-      : api_(api),
-        received_(api.options_.directory + "/leased"),
-        extension_(api.options_.directory + "/leased-extension") {}
+  explicit Appliance(MachineApi& api) : api_(api), downloads_(api.options_.directory) {}
 
   Done look(schema::MachineReportRequest& into, std::stop_token stop) override;
   io::Task<bool> on_trial() override;
   io::Task<std::string> failed_start() override;
-  io::Task<endpoint::Outcome<uint64_t>> receive(const schema::Lease& lease, uint64_t offset, std::string data) override;
-  io::Task<std::string> read(std::string digest, uint64_t offset, size_t most) override;
-  io::Task<void> forget_received() override;
   Done stage(const schema::Lease& lease, std::stop_token stop) override;
   Done revert(std::stop_token stop) override;
   Done reboot(std::string why) override;
   io::Task<endpoint::Outcome<std::vector<Extension>>> extensions_of(std::string image) override;
-  io::Task<endpoint::Outcome<uint64_t>> receive_extension(Extension which, uint64_t offset, std::string data) override;
-  Done keep_extension(Extension received, std::stop_token stop) override;
+  images::Downloads& downloads() override { return downloads_; }
+  Done rebuild(delta::Paths paths, Bytes size, std::stop_token stop) override;
+  Done keep_extension(std::string path, std::stop_token stop) override;
   Done mount_extensions(std::stop_token stop) override;
 
  private:
   MachineApi& api_;
-  images::Store received_, extension_;
+  images::Downloads downloads_;
+  std::map<std::string, std::vector<std::string>> kept_extensions_;  // digests by name, at the last look
 };
 
 }  // namespace steppe::machine_api

@@ -18,11 +18,6 @@ constexpr Duration kWaitDuringTrial = 3s;  // its end is reported
 constexpr Duration kWaitAfterError = 5s;
 constexpr Duration kLongestBackOff = 30s;
 constexpr Duration kCallLimit = 1min;
-constexpr Duration kFetchWithoutLooking = 10s;  // at the lease, which may have ended
-constexpr uint64_t kFetchPiece = 256 << 10;  // heartbeats share the connection
-constexpr Duration kSourceMayBeLate = 10s;  // it may have got its lease at the same moment
-constexpr Duration kAskSourceAgain = 250ms;
-constexpr Duration kSourceMayWait = 5min;  // for its own source
 constexpr Duration kLookAtLocks = 200ms;
 constexpr Duration kLockedWithoutLooking = 2min;  // at the lease
 constexpr size_t kLongestError = 1000;
@@ -35,9 +30,15 @@ bool will_stay(const endpoint::Failure& failure) {
 
 LeaseFollower::LeaseFollower(Parts parts)
     : parts_(std::move(parts)),
-      neighbours_(parts_.loop, parts_.network, parts_.logger, [this](std::string digest, uint64_t offset, size_t most) {
-        return parts_.machine.read(std::move(digest), offset, most);
-      }) {}
+      fetch_({.loop = parts_.loop,
+              .network = parts_.network,
+              .logger = parts_.logger,
+              .machine = parts_.machine,
+              .told = told_,
+              .own = own_,
+              .stop = stop_,
+              .ask_servers = std::bind_front(&LeaseFollower::read_from_servers, this),
+              .on_new_extension = [this] { looked_ = false; }}) {}
 
 endpoint::CallContext LeaseFollower::context(Duration limit) const {
   return {.home = &parts_.loop,
@@ -70,18 +71,8 @@ io::Task<Outcome<>> LeaseFollower::ask_for_lease(Duration wait) {
   own.clear_gave_up();
   own.clear_update_lock();
   own.clear_failed_start();
-  sources_.assign(told_.lease().sources().begin(), told_.lease().sources().end());
-  leased_at_ = grown_at_ = parts_.loop.now();
-  began_again_ = false;
+  fetch_.begin_lease();
   co_return Outcome<>();
-}
-
-io::Task<void> LeaseFollower::follow_share() {
-  const schema::MachineReport& own = own_.report();
-  neighbours_.expect_more(told_.lease().order() == "fetch" && !own.fetched() && own.error().empty());
-  co_await neighbours_.offer({told_.share().digest(), Secret(told_.share().key())}, who_.ip);
-  const bool needed = told_.has_share() || told_.has_lease();
-  if (std::exchange(may_have_file_, needed) && !needed) co_await parts_.machine.forget_received();
 }
 
 void LeaseFollower::look_again() {
@@ -122,73 +113,11 @@ io::Task<Outcome<>> LeaseFollower::report() {
   co_return Outcome<>();
 }
 
-// Empty: not yet. Nullopt: not from them.
-io::Task<std::optional<std::string>> LeaseFollower::piece_of_neighbours(uint64_t offset, uint64_t most) {
-  while (!sources_.empty() && told_.has_share() && !stop_.stop_requested()) {
-    Result<std::string> piece = co_await neighbours_.fetch(sources_.front(), offset, most, stop_);
-    const MonoTime now = parts_.loop.now();
-    if (piece.ok() && (!piece->empty() || now - grown_at_ < kSourceMayWait)) co_return *std::move(piece);
-    if (now - leased_at_ < kSourceMayBeLate) {
-      (void)co_await io::sleep_for(parts_.loop, kAskSourceAgain, stop_);
-      co_return std::string();
-    }
-    parts_.logger.info("a neighbour does not pass the image on",
-                       {{"address", sources_.front()}, {"why", piece.ok() ? "it gets none" : piece.error().message()}});
-    sources_.pop_front();
-    grown_at_ = now;
-  }
-  co_return std::nullopt;
-}
-
-// Empty: not yet.
-io::Task<Outcome<std::string>> LeaseFollower::next_piece(uint64_t offset) {
-  const schema::Lease& lease = told_.lease();
-  uint64_t most = std::min(kFetchPiece, lease.size() - offset);
-  if (lease.bandwidth() != 0) most = std::min(most, lease.bandwidth());
-  std::optional<std::string> near = co_await piece_of_neighbours(offset, most);
-  if (near) co_return *std::move(near);
-  schema::ImageReadRequest request;
+io::Task<Outcome<schema::ImageReadReply>> LeaseFollower::read_from_servers(schema::ImageReadRequest request) {
   request.set_node_id(who_.node_id);
   request.set_secret_id(std::string(who_.node_secret.reveal()));
-  request.set_digest(lease.digest());
-  request.set_offset(offset);
-  request.set_most(most);
-  const auto piece = co_await parts_.servers.call<Method::kImageFetch>(request, context(kCallLimit));
-  // What the servers say may be different the next time.
-  if (!piece.ok()) co_return endpoint::rpc_error("fetching the image: " + piece.error().message());
-  if ((*piece)->data().empty()) co_return endpoint::rpc_error("fetching the image: a server's copy is too short");
-  co_return std::move(*(*piece)->mutable_data());
-}
-
-// Gives how much is here. A whole with another digest may be a neighbour's fault, or a power cut's: it is fetched once
-// more, from the servers.
-io::Task<Outcome<uint64_t>> LeaseFollower::keep(uint64_t offset, std::string piece) {
-  const Outcome<uint64_t> have = co_await parts_.machine.receive(told_.lease(), offset, std::move(piece));
-  if (have.ok() || have.error().http_status() != 400 || std::exchange(began_again_, true)) co_return have;
-  parts_.logger.warn("the image is fetched anew, from the servers", {{"error", have.error().message()}});
-  sources_.clear();
-  co_return uint64_t{0};
-}
-
-// True: all of it is here, and has its digest.
-io::Task<Outcome<bool>> LeaseFollower::fetch_some() {
-  const schema::Lease& lease = told_.lease();
-  const MonoTime until = parts_.loop.now() + kFetchWithoutLooking;
-  STEPPE_CO_TRY(uint64_t have, co_await keep(0, {}));
-  while (have < lease.size() && parts_.loop.now() < until && !stop_.stop_requested()) {
-    const MonoTime began = parts_.loop.now();
-    STEPPE_CO_TRY(std::string piece, co_await next_piece(have));
-    const uint64_t bytes = piece.size();
-    if (bytes == 0) continue;
-    STEPPE_CO_TRY(have, co_await keep(have, std::move(piece)));
-    grown_at_ = parts_.loop.now();
-    neighbours_.has_grown();
-    if (lease.bandwidth() == 0) continue;
-    const Duration due(static_cast<int64_t>(bytes * 1'000'000'000 / lease.bandwidth()));
-    STEPPE_CO_TRY_VOID(co_await io::sleep_until(parts_.loop, began + due, stop_));
-  }
-  if (have == lease.size()) neighbours_.hang_up();
-  co_return have == lease.size();
+  STEPPE_CO_TRY(const auto reply, co_await parts_.servers.call<Method::kImageFetch>(request, context(kCallLimit)));
+  co_return std::move(*reply);
 }
 
 // Returns whether it has the locks. The servers hear of a holder before the wait for it begins.
@@ -217,10 +146,7 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
   const bool stages = lease.order() == "stage" && !runs_it && !starts_it;
   if (stages || (lease.order() == "fetch" && !own.fetched())) {
     // Also before staging: a machine that keeps its data in memory has lost the file with its power.
-    STEPPE_CO_TRY(bool whole, co_await fetch_some());
-    if (whole) {
-      STEPPE_CO_TRY(whole, co_await fetch_extensions(lease.digest()));
-    }
+    STEPPE_CO_TRY(const bool whole, co_await fetch_.image());
     own_.mutable_report()->set_fetched(whole);
     if (whole && !stages) (void)co_await await_update_locks();
     if (!whole || !stages) co_return Duration::zero();
@@ -246,14 +172,14 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
   }
 
   const Duration wait = own.trial() ? kWaitDuringTrial : kWaitForLease;
-  if (told_.has_lease() || own.has_slots()) co_return wait;
-  const Duration again = co_await complete_running_image();
+  if (told_.has_lease()) co_return wait;
+  const Duration again = co_await fetch_.complete_running_image();
   co_return std::min(wait, again);
 }
 
 io::Task<Outcome<Duration>> LeaseFollower::round(Duration wait) {
   STEPPE_CO_TRY_VOID(co_await ask_for_lease(wait));
-  co_await follow_share();
+  co_await fetch_.follow_share(who_.ip);
   if (own_.report().trial() && looked_) looked_ = co_await parts_.machine.on_trial();
   if (!looked_ || changed_) STEPPE_CO_TRY_VOID(co_await look());
   STEPPE_CO_TRY_VOID(co_await report());
@@ -282,14 +208,14 @@ io::Task<void> LeaseFollower::run(std::stop_token stop) {
     wait = next.ok() && !changed_ ? *next : Duration::zero();
     if (next.ok()) back_off = 1s;
     if (next.ok()) continue;
-    neighbours_.expect_more(false);
+    fetch_.stall();
     update_locks_.clear();
     parts_.logger.debug("the servers were not told what this machine runs", {{"error", next.error()}});
     const Duration by_chance(static_cast<int64_t>(parts_.rng.below(static_cast<uint64_t>(back_off.count()))));
     (void)co_await io::sleep_for(parts_.loop, back_off / 2 + by_chance, stop_);
     if (!who_.node_id.empty()) back_off = std::min(2 * back_off, kLongestBackOff);
   }
-  co_await neighbours_.offer({}, {});
+  co_await fetch_.close();
 }
 
 }  // namespace steppe::machine_api

@@ -1,12 +1,11 @@
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "agent/endpoint/caller.h"
-#include "agent/os/images/neighbours.h"
+#include "agent/machine/image_fetch.h"
 #include "agent/schema/rollout.pb.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"
@@ -17,37 +16,16 @@ namespace steppe::machine_api {
 
 // What a rollout needs of the machine below an agent. A failure with a status below 500, but for 409, or with 507 will not
 // go away by trying again.
-class Replaceable {
+class Replaceable : public Receiver {
  public:
-  using Done = io::Task<endpoint::Outcome<>>;
-  virtual ~Replaceable() = default;
-
   // Fills report and certificates with what is true of the machine. Reads every image in its slots: seconds.
   virtual Done look(schema::MachineReportRequest& into, std::stop_token stop) = 0;
   virtual io::Task<bool> on_trial() = 0;  // cheap
   // What the machine has kept of its last starts, for one that has fallen back.
   virtual io::Task<std::string> failed_start() = 0;
-  // As images::Store::write().
-  virtual io::Task<endpoint::Outcome<uint64_t>> receive(const schema::Lease& lease, uint64_t offset,
-                                                        std::string data) = 0;
-  // As images::Store::read_so_far(). What was received stays, also once it is staged, until forget_received().
-  virtual io::Task<std::string> read(std::string digest, uint64_t offset, size_t most) = 0;
-  virtual io::Task<void> forget_received() = 0;
   virtual Done stage(const schema::Lease& lease, std::stop_token stop) = 0;
   virtual Done revert(std::stop_token stop) = 0;
   virtual Done reboot(std::string why) = 0;
-
-  struct Extension {
-    std::string name, digest;
-    uint64_t size = 0;
-  };
-  // Those that a received image names; for "", those of the running image.
-  virtual io::Task<endpoint::Outcome<std::vector<Extension>>> extensions_of(std::string image) = 0;
-  virtual io::Task<endpoint::Outcome<uint64_t>> receive_extension(Extension which, uint64_t offset,
-                                                                  std::string data) = 0;
-  virtual Done keep_extension(Extension received, std::stop_token stop) = 0;
-  // Those of the running image that have come since its start.
-  virtual Done mount_extensions(std::stop_token stop) = 0;
 };
 
 // Tells the servers what this machine runs, and does what its lease says. It remembers nothing: what is left to do follows
@@ -87,16 +65,8 @@ class LeaseFollower {
   // Gives how long nothing is left to do unless the lease changes.
   io::Task<endpoint::Outcome<Duration>> obey();
   io::Task<bool> await_update_locks();
-  io::Task<void> follow_share();
-  io::Task<std::optional<std::string>> piece_of_neighbours(uint64_t offset, uint64_t most);
-  io::Task<endpoint::Outcome<std::string>> next_piece(uint64_t offset);
-  io::Task<endpoint::Outcome<uint64_t>> keep(uint64_t offset, std::string piece);
-  io::Task<endpoint::Outcome<bool>> fetch_some();
+  io::Task<endpoint::Outcome<schema::ImageReadReply>> read_from_servers(schema::ImageReadRequest request);
   io::Task<endpoint::Outcome<Duration>> round(Duration wait);
-  // extension_fetch.cc
-  io::Task<endpoint::Outcome<bool>> fetch_extension(Replaceable::Extension wanted, MonoTime until);
-  io::Task<endpoint::Outcome<bool>> fetch_extensions(std::string image);
-  io::Task<Duration> complete_running_image();
 
   Parts parts_;
   std::stop_token stop_;
@@ -106,13 +76,7 @@ class LeaseFollower {
   bool changed_ = false;  // since the last look began
   std::stop_source asking_;  // ends the wait for a lease
   schema::LeaseReply told_;
-  images::Neighbours neighbours_;
-  bool may_have_file_ = true;
-  std::string extension_error_;  // as it was logged last
-  // Of the lease that stands.
-  std::deque<std::string> sources_;  // that have not failed yet
-  MonoTime leased_at_, grown_at_;
-  bool began_again_ = false;
+  ImageFetch fetch_;
   std::vector<kernel::Fd> update_locks_;  // are held while the machine goes down
 };
 

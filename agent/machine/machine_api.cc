@@ -384,6 +384,7 @@ io::Task<endpoint::Outcome<>> MachineApi::config_apply(const schema::MachineConf
   Result<machine::AppliedDocument> kept = co_await io::run_blocking(loop_, work);
   if (!kept.ok()) co_return Failure(std::move(kept).error());
   witness_.document_applied();
+  if (on_change) on_change();  // The document may ask for other extensions.
   // Also when nothing changes: the last time it may not have heard.
   if (const Result<> told = co_await tell_machine_service(); !told.ok()) {
     logger_.warn("the configuration counts from the next start on", {{"error", told.error()}});

@@ -25,6 +25,7 @@ struct ImageOptions {
   bool arm64 = false;
   size_t padding = 600'001;
   std::string extension;  // the bytes of one that it names
+  std::string content;  // follows the padding
 };
 std::string make_image(const ImageOptions& options);
 std::string digest_of(const std::string& bytes);
@@ -41,19 +42,18 @@ class RackMachine final : public machine_api::Replaceable {
   Done look(schema::MachineReportRequest& into, std::stop_token stop) override;
   io::Task<bool> on_trial() override;
   io::Task<std::string> failed_start() override { co_return "Kernel panic - not syncing\n"; }
-  io::Task<endpoint::Outcome<uint64_t>> receive(const schema::Lease& lease, uint64_t offset, std::string data) override;
-  io::Task<std::string> read(std::string digest, uint64_t offset, size_t most) override;
-  io::Task<void> forget_received() override;
   Done stage(const schema::Lease& lease, std::stop_token stop) override;
   Done revert(std::stop_token stop) override;
   Done reboot(std::string why) override;
   io::Task<endpoint::Outcome<std::vector<Extension>>> extensions_of(std::string image) override;
-  io::Task<endpoint::Outcome<uint64_t>> receive_extension(Extension which, uint64_t offset, std::string data) override;
-  Done keep_extension(Extension received, std::stop_token stop) override;
+  images::Downloads& downloads() override { return downloads_; }
+  Done rebuild(delta::Paths paths, Bytes size, std::stop_token stop) override;
+  Done keep_extension(std::string path, std::stop_token stop) override;
   Done mount_extensions(std::stop_token) override { co_return endpoint::Outcome<>(); }
 
   struct Slot {
     std::string version = "1.0", digest = "first";
+    std::vector<Extension> extensions;
   };
   cluster::SimNode node;
   cluster::SimServer* server = nullptr;
@@ -66,14 +66,23 @@ class RackMachine final : public machine_api::Replaceable {
   machine_api::LeaseFollower* follower = nullptr;  // of the last start
   bool garbles = false;  // what it passes on
   uint64_t received = 0;  // bytes, ever
-  bool has_a_file() { return !uploads_.list().value().empty(); }
+  bool has_a_file() { return !downloads_.list(images::Downloads::Kind::kImage).empty(); }
+  std::optional<std::vector<std::string>> chosen;  // the extensions that it uses, unless it uses all
+  std::string file_of(const std::string& digest) const;  // of an image in a slot, or of an extension
 
  private:
+  struct WatchedDownloads final : images::Downloads {
+    WatchedDownloads(RackMachine& owner, const std::string& directory) : Downloads(directory), machine(owner) {}
+    endpoint::Outcome<uint64_t> write(const File& file, uint64_t offset, ByteView data) override;
+    std::string read_so_far(const std::string& prefix, uint64_t offset, size_t most) override;
+    RackMachine& machine;
+  };
+
   io::Task<Result<std::vector<kernel::Fd>>> take_locks() const;
   io::Task<void> follow(std::shared_ptr<cluster::SimNode::Program> program);
 
   Rack& rack_;
-  images::Store uploads_, extension_;
+  WatchedDownloads downloads_;
   MonoTime good_at_;
 };
 

@@ -79,7 +79,7 @@ std::string make_image(const ImageOptions& options) {
   const std::string stub = *io::read_path("/usr/lib/systemd/boot/efi/linuxx64.efi.stub", Bytes::mib(8));
   std::string file =
       *uki::assemble(as_bytes(stub), {{".linux", stub},
-                                      {".initrd", std::string(options.padding, 'i')},
+                                      {".initrd", std::string(options.padding, 'i') + options.content},
                                       {".cmdline", "quiet"},
                                       {".osrel", "IMAGE_ID=steppe\nIMAGE_VERSION=" + options.version + "\n"},
                                       {".steppe", *upgrade::encode_manifest(manifest)}});
@@ -94,8 +94,7 @@ RackMachine::RackMachine(Rack& rack, size_t number)
     : node(rack.servers.loop, rack.servers.rng, rack.servers.network, rack.ground, std::format("10.0.1.{}", number),
            cluster::Mutant::kNone),
       rack_(rack),
-      uploads_(rack.folder / std::format("machine-{}/upload", number)),
-      extension_(rack.folder / std::format("machine-{}/extension", number)) {
+      downloads_(*this, rack.folder / std::format("machine-{}", number)) {
   node.tasks_fail = false;
 }
 
@@ -162,6 +161,13 @@ io::Task<Outcome<>> RackMachine::look(schema::MachineReportRequest& into, std::s
   report.add_images(runs.digest);
   report.mutable_refused()->Assign(refused.begin(), refused.end());
   report.mutable_extensions()->Assign(extensions.begin(), extensions.end());
+  schema::ExtensionUse& use = *report.mutable_extension_use();
+  use.set_all(!chosen);
+  if (chosen) use.mutable_chosen()->Assign(chosen->begin(), chosen->end());
+  for (const Extension& one : runs.extensions) {
+    use.add_offered(one.name);
+    if (!std::ranges::contains(extensions, one.digest)) use.add_absent(one.name);
+  }
   report.mutable_hardware()->set_product(product);
   into.add_certificates(signer(0).certificate.der());
   report.add_keys(digest_of(into.certificates(0)));
@@ -170,48 +176,50 @@ io::Task<Outcome<>> RackMachine::look(schema::MachineReportRequest& into, std::s
 
 io::Task<bool> RackMachine::on_trial() { co_return rack_.servers.loop.now() < good_at_; }
 
-io::Task<Outcome<uint64_t>> RackMachine::receive(const schema::Lease& lease, uint64_t offset, std::string data) {
-  received += data.size();
-  co_return uploads_.write(lease.digest(), offset, lease.size(), as_bytes(data));
+Outcome<uint64_t> RackMachine::WatchedDownloads::write(const File& file, uint64_t offset, ByteView data) {
+  machine.received += data.size();
+  return Downloads::write(file, offset, data);
 }
 
-io::Task<std::string> RackMachine::read(std::string digest, uint64_t offset, size_t most) {
-  std::string piece = uploads_.read_so_far(digest, offset, most);
-  if (garbles && !piece.empty()) piece.front() ^= 1;
-  co_return piece;
+std::string RackMachine::WatchedDownloads::read_so_far(const std::string& prefix, uint64_t offset, size_t most) {
+  std::string piece = Downloads::read_so_far(prefix, offset, most);
+  if (machine.garbles && !piece.empty()) piece.front() ^= 1;
+  return piece;
 }
 
-io::Task<void> RackMachine::forget_received() {
-  const std::vector<images::Store::File> files = uploads_.list().value();
-  for (const images::Store::File& file : files) uploads_.remove(file.digest);
-  co_return;
-}
+std::string RackMachine::file_of(const std::string& digest) const { return rack_.folder / (node.ip() + "-" + digest); }
 
 io::Task<Outcome<>> RackMachine::stage(const schema::Lease& lease, std::stop_token stop) {
   STEPPE_CO_TRY_VOID(co_await io::sleep_for(node.loop(), 3s, std::move(stop)));
-  STEPPE_CO_TRY_VOID(uploads_.find(lease.digest()));
+  STEPPE_CO_TRY(const std::string path, downloads_.find(images::Downloads::Kind::kImage, lease.digest()));
   if (std::ranges::contains(refused, lease.digest())) co_return Error(Code::kDenied, "this image failed here before");
-  next = {lease.version(), lease.digest()};
+  EXPECT_EQ(digest_of(*io::read_path(path, Bytes::mib(64))), lease.digest());
+  std::filesystem::copy_file(path, file_of(lease.digest()), std::filesystem::copy_options::overwrite_existing);
+  STEPPE_CO_TRY(const std::vector<Extension> named, co_await extensions_of(lease.digest()));
+  next = {lease.version(), lease.digest(), named};
   co_return Outcome<>();
 }
 
 io::Task<Outcome<std::vector<RackMachine::Extension>>> RackMachine::extensions_of(std::string image) {
+  if (image.empty()) co_return runs.extensions;
+
   std::vector<Extension> out;
-  STEPPE_CO_TRY(const std::string path, uploads_.find(image));
+  STEPPE_CO_TRY(const std::string path, downloads_.find(images::Downloads::Kind::kImage, image));
   STEPPE_CO_TRY(const auto named, images::extensions_of_file(path, arch.c_str()));
   out.reserve(named.size());
-  for (const upgrade::Extension& one : named) out.push_back({one.name, hex(one.digest), one.size});
+  for (const upgrade::Extension& one : named) out.push_back({one.name, hex(one.digest), one.size, extensions});
   co_return out;
 }
 
-io::Task<Outcome<uint64_t>> RackMachine::receive_extension(Extension which, uint64_t offset, std::string data) {
-  received += data.size();
-  co_return extension_.write(which.digest, offset, which.size, as_bytes(data));
+io::Task<Outcome<>> RackMachine::rebuild(delta::Paths paths, Bytes size, std::stop_token) {
+  paths.base = file_of(paths.base);
+  STEPPE_CO_TRY_VOID(delta::apply(paths, size));
+  co_return Outcome<>();
 }
 
-io::Task<Outcome<>> RackMachine::keep_extension(Extension received, std::stop_token) {
-  STEPPE_CO_TRY_VOID(extension_.find(received.digest));
-  extensions.push_back(received.digest);
+io::Task<Outcome<>> RackMachine::keep_extension(std::string path, std::stop_token) {
+  extensions.push_back(digest_of(*io::read_path(path, Bytes::mib(64))));
+  std::filesystem::copy_file(path, file_of(extensions.back()), std::filesystem::copy_options::overwrite_existing);
   co_return Outcome<>();
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <format>
 
+#include "init/base/text.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
@@ -30,6 +31,40 @@ class FileBytes final : public verify::ImageBytes {
   const kernel::Fd& file_;
   uint64_t size_;
 };
+
+std::string unpublished(const std::string& name) {
+  return std::format(
+      "it lacks the extension {0}: publish the image with {0}.ext in its .extensions folder, or use "
+      "`steppe machine extension add {0}.ext`",
+      name);
+}
+
+std::string lost_extensions(const schema::Image& image, const schema::MachineReport& machine,
+                            const std::vector<std::string>* use) {
+  // An older agent reports neither the names of its extensions nor which of them it uses.
+  if (!machine.has_extension_use() && !machine.extensions().empty() && image.extensions().empty())
+    return "it would lose its extensions, because the image has none: build the image with them, as `tools/image` does";
+
+  const auto is_in_image = [&](const std::string& name) {
+    return std::ranges::contains(image.extensions(), name, &schema::ImageExtension::name);
+  };
+  if (use != nullptr) {
+    const auto absent = std::ranges::find_if_not(*use, is_in_image);
+    if (absent != use->end()) return std::format("the image has no extension {}", *absent);
+  }
+
+  std::vector<std::string> lost;
+  for (const std::string& name : machine.extension_use().offered()) {
+    // A machine with a wireless network uses "wifi" whatever its list says.
+    const bool stays = use == nullptr || (name == "wifi" && !machine.extension_use().all());
+    if (stays && uses_extension(machine, name) && !is_in_image(name)) lost.push_back(name);
+  }
+  if (lost.empty()) return {};
+  return std::format(
+      "it would lose the extension{} {}: build an image that has what it uses, or first change "
+      "`extensions {{ use = [...] }}` in its configuration",
+      lost.size() > 1 ? "s" : "", join(lost, ", "));
+}
 
 }  // namespace
 
@@ -81,7 +116,13 @@ Result<std::string> trusted_signer(const schema::Image& image, std::vector<std::
   return signer;
 }
 
-std::string refusal_of(const schema::Image& image, const schema::MachineReport& machine, upgrade::Downgrade downgrade) {
+bool uses_extension(const schema::MachineReport& machine, const std::string& name) {
+  const schema::ExtensionUse& use = machine.extension_use();
+  return !machine.has_extension_use() || use.all() || std::ranges::contains(use.chosen(), name);
+}
+
+std::string refusal_of(const schema::Image& image, const schema::MachineReport& machine, upgrade::Downgrade downgrade,
+                       const std::vector<std::string>* use) {
   if (image.arch() != machine.arch()) {
     return std::format("the image is for {}, the machine is {}", image.arch(), machine.arch());
   }
@@ -100,13 +141,28 @@ std::string refusal_of(const schema::Image& image, const schema::MachineReport& 
   if (std::is_lt(order) && downgrade == upgrade::Downgrade::kRefuse) {
     return std::format("it runs {}, which is newer: going back needs -downgrade", machine.version());
   }
+  if (std::string loss = lost_extensions(image, machine, use); !loss.empty()) return loss;
+
   for (const schema::ImageExtension& extension : image.extensions()) {
-    if (extension.size() == 0 && !std::ranges::contains(machine.extensions(), extension.digest())) {
-      return std::format(
-          "it lacks the extension {0}: publish the image with {0}.ext in its .extensions folder, or use "
-          "`steppe machine extension add {0}.ext`",
-          extension.name());
-    }
+    const bool wanted =
+        uses_extension(machine, extension.name()) || (use != nullptr && std::ranges::contains(*use, extension.name()));
+    if (wanted && extension.size() == 0 && !std::ranges::contains(machine.extensions(), extension.digest()))
+      return unpublished(extension.name());
+  }
+  return {};
+}
+
+std::string extension_refusal(const schema::Image* running, const schema::MachineReport& machine,
+                              const std::vector<std::string>& use) {
+  if (!machine.has_extension_use()) return {};
+
+  for (const std::string& name : use) {
+    if (!std::ranges::contains(machine.extension_use().offered(), name))
+      return std::format("its image {} has no extension {}", machine.version(), name);
+
+    const auto has_file = [&](const schema::ImageExtension& one) { return one.name() == name && one.size() > 0; };
+    const bool published = running != nullptr && std::ranges::any_of(running->extensions(), has_file);
+    if (!published && std::ranges::contains(machine.extension_use().absent(), name)) return unpublished(name);
   }
   return {};
 }

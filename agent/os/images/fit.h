@@ -20,7 +20,15 @@ Result<std::vector<upgrade::Extension>> extensions_of_file(const std::string& pa
 // The name of the image's signer, if that is one of these certificates (DER) or was issued below one; else kDenied.
 Result<std::string> trusted_signer(const schema::Image& image, std::vector<std::string> certificates);
 
-// Why this machine would not take the image, whoever signed it, and what to do; empty: it would. Pure.
-std::string refusal_of(const schema::Image& image, const schema::MachineReport& machine, upgrade::Downgrade downgrade);
+// Whether the machine fetches an extension of this name with an image that has one.
+bool uses_extension(const schema::MachineReport& machine, const std::string& name);
+
+// Why this machine would not take the image, whoever signed it, and what to do; empty: it would. `use` names the
+// extensions that it is to use with the image, where those change. Pure.
+std::string refusal_of(const schema::Image& image, const schema::MachineReport& machine, upgrade::Downgrade downgrade,
+                       const std::vector<std::string>* use = nullptr);
+// Why the machine cannot use these extensions with the image that it runs. `running` is null if that is not published.
+std::string extension_refusal(const schema::Image* running, const schema::MachineReport& machine,
+                              const std::vector<std::string>& use);
 
 }  // namespace steppe::images

@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <chrono>
+#include <format>
 
 #include "init/base/bytes.h"
 
@@ -20,6 +22,8 @@ constexpr Duration kHeldForMore = 5s;
 constexpr Duration kForOnePiece = 30s;
 constexpr Duration kBetweenPieces = 2min;
 constexpr size_t kProofSize = 32;
+constexpr uint64_t kAsksForDelta = uint64_t{1} << 63;
+constexpr size_t kDeltaDigits = 7;
 
 enum class Side : char { kDialled = 'd', kListened = 'l' };
 
@@ -79,6 +83,12 @@ io::Task<void> Neighbours::offer(Share share, std::string ip) {
   serving_->spawn(accept(*std::move(listener), serving_->token()));
 }
 
+uint64_t Neighbours::offset_in_delta(std::string_view digest, uint64_t offset) {
+  uint64_t prefix = 0;
+  (void)std::from_chars(digest.data(), digest.data() + std::min(kDeltaDigits, digest.size()), prefix, 16);
+  return kAsksForDelta | prefix << 32 | offset;
+}
+
 void Neighbours::expect_more(bool expected) {
   if (std::exchange(more_expected_, expected) != expected) has_grown();
 }
@@ -110,13 +120,19 @@ io::Task<void> Neighbours::serve(std::unique_ptr<io::Stream> stream, std::stop_t
 
 io::Task<Result<>> Neighbours::answer_one(tls::Link& link, std::stop_token stop) {
   STEPPE_CO_TRY(const std::string asked, co_await read_bytes(link, 12, io::Deadline::in(loop_, kBetweenPieces, stop)));
-  const auto offset = load_le<uint64_t>(asked.data());
+  auto offset = load_le<uint64_t>(asked.data());
+  std::string file = share_.digest;
+  if ((offset & kAsksForDelta) != 0) {
+    file = std::format("{:0{}x}", (offset & ~kAsksForDelta) >> 32, kDeltaDigits);
+    offset &= UINT32_MAX;
+  }
+
   const size_t most = std::min<size_t>(load_le<uint32_t>(asked.data() + 8), kLargestPiece);
   const io::Deadline held = io::Deadline::in(loop_, kHeldForMore, stop);
   std::string piece;
   while (true) {
     const uint64_t seen = changes_;
-    piece = co_await read_(share_.digest, offset, most);
+    piece = co_await read_(file, offset, most);
     if (!piece.empty()) break;
     if (changes_ != seen) continue;
     if (!more_expected_) co_return Error(Code::kNotFound, "that piece is not here");

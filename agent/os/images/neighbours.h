@@ -22,6 +22,9 @@ namespace steppe::images {
 //   asked      offset (8 bytes), most (4)
 //   answered   size (4) and so many bytes; size 0: not yet. Where nothing more will come, the connection ends.
 //
+// An offset with its top bit set asks for a delta to the file: bits 32 to 59 are the first seven digits of the delta's
+// digest. To a machine that knows no deltas, that lies beyond the end of the file.
+//
 // Nothing that arrives is trusted: whoever fetches checks the digest of the whole.
 class Neighbours {
  public:
@@ -33,8 +36,8 @@ class Neighbours {
     std::string digest;  // empty: none
     Secret key;
   };
-  // As Store::read_so_far().
-  using Read = std::function<io::Task<std::string>(std::string digest, uint64_t offset, size_t most)>;
+  // As Downloads::read_so_far().
+  using Read = std::function<io::Task<std::string>(std::string prefix, uint64_t offset, size_t most)>;
 
   Neighbours(io::Loop& loop, io::Network& network, log::Logger logger, Read read)
       : loop_(loop), network_(network), logger_(std::move(logger)), read_(std::move(read)), changed_(loop) {}
@@ -47,6 +50,7 @@ class Neighbours {
 
   // Of the share that is offered. Empty: the neighbour is still getting that piece. The connection stays for the next.
   io::Task<Result<std::string>> fetch(std::string address, uint64_t offset, size_t most, std::stop_token stop);
+  static uint64_t offset_in_delta(std::string_view digest, uint64_t offset);
   void hang_up() { source_.reset(); }
 
  private:

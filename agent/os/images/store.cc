@@ -6,10 +6,8 @@
 #include <algorithm>
 #include <format>
 
-#include "init/sys/kernel/beneath.h"
-#include "init/sys/kernel/file_access.h"
+#include "agent/os/images/store_files.h"
 #include "init/sys/kernel/host_file.h"
-#include "init/upgrade/sha256.h"
 
 namespace steppe::images {
 
@@ -20,21 +18,6 @@ using kernel::Beneath;
 
 namespace {
 
-// The last two directories of the path are ours to make: on a new machine nothing has been kept in the upper one yet.
-Result<Beneath> open_directory(const std::string& path) {
-  const size_t slash = path.rfind('/', path.rfind('/') - 1);
-  STEPPE_TRY(const Beneath parent, Beneath::at(path.substr(0, slash)));
-  STEPPE_TRY_VOID(parent.make_directories(path.substr(slash + 1), 0700));
-  return Beneath::at(path);
-}
-
-Result<uint64_t> size_of(const Beneath& directory, const std::string& name) {
-  Result<kernel::FileInfo> info = directory.stat(name);
-  if (!info.ok() && info.error().code() == Code::kNotFound) return uint64_t{0};
-  if (!info.ok()) return std::move(info).error();
-  return info->size.count;
-}
-
 // All but what belongs to these digests; "" is none.
 Result<> remove_others(const Beneath& directory, std::string_view digest, std::string_view keep) {
   STEPPE_TRY(const std::vector<kernel::DirectoryEntry> entries, directory.list(""));
@@ -44,49 +27,21 @@ Result<> remove_others(const Beneath& directory, std::string_view digest, std::s
   return {};
 }
 
-Result<std::string> digest_of(const Beneath& directory, const std::string& name) {
-  STEPPE_TRY(const kernel::Fd file, directory.open_file(name));
-  upgrade::Sha256 hash;
-  std::string piece(256 << 10, '\0');
-  for (uint64_t at = 0;;) {
-    STEPPE_TRY(const size_t got, kernel::read_at(file, at, std::as_writable_bytes(std::span(piece))));
-    if (got == 0) break;
-    hash.add(as_bytes(std::string_view(piece).substr(0, got)));
-    at += got;
-  }
-  STEPPE_TRY(const upgrade::Digest digest, hash.finish());
-  return hex(digest);
-}
-
-Result<std::string> read_piece(const kernel::Fd& file, uint64_t offset, size_t most) {
-  std::string piece(most, '\0');
-  STEPPE_TRY(const size_t got,
-             kernel::read_at(file, std::min(offset, Store::kMaxImage), std::as_writable_bytes(std::span(piece))));
-  piece.resize(got);
-  return piece;
-}
-
 // A file under its digest is never checked again: its bytes are on the disk before its name is.
-Result<> give_name(const Beneath& directory, const std::string& digest) {
-  const std::string part = digest + ".part";
+Result<> give_name(const Beneath& directory, const std::string& part, const std::string& digest) {
   STEPPE_TRY(const kernel::Fd file, directory.open_file(part));
   if (fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + part);
   return directory.move(part, directory, digest);
 }
 
-Result<kernel::FileSystemUsage> usage_of(const std::string& directory) {
-  STEPPE_TRY(const kernel::Fd opened, kernel::open_host(directory, O_PATH | O_DIRECTORY));
-  return kernel::file_system_usage(opened);
-}
-
-Outcome<> check_room(const std::string& directory, uint64_t size) {
-  STEPPE_TRY(const kernel::FileSystemUsage usage, usage_of(directory));
-  if (usage.available >= size + Store::kLeftFree) return {};
-  return Failure(
-      507, Code::kExhausted,
-      std::format(
-          "no room for the image: {} bytes and {} to spare are needed where the agent keeps its data, {} are free",
-          size, Store::kLeftFree, usage.available));
+Outcome<> verify_and_name(const Beneath& directory, const std::string& part, const std::string& digest) {
+  STEPPE_TRY(const std::string found, digest_of(directory, part));
+  if (found != digest) {
+    STEPPE_TRY_VOID(directory.remove_tree(part));
+    return bad_request(std::format("the bytes that arrived have the digest {}, not {}: begin again", found, digest));
+  }
+  STEPPE_TRY_VOID(give_name(directory, part, digest));
+  return {};
 }
 
 }  // namespace
@@ -110,6 +65,7 @@ Outcome<uint64_t> Store::write(const std::string& digest, uint64_t offset, uint6
   if (whole == size) return size;
   if (keeps_ == Keeps::kLast) STEPPE_TRY_VOID(remove_others(directory, digest, keep));
   const std::string part = digest + ".part";
+  STEPPE_TRY_VOID(directory.remove_tree(digest + ".draft"));  // A power cut may have left one.
   STEPPE_TRY(uint64_t have, size_of(directory, part));
   if (have > size) {  // begun with another size
     STEPPE_TRY_VOID(directory.remove_tree(part));
@@ -126,12 +82,7 @@ Outcome<uint64_t> Store::write(const std::string& digest, uint64_t offset, uint6
     have += data.size();
     if (have < size) return have;
   }
-  STEPPE_TRY(const std::string found, digest_of(directory, part));
-  if (found != digest) {
-    STEPPE_TRY_VOID(directory.remove_tree(part));
-    return bad_request(std::format("the bytes that arrived have the digest {}, not {}: begin again", found, digest));
-  }
-  STEPPE_TRY_VOID(give_name(directory, digest));
+  STEPPE_TRY_VOID(verify_and_name(directory, part, digest));
   return have;
 }
 
@@ -152,9 +103,23 @@ Outcome<std::optional<Store::Place>> Store::begin(const std::string& digest) {
 Outcome<uint64_t> Store::finish(const std::string& digest) {
   const std::lock_guard lock(mutex_);
   STEPPE_TRY(const Beneath directory, open_directory(directory_));
-  STEPPE_TRY_VOID(give_name(directory, digest));
+  STEPPE_TRY_VOID(give_name(directory, digest + ".part", digest));
   STEPPE_TRY(const uint64_t size, size_of(directory, digest));
   return size;
+}
+
+Outcome<std::string> Store::begin_draft(const std::string& digest, uint64_t size) {
+  STEPPE_TRY_VOID(write(digest, 0, size, {}));
+  STEPPE_TRY_VOID(check_room(directory_, size));
+  return std::format("{}/{}.draft", directory_, digest);
+}
+
+Outcome<> Store::finish_draft(const std::string& digest) {
+  const std::lock_guard lock(mutex_);
+  STEPPE_TRY(const Beneath directory, open_directory(directory_));
+  STEPPE_TRY_VOID(verify_and_name(directory, digest + ".draft", digest));
+  STEPPE_TRY_VOID(directory.remove_tree(digest + ".part"));
+  return {};
 }
 
 Outcome<std::string> Store::find(const std::string& digest) {
@@ -205,8 +170,7 @@ void Store::remove(const std::string& digest) {
   // What stays is taken away by the next upload, or the next look at what is here.
   const Result<Beneath> directory = Beneath::at(directory_);
   if (!directory.ok()) return;
-  (void)directory->remove_tree(digest);
-  (void)directory->remove_tree(digest + ".part");
+  for (const char* ending : {"", ".part", ".draft"}) (void)directory->remove_tree(digest + ending);
 }
 
 }  // namespace steppe::images

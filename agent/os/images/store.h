@@ -43,6 +43,10 @@ class Store {
   };
   endpoint::Outcome<std::optional<Place>> begin(const std::string& digest);
   endpoint::Outcome<uint64_t> finish(const std::string& digest);  // how many bytes it has
+  // Gives a path for whoever computes the file. Nobody reads it until finish_draft() has checked its digest. Both fail as
+  // write() does.
+  endpoint::Outcome<std::string> begin_draft(const std::string& digest, uint64_t size);
+  endpoint::Outcome<> finish_draft(const std::string& digest);
   // The path of an image that is here; 404 when it is not, or not all of it.
   endpoint::Outcome<std::string> find(const std::string& digest);
   // At most `most` bytes of a whole file, from `offset` on; 404 as find().

@@ -49,12 +49,20 @@ std::vector<images::Store::File> files_of(const schema::Image& image) {
   return files;
 }
 
-// A node gets the files of its lease's image, and those that network boot offers to everybody.
-bool may_fetch(const state::Snapshot& snapshot, const schema::Lease& lease, const std::string& digest) {
-  return lease.digest() == digest || std::ranges::any_of(stored_images(snapshot), [&](const schema::Image& image) {
-           return std::ranges::contains(image.extensions(), digest, &schema::ImageExtension::digest) &&
-                  (image.digest() == lease.digest() || snapshot.item(kOfferedItems, image.digest()));
-         });
+// A node gets the image of its lease, and the extensions of that, of the images in its slots, and of those that network boot
+// offers to everybody.
+bool may_fetch(const state::Snapshot& snapshot, const std::string& node_id, const std::string& digest) {
+  schema::Lease lease;
+  (void)read_row(snapshot, kLeaseItems, node_id, lease);
+  if (lease.digest() == digest) return true;
+
+  schema::MachineReport machine;
+  (void)read_row(snapshot, kMachineItems, node_id, machine);
+  return std::ranges::any_of(stored_images(snapshot), [&](const schema::Image& image) {
+    return std::ranges::contains(image.extensions(), digest, &schema::ImageExtension::digest) &&
+           (image.digest() == lease.digest() || std::ranges::contains(machine.images(), image.digest()) ||
+            snapshot.item(kOfferedItems, image.digest()));
+  });
 }
 
 }  // namespace
@@ -179,7 +187,24 @@ io::Task<Outcome<>> ImageEndpoint::list(const schema::EmptyRequest& request, con
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
 
+io::Task<Outcome<>> ImageEndpoint::read_delta(schema::ImageReadRequest request, schema::ImageReadReply& reply) {
+  std::set<std::string> published;
+  for (const schema::Image& image : stored_images(core_.store.snapshot())) {
+    for (const images::Store::File& file : files_of(image)) published.insert(file.digest);
+  }
+  const auto base =
+      std::ranges::find_if(request.bases(), [&](const std::string& one) { return published.contains(one); });
+  if (base == request.bases().end()) co_return Outcome<>();
+
+  request.set_most(std::min(request.most(), kLargestPiece));
+  auto work = [&] { return deltas_.read(*base, request); };
+  STEPPE_CO_TRY(reply, co_await io::run_blocking(core_.loop, work));
+  co_return Outcome<>();
+}
+
 io::Task<Outcome<>> ImageEndpoint::read_here(const schema::ImageReadRequest& request, schema::ImageReadReply& reply) {
+  if (!request.bases().empty()) co_return co_await read_delta(request, reply);
+
   auto work = [&] { return store_.read(request.digest(), request.offset(), std::min(request.most(), kLargestPiece)); };
   STEPPE_CO_TRY(*reply.mutable_data(), co_await io::run_blocking(core_.loop, work));
   co_return Outcome<>();
@@ -208,15 +233,20 @@ io::Task<Outcome<>> ImageEndpoint::fetch(const schema::ImageReadRequest& request
     const state::Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY(const state::NodeView node,
                   server::node_of_request(snapshot, request.node_id(), request.secret_id()));
-    schema::Lease lease;
-    (void)read_row(snapshot, kLeaseItems, node.id().text(), lease);
-    if (request.digest().empty() || !may_fetch(snapshot, lease, request.digest())) {
-      co_return endpoint::Failure(409, Code::kUnavailable, "this node has no lease for that image");
+    if (request.digest().empty() || !may_fetch(snapshot, node.id().text(), request.digest())) {
+      co_return endpoint::Failure(
+          409, Code::kUnavailable,
+          "this node has no lease for that image, and runs no published image with that extension");
     }
   }
   const Outcome<> here = co_await read_here(request, reply);
   if (here.ok()) co_return here;
-  co_return co_await read_elsewhere(request, call.deadline(), reply);
+  const Outcome<> there = co_await read_elsewhere(request, call.deadline(), reply);
+  if (there.ok() || request.bases().empty()) co_return there;
+
+  core_.log.warn("no delta can be made, so the node fetches the whole file",
+                 {{"digest", request.digest()}, {"error", here.error()}});
+  co_return Outcome<>();
 }
 
 io::Task<Outcome<>> ImageEndpoint::copy(images::Store::File file, std::stop_token stop) {
@@ -255,9 +285,10 @@ io::Task<bool> ImageEndpoint::look_at_files(std::stop_token stop) {
   for (const images::Store::File& wanted : published) published_.insert(wanted.digest);
   auto remove_files = [&] {
     for (const std::string& digest : going) store_.remove(digest);
+    deltas_.keep_only(published_);
     return true;
   };
-  if (!going.empty()) (void)co_await io::run_blocking(core_.loop, remove_files);
+  if (!files->empty()) (void)co_await io::run_blocking(core_.loop, remove_files);
   bool whole = true;
   for (const images::Store::File& wanted : published) {
     const auto is_it = [&](const images::Store::File& file) { return file.whole && file.digest == wanted.digest; };

@@ -6,6 +6,7 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
+#include "agent/os/images/delta_cache.h"
 #include "agent/os/images/store.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/server/core/core.h"
@@ -18,7 +19,10 @@ class ImageEndpoint {
  public:
   // All outlive it.
   ImageEndpoint(server::Core& core, endpoint::Reach& reach, std::string directory)
-      : core_(core), reach_(reach), store_(std::move(directory), images::Store::Keeps::kAll) {}
+      : core_(core),
+        reach_(reach),
+        store_(directory, images::Store::Keeps::kAll),
+        deltas_(store_, std::move(directory) + "/deltas") {}
   void add_methods(endpoint::Dispatcher& dispatcher);
   io::Task<void> keep_copies(std::stop_token stop);
 
@@ -37,6 +41,7 @@ class ImageEndpoint {
   Done list(const schema::EmptyRequest& request, const Call& call, schema::ImageListReply& reply);
   Done fetch(const schema::ImageReadRequest& request, const Call& call, schema::ImageReadReply& reply);
   Done read_here(const schema::ImageReadRequest& request, schema::ImageReadReply& reply);
+  Done read_delta(schema::ImageReadRequest request, schema::ImageReadReply& reply);
   Done read_elsewhere(schema::ImageReadRequest request, io::Deadline deadline, schema::ImageReadReply& reply);
   io::Task<endpoint::Outcome<schema::Image>> judge(std::string digest);
   io::Task<bool> note_extensions(schema::Image& image);
@@ -46,6 +51,7 @@ class ImageEndpoint {
   server::Core& core_;
   endpoint::Reach& reach_;
   images::Store store_;
+  images::DeltaCache deltas_;
   std::map<std::string, MonoTime> strays_;  // files without a row, and when they last grew
   std::set<std::string> published_;  // at the last look
 };

@@ -46,7 +46,7 @@ Result<Places> read_words(const std::vector<std::string>& words) {
   return out;
 }
 
-Result<> run(const Places& places, const Chosen& chosen) {
+Result<> run(const Places& places, const extension::Chosen& chosen) {
   Result<std::string> bytes = kernel::read_host_file(kManifest, Bytes(2 * upgrade::kMaxManifest));
   if (!bytes.ok() && bytes.error().code() == Code::kNotFound) return {};  // a root that the builder did not make
   if (!bytes.ok()) return std::move(bytes).error();
@@ -69,7 +69,7 @@ Result<> run(const Places& places, const Chosen& chosen) {
 
 }  // namespace
 
-int extensions_command(const std::vector<std::string>& words, const Chosen& chosen) {
+int extensions_command(const std::vector<std::string>& words, const extension::Chosen& chosen) {
   const Result<Places> places = read_words(words);
   if (!places.ok()) {
     std::fprintf(stderr, "steppe-node extensions: %s\n", places.error().message().c_str());

@@ -1,8 +1,9 @@
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
+
+#include "init/upgrade/extension/files.h"
 
 namespace steppe::extensions {
 
@@ -10,7 +11,6 @@ namespace steppe::extensions {
 // is missing or refused and why, and ends: 0 whatever it found, as a machine goes on without; 1 when nothing could be looked at; 2 for
 // words that it does not know. -run is where it works and mounts, /run/steppe by default; -from, where files of extensions lie, in
 // place of Places::from. With `chosen`, only the extensions of these names.
-using Chosen = std::optional<std::vector<std::string>>;
-int extensions_command(const std::vector<std::string>& words, const Chosen& chosen = {});
+int extensions_command(const std::vector<std::string>& words, const extension::Chosen& chosen = {});
 
 }  // namespace steppe::extensions

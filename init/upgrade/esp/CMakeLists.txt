@@ -1,4 +1,4 @@
 # The slots of this machine: on its mounted ESP, with what its boot loader and its running image say. Blocking; run in a child.
 steppe_room(init/upgrade/esp
-  ROOMS init/base init/boot init/control init/frame init/json init/machine init/sys/fat init/sys/kernel init/upgrade init/upgrade/extension init/upgrade/verify
+  ROOMS init/base init/boot init/control init/frame init/json init/machine init/sys/fat init/sys/kernel init/upgrade init/upgrade/delta init/upgrade/extension init/upgrade/verify
   TEST_ROOMS init/io image/uki image/sign)

@@ -26,10 +26,10 @@ class CardSlots final : private upgrade::ImageJudge {
   Result<upgrade::tryboot::Facts> survey();  // reads both images through
   // Also keeps PID 1's argument for the next reboot in step with the request for a trial.
   Result<> carry_out(const upgrade::tryboot::Plan& plan, upgrade::ImageSource* source);
+  std::string path_of(uint32_t partition) const { return places_.sides + "/" + std::to_string(partition); }
 
  private:
   CardSlots(Places places, verify::Requirements wanted) : places_(std::move(places)), wanted_(std::move(wanted)) {}
-  std::string path_of(uint32_t partition) const { return places_.sides + "/" + std::to_string(partition); }
   Result<> mount_sides(Access access);
   Result<upgrade::Judged> judge(upgrade::SlotDirectory& side, const std::string& name, uint64_t size) override;
   upgrade::tryboot::Store store();

@@ -154,9 +154,11 @@ Result<std::vector<KeptExtension>> list_extensions(const Places& places, const u
       if (entry.type == kernel::FileType::kFile && entry.name.ends_with(kEnd)) out.push_back(describe(*directory, entry.name, needs, met));
     }
   }
+  const extension::Chosen chosen = places.chosen_extensions();
   for (size_t i = 0; i < needs.size(); ++i) {
     const upgrade::Extension& named = needs[i].named;
-    if (!met[i]) out.push_back({.name = named.name, .digest = hex(named.digest), .size = named.size, .state = "missing", .needed_by = needs[i].by});
+    const char* state = extension::is_chosen(chosen, named.name) ? "missing" : "unused";
+    if (!met[i]) out.push_back({.name = named.name, .digest = hex(named.digest), .size = named.size, .state = state, .needed_by = needs[i].by});
   }
   std::ranges::stable_sort(out, {}, &KeptExtension::name);
   return out;

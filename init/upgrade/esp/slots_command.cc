@@ -18,6 +18,7 @@
 #include "init/upgrade/esp/card_slots.h"
 #include "init/upgrade/esp/firmware_update.h"
 #include "init/upgrade/esp/kept_extensions.h"
+#include "init/upgrade/esp/rebuild.h"
 
 namespace steppe::esp {
 
@@ -120,7 +121,7 @@ Result<Listing> list_slots(MachineSlots& slots, const Places& places) {
   return Listing{facts, upgrade::list(facts), running.ok() && running->trial, upgrade::security_floor(facts)};
 }
 
-std::string list_text(const Listing& listing, const std::vector<KeptExtension>& extensions) {
+std::string list_text(const Listing& listing, const std::vector<KeptExtension>& extensions, const extension::Chosen& chosen) {
   std::string text;
   json::Writer writer(&text);
   const upgrade::Facts& facts = listing.facts;
@@ -145,6 +146,12 @@ std::string list_text(const Listing& listing, const std::vector<KeptExtension>& 
   writer.key("Extensions");
   writer.begin_array();
   for (const KeptExtension& one : extensions) print_extension(writer, one);
+  writer.end_array();
+  writer.key("ChoosesExtensions");
+  writer.boolean(chosen.has_value());
+  writer.key("ChosenExtensions");
+  writer.begin_array();
+  for (const std::string& name : chosen.value_or(std::vector<std::string>())) writer.text(name);
   writer.end_array();
   writer.end_object();
   return text;
@@ -210,7 +217,9 @@ Result<> check_extensions(const Places& places) {
 }
 
 Result<> have_extensions(const upgrade::Manifest& manifest, const Places& places) {
+  const extension::Chosen chosen = places.chosen_extensions();
   for (const upgrade::Extension& named : manifest.extensions) {
+    if (!extension::is_chosen(chosen, named.name)) continue;
     const std::string missing = std::format("the image needs an extension that this machine has not (`steppe machine extension add {}.ext` brings it)", named.name);
     STEPPE_TRY([[maybe_unused]] const extension::Found found, extension::find_whole(places.extensions, named).wrap(missing));
   }
@@ -324,14 +333,14 @@ Result<std::string> change(const Asked& asked, const Places& places) {
   if (!opened.ok() && opened.error().code() == Code::kNotFound && asked.verb == "list") {
     // One that was started over the network may have extensions all the same.
     STEPPE_TRY(const std::vector<KeptExtension> extensions, list_extensions(places, {}));
-    if (!extensions.empty()) return list_text({}, extensions);
+    if (!extensions.empty()) return list_text({}, extensions, places.chosen_extensions());
   }
   if (!opened.ok()) return std::move(opened).error();
   MachineSlots& slots = *opened;
   if (asked.verb == "list") {
     STEPPE_TRY(const Listing listing, list_slots(slots, places));
     STEPPE_TRY(const std::vector<KeptExtension> extensions, list_extensions(places, listing.facts));
-    return list_text(listing, extensions);
+    return list_text(listing, extensions, places.chosen_extensions());
   }
   std::optional<ImageFile> source;
   if (asked.verb == "stage") {
@@ -499,13 +508,24 @@ void at_start(const Places& places) {
   if (Result<> told = tell_trial(upgrade::slot_file_name(*counted)); !told.ok()) say("ERROR", told.error().message());
 }
 
+int run_rebuild(const std::vector<std::string>& words, const Places& places) {
+  const uint64_t size = parse_uint(words[4]).value_or(0);
+  if (size == 0 || size > extension::kMaxFile) return fail(Error(Code::kInvalid, "rebuild: expected a size of 1 byte to 2 GiB"));
+
+  const Result<> done = rebuild(places, {.base = words[1], .target = words[3], .delta = words[2]}, Bytes{size});
+  if (!done.ok()) return fail(done.error());
+  print(plan_text({.summary = words[3] + " is rebuilt"}));
+  return 0;
+}
+
 }  // namespace
 
 int slots_command(const std::vector<std::string>& given, Places places) {
   std::vector<std::string> words = given;
   const std::optional<Asked> asked = take_places(words, places) ? read_words(words) : std::nullopt;
+  if (words.size() == 5 && words[0] == "rebuild") return run_rebuild(words, places);
   if (!asked) {
-    std::fprintf(stderr, "steppe-node slots: expected [-efi DIR] [-efivars DIR] [-run DIR] and one of boot, list, stage FILE [-downgrade], try VERSION [-downgrade], bless, revert, return-try, forgive DIGEST or remove EXTENSION\n");
+    std::fprintf(stderr, "steppe-node slots: expected [-efi DIR] [-efivars DIR] [-run DIR] and one of boot, list, stage FILE [-downgrade], try VERSION [-downgrade], bless, revert, return-try, forgive DIGEST, rebuild BASE DELTA FILE SIZE or remove EXTENSION\n");
     return 2;
   }
   if (asked->verb == "boot") {

@@ -17,6 +17,8 @@ namespace steppe::esp {
 //   stage FILE         the image is judged, written and read back; -downgrade allows an older one
 //                      an extension's file: it is kept on the state partition (kept_extensions.h), with or without slots
 //   remove EXTENSION   such a one, by name or digest, that no image here needs
+//   rebuild BASE DELTA FILE SIZE
+//                      writes FILE from a delta and the image or extension with the digest BASE; it changes no slot
 //   try VERSION        an image that lies there is tried at the next start; -downgrade as above
 //   bless              the running trial is good; PID 1 is told
 //   revert             away from what runs
