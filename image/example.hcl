@@ -82,7 +82,7 @@ task_root {
 
 # A signed file system beside the image, which names it by digest: made with the image,
 extension "e100" {
-  version = "1.2.3" # the image's
+  version = "1.2.3" # the first digits of its content's digest
   modules = ["e100"]
   # These three as in `root`.
   package "firmware-intel-misc" {

@@ -14,6 +14,9 @@ namespace steppe::build {
 namespace {
 
 constexpr Bytes kMaxExtension = Bytes::gib(2);
+// An extension has neither its image's date nor its version, so that the same content keeps its digest.
+constexpr int64_t kExtensionDate = 946'684'800;  // 2000-01-01
+constexpr size_t kVersionDigits = 12;
 
 class TextBytes final : public verify::ImageBytes {
  public:
@@ -69,13 +72,14 @@ Result<MadeExtension> make_here(const spec::Spec& spec, const spec::Extension& w
                                 const Signer* signer, const Report& report) {
   STEPPE_TRY(fs::Tree tree, wanted.nvidia_driver ? nvidia_root(spec, wanted, kernel, packages, shop, signer, report)
                                                  : extension_root(wanted, kernel, packages, shop));
-  extension::Record record{.name = wanted.name, .version = wanted.version.empty() ? spec.image.version : wanted.version};
+  extension::Record record{.name = wanted.name, .version = wanted.version};
   record.holds = holds_of(tree);
   if (record.holds == 0) return Error(Code::kInvalid, "it holds no file: every module that it names is built into the kernel");
   record.arch = record.holds == extension::kFirmware ? "any" : arch_of(spec);
   if ((record.holds & extension::kModules) != 0) record.kernel = kernel.release;
-  record.built_unix_s = static_cast<uint64_t>(spec.image.date_s);
-  STEPPE_TRY(std::string file_system, make_squashfs(tree, spec.compression, spec.image.date_s, shop.scratch, shop.bench, report));
+  record.built_unix_s = kExtensionDate;
+  STEPPE_TRY(std::string file_system, make_squashfs(tree, spec.compression, kExtensionDate, shop.scratch, shop.bench, report));
+  if (record.version.empty()) record.version = sign::sha256_hex(as_bytes(file_system)).substr(0, kVersionDigits);
   STEPPE_TRY(MadeExtension made, pack_extension(std::move(record), std::move(file_system), signer));
   made.tree = std::move(tree);
   return made;

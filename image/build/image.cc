@@ -186,6 +186,16 @@ struct Shelf {
   PartsList& parts;
 };
 
+// A machine that booted from the network installs this boot loader. It is signed only for Secure Boot, so that any other
+// image is the same whether it is signed here or later.
+Result<> add_loader(const spec::Spec& spec, std::string loader, fs::Tree& root) {
+  if (root.find("usr/bin/steppe-node") == nullptr) return {};
+  if (spec.signing.enroll != spec::Signing::Enroll::kOff) {
+    STEPPE_TRY(loader, finish_loader(spec, loader));
+  }
+  return root.add_file("usr/share/steppe/loader.efi", std::move(loader));
+}
+
 Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, const Report& report,
                          Outcome& outcome) {
   Packages& packages = shelf.packages;
@@ -215,7 +225,9 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
   STEPPE_TRY(parts.extensions, make_extensions(spec, parts.kernel, packages, shop, report));
   for (const MadeExtension& one : parts.extensions) shelf.parts.add(std::format("./extensions/{}/", one.named.name), one.tree);
   report.step("root");
-  STEPPE_TRY(const fs::Tree root, host_root(spec, parts.kernel, table, packages, shop));
+  STEPPE_TRY(parts.boot, take_boot_programs(spec, packages));
+  STEPPE_TRY(fs::Tree root, host_root(spec, parts.kernel, table, packages, shop));
+  STEPPE_TRY_VOID(add_loader(spec, parts.boot.loader, root));
   STEPPE_TRY_VOID(whole.add_tree(boot::kHostSide, root));
   STEPPE_TRY(std::string squashfs, make_squashfs(whole, spec.compression, spec.image.date_s, scratch, bench, report));
   report.step("scan of the finished root");
@@ -232,7 +244,6 @@ Result<Parts> make_parts(const spec::Spec& spec, Shelf shelf, const Shop& shop, 
   add_share(outcome.shares, "first process and its modules", parts.initrd.bytes.size() - root_size);
   add_share(outcome.shares, "kernel", parts.kernel.program->size());
   shelf.parts.add_file("./linux", parts.kernel.program, spec::Role::kKernel);
-  STEPPE_TRY(parts.boot, take_boot_programs(spec, packages));
   if (!spec.boot.package.empty()) shelf.parts.add_file("./stub", fs::make_content(parts.boot.stub), spec::Role::kBoot);
   STEPPE_TRY(parts.bios, make_bios_loader(spec, packages, shop));
   STEPPE_TRY(parts.microcode, make_microcode(spec, packages));

@@ -101,7 +101,7 @@ struct Extension {
   std::string file;          // made elsewhere
   std::string digest;        // 64 hexadecimal digits: SHA-256 of the file
   uint64_t size = 0;         // of the file, bytes
-  std::string version;       // the image's, unless said
+  std::string version;       // by default, the first digits of its content's digest
   TextList modules;          // patterns of names, with what they need
   std::vector<PackageFiles> packages;
   std::vector<File> files;
