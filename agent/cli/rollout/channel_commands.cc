@@ -26,6 +26,9 @@ void print_channel(Context& context, const schema::ChannelReply& reply) {
                                {"Checked", date(reply.channel().checked())},
                                {"Index Expires", date(index.expires())}});
   }
+  if (const schema::ChannelKeys& keys = reply.channel().keys(); keys.serial() > 0)
+    facts.push_back(
+        {"Keys", std::format("serial {}, {} index key", keys.serial(), keys.index_key().empty() ? "no" : "with an")});
   if (!reply.problem().empty()) facts.push_back({"Problem", reply.problem()});
   context.ui().line(key_values(facts));
 
@@ -75,15 +78,33 @@ ChannelAnswer channel_follow(Context& context, const Flags& flags) {
   co_return co_await put_channel(context, "/v1/channel", request);
 }
 
+ChannelAnswer offer_index(Context& context, std::string path, schema::ChannelRequest& request) {
+  STEPPE_CO_TRY(*request.mutable_signed_index(), io::read_path(path, Bytes::kib(256)));
+  if (request.signed_index().empty()) co_return Error(Code::kInvalid, path + " is empty");
+  co_return co_await put_channel(context, "/v1/channel/check", request);
+}
+
+// Leaves the accepted index in the request. Servers of an earlier release refuse index.v2.
+ChannelAnswer offer_folder(Context& context, std::string folder, schema::ChannelRequest& request) {
+  if (io::kind_of_path(folder + "/index.v2") != io::PathKind::kFile)
+    co_return co_await offer_index(context, folder + "/index", request);
+
+  const Result<schema::ChannelReply> newer = co_await offer_index(context, folder + "/index.v2", request);
+  if (newer.ok()) co_return newer;
+
+  const Result<schema::ChannelReply> older = co_await offer_index(context, folder + "/index", request);
+  if (!older.ok()) co_return newer;
+  context.ui().warn(printable("The file index is used, because index.v2 was refused: " + newer.error().message()));
+  co_return older;
+}
+
 // The servers judge the index first, and say which files they need.
 ChannelAnswer channel_import(Context& context, const Flags& flags) {
   if (flags.words().empty()) co_return Error(Code::kInvalid, "name the folder that holds the file `index`");
   const std::string& folder = flags.words()[0];
 
   schema::ChannelRequest request;
-  STEPPE_CO_TRY(*request.mutable_signed_index(), io::read_path(folder + "/index", Bytes::kib(256)));
-  if (request.signed_index().empty()) co_return Error(Code::kInvalid, folder + "/index is empty");
-  STEPPE_CO_TRY(const schema::ChannelReply first, co_await put_channel(context, "/v1/channel/check", request));
+  STEPPE_CO_TRY(const schema::ChannelReply first, co_await offer_folder(context, folder, request));
 
   for (const schema::ChannelFile& wanted : first.missing()) {
     const std::string path = std::format("{}/files/{}", folder, wanted.sha256());

@@ -12,6 +12,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "init/base/text.h"
+#include "init/machine/signed_document.h"
 
 namespace steppe::rollout {
 namespace {
@@ -72,6 +73,18 @@ io::Task<Outcome<>> ChannelFollower::store(const schema::ChannelRecord* record) 
   co_return Outcome<>();
 }
 
+io::Task<Result<std::string>> ChannelFollower::download_index(std::string url, std::stop_token stop) {
+  auto prepare = [this] { return empty_scratch(scratch_); };
+  STEPPE_CO_TRY(const kernel::Beneath directory, co_await io::run_blocking(core_.loop, prepare));
+
+  const auto request = download_request(std::move(url), "index", kLargestIndex);
+  STEPPE_CO_TRY_VOID(
+      co_await fetcher_->fetch_file(directory, request, io::Deadline::in(core_.loop, kIndexDownload, stop)));
+
+  auto read = [&directory] { return directory.read("index", kLargestIndex); };
+  co_return co_await io::run_blocking(core_.loop, read);
+}
+
 io::Task<Outcome<>> ChannelFollower::take_index(schema::ChannelRecord& record, std::string text, std::stop_token stop) {
   record.set_checked(core_.loop.wall().unix_ns);
   try_again_ = true;
@@ -79,26 +92,26 @@ io::Task<Outcome<>> ChannelFollower::take_index(schema::ChannelRecord& record, s
 
   if (text.empty()) {
     if (fetcher_ == nullptr) co_return endpoint::rpc_error("this server cannot download");
-    auto prepare = [this] { return empty_scratch(scratch_); };
-    STEPPE_CO_TRY(const kernel::Beneath directory, co_await io::run_blocking(core_.loop, prepare));
+    Result<std::string> fetched = co_await download_index(record.settings().url() + "/index.v2", stop);
 
-    const auto request = download_request(record.settings().url() + "/index", "index", kLargestIndex);
-    const Result<> fetched =
-        co_await fetcher_->fetch_file(directory, request, io::Deadline::in(core_.loop, kIndexDownload, stop));
+    // Web servers answer for an absent file with all kinds of errors and pages.
+    const bool absent = fetched.ok() ? !machine::split_signature(*fetched) : fetched.error().code() != Code::kTimeout;
+    if (absent && !record.has_keys()) fetched = co_await download_index(record.settings().url() + "/index", stop);
     if (!fetched.ok())
       co_return endpoint::bad_request("the index cannot be fetched: " + to_utf8(fetched.error().message()));
-
-    auto read = [&directory] { return directory.read("index", kLargestIndex); };
-    STEPPE_CO_TRY(text, co_await io::run_blocking(core_.loop, read));
+    text = *std::move(fetched);
   }
 
-  STEPPE_CO_TRY(schema::ChannelIndex offered, read_index(text, record.settings().key()));
-  STEPPE_CO_TRY_VOID(check_succession(record.index(), offered, core_.loop.wall()));
-  if (offered.version() != record.index().version()) {
-    core_.log.info("the channel has a new version", {{"version", offered.version()}, {"fixes", offered.fixes_size()}});
+  const std::string version = record.index().version();
+  const uint32_t serial = record.keys().serial();
+  STEPPE_CO_TRY_VOID(accept_index(record, text, core_.loop.wall()));
+
+  if (record.keys().serial() != serial)
+    core_.log.info("the channel has new keys", {{"serial", record.keys().serial()}});
+  if (const schema::ChannelIndex& index = record.index(); index.version() != version) {
+    core_.log.info("the channel has a new version", {{"version", index.version()}, {"fixes", index.fixes_size()}});
     record.clear_update_error();
   }
-  *record.mutable_index() = std::move(offered);
   co_return Outcome<>();
 }
 
@@ -265,6 +278,10 @@ io::Task<Outcome<>> ChannelFollower::follow(const schema::ChannelRequest& reques
   schema::ChannelSettings& settings = *record.mutable_settings();
   settings = request.settings();
   STEPPE_CO_TRY_VOID(complete_settings(settings));
+
+  // Naming the key that the channel has rotated to must not make a revoked index key valid again.
+  if (trim(settings.key()) != trim(before.key()) && trim(settings.key()) != trim(record.keys().key()))
+    record.clear_keys();
 
   // The policy can be changed while the channel is out of reach.
   if (settings.url() != before.url() || trim(settings.key()) != trim(before.key())) {

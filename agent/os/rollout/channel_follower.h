@@ -40,6 +40,7 @@ class ChannelFollower {
 
   // Null erases the row. Requires `turn_`, as take_index() does.
   Done store(const schema::ChannelRecord* record);
+  io::Task<Result<std::string>> download_index(std::string url, std::stop_token stop);
   // From the channel's URL unless `text` is given.
   Done take_index(schema::ChannelRecord& record, std::string text, std::stop_token stop);
   Done check_now(std::string imported, std::stop_token stop);

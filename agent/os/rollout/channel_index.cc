@@ -20,6 +20,8 @@ constexpr Duration kLongestIndexLife = std::chrono::days(90);
 constexpr Duration kPublisherClockAhead = std::chrono::days(1);
 constexpr int kMostIndexImages = 8;
 constexpr int kMostImageFiles = 33;
+constexpr size_t kMostKeyLines = 32;
+constexpr std::string_view kKeysMark = "# steppe-keys ";
 
 Error bad_index(std::string_view why) { return {Code::kInvalid, std::format("the index {}", why)}; }
 
@@ -32,6 +34,45 @@ bool signature_holds(X509* certificate, const std::string& text, const std::stri
       EVP_DigestVerify(context.get(), bytes(signature), signature.size(), bytes(text), text.size()) == 1;
   (void)tls::openssl_text();  // clears the thread's errors
   return holds;
+}
+
+bool signed_by_one_of(const std::vector<tls::Certificate>& keys, const std::string& text, std::string_view in_base64) {
+  const std::string signature = unbase64(in_base64).value_or("");
+  return std::ranges::any_of(keys,
+                             [&](const tls::Certificate& key) { return signature_holds(key.get(), text, signature); });
+}
+
+// Removes them from the front of the text, and returns them without their marks.
+std::vector<std::string_view> take_key_lines(std::string_view& text) {
+  std::vector<std::string_view> lines;
+  while (text.starts_with(kKeysMark) && text.contains('\n')) {
+    const size_t end = text.find('\n');
+    lines.push_back(text.substr(kKeysMark.size(), end - kKeysMark.size()));
+    text.remove_prefix(end + 1);
+  }
+  return lines;
+}
+
+// A statement that the current key has not signed is passed over unread: it is from before that key, or forged.
+Result<schema::ChannelKeys> follow_keys(schema::ChannelKeys keys, std::string_view text) {
+  const std::vector<std::string_view> lines = take_key_lines(text);
+  if (lines.size() > kMostKeyLines) return bad_index("has more than 32 statements about its keys");
+
+  for (const std::string_view line : lines) {
+    const std::vector<std::string_view> words = split(line, ' ');
+    if (words.size() != 2) return bad_index("has a damaged statement about its keys");
+    const std::string json = unbase64(words[0]).value_or("");
+    STEPPE_TRY(const std::vector<tls::Certificate> signers, tls::read_certificates(keys.key(), "the channel's key"));
+    if (!signed_by_one_of(signers, std::string(kKeysPreamble) + json, words[1])) continue;
+
+    schema::ChannelKeys next;
+    if (!schema::read_json(json, &next).ok() || next.name().empty() || !tls::read_certificates(next.key(), "key").ok())
+      return bad_index("has a statement about its keys without a name or a certificate");
+    if (!keys.name().empty() && next.name() != keys.name())
+      return bad_index(std::format("has the keys of the channel {}, not of {}", next.name(), keys.name()));
+    if (next.serial() > keys.serial()) keys = std::move(next);
+  }
+  return keys;
 }
 
 Result<> check_index_images(const schema::ChannelIndex& index) {
@@ -84,14 +125,12 @@ Result<schema::ChannelIndex> read_index(std::string_view text, std::string_view 
   if (!parts) return bad_index("has no signature: it is truncated, or it is no index");
 
   STEPPE_TRY(const std::vector<tls::Certificate> keys, tls::read_certificates(certificate, "the channel's key"));
-  const std::string signed_part = std::string(kIndexPreamble).append(parts->text);
-  const std::string signature = unbase64(parts->signature).value_or("");
-  const auto signed_it = [&](const tls::Certificate& key) {
-    return signature_holds(key.get(), signed_part, signature);
-  };
-  if (std::ranges::none_of(keys, signed_it)) return bad_index("was altered, or is not signed by the channel's key");
+  if (!signed_by_one_of(keys, std::string(kIndexPreamble).append(parts->text), parts->signature))
+    return bad_index("was altered, or is not signed by the channel's key");
 
-  return parse_index(parts->text);
+  std::string_view json = parts->text;
+  take_key_lines(json);
+  return parse_index(json);
 }
 
 Result<> check_succession(const schema::ChannelIndex& accepted, const schema::ChannelIndex& offered, WallTime now) {
@@ -120,6 +159,24 @@ Result<> check_succession(const schema::ChannelIndex& accepted, const schema::Ch
     if (now_named == offered.images().end() || now_named->files(0).sha256() != before.files(0).sha256())
       return bad_index(std::format("has changed the images of {} without a new version", offered.version()));
   }
+  return {};
+}
+
+Result<> accept_index(schema::ChannelRecord& record, std::string_view text, WallTime now) {
+  schema::ChannelKeys known = record.keys();
+  if (!record.has_keys()) known.set_key(record.settings().key());
+  STEPPE_TRY(const schema::ChannelKeys keys, follow_keys(known, text.substr(0, kLargestIndex.count)));
+
+  STEPPE_TRY(schema::ChannelIndex offered, read_index(text, keys.key() + "\n" + keys.index_key()));
+  if (keys.serial() > 0 && keys.name() != offered.name())
+    return bad_index(std::format("is of the channel {}, and its keys are of {}", offered.name(), keys.name()));
+
+  // Whoever stole an index key may have announced a version that no real one can follow.
+  const bool starts_over = !known.index_key().empty() && known.index_key() != keys.index_key();
+  STEPPE_TRY_VOID(check_succession(starts_over ? schema::ChannelIndex() : record.index(), offered, now));
+
+  *record.mutable_index() = std::move(offered);
+  if (keys.serial() > 0) *record.mutable_keys() = keys;
   return {};
 }
 
