@@ -9,6 +9,7 @@
 #include <deque>
 #include <map>
 
+#include "agent/machine/last_crash.h"
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
 #include "init/machine/storage/content.h"
@@ -168,6 +169,12 @@ Result<> MachineView::info(schema::MachineInfoReply& reply) const {
   reply.set_processors(::sysconf(_SC_NPROCESSORS_ONLN));
   reply.set_reset(line_of(path(kReset)));
   reply.set_last_end(end_text(kernel::read_host_file(path(kLastEnd), Bytes::kib(4)).value_or("")));
+  reply.set_crash(read_last_crash(root_));
+  if (!reply.crash().empty()) {
+    const std::string booted = value_of(kernel::read_host_file(path("/proc/stat")).value_or(""), "btime", ' ');
+    reply.set_crash_time(static_cast<int64_t>(number_of(booted)) * 1'000'000'000);
+    reply.set_last_end(reply.crash());
+  }
   const Result<upgrade::Manifest> manifest = running_manifest(path("/run/steppe/manifest"));
   if (!manifest.ok()) return {};  // a kernel that was started with an initrd of its own
   reply.set_version(manifest->version);

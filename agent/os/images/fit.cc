@@ -55,8 +55,8 @@ std::string lost_extensions(const schema::Image& image, const schema::MachineRep
 
   std::vector<std::string> lost;
   for (const std::string& name : machine.extension_use().offered()) {
-    // A machine with a wireless network uses "wifi" whatever its list says.
-    const bool stays = use == nullptr || (name == "wifi" && !machine.extension_use().all());
+    // `use` adds to the machine's own list, if it has one.
+    const bool stays = use == nullptr || !machine.extension_use().all();
     if (stays && uses_extension(machine, name) && !is_in_image(name)) lost.push_back(name);
   }
   if (lost.empty()) return {};

@@ -19,6 +19,7 @@ namespace steppe::conditions {
 namespace {
 
 constexpr Duration kPlannedDowntime = std::chrono::minutes(10);  // of a node that was drained first
+constexpr Duration kCrashShown = std::chrono::hours(24);
 
 std::string node_attribute(const schema::Node& node, std::string_view name) {
   const auto found = node.attributes().find(std::string(name));
@@ -61,6 +62,18 @@ void examine_hardware(const schema::Node& node, Findings& out) {
                            node.id().substr(0, 8))});
     }
   }
+}
+
+void examine_crash(const state::Snapshot& snapshot, const std::string& node_id, WallTime now, Findings& out) {
+  schema::MachineReport machine;
+  if (!rollout::read_row(snapshot, rollout::kMachineItems, node_id, machine) || machine.crash().empty()) return;
+  if (!out.before(now, WallTime{machine.crash_time()} + kCrashShown)) return;
+
+  out.add(kMachineCrashed, machine.boot_id(),
+          {std::format("the machine restarted at {} after a {}", whole_seconds({machine.crash_time()}),
+                       one_line(machine.crash(), 300)),
+           std::format("see `steppe machine logs -node {}`; if it recurs, check its memory, cooling and power",
+                       node_id.substr(0, 8))});
 }
 
 Findings examine_absent_node(const state::Snapshot& snapshot, const Subject& subject) {
@@ -156,6 +169,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, W
 
   // What a silent node has last reported still counts: its fault has not ended.
   examine_hardware(node, out);
+  examine_crash(snapshot, subject.id, now, out);
   examine_full_volumes(node, out);
   examine_log_receivers(node, out);
   return out;

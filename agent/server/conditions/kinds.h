@@ -51,6 +51,7 @@ inline constexpr Kind kVolumeMoving{"volume-moving", kWarning, std::chrono::seco
 inline constexpr Kind kVolumeMoveFailed{"volume-move-failed", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kDiskFailing{"disk-failing", kCritical};
 inline constexpr Kind kDeviceUnhealthy{"device-unhealthy", kCritical};
+inline constexpr Kind kMachineCrashed{"machine-crashed", kWarning};
 inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(10)};
 inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
 inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)};
@@ -90,6 +91,7 @@ inline constexpr Kind kKinds[] = {kServiceDown,
                                   kVolumeMoveFailed,
                                   kDiskFailing,
                                   kDeviceUnhealthy,
+                                  kMachineCrashed,
                                   kServerDown,
                                   kQuorumAtRisk,
                                   kTwoServers,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/os/rollout/channel_state.h"
+#include "agent/os/rollout/rows.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/server/conditions/cluster_conditions.h"
@@ -73,7 +74,7 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
     case state::Table::kItems:
       if (head == server::kServiceItems) {
         if (const Result<AllocId> id = AllocId::parse(tail); id.ok()) mark_owner(snapshot.alloc(*id));
-      } else if (head == server::kAbsentNodeItems && !tail.empty()) {
+      } else if ((head == server::kAbsentNodeItems || head == rollout::kMachineItems) && !tail.empty()) {
         marked_.insert(Subject::node(std::string(tail)));
       } else if (head == volumes::kHomeItems) {
         const std::vector<std::string_view> parts = split(tail, '\0');

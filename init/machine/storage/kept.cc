@@ -16,6 +16,19 @@ using Sync = kernel::Beneath::Sync;
 constexpr const char* kBallastFile = "ballast";
 constexpr const char* kWhatToDo = "Make room now: steppe job stop -purge JOB, steppe system gc, steppe machine extension remove NAME; the last resort is steppe machine wipe -keep-config";
 
+// Takes it from the line that kernel/panic.c prints. It is empty for a record without that line.
+std::string cause_of_panic(std::string_view record) {
+  constexpr std::string_view kMark = "Kernel panic - not syncing: ";
+  constexpr size_t kLongest = 200;
+  const size_t at = record.find(kMark);
+  if (at == std::string_view::npos) return {};
+
+  const std::string_view rest = record.substr(at + kMark.size(), kLongest);
+  std::string why(trim(rest.substr(0, rest.find('\n'))));
+  std::ranges::replace_if(why, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return (why.starts_with("Software Watchdog") ? "watchdog reset: " : "kernel panic: ") + why;
+}
+
 class TakeUp {
  public:
   TakeUp(const KeptPlaces& places, const Clock& clock, boot::EntropyPool& pool, const Speech& speech) : places_(places), clock_(clock), pool_(pool), speech_(speech) {}
@@ -24,9 +37,9 @@ class TakeUp {
     make_room();
     for (const char* name : {"log", "log/pstore"}) tell(state().make_directories(name, 0750));
     if (boot::raise_clock_to_kept(state().fd())) speech_.say("the clock was older than at the last end and is set to it");
+    if (places_.crashes != nullptr) harvest();
     show_last_end();
     take_seed();
-    if (places_.crashes != nullptr) harvest();
     boot::keep_clock(state().fd());
     tell(places_.run.write("state", {}, 0644));
   }
@@ -80,8 +93,14 @@ class TakeUp {
       }
     } else if (text.error().code() != Code::kNotFound) {
       speech_.wrong(line = text.error().message());
-    } else if (before) {
+    } else if (before && panic_.empty()) {
       speech_.wrong(line = "the last end was not orderly: power, a reset or a crash");
+    }
+    // At a first start, a record is another system's. A panic during shutdown comes after the record of an orderly end.
+    if (before && !panic_.empty()) {
+      line = "the last end was not orderly: " + panic_;
+      speech_.wrong(line);
+      known = std::format("orderly no\ncause {}\n", panic_);
     }
     tell(places_.run.write("last-end", as_bytes(before || text.ok() ? known : "orderly unknown\n"), 0644));
     if (!line.empty()) note_end(line);
@@ -124,6 +143,7 @@ class TakeUp {
 
   Result<> keep_crash(const std::string& name, const std::string& as) {
     STEPPE_TRY(const std::string text, places_.crashes->read(name, kMaxCrashRecord));
+    if (std::string cause = cause_of_panic(text); !cause.empty()) panic_ = std::move(cause);
     STEPPE_TRY_VOID(state().write(as, as_bytes(text), 0640, Sync::kYes));
     return places_.crashes->remove_tree(name);
   }
@@ -144,6 +164,7 @@ class TakeUp {
   const Clock& clock_;
   boot::EntropyPool& pool_;
   const Speech& speech_;
+  std::string panic_;  // of the newest record that names one
 };
 
 }  // namespace

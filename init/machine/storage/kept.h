@@ -31,7 +31,8 @@ struct KeptPlaces {
 //   space     with less than kFullBelow free the ballast goes, then the older log; said either way
 //   clock     raised to where it was last, when it was wrong at the start (boot/machine_clock.h)
 //   the end   the record of the last one is shown, copied to `last-end` of the run directory with a first line "orderly yes", added to
-//             log/ends and taken away; a start without one before is shown as an end that was not orderly ("orderly no")
+//             log/ends and taken away; a start without one before is shown as an end that was not orderly ("orderly no"),
+//             with a second line "cause TEXT" after a kernel panic
 //   seed      boot/random_seed.h
 //   crashes   the kernel's last messages go to log/pstore, at most kMaxCrashRecords at a start; the oldest go when they are more than
 //             kMaxCrashDirectory; what is safe there leaves the firmware's small store
