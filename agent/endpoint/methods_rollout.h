@@ -21,6 +21,14 @@
   X(ChannelFollow, "Channel.Follow", kWrite, kLeader, ChannelRequest, ChannelReply, kNone, kClient, kScarce, kManagement) \
   X(ChannelCheck, "Channel.Check", kWrite, kLeader, ChannelRequest, ChannelReply, kNone, kClient, kUpload, kManagement) \
   X(ChannelLeave, "Channel.Leave", kWrite, kLeader, ChannelRequest, ChannelReply, kNone, kClient, kScarce, kManagement) \
+  X(ProfilePlan, "Profile.Plan", kWrite, kLeader, ProfileChangeRequest, ProfilePlanReply, kNone, kClient, kUpload, kManagement) \
+  X(ProfileApply, "Profile.Apply", kWrite, kLeader, ProfileChangeRequest, ProfilePlanReply, kNone, kClient, kUpload, kManagement) \
+  X(ProfileRevert, "Profile.Revert", kWrite, kLeader, ProfileChangeRequest, ProfilePlanReply, kNone, kClient, kScarce, kManagement) \
+  X(ProfileDelete, "Profile.Delete", kWrite, kLeader, ProfileChangeRequest, ProfilePlanReply, kNone, kClient, kScarce, kManagement) \
+  X(ProfileList, "Profile.List", kRead, kFresh, ProfileRequest, ProfileListReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(ProfileStatus, "Profile.Status", kRead, kFresh, ProfileRequest, ProfileStatusReply, kNone, kClient, kSmall, kOperatorRead) \
+  X(ProfileText, "Profile.Text", kRead, kFresh, ProfileRequest, ProfileTextReply, kNone, kClient, kSmall, kManagement) \
+  X(ProfileFetch, "Profile.Fetch", kRead, kLeader, ProfileFetchRequest, ProfileFetchReply, kNone, kClient, kSmall, kNodeSelf) \
   X(RolloutGet, "Rollout.Get", kRead, kFresh, RolloutRequest, RolloutReply, kNone, kClient, kSmall, kOperatorRead) \
   X(RolloutList, "Rollout.List", kRead, kFresh, EmptyRequest, RolloutListReply, kNone, kClient, kSmall, kOperatorRead)
 // clang-format on

@@ -104,10 +104,13 @@ inline constexpr ItemKind kAll[] = {
     {"rollout", "Rollout"},
     {"rollout-node", "RolloutNode", kBookkeeping},
     {"lease", "RolloutNode", kBookkeeping},
+    {"profile", "MachineProfile"},
+    {"profile-text", "MachineProfileText", kUserData, kSealed},
 
     {"netboot", "Netboot"},
     {"netboot-machine", "NetbootMachine"},
     {"netboot-image", "NetbootImage", kBookkeeping},
+    {"netboot-pin", "NetbootImage", kBookkeeping},
     {"netboot-secret", "NetbootSecret", kUserData, kSealed},
 };
 
