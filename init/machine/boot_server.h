@@ -14,6 +14,10 @@ namespace steppe::machine {
 // Where what the cluster has answered lies, below the run directory.
 inline constexpr std::string_view kAdmittedDirectory = "netboot";
 inline constexpr std::string_view kAdmittedMachine = "machine.hcl", kAdmittedShared = "shared.hcl";
+// A machine that is to install itself has these instead of kAdmittedMachine: the image, the document for its disk, the
+// disk's least size and its pattern on a line each, and the document that counts if it stays diskless.
+inline constexpr std::string_view kAdmittedImage = "image.efi", kAdmittedInstalled = "installed.hcl",
+                                  kAdmittedDisk = "disk", kAdmittedFallback = "fallback.hcl";
 
 struct BootServer {
   std::string url;  // "http://10.0.0.3:4650"; empty: whoever answers on the machine's networks

@@ -5,6 +5,7 @@
 
 #include "init/base/text.h"
 #include "init/machine/document_edits.h"
+#include "init/machine/kept_profile.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -14,6 +15,8 @@ namespace {
 // The file `trial` beside the applied document: one line, then the previous document.
 //   steppe-config-trial 1 DOCUMENT REPLACED STARTS LIMIT_SECONDS RUNNING NEEDS_REBOOT NEEDS_SERVERS NEEDS_NETWORK BOOT
 constexpr std::string_view kTrialMagic = "steppe-config-trial 1 ";
+// The trial of profile.hcl has version 2, so that an older image does not take it for that of the applied document.
+constexpr std::string_view kProfileTrialMagic = "steppe-config-trial 2 ";
 constexpr std::string_view kTrialName = "trial", kRevertedName = "reverted", kEvidenceName = "trial-evidence";
 
 uint64_t checksum_of(std::string_view document) { return crc32c(as_bytes(document)); }
@@ -22,6 +25,35 @@ std::string applied_text(const std::string& root) {
   const Result<std::optional<AppliedDocument>> applied = read_applied(root);
   return applied.ok() && *applied ? (*applied)->text : "";
 }
+
+std::string text_on_trial(const std::string& root, const ConfigTrial& trial) {
+  return trial.of_profile ? read_beside_applied(root, kProfileName) : applied_text(root);
+}
+
+// The failure is recorded first: a machine that has forgotten it would try the same settings again.
+Result<bool> fail_profile_trial(const std::string& root, const ConfigTrial& trial, std::string_view why) {
+  KeptProfile failed = read_kept_profile(root);
+  failed.text = why;
+  (void)keep_applied(applied_places(root), failed.encode(), kFailedProfileName);
+
+  STEPPE_TRY_VOID(keep_applied(applied_places(root), trial.previous, kProfileName));
+  STEPPE_TRY_VOID(remove_beside_applied(root, kTrialName));
+  return trial.starts > 0;
+}
+
+Result<> keep_trial(const std::string& root, const ConfigTrial& trial) {
+  STEPPE_TRY_VOID(keep_applied(applied_places(root), encode_trial(trial), kTrialName));
+  return {};
+}
+
+bool differs_until_reboot(const std::string& one, const std::string& other) {
+  hcl::Diagnostics of_one, of_other;
+  return !std::ranges::all_of(
+      changed_sections(read_machine_config("one", one, of_one), read_machine_config("other", other, of_other)),
+      counts_at_once);
+}
+
+}  // namespace
 
 // One in memory is newer, as for the document.
 std::string read_beside_applied(const std::string& root, std::string_view name) {
@@ -43,20 +75,6 @@ Result<> remove_beside_applied(const std::string& root, std::string_view name) {
   return {};
 }
 
-Result<> keep_trial(const std::string& root, const ConfigTrial& trial) {
-  STEPPE_TRY_VOID(keep_applied(applied_places(root), encode_trial(trial), kTrialName));
-  return {};
-}
-
-bool differs_until_reboot(const std::string& one, const std::string& other) {
-  hcl::Diagnostics of_one, of_other;
-  return !std::ranges::all_of(
-      changed_sections(read_machine_config("one", one, of_one), read_machine_config("other", other, of_other)),
-      counts_at_once);
-}
-
-}  // namespace
-
 bool counts_at_once(Section section) {
   constexpr Section kLive[] = {Section::kNetwork,  Section::kTime,   Section::kKeys,
                                Section::kSecurity, Section::kKernel, Section::kConsole};
@@ -66,14 +84,16 @@ bool counts_at_once(Section section) {
 std::string ConfigTrial::id() const { return std::format("{}-{}-{}", document, replaced, boot); }
 
 std::string encode_trial(const ConfigTrial& trial) {
-  return std::format("{}{} {} {} {} {:d} {:d} {:d} {:d} {}\n{}", kTrialMagic, trial.document, trial.replaced,
-                     trial.starts, trial.limit / std::chrono::seconds(1), trial.running, trial.needs_reboot,
-                     trial.needs_servers, trial.needs_network, trial.boot, trial.previous);
+  return std::format("{}{} {} {} {} {:d} {:d} {:d} {:d} {}\n{}", trial.of_profile ? kProfileTrialMagic : kTrialMagic,
+                     trial.document, trial.replaced, trial.starts, trial.limit / std::chrono::seconds(1), trial.running,
+                     trial.needs_reboot, trial.needs_servers, trial.needs_network, trial.boot, trial.previous);
 }
 
 Result<ConfigTrial> decode_trial(std::string_view text) {
   const size_t end = text.find('\n');
-  if (!text.starts_with(kTrialMagic) || end == std::string_view::npos) return {Code::kCorrupt, "no record of a trial"};
+  const bool of_profile = text.starts_with(kProfileTrialMagic);
+  if ((!of_profile && !text.starts_with(kTrialMagic)) || end == std::string_view::npos)
+    return {Code::kCorrupt, "no record of a trial"};
 
   const std::vector<std::string_view> words = split(text.substr(kTrialMagic.size(), end - kTrialMagic.size()), ' ');
   std::array<uint64_t, 8> numbers{};
@@ -92,7 +112,8 @@ Result<ConfigTrial> decode_trial(std::string_view text) {
       .running = numbers[4] != 0,
       .needs_reboot = numbers[5] != 0,
       .needs_servers = numbers[6] != 0,
-      .needs_network = numbers[7] != 0};
+      .needs_network = numbers[7] != 0,
+      .of_profile = of_profile};
 }
 
 std::string_view what_trial_lacks(const ConfigTrial& trial, const TrialEvidence& evidence) {
@@ -133,18 +154,23 @@ std::optional<ConfigTrial> read_trial(const std::string& root) {
   Result<ConfigTrial> trial = decode_trial(read_beside_applied(root, kTrialName));
   if (!trial.ok()) return std::nullopt;
 
-  const std::string applied = applied_text(root);
+  const std::string applied = text_on_trial(root, *trial);
   const uint64_t checksum = checksum_of(applied);
   if (applied == trial->previous || (checksum != trial->document && checksum != trial->replaced)) return std::nullopt;
   return *std::move(trial);
 }
 
 Result<AppliedDocument> apply_on_trial(const std::string& root, const std::string& text, ConfigTrial wanted) {
-  wanted.previous = applied_text(root);
+  wanted.previous = text_on_trial(root, wanted);
   wanted.replaced = checksum_of(wanted.previous);
   wanted.document = checksum_of(text);
   wanted.boot = boot_id(root);
   if (const std::optional<ConfigTrial> open = read_trial(root)) {
+    if (open->of_profile != wanted.of_profile) {
+      return {Code::kUnavailable,
+              std::format("{} on trial: try again when `steppe machine info` no longer says so",
+                          open->of_profile ? "a profile's settings are" : "the machine's own document is")};
+    }
     wanted.previous = open->previous;
     wanted.running = wanted.running || open->running;
     wanted.needs_servers = wanted.needs_servers || open->needs_servers;
@@ -153,9 +179,10 @@ Result<AppliedDocument> apply_on_trial(const std::string& root, const std::strin
 
   const bool tried = wanted.limit > Duration(0) && (wanted.running || wanted.needs_reboot);
   if (tried) STEPPE_TRY_VOID(keep_trial(root, wanted));
-  STEPPE_TRY(AppliedDocument kept, keep_applied(applied_places(root), text));
+  STEPPE_TRY(AppliedDocument kept,
+             keep_applied(applied_places(root), text, wanted.of_profile ? kProfileName : kAppliedName));
   if (!tried) STEPPE_TRY_VOID(remove_beside_applied(root, kTrialName));
-  STEPPE_TRY_VOID(remove_beside_applied(root, kRevertedName));
+  STEPPE_TRY_VOID(remove_beside_applied(root, wanted.of_profile ? kFailedProfileName : kRevertedName));
   return kept;
 }
 
@@ -178,6 +205,8 @@ Result<> pass_trial(const std::string& root, ConfigTrial trial) {
 }
 
 Result<bool> fail_trial(const std::string& root, const ConfigTrial& trial, std::string_view why) {
+  if (trial.of_profile) return fail_profile_trial(root, trial, why);
+
   (void)keep_applied(applied_places(root), std::string(why), kRevertedName);
 
   const std::string text = reverted_document(trial.previous, applied_text(root));
@@ -198,7 +227,10 @@ std::string describe_trial(const std::string& root) {
   }
 
   const std::string why = read_beside_applied(root, kRevertedName);
-  return why.empty() ? "" : "reverted: " + to_utf8(why);
+  if (!why.empty()) return "reverted: " + to_utf8(why);
+
+  const std::string failure = read_kept_profile(root, kFailedProfileName).text;
+  return failure.empty() ? "" : "a profile was reverted: " + to_utf8(failure);
 }
 
 }  // namespace steppe::machine

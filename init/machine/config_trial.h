@@ -39,6 +39,7 @@ struct ConfigTrial {
   bool running = false, needs_reboot = false;
   bool needs_servers = false;  // the machine reached servers other than itself
   bool needs_network = false;  // it was reached over its network, which changes
+  bool of_profile = false;  // The document is profile.hcl (kept_profile.h), not the applied one.
 
   std::string id() const;
   Duration steady_time() const { return std::min<Duration>(limit / 8, std::chrono::seconds(30)); }
@@ -60,12 +61,17 @@ std::string_view what_trial_lacks(const ConfigTrial& trial, const TrialEvidence&
 Result<> report_evidence(const std::string& root, const ConfigTrial& trial, const TrialEvidence& evidence);
 std::optional<TrialEvidence> take_evidence(const std::string& root, const ConfigTrial& trial);
 
+// Returns "" for a file that is not there.
+std::string read_beside_applied(const std::string& root, std::string_view name);
+Result<> remove_beside_applied(const std::string& root, std::string_view name);
+
 // Held by whoever changes the applied document or its trial. kUnavailable: somebody else has it.
 Result<kernel::Fd> lock_config(const std::string& root);
 std::string boot_id(const std::string& root);
 
 std::optional<ConfigTrial> read_trial(const std::string& root);
 // Keeps `text` as the applied document. `wanted` has the four flags and the limit, of which 0 means no trial.
+// With `of_profile` it keeps profile.hcl instead. kUnavailable while the other document is on trial.
 Result<AppliedDocument> apply_on_trial(const std::string& root, const std::string& text, ConfigTrial wanted);
 // Counts this start of the machine, once.
 Result<> resume_trial(const std::string& root);

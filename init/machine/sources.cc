@@ -103,6 +103,10 @@ std::optional<Result<>> take(const Setting& setting, MachineConfig& config) {
 // Settings that others act on.
 constexpr std::string_view kElsewhere[] = {"boot_counted", "boot_partition", "boot_side", "config", "config_server", "config_sha256", "diskless", "metadata", "netboot", "netboot_key", "standalone"};
 
+bool wipes(const Disks& disks) { return (disks.system && disks.system->wipe) || (disks.data && disks.data->wipe); }
+
+}  // namespace
+
 void take_section(Section section, const MachineConfig& from, MachineConfig& into) {
   switch (section) {
     case Section::kIdentity: into.identity = from.identity; break;
@@ -125,10 +129,6 @@ void take_section(Section section, const MachineConfig& from, MachineConfig& int
   }
   into.given.insert(section);
 }
-
-bool wipes(const Disks& disks) { return (disks.system && disks.system->wipe) || (disks.data && disks.data->wipe); }
-
-}  // namespace
 
 std::string_view origin_name(Origin origin) {
   static constexpr std::string_view kNames[] = {
@@ -179,6 +179,7 @@ bool may_set(Trust trust, Section section) {
 
 Fragment fragment_of(Origin origin, std::string name, Trust trust, std::string text, hcl::Diagnostics& diagnostics) {
   Fragment fragment{.origin = origin, .name = name, .trust = trust};
+  fragment.text = text;
   fragment.config = read_machine_config(std::move(name), std::move(text), diagnostics);
   return fragment;
 }

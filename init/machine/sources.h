@@ -39,6 +39,7 @@ struct Fragment {
   std::string name;              // "steppe.hcl on the ESP", a URL: for messages
   Trust trust = Trust::kRemote;
   MachineConfig config;
+  std::string text = {};         // of a document; empty for settings
 };
 
 // A document from one source; its faults are about `name`.
@@ -64,6 +65,9 @@ struct ConfigLinks {
   std::string config, config_server;
 };
 Result<ConfigLinks> config_links(const std::vector<Setting>& settings);
+
+// Copies one section, and marks it as given.
+void take_section(Section section, const MachineConfig& from, MachineConfig& into);
 
 struct Merged {
   MachineConfig config;

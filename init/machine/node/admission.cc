@@ -5,7 +5,9 @@
 
 #include "init/base/text.h"
 #include "init/io/wait.h"
+#include "init/machine/network/program_output.h"
 #include "init/machine/node/configure.h"
+#include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -14,6 +16,7 @@ namespace {
 
 constexpr std::string_view kGlobalVariables = "8be4df61-93ca-11d2-aa0d-00e098032b8c";
 constexpr Duration kAskAnew = std::chrono::seconds(30);  // after the child has failed
+constexpr Duration kInstallLimit = std::chrono::minutes(10);
 constexpr size_t kLongestLine = 4096;
 
 std::string text_or_nothing(const std::string& path) {
@@ -58,6 +61,29 @@ io::Task<Result<io::ExitStatus>> ask_once(io::Loop& loop, io::Processes& process
   co_return co_await child->wait(io::Deadline::in(loop, kAskAnew, stop));
 }
 
+// Returns whether the machine is installed. Otherwise it goes on without a disk.
+io::Task<bool> install_if_told(io::Loop& loop, io::Processes& processes, const Admission& admission,
+                               std::stop_token stop) {
+  const std::string path = std::format("{}/{}", admission.run, machine::kAdmittedDirectory);
+  const Result<kernel::Beneath> directory = kernel::Beneath::at(path);
+  if (!directory.ok() || !directory->stat(machine::kAdmittedFallback).ok()) co_return false;
+
+  admission.show("a profile asks for an installation: looking for a blank disk");
+  std::vector<std::string> words{"install", "-admitted", path};
+  const Result<network::ProgramOutput> output =
+      co_await network::output_of(loop, processes, "/usr/bin/steppe-node", std::move(words),
+                                  io::Deadline::in(loop, kInstallLimit, std::move(stop)));
+  const bool installed = output.ok() && output->status.ok();
+  const std::string said = output.ok() ? std::string(split(trim(output->text), '\n').back()) : output.error().message();
+  admission.show(installed ? said : "the machine stays diskless: " + said);
+  if (installed) co_return true;
+
+  (void)directory->remove_tree(machine::kAdmittedImage);
+  const Result<> moved = directory->move(machine::kAdmittedFallback, *directory, machine::kAdmittedMachine);
+  if (!moved.ok()) admission.show(moved.error().message());
+  co_return false;
+}
+
 }  // namespace
 
 machine::Started how_started(const std::string& root) {
@@ -70,7 +96,12 @@ machine::Started how_started(const std::string& root) {
 io::Task<bool> ask_for_admission(io::Loop& loop, io::Processes& processes, Admission admission, std::stop_token stop) {
   while (true) {
     const Result<io::ExitStatus> ended = co_await ask_once(loop, processes, admission, stop);
-    if (ended.ok() && ended->ok()) co_return true;
+    if (ended.ok() && ended->ok()) {
+      const bool installed = co_await install_if_told(loop, processes, admission, stop);
+      if (installed) admission.reboot();
+      co_return !installed;
+    }
+
     if (!ended.ok() && !stop.stop_requested()) admission.show(ended.error().message());
     if (!(co_await io::sleep_for(loop, kAskAnew, stop)).ok()) co_return false;
   }

@@ -20,9 +20,11 @@ struct Admission {
   std::string root, run;
   machine::BootServer server;
   std::function<void(const std::string& line)> show;  // on the console
+  std::function<void()> reboot = {};  // after it has installed itself
 };
 
 // Asks a cluster to let this machine in, until one has (true: its documents lie where read_sources() looks), or `stop`.
+// A machine that the answer has made install itself reboots instead.
 io::Task<bool> ask_for_admission(io::Loop& loop, io::Processes& processes, Admission admission, std::stop_token stop);
 
 }  // namespace steppe::node

@@ -7,8 +7,10 @@
 #include "init/machine/boot_server.h"
 #include "init/machine/desktop_text.h"
 #include "init/machine/join_token.h"
+#include "init/machine/kept_profile.h"
 #include "init/machine/kernel_arguments.h"
 #include "init/machine/layout.h"
+#include "init/machine/profile_merge.h"
 #include "init/machine/signed_document.h"
 #include "init/machine/smbios.h"
 #include "init/sys/kernel/beneath.h"
@@ -133,6 +135,7 @@ RawSources read_sources(const std::string& root, std::vector<std::string>& probl
   // Last: a hypervisor writes one whether or not its owner means it.
   document(Origin::kBootServer, "run/steppe/metadata/network-config");
   if (auto missing = read_optional(root + std::string(kMissingDisk), 4096, problems)) problems.push_back(std::move(*missing));
+  out.profile = machine::profile_in_force(root).text;
   out.keys = esp::read_keys({root + "usr/share/steppe/keys"}, problems);
   return out;
 }
@@ -260,6 +263,7 @@ class Sorter {
     const bool applied = std::ranges::any_of(fragments_, [](const Fragment& one) { return one.origin == Origin::kApplied && machine::names_machine(one.config); });
     machine::Merged merged = machine::merge(fragments_, diagnostics_);
     Configuration out;
+    out.own = machine::own_settings(fragments_, merged);
     out.config = std::move(merged.config);
     out.notes = std::move(merged.notes);
     out.notes.insert(out.notes.end(), notes_.begin(), notes_.end());
@@ -310,7 +314,11 @@ Configuration configure(const RawSources& sources, bool agent_ok) {
   }
   if (sources.fw_cfg) sorter.document({Origin::kFwCfg, machine::trust_of(Origin::kFwCfg), "opt/steppe/config", *sources.fw_cfg});
   for (const Document& document : sources.documents) sorter.document(document);
-  return sorter.finish(agent_ok, sources.faults);
+  Configuration out = sorter.finish(agent_ok, sources.faults);
+
+  // A profile does not make a machine complete.
+  if (const Result<> added = machine::add_profile(out.own, sources.profile, out.config); !added.ok()) out.problems.push_back(added.error().message());
+  return out;
 }
 
 std::vector<std::string> agent_environment(const machine::MachineConfig& config, std::string_view run) {

@@ -31,6 +31,7 @@ struct RawSources {
   std::vector<std::string> faults;               // what could not be read or fetched
   verify::MachineKeys keys = {};                 // of the image: a document that one of them signed may say everything
   std::string image_arguments = {};              // those that the image has for its kernel (/run/steppe/cmdline.default)
+  std::string profile = {};                      // the settings in force from profiles
 };
 
 // Where the machine's API keeps the document that was applied (init/machine/applied_document.h).
@@ -65,6 +66,7 @@ struct Configuration {
   // machine belongs; only `join`, `agent`, and a document that was applied are.
   bool complete = false;
   std::vector<machine::Setting> settings;  // of kernel arguments and SMBIOS: remote_sources() are made of them
+  std::string own;                         // machine::own_settings()
 };
 // Parses and merges. With problems, the part that they are about is left out, and the rest holds. `agent_ok` false leaves the agent
 // block out, which is a fault. Pure.
