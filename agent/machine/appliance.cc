@@ -9,6 +9,9 @@
 #include "agent/os/images/fit.h"
 #include "agent/schema/machine.pb.h"
 #include "init/base/text.h"
+#include "init/io/path_file.h"
+#include "init/machine/boot_server.h"
+#include "init/machine/kept_profile.h"
 #include "init/sys/device/pci.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/upgrade/esp/machine_slots.h"
@@ -34,6 +37,25 @@ void describe_hardware(const std::string& root, schema::MachineHardware& hardwar
     if (devices.size() < kMostDevicesTold) devices.insert(std::format("{:04x}:{:04x}", one.vendor_id, one.device_id));
   }
   hardware.mutable_pci()->Assign(devices.begin(), devices.end());
+}
+
+void describe_start(const std::string& root, schema::MachineReport& report) {
+  report.set_diskless(machine::state_is_in_memory(root + "/"));
+  const std::string admitted =
+      std::format("{}/run/steppe/{}/{}", root, machine::kAdmittedDirectory, machine::kAdmittedMachine);
+  if (!report.diskless() || report.has_slots() || !kernel::read_host_file(admitted, Bytes::kib(64)).ok()) return;
+
+  const std::string links = root + "/sys/class/net/";
+  std::set<std::string> macs;
+  for (const std::string& name : io::list_path(links).value_or(std::vector<std::string>())) {
+    if (!kernel::read_host_file(links + name + "/device/uevent", Bytes::kib(64)).ok()) continue;
+
+    // A card in a bond has the bond's address, and the firmware uses its own.
+    Result<std::string> mac = kernel::read_host_file(links + name + "/bonding_slave/perm_hwaddr");
+    if (!mac.ok()) mac = kernel::read_host_file(links + name + "/address");
+    if (mac.ok()) macs.emplace(trim(*mac));
+  }
+  report.mutable_boot_macs()->Assign(macs.begin(), macs.end());
 }
 
 // Whose images it takes, and which its configuration refuses all the same.
@@ -116,6 +138,7 @@ io::Task<endpoint::Outcome<>> Appliance::look(schema::MachineReportRequest& into
   auto work = [&into, &root = api_.options_.root] {
     describe_hardware(root, *into.mutable_report()->mutable_hardware());
     describe_trust(root, into);
+    describe_start(root, *into.mutable_report());
     return true;
   };
   (void)co_await io::run_blocking(api_.loop_, work);
@@ -196,6 +219,17 @@ io::Task<endpoint::Outcome<>> Appliance::mount_extensions(std::stop_token stop) 
 io::Task<endpoint::Outcome<>> Appliance::revert(std::stop_token stop) {
   schema::MachineSlotsChangeReply reply;
   co_return co_await api_.change({"revert"}, std::move(stop), reply);
+}
+
+io::Task<void> Appliance::excuse(std::string digest) {
+  (void)co_await io::run_blocking(api_.loop_, [&] { return set_untried_image(api_.options_.directory, digest); });
+}
+
+// A machine service that does not run reads the settings when it starts.
+io::Task<void> Appliance::settings_changed() {
+  api_.witness().document_applied();
+  const Result<> told = co_await api_.tell_machine_service();
+  if (!told.ok()) api_.logger_.warn("the machine service was not told of new settings", {{"error", told.error()}});
 }
 
 io::Task<endpoint::Outcome<>> Appliance::reboot(std::string why) {

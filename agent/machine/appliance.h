@@ -18,6 +18,10 @@ class Appliance final : public Replaceable {
   Done stage(const schema::Lease& lease, std::stop_token stop) override;
   Done revert(std::stop_token stop) override;
   Done reboot(std::string why) override;
+  io::Task<void> excuse(std::string digest) override;
+  const ProfileStore* profiles() override { return &profiles_; }
+  machine::ConfigTrial trial_standard() override { return api_.witness().standard(); }
+  io::Task<void> settings_changed() override;
   io::Task<endpoint::Outcome<std::vector<Extension>>> extensions_of(std::string image) override;
   images::Downloads& downloads() override { return downloads_; }
   Done rebuild(delta::Paths paths, Bytes size, std::stop_token stop) override;
@@ -26,6 +30,7 @@ class Appliance final : public Replaceable {
 
  private:
   MachineApi& api_;
+  const ProfileStore profiles_{api_.options_.root + "/"};
   images::Downloads downloads_;
   std::map<std::string, std::vector<std::string>> kept_extensions_;  // digests by name, at the last look
 };

@@ -67,6 +67,7 @@ io::Task<Outcome<>> LeaseFollower::ask_for_lease(Duration wait) {
   looked_ = looked_ && told_.lease().id().empty();
   own.set_lease(told_.lease().id());
   own.clear_fetched();
+  own.clear_needs_reboot();
   own.clear_error();
   own.clear_gave_up();
   own.clear_update_lock();
@@ -88,6 +89,7 @@ io::Task<Outcome<>> LeaseFollower::look() {
   schema::MachineReport& now = *seen.mutable_report();
   now.set_lease(before.lease());
   now.set_fetched(before.fetched());
+  now.set_needs_reboot(before.needs_reboot());
   now.set_error(before.error());
   now.set_gave_up(before.gave_up());
   now.set_update_lock(before.update_lock());
@@ -102,6 +104,7 @@ io::Task<Outcome<>> LeaseFollower::look() {
 }
 
 io::Task<Outcome<>> LeaseFollower::report() {
+  co_await look_at_profile();
   own_.mutable_report()->set_server_id(who_.server_id);
   const io::Address address{.ip = who_.ip, .port = images::Neighbours::kPort};
   own_.mutable_report()->set_address(who_.ip.empty() ? "" : address.text());
@@ -138,15 +141,30 @@ io::Task<bool> LeaseFollower::await_update_locks() {
   }
 }
 
+// Returns whether all that the lease needs is here.
+io::Task<Outcome<bool>> LeaseFollower::fetch_all() {
+  STEPPE_CO_TRY_VOID(co_await fetch_leased_settings());
+  if (!told_.lease().keeps_slots()) co_return co_await fetch_.image(settings_.needs.extensions);
+
+  const bool boots_another = told_.lease().version() != own_.report().version();
+  if (boots_another || settings_.needs.extensions.empty()) co_return true;
+  co_return co_await fetch_.extensions(settings_.needs.extensions);
+}
+
 io::Task<Outcome<Duration>> LeaseFollower::obey() {
   update_locks_.clear();
+  if (!asked_at_start_ && parts_.machine.profiles() != nullptr) {
+    co_await take_settings_at_start();
+    co_return Duration::zero();
+  }
+
   const schema::Lease& lease = told_.lease();
   const schema::MachineReport& own = own_.report();
   const bool runs_it = own.digest() == lease.digest(), starts_it = own.next() == lease.digest();
-  const bool stages = lease.order() == "stage" && !runs_it && !starts_it;
+  const bool stages = lease.order() == "stage" && !lease.keeps_slots() && !runs_it && !starts_it;
   if (stages || (lease.order() == "fetch" && !own.fetched())) {
     // Also before staging: a machine that keeps its data in memory has lost the file with its power.
-    STEPPE_CO_TRY(const bool whole, co_await fetch_.image());
+    STEPPE_CO_TRY(const bool whole, co_await fetch_all());
     own_.mutable_report()->set_fetched(whole);
     if (whole && !stages) (void)co_await await_update_locks();
     if (!whole || !stages) co_return Duration::zero();
@@ -154,11 +172,17 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
     STEPPE_CO_TRY_VOID(co_await parts_.machine.stage(lease, stop_));
     co_return Duration::zero();
   }
-  if (lease.order() == "revert" && runs_it && starts_it) {
+  if (lease.order() == "revert" && !lease.keeps_slots() && runs_it && starts_it) {
     looked_ = false;
     STEPPE_CO_TRY_VOID(co_await parts_.machine.revert(stop_));
+    // The settings may have been the cause, and the next version of the profile may name this image again.
+    if (lease.has_profile()) co_await parts_.machine.excuse(lease.digest());
     co_return Duration::zero();
   }
+
+  STEPPE_CO_TRY(const bool changed_settings, co_await obey_settings());
+  if (changed_settings) co_return kWaitDuringTrial;
+
   if (lease.order() == "reboot" && lease.boot_id() == own.boot_id()) {
     const bool unlocked = co_await await_update_locks();
     if (!unlocked) co_return Duration::zero();
@@ -171,8 +195,9 @@ io::Task<Outcome<Duration>> LeaseFollower::obey() {
     co_return Duration::zero();
   }
 
-  const Duration wait = own.trial() ? kWaitDuringTrial : kWaitForLease;
-  if (told_.has_lease()) co_return wait;
+  Duration wait = own.profile().own_trial() ? kLongestBackOff : kWaitForLease;
+  if (own.trial() || own.profile().trial()) wait = kWaitDuringTrial;
+  if (told_.has_lease() && !(own.diskless() && lease.keeps_slots())) co_return wait;
   const Duration again = co_await fetch_.complete_running_image();
   co_return std::min(wait, again);
 }

@@ -6,6 +6,7 @@
 
 #include "agent/endpoint/caller.h"
 #include "agent/machine/image_fetch.h"
+#include "agent/machine/profile_store.h"
 #include "agent/schema/rollout.pb.h"
 #include "init/base/log.h"
 #include "init/base/rng.h"
@@ -26,6 +27,14 @@ class Replaceable : public Receiver {
   virtual Done stage(const schema::Lease& lease, std::stop_token stop) = 0;
   virtual Done revert(std::stop_token stop) = 0;
   virtual Done reboot(std::string why) = 0;
+  // Lets a reverted image be staged again without `machine forgive`.
+  virtual io::Task<void> excuse(std::string digest) = 0;
+
+  // Returns null if the machine takes no profiles.
+  virtual const ProfileStore* profiles() = 0;
+  virtual machine::ConfigTrial trial_standard() = 0;
+  // Has the machine read its configuration again.
+  virtual io::Task<void> settings_changed() = 0;
 };
 
 // Tells the servers what this machine runs, and does what its lease says. It remembers nothing: what is left to do follows
@@ -67,6 +76,21 @@ class LeaseFollower {
   io::Task<bool> await_update_locks();
   io::Task<endpoint::Outcome<schema::ImageReadReply>> read_from_servers(schema::ImageReadRequest request);
   io::Task<endpoint::Outcome<Duration>> round(Duration wait);
+  io::Task<endpoint::Outcome<bool>> fetch_all();
+
+  // profile_orders.cc
+  enum class Wanted : uint8_t { kLeased, kAtStart };
+  struct Settings {
+    schema::ProfileOrder order;
+    std::string text;
+    ProfileStore::Needs needs;
+  };
+  io::Task<void> look_at_profile();
+  Done fetch_settings(Wanted wanted);
+  Done fetch_leased_settings();
+  Done put_settings(ProfileStore::When when);
+  io::Task<void> take_settings_at_start();
+  io::Task<endpoint::Outcome<bool>> obey_settings();  // true: it has carried out an order
 
   Parts parts_;
   std::stop_token stop_;
@@ -77,6 +101,8 @@ class LeaseFollower {
   std::stop_source asking_;  // ends the wait for a lease
   schema::LeaseReply told_;
   ImageFetch fetch_;
+  Settings settings_;  // as fetched last
+  bool asked_at_start_ = false;
   std::vector<kernel::Fd> update_locks_;  // are held while the machine goes down
 };
 

@@ -9,6 +9,7 @@
 
 #include "agent/machine/config_change.h"
 #include "agent/machine/first_token.h"
+#include "agent/machine/profile_store.h"
 #include "agent/machine/trial.h"
 #include "agent/machine/untried_image.h"
 #include "agent/schema/codec.h"
@@ -130,7 +131,7 @@ void MachineApi::serve(endpoint::Dispatcher& dispatcher) {
   dispatcher.add<Method::kMachineKexec>(loop_, [this](const auto&, const Call&, auto&) { return refuse_kexec(); });
   dispatcher.add<Method::kMachineInstall>(loop_, [this](const auto& request, const Call& call, auto& reply) { return install(request, call.deadline().stop, reply); });
   dispatcher.add<Method::kMachineWipe>(loop_, [this](const auto& request, const Call& call, auto& reply) { return wipe(request, call.deadline().stop, reply); });
-  dispatcher.add<Method::kMachineConfigGet>(loop_, [this](const auto&, const Call&, auto& reply) { return config_get(reply); });
+  dispatcher.add<Method::kMachineConfigGet>(loop_, [this](const auto& request, const Call&, auto& reply) { return request.origins() ? config_origins(reply) : config_get(reply); });
   dispatcher.add<Method::kMachineConfigApply>(loop_, [this](const auto& request, const Call& call, auto& reply) { return config_apply(request, call, reply); });
 }
 
@@ -331,10 +332,17 @@ io::Task<endpoint::Outcome<>> MachineApi::config_get(schema::MachineConfigReply&
   auto work = [root = options_.root + "/"] { return machine::read_applied(root); };
   Result<std::optional<machine::AppliedDocument>> found = co_await io::run_blocking(loop_, work);
   if (!found.ok()) co_return Failure(std::move(found).error());
-  if (!*found) co_return Failure(404, Code::kNotFound, "no configuration was applied to this machine: what it has comes from other sources (its ESP, the kernel's arguments, the firmware, the network)");
+  if (!*found) co_return Failure(404, Code::kNotFound, "no configuration was applied to this machine: what it has comes from other sources (its ESP, the kernel's arguments, the firmware, the network, profiles); `machine config get -origins` shows it");
   reply.set_text(machine::hide_secret_settings(machine::hide_secrets((*found)->text)));
   reply.set_stored((*found)->shown);
   reply.set_kept((*found)->stays);
+  co_return Outcome<>();
+}
+
+io::Task<endpoint::Outcome<>> MachineApi::config_origins(schema::MachineConfigReply& reply) {
+  STEPPE_CO_TRY_VOID(guard());
+  auto work = [root = options_.root + "/"] { return ProfileStore(root).show_origins(); };
+  STEPPE_CO_TRY(*reply.mutable_text(), co_await io::run_blocking(loop_, work));
   co_return Outcome<>();
 }
 
@@ -376,6 +384,7 @@ io::Task<endpoint::Outcome<>> MachineApi::config_apply(const schema::MachineConf
       STEPPE_TRY(change, plan_config_change(before, text));
     }
 
+    STEPPE_TRY_VOID(ProfileStore(root).check_own_document(text));
     STEPPE_TRY(const machine::ConfigTrial trial, trial_for(standard, change, request.deadline()));
     STEPPE_TRY(machine::AppliedDocument applied, machine::apply_on_trial(root, text, trial));
     reply.set_trial(machine::describe_trial(root));

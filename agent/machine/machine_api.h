@@ -95,6 +95,7 @@ class MachineApi {
   io::Task<Outcome<>> tell_time(schema::ClusterTimeReply& reply);
   io::Task<Outcome<>> refuse_kexec();
   io::Task<Outcome<>> config_get(schema::MachineConfigReply& reply);
+  io::Task<Outcome<>> config_origins(schema::MachineConfigReply& reply);
   io::Task<Outcome<>> config_apply(const schema::MachineConfigApplyRequest& request, const Call& call, schema::MachineConfigApplyReply& reply);
   io::Task<Result<>> tell_machine_service();
   io::Task<bool> note_untried(std::stop_token stop);

@@ -30,6 +30,7 @@
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/operating.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/schema/profile.pb.h"
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/schema/services.pb.h"
@@ -53,6 +54,7 @@ std::vector<std::string> lines() {
                            QueryOptions::descriptor()->file(), ACLToken::descriptor()->file(), AgentRequest::descriptor()->file(),
                            Condition::descriptor()->file(),
                            NetbootRule::descriptor()->file(),
+                           Profile::descriptor()->file(),
                            Enrollment::descriptor()->file(),
                            AdminTokenRequest::descriptor()->file(),
                            ChannelIndex::descriptor()->file(),

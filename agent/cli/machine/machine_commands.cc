@@ -385,8 +385,11 @@ io::Task<int> machine_debug(Context& context, const Flags& flags) {
 io::Task<int> machine_config_get(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return usage(context, "This command takes no arguments");
   schema::MachineConfigReply reply;
-  Result<> got = co_await context.get_into("/v1/machine/config", {}, &reply);
+  http::Query query;
+  if (flags.on("origins")) query.add("origins", "true");
+  Result<> got = co_await context.get_into("/v1/machine/config", std::move(query), &reply);
   if (!got.ok()) co_return fail(context, "querying the machine", got.error());
+  if (flags.on("origins") && !reply.stored().empty()) context.ui().warn("This machine's image is too old for -origins. This is its applied document:");
   if (flags.on("json")) co_return print_json(context, reply);
   context.ui().raw(reply.text());
   co_return 0;

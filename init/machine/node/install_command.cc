@@ -8,11 +8,14 @@
 #include <format>
 #include <optional>
 
+#include "init/base/text.h"
 #include "init/json/writer.h"
 #include "init/machine/applied_document.h"
+#include "init/machine/boot_server.h"
 #include "init/machine/desktop_text.h"
 #include "init/machine/encryption/disk_key.h"
 #include "init/machine/encryption/luks.h"
+#include "init/machine/install/blank_disk.h"
 #include "init/machine/install/boot_entry.h"
 #include "init/machine/install/install.h"
 #include "init/machine/install/reset.h"
@@ -88,6 +91,7 @@ struct Asked {
   std::string disk;
   bool wipe = false, no_config = false, encrypt = false;
   std::string image, loader, config;
+  std::optional<std::string> admitted = {};  // is the document from network boot; the cluster has the extensions
 };
 
 std::optional<Asked> read_words(const std::vector<std::string>& words) {
@@ -230,6 +234,7 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
   STEPPE_TRY(request.image, file_of(source));
   if (!asked.image.empty()) STEPPE_TRY_VOID(esp::check_rules(esp::read_rules(places.keys.back()), request.image.digest, image.manifest));
   STEPPE_TRY(request.loader, file_of(*loader));
+  if (asked.admitted) image.manifest.extensions.clear();
   STEPPE_TRY(std::vector<esp::ImageFile> extensions, extensions_of(image.manifest, places));
   for (esp::ImageFile& extension : extensions) {
     STEPPE_TRY(const install::File file, file_of(extension));
@@ -238,6 +243,7 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
   if (Result<std::string> settings = kernel::read_host_file(places.efi + "/loader/loader.conf", Bytes::kib(16)); settings.ok()) request.loader_settings = *std::move(settings);
   request.bios_loader = kernel::read_host_file(std::format("{}/{}/{}", places.efi, upgrade::grub::kDirectory, upgrade::grub::kBootCodeFile), Bytes::mib(1)).value_or("");
   STEPPE_TRY(request.configuration, configuration(asked, places));
+  request.applied = asked.admitted;
   if (!asked.no_config && asked.config.empty()) {
     STEPPE_TRY(std::optional<machine::AppliedDocument> applied, machine::read_applied("/"));
     if (applied) request.applied = std::move(applied->text);
@@ -259,9 +265,36 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
          tell_firmware(*hardware, asked.disk, places.efivars, standard);
 }
 
+Result<std::string> install_as_admitted(const std::string& directory) {
+  const auto path_of = [&](std::string_view name) { return std::format("{}/{}", directory, name); };
+  STEPPE_TRY(const std::string choice, kernel::read_host_file(path_of(machine::kAdmittedDisk), Bytes::kib(4)));
+  const std::vector<std::string_view> lines = split(choice, '\n');
+  STEPPE_TRY(const uint64_t least, parse_uint(lines.front()));
+
+  Asked asked;
+  {
+    MachineFiles files;
+    STEPPE_TRY(const std::unique_ptr<MachineHardware> hardware, MachineHardware::create());
+    STEPPE_TRY(asked.disk, install::find_blank_disk(*hardware, files, lines.back(), Bytes(least)));
+  }
+
+  asked.image = path_of(machine::kAdmittedImage);
+  asked.loader = "/usr/share/steppe/loader.efi";
+  asked.no_config = ::access(path_of(machine::kAdmittedShared).c_str(), F_OK) != 0;
+  if (!asked.no_config) asked.config = path_of(machine::kAdmittedShared);
+  STEPPE_TRY(asked.admitted, kernel::read_host_file(path_of(machine::kAdmittedInstalled), kMaxConfiguration));
+  return run_install(asked, Secret());
+}
+
 }  // namespace
 
 int install_command(const std::vector<std::string>& words) {
+  if (words.size() == 2 && words[0] == "-admitted") {
+    const Result<std::string> done = install_as_admitted(words[1]);
+    print(done.ok() ? *done : done.error().message());
+    return done.ok() ? 0 : 1;
+  }
+
   const std::optional<Asked> asked = read_words(words);
   if (!asked) {
     std::fprintf(stderr, "steppe-node: install: the words are /dev/DISK [-wipe] [-encrypt] [-image FILE] [-loader FILE] [-config FILE | -no-config]; files by absolute paths\n");

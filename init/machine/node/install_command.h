@@ -10,6 +10,8 @@ namespace steppe::node {
 // Puts an image and a boot loader onto a disk of the machine (init/machine/install/install.h). Without -image: the image that runs, from
 // the medium that it was started from, whose ESP is mounted on /efi. The boot loader and steppe.hcl come from there, too, unless said.
 // An image and a boot loader that are named must be signed by a key of this machine.
+//
+// steppe-node install -admitted DIRECTORY installs what network boot has put there on a blank disk, and prints one line of text.
 int install_command(const std::vector<std::string>& words);
 
 // steppe-node reset [-keep-config | -cancel]
@@ -19,6 +21,6 @@ int reset_command(const std::vector<std::string>& words);
 
 // Both print one JSON object, as `steppe-node slots` does: {"Summary": ..., "Reboot": "firmware"}, or {"Error": {"Code": ..., "Message":
 // ...}} with exit code 1; 2 for words that they do not know. Lines for the log go to standard error. Only for the machine's API and its
-// console: no configuration leads here.
+// console, and for network boot: no configuration leads here.
 
 }  // namespace steppe::node

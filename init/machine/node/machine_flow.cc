@@ -12,12 +12,15 @@
 #include "init/control/ask.h"
 #include "init/machine/applied_document.h"
 #include "init/machine/host/system_files.h"
+#include "init/machine/kept_profile.h"
 #include "init/machine/network/address_check.h"
 #include "init/machine/network/program_output.h"
 #include "init/machine/network/wifi.h"
 #include "init/machine/node/admission.h"
+#include "init/machine/node/agent_restart.h"
 #include "init/machine/node/console.h"
 #include "init/machine/node/image_rules.h"
+#include "init/machine/profile_merge.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/program_view.h"
@@ -48,7 +51,7 @@ std::string text_of(const network::Status& status) {
 }
 
 std::string all_of(const RawSources& sources) {
-  std::string out = sources.command_line + '\n' + sources.fw_cfg.value_or("");
+  std::string out = sources.command_line + '\n' + sources.fw_cfg.value_or("") + sources.profile;
   for (const std::string& raw : sources.oem_strings) out += '\n' + raw;
   for (const Document& document : sources.documents) out += '\n' + document.name + '\n' + document.text;
   return out;
@@ -193,7 +196,9 @@ Configuration MachineFlow::read_all(bool agent_ok) {
   told_ = (image.ok() ? *image : "") + all_of(sources);
   const auto applied = std::ranges::find(sources.documents, machine::Origin::kApplied, &Document::origin);
   applied_ = applied == sources.documents.end() ? std::nullopt : std::optional(applied->text);
+  profile_ = sources.profile;
   Configuration found = configure(sources, agent_ok);
+  if (const Result<> kept = run_.write(machine::kOwnSettingsName, as_bytes(found.own), 0600); !kept.ok()) say_once(kept.error().message());
   faults_ = found.problems;
   for (const std::string& fault : faults_) say_once(fault);
   for (const std::string& note : found.notes) {
@@ -240,6 +245,7 @@ void MachineFlow::use(const Configuration& found) {
 }
 
 Result<> MachineFlow::write_agent_files(const machine::MachineConfig& config, bool agent_ok) {
+  agent_started_with_ = config;
   // Made beside and put in place at once: the agent never sees half of them.
   STEPPE_TRY_VOID(run_.remove_tree("agent.new"));
   STEPPE_TRY_VOID(run_.make_directories("agent.new", 0700));
@@ -432,7 +438,7 @@ io::Task<void> MachineFlow::seek_admission(std::stop_token stop) {
     co_return;
   }
   if (!(co_await online_.wait({.stop = stop})).ok()) co_return;  // only now all devices are there
-  Admission admission{paths_.agent, paths_.root, paths_.run, **std::move(server), show};
+  Admission admission{paths_.agent, paths_.root, paths_.run, **std::move(server), show, [this] { reboot("it has installed itself"); }};
   if (co_await ask_for_admission(loop_, processes_, std::move(admission), stop)) news_.set();
 }
 
@@ -485,12 +491,27 @@ io::Task<void> MachineFlow::wait_for_configuration(std::stop_token stop) {
   if (!stop.stop_requested()) parent_.show("maintenance mode is over");
 }
 
+// Stands in for the reboot by which a diskless machine would lose its profiles.
+Result<> MachineFlow::renew_agent(const machine::MachineConfig& config) {
+  if (std::ranges::all_of(machine::changed_sections(agent_started_with_, config), machine::counts_at_once)) return {};
+
+  logger_.info("the agent restarts for the settings of profiles", {});
+  STEPPE_TRY_VOID(host::write_config_files(run_, config.files));
+  STEPPE_TRY_VOID(write_agent_files(config, true));
+  return restart_agent();
+}
+
 void MachineFlow::look_again() {
   judge_->document_applied();
   if (waiting_) news_.set();
   if (!configured_) return;  // it has not looked yet
   logger_.info("the configuration is read again", {});
-  use(read_all(true));
+  const std::string profile_before = profile_;
+  const Configuration found = read_all(true);
+  use(found);
+
+  if (profile_ == profile_before || !machine::state_is_in_memory(paths_.root)) return;
+  if (const Result<> renewed = renew_agent(found.config); !renewed.ok()) logger_.error("the agent keeps its old settings", {{"error", renewed.error()}});
 }
 
 io::Task<Result<>> MachineFlow::run(std::stop_token asked) {

@@ -69,6 +69,7 @@ class MachineFlow {
   io::Task<bool> agent_takes_it();
   io::Task<void> wait_for_configuration(std::stop_token stop);
   void heed_last_end();
+  Result<> renew_agent(const machine::MachineConfig& config);
 
   Configuration read_all(bool agent_ok);
   void use(const Configuration& found);
@@ -106,6 +107,8 @@ class MachineFlow {
   std::string link_fault_;
   std::string told_;  // what the sources said, as one text
   std::optional<std::string> applied_;  // of that, the document that was applied over the API
+  std::string profile_;  // and the settings from profiles
+  machine::MachineConfig agent_started_with_;
   // The same when the agent never got ready with it, and until when it is not tried again.
   struct Failed {
     std::string told, why;
