@@ -27,14 +27,6 @@ Result<Secret> key_from_tpm(storage::Hardware& hardware, const KeySources& sourc
   return key;
 }
 
-Result<Secret> typed_key(storage::Hardware& hardware, const Secret& line, const std::string& state) {
-  STEPPE_TRY(Secret key, parse_key(line.reveal()));
-  const Result<> fits = Luks(hardware, key).test_key(state);
-  if (fits.ok()) return key;
-  if (fits.error().code() != Code::kDenied) return fits.error();
-  return Error(Code::kDenied, "that is not the recovery key of " + state);
-}
-
 Result<> seal_again(const KeySources& sources, const Secret& key) {
   STEPPE_TRY(const std::string text, seal_key(sources.open_tpm, key));
   STEPPE_TRY(const kernel::Beneath esp, kernel::Beneath::at(sources.esp));
@@ -42,6 +34,14 @@ Result<> seal_again(const KeySources& sources, const Secret& key) {
 }
 
 }  // namespace
+
+Result<Secret> typed_key(storage::Hardware& hardware, const Secret& line, const std::string& state) {
+  STEPPE_TRY(Secret key, parse_key(line.reveal()));
+  const Result<> fits = Luks(hardware, key).test_key(state);
+  if (fits.ok()) return key;
+  if (fits.error().code() != Code::kDenied) return fits.error();
+  return Error(Code::kDenied, "that is not the recovery key of " + state);
+}
 
 bool has_sealed_key(const std::string& esp) { return ::access(sealed_key_path(esp).c_str(), F_OK) == 0; }
 

@@ -19,6 +19,9 @@ struct KeySources {
 
 bool has_sealed_key(const std::string& esp);
 
+// Returns the recovery key in a typed line, if it opens the volume `state`. It changes nothing.
+Result<Secret> typed_key(storage::Hardware& hardware, const Secret& line, const std::string& state);
+
 // Gets the key at a start: from the TPM, or else as the recovery key from the console, after saying why. A recovery
 // key must fit the volume `state`. It is then sealed by the present TPM, so that the next start needs nobody. Only
 // that changes the ESP, and nothing changes a volume. The error is why the TPM's key could not be used.

@@ -159,6 +159,10 @@ class Installation {
     Result<> written = files_.make_directory(directory);
     if (written.ok() && request_.applied) written = copy_text(directory, std::string(machine::kAppliedName), *request_.applied);
     if (written.ok() && encrypted() && request_.configuration) written = copy_text(directory, std::string(machine::kInstalledConfigFile), *request_.configuration);
+    AnyFile any;
+    for (const auto& [name, file] : request_.beside_applied) {
+      if (written.ok()) written = copy(directory, name, file, any);
+    }
     const Result<> unmounted = files_.unmount(kStateMountedAt);
     STEPPE_TRY_VOID(written);
     return unmounted;

@@ -52,6 +52,7 @@ struct Request {
   // Both or neither. With them state is encrypted and holds the configuration, and the first start encrypts data.
   storage::EncryptedVolumes* volumes = nullptr;
   std::string sealed_key = {};              // machine::kSealedKeyFile
+  std::vector<std::pair<std::string, File>> beside_applied = {};  // names further files for /state/config
 };
 
 // All disks of the machine; the one that is meant, with who uses it. kNotFound names the disks that there are.

@@ -4,6 +4,8 @@
 #include <format>
 
 #include "init/base/text.h"
+#include "init/io/host_address.h"
+#include "init/machine/machine_config.h"
 
 namespace steppe::node {
 namespace {
@@ -70,6 +72,14 @@ Result<ConsoleLine> read_address(const std::vector<std::string_view>& words) {
   return out;
 }
 
+Result<ConsoleLine> read_server(const std::vector<std::string_view>& words) {
+  if (words.size() != 2 || !machine::check_server(words[1]).ok())
+    return Error(Code::kInvalid, "expected: server HOST[:PORT], such as server 192.0.2.7");
+
+  STEPPE_TRY(const io::HostAddress address, io::HostAddress::parse(words[1], 4646));
+  return ConsoleLine{.kind = ConsoleLine::Kind::kServer, .server = address.text()};
+}
+
 }  // namespace
 
 Result<ConsoleLine> read_console_line(std::string_view line) {
@@ -77,6 +87,10 @@ Result<ConsoleLine> read_console_line(std::string_view line) {
   const std::vector<std::string_view> words = words_of(line);
   if (words.empty()) return ConsoleLine{};
   if (words[0] == "address") return read_address(words);
+  if (words[0] == "server") return read_server(words);
+  if (words.size() == 1 && words[0] == "token") return ConsoleLine{.kind = ConsoleLine::Kind::kToken};
+  if (words.size() == 1 && words[0] == "recover") return ConsoleLine{.kind = ConsoleLine::Kind::kRecover};
+  if (words.size() == 1 && words[0] == "reset") return ConsoleLine{.kind = ConsoleLine::Kind::kReset};
   if (words.size() == 1 && words[0] == "help") return ConsoleLine{.kind = ConsoleLine::Kind::kHelp};
   if (words.size() == 1 && words[0] == "show") return ConsoleLine{.kind = ConsoleLine::Kind::kShow};
   return Error(Code::kNotFound, std::format("\"{}\" is not known: type help", shown(words[0])));

@@ -12,16 +12,13 @@ namespace steppe::node {
 
 inline constexpr size_t kMaxConsoleLine = 256;  // bytes
 
-// What somebody typed on a machine's console:
-//
-//   address 192.0.2.5/24 [gateway 192.0.2.1] [dns 192.0.2.2] [device eth0]
-//   show
-//   help
+// What somebody typed on a machine's console. kConsoleHelp lists the commands.
 struct ConsoleLine {
-  enum class Kind : uint8_t { kNothing, kHelp, kShow, kAddress };
+  enum class Kind : uint8_t { kNothing, kHelp, kShow, kAddress, kServer, kToken, kRecover, kReset };
   Kind kind = Kind::kNothing;
   network::LinkSettings link;  // of kAddress; match.name is "" when no device was named
   std::vector<kernel::IpAddress> dns;
+  std::string server;  // of kServer, as HOST:PORT
 };
 
 // kNotFound: no line that there is; kInvalid says what was expected. Pure.
@@ -36,7 +33,11 @@ network::Settings with_typed(network::Settings settings, const ConsoleLine& type
 inline constexpr std::string_view kConsoleHelp =
     "There are:\n"
     "  address ADDRESS/LENGTH [gateway ADDRESS] [dns ADDRESS] [device NAME]\n"
-    "  show\n"
-    "  help\n";
+    "                     sets an address until the next reboot\n"
+    "  server HOST[:PORT] names a server of this machine's cluster\n"
+    "  show               prints the status\n"
+    "  token              gives an administrator's token (on a server)\n"
+    "  recover            recovers a lost quorum (on a server)\n"
+    "  reset              erases this machine's state and data";
 
 }  // namespace steppe::node

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <format>
+#include <list>
 #include <optional>
 
 #include "init/base/text.h"
@@ -22,6 +23,7 @@
 #include "init/machine/layout.h"
 #include "init/machine/node/extension_choice.h"
 #include "init/machine/node/machine_hardware.h"
+#include "init/machine/restore_order.h"
 #include "init/machine/storage/storage.h"
 #include "init/sys/fat/mounted_directory.h"
 #include "init/sys/kernel/beneath.h"
@@ -168,6 +170,19 @@ Result<std::vector<esp::ImageFile>> extensions_of(const upgrade::Manifest& manif
   return out;
 }
 
+// Adds the snapshot that the set-up page has left. `opened` keeps the files for as long as the request is used.
+Result<> add_restore_order(install::Request& request, std::list<esp::ImageFile>& opened) {
+  const auto path_of = [](std::string_view name) { return std::format("/run/steppe/applied/{}", name); };
+  if (::access(path_of(machine::kRestoreKey).c_str(), F_OK) != 0) return {};
+
+  for (const std::string_view name : {machine::kRestoreSnapshot, machine::kRestoreKey}) {
+    STEPPE_TRY(esp::ImageFile source, esp::ImageFile::open(path_of(name)));
+    STEPPE_TRY(const install::File file, file_of(opened.emplace_back(std::move(source))));
+    request.beside_applied.emplace_back(name, file);
+  }
+  return {};
+}
+
 // Refuses an encrypted installation that would not start as configured, and else seals its key. No disk is touched.
 Result<std::string> prepare_encryption(const upgrade::Manifest& running, const upgrade::Manifest& installed, const install::Request& request, const Secret& key) {
   if (!running.unlocks_disks) return Error(Code::kUnsupported, std::format("the running image {}", esp::kCannotUnlock));
@@ -249,6 +264,8 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
     if (applied) request.applied = std::move(applied->text);
   }
   STEPPE_TRY(const std::unique_ptr<MachineHardware> hardware, MachineHardware::create());
+  std::list<esp::ImageFile> restore_files;
+  STEPPE_TRY_VOID(add_restore_order(request, restore_files));
   encryption::Luks volumes(*hardware, key);
   if (asked.encrypt) {
     STEPPE_TRY(request.sealed_key, prepare_encryption(running.manifest, image.manifest, request, key).wrap("the disk cannot be encrypted and was not changed"));

@@ -18,7 +18,6 @@
 #include "init/machine/network/wifi.h"
 #include "init/machine/node/admission.h"
 #include "init/machine/node/agent_restart.h"
-#include "init/machine/node/console.h"
 #include "init/machine/node/image_rules.h"
 #include "init/machine/profile_merge.h"
 #include "init/sys/kernel/descriptor_io.h"
@@ -66,6 +65,13 @@ MachineFlow::MachineFlow(const MachinePaths& paths, io::EpollLoop& loop, io::Pro
                                                      .show = [this](const std::string& line) { parent_.show(line); },
                                                      .read_again = [this] { look_again(); },
                                                      .reboot = [this] { reboot("the configuration was reverted"); }});
+  console_.emplace(loop, logger_,
+                   MachineConsole::Flow{.root = paths.root,
+                                        .run = paths.run,
+                                        .status = std::bind_front(&MachineFlow::flow_status, this),
+                                        .set_address = std::bind_front(&MachineFlow::take_typed_address, this),
+                                        .retry_agent = std::bind_front(&MachineFlow::retry_agent, this),
+                                        .reboot = std::bind_front(&MachineFlow::reboot, this)});
   Result<kernel::Beneath> dev = kernel::Beneath::at("/dev");
   if (dev.ok() && kernel::machine_programs()) host_.emplace(loop, processes, run, *std::move(dev), logger_);
   leased_name_ = kernel::read_host_file(paths.root + kLeasedName).value_or("");
@@ -164,7 +170,7 @@ io::Task<Result<>> MachineFlow::keep_network(std::stop_token stop) {
     if (!wanted_network_.wifi.networks.empty()) {
       const auto show = [this](const std::string& line) {
         logger_.info(line);
-        parent_.show(line);
+        show_notice(line);
       };
       wifi.spawn(network::keep_wifi({loop_, processes_, directory, paths_.run + "/network", paths_.run + "/extensions/wifi", show}, wanted_network_.wifi, wifi.token()));
     }
@@ -223,6 +229,7 @@ void MachineFlow::use(const Configuration& found) {
   else if (host_name_.empty()) host_name_ = own_name(read_facts(paths_.root));
   named_ = !found.config.identity.hostname.empty();
   time_ = found.config.time;
+  rescue_ = found.config.console.rescue;
   keep_time_servers();
   environment_ = agent_environment(found.config, paths_.run);
   Result<std::string> of_image = kernel::read_host_file(paths_.root + "etc/ssl/certs/ca-certificates.crt", Bytes(kMaxBundle));
@@ -352,27 +359,36 @@ void MachineFlow::show_maintenance() {
   if (!written.ok()) logger_.error("the state of maintenance mode is not written", {{"error", written.error()}});
 }
 
-std::string MachineFlow::console_said(Result<ConsoleLine> line) {
-  // Noise on a line, or a machine at its other end, is not answered as long as this one runs.
-  if (!line.ok() && line.error().code() == Code::kNotFound && !waiting_) return "";
-  if (!line.ok()) return line.error().message() + "\n";
-  switch (line->kind) {
-    case ConsoleLine::Kind::kNothing: return "";
-    case ConsoleLine::Kind::kHelp: return std::string(kConsoleHelp);
-    case ConsoleLine::Kind::kShow:
-      if (!waiting_) return text_of(status_) + "\n";
-      show_maintenance();
-      return "";
-    case ConsoleLine::Kind::kAddress: break;
-  }
-  std::string& device = line->link.match.name;
+std::string MachineFlow::take_typed_address(ConsoleLine line) {
+  std::string& device = line.link.match.name;
   device = device_for(status_, device);
-  if (device.empty()) return "there is no network device\n";
-  std::string said = std::format("{} on {}, until the machine restarts or its configuration says anything else of the network\n", line->link.addresses[0].text(), device);
-  logger_.info("an address was typed on the console", {{"address", line->link.addresses[0].text()}, {"device", device}});
-  typed_ = *std::move(line);
+  if (device.empty()) return "there is no network device";
+  std::string said = std::format("{} on {}, until the machine restarts or its configuration says anything else of the network", line.link.addresses[0].text(), device);
+  logger_.info("an address was typed on the console", {{"address", line.link.addresses[0].text()}, {"device", device}});
+  typed_ = std::move(line);
   want_network(told_network_);
   return said;
+}
+
+FlowStatus MachineFlow::flow_status() const {
+  return {.name = named_ || leased_name_.empty() ? host_name_ : leased_name_,
+          .network = status_,
+          .waiting = waiting_,
+          .port = paths_.port,
+          .code = code_,
+          .pin = pin_,
+          .faults = faults_,
+          .rescue = rescue_};
+}
+
+void MachineFlow::retry_agent() {
+  failed_.reset();
+  if (waiting_) news_.set();
+}
+
+void MachineFlow::show_notice(const std::string& line) {
+  parent_.show(line);
+  console_->add_notice(line);
 }
 
 io::Task<void> MachineFlow::read_maintenance(int fd, std::stop_token stop) {
@@ -429,7 +445,7 @@ io::Task<void> MachineFlow::keep_asking(std::stop_token stop) {
 }
 
 io::Task<void> MachineFlow::seek_admission(std::stop_token stop) {
-  const auto show = [this](const std::string& line) { parent_.show("netboot: " + line); };
+  const auto show = [this](const std::string& line) { show_notice("netboot: " + line); };
   Result<std::optional<machine::BootServer>> server = machine::boot_server(settings_, how_started(paths_.root));
   if (server.ok() && !*server) co_return;
   const Result<> ready = server.ok() ? run_.make_directories(machine::kAdmittedDirectory, 0700) : Result<>(server.error());
@@ -527,9 +543,8 @@ io::Task<Result<>> MachineFlow::run(std::stop_token asked) {
   if (host_) scope_.spawn(host_->run(scope_.token()));
   settings_ = first.settings;
   scope_.spawn(network_root(stop));
-  for (std::string& path : console_devices(paths_.root)) {
-    scope_.spawn(serve_console(loop_, std::move(path), [this](Result<ConsoleLine> line) { return console_said(std::move(line)); }, scope_.token()));
-  }
+  scope_.spawn(console_->run(scope_.token()));
+  if (const std::string notice = installed_disk_notice(paths_.run); !notice.empty()) parent_.show(notice);
   Result<std::vector<machine::RemoteSource>> links = machine::remote_sources(first.settings, read_facts(paths_.root));
   if (!links.ok()) link_fault_ = links.error().message();
   bool complete = false;

@@ -16,6 +16,7 @@
 #include "init/machine/node/configure.h"
 #include "init/machine/node/console_line.h"
 #include "init/machine/node/given_up.h"
+#include "init/machine/node/machine_console.h"
 #include "init/machine/node/parent_lines.h"
 #include "init/machine/node/remote_documents.h"
 #include "init/sys/kernel/beneath.h"
@@ -76,7 +77,10 @@ class MachineFlow {
   void keep_time_servers();
   void want_network(network::Settings settings);
   void network_changed(const network::Status& status);
-  std::string console_said(Result<ConsoleLine> line);
+  std::string take_typed_address(ConsoleLine line);
+  FlowStatus flow_status() const;
+  void retry_agent();
+  void show_notice(const std::string& line);
   void show_maintenance();
   void say_once(const std::string& fault);
   Result<> write_agent_files(const machine::MachineConfig& config, bool agent_ok);
@@ -124,6 +128,8 @@ class MachineFlow {
   bool named_ = false;                // by its configuration
   std::optional<host::HostService> host_;  // on a real machine
   std::optional<ConfigJudge> judge_;
+  std::optional<MachineConsole> console_;
+  bool rescue_ = false;
   bool ready_ = false, waiting_ = false, configured_ = false;
 };
 

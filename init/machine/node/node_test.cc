@@ -94,25 +94,6 @@ TEST(ConsoleLine, AnAddressCountsBeforeTheConfiguration) {
   EXPECT_EQ(with.links[0].addresses, bond.link.addresses);
 }
 
-TEST(Console, GoesOnAfterCtrlD) {
-  const kernel::Fd ours(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
-  ASSERT_TRUE(ours && ::grantpt(ours.get()) == 0 && ::unlockpt(ours.get()) == 0);
-  const std::string path = ::ptsname(ours.get());
-  const kernel::Fd theirs(::open(path.c_str(), O_RDWR | O_NOCTTY | O_CLOEXEC));
-  ASSERT_TRUE(kernel::write_all(ours, "terminal", as_bytes("\x04help\n")).ok());
-  auto loop = io::EpollLoop::create(1);
-  std::stop_source stop;
-  int answers = 0;
-  const auto answer = [&](Result<ConsoleLine> line) {
-    answers += line.ok() && line->kind == Kind::kHelp;
-    stop.request_stop();
-    return std::string();
-  };
-  io::start_root(**loop, serve_console(**loop, path, answer, stop.get_token()), [&] { (*loop)->stop(); });
-  (*loop)->run();
-  EXPECT_EQ(answers, 1);
-}
-
 machine::RemoteSource source(const char* url, size_t link, bool may_be_absent = false) {
   machine::RemoteSource out;
   out.url = url;

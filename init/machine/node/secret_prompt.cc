@@ -2,39 +2,25 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <termios.h>
 
+#include "init/machine/console/line_terminal.h"
 #include "init/machine/node/console_line.h"
 #include "init/sys/kernel/descriptor_io.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::node {
-namespace {
-
-enum class Echo : uint8_t { kOff, kOn };
-
-void set_echo(const kernel::Fd& terminal, Echo echo) {
-  termios settings{};
-  if (::tcgetattr(terminal.get(), &settings) != 0) return;
-  settings.c_lflag = echo == Echo::kOn ? settings.c_lflag | ECHO : settings.c_lflag & ~tcflag_t{ECHO};
-  (void)::tcsetattr(terminal.get(), TCSANOW, &settings);
-  // Half a key must not reach the next reader.
-  if (echo == Echo::kOn) (void)::tcflush(terminal.get(), TCIFLUSH);
-}
-
-}  // namespace
 
 SecretPrompt::SecretPrompt(const std::vector<std::string>& paths) {
   for (const std::string& path : paths) {
     Result<kernel::Fd> terminal = kernel::open_host(path, O_RDWR | O_NONBLOCK);
     if (!terminal.ok()) continue;
-    set_echo(*terminal, Echo::kOff);
+    console::set_echo(*terminal, console::Echo::kOff);
     terminals_.push_back(*std::move(terminal));
   }
 }
 
 SecretPrompt::~SecretPrompt() {
-  for (const kernel::Fd& terminal : terminals_) set_echo(terminal, Echo::kOn);
+  for (const kernel::Fd& terminal : terminals_) console::set_echo(terminal, console::Echo::kOn);
 }
 
 std::optional<Secret> SecretPrompt::read_line(const Clock& clock, Duration limit) {

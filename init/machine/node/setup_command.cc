@@ -10,11 +10,13 @@
 #include "init/base/text.h"
 #include "init/control/ask.h"
 #include "init/json/writer.h"
+#include "init/machine/install/disk_contents.h"
 #include "init/machine/install/plan.h"
 #include "init/machine/node/configure.h"
 #include "init/machine/node/extension_choice.h"
 #include "init/machine/node/install_command.h"
 #include "init/machine/node/machine_hardware.h"
+#include "init/machine/node/machine_status.h"
 #include "init/machine/storage/disk_facts.h"
 #include "init/sys/device/interfaces.h"
 #include "init/sys/kernel/host_file.h"
@@ -43,7 +45,20 @@ void describe_content(json::Writer& out, std::string_view label, std::string_vie
   out.end_object();
 }
 
-void describe_disk(json::Writer& out, const device::Disk& disk, const machine::DiskFacts& facts) {
+void describe_contents(json::Writer& out, storage::Hardware& hardware, const machine::DiskFacts& facts) {
+  std::vector<install::DiskContent> contents;
+  if (const auto blocks = hardware.open(facts.device, storage::Hardware::Access::kRead); blocks.ok())
+    contents = install::list_contents(**blocks).value_or(contents);
+  if (contents.empty() && !facts.content.empty() && facts.content != "dos")
+    contents.push_back({facts.content, "", facts.bytes});
+
+  out.begin_array();
+  for (const install::DiskContent& one : contents) describe_content(out, one.label, one.kind, one.bytes);
+  out.end_array();
+}
+
+void describe_disk(json::Writer& out, storage::Hardware& hardware, const device::Disk& disk) {
+  const machine::DiskFacts facts = storage::facts_of(hardware, disk, hardware.booted_partition());
   const std::string name = disk.path.substr(disk.path.rfind('/') + 1);
   const std::string model =
       kernel::read_host_file(std::format("/sys/block/{}/device/model", name), Bytes::kib(4)).value_or("");
@@ -60,13 +75,7 @@ void describe_disk(json::Writer& out, const device::Disk& disk, const machine::D
   out.unsigned_integer(facts.bytes);
 
   out.key("Contents");
-  out.begin_array();
-  if (!facts.gpt && !facts.content.empty()) describe_content(out, "", facts.content, facts.bytes);
-  for (size_t i = 0; facts.gpt && i < facts.gpt->partitions.size(); ++i) {
-    const machine::Partition& part = facts.gpt->partitions[i];
-    describe_content(out, part.label, facts.filesystems[i], (part.last - part.first + 1) * facts.block_bytes);
-  }
-  out.end_array();
+  describe_contents(out, hardware, facts);
   out.end_object();
 }
 
@@ -91,6 +100,9 @@ void describe_extensions(json::Writer& out, const upgrade::Manifest& manifest) {
   for (const std::string& name : names) {
     out.begin_object();
     put_text(out, "Name", name);
+    out.key("Size");
+    const auto in_image = std::ranges::find(manifest.extensions, name, &upgrade::Extension::name);
+    out.unsigned_integer(in_image == manifest.extensions.end() ? 0 : in_image->size);
     put_flag(out, "Suggested", suggested.contains(name));
     put_flag(out, "Available", std::ranges::contains(manifest.extensions, name, &upgrade::Extension::name));
     out.end_object();
@@ -107,12 +119,12 @@ Result<std::string> describe_hardware() {
   json::Writer out(&text);
   out.begin_object();
   put_text(out, "Name", own_name(read_facts("/")));
+  put_text(out, "InstalledOn", kernel::read_host_file(std::format("/run/steppe/{}", kInstalledDiskFile)).value_or(""));
   put_flag(out, "CanEncrypt", running.manifest.unlocks_disks && ::access("/dev/tpmrm0", F_OK) == 0);
 
   out.key("Disks");
   out.begin_array();
-  for (const device::Disk& disk : disks)
-    describe_disk(out, disk, storage::facts_of(*hardware, disk, hardware->booted_partition()));
+  for (const device::Disk& disk : disks) describe_disk(out, *hardware, disk);
   out.end_array();
 
   out.key("Cards");

@@ -15,11 +15,13 @@
 #include "init/machine/encryption/luks.h"
 #include "init/machine/encryption/unlock.h"
 #include "init/machine/host/kernel_tuning.h"
+#include "init/machine/install/disk_contents.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/node/configure.h"
 #include "init/machine/node/console.h"
 #include "init/machine/node/image_rules.h"
 #include "init/machine/node/machine_hardware.h"
+#include "init/machine/node/machine_status.h"
 #include "init/machine/node/parent_lines.h"
 #include "init/machine/node/secret_prompt.h"
 #include "init/machine/node/stderr_sink.h"
@@ -96,6 +98,15 @@ void reboot_locked(const storage::Speech& speech) {
   if (const Result<control::Reply> told = control::ask(reboot, std::chrono::seconds(5)); !told.ok()) speech.wrong("the machine does not reboot: " + told.error().message());
 }
 
+// A configured machine on a fixed disk may have an old installation beside it, which is no mistake.
+void note_installed_disk(storage::Hardware& hardware, const kernel::Beneath& run, const std::string& esp,
+                         const machine::MachineConfig& config) {
+  if (machine::names_machine(config) && !install::is_on_stick(hardware, esp)) return;
+
+  const std::string disk = install::find_other_installation(hardware, esp);
+  if (!disk.empty()) (void)run.write(kInstalledDiskFile, as_bytes(disk), 0644);
+}
+
 Result<> run(const std::string& run_directory, const std::string& root) {
   STEPPE_TRY(kernel::Beneath top, kernel::Beneath::at("/", kernel::Beneath::Links::kFollow));
   STEPPE_TRY_VOID(top.make_directories(run_directory.substr(1), 0711));
@@ -145,6 +156,7 @@ Result<> run(const std::string& run_directory, const std::string& root) {
   // The slots are looked at next: by the keys that the document on /state names, too.
   std::vector<std::string> unread;
   const machine::MachineConfig config = configure(read_sources(root, unread)).config;
+  if (!diskless) note_installed_disk(*hardware, directory, outcome.esp.device, config);
   // The drivers of extensions load before the machine service starts.
   if (Result<> kept = host::keep_module_parameters(directory, config.kernel); !kept.ok()) speech.wrong("the modules' parameters: " + kept.error().message());
   if (Result<> kept = keep_image_rules(directory, config); !kept.ok()) speech.wrong("whose images this machine takes: " + kept.error().message());

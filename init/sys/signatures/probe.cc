@@ -65,4 +65,23 @@ Result<std::string> find_partition_table(const Area& area) {
   return value_of(probe, "PTTYPE");
 }
 
+Result<std::vector<TableEntry>> find_partitions(const Area& area) {
+  constexpr uint64_t kSector = 512;  // libblkid counts in these on every disk.
+  STEPPE_TRY(const Probe probe, make_probe(area));
+  blkid_probe_set_partitions_flags(probe.get(), BLKID_PARTS_FORCE_GPT);
+  blkid_partlist list = blkid_probe_get_partitions(probe.get());
+
+  std::vector<TableEntry> found;
+  for (int at = 0; list != nullptr && at < blkid_partlist_numof_partitions(list); ++at) {
+    blkid_partition partition = blkid_partlist_get_partition(list, at);
+    if (blkid_partition_is_extended(partition) != 0) continue;
+
+    const uint64_t offset = static_cast<uint64_t>(blkid_partition_get_start(partition)) * kSector;
+    const uint64_t bytes = static_cast<uint64_t>(blkid_partition_get_size(partition)) * kSector;
+    const char* name = blkid_partition_get_name(partition);
+    found.push_back({{area.fd, area.offset + offset, bytes}, name == nullptr ? "" : name});
+  }
+  return found;
+}
+
 }  // namespace steppe::signatures

@@ -27,4 +27,12 @@ Result<std::vector<Signature>> find_all(const Area& area);
 // Returns the type of the partition table, such as "dos", or "" if there is none.
 Result<std::string> find_partition_table(const Area& area);
 
+struct TableEntry {
+  Area area;
+  std::string name;  // is empty in a DOS table
+};
+
+// Returns the partitions of any kind of table, without the extended ones that only hold others.
+Result<std::vector<TableEntry>> find_partitions(const Area& area);
+
 }  // namespace steppe::signatures
