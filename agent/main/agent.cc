@@ -20,6 +20,8 @@
 #include "agent/machine/cluster_clock.h"
 #include "agent/machine/first_token.h"
 #include "agent/machine/machine_api.h"
+#include "agent/machine/rescue/console_endpoint.h"
+#include "agent/machine/rescue/start_orders.h"
 #include "agent/main/agent_endpoint.h"
 #include "agent/main/certificates.h"
 #include "agent/main/client_role.h"
@@ -127,6 +129,9 @@ class Agent {
   io::Task<void> watch_failure();
   io::Task<void> follow_leases(std::stop_token stop);
   void tend_machine(io::Scope& scope);
+  rescue::AgentStatus console_status() const;
+  io::Task<void> serve_console(std::stop_token stop);
+  void start_again(const std::stop_token& stop, const Error& why);
   void fail(const Error& error);
   void reload();
   Result<> renew_certificates(const Settings& fresh);
@@ -380,16 +385,18 @@ Result<> Agent::renew_certificates(const Settings& fresh) {
   return {};
 }
 
+void Agent::start_again(const std::stop_token& stop, const Error& why) {
+  if (stop.stop_requested()) return;
+  cluster_->plan_restart();
+  fail(why);
+}
+
 io::Task<void> Agent::keep_certificates(std::stop_token stop) {
   certificate_ = certificate_life(settings_);
-  const auto start_again = [this, stop](const Error& why) {
-    if (stop.stop_requested()) return;
-    cluster_->plan_restart();
-    fail(why);
-  };
+  const auto restart = std::bind_front(&Agent::start_again, this, stop);
   return watch_certificates({*loop_, *network_, logger_, metrics_, router_, settings_, cluster_->server(), client_.get(), certificate_,
                              certificate_changed_, std::bind_front(&Agent::renew_certificates, this),
-                             cluster_->turned_away(), start_again, *cluster_},
+                             cluster_->turned_away(), restart, *cluster_},
                             std::move(stop));
 }
 
@@ -418,6 +425,29 @@ std::string Agent::address_for_neighbours() const {
   const bool reachable = tls::is_ip_address(named) && !named.starts_with("127.") && named != "::1";
   if (reachable && !settings_.node.http_addr_is_own) return named;
   return client::own_address(settings_.node, client::MachineView::look_at_network());
+}
+
+rescue::AgentStatus Agent::console_status() const {
+  rescue::AgentStatus status{.name = settings_.name, .region = settings_.region};
+  if (settings_.ui_enabled && !loopback(settings_.bind_address)) {
+    const std::string host = address_for_neighbours();
+    if (!host.empty() && !loopback(host))
+      status.ui = std::format("{}://{}/ui/", identity_ ? "https" : "http", authority(host, http_address_.port));
+  }
+  if (!client_) return status;
+
+  const ClientRole::Standing node = client_->standing();
+  status.node_id = node.node_id;
+  status.connected = client_->healthy();
+  status.problems = {node.waiting, node.disk_trouble};
+  return status;
+}
+
+io::Task<void> Agent::serve_console(std::stop_token stop) {
+  return rescue::serve_console({*loop_, *network_, logger_, router_, cluster_->server(), settings_.data_dir,
+                                std::bind_front(&Agent::console_status, this),
+                                std::bind_front(&Agent::start_again, this, stop)},
+                               stop);
 }
 
 void Agent::tend_machine(io::Scope& scope) {
@@ -542,6 +572,7 @@ io::Task<void> Agent::life(int& exit_code) {
     leases.spawn(follow_leases(leases.token()));
     if (client_) leases.spawn(cluster_->watch_edge_link([this] { client_->link_changed(); }, leases.token()));
     tend_machine(leases);
+    if (!settings_.dev) leases.spawn(serve_console(leases.token()));
     leases.spawn(keep_certificates(leases.token()));
   }
   scope.spawn(watch_failure());
@@ -567,6 +598,7 @@ void Agent::clean_up() {
 
 Result<int> run_agent(Settings settings, const std::map<std::string, std::string, std::less<>>& environment) {
   signal(SIGPIPE, SIG_IGN);
+  if (!settings.dev) STEPPE_TRY_VOID(rescue::recover_if_ordered(rescue::kConsoleDirectory, settings.data_dir));
   STEPPE_TRY(const bool as_granted, enroll_agent(settings));
   if (!as_granted) return kStartAgain;
   STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP, SIGUSR2}));

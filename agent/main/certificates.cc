@@ -1,5 +1,7 @@
 #include "agent/main/certificates.h"
 
+#include <systemd/sd-daemon.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <format>
@@ -8,6 +10,7 @@
 #include "agent/cluster/enrollment/renewer.h"
 #include "agent/cluster/enrollment/server_api.h"
 #include "agent/cluster/gossip/keyring.h"
+#include "agent/machine/rescue/start_orders.h"
 #include "agent/main/granted_settings.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/connect.pb.h"
@@ -49,6 +52,12 @@ enrollment::Applicant applicant_of(const Settings& settings) {
   return who;
 }
 
+// A machine shows this on its console.
+void show_join_failure(const Error& error) {
+  const std::string status = "STATUS=cannot join: " + error.message().substr(0, error.message().find('\n'));
+  sd_notify(0, status.c_str());
+}
+
 io::Task<void> keep_joining(io::Loop& loop, const Settings& settings, machine::JoinToken token,
                             Result<schema::Enrollment>& joined) {
   const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
@@ -63,7 +72,8 @@ io::Task<void> keep_joining(io::Loop& loop, const Settings& settings, machine::J
   while (true) {
     enrollment::Applicant who = applicant_of(settings);
     who.member_secret = secret;
-    joined = co_await api.join(token, std::move(who));
+    joined = co_await api.join(rescue::with_named_server(rescue::kConsoleDirectory, token), std::move(who));
+    if (!joined.ok()) show_join_failure(joined.error());
     if (joined.ok() || joined.error().code() == Code::kDenied || loop.now() >= limit) co_return;
     (void)co_await backoff.wait({});
   }
@@ -83,6 +93,11 @@ Result<schema::Enrollment> join_by_token(const Settings& settings, const machine
 }
 
 Result<schema::Enrollment> find_enrollment(const Settings& settings) {
+  if (settings.cluster.create)
+    STEPPE_TRY_VOID(
+        rescue::restore_if_ordered(settings.data_dir, applicant_of(settings), settings.cluster.bootstrap_token));
+  STEPPE_TRY_VOID(rescue::remember_named_server(rescue::kConsoleDirectory, settings.data_dir));
+
   Result<schema::Enrollment> kept = enrollment::read_enrollment(settings.data_dir);
   if (!settings.cluster.join_token.empty()) {
     STEPPE_TRY(const auto token, machine::JoinToken::parse(settings.cluster.join_token.reveal()));

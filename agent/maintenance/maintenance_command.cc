@@ -80,7 +80,7 @@ io::Task<void> answer(MaintenanceApi& api, Setup& setup, io::Event& done, http::
   std::optional<http::Response> response = setup_page(request);
   if (!response && setup.handles(request)) {
     response = api.refusal(request);
-    if (!response) response = co_await setup.answer(request);
+    if (!response) response = co_await setup.answer(request, writer);
   }
   if (!response) response = api.answer(request);
 
@@ -101,6 +101,7 @@ http::ServerOptions server_options() {
   out.idle = std::chrono::seconds(20);
   out.body_deadline = std::chrono::seconds(30);
   out.write_deadline = std::chrono::seconds(10);
+  out.in_pieces = [](std::string_view method, std::string_view path) { return method == "PUT" && path == kSnapshotRoute; };
   out.check_origin = true;
   return out;
 }
@@ -156,9 +157,11 @@ Result<> run(const Words& words) {
   if (Result<kernel::Beneath> found = kernel::Beneath::at(words.run + "/maintenance"); found.ok()) status = *std::move(found);
   const std::unique_ptr<io::Processes> processes = io::make_posix_processes(*loop);
   Installer installer(*loop, *processes, words.root + "usr/bin/steppe-node");
-  Setup setup({*loop, *network, io::system_rng(), installer, kept});
+  const std::string memory_path = words.root + "run/steppe/applied";
+  Setup setup({*loop, *network, io::system_rng(), installer, kept, memory_path});
   kernel::Confinement confinement;
   for (const machine::AppliedPlace& place : kept) confinement.writable.push_back(place.directory.fd());
+  confinement.readable.push_back(memory_path);
   if (status) confinement.readable.push_back(words.run + "/maintenance");
   STEPPE_TRY_VOID(kernel::confine_self(confinement));
   MaintenanceApi api(code, *loop,

@@ -4,11 +4,15 @@
 #include <format>
 
 #include "agent/cluster/enrollment/server_api.h"
+#include "agent/maintenance/code_desk.h"
+#include "agent/maintenance/network_doubts.h"
 #include "agent/maintenance/setup_document.h"
 #include "agent/schema/codec.h"
 #include "agent/tls/certificate.h"
 #include "init/base/ids.h"
+#include "init/base/text.h"
 #include "init/io/host_address.h"
+#include "init/machine/restore_order.h"
 
 namespace steppe::maintenance {
 namespace {
@@ -23,7 +27,11 @@ bool is_numeric_address(const std::string& address) {
 
 }  // namespace
 
-Setup::Setup(Parts parts) : parts_(parts), asked_(parts.loop) { result_.set_state("waiting"); }
+Setup::Setup(Parts parts) : parts_(std::move(parts)), asked_(parts_.loop) {
+  result_.set_state("waiting");
+  if (!parts_.places.empty())
+    snapshot_.emplace(parts_.loop, parts_.rng, parts_.places.back().directory, parts_.memory_path);
+}
 
 bool Setup::begun() const { return result_.state() == kInstalling || result_.state() == kInstalled; }
 
@@ -31,14 +39,15 @@ bool Setup::handles(const http::Request& request) const {
   return request.path.starts_with("/v1/setup") || (begun() && request.method != "GET");
 }
 
-io::Task<http::Response> Setup::answer(const http::Request& request) {
+io::Task<http::Response> Setup::answer(const http::Request& request, http::ResponseWriter& body) {
   const std::string route = std::format("{} {}", request.method, request.path);
   if (route == "GET /v1/setup") co_return http::Response::json(schema::write_json(result_));
-  if (route == "PUT /v1/setup/reboot" && result_.state() == kInstalled) co_return co_await pass_on("reboot");
+  if (route == "PUT /v1/setup/reboot" && result_.state() != kInstalling) co_return co_await pass_on("reboot");
   if (begun()) co_return http::Response::text(409, "this machine is being set up from its page\n");
 
   if (route == "GET /v1/setup/hardware") co_return co_await pass_on("hardware");
-  if (route == "PUT /v1/setup") co_return begin(request.body);
+  if (route == "PUT /v1/setup") co_return begin(request);
+  if (request.method == "PUT" && request.path == kSnapshotRoute && snapshot_) co_return co_await take_snapshot(body);
   co_return http::Response::text(404, "this machine has not been set up yet: PUT /v1/setup\n");
 }
 
@@ -48,9 +57,17 @@ io::Task<http::Response> Setup::pass_on(std::string request) {
   co_return http::Response::json(*std::move(answer));
 }
 
-http::Response Setup::begin(const std::string& body) {
+io::Task<http::Response> Setup::take_snapshot(http::ResponseWriter& body) {
+  const Result<> received = co_await snapshot_->receive(body);
+  if (received.ok()) co_return http::Response::json("{}");
+  co_return http::Response::text(received.error().code() == Code::kExhausted ? 413 : 400,
+                                 received.error().message() + "\n");
+}
+
+http::Response Setup::begin(const http::Request& request) {
+  browser_ = counted_address(request.remote);
   request_.Clear();
-  if (const Result<> read = schema::read_json(body, &request_); !read.ok())
+  if (const Result<> read = schema::read_json(request.body, &request_); !read.ok())
     return http::Response::text(400, read.error().message() + "\n");
 
   result_.Clear();
@@ -75,15 +92,39 @@ io::Task<Result<std::string>> Setup::region_to_join() {
   co_return kDefaultRegion;
 }
 
-// The installer copies the applied document, and prefers one in memory.
-io::Task<Result<>> Setup::install(std::string document) {
-  const kernel::Beneath& memory = parts_.places.back().directory;
-  STEPPE_CO_TRY_VOID(memory.write(machine::kAppliedName, as_bytes(document), 0600));
+// Returns the cluster's region.
+io::Task<Result<std::string>> Setup::check_cluster(Secret first_token) {
+  if (request_.snapshot_key().empty()) co_return co_await region_to_join();
 
+  enrollment::ServerApi servers(parts_.loop, parts_.network, parts_.rng, stop_);
+  result_.set_message("The cluster is restored when the machine restarts. ");
+  co_return co_await snapshot_->check(request_, std::move(first_token), servers);
+}
+
+Result<> Setup::question_network() {
+  const auto cards = device::enumerate_interfaces().value_or(std::vector<device::Interface>());
+  const std::vector<std::string> doubts = network_doubts(request_, cards, browser_);
+  if (doubts.empty() || request_.network_confirmed()) return {};
+
+  result_.set_question(true);
+  return {Code::kInvalid,
+          "with these settings the machine may be out of reach after its restart.\n" + join(doubts, "\n")};
+}
+
+// The document comes last, because without the snapshot it would create an empty cluster.
+Result<> Setup::leave_files(const kernel::Beneath& place, const std::string& document, const Secret& first_token) {
+  if (request_.snapshot_key().empty()) {
+    STEPPE_TRY_VOID(place.remove_tree(machine::kRestoreKey));
+  } else {
+    STEPPE_TRY_VOID(snapshot_->leave_order(place, request_.snapshot_key(), first_token));
+  }
+  return place.write(machine::kAppliedName, as_bytes(document), 0600, kernel::Beneath::Sync::kYes);
+}
+
+io::Task<Result<>> Setup::install() {
   const std::string words = std::format("install {}{}{}", request_.disk(), request_.erase() ? " -wipe" : "",
                                         request_.encrypt() ? " -encrypt" : "");
   const Result<std::string> line = co_await parts_.installer.ask(words, stop_);
-  (void)memory.remove_tree(machine::kAppliedName);
   if (!line.ok()) co_return line.error();
 
   schema::InstallerAnswer answer;
@@ -97,14 +138,21 @@ io::Task<Result<>> Setup::carry_out() {
   if (parts_.places.empty()) co_return Error(Code::kIo, "the machine has no place for a configuration");
 
   const Secret first_token(request_.join_token().empty() ? Uuid::random(parts_.rng).text() : "");
-  STEPPE_CO_TRY(const std::string region, co_await region_to_join());
-  STEPPE_CO_TRY(std::string document, setup_document(request_, region, first_token));
+  STEPPE_CO_TRY_VOID(setup_document(request_, kDefaultRegion, first_token));
+  STEPPE_CO_TRY_VOID(question_network());
+  STEPPE_CO_TRY(const std::string region, co_await check_cluster(first_token));
+  STEPPE_CO_TRY(const std::string document, setup_document(request_, region, first_token));
 
   if (!request_.disk().empty()) {
-    STEPPE_CO_TRY_VOID(co_await install(std::move(document)));
+    // The installer copies the applied document, and prefers one in memory.
+    const kernel::Beneath& memory = parts_.places.back().directory;
+    Result<> installed = leave_files(memory, document, first_token);
+    if (installed.ok()) installed = co_await install();
+    (void)memory.remove_tree(machine::kAppliedName);
+    (void)memory.remove_tree(machine::kRestoreKey);
+    if (!installed.ok()) co_return installed;
   } else if (const machine::AppliedPlace& state = parts_.places.front(); state.stays) {
-    STEPPE_CO_TRY_VOID(
-        state.directory.write(machine::kAppliedName, as_bytes(document), 0600, kernel::Beneath::Sync::kYes));
+    STEPPE_CO_TRY_VOID(leave_files(state.directory, document, first_token));
     *result_.mutable_message() += "The machine runs from the medium that it started from.";
   } else {
     co_return Error(Code::kInvalid,

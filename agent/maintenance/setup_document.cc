@@ -41,6 +41,8 @@ Result<> check_fields(const schema::SetupRequest& request) {
       return wrong("gateway and name server are each one IP address");
   }
 
+  if (!request.join_token().empty() && !request.snapshot_key().empty())
+    return wrong("a machine either joins a cluster or restores one");
   if (!request.join_token().empty()) STEPPE_TRY_VOID(machine::JoinToken::parse(request.join_token()));
   return {};
 }
@@ -79,6 +81,7 @@ Result<std::string> setup_document(const schema::SetupRequest& request, const st
   std::vector<std::string> extensions;
   for (const std::string& name : request.extensions()) extensions.push_back(hcl_text(name));
   text += std::format("extensions {{\n  use = [{}]\n}}\n", join(extensions, ", "));
+  text += std::format("console {{\n  rescue = {}\n}}\n", !request.no_rescue());
 
   if (request.join_token().empty()) text += std::format(kFounder, hcl_text(first_token.reveal()));
   else text += std::format("join {{\n  token = {}\n}}\n", hcl_text(request.join_token()));

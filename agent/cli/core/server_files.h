@@ -66,6 +66,7 @@ class ServerFiles {
     const enrollment::Applicant* server = nullptr;
     bool drill = false;
     std::vector<Secret> recovery_keys;
+    Secret admin_token;  // is added to the snapshot's tokens, unless it is empty
   };
   struct PreparedRestore {
     schema::Enrollment own;
@@ -75,5 +76,8 @@ class ServerFiles {
   // Makes a new cluster of one server from a snapshot, in memory. Nothing changes before `write` is called.
   virtual io::Task<Result<PreparedRestore>> prepare_restore(RestoreOrder order) = 0;
 };
+
+// Reads one key in base64 from each line. The error never quotes the text.
+Result<std::vector<Secret>> parse_recovery_keys(std::string_view text);
 
 }  // namespace steppe::cli

@@ -1,16 +1,12 @@
 // `cluster admin-token` and `cluster restore` are the ways back after the loss of the token, or of all servers.
-#include <algorithm>
 #include <format>
 
 #include "agent/cli/core/server_files.h"
 #include "agent/cli/secure/host_steps.h"
-#include "agent/cluster/discover/cluster_service.h"
 #include "agent/cluster/enrollment/server_search.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/hosts.pb.h"
-#include "init/base/text.h"
 #include "init/io/path_file.h"
-#include "init/io/scope.h"
 
 namespace steppe::cli {
 namespace {
@@ -48,40 +44,12 @@ Result<std::vector<Secret>> read_key_file(const std::string& path) {
   const Result<std::string> text = io::read_path(path, Bytes::kib(64));
   if (!text.ok()) return {Code::kInvalid, "-recovery-key needs a readable file with the key, or - for standard input"};
 
-  std::vector<Secret> keys;
-  for (const std::string_view line : split(*text, '\n')) {
-    if (trim(line).empty()) continue;
-    Result<std::string> key = unbase64(trim(line));
-    if (!key.ok())
-      return {Code::kInvalid,
-              "-recovery-key: a line is not a key as `steppe operator root keyring recovery-key` prints it"};
-    keys.emplace_back(*std::move(key));
-  }
-  return keys;
-}
-
-// Only a cluster with a leader answers a read that is not stale.
-io::Task<void> look_for_leader(enrollment::ServerApi& api, std::string address, tls::ClientTls trust,
-                               std::string& alive) {
-  schema::ClusterAuthorityReply reply;
-  const Result<> asked = co_await api.ask(address, std::move(trust), {"/v1/cluster/ca", "", &reply});
-  if (asked.ok()) alive = std::move(address);
+  return parse_recovery_keys(*text).wrap("-recovery-key");
 }
 
 Step check_old_cluster_is_gone(Context& context, const schema::EnrollGrant& old) {
   enrollment::ServerApi api(context.loop(), context.network(), context.rng());
-  std::vector<std::string> addresses(old.servers().http().begin(), old.servers().http().end());
-  if (!std::ranges::all_of(addresses, discover::is_on_loopback)) {
-    const std::vector<enrollment::FoundServer> found = co_await enrollment::find_servers(context.loop(), api, old);
-    for (const enrollment::FoundServer& server : found) addresses.push_back(server.http);
-  }
-
-  std::string alive;
-  io::Scope looks(context.loop());
-  for (const std::string& address : addresses)
-    looks.spawn(look_for_leader(api, address, enrollment::server_trust(old, context.loop().wall()), alive));
-  co_await looks.join();
-
+  const std::string alive = co_await enrollment::find_living_cluster(context.loop(), api, old);
   if (alive.empty()) co_return Result<>();
   co_return Error(Code::kExists, std::format("the snapshot's cluster still runs at {}: restore into it with `steppe "
                                              "operator snapshot restore`, or use -drill",

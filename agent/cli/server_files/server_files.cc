@@ -271,6 +271,8 @@ io::Task<Result<cli::ServerFiles::PreparedRestore>> LocalServerFiles::prepare_re
   prepared.old_cluster = restored->old_cluster();
   const Purpose purpose = order.drill ? Purpose::kDrill : Purpose::kReplacement;
   STEPPE_CO_TRY(prepared.own, restored->take_over(*order.server, purpose, loop_.wall()));
+  if (!order.admin_token.empty())
+    STEPPE_CO_TRY_VOID(restored->add_admin_token("restore on " + order.server->name, order.admin_token, loop_.wall()));
   prepared.write = std::bind_front(write_restored, std::ref(loop_), restored);
   co_return prepared;
 }

@@ -26,6 +26,13 @@ io::Task<void> verify_candidate(ServerApi& api, io::Address at, tls::ClientTls t
   if (asked.ok()) into.push_back({at.text(), rpc_address_beside(at, reply.servers()), reply.authority()});
 }
 
+// Only a cluster with a leader answers a read that is not stale.
+io::Task<void> look_for_leader(ServerApi& api, std::string address, tls::ClientTls trust, std::string& alive) {
+  schema::ClusterAuthorityReply reply;
+  const Result<> asked = co_await api.ask(address, std::move(trust), {"/v1/cluster/ca", "", &reply});
+  if (asked.ok()) alive = std::move(address);
+}
+
 bool has_servers_on_network(const schema::Enrollment& own) {
   const schema::ClusterServers known = known_servers(own);
   return !std::ranges::all_of(known.rpc(), discover::is_on_loopback);
@@ -106,6 +113,39 @@ io::Task<std::vector<FoundServer>> find_servers(io::Loop& loop, ServerApi& api, 
   std::erase_if(found, [&](const FoundServer& one) { return !continues(one.authority, grant.authority()); });
   std::ranges::sort(found, {}, &FoundServer::rpc);
   co_return found;
+}
+
+io::Task<Result<FoundServer>> check_named_server(io::Loop& loop, ServerApi& api, schema::Enrollment own,
+                                                 std::string address) {
+  STEPPE_CO_TRY(const io::HostAddress place, io::HostAddress::parse(address, 4646));
+  const schema::EnrollGrant& grant = own.grant();
+
+  schema::ClusterAuthorityReply reply;
+  const Result<> asked =
+      co_await api.ask(address, server_trust(grant, loop.wall()), {"/v1/cluster/ca?stale", "", &reply});
+  if (!asked.ok()) co_return asked.error().wrap("it has not proved to be a server of this cluster");
+  if (!continues(reply.authority(), grant.authority()))
+    co_return Error(Code::kDenied, address + " belongs to a cluster that a restore has replaced");
+
+  if (grant.role() == machine::kServerRole && succeeds(reply.authority(), grant.authority()))
+    STEPPE_CO_TRY_VOID(co_await show_voucher(api, own, address));
+  co_return FoundServer{place.text(), rpc_address_beside({.ip = place.host, .port = place.port}, reply.servers()),
+                        reply.authority()};
+}
+
+io::Task<std::string> find_living_cluster(io::Loop& loop, ServerApi& api, schema::EnrollGrant grant) {
+  std::vector<std::string> addresses(grant.servers().http().begin(), grant.servers().http().end());
+  if (!std::ranges::all_of(addresses, discover::is_on_loopback)) {
+    const std::vector<FoundServer> found = co_await find_servers(loop, api, grant);
+    for (const FoundServer& server : found) addresses.push_back(server.http);
+  }
+
+  std::string alive;
+  io::Scope looks(loop);
+  for (const std::string& address : addresses)
+    looks.spawn(look_for_leader(api, address, server_trust(grant, loop.wall()), alive));
+  co_await looks.join();
+  co_return alive;
 }
 
 io::Task<void> keep_searching(ServerSearch search, std::stop_token stop) {

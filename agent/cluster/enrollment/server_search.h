@@ -25,6 +25,13 @@ std::string rpc_address_beside(const io::Address& api, const schema::ClusterServ
 io::Task<std::vector<FoundServer>> find_servers(io::Loop& loop, ServerApi& api, schema::EnrollGrant grant,
                                                 std::stop_token stop = {});
 
+// Checks an address that a person has named, as a search checks its candidates.
+io::Task<Result<FoundServer>> check_named_server(io::Loop& loop, ServerApi& api, schema::Enrollment own,
+                                                 std::string address);
+
+// Returns an address at which the grant's cluster answers with a leader, or "".
+io::Task<std::string> find_living_cluster(io::Loop& loop, ServerApi& api, schema::EnrollGrant grant);
+
 struct ServerSearch {
   io::Loop& loop;
   io::Network& network;

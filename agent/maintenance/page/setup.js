@@ -3,13 +3,45 @@ const $ = (id) => document.getElementById(id);
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const size = (bytes) => (bytes < 1e9 ? `${Math.ceil(bytes / 1e6)} MB` : `${(bytes / 1e9).toFixed(1)} GB`);
 
+// These are the extensions of image/steppe.hcl.
+const PURPOSES = new Map([
+  ["amdgpu", "Driver and firmware for AMD graphics cards."],
+  ["binfmt", "Lets emulators run programs for other processors."],
+  ["bluetooth", "Drivers for Bluetooth adapters on USB."],
+  ["ceph", "Network disks by Ceph, NBD and NVMe over TCP."],
+  ["filesystems", "Reads and writes exFAT and NTFS."],
+  ["guest-agent", "Lets Proxmox or QEMU see addresses, shut down and freeze for backups."],
+  ["intel-gpu", "Driver and firmware for Intel graphics, as for video transcoding."],
+  ["java", "OpenJDK, for jobs with the java driver."],
+  ["kvm", "Hardware virtualisation for tasks that bring their own hypervisor."],
+  ["nvidia", "NVIDIA's driver, for CUDA jobs."],
+  ["qemu", "QEMU and KVM, for jobs that are virtual machines."],
+  ["raid", "Software RAID on further disks."],
+  ["shares", "Volumes on NFS, SMB and iSCSI."],
+  ["tools", "Bash, curl, git, jq, Python and more, for scripts."],
+  ["video", "Drivers for USB cameras."],
+  ["wifi", "Drivers and firmware for Wi-Fi."],
+  ["zram", "Compressed block devices in memory."],
+]);
+
+// These are libblkid's words for what is on a partition.
+const KINDS = new Map([
+  ["", "unknown content"],
+  ["crypto_LUKS", "encrypted"],
+  ["linux_raid_member", "part of a RAID"],
+  ["LVM2_member", "LVM"],
+  ["ntfs", "NTFS"],
+  ["vfat", "FAT"],
+  ["zfs_member", "part of a ZFS pool"],
+]);
+
 let hardware;
 
 async function ask(method, path, body) {
   const response = await fetch(`/v1/setup${path}`, {
     method,
     headers: { Authorization: `Bearer ${$("code").value.replace(/[^a-z0-9]/gi, "")}` },
-    body: body && JSON.stringify(body),
+    body: body instanceof Blob ? body : JSON.stringify(body),
   }).catch(() => {
     throw new Error("The machine does not answer. Check its cable, then reload this page.");
   });
@@ -45,20 +77,28 @@ function choice(input, title, hint) {
   return element("label", { className: "choice" }, element("input", input), text);
 }
 
+function describeContent({ Label, Kind, Size }) {
+  const kind = KINDS.get(Kind) ?? Kind;
+  return Label ? `${Label} (${kind}, ${size(Size)})` : `${kind} (${size(Size)})`;
+}
+
 function diskChoice(disk, checked) {
   const input = { type: "radio", name: "Disk", required: true, checked };
   const name = [disk.Name, disk.Model, size(disk.Size)].filter(Boolean).join(", ");
   if (disk.Booted) return choice({ ...input, value: "" }, `Run from the boot medium: ${name}`, "Nothing is erased.");
 
-  const parts = disk.Contents.map((part) => `${part.Label} ${part.Kind || "partition"} (${size(part.Size)})`.trim());
+  const parts = disk.Contents.map(describeContent);
+  if (hardware.InstalledOn === `/dev/${disk.Name}`) parts.unshift("an installed Steppe machine with its volumes");
   const effect = disk.Blank ? "Empty." : `Erases: ${parts.join(", ") || "its partition table"}.`;
   return choice({ ...input, value: disk.Name, disabled: !!disk.Unusable }, name, disk.Unusable || effect);
 }
 
-function extensionChoice({ Name, Suggested, Available }) {
+function extensionChoice({ Name, Suggested, Available, Size }) {
   const input = { type: "checkbox", name: "extension", value: Name, checked: Suggested && Available };
   const hint = Available ? "Suggested for this hardware." : "This hardware could use it, but it is not in this image.";
-  return choice({ ...input, disabled: !Available }, Name, Suggested ? hint : "");
+  const purpose = PURPOSES.get(Name) ?? "Added by whoever built this image.";
+  const title = Size ? `${Name} (${size(Size)})` : Name;
+  return choice({ ...input, disabled: !Available }, title, Suggested ? `${purpose} ${hint}` : purpose);
 }
 
 function fillChoices() {
@@ -84,6 +124,9 @@ function entered() {
     JoinToken: $("join").checked ? $("join-token").value.trim().split(/\s+/).pop() : "", // a whole command will do
     Erase: !!disk && !disk.Blank,
     Encrypt: $("encrypt").checked,
+    SnapshotKey: $("restore").checked ? $("snapshot-key").value : "",
+    NoRescue: !$("rescue").checked,
+    NetworkConfirmed: $("network-confirmed").checked,
   };
 }
 
@@ -92,6 +135,8 @@ function reflectChoices() {
   $("install").textContent = Erase ? `Erase ${Disk} and install` : "Install";
   $("install").classList.toggle("erases", Erase);
   $("join-token").required = $("join").checked;
+  $("backup").hidden = !$("restore").checked;
+  for (const id of ["snapshot", "snapshot-key"]) $(id).required = $("restore").checked;
   $("extension-names").textContent = Extensions.join(", ") || "None.";
 
   $("encrypt").disabled = !hardware.CanEncrypt || !Disk;
@@ -123,6 +168,13 @@ async function follow(result) {
   if (!hardware) {
     hardware = await ask("GET", "/hardware");
     fillChoices();
+    $("found-disk").textContent = hardware.InstalledOn;
+    if (hardware.InstalledOn && result.State === "waiting") return showStep("found");
+  }
+
+  if (result.Question) {
+    $("question").hidden = false;
+    $("network").open = true;
   }
   showStep("choices");
   showProblem(result.Message);
@@ -148,14 +200,24 @@ async function goOnWhenReady(address) {
   location.assign(address);
 }
 
-async function restart() {
-  // The machine may go down before its answer is out.
+// The machine may go down before its answer is out.
+async function reboot() {
   await ask("PUT", "/reboot").catch((error) =>
     ask("GET", "").then(
       () => Promise.reject(error),
       () => {},
     ),
   );
+}
+
+async function startInstalled() {
+  await reboot();
+  $("found-actions").hidden = true;
+  $("found-restarting").hidden = false;
+}
+
+async function restart() {
+  await reboot();
   $("restart").hidden = true;
 
   const token = $("token").textContent;
@@ -179,7 +241,18 @@ async function restart() {
 async function install() {
   const request = entered();
   if ($("join").checked && !request.JoinToken) throw new Error("Paste the join token.");
+
+  if (request.SnapshotKey) {
+    showStep("installing");
+    await ask("PUT", "/snapshot", $("snapshot").files[0]).finally(() => showStep("choices"));
+  }
   await follow(await ask("PUT", "", request));
+}
+
+// An answer holds only for the settings that were questioned.
+function forgetAnswer() {
+  $("network-confirmed").checked = false;
+  $("question").hidden = true;
 }
 
 $("unlock").onsubmit = handler(async () => follow(await ask("GET", "")));
@@ -187,4 +260,7 @@ $("code").oninput = () => /^\w{5}-?\w{5}$/.test($("code").value.trim()) && $("un
 $("join-token").oninput = () => ($("join").checked = true);
 $("choices").oninput = reflectChoices;
 $("choices").onsubmit = handler(install);
+$("network").oninput = forgetAnswer;
+$("start-installed").onclick = handler(startInstalled);
+$("set-up-again").onclick = () => showStep("choices");
 $("restart").onclick = handler(restart);

@@ -9,25 +9,34 @@ constexpr Duration kOwnRootKeyComesWithin = std::chrono::seconds(30);
 
 io::Task<endpoint::Outcome<>> store_admin_token(Core& core, const schema::ACLToken& token) {
   ItemBatch batch;
-  STEPPE_CO_TRY_VOID(put_token(*core.keyring, batch, token, token.secret_id()));
-  if (!core.store.snapshot().item(kBootstrapItems, kBootstrapRow)) batch.put(kBootstrapItems, kBootstrapRow, {});
-
+  STEPPE_CO_TRY_VOID(put_admin_token(*core.keyring, core.store.snapshot(), token, batch));
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return endpoint::Outcome<>();
 }
 
 }  // namespace
 
-io::Task<endpoint::Outcome<schema::ACLToken>> create_admin_token(Core& core, std::string name) {
+schema::ACLToken admin_token_of(std::string name, const Secret& secret, WallTime now) {
   schema::ACLToken token;
   token.set_name(std::move(name));
   token.set_type("management");
   token.set_global(true);
-  token.set_create_time(core.loop.wall().unix_ns);
-  token.set_secret_id(Uuid::random(core.rng).text());
+  token.set_create_time(now.unix_ns);
+  token.set_secret_id(secret.reveal());
   token.set_digest(endpoint::token_digest(token.secret_id()));
   token.set_accessor_id(derived_accessor(token.digest()));
+  return token;
+}
 
+Result<> put_admin_token(Keyring& keyring, const state::Snapshot& state, const schema::ACLToken& token,
+                         ItemBatch& batch) {
+  STEPPE_TRY_VOID(put_token(keyring, batch, token, token.secret_id()));
+  if (!state.item(kBootstrapItems, kBootstrapRow)) batch.put(kBootstrapItems, kBootstrapRow, {});
+  return {};
+}
+
+io::Task<endpoint::Outcome<schema::ACLToken>> create_admin_token(Core& core, std::string name) {
+  schema::ACLToken token = admin_token_of(std::move(name), Secret(Uuid::random(core.rng).text()), core.loop.wall());
   STEPPE_CO_TRY_VOID(co_await store_admin_token(core, token));
   co_return token;
 }

@@ -7,6 +7,7 @@
 #include "agent/raft/log.h"
 #include "agent/raft/snapshot.h"
 #include "agent/schema/cluster.pb.h"
+#include "agent/server/access/recovery_tokens.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/key_keeper.h"
 #include "agent/server/keyring/members.h"
@@ -93,7 +94,7 @@ Result<> RestoredServer::free_name(const std::string& name, WallTime now, ItemBa
   for (StoredMember& member : present_members(snapshot())) {
     if (member.row.name() != name) continue;
     if (member.row.role() != machine::kServerRole)
-      return {Code::kExists, std::format("the snapshot has a client named {}: give this host another -name", name)};
+      return {Code::kExists, std::format("the snapshot has a client named {}: give this server another name", name)};
 
     member.row.set_removed(true);
     member.row.set_replaced(true);
@@ -158,6 +159,12 @@ Result<schema::Enrollment> RestoredServer::take_over(const enrollment::Applicant
   found_cluster(who.name, purpose, batch);
   STEPPE_TRY_VOID(apply(schema::LOG_ITEMS, batch.command()));
   return own;
+}
+
+Result<> RestoredServer::add_admin_token(std::string name, const Secret& secret, WallTime now) {
+  ItemBatch batch;
+  STEPPE_TRY_VOID(put_admin_token(keyring_, snapshot(), admin_token_of(std::move(name), secret, now), batch));
+  return apply(schema::LOG_ITEMS, batch.command());
 }
 
 io::Task<Result<>> RestoredServer::write(io::Loop& loop, io::Directory& directory, io::Directory& raft_directory) {

@@ -32,6 +32,8 @@ class RestoredServer {
   schema::Enrollment old_cluster();
   // Returns the new server's enrollment. A lost server of the same name is replaced.
   Result<schema::Enrollment> take_over(const enrollment::Applicant& who, Purpose purpose, WallTime now);
+  // It may be called after take_over().
+  Result<> add_admin_token(std::string name, const Secret& secret, WallTime now);
   io::Task<Result<>> write(io::Loop& loop, io::Directory& directory, io::Directory& raft_directory);
 
   state::Snapshot snapshot() { return store_.snapshot(); }

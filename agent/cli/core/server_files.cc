@@ -1,0 +1,20 @@
+#include "agent/cli/core/server_files.h"
+
+#include "init/base/text.h"
+
+namespace steppe::cli {
+
+Result<std::vector<Secret>> parse_recovery_keys(std::string_view text) {
+  std::vector<Secret> keys;
+  for (const std::string_view line : split(text, '\n')) {
+    if (trim(line).empty()) continue;
+
+    Result<std::string> key = unbase64(trim(line));
+    if (!key.ok())
+      return {Code::kInvalid, "a line is not a key as `steppe operator root keyring recovery-key` prints it"};
+    keys.emplace_back(*std::move(key));
+  }
+  return keys;
+}
+
+}  // namespace steppe::cli
