@@ -83,7 +83,7 @@ TEST(Commands, WordsThatAreNone) {
   EXPECT_EQ(first_line(no_such_command("nomad", "", "jobb")), "nomad: no such command \"jobb\"; did you mean \"nomad job\"?");
   EXPECT_EQ(first_line(no_such_command("steppe", "", "signal")), "steppe: no such command \"signal\"; did you mean \"steppe alloc signal\"?");
   EXPECT_EQ(first_line(no_such_command("steppe", "node", "zzzzzzzz\x1b")), "steppe node: no such subcommand \"zzzzzzzz\\x1b\"");
-  EXPECT_EQ(no_such_command("nomad", "operator", "debug"), "nomad operator debug: Nomad has this command, this version does not yet");
+  EXPECT_EQ(no_such_command("nomad", "operator", "utilization"), "nomad operator utilization: Nomad has this command, this version does not yet");
   EXPECT_EQ(no_such_command("steppe", "", "setup"), "steppe setup: Nomad has this command, this version does not yet");
   EXPECT_NE(no_such_command("steppe", "job", "strat").find("Usage: steppe job <subcommand>"), std::string::npos);
 }

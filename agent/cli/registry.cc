@@ -8,6 +8,7 @@
 #include "agent/cli/container/commands.h"
 #include "agent/cli/data/commands.h"
 #include "agent/cli/core/denial.h"
+#include "agent/cli/debug/commands.h"
 #include "agent/cli/files/commands.h"
 #include "agent/cli/health/commands.h"
 #include "agent/cli/intention/commands.h"
@@ -37,6 +38,7 @@ std::vector<Command> make_commands() {
   add_cluster_commands(all);
   add_container_commands(all);
   add_data_commands(all);
+  add_debug_command(all);
   add_files_commands(all);
   add_health_command(all);
   add_notify_commands(all);
@@ -117,7 +119,7 @@ namespace {
 // Of Nomad's, so that nobody looks for a typing error.
 constexpr std::string_view kNotBuilt[] = {
     "check", "deployment unblock", "operator client-state",
-    "operator debug", "operator utilization", "setup"};
+    "operator utilization", "setup"};
 
 // The words that one may write behind these words: names of subcommands or, behind none, of commands.
 std::vector<std::string_view> words_behind(std::string_view group) {

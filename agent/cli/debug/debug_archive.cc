@@ -1,0 +1,62 @@
+#include "agent/cli/debug/debug_archive.h"
+
+#include <format>
+
+#include "agent/cli/debug/redaction.h"
+#include "agent/http/server.h"
+#include "agent/lib/copy/tar_writer.h"
+#include "init/base/version.h"
+
+namespace steppe::cli {
+namespace {
+
+// A cluster that needs a report may not answer.
+constexpr Duration kCaptureLimit = std::chrono::seconds(20);
+
+io::Task<Result<>> append_piece(std::string& body, std::string_view piece) {
+  body += piece;
+  co_return Result<>();
+}
+
+}  // namespace
+
+io::Task<Result<>> DebugArchive::capture(std::string name, std::string path, http::Query query) {
+  std::string body;
+  const auto sink = [&body](std::string_view piece) { return append_piece(body, piece); };
+  const Result<> got = co_await context_.stream(std::move(path), std::move(query), sink,
+                                                io::Deadline::in(context_.loop(), kCaptureLimit));
+
+  if (got.ok()) answers_[name] = std::move(body);
+  else failures_[name] = got.error().message();
+  co_return got;
+}
+
+std::string_view DebugArchive::answer(const std::string& name) const {
+  const auto found = answers_.find(name);
+  return found == answers_.end() ? std::string_view("null") : found->second;
+}
+
+std::string DebugArchive::pack(const std::string& folder) const {
+  Redaction redaction;
+  for (const auto& [name, body] : answers_) redaction.learn(body);
+
+  std::string tar;
+  const auto add = [&](const std::string& name, const std::string& content) {
+    client::TarEntry entry;
+    entry.name = std::format("{}/{}", folder, name);
+    entry.mode = 0600;
+    entry.size = content.size();
+    entry.modified_s = context_.now_ns() / 1'000'000'000;
+    tar.append(copy::tar_header(entry)).append(content).append(copy::tar_padding(content.size()));
+  };
+
+  std::string summary = std::format("Written by steppe {}\n", kProgramVersion);
+  for (const auto& [name, why] : failures_)
+    summary += std::format("{} was not read: {}\n", name, redaction.of_text(why));
+  add("summary.txt", summary);
+
+  for (const auto& [name, body] : answers_) add(name + ".json", redaction.of_json(body));
+  return http::gzip(tar + copy::tar_end());
+}
+
+}  // namespace steppe::cli
