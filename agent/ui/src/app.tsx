@@ -97,8 +97,6 @@ export function App() {
   useEffect(() => {
     if (first.current !== page) main.current?.focus({ preventScroll: true });
     first.current = page;
-    // On a phone the menu scrolls sideways.
-    document.querySelector("aside [aria-current]")?.scrollIntoView({ inline: "center", block: "nearest" });
   }, [page]);
   return (
     <>

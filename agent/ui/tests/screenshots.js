@@ -18,7 +18,11 @@ export async function photograph(page, name, unscrolled = "html") {
       // Each theme and each size once.
       if ((size === "phone") === (colorScheme === "dark")) findings.push(...(await accessibilityFindings(page)));
     }
-    if (await page.locator(unscrolled).evaluateAll((all) => all.some((one) => one.scrollWidth > one.clientWidth)))
+    if (
+      await page
+        .locator(`${unscrolled}, aside nav`)
+        .evaluateAll((all) => all.some((one) => one.scrollWidth > one.clientWidth))
+    )
       findings.push(`${name} is too wide for a ${size}`);
   }
   return findings;

@@ -10,6 +10,7 @@ import { bytes, megahertz, MIB, shortId, sum, toBase64 } from "../format";
 import { jobPath, restartJob, sourceOf, startJob, stopJob } from "../model/job_actions";
 import { isLive, jobHealth } from "../model/status";
 import { Action, type Field, type Values } from "../parts/action";
+import { Addresses } from "../parts/addresses";
 import { Allocations } from "../parts/allocations";
 import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
 import { Conditions } from "../parts/conditions";
@@ -255,9 +256,21 @@ function Diagnosis({ job, allocs }: { job: Job; allocs: Allocation[] }) {
 }
 
 function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
+  const withPorts = new Set(
+    job.TaskGroups.filter((g) => g.Networks?.some((one) => one.DynamicPorts?.length || one.ReservedPorts?.length)).map(
+      (g) => g.Name,
+    ),
+  );
+  const reachable = allocs.filter((a) => a.ClientStatus === "running" && withPorts.has(a.TaskGroup));
+
   return (
     <>
       <Diagnosis job={job} allocs={allocs} />
+      {reachable.length > 0 && <Addresses allocs={reachable} />}
+      <RestartProgress job={job} />
+      <DeploymentProgress job={job} />
+      <UpdateProgress allocs={allocs} />
+      {launches(job) ? <JobList parent={job} /> : <Allocations allocs={allocs} of="job" />}
       <Card>
         <Facts
           of={{
@@ -275,13 +288,9 @@ function Summary({ job, allocs }: { job: Job; allocs: Allocation[] }) {
           }}
         />
       </Card>
-      <RestartProgress job={job} />
-      <DeploymentProgress job={job} />
-      <UpdateProgress allocs={allocs} />
       <Groups job={job} allocs={allocs} />
       <JobImages job={job} allocs={allocs} />
       <TaskActions job={job} allocs={allocs} />
-      {launches(job) ? <JobList parent={job} /> : <Allocations allocs={allocs} of="job" />}
       {job.Meta && (
         <Card title="Metadata">
           <Pairs of={job.Meta} />

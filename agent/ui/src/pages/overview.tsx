@@ -134,7 +134,7 @@ export default function Overview() {
                   <NodeMap nodes={all} jobs={jobs.data} search={search} />
                 ) : (
                   <Empty title="No nodes yet">
-                    Start one with <code>steppe agent -client -servers ADDRESS</code>.
+                    Add one under <a href="clients">Nodes</a>.
                   </Empty>
                 )
               }

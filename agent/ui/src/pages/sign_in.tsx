@@ -67,8 +67,9 @@ export default function SignIn() {
             </div>
           </form>
           <p class="dim">
-            Or run <code>steppe ui -authenticate</code>. A new cluster gets its first token from{" "}
-            <code>steppe acl bootstrap</code>.
+            On the host where you ran <code>cluster init</code>, <code>sudo steppe ui -authenticate</code> prints a link
+            that signs you in. A machine's set-up page showed the token when it created the cluster. If the token is
+            lost, run <code>sudo steppe cluster admin-token</code> on a server.
           </p>
         </Card>
       </Page>

@@ -4,6 +4,7 @@ import { groupBy, plural } from "../format";
 import { toneOf } from "../model/status";
 import { allocationLink, jobLink, nodeLink } from "../router";
 import { Ago, Notice, Status, Text } from "./basics";
+import { NextSteps } from "./next_steps";
 
 const SHOWN_OF_ONE_KIND = 3;
 
@@ -53,6 +54,7 @@ function ConditionNotice({ condition, named }: { condition: Condition; named?: b
           </small>
           {AllocID && <a href={allocationLink(AllocID)}>See the allocation</a>}
           {Task && <a href={allocationLink(AllocID) + api`/logs?task=${Task}`}>Read its output</a>}
+          <NextSteps condition={condition} />
         </span>
       </div>
     </Notice>

@@ -2,22 +2,15 @@ import type { Instance } from "../api/services";
 import { shortId } from "../format";
 import { toneOf } from "../model/status";
 import { allocationLink, jobLink, serviceLink } from "../router";
+import { Address, hostAndPort } from "./addresses";
 import { Empty, Status } from "./basics";
 import { Table } from "./table";
 
 const LONGEST_OUTPUT = 120;
 
-/** A job chooses the address, so anything but a plain host stays text. */
-function Address({ instance: { Address: host, Port, Checks } }: { instance: Instance }) {
-  const address = (host.includes(":") ? `[${host}]` : host) + (Port ? `:${Port}` : "");
-  if (!Port || !/^[\w.:-]+$/.test(host)) return <span class="id">{address}</span>;
-
-  const secure = Port === 443 || Checks?.some((check) => check.Output.includes(` https://${address}`));
-  return (
-    <a class="id" href={`${secure ? "https" : "http"}://${address}/`} target="_blank" rel="noreferrer">
-      {address}
-    </a>
-  );
+function InstanceAddress({ instance: { Address: host, Port, Checks } }: { instance: Instance }) {
+  const secure = Checks?.some((check) => check.Output.includes(` https://${hostAndPort(host, Port)}`));
+  return <Address host={host} port={Port} secure={secure} />;
 }
 
 function Health({ instance }: { instance: Instance }) {
@@ -68,7 +61,7 @@ export function Instances({ instances, of }: { instances: Instance[]; of: "job" 
           cell: (one) => (
             <>
               <div>{owner(one)}</div>
-              <Address instance={one} />
+              <InstanceAddress instance={one} />
             </>
           ),
         },
