@@ -49,7 +49,7 @@ export async function request(method: string, path: string, body?: unknown, sign
       signal,
       cache: "no-store",
       headers: token.value ? { "X-Nomad-Token": token.value } : {},
-      body: body === undefined ? undefined : JSON.stringify(body),
+      body: body === undefined || body instanceof Blob ? body : JSON.stringify(body),
     });
   } catch {
     if (!signal?.aborted) reachable.set(false);

@@ -6,6 +6,7 @@ import { bytes, shortId } from "../format";
 import { Action } from "../parts/action";
 import { Ago, Card, Empty, Loaded, Page, Status } from "../parts/basics";
 import { Channel } from "../parts/channel";
+import { ImageUpload } from "../parts/image_upload";
 import { Table } from "../parts/table";
 import { go, nodeLink } from "../router";
 import { RolloutProgress, rolloutStatus } from "./rollout";
@@ -75,7 +76,7 @@ function Images({ allowed }: { allowed: boolean }) {
             rowKey={(i) => i.Digest}
             empty={
               <Empty title="No image is published">
-                Upload one with <code>steppe image publish FILE</code>.
+                Upload one here, or with <code>steppe image publish FILE</code>.
               </Empty>
             }
             columns={[
@@ -108,6 +109,7 @@ function Images({ allowed }: { allowed: boolean }) {
           />
         )}
       </Loaded>
+      {allowed && <ImageUpload />}
     </Card>
   );
 }

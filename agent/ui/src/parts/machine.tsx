@@ -1,12 +1,12 @@
 // A node that runs Steppe's own operating system.
-import { api, put } from "../api/http";
+import { api } from "../api/http";
 import { useLive } from "../api/live";
-import { useRights } from "../api/session";
 import type { List, Node } from "../api/types";
 import { bytes, duration, matches } from "../format";
 import { useParameter } from "../router";
-import { Action } from "./action";
 import { Card, Empty, Facts, Loaded, Search, Status, Text } from "./basics";
+import { MachineConfig } from "./machine_config";
+import { MachinePower } from "./machine_power";
 import { Table } from "./table";
 
 interface Info {
@@ -17,6 +17,8 @@ interface Info {
   TrialLeftSeconds: number;
   UptimeSeconds: number;
   LastEnd: string;
+  Reset: string;
+  Configuration: string;
 }
 interface Slots {
   Slots: {
@@ -43,7 +45,6 @@ interface Services {
 
 export function MachineDetails({ node }: { node: Node }) {
   const path = api`/v1/node/${node.ID}/machine`;
-  const rights = useRights();
   const info = useLive<Info>(`${path}/info`, { poll: 5000 });
   const slots = useLive<Slots>(`${path}/slots`, { poll: 15_000 });
   const disks = useLive<Disks>(`${path}/disks`, { poll: 30_000 });
@@ -57,21 +58,9 @@ export function MachineDetails({ node }: { node: Node }) {
       </Card>
     );
   }
-  const reboot = (
-    <Action
-      label="Reboot"
-      kind="danger"
-      allowed={rights.has("agent:write")}
-      ask={`Reboot ${node.Name}?`}
-      text="Its tasks stop until it is back. Drain it first to move them."
-      fields={[{ name: "reason", label: "Reason" }]}
-      run={({ reason }) => put(`${path}/reboot`, { Reason: reason })}
-      done="The machine reboots."
-    />
-  );
   return (
     <>
-      <Card title="Image" actions={info.data && reboot}>
+      <Card title="Image" actions={info.data && <MachinePower node={node} wipePending={!!info.data.Reset} />}>
         <Loaded live={info} what="this machine">
           {(it) => (
             <Facts
@@ -82,11 +71,13 @@ export function MachineDetails({ node }: { node: Node }) {
                 Uptime: duration(it.UptimeSeconds),
                 Trial: it.Trial && `${duration(it.TrialLeftSeconds)} left`,
                 "Last shutdown": it.LastEnd,
+                "Next boot": it.Reset && `a wipe makes ${it.Reset}`,
               }}
             />
           )}
         </Loaded>
       </Card>
+      {info.data && <MachineConfig key={node.ID} node={node} trial={info.data.Configuration} />}
       <Card title="Slots">
         <Loaded live={slots} what="the slots">
           {({ Slots }) => (
