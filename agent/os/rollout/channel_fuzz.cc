@@ -9,6 +9,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
 
   if (read_index(input, "").ok()) std::abort();
+  steppe::schema::ChannelRecord record;
+  if (accept_index(record, input, {}).ok()) std::abort();
   if (const auto index = parse_index(input); index.ok()) {
     if (check_succession(*index, *index, {index->expires()}).ok()) std::abort();
     static_cast<void>(check_succession(*index, *index, {1'800'000'000'000'000'000}));

@@ -73,5 +73,46 @@ TEST_F(ChannelIndexTest, FollowsOnlyPlainWebAddresses) {
   EXPECT_EQ(settings.url(), "http://example.org/stable");
 }
 
+// The first key names an index key, which signs `delegated`. Both are then replaced, and the new index key signs `rotated`.
+class ChannelKeysTest : public testing::Test {
+ protected:
+  ChannelKeysTest() { record_.mutable_settings()->set_key(fixture("first.crt")); }
+  static std::string fixture(const std::string& name) {
+    return io::read_path("tests/data/channel-2/" + name, kLargestIndex).value();
+  }
+  std::string refusal(const std::string& text) {
+    const Result<> accepted = accept_index(record_, text, {1'798'588'800'000'000'000});  // 2026-12-30
+    return accepted.ok() ? "" : accepted.error().message();
+  }
+
+  schema::ChannelRecord record_;
+};
+
+TEST_F(ChannelKeysTest, ARevokedKeyLeavesNoVersionBehindAndDoesNotComeBack) {
+  ASSERT_EQ(refusal(fixture("delegated")), "");
+  record_.mutable_index()->set_version("999");
+  EXPECT_TRUE(refusal(fixture("delegated")).contains("older"));
+
+  ASSERT_EQ(refusal(fixture("rotated")), "");
+  EXPECT_EQ(record_.keys().serial(), 2U);
+  EXPECT_TRUE(refusal(fixture("delegated")).contains("not signed"));
+}
+
+TEST_F(ChannelKeysTest, StatementsCountOnlyFromTheFollowedKey) {
+  record_.mutable_settings()->set_key(io::read_path("tests/data/channel-1/channel.crt", kLargestIndex).value());
+  EXPECT_TRUE(refusal(fixture("rotated")).contains("not signed"));
+}
+
+TEST_F(ChannelKeysTest, AnAlteredIndexChangesNoKey) {
+  const std::string text = fixture("rotated");
+  for (size_t at = 0; at < text.size() - 4; at += 97) {
+    std::string altered = text;
+    altered[at] ^= 1;
+    EXPECT_NE(refusal(altered), "") << at;
+    EXPECT_NE(refusal(text.substr(0, at)), "") << at;
+  }
+  EXPECT_FALSE(record_.has_keys());
+}
+
 }  // namespace
 }  // namespace steppe::rollout

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
-# A server follows a channel on a web server, and refuses an altered, an expired and an older index with the reason.
+# A server follows a channel on a web server, and refuses an altered, an expired and an older index with the reason. Its keys change.
 . "$(dirname "$0")/../lib/agent.sh"
 start_files
 start_agent -dev
 folder=$work/www/stable url=http://127.0.0.1:$((port + 1))/stable
 mkdir -p "$folder/files"
-openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=channel -keyout "$work/key.key" -out "$work/key.crt" 2>/dev/null
+for name in key next stolen renewer; do
+  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=channel -keyout "$work/$name.key" -out "$work/$name.crt" 2>/dev/null
+done
 
 # offer VERSION [ISSUED [EXPIRES]]: in seconds from now.
 offer() {
@@ -48,4 +50,30 @@ offer 1.3
 expect_text "but not an older one" 'older than one seen before' steppe channel import "$folder"
 expect_text "it leaves" 'follows no channel' steppe channel leave
 expect "the web UI follows it" node /src/agent/ui/tests/channel.js "$url" "$work/key.crt"
+
+# publish KEY [FLAG...]
+publish() { /src/tools/channel/publish -sign "$work/$1" "${@:2}" "$folder"; }
+expect "the publisher names an index key" publish key -index-cert "$work/stolen.crt"
+expect "which renews the index" publish stolen -channel-cert "$work/key.crt" -days 30
+expect_text "and the cluster accepts that" '^Keys += serial 1, with an index key' steppe channel check
+expect_text "an index key changes no keys" 'only the channel' publish stolen -channel-cert "$work/key.crt" -rotate-to "$work/stolen"
+
+cp -r "$folder" "$work/copy"
+expect "the publisher replaces both keys" publish key -index-cert "$work/renewer.crt" -rotate-to "$work/next"
+expect "and the new index key renews" publish renewer -channel-cert "$work/next.crt"
+expect_text "the cluster follows by itself" '^Keys += serial 2' steppe channel check
+for name in stolen key; do
+  folder=$work/copy expect "a thief signs with $name.key" publish $name -channel-cert "$work/key.crt"
+  expect_text "which is refused" "not signed by the channel's key" steppe channel import "$work/copy"
+done
+
+steppe channel leave >/dev/null
+expect_text "a cluster that has missed both changes catches up" '^Keys += serial 2' follow "$url"
+steppe channel leave >/dev/null
+expect_text "a new one starts from the new key" '^Keys += serial 2' steppe channel follow -key "$folder/channel.crt" "$url"
+expect_text "and imports" '^Keys += serial 2' steppe channel import "$folder"
+rm "$folder/index.v2"
+expect_text "a mirror cannot lead it back to the old file" 'cannot be fetched' steppe channel check
+steppe channel leave >/dev/null
+expect_text "which earlier releases still read with the old key" '^Version += 1.3$' follow "$url"
 end_test
