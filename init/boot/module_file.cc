@@ -42,7 +42,10 @@ std::string parameters_of(std::string_view path) {
   const ssize_t size = file.valid() ? ::read(file.get(), text, sizeof text) : 0;
 
   // Otherwise bonding brings a bond0 of its own, in its default mode, which keeps the one that is asked for from being made.
-  return (name == "bonding" ? "max_bonds=0 " : "") + std::string(text, static_cast<size_t>(std::max<ssize_t>(size, 0)));
+  const char* defaults = name == "bonding" ? "max_bonds=0 " : "";
+  // A panic leaves its cause for the next boot, and a plain reset does not.
+  if (name == "softdog") defaults = "soft_panic=1 ";
+  return defaults + std::string(text, static_cast<size_t>(std::max<ssize_t>(size, 0)));
 }
 
 }  // namespace

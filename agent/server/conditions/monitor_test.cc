@@ -141,6 +141,21 @@ io::Task<void> commit_rows(server::Core& core, schema::LogItems rows) {
   EXPECT_TRUE(done.ok());
 }
 
+TEST_F(Conditions, ACrashIsShownForADay) {
+  schema::MachineReport machine;
+  machine.set_crash("kernel panic: Fatal exception");
+  machine.set_crash_time(cluster.loop.wall().unix_ns - Duration(24h - 20s).count());
+  pass(2s);
+
+  server::ItemBatch rows;
+  rows.put(rollout::kMachineItems, node, machine.SerializeAsString());
+  cluster.run(commit_rows(cluster.server->core(), rows.command()));
+  pass(5s);
+  EXPECT_TRUE(account().contains("after a kernel panic: Fatal exception")) << account();
+  pass(2min);
+  EXPECT_EQ(account(), "");
+}
+
 TEST_F(Conditions, APausedRolloutAndAStaleBackupAreReported) {
   schema::Rollout paused;
   paused.set_id("r");

@@ -67,6 +67,18 @@ struct Machine {
   std::vector<std::string> said, wrong;
 };
 
+TEST(Kept, APanicIsTheCauseOfOneEnd) {
+  Machine machine;
+  machine.start();
+  std::ofstream(machine.path + "/pstore/dmesg-efi-1") << "Panic#1 Part1\n<0>[ 9.1] Kernel panic - not syncing: Fatal \x1b\n<4>CPU: 0\n";
+  std::ofstream(machine.path + "/pstore/dmesg-efi-2") << "Panic#1 Part2\n<4>before it\n";
+  machine.start();
+  EXPECT_EQ(content(machine.path + "/run/last-end"), "orderly no\ncause kernel panic: Fatal ?\n");
+
+  machine.start();
+  EXPECT_EQ(content(machine.path + "/run/last-end"), "orderly no\n");
+}
+
 TEST(Kept, TheFirstStartHasNoEndToTell) {
   Machine machine;
   machine.start();

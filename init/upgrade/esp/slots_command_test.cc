@@ -15,6 +15,7 @@
 #include "image/uki/assemble.h"
 #include "image/uki/pe.h"
 #include "init/io/path_file.h"
+#include "init/upgrade/delta/delta.h"
 #include "init/sys/kernel/fd.h"
 #include "init/upgrade/esp/firmware_update.h"
 #include "init/upgrade/tryboot.h"
@@ -134,6 +135,16 @@ class SlotsTest : public testing::Test {
     const int code = slots_command(words, places_);
     log_ = testing::internal::GetCapturedStderr();
     return {code, testing::internal::GetCapturedStdout()};
+  }
+  // Returns what `rebuild` prints for a delta against a file with the same bytes as this one.
+  std::string rebuild_from(const std::string& path) {
+    const std::string base = *io::read_path(path, Bytes::mib(8)), target = base + "more";
+    put(root_ + "/target", target);
+    EXPECT_TRUE(delta::make({path, root_ + "/target", root_ + "/delta"}, Bytes::kib(64)).ok());
+
+    const auto [code, out] = run({"rebuild", sign::sha256_hex(as_bytes(base)), root_ + "/delta", root_ + "/rebuilt", std::to_string(target.size())});
+    EXPECT_TRUE(code != 0 || *io::read_path(root_ + "/rebuilt", Bytes::mib(8)) == target);
+    return out;
   }
   std::set<std::string> names() const {
     std::set<std::string> out;
@@ -297,6 +308,27 @@ TEST_F(SlotsTest, an_image_needs_its_extensions_to_be_staged_and_to_be_good) {
 }
 
 // A new image, and then what it asked for: the natural order.
+TEST_F(SlotsTest, an_image_is_staged_without_the_extensions_that_are_not_used) {
+  put(root_ + "/new", make_image("2.0", signer(), 1, "x86-64", {{.name = "gpu", .size = 1}}));
+  places_.chosen_extensions = [] { return std::vector<std::string>{"gpu"}; };
+  EXPECT_TRUE(run({"stage", root_ + "/new"}).second.contains("needs an extension"));
+
+  places_.chosen_extensions = [] { return std::vector<std::string>{"shares"}; };
+  EXPECT_EQ(run({"stage", root_ + "/new"}).first, 0);
+  EXPECT_TRUE(run({"list"}).second.contains(R"("State":"unused")"));
+}
+
+TEST_F(SlotsTest, a_delta_is_applied_to_a_slot_or_to_an_extension) {
+  EXPECT_TRUE(rebuild_from(slot("steppe-1.0.efi")).contains("is rebuilt"));
+
+  put(root_ + "/gpu", make_extension("gpu", signer()));
+  EXPECT_TRUE(rebuild_from(root_ + "/gpu").contains("no image or extension"));
+  ASSERT_EQ(run({"stage", root_ + "/gpu"}).first, 0);
+  EXPECT_TRUE(rebuild_from(root_ + "/gpu").contains("is rebuilt"));
+}
+
+TEST_F(CardTest, a_delta_is_applied_to_a_side) { EXPECT_TRUE(rebuild_from(root_ + "/card/2/steppe.efi").contains("is rebuilt")); }
+
 TEST_F(SlotsTest, an_extension_that_was_missing_is_sent_and_kept_while_an_image_needs_it) {
   const std::string bytes = make_extension("nic", signer()), digest = hex(upgrade::sha256(as_bytes(bytes)));
   const upgrade::Extension named{.name = "nic", .digest = upgrade::sha256(as_bytes(bytes)), .size = bytes.size()};

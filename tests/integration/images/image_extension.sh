@@ -62,6 +62,9 @@ spec "$work/a.hcl" "$made_here"
 expect "the extensions alone" image build "$work/a.hcl" -only-extensions -o "$work/alone"
 expect "with the image" sh -c "cd / && umask 077 && TZ=Asia/Tokyo '$bin/steppe-image' build '$work/a.hcl' -o '$work/both' -json >'$work/json'"
 for name in tools drivers; do expect "the same $name" cmp "$work/alone/$made/$name.ext" "$work/both/$made/$name.ext"; done
+sed 's/0[.]0[.]7/0.0.8/; s/2026-01-02/2026-03-04/' "$work/a.hcl" >"$work/later.hcl"
+expect "those of a later version" image build "$work/later.hcl" -only-extensions -o "$work/later"
+expect "keep their digests" diff -r "$work/alone/$made" "$work/later/${made/0.0.7/0.0.8}"
 tools=$work/both/$made/tools.ext
 expect "verify" image verify "$tools" -cert "$work/ours.crt" -digest "$(sha256sum "$tools" | cut -d' ' -f1)"
 expect "and the one with modules" image verify "$work/both/$made/drivers.ext" -cert "$work/ours.crt"

@@ -24,10 +24,10 @@ sign {
 HCL
 }
 
-# site_image NAME BUILD-WORDS...: builds $site_images/NAME, unless it is up to date. $programs can name other programs.
+# site_image NAME BUILD-WORDS...: builds $site_images/NAME, unless it is up to date. $programs and $builder can name others.
 site_image() {
   [ $$ != 1 ] || return 0 # The script is running for the second time, inside the site.
-  local out=$site_images/$1 from=${programs:-$site_programs} builder=$site_programs/steppe-image inputs
+  local out=$site_images/$1 from=${programs:-$site_programs} builder=${builder:-$site_programs/steppe-image} inputs
 
   mkdir -p "$site_images"
   [ -e "$site_images/key.key" ] || "$builder" keygen "$site_images/key" >/dev/null || exit 1

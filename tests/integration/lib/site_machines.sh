@@ -114,6 +114,7 @@ install_machine() {
 
 joins() { reaches "$1 is a node of the cluster" " $1 .* ready" steppe node status; }
 slots_of() { steppe machine slots -node "$1" -json | jq -r '[.Slots[] | .File + ":" + .State] | join(" ")'; }
+in_browser() { STEPPE_ADDR=$NOMAD_ADDR node /src/agent/ui/tests/machine.js "$@"; }
 
 # The set-up page configures no registry mirror, so the job brings its image as an artifact.
 pack_container_image() {
