@@ -60,8 +60,12 @@ LeaseFollower::Done LeaseFollower::put_settings(ProfileStore::When when) {
   STEPPE_CO_TRY_VOID(co_await io::run_blocking(parts_.loop, put));
 
   parts_.logger.info("the settings of profiles are on trial", {{"stamp", settings_.order.stamp()}});
-  if (when == ProfileStore::When::kNow) co_await parts_.machine.settings_changed();
-  looked_ = looked_ && when != ProfileStore::When::kNow;
+  if (when == ProfileStore::When::kNextStart) co_return endpoint::Outcome<>();
+
+  // `machine extension list` shows one that does not mount.
+  if (settings_.needs.reboot) (void)co_await parts_.machine.mount_extensions(stop_);
+  co_await parts_.machine.settings_changed();
+  looked_ = false;
   co_return endpoint::Outcome<>();
 }
 

@@ -126,7 +126,8 @@ std::string refusal_of(const schema::Image& image, const schema::MachineReport& 
   if (image.arch() != machine.arch()) {
     return std::format("the image is for {}, the machine is {}", image.arch(), machine.arch());
   }
-  if (!machine.has_slots()) return "it has no slots: it was started over the network, or from a medium without";
+  if (!machine.has_slots() && machine.boot_macs().empty())
+    return "it has no slots, and does not say that it has its image from this cluster's network boot";
   if (std::ranges::contains(machine.refused(), image.digest())) {
     return "it refuses this image, by its configuration or after a failed trial (`steppe machine forgive`)";
   }

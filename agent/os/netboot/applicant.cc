@@ -18,6 +18,15 @@ namespace {
 constexpr Duration kServersAnswer = std::chrono::seconds(2), kOneQuestion = std::chrono::seconds(15);
 constexpr Duration kWhileWaiting = std::chrono::seconds(3), kLongestPause = std::chrono::seconds(20);
 constexpr size_t kMostServers = 9, kMostLines = 64, kLongestSaid = 240;
+constexpr Duration kImageDownload = std::chrono::minutes(10);
+
+Result<http::Target> boot_server_at(const std::string& url) {
+  constexpr std::string_view kScheme = "http://";
+  if (!url.starts_with(kScheme)) return Error(Code::kInvalid, "expected http://ADDRESS:PORT");
+  STEPPE_TRY(const io::HostAddress host, io::HostAddress::parse(url.substr(kScheme.size()), kDefaultPort));
+  STEPPE_TRY(std::vector<io::Address> addresses, io::resolve(host.host, host.port));
+  return http::Target{std::move(addresses), host.text()};
+}
 
 }  // namespace
 
@@ -51,11 +60,8 @@ io::Task<std::set<std::string>> Applicant::find_servers(std::stop_token stop) {
 }
 
 io::Task<Result<schema::NetbootAnswer>> Applicant::ask(std::string url, std::stop_token stop) {
-  constexpr std::string_view kScheme = "http://";
-  if (!url.starts_with(kScheme)) co_return Error(Code::kInvalid, "expected http://ADDRESS:PORT");
-  STEPPE_CO_TRY(const io::HostAddress host, io::HostAddress::parse(url.substr(kScheme.size()), kDefaultPort));
-  STEPPE_CO_TRY(std::vector<io::Address> addresses, io::resolve(host.host, host.port));
-  http::Client client(loop_, network_, rng_, {std::move(addresses), host.text()}, {.body = Bytes::kib(256)});
+  STEPPE_CO_TRY(http::Target target, boot_server_at(url));
+  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes::kib(256)});
   http::Request request{.method = "POST", .path = "/admission", .body = schema::write_json(options_.ask)};
   const io::Deadline until = io::Deadline::in(loop_, kOneQuestion, std::move(stop));
   STEPPE_CO_TRY(const http::Response response, co_await client.call(std::move(request), until));
@@ -63,6 +69,18 @@ io::Task<Result<schema::NetbootAnswer>> Applicant::ask(std::string url, std::sto
   schema::NetbootAnswer answer;
   STEPPE_CO_TRY_VOID(schema::read_json(response.body, &answer));
   co_return answer;
+}
+
+io::Task<Result<>> Applicant::download(schema::NetbootImage image, http::BodySink sink) {
+  STEPPE_CO_TRY(http::Target target, boot_server_at(admitted_by_));
+  http::Client client(loop_, network_, rng_, std::move(target), {.body = Bytes(image.size())});
+  http::Request request{.method = "GET", .path = std::format("/image/{}.efi", image.digest())};
+
+  const io::Deadline until = io::Deadline::in(loop_, kImageDownload);
+  STEPPE_CO_TRY(const http::Response response, co_await client.stream(std::move(request), std::move(sink), until));
+  if (response.status != 200)
+    co_return Error(Code::kUnavailable, std::format("the server answers {} for the image to install", response.status));
+  co_return Result<>();
 }
 
 io::Task<Result<schema::NetbootDocuments>> Applicant::run(std::stop_token stop) {
@@ -92,6 +110,7 @@ io::Task<Result<schema::NetbootDocuments>> Applicant::run(std::stop_token stop) 
       } else {
         Result<schema::NetbootDocuments> documents = open_documents(*answer, own, options_.enrolment_key);
         say(documents.ok() ? "admitted by " + url : url + ": its answer is not sealed for this machine and its key");
+        admitted_by_ = url;
         if (documents.ok()) co_return documents;
       }
     }

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/http/client.h"
 #include "agent/os/netboot/exchange.h"
 #include "init/io/links.h"
 #include "init/io/wait.h"
@@ -26,6 +27,8 @@ class Applicant {
 
   // Asks until the machine is admitted, or `stop`. A refusal is no end: an operator may think better of it.
   io::Task<Result<schema::NetbootDocuments>> run(std::stop_token stop);
+  // Downloads an image from the server that has admitted the machine.
+  io::Task<Result<>> download(schema::NetbootImage image, http::BodySink sink);
 
  private:
   io::Task<std::set<std::string>> find_servers(std::stop_token stop);
@@ -38,6 +41,7 @@ class Applicant {
   Rng& rng_;
   Options options_;
   std::set<std::string> said_;
+  std::string admitted_by_;  // a URL
 };
 
 }  // namespace steppe::netboot

@@ -1,10 +1,13 @@
 #include "agent/os/netboot/ask_command.h"
 
+#include <fcntl.h>
 #include <sys/prctl.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <format>
 
 #include "agent/os/netboot/applicant.h"
 #include "init/base/text.h"
@@ -14,6 +17,7 @@
 #include "init/machine/boot_server.h"
 #include "init/sys/kernel/beneath.h"
 #include "init/sys/kernel/self_confine.h"
+#include "init/upgrade/esp/machine_slots.h"
 
 namespace steppe::netboot {
 namespace {
@@ -23,8 +27,35 @@ void print_line(const std::string& line) {
   std::fflush(stdout);
 }
 
-io::Task<void> apply_for(Applicant& applicant, Result<schema::NetbootDocuments>& out) {
-  out = co_await applicant.run({});
+io::Task<Result<>> append_to_image(const kernel::Fd& file, std::string_view piece) {
+  co_return kernel::write_all(file, machine::kAdmittedImage, as_bytes(piece));
+}
+
+// The installer checks the image's signature.
+io::Task<Result<>> keep_admission(Applicant& applicant, const kernel::Beneath& directory) {
+  STEPPE_CO_TRY(const schema::NetbootDocuments documents, co_await applicant.run({}));
+  const auto keep = [&](std::string_view name, const std::string& text) {
+    return directory.write(name, as_bytes(text), 0600);
+  };
+
+  // The one that completes the machine's configuration comes last.
+  if (!documents.shared().empty()) STEPPE_CO_TRY_VOID(keep(machine::kAdmittedShared, documents.shared()));
+  const auto image = std::ranges::find(documents.images(), std::string(esp::kArch), &schema::NetbootImage::arch);
+  if (!documents.has_install() || image == documents.images().end())
+    co_return keep(machine::kAdmittedMachine, documents.machine());
+
+  STEPPE_CO_TRY(const kernel::Fd file, directory.open(machine::kAdmittedImage, O_WRONLY | O_CREAT | O_TRUNC, 0644));
+  const http::BodySink sink = [&file](std::string_view piece) { return append_to_image(file, piece); };
+  STEPPE_CO_TRY_VOID(co_await applicant.download(*image, sink));
+
+  const schema::NetbootInstall& disk = documents.install();
+  STEPPE_CO_TRY_VOID(keep(machine::kAdmittedDisk, std::format("{}\n{}", disk.min_size(), disk.disk())));
+  STEPPE_CO_TRY_VOID(keep(machine::kAdmittedInstalled, documents.installed()));
+  co_return keep(machine::kAdmittedFallback, documents.machine());
+}
+
+io::Task<void> apply_for(Applicant& applicant, const kernel::Beneath& directory, Result<>& out) {
+  out = co_await keep_admission(applicant, directory);
 }
 
 Result<> ask_confined(const std::string& path, Applicant::Options options) {
@@ -40,15 +71,10 @@ Result<> ask_confined(const std::string& path, Applicant::Options options) {
   const auto network = io::make_posix_network(*loop);
   const auto links = io::make_posix_links(*loop);
   Applicant applicant(*loop, *network, *links, io::system_rng(), std::move(options));
-  Result<schema::NetbootDocuments> documents = Error(Code::kUnavailable, "nothing was asked");
-  io::start_root(*loop, apply_for(applicant, documents), [&] { loop->stop(); });
+  Result<> done = Error(Code::kUnavailable, "nothing was asked");
+  io::start_root(*loop, apply_for(applicant, directory, done), [&] { loop->stop(); });
   loop->run();
-  if (!documents.ok()) return documents.error();
-  // The one that completes the machine's configuration comes last.
-  if (!documents->shared().empty()) {
-    STEPPE_TRY_VOID(directory.write(machine::kAdmittedShared, as_bytes(documents->shared()), 0600));
-  }
-  return directory.write(machine::kAdmittedMachine, as_bytes(documents->machine()), 0600);
+  return done;
 }
 
 }  // namespace

@@ -63,24 +63,33 @@ Result<schema::NetbootImage> image_at(const state::Snapshot& snapshot, std::stri
   if (path.starts_with('/')) path.remove_prefix(1);
   if (path.starts_with("image/")) path.remove_prefix(6);
   const std::optional<schema::NetbootSettings> settings = stored_settings(snapshot);
-  const schema::NetbootImage* image =
-      settings && path.ends_with(".efi") ? offered_image(*settings, path.substr(0, path.size() - 4)) : nullptr;
-  if (image == nullptr) return Error(Code::kNotFound, "no such image is offered: `steppe netboot status` names them");
-  return *image;
+  if (settings && path.ends_with(".efi")) {
+    path.remove_suffix(4);
+    if (const schema::NetbootImage* image = offered_image(*settings, path)) return *image;
+    if (std::optional<schema::NetbootImage> image = rolled_out_image(snapshot, path)) return *std::move(image);
+  }
+  return Error(Code::kNotFound, "no such image is offered: `steppe netboot status` names them");
 }
 
-http::Response BootHttp::script(const http::Request& request, const schema::NetbootSettings& settings) {
+io::Task<http::Response> BootHttp::script(const http::Request& request, const schema::NetbootSettings& settings) {
   Result<std::string> id = machine_id(http::percent_decode(request.path.substr(6), false).value_or(""));
-  if (!id.ok()) return http::Response::text(400, id.error().message());
+  if (!id.ok()) co_return http::Response::text(400, id.error().message());
   const std::string* host = http::find_header(request.headers, "Host");
-  if (host == nullptr || !is_plain_host(*host)) return http::Response::text(400, "the request names no host");
+  if (host == nullptr || !is_plain_host(*host)) co_return http::Response::text(400, "the request names no host");
   std::vector<std::string> ids{*std::move(id)};
   if (Result<std::string> uuid = machine_id(request.query.value("uuid")); uuid.ok()) ids.push_back(*std::move(uuid));
   std::string why = refusal_to_start(core_.store.snapshot(), settings, ids);
-  const schema::NetbootImage* image =
-      offered_image(settings, request.query.has("arch") ? request.query.value("arch") : settings.images(0).arch());
-  if (why.empty() && image == nullptr) why = "no image is offered for this processor";
-  return http::Response::text(200, why.empty() ? start_script(*image, "http://" + *host) : refusing_script(why));
+  std::optional<schema::NetbootImage> image =
+      image_for(core_.store.snapshot(), settings, ids,
+                request.query.has("arch") ? request.query.value("arch") : settings.images(0).arch());
+  if (why.empty() && !image) why = "no image is offered for this processor";
+
+  if (why.empty() && image->arguments().empty()) {
+    const Result<std::string> arguments = co_await files_.arguments_of(*image);
+    if (arguments.ok()) image->set_arguments(*arguments);
+    else why = arguments.error().message();
+  }
+  co_return http::Response::text(200, why.empty() ? start_script(*image, "http://" + *host) : refusing_script(why));
 }
 
 io::Task<http::Response> BootHttp::admit(const http::Request& request, std::stop_token stop) {
@@ -107,7 +116,8 @@ io::Task<http::SharedResponse> BootHttp::answer(const http::Request& request, st
   if (admission) co_return http::SharedResponse::of(co_await admit(request, std::move(stop)));
   if (request.path == "/boot.ipxe") co_return say(200, std::string(kFirstScript));
   const std::optional<schema::NetbootSettings> settings = stored_settings(core_.store.snapshot());
-  if (settings && request.path.starts_with("/ipxe/")) co_return http::SharedResponse::of(script(request, *settings));
+  if (settings && request.path.starts_with("/ipxe/"))
+    co_return http::SharedResponse::of(co_await script(request, *settings));
   const Result<schema::NetbootImage> image = image_at(core_.store.snapshot(), request.path);
   if (!image.ok()) co_return say(404, image.error().message());
   const Result<std::shared_ptr<const std::string>> file = co_await files_.open(*image);

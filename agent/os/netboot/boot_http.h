@@ -31,7 +31,7 @@ class BootHttp {
   io::Task<void> handle(http::Request& request, http::ResponseWriter& writer);
   io::Task<http::SharedResponse> answer(const http::Request& request, std::stop_token stop);
   io::Task<http::Response> admit(const http::Request& request, std::stop_token stop);
-  http::Response script(const http::Request& request, const schema::NetbootSettings& settings);
+  io::Task<http::Response> script(const http::Request& request, const schema::NetbootSettings& settings);
 
   server::Core& core_;
   endpoint::Caller& cluster_;

@@ -25,6 +25,15 @@ class LoadedBytes final : public verify::ImageBytes {
   std::shared_ptr<const std::string> bytes_;
 };
 
+Result<std::string> kernel_arguments_in(std::shared_ptr<const std::string> file) {
+  LoadedBytes bytes(std::move(file));
+  STEPPE_TRY(const verify::PeImage program, verify::read_pe(bytes));
+  const verify::PeSection* section = program.find(".cmdline");
+  if (section == nullptr) return Error(Code::kInvalid, "the image has no section .cmdline");
+  STEPPE_TRY(const std::string text, verify::read_section(bytes, *section, machine::kMaxCommandLine));
+  return to_utf8(steppe::trim(std::string_view(text).substr(0, text.find('\0'))));
+}
+
 }  // namespace
 
 io::Task<Result<std::shared_ptr<const std::string>>> ImageFiles::open(schema::NetbootImage image) {
@@ -36,7 +45,15 @@ io::Task<Result<std::shared_ptr<const std::string>>> ImageFiles::open(schema::Ne
     if (!bytes.ok() || bytes->size() != image.size()) {
       co_return Error(Code::kUnavailable, std::format("this server has no copy of image {}", image.version()));
     }
-    loaded_[image.digest()].bytes = std::make_shared<const std::string>(*std::move(bytes));
+
+    auto file = std::make_shared<const std::string>(*std::move(bytes));
+    if (kernel_arguments_in(file).value_or("").contains("steppe.netboot_key")) {
+      co_return Error(
+          Code::kInvalid,
+          std::format("image {} has steppe.netboot_key among its arguments, and would give it to whoever asks",
+                      image.version()));
+    }
+    loaded_[image.digest()].bytes = std::move(file);
   }
   Loaded& loaded = loaded_[image.digest()];
   loaded.asked = loop_.now();
@@ -50,12 +67,7 @@ io::Task<bool> ImageFiles::has(std::string digest) {
 
 io::Task<Result<std::string>> ImageFiles::arguments_of(schema::NetbootImage image) {
   STEPPE_CO_TRY(std::shared_ptr<const std::string> file, co_await open(std::move(image)));
-  LoadedBytes bytes(std::move(file));
-  STEPPE_CO_TRY(const verify::PeImage program, verify::read_pe(bytes));
-  const verify::PeSection* section = program.find(".cmdline");
-  if (section == nullptr) co_return Error(Code::kInvalid, "the image has no section .cmdline");
-  STEPPE_CO_TRY(const std::string text, verify::read_section(bytes, *section, machine::kMaxCommandLine));
-  co_return to_utf8(steppe::trim(std::string_view(text).substr(0, text.find('\0'))));
+  co_return kernel_arguments_in(std::move(file));
 }
 
 void ImageFiles::trim() {

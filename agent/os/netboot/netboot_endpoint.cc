@@ -61,6 +61,11 @@ server::ItemBatch without_settings(const state::Snapshot& snapshot) {
     batch.erase(kOfferedItems, row.id());
     return true;
   });
+  snapshot.each_item(rollout::kPinItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+    // Further pins do not count once their images are not offered.
+    batch.erase(rollout::kPinItems, row.id());
+    return batch.size() < rollout::kWritesOfAnEntry;
+  });
   batch.erase(kSettingsItems, kSettingsId);
   batch.erase(server::kNetbootSecretItems, kConfigId);
   return batch;
@@ -139,10 +144,6 @@ io::Task<Outcome<schema::NetbootImage>> NetbootEndpoint::image_to_offer(std::str
   image.set_arch(published.arch());
   image.set_size(published.size());
   STEPPE_CO_TRY(*image.mutable_arguments(), co_await files_.arguments_of(image));
-  if (image.arguments().contains("steppe.netboot_key")) {
-    co_return bad_request(
-        std::format("image {} has steppe.netboot_key among its arguments, and would give it to whoever asks", name));
-  }
   co_return image;
 }
 
@@ -294,7 +295,8 @@ Outcome<schema::NetbootAnswer> NetbootEndpoint::let_wait(const schema::NetbootAs
   return answer_of(kWaiting, "");
 }
 
-io::Task<Outcome<std::string>> NetbootEndpoint::document_for(const schema::NetbootIdentity& identity, bool as_server) {
+io::Task<Outcome<std::string>> NetbootEndpoint::document_for(const schema::NetbootIdentity& identity, bool as_server,
+                                                             std::string ttl) {
   machine::Join join;
   for (const server::ServerInfo& one : core_.servers) join.servers.push_back(one.rpc_address);
   if (join.servers.empty()) join.servers.push_back(core_.settings.rpc_address);
@@ -303,7 +305,8 @@ io::Task<Outcome<std::string>> NetbootEndpoint::document_for(const schema::Netbo
   if (server::cluster_authority(core_.store.snapshot())) {
     schema::JoinTokenRequest wanted;
     wanted.set_role(as_server ? "server" : "client");
-    wanted.set_ttl("15m");
+    wanted.set_ttl(ttl);
+    wanted.set_max_uses(1);
     wanted.set_description("network boot");
     wanted.set_name(identity.name());
     wanted.set_node_pool(identity.node_pool());
@@ -321,6 +324,22 @@ io::Task<Outcome<std::string>> NetbootEndpoint::document_for(const schema::Netbo
                               .node_class = identity.node_class(),
                               .node_pool = identity.node_pool()},
                              join);
+}
+
+io::Task<Outcome<>> NetbootEndpoint::add_installation(const schema::NetbootIdentity& identity, bool as_server,
+                                                      schema::NetbootDocuments& documents) {
+  const std::optional<Installation> wanted = installation_for(core_.store.snapshot(), identity);
+  const std::optional<schema::NetbootSettings> settings = stored_settings(core_.store.snapshot());
+  if (!wanted || !settings) co_return Outcome<>();
+
+  *documents.mutable_install() = wanted->disk;
+  *documents.mutable_images() = settings->images();
+
+  // An installed machine does not ask again, so its token has to outlast a power cut.
+  STEPPE_CO_TRY(*documents.mutable_installed(), co_await document_for(identity, as_server, "72h"));
+  // Without this block it would fetch all extensions before its profile arrives.
+  if (wanted->chooses_extensions) *documents.mutable_installed() += "extensions {\n  use = []\n}\n";
+  co_return Outcome<>();
 }
 
 io::Task<Outcome<>> NetbootEndpoint::ask(const schema::NetbootAskRequest& request, const Call&,
@@ -353,7 +372,8 @@ io::Task<Outcome<>> NetbootEndpoint::ask(const schema::NetbootAskRequest& reques
   identity.set_name(name_by_cards(ids));
   if (rule) identity.MergeFrom(rule->identity());
   schema::NetbootDocuments documents;
-  STEPPE_CO_TRY(*documents.mutable_machine(), co_await document_for(identity, as_server));
+  STEPPE_CO_TRY(*documents.mutable_machine(), co_await document_for(identity, as_server, "15m"));
+  STEPPE_CO_TRY_VOID(co_await add_installation(identity, as_server, documents));
   STEPPE_CO_TRY(const Secret shared, secret(kConfigId));
   documents.set_shared(shared.reveal());
   STEPPE_CO_TRY(reply, seal_documents(documents, ask.public_key(), key, core_.rng));

@@ -55,7 +55,9 @@ class NetbootEndpoint {
   endpoint::Outcome<Secret> secret(std::string_view id);  // empty: there is none
   endpoint::Outcome<schema::NetbootAnswer> let_wait(const schema::NetbootAskRequest& request,
                                                     const std::vector<std::string>& ids);
-  io::Task<endpoint::Outcome<std::string>> document_for(const schema::NetbootIdentity& identity, bool as_server);
+  io::Task<endpoint::Outcome<std::string>> document_for(const schema::NetbootIdentity& identity, bool as_server,
+                                                        std::string ttl);
+  Done add_installation(const schema::NetbootIdentity& identity, bool as_server, schema::NetbootDocuments& documents);
 
   server::Core& core_;
   ImageFiles& files_;

@@ -18,8 +18,8 @@ Result<std::string> file_for(const state::Snapshot& snapshot, const BootRequest&
   if (std::string why = refusal_to_start(snapshot, *settings, request.ids); !why.empty()) {
     return Error(Code::kDenied, std::move(why));
   }
-  const schema::NetbootImage* image = offered_image(*settings, request.arch);
-  if (image == nullptr) return Error(Code::kNotFound, "it has a BIOS, or no image is offered for its processor");
+  const std::optional<schema::NetbootImage> image = image_for(snapshot, *settings, request.ids, request.arch);
+  if (!image) return Error(Code::kNotFound, "it has a BIOS, or no image is offered for its processor");
   if (request.client == BootRequest::Client::kIpxe) return url + "/boot.ipxe";
   if (request.client == BootRequest::Client::kHttp) return std::format("{}/image/{}.efi", url, image->digest());
   return image->digest() + ".efi";

@@ -1,5 +1,6 @@
 #include "agent/os/netboot/rows.h"
 
+#include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/state/items.h"
 
@@ -46,6 +47,53 @@ const schema::NetbootImage* offered_image(const schema::NetbootSettings& setting
     if (image.digest() == name || image.arch() == name) return &image;
   }
   return nullptr;
+}
+
+std::optional<schema::NetbootImage> rolled_out_image(const state::Snapshot& snapshot, std::string_view digest) {
+  schema::Image published;
+  if (!rollout::read_row(snapshot, rollout::kImageItems, digest, published)) return std::nullopt;
+  if (!snapshot.item(rollout::kOfferedItems, digest)) return std::nullopt;
+
+  schema::NetbootImage image;
+  image.set_digest(published.digest());
+  image.set_version(published.version());
+  image.set_arch(published.arch());
+  image.set_size(published.size());
+  return image;
+}
+
+std::optional<schema::NetbootImage> image_for(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
+                                              const std::vector<std::string>& ids, std::string_view arch) {
+  const schema::NetbootImage* usual = offered_image(settings, arch);
+  if (usual == nullptr) return std::nullopt;
+
+  for (const std::string& id : ids) {
+    const auto pin = snapshot.item(rollout::kPinItems, id);
+    std::optional<schema::NetbootImage> pinned = pin ? rolled_out_image(snapshot, pin->value()) : std::nullopt;
+    if (pinned && pinned->arch() == usual->arch()) return pinned;
+  }
+  return *usual;
+}
+
+std::optional<Installation> installation_for(const state::Snapshot& snapshot, const schema::NetbootIdentity& identity) {
+  const std::string pool = identity.node_pool().empty() ? "default" : identity.node_pool();
+  const std::string datacenter = identity.datacenter().empty() ? "dc1" : identity.datacenter();
+  const std::vector<schema::Profile> profiles = rollout::stored_profiles(snapshot);
+
+  const schema::NetbootInstall* disk = nullptr;
+  bool chooses_extensions = false;
+  for (const rollout::Layer& layer : rollout::target_layers(profiles)) {
+    const schema::RolloutSpec& spec = layer.version->spec();
+    const bool selected = spec.meta().empty() && spec.hardware().empty() &&
+                          rollout::one_matches(spec.node_pools(), pool) &&
+                          rollout::one_matches(spec.datacenters(), datacenter) &&
+                          rollout::one_matches(spec.node_classes(), identity.node_class());
+    if (!selected) continue;
+
+    if (disk == nullptr && layer.version->has_install()) disk = &layer.version->install();
+    chooses_extensions = chooses_extensions || layer.version->chooses_extensions();
+  }
+  return disk == nullptr ? std::nullopt : std::optional(Installation{*disk, chooses_extensions});
 }
 
 }  // namespace steppe::netboot

@@ -37,4 +37,17 @@ std::string refusal_to_start(const state::Snapshot& snapshot, const schema::Netb
 // By its digest, or its processor as images, Debian or iPXE call it. Null: no such one is offered.
 const schema::NetbootImage* offered_image(const schema::NetbootSettings& settings, std::string_view name);
 
+// Returns an image that a rollout has made network boot offer. It lacks the kernel's arguments.
+std::optional<schema::NetbootImage> rolled_out_image(const state::Snapshot& snapshot, std::string_view digest);
+// Returns the image that a rollout has given the machine with these ids, or else the one for its processor.
+std::optional<schema::NetbootImage> image_for(const state::Snapshot& snapshot, const schema::NetbootSettings& settings,
+                                              const std::vector<std::string>& ids, std::string_view arch);
+
+// Says what the profiles ask of a machine that is admitted.
+struct Installation {
+  schema::NetbootInstall disk;
+  bool chooses_extensions = false;
+};
+std::optional<Installation> installation_for(const state::Snapshot& snapshot, const schema::NetbootIdentity& identity);
+
 }  // namespace steppe::netboot

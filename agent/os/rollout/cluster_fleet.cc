@@ -5,6 +5,7 @@
 #include <set>
 
 #include "agent/model/update_kind.h"
+#include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/scheduler/leaving.h"
 #include "agent/schema/alloc.pb.h"
@@ -12,6 +13,7 @@
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/state/edge/edge_nodes.h"
+#include "agent/volumes/homes.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {
@@ -57,7 +59,15 @@ void ClusterFleet::look_at_seat(const std::string& name, Sight& sight) const {
 
 Sight ClusterFleet::look(const Member& member) {
   const auto node = snapshot_.node(node_id_of(member.row));
-  if (!node) return {};
+  if (member.row.diskless() && (!node || node->status() != state::NodeStatus::kReady)) {
+    if (newest_.empty()) newest_ = newest_nodes(snapshot_);
+    const auto newest = newest_.find(member.row.name());
+    if (newest != newest_.end() && newest->second.status() == state::NodeStatus::kReady)
+      return {.exists = true, .successor = newest->second.id().text()};
+  }
+
+  // The old node of a diskless machine may be collected before the new one registers.
+  if (!node) return {.exists = member.row.diskless() && member.phase == Phase::kRebooting};
   Sight sight{.exists = true, .ready = node->status() == state::NodeStatus::kReady, .draining = node->draining()};
   if (read_row(snapshot_, kMachineItems, member.row.node_id(), report_)) sight.report = &report_;
   look_at_seat(member.row.name(), sight);
@@ -120,6 +130,9 @@ std::string ClusterFleet::drain_waits_for(const Member& member) {
 
 std::string ClusterFleet::why_drain_cannot_end(const Member& member) {
   for (const AllocView& alloc : snapshot_.allocs_by_node(node_id_of(member.row))) {
+    if (member.row.diskless() && !alloc.terminal() && volumes::is_at_home(snapshot_, alloc))
+      return std::format("{} has its data in this machine's memory, so only a rollout with drain_force may reboot it",
+                         alloc.name());
     if (alloc.terminal() || alloc.job().type() != JobType::kService || max_parallel_of(alloc) > 0) continue;
     return std::format("{} has migrate.max_parallel = 0, so only a rollout with drain_force may stop it", alloc.name());
   }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -58,6 +59,7 @@ class ClusterFleet final : public Fleet {
   const schema::Rollout& rollout_;
   const std::vector<Seat> seats_;
   schema::MachineReport report_;
+  std::map<std::string_view, state::NodeView> newest_;  // by name; is filled when it is first needed
 };
 
 }  // namespace steppe::rollout

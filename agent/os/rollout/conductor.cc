@@ -34,8 +34,10 @@ schema::Lease lease_of(const schema::Rollout& rollout, const schema::RolloutNode
   lease.set_id(row.lease());
   lease.set_rollout_id(rollout.id());
   lease.set_order(row.order());
-  lease.set_digest(digest_for(rollout, row));
-  lease.set_version(rollout.version());
+  if (!row.keeps_image()) lease.set_digest(digest_for(rollout, row));
+  if (row.has_profile()) *lease.mutable_profile() = row.profile();
+  lease.set_keeps_slots(keeps_slots(row));
+  lease.set_version(version_for(rollout, row));
   lease.set_size(row.digest().empty() ? rollout.size() : row.size());
   lease.set_downgrade(rollout.spec().downgrade());
   lease.set_bandwidth(rollout.spec().bandwidth());
@@ -57,6 +59,25 @@ Sources sources_in(const state::Snapshot& snapshot, const Rules& rules, const St
   }
   kept.merge(choose_sources(rules.members(), beginning));
   return kept;
+}
+
+// Network boot offers a machine the new image from the order to stage it, unless its turn goes wrong.
+void store_diskless(const state::Snapshot& snapshot, const schema::Rollout& rollout, const Member& member,
+                    server::ItemBatch& command) {
+  const schema::RolloutNode& row = member.row;
+  if (!row.former_node_id().empty()) {
+    command.erase(kMemberItems, member_key(rollout.id(), row.former_node_id()));
+    command.erase(kLeaseItems, row.former_node_id());
+  }
+
+  const bool reached = row.order() == "stage" || (member.phase >= Phase::kStaged && member.phase <= Phase::kDone);
+  const std::string& digest = reached && !row.going_back() ? digest_for(rollout, row) : row.former_pin();
+  for (const std::string& id : row.boot_ids()) {
+    if (digest.empty()) command.erase(kPinItems, id);
+    else command.put(kPinItems, id, digest);
+  }
+  if (!row.boot_ids().empty() && !digest.empty() && !snapshot.item(kOfferedItems, digest))
+    command.put(kOfferedItems, digest, std::string(kOfferedByPin));
 }
 
 schema::ImageShare new_share(const schema::Rollout& rollout, Rng& rng) {
@@ -180,10 +201,11 @@ io::Task<Outcome<>> Conductor::hand_over() {
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> Conductor::drain(NodeId node) {
+io::Task<Outcome<>> Conductor::drain(NodeId node, size_t member) {
   Rehearsal rehearsal(core_.loop, core_.store,
                       {.now = core_.loop.wall(), .config = server::scheduler_config(core_.store.snapshot())});
   STEPPE_CO_TRY(std::vector<AllocId> staying, co_await rehearsal.staying(node));
+  if (rules_->members()[member].row.diskless()) staying.clear();  // It returns as another node.
 
   const schema::RolloutSpec& spec = rules_->rollout().spec();
   const Duration deadline(spec.drain_force() ? spec.drain_deadline() : 0);
@@ -193,7 +215,7 @@ io::Task<Outcome<>> Conductor::drain(NodeId node) {
 io::Task<Outcome<>> Conductor::act(Act act) {
   const NodeId node = node_of_member(rules_->members()[act.member]);
   switch (act.kind) {
-    case Act::Kind::kDrain: return drain(node);
+    case Act::Kind::kDrain: return drain(node, act.member);
     case Act::Kind::kRelease: return server::release_node(core_, node);
     case Act::Kind::kFault: return server::fault_node(core_, node);
     case Act::Kind::kCheck: return start_check(act.member);
@@ -214,8 +236,10 @@ io::Task<Outcome<>> Conductor::store(const Step& step) {
     command.put(kRolloutItems, rollout.id(), rollout.SerializeAsString()).if_index(stored_at_);
     for (size_t bytes = 0; next != step.members.end() && bytes < server::kMaxCommand.count / 2; ++next) {
       const schema::RolloutNode& row = rules_->members()[*next].row;
+      const int first = command.size();
+      if (row.diskless()) store_diskless(core_.store.snapshot(), rollout, rules_->members()[*next], command);
       command.put(kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString());
-      bytes += command.write(command.size() - 1).ByteSizeLong();
+      for (int i = first; i < command.size(); ++i) bytes += command.write(i).ByteSizeLong();
 
       const auto stored = core_.store.snapshot().item(kLeaseItems, row.node_id());
       const std::string lease = row.order().empty() ? "" : lease_of(rollout, row, sources[*next]).SerializeAsString();

@@ -37,7 +37,7 @@ class Conductor {
   io::Task<endpoint::Outcome<bool>> turn();  // true: rows changed
   Done carry_out(Step step);
   Done act(Act act);
-  Done drain(NodeId node);
+  Done drain(NodeId node, size_t member);
   Done store(const Step& step);
   Done start_check(size_t member);
   Done end_check(size_t member);

@@ -120,7 +120,9 @@ Step Rules::give_way(const std::vector<schema::RolloutNode>& newer, Now now) {
   for (const schema::RolloutNode& row : newer) {
     if (row.position() > 0) taken.insert(row.node_id());
   }
-  const auto is_taken = [&](size_t at) { return taken.contains(members_[at].row.node_id()); };
+  const auto is_taken = [&](size_t at) {
+    return !rollout_.profiles().empty() || taken.contains(members_[at].row.node_id());
+  };
   if (!rollout_.awaits_edge() || !std::ranges::all_of(pending_, is_taken) || !std::ranges::all_of(aside_, is_taken))
     return {};
 

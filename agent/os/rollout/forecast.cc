@@ -13,7 +13,8 @@ namespace {
 // Machines that do at once whatever they are told, in a cluster that otherwise stays as it is.
 class WillingFleet final : public Fleet {
  public:
-  WillingFleet(ClusterFleet& cluster, std::string digest) : cluster_(cluster), digest_(std::move(digest)) {}
+  WillingFleet(ClusterFleet& cluster, const schema::Rollout& rollout)
+      : cluster_(cluster), digest_(rollout.digest()), version_(rollout.version()) {}
 
   Sight look(const Member& member) override {
     auto [known, first] = seen_.try_emplace(member.row.position());
@@ -25,7 +26,7 @@ class WillingFleet final : public Fleet {
     sight.draining = sight.has_successor = false;
     sight.report = &report_;
     report_.set_lease(member.row.lease());
-    report_.set_version(member.row.from_version());
+    report_.set_version(member.phase >= Phase::kRebooting ? version_ : member.row.from_version());
     report_.set_fetched(true);
     const std::string& digest = member.row.digest().empty() ? digest_ : member.row.digest();
     report_.set_next(digest);
@@ -41,7 +42,7 @@ class WillingFleet final : public Fleet {
 
  private:
   ClusterFleet& cluster_;
-  const std::string digest_;
+  const std::string digest_, version_;
   std::map<int64_t, Sight> seen_;
   schema::MachineReport report_;
 };
@@ -58,7 +59,7 @@ std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, S
   Rules::Now now;
   Rules rules(std::move(selection.rollout), std::move(selection.nodes), now);
   ClusterFleet cluster(snapshot, rules.rollout(), std::move(seats));
-  WillingFleet fleet(cluster, rules.rollout().digest());
+  WillingFleet fleet(cluster, rules.rollout());
   std::vector<std::vector<NodeId>> batches;
   while (rules.rollout().status() == "running") {
     const Step step = rules.step(fleet, now);

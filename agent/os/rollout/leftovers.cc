@@ -2,6 +2,8 @@
 
 #include <set>
 
+#include "agent/os/rollout/machines.h"
+#include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 #include "agent/scheduler/leaving.h"
@@ -26,7 +28,7 @@ void erase_unless(const state::Snapshot& snapshot, std::string_view kind, server
 Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
   Leftovers left;
   const auto node_of = [](const state::ItemView& row) { return NodeId::parse(row.id()).value_or(NodeId()); };
-  Names images, keys, rollouts;
+  Names images, keys, rollouts, cards, pinned;
   std::string open;
   for (const schema::Rollout& rollout : stored_rollouts(snapshot)) {
     if (is_open(rollout)) {
@@ -44,18 +46,23 @@ Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
   erase_unless(snapshot, kMachineItems, left.rows, [&](const state::ItemView& row) {
     if (!snapshot.node(node_of(row)) || !report.ParseFromString(row.value())) return false;
     images.insert(report.images().begin(), report.images().end());
+    for (std::string& id : boot_ids_of(report)) cards.insert(std::move(id));
     keys.insert(report.keys().begin(), report.keys().end());
     return true;
   });
   erase_unless(snapshot, kCertificateItems, left.rows,
                [&](const state::ItemView& row) { return keys.contains(row.id()); });
-  snapshot.each_item(kOfferedItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+  erase_unless(snapshot, kPinItems, left.rows, [&](const state::ItemView& row) {
+    pinned.insert(row.value());
+    return !open.empty() || cards.contains(row.id());
+  });
+  erase_unless(snapshot, kOfferedItems, left.rows, [&](const state::ItemView& row) {
     images.emplace(row.id());
-    return true;
+    return row.value() != kOfferedByPin || !open.empty() || pinned.contains(row.id());
   });
   erase_unless(snapshot, kImageItems, left.rows, [&](const state::ItemView& row) {
     schema::Image image;
-    return images.contains(row.id()) ||
+    return images.contains(row.id()) || !profile_needing(snapshot, row.id()).empty() ||
            (image.ParseFromString(row.value()) && now - WallTime{image.publish_time()} < kUnusedImageKept);
   });
   erase_unless(snapshot, kLeaseItems, left.rows, [&](const state::ItemView& row) { return has_order(row.id()); });

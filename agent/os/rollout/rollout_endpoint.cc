@@ -38,8 +38,8 @@ bool read_share(const Snapshot& snapshot, std::string_view node_id, schema::Imag
   schema::Rollout rollout;
   const bool shares = read_row(snapshot, kShareItems, kOpenShare, share) &&
                       read_row(snapshot, kMemberItems, member_key(share.rollout_id(), node_id), member) &&
-                      !member.lease().empty() && read_row(snapshot, kRolloutItems, share.rollout_id(), rollout) &&
-                      is_open(rollout);
+                      !member.lease().empty() && !keeps_slots(member) &&
+                      read_row(snapshot, kRolloutItems, share.rollout_id(), rollout) && is_open(rollout);
   share.set_digest(digest_for(rollout, member));
   return shares;
 }
@@ -83,6 +83,7 @@ io::Task<Outcome<>> RolloutEndpoint::lease(const schema::LeaseRequest& request, 
     if (read_row(snapshot, kLeaseItems, id, *reply.mutable_lease()))
       return snapshot.item(kLeaseItems, id)->modify_index();
     reply.clear_lease();
+    reply.set_forget_previous(reply.report().profile().has_previous() && !open_rollout(snapshot));
     return snapshot.item_index(kLeaseItems);
   };
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);

@@ -21,8 +21,11 @@ inline constexpr std::string_view kCertificateItems = state::declared_kind("imag
 inline constexpr std::string_view kRolloutItems = state::declared_kind("rollout");  // Rollout by id
 inline constexpr std::string_view kMemberItems = state::declared_kind("rollout-node");  // RolloutNode by member_key()
 inline constexpr std::string_view kLeaseItems = state::declared_kind("lease");  // Lease by node id
-// by digest, without a value: network boot uses it
+// by digest: network boot uses it. The value is kOfferedByPin if only pins name it, and else empty.
 inline constexpr std::string_view kOfferedItems = state::declared_kind("netboot-image");
+inline constexpr std::string_view kOfferedByPin = "pin";
+// by a machine's boot id: the digest of the image that a rollout has given a diskless machine
+inline constexpr std::string_view kPinItems = state::declared_kind("netboot-pin");
 // ImageShare of the open rollout, under kOpenShare
 inline constexpr std::string_view kShareItems = state::declared_kind("image-share");
 inline constexpr std::string_view kOpenShare = "open";

@@ -113,6 +113,7 @@ void Rules::blame(size_t at, const std::string& why) {
   const Member& member = members_[at];
   const std::string told = std::format("{}: {}", member.row.name(), why);
   if (member.row.going_back()) return halt(told);
+  members_[at].row.set_blamed(true);
   schema::RolloutHardware& hardware = *rollout_.mutable_hardware(static_cast<int>(member.hardware));
   hardware.set_failures(hardware.failures() + 1);
   step_.rollout = true;
@@ -129,7 +130,8 @@ void Rules::blame(size_t at, const std::string& why) {
   const bool hopeless =
       in_phase_[static_cast<size_t>(Phase::kDone)] == 0 &&
       std::ranges::count_if(rollout_.hardware(), &schema::RolloutHardware::paused) >= kClassesThatProveTheImageBad;
-  if (!pending_.empty() && (hopeless || std::ranges::none_of(pending_, goes_on))) halt(told);
+  if (!pending_.empty() && (hopeless || !rollout_.profiles().empty() || std::ranges::none_of(pending_, goes_on)))
+    halt(told);
 }
 
 // Whether another node belongs to the wave that is under way. The next one begins `wave_pause` after the last turn.
@@ -155,6 +157,7 @@ void Rules::lease(size_t at, const Sight& sight) {
   if (!row.going_back()) {
     ++begun_;
     row.set_start_time(now_.wall.unix_ns);
+    if (row.has_profile()) row.mutable_profile()->set_attempt(std::format("{}/{}", rollout_.id(), row.retries()));
   }
   row.set_lease(rollout_.id() + (row.going_back() ? "/back" : ""));
   if (!row.going_back() && sight.report != nullptr) row.set_from_version(sight.report->version());
@@ -173,13 +176,18 @@ Rules::Hindrance Rules::try_lease(Fleet& fleet, size_t at, std::optional<size_t>
     // The image may be why they are silent.
     if (same.unheard > same.done) return Hindrance::kUnheard;
     if (same.done < spec.canaries() && same.done + same.away >= spec.canaries()) return Hindrance::kTurn;
+
+    // Bad settings fail on any hardware, so the first canaries go alone.
+    const bool untested = !rollout_.profiles().empty() && in_phase_[static_cast<size_t>(Phase::kDone)] == 0;
+    if (untested && spec.canaries() > 0 && std::ssize(away_) >= spec.canaries()) return Hindrance::kTurn;
   }
   const Tally& rack = by_rack_[member.rack];
   if (member.rack != 0 && rack.away > 0 && !spec.max_unavailable_per_rack().empty() &&
       rack.away >= amount_of(spec.max_unavailable_per_rack(), rack.all)) {
     return Hindrance::kTurn;
   }
-  const Sight sight = fleet.look(member);
+  Sight sight = fleet.look(member);
+  if (follow_successor(at, sight)) sight = fleet.look(member);
   if (!sight.exists) {
     enter(at, Phase::kSkipped, "the node is gone");
     return Hindrance::kNone;
@@ -191,8 +199,9 @@ Rules::Hindrance Rules::try_lease(Fleet& fleet, size_t at, std::optional<size_t>
     if (!waits.empty()) return Hindrance::kEdge;
   }
   if (!sight.ready) return Hindrance::kOffline;
-  if (sight.report != nullptr && is_goal(at, sight.report->digest())) {
-    enter(at, member.row.going_back() ? Phase::kReverted : Phase::kSkipped, "it runs that image already");
+  if (sight.report != nullptr && runs_goal(at, *sight.report)) {
+    enter(at, member.row.going_back() ? Phase::kReverted : Phase::kSkipped,
+          member.row.keeps_image() ? "it has those settings already" : "it runs that image already");
     return Hindrance::kNone;
   }
   if (sight.seat != Sight::Seat::kNone) {
@@ -246,7 +255,9 @@ void Rules::be_stuck(Hindrance hindrance) {
   const bool quorum = hindrance == Hindrance::kQuorum;
   const char* why =
       quorum ? "the servers would lose their quorum without the next one of them" : "waits for nodes that are offline";
-  if (now_.mono - *stuck_since_ < Duration(rollout_.spec().lease_deadline())) return describe("running", why);
+  // A profile's machines catch up in a later rollout.
+  const bool waits = quorum || rollout_.profiles().empty();
+  if (waits && now_.mono - *stuck_since_ < Duration(rollout_.spec().lease_deadline())) return describe("running", why);
   stuck_since_.reset();
   if (quorum) return halt(why);
   for (const size_t at : std::vector(pending_.begin(), pending_.end())) {

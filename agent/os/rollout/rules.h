@@ -26,7 +26,8 @@
 // A node that goes back takes the same way with the order "revert", from leased to reverted. A lost node stays ineligible
 // and counts as unavailable until it is heard again, or an operator resumes without it.
 //
-// Edge nodes may be absent in any phase: edge_turn.cc has their rules.
+// Edge nodes may be absent in any phase: edge_turn.cc has their rules. settings_turn.cc has those for profiles and for
+// diskless machines.
 //
 // Whoever drives it does a step's acts first and stores its rows afterwards. Acts follow from phases that are stored
 // already and may be repeated, so a leader may die between any two of them. Deadlines count from when this object first
@@ -79,6 +80,7 @@ struct Sight {
   const schema::MachineReport* report = nullptr;  // valid until the next look; null: it never sent one
   bool edge = false;
   Duration notice{};  // An edge node may look ready for this long after it has gone.
+  std::string successor = {};  // is the node that a diskless machine has become since
 };
 
 // Whether a node on the new image does its work.
@@ -138,6 +140,7 @@ class Rules {
   enum class Afterwards : uint8_t { kStay, kTurnBack };
   Step abort(Afterwards afterwards, Now now);
   // Ends a rollout that only awaits edge nodes, for a newer one that has all of them. Otherwise it does nothing.
+  // One of profiles gives way to any other, because its machines catch up later.
   Step give_way(const std::vector<schema::RolloutNode>& newer, Now now);
 
   const schema::Rollout& rollout() const { return rollout_; }
@@ -184,6 +187,15 @@ class Rules {
   void lose(size_t at, const std::string& why);
   void send_back(size_t at, const std::string& why);
 
+  // settings_turn.cc
+  bool runs_goal_image(size_t at, const schema::MachineReport& report) const;
+  bool runs_goal(size_t at, const schema::MachineReport& report) const;
+  bool starts_goal(size_t at, const schema::MachineReport& report) const;
+  void begin_live(size_t at);
+  void applying(Fleet& fleet, size_t at, const Sight& sight);
+  void fell_short(size_t at, const Sight& sight);
+  bool follow_successor(size_t at, const Sight& sight);
+
   // edge_turn.cc
   bool edge_waits(size_t at, const Sight& sight);
   std::string fetch_waits_for(size_t at, const Sight& sight) const;
@@ -211,5 +223,9 @@ class Rules {
 inline const std::string& digest_for(const schema::Rollout& rollout, const schema::RolloutNode& node) {
   return node.digest().empty() ? rollout.digest() : node.digest();
 }
+inline const std::string& version_for(const schema::Rollout& rollout, const schema::RolloutNode& node) {
+  return node.version().empty() ? rollout.version() : node.version();
+}
+inline bool keeps_slots(const schema::RolloutNode& node) { return node.keeps_image() || !node.boot_ids().empty(); }
 
 }  // namespace steppe::rollout

@@ -7,6 +7,7 @@
 
 #include "agent/model/update_kind.h"
 #include "agent/os/images/fit.h"
+#include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 #include "agent/os/rollout/sources.h"
@@ -19,57 +20,7 @@
 namespace steppe::rollout {
 namespace {
 
-using Patterns = google::protobuf::RepeatedPtrField<std::string>;
-
 constexpr size_t kReasonsShown = 5;
-
-bool one_matches(const Patterns& patterns, std::string_view text) {
-  return patterns.empty() ||
-         std::ranges::any_of(patterns, [&](const std::string& one) { return glob_match(one, text); });
-}
-
-bool is_meant(const schema::RolloutSpec& spec, const state::NodeView& node, const state::NodeMeta& meta,
-              const schema::MachineHardware& hardware) {
-  for (const auto& [key, pattern] : spec.meta()) {
-    const auto value = meta.find(key);
-    if (value == meta.end() || !glob_match(pattern, value->second)) return false;
-  }
-  const auto of_hardware = [&](const std::string& text) { return one_matches(spec.hardware(), text); };
-  return one_matches(spec.node_pools(), node.pool()) && one_matches(spec.node_classes(), node.node_class()) &&
-         one_matches(spec.datacenters(), node.datacenter()) &&
-         (spec.hardware().empty() || of_hardware(hardware_class(hardware)) ||
-          std::ranges::any_of(hardware.pci(), of_hardware));
-}
-
-// Whether machines trust the image's signer, worked out once for each set of keys.
-class Trust {
- public:
-  Trust(const state::Snapshot& snapshot, const schema::Image& image) : snapshot_(snapshot), image_(image) {}
-
-  bool of(const schema::MachineReport& machine) {
-    const auto [known, first] = known_.try_emplace({machine.keys().begin(), machine.keys().end()});
-    if (!first) return known->second;
-    std::vector<std::string> certificates;
-    for (const std::string& key : machine.keys()) {
-      if (const auto row = snapshot_.item(kCertificateItems, key)) certificates.push_back(row->value());
-    }
-    return known->second = images::trusted_signer(image_, std::move(certificates)).ok();
-  }
-
- private:
-  const state::Snapshot& snapshot_;
-  const schema::Image& image_;
-  std::map<std::vector<std::string>, bool> known_;
-};
-
-endpoint::Outcome<> check_the_check_job(const state::Snapshot& snapshot, const schema::RolloutSpec& spec) {
-  if (spec.check_job().empty()) return {};
-  const auto job = snapshot.job(spec.check_namespace(), spec.check_job());
-  if (job && job->parameterized() && !job->periodic() && job->type() == state::JobType::kBatch) return {};
-  return endpoint::bad_request(
-      std::format(R"(check_job: "{}" in namespace "{}" {}: it has to be a batch job with a `parameterized` block)",
-                  spec.check_job(), spec.check_namespace(), job ? "is of another kind" : "is not registered"));
-}
 
 // One of each rack, then the next of each: nodes that follow each other may then go together.
 void put_in_order(std::vector<schema::RolloutNode>& nodes, const std::set<std::string>& servers) {
@@ -98,7 +49,8 @@ void list_hardware(const state::Snapshot& snapshot, Selection& out) {
   for (const schema::Rollout& before : stored_rollouts(snapshot)) {
     for (const schema::RolloutHardware& one : before.hardware()) {
       const bool same = rolls_out(before, out.rollout.digest()) || rolls_out(out.rollout, before.digest());
-      if (same && one.failed()) failed.insert(one.name());
+      if (same && one.failed() && before.profiles().empty() && out.rollout.profiles().empty())
+        failed.insert(one.name());
     }
   }
   for (const std::string& name : all) {
@@ -146,60 +98,123 @@ std::string hardware_class(const schema::MachineHardware& hardware) {
   return (name.empty() ? "unknown" : name) + (hardware.pci().empty() ? "" : std::format(" #{:04x}", mark & 0xffff));
 }
 
+endpoint::Outcome<> check_the_check_job(const state::Snapshot& snapshot, const schema::RolloutSpec& spec) {
+  if (spec.check_job().empty()) return {};
+  const auto job = snapshot.job(spec.check_namespace(), spec.check_job());
+  if (job && job->parameterized() && !job->periodic() && job->type() == state::JobType::kBatch) return {};
+  return endpoint::bad_request(
+      std::format(R"(check_job: "{}" in namespace "{}" {}: it has to be a batch job with a `parameterized` block)",
+                  spec.check_job(), spec.check_namespace(), job ? "is of another kind" : "is not registered"));
+}
+
+const schema::Image& build_for(const std::vector<schema::Image>& builds, const schema::MachineReport& machine) {
+  const auto fitting = std::ranges::find(builds, machine.arch(), &schema::Image::arch);
+  return fitting == builds.end() ? builds.front() : *fitting;
+}
+
+schema::RolloutNode TurnMaker::turn_of(const KnownMachine& machine) {
+  schema::RolloutNode row;
+  row.set_node_id(machine.id);
+  row.set_name(std::string(machine.node.name()));
+  row.set_hardware(hardware_class(machine.report.hardware()));
+  if (const auto rack = machine.meta.find("rack"); rack != machine.meta.end()) row.set_rack(std::string(rack->second));
+  row.set_from_version(machine.report.version());
+  row.set_diskless(machine.report.diskless());
+  row.set_state(std::string(phase_name(Phase::kPending)));
+
+  if (server::find_server(servers_, machine.report.server_id()) != nullptr) serving_.insert(machine.id);
+  return row;
+}
+
+bool TurnMaker::is_trusted(const schema::Image& image, const schema::MachineReport& machine) {
+  std::vector<std::string> question(machine.keys().begin(), machine.keys().end());
+  question.push_back(image.digest());
+  const auto [known, first] = trusted_.try_emplace(std::move(question));
+  if (!first) return known->second;
+
+  std::vector<std::string> certificates;
+  for (const std::string& key : machine.keys()) {
+    if (const auto row = snapshot_.item(kCertificateItems, key)) certificates.push_back(row->value());
+  }
+  return known->second = images::trusted_signer(image, std::move(certificates)).ok();
+}
+
+std::string TurnMaker::admit_image(const KnownMachine& machine, const schema::Image& image,
+                                   const schema::RolloutSpec& spec, schema::RolloutNode& row,
+                                   const std::vector<std::string>* extensions) {
+  const schema::MachineReport& report = machine.report;
+  const auto downgrade = spec.downgrade() ? upgrade::Downgrade::kAllow : upgrade::Downgrade::kRefuse;
+  if (std::string why = images::refusal_of(image, report, downgrade, extensions); !why.empty()) return why;
+  if (!is_trusted(image, report)) return "it takes no images that are signed by " + image.signer();
+
+  if (report.has_slots()) {
+    row.set_address(report.address());
+    row.set_neighbourhood(neighbourhood_of(machine.node.datacenter(), report.address()));
+    return "";
+  }
+
+  if (serving_.contains(machine.id)) return "it is a diskless server, which needs an approval after each start";
+  if (!snapshot_.item(state::declared_kind("netboot"), "settings")) return "it is diskless, and network boot is off";
+  for (const std::string& id : boot_ids_of(report)) {
+    row.add_boot_ids(id);
+    if (const auto pin = snapshot_.item(kPinItems, id)) row.set_former_pin(pin->value());
+  }
+  return "";
+}
+
+void TurnMaker::arrange(std::vector<schema::RolloutNode> turns, Selection& out) const {
+  const auto serves = [&](const schema::RolloutNode& row) { return serving_.contains(row.node_id()); };
+  if (servers_.size() < 3 && std::ranges::any_of(turns, serves)) {
+    out.warnings.push_back(std::format("with {} the cluster has no leader while a server restarts; tasks go on",
+                                       servers_.size() == 1 ? "one server" : "two servers"));
+  }
+  if (std::ranges::any_of(turns, [](const schema::RolloutNode& row) { return !row.boot_ids().empty(); }))
+    out.warnings.emplace_back("diskless machines get the image by network boot, from which anybody can download it");
+
+  put_in_order(turns, serving_);
+  (*out.rollout.mutable_nodes())["pending"] = static_cast<int64_t>(turns.size());
+  if (!out.nodes.empty()) (*out.rollout.mutable_nodes())["skipped"] = static_cast<int64_t>(out.nodes.size());
+  std::ranges::move(turns, std::back_inserter(out.nodes));
+  out.rollout.set_status("running");
+  list_hardware(snapshot_, out);
+}
+
 endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schema::RolloutSpec spec) {
   STEPPE_TRY_VOID(complete_spec(spec));
   STEPPE_TRY_VOID(check_the_check_job(snapshot, spec));
   STEPPE_TRY(const std::vector<schema::Image> builds, find_images(snapshot, spec.image()));
-  const auto downgrade = spec.downgrade() ? upgrade::Downgrade::kAllow : upgrade::Downgrade::kRefuse;
-  const std::vector<server::ServerInfo> servers = server::stored_servers(snapshot);
-  std::map<std::string, Trust> trusts;  // by digest
+  const std::vector<schema::Profile> profiles = stored_profiles(snapshot);
+  const std::vector<Layer> layers = target_layers(profiles);
+
+  TurnMaker maker(snapshot);
   Selection out;
   std::vector<schema::RolloutNode> taking;
-  std::set<std::string> serving;
   int64_t current = 0;
-  schema::MachineReport machine;
-  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-    const std::string id = node.id().text();
-    if (!read_row(snapshot, kMachineItems, id, machine)) return true;
-    const state::NodeMeta meta = state::meta_of(snapshot, node);
-    if (!is_meant(spec, node, meta, machine.hardware())) return true;
-    const auto fitting = std::ranges::find(builds, machine.arch(), &schema::Image::arch);
-    const schema::Image& image = fitting == builds.end() ? builds.front() : *fitting;
-    Trust& trust = trusts.try_emplace(image.digest(), snapshot, image).first->second;
-    if (machine.digest() == image.digest()) return ++current > 0;
-    schema::RolloutNode row;
-    row.set_node_id(id);
-    row.set_name(std::string(node.name()));
-    row.set_address(machine.address());
-    row.set_neighbourhood(neighbourhood_of(node.datacenter(), machine.address()));
+  each_machine(snapshot, [&](const KnownMachine& machine) {
+    if (!selects(spec, machine)) return;
+    const schema::Image& image = build_for(builds, machine.report);
+    if (runs_image(machine.report, image)) {
+      ++current;
+      return;
+    }
+
+    schema::RolloutNode row = maker.turn_of(machine);
+    if (const Layer* layer = image_layer(layers, machine))
+      row.set_reason(std::format("the profile {} names its image: change that instead", layer->profile->name()));
+    else row.set_reason(maker.admit_image(machine, image, spec, row));
+
     if (image.digest() != builds.front().digest()) give_own_image(image, row);
-    row.set_hardware(hardware_class(machine.hardware()));
-    if (const auto rack = meta.find("rack"); rack != meta.end()) row.set_rack(std::string(rack->second));
-    row.set_from_version(machine.version());
-    row.set_reason(images::refusal_of(image, machine, downgrade));
-    if (row.reason().empty() && !trust.of(machine))
-      row.set_reason("it takes no images that are signed by " + image.signer());
-    row.set_state(std::string(phase_name(row.reason().empty() ? Phase::kPending : Phase::kSkipped)));
-    if (row.reason().empty() && server::find_server(servers, machine.server_id()) != nullptr) serving.insert(id);
+    if (!row.reason().empty()) row.set_state(std::string(phase_name(Phase::kSkipped)));
     (row.reason().empty() ? taking : out.nodes).push_back(std::move(row));
-    return true;
   });
   if (taking.empty()) return nobody_takes_it(out.nodes, current);
-  if (!serving.empty() && servers.size() < 3) {
-    out.warnings.push_back(std::format("with {} the cluster has no leader while a server restarts; tasks go on",
-                                       servers.size() == 1 ? "one server" : "two servers"));
-  }
-  put_in_order(taking, serving);
-  (*out.rollout.mutable_nodes())["pending"] = static_cast<int64_t>(taking.size());
-  if (!out.nodes.empty()) (*out.rollout.mutable_nodes())["skipped"] = static_cast<int64_t>(out.nodes.size());
-  std::ranges::move(taking, std::back_inserter(out.nodes));
+
   *out.rollout.mutable_spec() = std::move(spec);
   out.rollout.set_digest(builds.front().digest());
   out.rollout.set_version(builds.front().version());
   out.rollout.set_size(builds.front().size());
   for (size_t i = 1; i < builds.size(); ++i) out.rollout.add_other_digests(builds[i].digest());
-  out.rollout.set_status("running");
-  list_hardware(snapshot, out);
+  maker.arrange(std::move(taking), out);
   return out;
 }
 

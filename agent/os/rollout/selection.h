@@ -1,10 +1,14 @@
 #pragma once
 
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "agent/endpoint/failure.h"
+#include "agent/os/rollout/machines.h"
 #include "agent/schema/rollout.pb.h"
+#include "agent/server/core/servers.h"
 #include "agent/state/snapshot.h"
 
 namespace steppe::rollout {
@@ -19,6 +23,32 @@ struct Selection {
   std::vector<schema::RolloutNode> nodes;
   std::vector<std::string> warnings;
 };
+
+// Makes the rows of a rollout. The snapshot outlives it. Pure.
+class TurnMaker {
+ public:
+  explicit TurnMaker(const state::Snapshot& snapshot)
+      : snapshot_(snapshot), servers_(server::stored_servers(snapshot)) {}
+
+  schema::RolloutNode turn_of(const KnownMachine& machine);
+  // Prepares the row for a change of image. Returns why the machine would not take it, or "".
+  std::string admit_image(const KnownMachine& machine, const schema::Image& image, const schema::RolloutSpec& spec,
+                          schema::RolloutNode& row, const std::vector<std::string>* extensions = nullptr);
+  // Adds the turns to `out`, whose nodes so far are the skipped ones.
+  void arrange(std::vector<schema::RolloutNode> turns, Selection& out) const;
+
+ private:
+  bool is_trusted(const schema::Image& image, const schema::MachineReport& machine);
+
+  const state::Snapshot& snapshot_;
+  const std::vector<server::ServerInfo> servers_;
+  std::set<std::string> serving_;  // node ids
+  std::map<std::vector<std::string>, bool> trusted_;  // by a machine's keys and an image's digest
+};
+
+// Returns the build for the machine's processor, or else the first.
+const schema::Image& build_for(const std::vector<schema::Image>& builds, const schema::MachineReport& machine);
+endpoint::Outcome<> check_the_check_job(const state::Snapshot& snapshot, const schema::RolloutSpec& spec);
 
 // 400 for a spec that is wrong, and when no machine would get the image: each reason with a node that has it. Pure.
 endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schema::RolloutSpec spec);

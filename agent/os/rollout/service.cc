@@ -18,17 +18,21 @@ struct Service::Parts {
   RolloutEndpoint rollouts;
   ImageEndpoint images;
   ChannelFollower channel;
+  std::unique_ptr<Driver> driver;
   io::Scope scope;
 };
 
-Service::Service(server::Replica& replica, endpoint::Reach& reach, std::string directory)
-    : parts_(std::make_unique<Parts>(replica, reach, std::move(directory))) {}
+Service::Service(server::Replica& replica, endpoint::Reach& reach, std::string directory, MakeDriver make_driver)
+    : parts_(std::make_unique<Parts>(replica, reach, std::move(directory))) {
+  parts_->driver = make_driver(replica.core(), parts_->conductor);
+}
 Service::~Service() = default;
 
 void Service::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->rollouts.add_methods(dispatcher);
   parts_->images.add_methods(dispatcher);
   parts_->channel.add_methods(dispatcher);
+  parts_->driver->add_methods(dispatcher);
 }
 
 void Service::download_with(std::unique_ptr<client::ArtifactFetcher> fetcher, std::string scratch) {
@@ -36,6 +40,7 @@ void Service::download_with(std::unique_ptr<client::ArtifactFetcher> fetcher, st
 }
 
 void Service::start() {
+  parts_->scope.spawn(parts_->driver->run(parts_->scope.token()));
   parts_->scope.spawn(parts_->channel.run(parts_->scope.token()));
   parts_->scope.spawn(parts_->conductor.run(parts_->scope.token()));
   parts_->scope.spawn(parts_->images.keep_copies(parts_->scope.token()));

@@ -13,13 +13,24 @@ class ArtifactFetcher;
 
 namespace steppe::rollout {
 
+class Conductor;
+
+// Starts rollouts by itself, from another room.
+class Driver {
+ public:
+  virtual ~Driver() = default;
+  virtual void add_methods(endpoint::Dispatcher& dispatcher) = 0;
+  virtual io::Task<void> run(std::stop_token stop) = 0;
+};
+using MakeDriver = std::unique_ptr<Driver> (*)(server::Core& core, Conductor& conductor);
+
 // All that a server does for images and rollouts. Loop thread only.
 //
 //   construct -> add_methods() -> the replica starts -> start() -> request_stop() -> the replica stops -> join()
 class Service {
  public:
   // `directory`: for the images' files; made when the first one comes. What is handed in outlives the service.
-  Service(server::Replica& replica, endpoint::Reach& reach, std::string directory);
+  Service(server::Replica& replica, endpoint::Reach& reach, std::string directory, MakeDriver make_driver);
   ~Service();
 
   void add_methods(endpoint::Dispatcher& dispatcher);

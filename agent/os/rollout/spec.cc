@@ -58,6 +58,10 @@ Result<> check_window(const schema::RolloutSpec& spec) {
 
 Result<> complete_spec(schema::RolloutSpec& spec) {
   if (spec.image().empty()) return bad_setting("image", "is missing: a version or digest of `steppe image list`");
+  return complete_limits(spec);
+}
+
+Result<> complete_limits(schema::RolloutSpec& spec) {
   if (!spec.has_canaries()) spec.set_canaries(1);
   if (spec.max_unavailable().empty()) spec.set_max_unavailable("1");
   if (spec.waves().empty() || *spec.waves().rbegin() != "100%") spec.add_waves("100%");

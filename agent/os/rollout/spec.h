@@ -12,6 +12,8 @@ namespace steppe::rollout {
 
 // Fills in the defaults. kInvalid names the setting and what it takes.
 Result<> complete_spec(schema::RolloutSpec& spec);
+// Does the same for a profile, which need not name an image.
+Result<> complete_limits(schema::RolloutSpec& spec);
 
 // "3", or "10%" of `all`, rounded down and one at least. Requires an amount of a completed spec.
 int64_t amount_of(std::string_view amount, int64_t all);

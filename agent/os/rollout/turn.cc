@@ -55,6 +55,7 @@ void Rules::send_back(size_t at, const std::string& why) {
   schema::RolloutNode& row = members_[at].row;
   step_.acts.push_back({Act::Kind::kEndCheck, at});  // a drain would wait for it
   row.set_going_back(true);
+  row.set_live(row.live() && row.keeps_image());
   row.set_lease(rollout_.id() + "/back");
   enter(at, Phase::kLeased, why);
 }
@@ -62,6 +63,7 @@ void Rules::send_back(size_t at, const std::string& why) {
 void Rules::advance(Fleet& fleet, size_t at) {
   const Member& member = members_[at];
   const Sight sight = fleet.look(member);
+  if (follow_successor(at, sight)) return;
   if (!sight.exists) return let_go(at, Phase::kSkipped, "the node is gone");
   const bool forward = !member.row.going_back();
   const bool untouched = member.phase <= Phase::kDraining && member.row.order() != "stage";
@@ -75,7 +77,7 @@ void Rules::advance(Fleet& fleet, size_t at) {
     case Phase::kDraining: return draining(fleet, at, sight);
     case Phase::kStaged: return staged(fleet, at, sight);
     case Phase::kSoaking: return soaking(fleet, at, sight);
-    default: return restarting(fleet, at, sight);
+    default: return member.row.live() ? applying(fleet, at, sight) : restarting(fleet, at, sight);
   }
 }
 
@@ -84,6 +86,13 @@ void Rules::leased(Fleet& fleet, size_t at, const Sight& sight) {
   Member& member = members_[at];
   const schema::MachineReport* report = answer(at, sight);
   if (member.row.going_back() || (report != nullptr && report->fetched() && sight.ready)) {
+    if (member.row.going_back() ? member.row.live() && member.row.keeps_image()
+                                : member.row.keeps_image() && !report->needs_reboot()) {
+      fleet.before_drain(member.row);
+      return begin_live(at);
+    }
+
+    member.row.clear_live();
     const bool may_refuse = !member.row.going_back() && !rollout_.spec().drain_force();
     if (const std::string why = may_refuse ? fleet.why_drain_cannot_end(member) : ""; !why.empty()) {
       halt(std::format("{}: {}", member.row.name(), why));
@@ -92,11 +101,13 @@ void Rules::leased(Fleet& fleet, size_t at, const Sight& sight) {
     fleet.before_drain(member.row);
     return enter(at, Phase::kDraining);
   }
+
+  const std::string what = member.row.keeps_image() ? "the settings" : "the image";
   const bool gave_up = report != nullptr && report->gave_up();
   if (!gave_up && !overdue(at, rollout_.spec().lease_deadline())) {
-    return note(at, report != nullptr && !report->error().empty() ? report->error() : "fetches the image");
+    return note(at, report != nullptr && !report->error().empty() ? report->error() : "fetches " + what);
   }
-  std::string why = "it did not get the image in " + span_of(rollout_.spec().lease_deadline());
+  std::string why = "it did not get " + what + " in " + span_of(rollout_.spec().lease_deadline());
   if (report != nullptr && !report->error().empty()) why = (gave_up ? "" : why + ": ") + report->error();
   if (sight.ready) blame(at, why);
   let_go(at, Phase::kSkipped, sight.ready ? why : "it was offline");
@@ -124,11 +135,11 @@ void Rules::draining(Fleet& fleet, size_t at, const Sight& sight) {
     if (!emptied) return;
     member.since = now_.mono;
     if (sight.report != nullptr) member.row.set_boot_id(sight.report->boot_id());
-    note(at, "writes its slot");
+    note(at, keeps_slots(member.row) ? "prepares its next start" : "writes its slot");
     return order(at, wanted);
   }
   const schema::MachineReport* report = answer(at, sight);
-  if (report != nullptr && (is_goal(at, report->next()) || is_goal(at, report->digest()))) {
+  if (report != nullptr && (starts_goal(at, *report) || runs_goal(at, *report))) {
     return enter(at, Phase::kStaged);
   }
   if (report != nullptr && report->gave_up()) {
@@ -158,7 +169,7 @@ void Rules::staged(Fleet& fleet, size_t at, const Sight& sight) {
     return;
   }
   // A machine that lost its power meanwhile has tried the image by itself.
-  if (is_goal(at, report->digest()) || !is_goal(at, report->next())) {
+  if (runs_goal(at, *report) || !starts_goal(at, *report)) {
     member.row.clear_boot_id();
     return enter(at, Phase::kRebooting);
   }
@@ -202,28 +213,33 @@ void Rules::restarting(Fleet& fleet, size_t at, const Sight& sight) {
   const bool lost = member.phase == Phase::kLost;
   const bool heard = report != nullptr && sight.ready && report->boot_id() != member.row.boot_id();
   // It was out of reach before it had written its slot, or restarted for it: its turn goes on from there.
-  const bool waits = lost && report != nullptr && sight.ready && !report->gave_up() && !is_goal(at, report->digest());
-  if (waits && is_goal(at, report->next())) return enter(at, Phase::kStaged);
+  const bool waits = lost && report != nullptr && sight.ready && !report->gave_up() && !runs_goal(at, *report);
+  if (waits && starts_goal(at, *report)) return enter(at, Phase::kStaged);
   if (waits && !heard) {
     enter(at, Phase::kDraining);
     return order(at, member.row.going_back() ? "revert" : "stage");
   }
-  if (heard && is_goal(at, report->digest())) {
-    if (report->trial()) {
+  if (heard && runs_goal(at, *report)) {
+    if (report->trial() || report->profile().trial()) {
       // A lost one goes on once its image is good: it would be lost again and again otherwise.
       if (member.phase == Phase::kRebooting) return enter(at, Phase::kTrial);
     } else if (member.row.going_back()) {
       return let_go(at, Phase::kReverted, "");
+    } else if (member.row.diskless() && member.row.has_profile()) {
+      return begin_live(at);
     } else {
       fleet.before_soak(member.row);
       return let_go(at, Phase::kSoaking, "");
     }
-  } else if (heard && !is_goal(at, report->next()) && !member.row.going_back()) {
+  } else if (heard && member.row.has_profile() && !member.row.diskless() && !member.row.going_back()) {
+    // It can go back only once its trials are over.
+    if (!starts_goal(at, *report) && !report->trial() && !report->profile().trial()) return fell_short(at, sight);
+  } else if (heard && !starts_goal(at, *report) && !member.row.going_back()) {
     const bool lacked_link = report->untried() == digest_for(rollout_, member.row);
     if (lacked_link && retry_trial(at)) return;
 
-    const std::string why =
-        std::format("{} failed its trial, and the machine went back to {}", rollout_.version(), report->version());
+    const std::string why = std::format("{} failed its trial, and the machine went back to {}",
+                                        version_for(rollout_, member.row), report->version());
     const bool tried = lacked_link || std::ranges::contains(report->refused(), digest_for(rollout_, members_[at].row));
     member.row.set_failed_start(report->failed_start());
     if (!lost) blame(at, tried ? why : "it started its old image again");
@@ -238,7 +254,7 @@ void Rules::soaking(Fleet& fleet, size_t at, const Sight& sight) {
   const schema::RolloutSpec& spec = rollout_.spec();
   if (sight.held) return step_.acts.push_back({Act::Kind::kRelease, at});
   const schema::MachineReport* report = answer(at, sight);
-  if (report != nullptr && !is_goal(at, report->digest())) {
+  if (report != nullptr && !runs_goal(at, *report)) {
     blame(at, "it left the image again");
     return enter(at, Phase::kReverted, "it left the image again");
   }

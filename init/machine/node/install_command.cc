@@ -229,7 +229,8 @@ Result<std::string> run_install(const Asked& asked, const Secret& key) {
   const verify::Requirements wanted{.keys = esp::read_keys(places.keys, problems), .arch = running.manifest.arch, .security_floor = 0, .firmware = firmware};
   for (const std::string& problem : problems) say(problem);
   const esp::ConfinedJudge sent("", wanted);
-  if (!asked.loader.empty() && !wanted.keys.trusted.empty()) STEPPE_TRY_VOID(sent.judge_program(asked.loader).wrap("the boot loader"));
+  // The loader from the running image needs a signature only for Secure Boot.
+  if (!asked.loader.empty() && (!asked.admitted || firmware) && !wanted.keys.trusted.empty()) STEPPE_TRY_VOID(sent.judge_program(asked.loader).wrap("the boot loader"));
   Image image{asked.image, {}};
   if (asked.image.empty()) {
     STEPPE_TRY(image, running_image(places, running.section));

@@ -1,0 +1,81 @@
+#include "agent/os/rollout/machines.h"
+
+#include <algorithm>
+
+#include "agent/os/rollout/rows.h"
+#include "agent/os/rollout/selection.h"
+#include "init/base/text.h"
+
+namespace steppe::rollout {
+namespace {
+
+constexpr size_t kMostBootCards = 8, kMacTextSize = 17;
+
+}  // namespace
+
+std::optional<KnownMachine> find_machine(const state::Snapshot& snapshot, const state::NodeView& node) {
+  KnownMachine machine{node, node.id().text(), {}, {}};
+  if (!read_row(snapshot, kMachineItems, machine.id, machine.report)) return std::nullopt;
+
+  machine.meta = state::meta_of(snapshot, node);
+  return machine;
+}
+
+std::map<std::string_view, state::NodeView> newest_nodes(const state::Snapshot& snapshot) {
+  std::map<std::string_view, state::NodeView> newest;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    state::NodeView& known = newest.try_emplace(node.name(), node).first->second;
+    if (known.create_index() < node.create_index()) known = node;
+    return true;
+  });
+  return newest;
+}
+
+void each_machine(const state::Snapshot& snapshot, const std::function<void(const KnownMachine&)>& visit) {
+  std::map<std::string_view, state::NodeView> newest;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    const std::optional<KnownMachine> machine = find_machine(snapshot, node);
+    if (!machine) return true;
+
+    if (machine->report.diskless() && newest.empty()) newest = newest_nodes(snapshot);
+    if (!machine->report.diskless() || newest.at(node.name()).id() == node.id()) visit(*machine);
+    return true;
+  });
+}
+
+bool one_matches(const google::protobuf::RepeatedPtrField<std::string>& patterns, std::string_view text) {
+  return patterns.empty() ||
+         std::ranges::any_of(patterns, [&](const std::string& one) { return glob_match(one, text); });
+}
+
+bool selects(const schema::RolloutSpec& spec, const KnownMachine& machine) {
+  for (const auto& [key, pattern] : spec.meta()) {
+    const auto value = machine.meta.find(key);
+    if (value == machine.meta.end() || !glob_match(pattern, value->second)) return false;
+  }
+
+  const state::NodeView& node = machine.node;
+  const schema::MachineHardware& hardware = machine.report.hardware();
+  const auto of_hardware = [&](const std::string& text) { return one_matches(spec.hardware(), text); };
+  return one_matches(spec.node_pools(), node.pool()) && one_matches(spec.node_classes(), node.node_class()) &&
+         one_matches(spec.datacenters(), node.datacenter()) &&
+         (spec.hardware().empty() || of_hardware(hardware_class(hardware)) ||
+          std::ranges::any_of(hardware.pci(), of_hardware));
+}
+
+bool runs_image(const schema::MachineReport& report, const schema::Image& image) {
+  if (report.has_slots()) return report.digest() == image.digest();
+  return report.version() == image.version() && report.arch() == image.arch();
+}
+
+std::vector<std::string> boot_ids_of(const schema::MachineReport& report) {
+  std::vector<std::string> ids;
+  for (const std::string& mac : report.boot_macs()) {
+    std::string id = "mac-" + lower(mac);
+    std::ranges::replace(id, ':', '-');
+    if (mac.size() == kMacTextSize && ids.size() < kMostBootCards) ids.push_back(std::move(id));
+  }
+  return ids;
+}
+
+}  // namespace steppe::rollout

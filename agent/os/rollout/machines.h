@@ -1,0 +1,38 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "agent/schema/rollout.pb.h"
+#include "agent/state/node_meta.h"
+#include "agent/state/snapshot.h"
+
+// Finds the nodes that are machines, and says which of them a spec selects. Pure.
+namespace steppe::rollout {
+
+// Is valid as long as its snapshot.
+struct KnownMachine {
+  state::NodeView node;
+  std::string id;
+  state::NodeMeta meta;
+  schema::MachineReport report;
+};
+std::optional<KnownMachine> find_machine(const state::Snapshot& snapshot, const state::NodeView& node);
+// Leaves out the nodes that a diskless machine was before its last start.
+void each_machine(const state::Snapshot& snapshot, const std::function<void(const KnownMachine&)>& visit);
+
+// Returns the node that has registered last under each name.
+std::map<std::string_view, state::NodeView> newest_nodes(const state::Snapshot& snapshot);
+
+// An empty list matches everything.
+bool one_matches(const google::protobuf::RepeatedPtrField<std::string>& patterns, std::string_view text);
+bool selects(const schema::RolloutSpec& spec, const KnownMachine& machine);
+
+// A machine without slots does not know the digest of its image, so its version counts.
+bool runs_image(const schema::MachineReport& report, const schema::Image& image);
+// Returns the names by which network boot knows its cards.
+std::vector<std::string> boot_ids_of(const schema::MachineReport& report);
+
+}  // namespace steppe::rollout
