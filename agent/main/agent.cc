@@ -10,6 +10,7 @@
 #include <format>
 
 #include "agent/acl/resolver.h"
+#include "agent/cli/server_files/server_files.h"
 #include "agent/cluster/connections/shared_port.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/http/api.h"
@@ -598,7 +599,7 @@ void Agent::clean_up() {
 
 Result<int> run_agent(Settings settings, const std::map<std::string, std::string, std::less<>>& environment) {
   signal(SIGPIPE, SIG_IGN);
-  if (!settings.dev) STEPPE_TRY_VOID(rescue::recover_if_ordered(rescue::kConsoleDirectory, settings.data_dir));
+  if (!settings.dev) STEPPE_TRY_VOID(rescue::recover_if_ordered(make_server_files, rescue::kConsoleDirectory, settings.data_dir));
   STEPPE_TRY(const bool as_granted, enroll_agent(settings));
   if (!as_granted) return kStartAgain;
   STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP, SIGUSR2}));

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <format>
 
+#include "agent/cli/server_files/server_files.h"
 #include "agent/client/node_home.h"
 #include "agent/cluster/enrollment/renewer.h"
 #include "agent/cluster/enrollment/server_api.h"
@@ -94,8 +95,8 @@ Result<schema::Enrollment> join_by_token(const Settings& settings, const machine
 
 Result<schema::Enrollment> find_enrollment(const Settings& settings) {
   if (settings.cluster.create)
-    STEPPE_TRY_VOID(
-        rescue::restore_if_ordered(settings.data_dir, applicant_of(settings), settings.cluster.bootstrap_token));
+    STEPPE_TRY_VOID(rescue::restore_if_ordered(make_server_files, settings.data_dir, applicant_of(settings),
+                                               settings.cluster.bootstrap_token));
   STEPPE_TRY_VOID(rescue::remember_named_server(rescue::kConsoleDirectory, settings.data_dir));
 
   Result<schema::Enrollment> kept = enrollment::read_enrollment(settings.data_dir);

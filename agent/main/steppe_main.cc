@@ -141,7 +141,7 @@ int main(int argc, char** argv) {
   if (!words.empty() && words[0] == steppe::proxy::kSidecarCommand) return run_sidecar(words);
   if (!words.empty() && words[0] == steppe::client::kStateReadCommand) return steppe::client::run_state_read(words);
   if (!words.empty() && words[0] == steppe::client::kDocumentCommand) return steppe::client::run_document_command(words);
-  if (!words.empty() && words[0] == steppe::maintenance::kMaintenanceCommand) return steppe::maintenance::run_maintenance_command(words);
+  if (!words.empty() && words[0] == steppe::maintenance::kMaintenanceCommand) return steppe::maintenance::run_maintenance_command(words, steppe::agent::make_server_files);
   if (!words.empty() && words[0] == steppe::netboot::kAskCommand) return steppe::netboot::run_ask_command(words);
   if (!words.empty() && words[0] == steppe::copy::kCopyCommand) steppe::copy::run_copy_command(words);
   const Environment environment = environment_of(environ);

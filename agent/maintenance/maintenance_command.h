@@ -3,6 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "agent/cli/core/server_files.h"
+
 namespace steppe::maintenance {
 
 // steppe maintenance [-root DIR] [-run DIR] [-port N]: what steppe-node runs while a machine has no configuration. Serves MaintenanceApi over TLS
@@ -14,6 +16,6 @@ namespace steppe::maintenance {
 // It parses what anybody on the network sends: no capability, no file but these (kernel::confine_self). SIGTERM ends it with 3;
 // 1: it could not serve, 2: words that it does not know.
 inline constexpr const char* kMaintenanceCommand = "maintenance";
-int run_maintenance_command(const std::vector<std::string>& words);
+int run_maintenance_command(const std::vector<std::string>& words, cli::MakeServerFiles make_files);
 
 }  // namespace steppe::maintenance

@@ -30,7 +30,7 @@ bool is_numeric_address(const std::string& address) {
 Setup::Setup(Parts parts) : parts_(std::move(parts)), asked_(parts_.loop) {
   result_.set_state("waiting");
   if (!parts_.places.empty())
-    snapshot_.emplace(parts_.loop, parts_.rng, parts_.places.back().directory, parts_.memory_path);
+    snapshot_.emplace(parts_.loop, parts_.server_files, parts_.places.back().directory, parts_.memory_path);
 }
 
 bool Setup::begun() const { return result_.state() == kInstalling || result_.state() == kInstalled; }

@@ -4,7 +4,6 @@
 
 #include <format>
 
-#include "agent/cli/server_files/server_files.h"
 #include "agent/cluster/enrollment/server_search.h"
 #include "init/machine/restore_order.h"
 
@@ -50,8 +49,7 @@ io::Task<Result<std::string>> UploadedSnapshot::check(const schema::SetupRequest
   STEPPE_CO_TRY(order.recovery_keys,
                 cli::parse_recovery_keys(request.snapshot_key()).wrap("the cluster's recovery key"));
 
-  agent::LocalServerFiles files(loop_, rng_);
-  const auto restore = co_await files.prepare_restore(std::move(order));
+  const auto restore = co_await files_.prepare_restore(std::move(order));
   if (!restore.ok()) co_return restore.error().wrap("the snapshot cannot be restored");
 
   const schema::EnrollGrant& old = restore->old_cluster.grant();

@@ -77,6 +77,9 @@ class ServerFiles {
   virtual io::Task<Result<PreparedRestore>> prepare_restore(RestoreOrder order) = 0;
 };
 
+// Serves those who make a loop of their own.
+using MakeServerFiles = std::unique_ptr<ServerFiles> (*)(io::Loop& loop);
+
 // Reads one key in base64 from each line. The error never quotes the text.
 Result<std::vector<Secret>> parse_recovery_keys(std::string_view text);
 

@@ -19,6 +19,7 @@
 #include "agent/state/packed.h"
 #include "agent/state/store.h"
 #include "agent/state/writer.h"
+#include "init/io/epoll_loop.h"
 #include "init/io/posix_disk.h"
 #include "init/json/writer.h"
 #include "init/sys/kernel/file_access.h"
@@ -275,6 +276,10 @@ io::Task<Result<cli::ServerFiles::PreparedRestore>> LocalServerFiles::prepare_re
     STEPPE_CO_TRY_VOID(restored->add_admin_token("restore on " + order.server->name, order.admin_token, loop_.wall()));
   prepared.write = std::bind_front(write_restored, std::ref(loop_), restored);
   co_return prepared;
+}
+
+std::unique_ptr<cli::ServerFiles> make_server_files(io::Loop& loop) {
+  return std::make_unique<LocalServerFiles>(loop, io::system_rng());
 }
 
 }  // namespace steppe::agent

@@ -23,4 +23,6 @@ class LocalServerFiles final : public cli::ServerFiles {
   Rng& rng_;
 };
 
+std::unique_ptr<cli::ServerFiles> make_server_files(io::Loop& loop);
+
 }  // namespace steppe::agent

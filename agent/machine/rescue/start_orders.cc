@@ -7,7 +7,6 @@
 #include <filesystem>
 #include <format>
 
-#include "agent/cli/server_files/server_files.h"
 #include "agent/server/core/servers.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
@@ -45,20 +44,20 @@ io::Task<bool> recovery_was_cut_off(io::Loop& loop, std::string server_dir) {
 }
 
 // The order goes first, so that a recovery which cannot begin does not keep the agent from starting.
-io::Task<Result<>> recover_server(io::Loop& loop, const kernel::Beneath& orders, std::string data_dir) {
+io::Task<Result<>> recover_server(io::Loop& loop, std::unique_ptr<cli::ServerFiles> files,
+                                  const kernel::Beneath& orders, std::string data_dir) {
   const bool ordered = orders.stat(kRecoveryOrder).ok();
   STEPPE_CO_TRY_VOID(orders.remove_tree(kRecoveryOrder));
   if (!ordered && !co_await recovery_was_cut_off(loop, data_dir + "/server")) co_return Result<>();
 
-  agent::LocalServerFiles files(loop, io::system_rng());
-  STEPPE_CO_TRY_VOID(co_await files.recover_server(data_dir));
+  STEPPE_CO_TRY_VOID(co_await files->recover_server(data_dir));
   std::fputs("==> The quorum is recovered: this server is now the cluster's only one\n", stderr);
   co_return Result<>();
 }
 
-io::Task<Result<>> restore_server(io::Loop& loop, cli::ServerFiles::RestoreOrder order, std::string data_dir) {
-  agent::LocalServerFiles files(loop, io::system_rng());
-  STEPPE_CO_TRY(const cli::ServerFiles::PreparedRestore restore, co_await files.prepare_restore(std::move(order)));
+io::Task<Result<>> restore_server(io::Loop& loop, std::unique_ptr<cli::ServerFiles> files,
+                                  cli::ServerFiles::RestoreOrder order, std::string data_dir) {
+  STEPPE_CO_TRY(const cli::ServerFiles::PreparedRestore restore, co_await files->prepare_restore(std::move(order)));
 
   (void)::mkdir(data_dir.c_str(), 0711);  // The next step reports a failure.
   STEPPE_CO_TRY(const kernel::Beneath data, kernel::Beneath::at(data_dir));
@@ -96,11 +95,13 @@ void put_first(google::protobuf::RepeatedPtrField<std::string>& addresses, const
 
 }  // namespace
 
-Result<> recover_if_ordered(const std::string& console_directory, const std::string& data_dir) {
+Result<> recover_if_ordered(cli::MakeServerFiles files, const std::string& console_directory,
+                            const std::string& data_dir) {
   const Result<kernel::Beneath> orders = kernel::Beneath::at(console_directory);
   if (!orders.ok()) return {};
 
-  return run_to_end([&](io::Loop& loop) { return recover_server(loop, *orders, data_dir); }).wrap("recover the quorum");
+  return run_to_end([&](io::Loop& loop) { return recover_server(loop, files(loop), *orders, data_dir); })
+      .wrap("recover the quorum");
 }
 
 Result<> remember_named_server(const std::string& console_directory, const std::string& data_dir) {
@@ -127,7 +128,8 @@ machine::JoinToken with_named_server(const std::string& console_directory, machi
   return token;
 }
 
-Result<> restore_if_ordered(const std::string& data_dir, const enrollment::Applicant& who, const Secret& first_token) {
+Result<> restore_if_ordered(cli::MakeServerFiles files, const std::string& data_dir, const enrollment::Applicant& who,
+                            const Secret& first_token) {
   const std::filesystem::path place = std::filesystem::path(data_dir).parent_path() / "config";
   if (io::kind_of_path(place / machine::kRestoreKey) == io::PathKind::kMissing) return {};
 
@@ -137,7 +139,7 @@ Result<> restore_if_ordered(const std::string& data_dir, const enrollment::Appli
     cli::ServerFiles::RestoreOrder order{.snapshot = place / machine::kRestoreSnapshot, .server = &who};
     order.admin_token = first_token;
     STEPPE_TRY(order.recovery_keys, cli::parse_recovery_keys(key_file.substr(header.size())));
-    STEPPE_TRY_VOID(run_to_end([&](io::Loop& loop) { return restore_server(loop, order, data_dir); }));
+    STEPPE_TRY_VOID(run_to_end([&](io::Loop& loop) { return restore_server(loop, files(loop), order, data_dir); }));
     std::fputs("==> The cluster is restored from the snapshot of the set-up page\n", stderr);
   } else if (!key_file.empty()) {
     return {};

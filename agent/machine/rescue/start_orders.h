@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "agent/cli/core/server_files.h"
 #include "agent/cluster/enrollment/enrollment.h"
 #include "init/machine/join_token.h"
 
@@ -14,7 +15,8 @@ inline constexpr const char* kConsoleDirectory = "/run/steppe/console";
 inline constexpr std::string_view kRecoveryOrder = "recover";
 
 // Recovers the quorum if that was ordered, or if a recovery was cut off.
-Result<> recover_if_ordered(const std::string& console_directory, const std::string& data_dir);
+Result<> recover_if_ordered(cli::MakeServerFiles files, const std::string& console_directory,
+                            const std::string& data_dir);
 
 // Adds the server that was named to the enrollment, if there are both.
 Result<> remember_named_server(const std::string& console_directory, const std::string& data_dir);
@@ -23,6 +25,7 @@ machine::JoinToken with_named_server(const std::string& console_directory, machi
 
 // Restores the snapshot in the directory `config` beside `data_dir`, if it was left for this token
 // (init/machine/restore_order.h). The token becomes an administrator's. An earlier server directory is set aside.
-Result<> restore_if_ordered(const std::string& data_dir, const enrollment::Applicant& who, const Secret& first_token);
+Result<> restore_if_ordered(cli::MakeServerFiles files, const std::string& data_dir, const enrollment::Applicant& who,
+                            const Secret& first_token);
 
 }  // namespace steppe::rescue
