@@ -8,7 +8,7 @@ for n in 1 2 3 4; do add_host $n; done
 began=${EPOCHREALTIME/./}
 elapsed() { echo "        after $(((${EPOCHREALTIME/./} - began) / 1000)) ms"; }
 
-# The lines with sudo in the README and in Getting started, each once.
+# The lines with sudo in Getting started, each once.
 while read -r -u 8 line; do
   case $line in
     "steppe cluster init")
@@ -18,13 +18,12 @@ while read -r -u 8 line; do
       for n in 2 3; do expect_text "$line" 'has joined the cluster as a server' on $n sh -c "${line/TOKEN/$server_token}"; done
       until_text "three nodes are ready" '^host-1 host-2 host-3$' ready_nodes || exit
       elapsed ;;
-    "steppe job init "*) expect "$line" on 1 sh -c "$line" ;;
-    "steppe job run "*) on 1 sh -c "$line" >"$work/job.out" 2>&1 & job_run=$! ;;
     "steppe ui "*) expect_text "$line" 'https://10.98.0.1:4646.*ott=' on 1 sh -c "$line" ;;
     "steppe server members") expect_text "$line" 'host-3.*alive' on 1 sh -c "$line" ;;
     *) bad "this test does not know \"$line\"" ;;
   esac
-done 8< <(sed -n 's/ *#.*//; s/^    sudo //p' /src/README.md /src/docs/getting-started.md | awk '!seen[$0]++')
+done 8< <(sed -n 's/ *#.*//; s/^    sudo //p' /src/docs/getting-started.md | awk '!seen[$0]++')
+on 1 sh -c 'steppe job init web.nomad.hcl && steppe job run web.nomad.hcl' >"$work/job.out" 2>&1 & job_run=$!
 
 admin cluster ca show >"$work/steppe-ca.pem"
 https() { curl -sS -m 20 --cacert "$work/steppe-ca.pem" "https://10.98.0.$1:4646/v1/$2" "${@:3}"; }
@@ -95,7 +94,7 @@ if [ $# -gt 0 ]; then
   until_text "Prometheus scrapes both targets" ',"2"]' curl -s 'http://127.0.0.1:9090/api/v1/query?query=count(steppe_agent_tls_cert_expiring==0)'
 fi
 
-if wait "$job_run"; then ok "the README's job is healthy"; else bad "the README's job is healthy"; cat "$work/job.out"; fi
+if wait "$job_run"; then ok "the example job is healthy"; else bad "the example job is healthy"; cat "$work/job.out"; fi
 expect "it is stopped" admin job stop -detach example
 until_text "and ends" '^complete$' query job/example/allocations 'map(.ClientStatus) | unique | join(" ")'
 end_test

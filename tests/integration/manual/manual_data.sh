@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# By the manual's commands, a database runs, moves to another host, and outlasts the restore of its cluster.
+images="busybox postgres"
+. "$(dirname "$0")/../lib/site.sh"
+. /src/tests/integration/lib/manual.sh
+form_cluster s1 c1
+close_node s1
+block homes 'job "db"' >db.hcl
+must steppe job run -detach db.hcl
+example getting-started 'notes.nomad.hcl' 'INSERT 0 1'
+notes() { curl -fsS -m 5 "http://$(query 'service/notes?provider=all' '.[0] | "\(.Address):\(.Port)"')/"; }
+until_text "the page has the row" hello notes
+
+expect "the volume's file is accepted" steppe volume create <(block volumes '# data.hcl' | sed s/10GiB/16MiB/)
+example backups 'volume export' '' pi-3 c1
+join_hosts c2
+example homes 'volume move' '' pi-1 c1 pi-3 c2 ' files ' ' pgdata '
+example homes '-move-data' '' NODE "$(node_id c1)"
+host=c1 example members 'cluster leave' ''
+await runs_on notes c2 c2
+until_text "the row has moved with the database" hello notes
+
+example backups 'snapshot save' 'State file written'
+example backups '/mnt/backups' '' /mnt/backups /srv
+example disaster-recovery 'snapshot restore' 'Snapshot Restored'
+example disaster-recovery 'node orphans' '' NODE "$(node_id c2)"
+example disaster-recovery 'node rejoin' ''
+example disaster-recovery 'admin-token' ''
+host=c1 example disaster-recovery '-drill' 'notes +service'
+
+power_off s1
+add_host s2
+host=s2 example disaster-recovery '-old-cluster-is-gone' steppe1-server
+talk_to s2
+await answers c2
+until_text "the restored cluster has the row" hello notes
+host=s2 example members 'leave -force' ''
+end_test
