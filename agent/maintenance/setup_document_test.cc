@@ -26,6 +26,7 @@ TEST(SetupDocument, HoldsWhatWasEnteredAsText) {
   EXPECT_EQ(config.network.links.at(0).addresses.at(0).text(), "10.0.0.7/24");
   EXPECT_EQ(config.network.wifi.networks.size(), 1U);
   EXPECT_TRUE(config.agent.contains("0b7c9d0e"));
+  EXPECT_TRUE(config.console.rescue);
 }
 
 TEST(SetupDocument, NamesTheWrongField) {
@@ -36,6 +37,7 @@ TEST(SetupDocument, NamesTheWrongField) {
       {R"({"Name": "a", "Address": "10.0.0.7"})", "prefix length"},
       {R"({"Name": "a", "Gateway": "10.0.0.1"})", "needs a fixed address"},
       {R"({"Name": "a", "JoinToken": "steppe1-server-AAAA"})", "incomplete"},
+      {R"({"Name": "a", "JoinToken": "x", "SnapshotKey": "y"})", "either joins"},
   };
   for (const auto& [json, expected] : cases) {
     const Result<std::string> text = document_from(json);

@@ -2,4 +2,5 @@
 steppe_room(agent/machine/rescue
   ROOMS agent/cli/core agent/cluster/enrollment agent/endpoint agent/schema agent/server/access
         agent/server/conditions agent/server/core agent/server/membership init/base init/io init/machine
-        init/machine/console init/sys/kernel)
+        init/machine/console init/sys/kernel
+  TEST_ROOMS agent/cli/server_files)

@@ -65,7 +65,7 @@ io::Task<Result<std::string>> Screen::read_line(std::string question, Input inpu
   std::string line;
   while (true) {
     dialogue_.input = input == Input::kSecret ? std::string(line.size(), '*') : line;
-    draw();
+    if (int unread = 0; ::ioctl(device_.get(), FIONREAD, &unread) != 0 || unread == 0) draw();
 
     STEPPE_CO_TRY(const char key, co_await read_key(loop_, device_, deadline));
     if (key == '\r' || key == '\n') break;

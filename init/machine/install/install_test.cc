@@ -270,6 +270,17 @@ TEST(Install, WhatWasAppliedComesAlong) {
   EXPECT_EQ(scene.machine.unmounted, 2);
 }
 
+TEST(Install, ASnapshotComesAlongOntoState) {
+  Scene scene;
+  Memory snapshot{std::string(300'000, 's')};
+  scene.request.applied = "version = 1\n";
+  scene.request.beside_applied = {{"restore.snap", snapshot.file()}};
+  ASSERT_TRUE(scene.run().ok());
+
+  std::ifstream kept(scene.machine.real(std::string(kStateMountedAt) + "/config/restore.snap"));
+  EXPECT_EQ(std::string(std::istreambuf_iterator<char>(kept), {}), snapshot.text);
+}
+
 TEST(Install, TheExtensionsOfTheImageComeAlongBeforeItHasItsName) {
   Scene scene;
   Memory nic{std::string(5000, 'n')}, gpu{std::string(300'000, 'g')};

@@ -70,6 +70,9 @@ void add_boot_status(const std::string& root, const std::string& run, console::S
   if (const std::string trial = machine::describe_trial(root); !trial.empty())
     page.notices.push_back("configuration: " + trial);
 
+  const std::string last_end = kernel::read_host_file(run + "/last-end").value_or("");
+  for (const std::string& cause : lines_after("cause ", last_end)) page.notices.push_back("last reboot: " + cause);
+
   // Memory is the right place on a machine that has no boot disk, or that has not been set up.
   const std::string storage = kernel::read_host_file(run + "/storage").value_or("");
   if (storage.contains("\nesp - ") || !page.code.empty()) return;

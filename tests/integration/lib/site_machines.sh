@@ -62,6 +62,7 @@ board_of() {
 add_machine() {
   mkdir "$work/$1"
   touch "$work/$1/console"
+  mkfifo "$work/$1/keys"
   truncate -s 6G "$work/$1/disk"
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/$1/vars"
   must ip tuntap add "to-$1" mode tap
@@ -76,7 +77,7 @@ start_machine() {
     -netdev "tap,id=net,ifname=to-$1,script=no,downscript=no" \
     -device "virtio-net-pci,netdev=net,mac=02:00:00:00:01:0${1#m},romfile=${card:-}" \
     -drive "if=none,id=disk,format=raw,file=$work/$1/disk" -device virtio-blk-pci,drive=disk,bootindex=1 \
-    "${@:2}" </dev/null >>"$work/$1/console" 2>&1 &
+    "${@:2}" <>"$work/$1/keys" >>"$work/$1/console" 2>&1 &
   qemu_pid[$1]=$!
   disown
 }

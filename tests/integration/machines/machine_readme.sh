@@ -1,60 +1,61 @@
 #!/usr/bin/env bash
-# (long) The first section of docs/machines.md, its commands in its order as they stand there but for devices and addresses: the product on a stick, from
-# there on the machine's own disk, and the next image beside it, which is found good.
-. "$(dirname "$0")/../lib/image_guest.sh"
-[ "$(id -u)" = 0 ] || skip_test "loop devices need root"
+# (long) Follows the first section of docs/machines.md: a machine joins from a stick, is installed, and is upgraded.
+. /src/tests/integration/lib/site_images.sh
+site_image first -var version=0.1.0 -disk 1GiB # This downloads the packages, which the site cannot.
+. /src/tests/integration/lib/site_machines.sh
+# shellcheck disable=SC2034 # lib/site.sh reads it
+server_settings='heartbeat_grace = "30s"'
+form_cluster s1
+add_machine m1
 
-# A checkout of its own, with the spec and the programs.
-mkdir -p "$work/here/image" "$work/here/build/release"
-cp /src/image/steppe.{hcl,lock} "$work/here/image/"; ln -s "$bin" "$work/here/build/release/bin"
-cd "$work/here" || exit 1
+# The manual's commands run in a checkout of their own, whose spec builds in less time.
+mkdir -p image build/release
+site_spec | sed '/^sign {/,/^}/d; s/default *= "full"/default = "minimal"/' >image/steppe.hcl
+cp /src/image/steppe.lock image
+ln -s "$bin" build/release/bin
 PATH=$bin:$PATH
-section=$work/section
-sed -n '/^## Your first machine/,/^## Virtual/p' /src/docs/machines.md >"$section"
-sed -n '/^    version = 1$/,/^$/s/^    //p' "$section" >steppe.hcl
-truncate -s 4G "$work/stick"; truncate -s 4G "$work/disk"
-stick=$(losetup -f --show "$work/stick") || skip_test "no loop device can be had here"
-on_exit 'end_guest; losetup -d "$stick" 2>/dev/null; rm -rf "$work"'
-cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
 
-# follows [PATTERN]: the next command of the manual ends well and says that.
-exec 8< <(grep -E '^    (steppe|steppe-image|mcopy|export) ' "$section" | sed 's/ *#.*//; s/^ *//')
+sed -n '/^## Your first machine/,/^## Virtual/p' /src/docs/machines.md >section
+sed -n '/^    version = 1$/,/^$/s/^    //p' section | sed "s/TOKEN/$(join_token client)/" >steppe.hcl
+mapfile -t commands < <(grep -E '^    (steppe|steppe-image|mcopy) ' section | sed 's/ *#.*//; s/^ *//')
+
+# The loop device is detached when this descriptor is closed.
+truncate -s 4G m1/stick
+stick=$(losetup -f --show m1/stick)
+exec 8<"$stick"
+losetup -d "$stick"
+
+# follows [PATTERN]: the manual's next command succeeds, and prints that.
 follows() {
-  local line code=0
-  read -r -u 8 line || { bad "manual: a command more, for \"$*\""; exit 1; }
-  line=${line//ADDRESS:4646/127.0.0.1:$api_port} line=${line//\/dev\/DISK//dev/vdb} line=${line//\/dev\/sdX/$stick -yes 4294967296}
-  case $line in
-    export*) eval "$line"; return ;;
-  esac
-  bash -c "$line" >"$work/out" 2>&1 </dev/null || code=$?
-  if [ $code = 0 ] && { [ $# = 0 ] || grep -Eq -- "$1" "$work/out"; }; then ok "manual: $line"; else bad "manual: $line (exit code $code, expected \"$*\")"; tail -n 40 "$work/out"; exit 1; fi
+  local line=${commands[0]//\/dev\/DISK//dev/vda}
+  commands=("${commands[@]:1}")
+  must bash -c "${line//\/dev\/sdX/$stick -yes 4294967296}" </dev/null
+  [ $# = 0 ] || expect_text "manual: $line" "$1" cat must.out
 }
 
 follows '^Configuration is valid!$'
-follows '^/.*image\.key +keep it secret$'
+follows 'image\.key +keep it secret$'
 follows 'MiB, signed, kernel'
 follows
 follows 'bytes written and read back$'
-losetup -d "$stick"
+exec 8<&-
 
-console=$work/from-stick
-machine "$work/stick" -drive "if=none,id=own,format=raw,file=$work/disk" -device virtio-blk-pci,drive=own
-seen "the machine starts from the stick" 1 '^steppe: ready$' || exit 1
-seen "and shows its address" 1 '^steppe: machine: eth0 10\.0\.2\.15/24'
-follows # export
-follows '^vdb '
-follows '^steppe-0\.1\.0\.efi is installed on /dev/vdb with its configuration'
+start_machine m1 -no-reboot -drive "if=none,id=stick,format=raw,file=m1/stick" -device qemu-xhci \
+  -device usb-storage,drive=stick,removable=on,bootindex=0
+joins rig-7
+follows '^vda '
+follows '^steppe-0\.1\.0\.efi is installed on /dev/vda with its configuration'
 follows reboots
-seen "it goes down" 1 '^steppe: rebooting'
+await is_off m1
 
-console=$work/from-disk
-machine "$work/disk"
-seen "without the stick it starts from its disk" 1 '^steppe: ready$' || exit 1
-seen "where its state is" 1 '^steppe: storage: /state is on /dev/vda2'
+: >m1/console
+start_machine m1
+reaches "without the stick, its state is on its disk" '/state is on /dev/vda2' console m1
+reaches "and it is a member again" '^Image *= 0\.1\.0' steppe machine info -node rig-7
 follows 'MiB, signed, kernel'
 follows '^version 0\.1\.1 staged'
 follows reboots
-seen "the next image is found good" 1 '^steppe: this image is good$' || exit 1
-answers "and runs" '^Image *= 0\.1\.1' info
-read -r -u 8 line && bad "manual: nothing is known of \"$line\"" || ok "that is all of it"
+reaches "the next image is found good" '^steppe: this image is good$' console m1
+reaches "and runs" '^Image *= 0\.1\.1' steppe machine info -node rig-7
+expect "the manual has no further command" test ${#commands[@]} = 0
 end_test
