@@ -511,8 +511,8 @@ TEST(Schedule, SystemJobOnEveryNode) {
   EXPECT_TRUE(c.live("sys").empty());
 }
 
-// A node that was away while a new version was deployed gets it when it is back, without another deployment.
-TEST(Schedule, SystemJobIsDeployedOnceAVersion) {
+// A node that was away while a new version was deployed gets it when it is back, in a deployment of its own.
+TEST(Schedule, SystemJobIsDeployedAgainForALateNode) {
   TestCluster c;
   std::string away;
   for (int i = 0; i < 3; ++i) away = c.add_node();
@@ -527,7 +527,8 @@ TEST(Schedule, SystemJobIsDeployedOnceAVersion) {
   c.end_deployment(out.plan.deployment().id(), "successful");
   c.set_eligible(away, true);
   const Outcome later = c.run(c.evaluation("sys", "system", "node-update"));
-  EXPECT_FALSE(later.plan.has_deployment());
+  ASSERT_TRUE(later.plan.has_deployment());
+  EXPECT_EQ(later.plan.deployment().task_groups().begin()->second.desired_total(), 1);
   for (const auto& alloc : c.live("sys")) EXPECT_EQ(alloc.job().version(), 1);
 }
 
