@@ -8,20 +8,24 @@ namespace {
 
 constexpr int kRowsPerEntry = 500;
 
-server::ItemBatch set_difference(const state::Snapshot& snapshot, const StoredSet& set, const ConditionMap& wanted) {
-  server::ItemBatch batch;
+std::vector<server::ItemBatch> set_difference(const state::Snapshot& snapshot, const StoredSet& set,
+                                              const ConditionMap& wanted) {
+  std::vector<server::ItemBatch> batches;
+  const auto batch = [&]() -> server::ItemBatch& {
+    return batches.empty() || batches.back().size() >= kRowsPerEntry ? batches.emplace_back() : batches.back();
+  };
+
   snapshot.each_item(set.kind, set.prefix, state::Order::kForward, [&](const state::ItemView& item) {
     if (!item.id().starts_with(set.prefix)) return false;
-    if (!wanted.contains(std::string(item.id().substr(set.prefix.size())))) batch.erase(set.kind, item.id());
-    return batch.size() < kRowsPerEntry;
+    if (!wanted.contains(std::string(item.id().substr(set.prefix.size())))) batch().erase(set.kind, item.id());
+    return true;
   });
 
   for (const auto& [id, condition] : wanted) {
-    if (batch.size() >= kRowsPerEntry) break;
     if (!snapshot.item(set.kind, set.prefix + id))
-      batch.put(set.kind, set.prefix + id, without_output(condition).SerializeAsString());
+      batch().put(set.kind, set.prefix + id, without_output(condition).SerializeAsString());
   }
-  return batch;
+  return batches;
 }
 
 }  // namespace
@@ -38,10 +42,10 @@ ConditionMap load_set(const state::Snapshot& snapshot, const StoredSet& set) {
 
 io::Task<endpoint::Outcome<>> store_set(server::Core& core, StoredSet set, const ConditionMap& wanted) {
   while (true) {
-    server::ItemBatch batch = set_difference(core.store.snapshot(), set, wanted);
-    if (batch.empty()) co_return endpoint::Outcome<>();
+    std::vector<server::ItemBatch> batches = set_difference(core.store.snapshot(), set, wanted);
+    if (batches.empty()) co_return endpoint::Outcome<>();
 
-    STEPPE_CO_TRY_VOID(co_await batch.commit(core));
+    for (server::ItemBatch& batch : batches) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   }
 }
 
