@@ -19,6 +19,7 @@
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/free_memory.h"
+#include "init/io/path_file.h"
 #include "init/io/posix_net.h"
 #include "init/sys/kernel/process.h"
 
@@ -87,8 +88,8 @@ class Client {
     }
   }
 
-  io::Task<void> poll(std::stop_token stop) {
-    InstantTasks tasks(loop_, *router_, id_, secret_);
+  io::Task<void> poll(InstantTasks::Identities identities, std::stop_token stop) {
+    InstantTasks tasks(loop_, *router_, id_, secret_, identities);
     co_await tasks.run(std::move(stop));
   }
 
@@ -106,9 +107,23 @@ class Client {
   std::unique_ptr<client::EndpointLink> link_;
 };
 
-io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string addresses, Work work) {
+// Reads what `steppe tls` has written into the folder.
+Result<tls::Credentials> client_credentials(const std::string& folder) {
+  const auto pem = [&](const char* name) {
+    return io::read_path(std::format("{}/{}.pem", folder, name), Bytes::mib(1));
+  };
+  STEPPE_TRY(const std::string certificate, pem("global-client-nomad"));
+  STEPPE_TRY(const std::string key, pem("global-client-nomad-key"));
+  STEPPE_TRY(const std::string authority, pem("nomad-agent-ca"));
+  return tls::Credentials::from_pem(certificate, key, authority);
+}
+
+// With a folder of certificates, the clients also ask for a workload identity for each allocation.
+io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string addresses, Work work, std::string certificates) {
   const std::unique_ptr<io::Network> network = io::make_posix_network(loop);
-  const auto credentials = tls::Credentials::generate("fleet");
+  const auto identities = certificates.empty() ? InstantTasks::Identities::kNone : InstantTasks::Identities::kSigned;
+  const auto credentials =
+      certificates.empty() ? tls::Credentials::generate("fleet") : client_credentials(certificates);
   if (!credentials.ok()) co_return;
   std::vector<connections::ServerAddress> servers;
   for (const std::string_view address : split(addresses, ',')) {
@@ -127,7 +142,7 @@ io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string addresses, Wo
       clients.push_back(std::make_unique<Client>(loop, *network, *credentials, clients.size() + 1, work));
       clients.back()->connect(servers);
       scope.spawn(clients.back()->beat(ready, scope.token()));
-      scope.spawn(clients.back()->poll(scope.token()));
+      scope.spawn(clients.back()->poll(identities, scope.token()));
     }
     (void)co_await io::sleep_for(loop, std::chrono::milliseconds(5), {});
   }
@@ -143,15 +158,16 @@ io::Task<void> run_fleet(io::Loop& loop, size_t count, std::string addresses, Wo
 
 int main_of(int count, char** words) {
   const size_t clients = count > 1 ? parse_uint(words[1]).value_or(0) : 0;
-  const Work work = count == 4 && std::string_view(words[3]) == "work" ? Work::kTaken : Work::kNone;
+  const Work work = (count == 4 || count == 5) && std::string_view(words[3]) == "work" ? Work::kTaken : Work::kNone;
   if ((count != 3 && work == Work::kNone) || clients == 0) {
-    std::fputs("raft-fleet CLIENTS SERVER:PORT,... [work]\n", stderr);
+    std::fputs("raft-fleet CLIENTS SERVER:PORT,... [work [CERTIFICATES]]\n", stderr);
     return 2;
   }
   if (!kernel::raise_open_files().ok()) return 1;
   auto loop = io::EpollLoop::create(1);
   if (!loop.ok()) return 1;
-  io::start_root(**loop, run_fleet(**loop, clients, words[2], work), [&loop] { (*loop)->stop(); });
+  io::start_root(**loop, run_fleet(**loop, clients, words[2], work, count == 5 ? words[4] : ""),
+                 [&loop] { (*loop)->stop(); });
   (*loop)->run();
   return 0;
 }

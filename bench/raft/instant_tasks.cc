@@ -4,6 +4,7 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/tenancy.pb.h"
 
 namespace steppe::bench {
 namespace {
@@ -40,8 +41,13 @@ std::string report_of(const schema::Allocation& alloc, WallTime now) {
 
 }  // namespace
 
-InstantTasks::InstantTasks(io::Loop& loop, endpoint::Caller& servers, std::string node_id, std::string secret)
-    : loop_(loop), servers_(servers), node_id_(std::move(node_id)), secret_(std::move(secret)) {}
+InstantTasks::InstantTasks(io::Loop& loop, endpoint::Caller& servers, std::string node_id, std::string secret,
+                           Identities identities)
+    : loop_(loop),
+      servers_(servers),
+      node_id_(std::move(node_id)),
+      secret_(std::move(secret)),
+      identities_(identities) {}
 
 endpoint::CallContext InstantTasks::context() const {
   return {.home = &loop_,
@@ -107,6 +113,22 @@ io::Task<Result<>> InstantTasks::follow() {
   co_return Result<>();
 }
 
+io::Task<Result<>> InstantTasks::ask_for_identities(const std::vector<std::string>& reports) {
+  for (const std::string& report : reports) {
+    schema::Allocation alloc;
+    if (!alloc.ParseFromString(report) || alloc.client_status() != "running") continue;
+
+    schema::SignIdentitiesRequest request;
+    request.set_alloc_id(alloc.id());
+    request.set_secret_id(secret_);
+    request.set_task("t");
+    request.add_names("default");
+    const auto tokens = co_await servers_.call<Method::kAllocSignIdentities>(request, context());
+    if (!tokens.ok()) co_return Error(tokens.error());
+  }
+  co_return Result<>();
+}
+
 io::Task<Result<>> InstantTasks::fetch_and_report(std::vector<std::string> ids, std::vector<std::string> reports) {
   if (!ids.empty()) {
     schema::AllocsGetRequest request;
@@ -117,6 +139,7 @@ io::Task<Result<>> InstantTasks::fetch_and_report(std::vector<std::string> ids, 
     for (const schema::Allocation& alloc : (*fetched)->allocs()) reports.push_back(report_of(alloc, loop_.wall()));
   }
   if (reports.empty()) co_return Result<>();
+  if (identities_ == Identities::kSigned) STEPPE_CO_TRY_VOID(co_await ask_for_identities(reports));
 
   auto update = from_this_node<schema::AllocUpdateRequest>();
   auto* encoded = schema::AllocUpdateRequest::GetReflection()->MutableUnknownFields(&update);

@@ -12,7 +12,10 @@ namespace steppe::bench {
 // these share the processors with the servers, so the jobs are received and not decoded.
 class InstantTasks {
  public:
-  InstantTasks(io::Loop& loop, endpoint::Caller& servers, std::string node_id, std::string secret);
+  enum class Identities : uint8_t { kNone, kSigned };
+
+  InstantTasks(io::Loop& loop, endpoint::Caller& servers, std::string node_id, std::string secret,
+               Identities identities);
 
   io::Task<void> run(std::stop_token stop);
 
@@ -23,11 +26,13 @@ class InstantTasks {
 
   io::Task<Result<>> read_all();
   io::Task<Result<>> follow();
+  io::Task<Result<>> ask_for_identities(const std::vector<std::string>& reports);
   io::Task<Result<>> fetch_and_report(std::vector<std::string> ids, std::vector<std::string> reports);
 
   io::Loop& loop_;
   endpoint::Caller& servers_;
   const std::string node_id_, secret_;
+  const Identities identities_;
   std::stop_token stop_;
   client::AllocList list_;
 };

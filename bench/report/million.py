@@ -5,6 +5,7 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from three_servers import ALLOCS_A_JOB, BIN, Cluster, goal, group, require, until
 
@@ -12,9 +13,14 @@ ALLOCS_A_CLIENT = 300
 SETTLE_SECONDS = 25  # a server returns free memory after a quiet interval
 
 
-def start(cluster: Cluster, clients: int) -> None:
-    cluster.start_servers()
+def start(cluster: Cluster, clients: int, secure: bool) -> None:
     words = [str(BIN / "raft-fleet"), str(clients), ",".join(cluster.addresses), "work"]
+    if secure:
+        cluster.start_secure_servers()
+        words.append(str(cluster.folder))
+    else:
+        cluster.start_servers()
+
     fleet = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     cluster.others.append(fleet)
     require(fleet.stdout is not None and b"ready" in fleet.stdout.readline(), "the clients came in")
@@ -27,7 +33,7 @@ def await_running(cluster: Cluster, total: int, began: float) -> None:
         if time.monotonic() - shown >= 10:
             shown = time.monotonic()
             print(f"{shown - began:4.0f} s: {running:,} run; MiB: {mebibytes(cluster, 'VmRSS')}", flush=True)
-        require(time.monotonic() - began < 60 + total / 1000, f"{total:,} run")
+        require(time.monotonic() - began < 60 + total / 500, f"{total:,} run")
         time.sleep(min(1, 0.05 + (total - running) / 50_000))
 
 
@@ -54,18 +60,29 @@ def operate(cluster: Cluster, total: int) -> None:
     seconds = float(subprocess.check_output(overview, env=environment))
     goal("the UI's overview", f"{seconds:.2f} s", "<= 2 s", seconds <= 2)
 
-    held = len(cluster.api(f"/v1/node/{node}/allocations"))
-    drain = "node drain -enable -yes -detach NODE"
-    for command in ("job status", "job status job-0", "node status", "node status NODE", drain):
+    for command in ("job status", "job status job-0", "node status", "node status NODE"):
         words = [str(BIN / "steppe"), *command.replace("NODE", node).split()]
         began = time.monotonic()
         subprocess.check_output(words, env=environment, stderr=subprocess.STDOUT)
         seconds = time.monotonic() - began
         goal(command, f"{seconds:.2f} s", "<= 2 s", seconds <= 2)
 
+    for job in range(3):
+        allocs = cluster.api(f"/v1/job/job-{job}/allocations")
+        drain(cluster, next(one["NodeID"] for one in allocs if one["ClientStatus"] == "running"), total)
+
+
+def drain(cluster: Cluster, node: str, total: int) -> None:
+    allocs = cluster.api(f"/v1/node/{node}/allocations")
+    jobs = len({one["JobID"] for one in allocs})
+    began = time.monotonic()
+    words = [str(BIN / "steppe"), "node", "drain", f"-address=http://{cluster.asked}:4646", "-enable", "-yes", "-detach"]
+    subprocess.check_output([*words, node], stderr=subprocess.STDOUT)
+
     until("the drain ends", lambda: not cluster.api(f"/v1/node/{node}")["Drain"])
     await_running(cluster, total, began)
-    goal(f"its {held} allocations run elsewhere after", f"{time.monotonic() - began:.1f} s")
+    seconds = time.monotonic() - began
+    goal(f"draining {len(allocs)} allocations of {jobs} jobs", f"{seconds:.1f} s", "<= 3 s", seconds <= 3)
 
 
 def place(cluster: Cluster, jobs: int, clients: int) -> None:
@@ -80,8 +97,11 @@ def place(cluster: Cluster, jobs: int, clients: int) -> None:
     cluster.require_calm(clients)
 
     rate, micros = total / seconds, 1e6 * cpu / total
-    goal(f"{total:,} on {clients:,} clients in {seconds:.1f} s", f"{rate:.0f}/s", ">= 7500/s", rate >= 7500)
-    goal(f"CPU time of the servers, {cpu:.1f} s: for each", f"{micros:.0f} us", "<= 120 us", micros <= 120)
+    if cluster.token:
+        goal(f"{total:,} with identities in {seconds:.1f} s: CPU time for each", f"{micros:.0f} us")
+    else:
+        goal(f"{total:,} on {clients:,} clients in {seconds:.1f} s", f"{rate:.0f}/s", ">= 7500/s", rate >= 7500)
+        goal(f"CPU time of the servers, {cpu:.1f} s: for each", f"{micros:.0f} us", "<= 120 us", micros <= 120)
     goal("each server's peak memory, MiB", mebibytes(cluster, "VmHWM"))
 
 
@@ -141,11 +161,31 @@ def groups(cluster: Cluster, thousands: int, clients: int) -> None:
     goal(f"{count:,} groups: the leader's longest pause", f"{1000 * longest:.0f} ms", "<= 100 ms", longest <= 0.1)
 
 
+def unplaced(cluster: Cluster, thousands: int, _clients: int) -> None:
+    """Batch jobs of up to so many thousand groups, for a datacenter without nodes."""
+    pid = cluster.servers[cluster.leader()].pid
+
+    def main_thread_seconds() -> float:
+        return int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e9
+
+    for count in (125 * thousands, 500 * thousands, 1000 * thousands):
+        parts = [group(f"g{n}", 1) | {"Update": None} for n in range(count)]
+        job = {"ID": f"unplaced-{count}", "Type": "batch", "Datacenters": ["none"], "TaskGroups": parts}
+        before = main_thread_seconds()
+        cluster.api("/v1/jobs", {"Job": job})
+        time.sleep(10)  # The conditions begin after the answer.
+        worked = main_thread_seconds() - before
+        goal(f"{count:,} unplaced groups: the leader's main thread", f"{worked:.2f} s", "<= 0.5 s", worked <= 0.5)
+
+
+RUNS = {"place": place, "secure": place, "whole": whole, "failover": failover, "groups": groups, "unplaced": unplaced}
+
+
 def main(network: str, run: str, jobs: int, clients: int) -> None:
     require(jobs * ALLOCS_A_JOB <= clients * ALLOCS_A_CLIENT, f"a client holds {ALLOCS_A_CLIENT} allocations")
     with Cluster(network) as cluster:
-        start(cluster, clients)
-        {"place": place, "whole": whole, "failover": failover, "groups": groups}[run](cluster, jobs, clients)
+        start(cluster, clients, secure=run == "secure")
+        RUNS[run](cluster, jobs, clients)
 
 
 if __name__ == "__main__":

@@ -41,6 +41,15 @@ server {{
   }}
 }}
 """
+SECURE = """
+acl {{ enabled = true }}
+tls {{
+  rpc       = true
+  ca_file   = "{folder}/nomad-agent-ca.pem"
+  cert_file = "{folder}/global-server-nomad.pem"
+  key_file  = "{folder}/global-server-nomad-key.pem"
+}}
+"""
 
 
 def goal(name: str, ours: str, asked: str = "", met: bool = True, peer: str = "") -> None:
@@ -89,6 +98,7 @@ class Cluster:
         self.servers: dict[str, subprocess.Popen[bytes]] = {}
         self.others: list[subprocess.Popen[bytes]] = []
         self.asked = self.addresses[0]
+        self.token = ""
 
     def __enter__(self) -> "Cluster":
         return self
@@ -118,13 +128,21 @@ class Cluster:
         until("a leader", self.leader)
         self.asked = self.leader()
 
+    def start_secure_servers(self) -> None:
+        for words in ("ca create", "cert create -server", "cert create -client"):
+            subprocess.check_output([self.program, "tls", *words.split()], cwd=self.folder)
+        self.settings += SECURE
+        self.start_servers()
+        self.token = self.api("/v1/acl/bootstrap", {})["SecretID"]
+
     def api(self, path: str, body: object = None) -> Any:
         """Tries again while the servers start or elect."""
         end = time.monotonic() + 60
         while True:
             connection = http.client.HTTPConnection(self.asked, 4646, timeout=60)
             try:
-                connection.request("PUT" if body else "GET", path, json.dumps(body) if body else None)
+                method, content = ("GET", None) if body is None else ("PUT", json.dumps(body))
+                connection.request(method, path, content, {"X-Nomad-Token": self.token})
                 response = connection.getresponse()
                 answer = response.read().decode()
                 if response.status == http.client.OK:
