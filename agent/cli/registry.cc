@@ -57,6 +57,7 @@ std::vector<Command> make_commands() {
   }
   std::ranges::move(channel_commands(), std::back_inserter(all));
   std::ranges::move(netboot_commands(), std::back_inserter(all));
+  std::ranges::move(profile_commands(), std::back_inserter(all));
   std::ranges::move(rollout_commands(), std::back_inserter(all));
   std::ranges::sort(all, {}, &Command::name);
   return all;

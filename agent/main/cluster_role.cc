@@ -12,6 +12,7 @@
 #include "agent/cluster/enrollment/renewer.h"
 #include "agent/cluster/enrollment/server_search.h"
 #include "agent/main/server_settings.h"
+#include "agent/os/profiles/keeper.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
 #include "agent/server/enrollment/peer_check.h"
 #include "agent/server/hosts/host_methods.h"
@@ -196,7 +197,8 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server::serve_hosts(*server_, parts_.dispatcher);
   health_ = std::make_unique<HealthDuties>(*server_, parts_.router, parts_.network);
   health_->add_methods(parts_.dispatcher);
-  rollouts_ = std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images");
+  rollouts_ =
+      std::make_unique<rollout::Service>(*server_, parts_.ways, settings_.data_dir + "/images", profiles::make_keeper);
   rollouts_->add_methods(parts_.dispatcher);
   auto downloads = settings_.artifact;
   downloads.catalog = find_service;

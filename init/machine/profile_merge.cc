@@ -98,7 +98,7 @@ Result<> add_profile(const std::string& own, const std::string& profile, Machine
   const MachineConfig merged = read_machine_config("merged", write_settings(tree), faults);
   // The excerpt is left out, because it may hold a secret.
   if (faults.has_errors())
-    return {Code::kInvalid, "the profiles do not fit the machine's own configuration: " + faults.list().front().detail};
+    return {Code::kInvalid, "the merged configuration has an error: " + faults.list().front().detail};
 
   for (const Section section : merged.given) take_section(section, merged, config);
   return {};

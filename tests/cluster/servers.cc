@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <format>
 
+#include "agent/os/profiles/keeper.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/server/enrollment/enrollment_endpoint.h"
@@ -60,7 +61,7 @@ void add_server_methods(SimServer::Program& program, const std::string& images) 
     program.members = std::make_unique<server::MemberDuties>(*program.replica, *program.conn_pool, *program.dispatcher);
   }
   if (images.empty()) return;
-  program.rollouts = std::make_unique<rollout::Service>(*program.replica, program.ways, images);
+  program.rollouts = std::make_unique<rollout::Service>(*program.replica, program.ways, images, profiles::make_keeper);
   program.rollouts->add_methods(*program.dispatcher);
 }
 

@@ -131,12 +131,10 @@ io::Task<int> netboot_forget(Context& context, const Flags& flags) {
                                     "forgetting the machine", "The machine is unknown at its next start");
 }
 
-// allow, approve and deny.
-io::Task<int> netboot_decide(Context& context, const Flags& flags) {
-  if (flags.words().size() != 1) co_return misused(context, kOneMachine);
+io::Task<int> decide_on_machine(Context& context, const Flags& flags, std::string machine) {
   const std::string verb = context.command().substr(context.command().rfind(' ') + 1);
   schema::NetbootChangeRequest request;
-  request.set_machine(flags.words()[0]);
+  request.set_machine(std::move(machine));
   *request.mutable_identity() = netboot_identity(flags);
   request.set_once(flags.on("once"));
   request.set_server(flags.on("server"));
@@ -152,6 +150,35 @@ io::Task<int> netboot_decide(Context& context, const Flags& flags) {
   }
   context.ui().line(printable(std::format("Machine {} {}", reply.rule().id(), what)));
   co_return 0;
+}
+
+// The number guards against a stranger among them.
+io::Task<int> approve_all_waiting(Context& context, const Flags& flags) {
+  const Result<int64_t> expected = flags.count("all", 0);
+  if (!expected.ok()) co_return misused(context, expected.error().message());
+  if (!flags.words().empty() || flags.given("name") || flags.on("server"))
+    co_return misused(context, "-all goes without a machine, -name and -server");
+
+  schema::NetbootListReply list;
+  const Result<> got = co_await context.get_into("/v1/netboot/machines", {}, &list);
+  if (!got.ok()) co_return fail(context, "listing machines", got.error());
+  if (list.waiting_size() != *expected) {
+    const std::string why =
+        std::format("{} are waiting, not {}: `steppe netboot machines` lists them", list.waiting_size(), *expected);
+    co_return fail(context, "approving the machines", Error(Code::kInvalid, why));
+  }
+
+  int worst = 0;
+  for (const schema::NetbootWaiting& machine : list.waiting())
+    worst |= co_await decide_on_machine(context, flags, machine.code());
+  co_return worst;
+}
+
+// allow, approve and deny.
+io::Task<int> netboot_decide(Context& context, const Flags& flags) {
+  if (flags.given("all")) co_return co_await approve_all_waiting(context, flags);
+  if (flags.words().size() != 1) co_return misused(context, kOneMachine);
+  co_return co_await decide_on_machine(context, flags, flags.words()[0]);
 }
 
 io::Task<int> netboot_machines(Context& context, const Flags& flags) {
@@ -238,6 +265,7 @@ std::vector<Command> netboot_commands() {
        json});
   of_allow.push_back({"name", kText, "of the node; by default steppe- and its hardware address"});
   std::vector<Spec> of_approve = of_allow;
+  of_approve.push_back({"all", kText, "approve all waiting machines, if there are exactly this many"});
   of_approve.insert(of_approve.end(), {{"once", kSwitch, "for this start alone: it is not put on the list"},
                                        {"server", kSwitch, "give this start the servers' key: it may become one"}});
   const std::vector<Spec> of_proxy{{"ipxe", kText, "directory with iPXE's programs, /usr/lib/ipxe by default"},

@@ -10,6 +10,8 @@ namespace steppe::cli {
 std::vector<Command> rollout_commands();
 // `channel …`, in channel_commands.cc.
 std::vector<Command> channel_commands();
+// `machine profile …`, in profile_commands.cc.
+std::vector<Command> profile_commands();
 
 // image_commands.cc
 io::Task<int> image_publish(Context& context, const Flags& flags);

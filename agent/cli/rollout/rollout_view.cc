@@ -17,17 +17,6 @@ std::string seconds_between(int64_t from_ns, int64_t to_ns) {
   return format_duration(std::chrono::seconds(std::max<int64_t>(0, to_ns - from_ns) / 1'000'000'000));
 }
 
-// A table under its title; nothing without rows. `rows` begins with the columns' names.
-std::string titled_table(std::string_view title, std::vector<Row> rows, Detail detail) {
-  if (rows.size() == 1) return {};
-  std::string more;
-  if (detail == Detail::kShort && rows.size() > kRowsPeopleRead + 1) {
-    more = std::format("\nand {} more (-verbose)", rows.size() - kRowsPeopleRead - 1);
-    rows.resize(kRowsPeopleRead + 1);
-  }
-  return std::format("\n\n{}\n{}{}", title, table(rows), more);
-}
-
 std::string failed_starts(const schema::RolloutReply& reply, Detail detail) {
   std::string out;
   size_t shown = 0;
@@ -40,6 +29,16 @@ std::string failed_starts(const schema::RolloutReply& reply, Detail detail) {
 }
 
 }  // namespace
+
+std::string titled_table(std::string_view title, std::vector<Row> rows, Detail detail) {
+  if (rows.size() == 1) return {};
+  std::string more;
+  if (detail == Detail::kShort && rows.size() > kRowsPeopleRead + 1) {
+    more = std::format("\nand {} more (-verbose)", rows.size() - kRowsPeopleRead - 1);
+    rows.resize(kRowsPeopleRead + 1);
+  }
+  return std::format("\n\n{}\n{}{}", title, table(rows), more);
+}
 
 std::string rollout_status_text(const schema::Rollout& rollout) {
   return rollout.status() + (rollout.status_description().empty() ? "" : ": " + rollout.status_description());
@@ -63,6 +62,7 @@ std::string show_rollout(const schema::RolloutReply& reply, int64_t now_ns, Deta
                          {"Status", rollout_status_text(rollout)},
                          {"Nodes", node_counts_text(rollout)},
                          {"Started", age(rollout.create_time(), now_ns, detail == Detail::kAll)}};
+  if (!rollout.profiles().empty()) about[1] = {"Delivers", rollout.version()};
   if (rollout.end_time() != 0) about.push_back({"Took", seconds_between(rollout.create_time(), rollout.end_time())});
   if (rollout.spec().waves_size() > 1)
     about.push_back({"Wave", std::format("{} of {}", rollout.wave() + 1, rollout.spec().waves_size())});

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/os/rollout/channel_index.h"
+#include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 #include "init/upgrade/version.h"
@@ -45,12 +46,13 @@ std::optional<schema::ChannelRecord> stored_channel(const state::Snapshot& snaps
 
 std::set<std::string> architectures_behind(const state::Snapshot& snapshot, const std::string& version) {
   std::set<std::string> behind;
-  schema::MachineReport machine;
-  snapshot.each_item(kMachineItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
-    if (!snapshot.node(NodeId::parse(row.id()).value_or(NodeId())) || !machine.ParseFromString(row.value()))
-      return true;
-    if (machine.has_slots() && upgrade::compare_versions(machine.version(), version) < 0) behind.insert(machine.arch());
-    return true;
+  const std::vector<schema::Profile> profiles = stored_profiles(snapshot);
+  const std::vector<Layer> layers = target_layers(profiles);
+
+  each_machine(snapshot, [&](const KnownMachine& machine) {
+    const schema::MachineReport& report = machine.report;
+    const bool follows = (report.has_slots() || !report.boot_macs().empty()) && image_layer(layers, machine) == nullptr;
+    if (follows && upgrade::compare_versions(report.version(), version) < 0) behind.insert(report.arch());
   });
   return behind;
 }

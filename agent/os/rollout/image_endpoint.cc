@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/os/images/fit.h"
+#include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 #include "agent/server/core/item_batch.h"
@@ -169,6 +170,8 @@ io::Task<Outcome<>> ImageEndpoint::remove(const schema::ImageChangeRequest& requ
     co_return endpoint::Failure(409, Code::kUnavailable,
                                 std::format("rollout {} needs this image", open->id().substr(0, 8)));
   }
+  if (const std::string profile = profile_needing(core_.store.snapshot(), image.digest()); !profile.empty())
+    co_return endpoint::Failure(409, Code::kUnavailable, std::format("the profile {} needs this image", profile));
   if (core_.store.snapshot().item(kOfferedItems, image.digest())) {
     co_return endpoint::Failure(409, Code::kUnavailable,
                                 "network boot offers this image: `steppe netboot enable` another one, or `disable` it");

@@ -359,6 +359,13 @@ Step Rules::resume(Now now) {
   return finish();
 }
 
+Step Rules::supersede(Now now) {
+  if (rollout_.aborting() || rollout_.turning_back()) return {};
+
+  rollout_.set_superseded(true);
+  return abort(Afterwards::kStay, now);
+}
+
 Step Rules::abort(Afterwards afterwards, Now now) {
   now_ = now;
   if (afterwards == Afterwards::kTurnBack) {

@@ -139,6 +139,8 @@ class Rules {
   Step resume(Now now);
   enum class Afterwards : uint8_t { kStay, kTurnBack };
   Step abort(Afterwards afterwards, Now now);
+  // Aborts one whose profiles have changed, unless it is ending already.
+  Step supersede(Now now);
   // Ends a rollout that only awaits edge nodes, for a newer one that has all of them. Otherwise it does nothing.
   // One of profiles gives way to any other, because its machines catch up later.
   Step give_way(const std::vector<schema::RolloutNode>& newer, Now now);

@@ -102,6 +102,13 @@ void Rules::leased(Fleet& fleet, size_t at, const Sight& sight) {
     return enter(at, Phase::kDraining);
   }
 
+  // A profile's machine catches up later, as if it had had no turn.
+  if (!sight.ready && !rollout_.profiles().empty()) {
+    --begun_;
+    member.row.clear_lease();
+    return let_go(at, Phase::kSkipped, "it was offline");
+  }
+
   const std::string what = member.row.keeps_image() ? "the settings" : "the image";
   const bool gave_up = report != nullptr && report->gave_up();
   if (!gave_up && !overdue(at, rollout_.spec().lease_deadline())) {
