@@ -1,6 +1,6 @@
 # Rollouts: their rules over a model of 1,000 machines, and all of their code in small simulated clusters.
 steppe_room(tests/rollout HOT ROOMS init/base agent/schema agent/os/rollout
-  TEST_ROOMS init/io init/upgrade image/sign image/uki agent/endpoint agent/os/images agent/machine agent/server
+  TEST_ROOMS init/io init/upgrade image/sign image/uki agent/endpoint agent/os/images agent/os/profiles agent/machine agent/server
         agent/tls init/machine agent/server/nodes agent/state tests/cluster tests/sim)
 
 # tests/sim/run starts it.

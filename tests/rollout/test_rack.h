@@ -50,6 +50,10 @@ class RackMachine final : public machine_api::Replaceable {
   Done rebuild(delta::Paths paths, Bytes size, std::stop_token stop) override;
   Done keep_extension(std::string path, std::stop_token stop) override;
   Done mount_extensions(std::stop_token) override { co_return endpoint::Outcome<>(); }
+  io::Task<void> excuse(std::string digest) override;
+  const machine_api::ProfileStore* profiles() override { return &profiles_; }
+  machine::ConfigTrial trial_standard() override { return {}; }
+  io::Task<void> settings_changed() override;
 
   struct Slot {
     std::string version = "1.0", digest = "first";
@@ -69,6 +73,10 @@ class RackMachine final : public machine_api::Replaceable {
   bool has_a_file() { return !downloads_.list(images::Downloads::Kind::kImage).empty(); }
   std::optional<std::vector<std::string>> chosen;  // the extensions that it uses, unless it uses all
   std::string file_of(const std::string& digest) const;  // of an image in a slot, or of an extension
+  std::string settings() const;  // from profiles, as they are in force
+  std::string own_settings;  // count from the next boot
+  std::string cannot_bear = "bad";  // Settings with this word fail their trial.
+  int bad_trials = 0;
 
  private:
   struct WatchedDownloads final : images::Downloads {
@@ -80,8 +88,12 @@ class RackMachine final : public machine_api::Replaceable {
 
   io::Task<Result<std::vector<kernel::Fd>>> take_locks() const;
   io::Task<void> follow(std::shared_ptr<cluster::SimNode::Program> program);
+  void start_machine_service();
+  void judge_settings_later();
 
   Rack& rack_;
+  const std::string root_;
+  const machine_api::ProfileStore profiles_{root_};
   WatchedDownloads downloads_;
   MonoTime good_at_;
 };

@@ -94,6 +94,7 @@ RackMachine::RackMachine(Rack& rack, size_t number)
     : node(rack.servers.loop, rack.servers.rng, rack.servers.network, rack.ground, std::format("10.0.1.{}", number),
            cluster::Mutant::kNone),
       rack_(rack),
+      root_(rack.folder / std::format("root-{}/", number)),
       downloads_(*this, rack.folder / std::format("machine-{}", number)) {
   node.tasks_fail = false;
 }
@@ -127,6 +128,7 @@ io::Task<void> RackMachine::follow(std::shared_ptr<cluster::SimNode::Program> pr
 void RackMachine::power_on() {
   if (node.up() || rack_.ending) return;
   ++boots;
+  start_machine_service();
   if (next.digest != runs.digest && next.digest != before.digest && trial != Trial::kPasses) {
     refused.push_back(std::exchange(next, runs).digest);
   } else if (next.digest != runs.digest) {

@@ -3,6 +3,8 @@
 #include "agent/cli/core/shared_flags.h"
 
 namespace steppe::cli {
+
+const Spec kOrigins{"origins", kSwitch, "print the settings of all sources and profiles, each with its origin"};
 namespace {
 
 std::vector<Command> machine_rows() {
@@ -15,11 +17,7 @@ std::vector<Command> machine_rows() {
        "replace it; says what counts at once and what needs a reboot",
        {kJson, {"deadline", kText, "the previous one returns unless this works by then (default 4m; 0: never)"}},
        machine_config_apply},
-      {"machine config get",
-       "",
-       "print it, without the content of secret files",
-       {kJson, {"origins", kSwitch, "print the settings of all sources and profiles, each with its origin"}},
-       machine_config_get},
+      {"machine config get", "", "print it, without its secrets", {kJson, kOrigins}, machine_config_get},
       {"machine disks", "", "list disks and partitions", {kJson}, machine_disks},
       {"machine dmesg", "", "print the kernel's log", {kJson, kTail}, machine_dmesg},
       {"machine extension", "", "drivers, firmware and files that images need beside what they hold"},
