@@ -18,7 +18,7 @@ constexpr size_t kShortestKnown = 8;
 bool is_private_field(std::string_view name) {
   static const RE2 kNames(R"((?i)token$|secret|passw|passphrase|credential|psk|key$|auth$|headers?$|serial$|output$|)"
                           R"(^(meta|env|environment|args|parameters)$)");
-  return RE2::PartialMatch(name, kNames);
+  return RE2::PartialMatch({name.data(), name.size()}, kNames);
 }
 
 // Calls `visit` for each token, with whether it is anywhere below a private field.
