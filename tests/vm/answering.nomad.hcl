@@ -1,34 +1,49 @@
-# Six instances of tests/support/answering.c, of which a drain may take one.
-variable "source" {
-  type = string
-}
-
+# Runs on two machines of the pool `web`, for tests/integration/machines/machine_profiles.sh.
 job "answering" {
-  group "web" {
-    count = 6
+  node_pool = "web"
+
+  group "answering" {
+    count = 2
+
+    update {
+      min_healthy_time  = "1s"
+      healthy_deadline  = "50m"
+      progress_deadline = "1h"
+    }
+
+    migrate {
+      min_healthy_time = "1s"
+    }
 
     network {
-      port "http" {}
-    }
-    update {
-      min_healthy_time = "2s"
-    }
-    migrate {
-      max_parallel     = 1
-      min_healthy_time = "2s"
+      port "http" { static = 8080 }
     }
 
-    task "server" {
-      driver = "exec"
-      # Time for whoever sends it work to hear that it goes.
-      shutdown_delay = "8s"
+    service {
+      name     = "answering"
+      provider = "nomad"
+      port     = "http"
 
-      artifact {
-        source = var.source
+      check {
+        type     = "tcp"
+        interval = "5s"
+        timeout  = "5s"
       }
+    }
+
+    task "answering" {
+      driver = "docker"
+
+      artifact { source = "http://10.96.0.254:8000/journal.image" }
+
       config {
-        command = "local/answering-service"
+        load  = "journal.image"
+        image = "journal:1"
+        init  = true
+        ports = ["http"]
+        args  = ["/bin/busybox", "sh", "-ec", "echo hello >/local/index.html; exec httpd -f -p 8080 -h /local"]
       }
+
       resources {
         cpu    = 50
         memory = 32

@@ -1,0 +1,68 @@
+#include "agent/os/profiles/document.h"
+
+#include <gtest/gtest.h>
+
+#include "agent/os/profiles/conflicts.h"
+#include "init/base/rng.h"
+#include "init/base/text.h"
+
+namespace steppe::profiles {
+namespace {
+
+TEST(ProfileDocument, EveryErrorHasItsLine) {
+  struct Case {
+    std::string header, settings, line, message;
+  };
+  const Case cases[] = {
+      {"priority = 1.5", "", "2", "whole number"},
+      {"select { pool = [\"a\"] }", "", "2", "`select` takes"},
+      {"select { node_pool = [] }", "", "2", "every machine"},
+      {"select = { node_pool = [\"a\"] }", "", "2", "is a block"},
+      {"rollout { node_pool = [\"a\"] }", "", "2", "`select` block"},
+      {"rollout { trial = \"1h\" }", "", "2", "9m"},
+      {"rollout { max_unavailable = 0 }", "", "2", "no amount"},
+      {"rollout { auto_revert = false }", "", "2", "always reverted"},
+      {"install { disk = \"sda\" }", "", "2", "/dev/nvme"},
+      {"select { hardware = [\"a\"] }\ninstall {}", "", "3", "meta or hardware"},
+      {"", "image = \"1\"", "4", "`profile` block"},
+      {"", "profile \"other\" {}", "4", "one profile"},
+      {"", "identity { hostname = \"a\" }", "4", "one machine"},
+      {"", "disks {}", "4", "one machine"},
+      {"", "agent {\nclient {}\nclient { node_pool = \"a\" }\n}", "6", "one machine"},
+      {"", "agent {\nclient = [{ node_pool = \"a\" }]\n}", "5", "block"},
+      {"", "agent {\nclient { edgy = true }\n}", "5", "edgy"},
+      {"", "agent {\nlog_level = \"loud\"\n}", "5", "log_level"},
+      {"", "kernel { sysctl = { swappiness = 1 } }", "4", "no kernel setting"},
+      {"select { node_class = [\"db\"] }", "file \"/etc/steppe/a\" { content = \"x\" }", "4", "only by node_pool"},
+  };
+  for (const Case& one : cases) {
+    const auto parsed = parse_profile({"p.hcl", "profile \"p\" {\n" + one.header + "\n}\n" + one.settings + "\n"});
+    const std::string message = parsed.ok() ? "accepted" : parsed.error().message();
+    EXPECT_TRUE(message.starts_with("p.hcl:" + one.line) && message.contains(one.message)) << one.header << one.settings << message;
+  }
+}
+
+TEST(ProfileDocument, SelectorsThatShareAMachineAlwaysOverlap) {
+  SeededRng rng(1);
+  const auto draw = [&](std::string_view letters) {
+    std::string word;
+    for (uint64_t left = 1 + rng.below(4); left > 0; --left) word += letters[rng.below(letters.size())];
+    return word;
+  };
+
+  int apart = 0;
+  for (int round = 0; round < 20'000; ++round) {
+    schema::RolloutSpec one, other;
+    one.add_node_pools(draw("ab*?"));
+    other.add_node_pools(draw("ab*?"));
+    if (may_overlap(one, other)) continue;
+
+    ++apart;
+    const std::string pool = draw("ab");
+    ASSERT_FALSE(glob_match(one.node_pools(0), pool) && glob_match(other.node_pools(0), pool)) << pool;
+  }
+  EXPECT_GT(apart, 1000);
+}
+
+}  // namespace
+}  // namespace steppe::profiles
