@@ -18,8 +18,10 @@ constexpr int kMostOwnKeys = 100;
 constexpr size_t kLongestOwnKey = 160, kLongestFailure = 1000;
 
 Result<machine::MachineConfig> merged_config(const std::string& own, const std::string& profile) {
+  // Agent blocks are compared as text, so this one gets the layout of a merged one.
+  STEPPE_TRY(const machine::SettingsTree tree, machine::read_settings({"own", own}, ""));
   hcl::Diagnostics ignored;  // The machine service reports them.
-  machine::MachineConfig merged = machine::read_machine_config("own", own, ignored);
+  machine::MachineConfig merged = machine::read_machine_config("own", machine::write_settings(tree), ignored);
   STEPPE_TRY_VOID(machine::add_profile(own, profile, merged));
 
   const Result<> fits = merged.agent.empty() ? Result<>() : config::check_text("merged", merged.agent);

@@ -13,7 +13,8 @@ namespace {
 class StoredProfile : public testing::Test {
  protected:
   StoredProfile() {
-    for (const char* folder : {"proc/sys/kernel/random", "run/steppe", "state"}) std::filesystem::create_directories(root + folder);
+    for (const char* folder : {"proc/sys/kernel/random", "run/steppe", "state"})
+      std::filesystem::create_directories(root + folder);
     std::filesystem::copy("tests/data/profile-1", root + "state/config");
     std::ofstream(root + "run/steppe/own.hcl") << "version = 1\n";
     start("boot-1");

@@ -1,8 +1,9 @@
-// How long `rollout plan` takes on the leader for 10,000 machines with 20,000 instances of 200 services, beside the floor:
-// decoding each node once.
+// Measures `rollout plan` and `machine profile plan` on the leader for 10,000 machines with 20,000 instances of 200
+// services. The floor is decoding each node once.
 #include <algorithm>
 #include <format>
 
+#include "agent/os/profiles/plan.h"
 #include "agent/os/rollout/forecast.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/scheduler/test_cluster.h"
@@ -32,6 +33,7 @@ void fill(scheduler::TestCluster& cluster) {
   report.set_version("1");
   report.set_has_slots(true);
   report.add_keys(trusted);
+  report.mutable_profile()->add_own_keys("agent.bind_addr");
   server::ItemBatch rows;
   rows.put(rollout::kImageItems, image.digest(), image.SerializeAsString());
   rows.put(rollout::kCertificateItems, trusted, certificate->der());
@@ -70,6 +72,31 @@ io::Task<void> count_moves(io::Loop& loop, scheduler::TestCluster& cluster, sche
   for (const schema::RolloutBatch& batch : plan->batches()) moves += batch.moves_size();
 }
 
+// Returns the seconds for one more profile, with an image, over all machines. Twenty others select ten racks each.
+double time_profile_plan(scheduler::TestCluster& cluster) {
+  std::map<std::string, std::string> texts;
+  const auto plan = [&](const std::string& name, const std::string& header) {
+    const profiles::Library library([&](const std::string& id) -> Result<std::string> { return texts.at(id); });
+    profiles::Planning planning{cluster.snapshot(), library, {}, name};
+    const std::string text =
+        std::format("profile \"{0}\" {{\n{1}\n}}\nkernel {{ sysctl = {{ \"vm.{0}\" = 1 }} }}\n", name, header);
+    return profiles::plan_apply(planning, {"bench.hcl", text}).value();
+  };
+
+  for (int i = 1; i <= 20; ++i) {
+    const std::string name = std::format("racks{}", i);
+    const profiles::Plan made = plan(name, std::format("select {{ meta = {{ rack = \"{}?\" }} }}", i));
+    texts[profiles::text_id(name, 1)] = made.text;
+    cluster.apply(schema::LOG_ITEMS,
+                  server::ItemBatch().put(rollout::kProfileItems, name, made.profile.SerializeAsString()).command());
+  }
+
+  return median_seconds([&] {
+    const profiles::Plan made = plan("all", "image = \"2\"");
+    STEPPE_ASSERT(std::ranges::count(made.reply.machines(), "reboot", &schema::ProfileMachine::state) == kNodes);
+  });
+}
+
 bool run() {
   scheduler::TestCluster cluster;
   fill(cluster);
@@ -96,6 +123,14 @@ bool run() {
                      .goal = "<= 1 s",
                      .met = took <= 1});
   }
+
+  const double took = time_profile_plan(cluster);
+  goals.push_back({.name = "plan of a profile for 10,000 machines, beside 20 others",
+                   .ours = std::format("{:.2f} s", took),
+                   .floor = std::format("{:.2f} s", floor),
+                   .ratio = std::format("{:.1f}", took / floor),
+                   .goal = "<= 1 s",
+                   .met = took <= 1});
   return report("rollout", goals);
 }
 

@@ -7,10 +7,12 @@
 namespace steppe::machine {
 namespace {
 
-MachineConfig below_profile(const std::string& own, const std::string& profile, const std::vector<Setting>& arguments = {}) {
+MachineConfig below_profile(const std::string& own, const std::string& profile,
+                            const std::vector<Setting>& arguments = {}) {
   hcl::Diagnostics faults;
-  const std::vector<Fragment> fragments{fragment_of(Origin::kApplied, "own", Trust::kSigned, "version = 1\n" + own, faults),
-                                        fragment_of(Origin::kKernelArguments, arguments, faults)};
+  const std::vector<Fragment> fragments{
+      fragment_of(Origin::kApplied, "own", Trust::kSigned, "version = 1\n" + own, faults),
+      fragment_of(Origin::kKernelArguments, arguments, faults)};
   Merged merged = merge(fragments, faults);
   EXPECT_EQ(faults.text(), "");
 
@@ -40,8 +42,9 @@ TEST(ProfileMerge, KeepsAnAddressFromKernelArguments) {
 }
 
 TEST(ProfileMerge, ExposesNeitherAnApiNorAFile) {
-  const MachineConfig config = below_profile(R"(file "/etc/steppe/a" { content = "mine" })",
-                                             "agent { log_level = \"warn\" }\nfile \"/etc/steppe/a\" {\ncontent = \"\"\nsecret = false\n}");
+  const MachineConfig config =
+      below_profile(R"(file "/etc/steppe/a" { content = "mine" })",
+                    "agent { log_level = \"warn\" }\nfile \"/etc/steppe/a\" {\ncontent = \"\"\nsecret = false\n}");
   EXPECT_TRUE(config.agent.contains("bind_addr = \"127.0.0.1\""));
   EXPECT_TRUE(config.files.at("/etc/steppe/a").secret);
 }
@@ -55,12 +58,14 @@ TEST(ProfileMerge, RefusesAnIdentity) {
 
 TEST(ProfileMerge, WritingKeepsEverySettingOfTheExampleAndItsOrigin) {
   const std::string example = kernel::read_host_file("init/machine/example.hcl", Bytes::mib(1)).value();
-  const std::string written = write_settings(read_settings({"example", example}, "the ESP").value(), Origins::kAsComments);
+  const std::string written =
+      write_settings(read_settings({"example", example}, "the ESP").value(), Origins::kAsComments);
   EXPECT_EQ(write_settings(read_settings({"written", written}, "").value(), Origins::kAsComments), written);
 
   // An agent block is compared as text.
   hcl::Diagnostics faults;
-  EXPECT_EQ(changed_sections(read_machine_config("a", example, faults), read_machine_config("b", written, faults)), std::set{Section::kAgent});
+  EXPECT_EQ(changed_sections(read_machine_config("a", example, faults), read_machine_config("b", written, faults)),
+            std::set{Section::kAgent});
   EXPECT_EQ(faults.text(), "");
 }
 

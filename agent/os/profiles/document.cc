@@ -188,6 +188,8 @@ Result<> check_values(Document& document) {
 
   for (const auto& [key, value] : document.content.values) {
     if (is_own_agent_key(key)) return refuse(key, kSetItOnTheMachine);
+    // A list is one value, so the keys of an object in it would be neither checked nor hidden.
+    if (value.text.starts_with("[{")) return refuse(key, "is a list of objects: write each as a block");
     if (value.text == value.shown) continue;
 
     document.version.set_has_secrets(true);

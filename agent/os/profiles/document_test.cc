@@ -38,7 +38,8 @@ TEST(ProfileDocument, EveryErrorHasItsLine) {
   for (const Case& one : cases) {
     const auto parsed = parse_profile({"p.hcl", "profile \"p\" {\n" + one.header + "\n}\n" + one.settings + "\n"});
     const std::string message = parsed.ok() ? "accepted" : parsed.error().message();
-    EXPECT_TRUE(message.starts_with("p.hcl:" + one.line) && message.contains(one.message)) << one.header << one.settings << message;
+    EXPECT_TRUE(message.starts_with("p.hcl:" + one.line) && message.contains(one.message))
+        << one.header << one.settings << message;
   }
 }
 

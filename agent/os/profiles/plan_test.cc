@@ -14,7 +14,8 @@
 namespace steppe::profiles {
 namespace {
 
-constexpr const char* kWithSecret = "profile \"db\" {\nselect { node_pool = [\"db\"] }\n}\nfile \"/etc/steppe/a\" { content = \"sesame\" }\n";
+constexpr const char* kWithSecret =
+    "profile \"db\" {\nselect { node_pool = [\"db\"] }\n}\nfile \"/etc/steppe/a\" { content = \"sesame\" }\n";
 
 class ProfilePlan : public testing::Test {
  protected:
@@ -88,7 +89,8 @@ TEST_F(ProfilePlan, TheHigherPriorityWinsAndOnlyStableVersionsSkipTheRollout) {
   ASSERT_TRUE(apply("profile \"b\" { priority = 1 }\ntime { servers = [\"high\"] }").ok());
 
   for (int i = 0; i < 2 * kVersionsKept; ++i) {
-    const auto plan = apply(std::format("profile \"b\" {{ priority = 1 }}\ntime {{ servers = [\"s{}\"] }}", i), rollout::kNewVersion);
+    const auto plan =
+        apply(std::format("profile \"b\" {{ priority = 1 }}\ntime {{ servers = [\"s{}\"] }}", i), rollout::kNewVersion);
     EXPECT_LE(plan.value().profile.versions_size(), kVersionsKept);
   }
   EXPECT_TRUE(fetch(settings_at_start, node).contains("[\"high\"]  # profile b"));

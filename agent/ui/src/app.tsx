@@ -16,6 +16,7 @@ const SECTIONS = {
   health: "Health",
   jobs: "Jobs",
   clients: "Nodes",
+  profiles: "Profiles",
   rollouts: "Rollouts",
   services: "Services",
   logs: "Logs",

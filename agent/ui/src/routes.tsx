@@ -20,6 +20,9 @@ const Allocation = lazy<PageProps>(() => import("./pages/allocation"));
 const Nodes = lazy<PageProps>(() => import("./pages/nodes"));
 const Node = lazy<PageProps>(() => import("./pages/node"));
 const AddMachine = lazy<PageProps>(() => import("./pages/add_machine"));
+const EditProfile = lazy<PageProps>(() => import("./pages/edit_profile"));
+const Profile = lazy<PageProps>(() => import("./pages/profile"));
+const Profiles = lazy<PageProps>(() => import("./pages/profiles"));
 const Rollouts = lazy<PageProps>(() => import("./pages/rollouts"));
 const PlanRollout = lazy<PageProps>(() => import("./pages/plan_rollout"));
 const Rollout = lazy<PageProps>(() => import("./pages/rollout"));
@@ -56,6 +59,10 @@ function pageFor([section = "", id, tab]: string[]): Shown {
       return id ? Allocation : Jobs;
     case "clients":
       return !id || id === "gpus" ? Nodes : id === "add" ? AddMachine : Node;
+    case "profiles":
+      return id ? Profile : Profiles;
+    case "edit-profile":
+      return EditProfile;
     case "rollouts":
       return !id ? Rollouts : id === "new" ? PlanRollout : Rollout;
     case "variables":
