@@ -5,6 +5,7 @@
 #include <ranges>
 #include <set>
 
+#include "agent/os/rollout/channel_state.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 
@@ -96,6 +97,12 @@ bool has_expired(const Survey& survey, const schema::Profile& profile) {
          std::ranges::none_of(survey.machines(), [&](const Standing& one) { return one.is_behind_on(profile.name()); });
 }
 
+bool channel_repeats(const state::Snapshot& snapshot, const schema::Rollout& open) {
+  const auto channel = rollout::stored_channel(snapshot);
+  return channel && channel->settings().policy() == "rollout" && channel->index().version() == open.version() &&
+         !open.turning_back();
+}
+
 bool is_outdated(const Survey& survey, const schema::Rollout& open, const Turns& turns) {
   if (open.aborting() || open.turning_back()) return false;
   for (const schema::RolloutProfile& entry : open.profiles()) {
@@ -137,9 +144,9 @@ NextStep next_step(const Survey& survey) {
   }
 
   std::set<std::string> in_rollout;
-  if (open != rollouts.end()) {
-    if (open->profiles().empty()) return step;
-
+  if (open != rollouts.end() && open->profiles().empty()) {
+    if (!open->awaits_edge() || !channel_repeats(survey.snapshot(), *open)) return step;
+  } else if (open != rollouts.end()) {
     const Turns turns = rollout::stored_members(survey.snapshot(), open->id());
     if (is_outdated(survey, *open, turns)) step.outdated = open->id();
     if (!open->awaits_edge()) return step;

@@ -319,7 +319,14 @@ io::Task<void> Conductor::run(std::stop_token stop) {
 // Its nodes first: those of a rollout that never came to be are leftovers.
 io::Task<Outcome<std::string>> Conductor::start(Selection selection, io::Deadline deadline) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held held, co_await turn_.take(std::move(deadline)));
-  if (load()) STEPPE_CO_TRY_VOID(co_await carry_out(rules_->give_way(selection.nodes, now())));
+  if (load()) {
+    // Profiles start a rollout only beside one whose machines get another later.
+    const std::vector<schema::RolloutNode> covered =
+        selection.rollout.profiles().empty() ? selection.nodes
+                                             : stored_members(core_.store.snapshot(), rules_->rollout().id());
+    STEPPE_CO_TRY_VOID(co_await carry_out(rules_->give_way(covered, now())));
+  }
+
   if (load()) {
     co_return endpoint::Failure(409, Code::kExists,
                                 std::format("rollout {} is {}: one goes at a time; `steppe rollout abort` ends it",

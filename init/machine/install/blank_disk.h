@@ -7,7 +7,7 @@
 // Chooses the disk of an installation that nobody watches. Blocks.
 namespace steppe::install {
 
-// Returns whether the disk has only zeros in its first and last 4 MiB, and in 256 samples between them. That also finds
+// Returns whether the disk has only zeros in its first and last 4 MiB, and in 255 samples between them. That also finds
 // data that has no signature, such as a plain dm-crypt volume.
 Result<bool> holds_only_zeros(machine::BlockReader& disk);
 

@@ -11,6 +11,7 @@
 #include <map>
 
 #include "init/machine/gpt_write.h"
+#include "init/machine/install/blank_disk.h"
 #include "init/machine/install/reset.h"
 #include "init/machine/layout.h"
 #include "init/machine/storage/disk_facts.h"
@@ -198,6 +199,25 @@ struct Scene {
   }
   FakeDisk& disk() { return machine.all["/dev/vdb"]; }
 };
+
+TEST(BlankDisk, IsTheSmallestOneThatHoldsNothing) {
+  Scene scene;
+  ASSERT_TRUE(scene.run().ok());
+  auto& disks = scene.machine.all;
+  disks["/dev/vdc"] = {.mib = 2048};
+  disks["/dev/vdc"].blocks[1024 * kMib] = std::string(512, 'x');
+  const auto find = [&](const char* pattern, uint64_t least_mib) {
+    const Result<std::string> found = find_blank_disk(scene.machine, scene.machine, pattern, Bytes::mib(least_mib));
+    return found.ok() ? *found : found.error().message();
+  };
+  EXPECT_EQ(find("/dev/*", 0), "/dev/vdc is not blank; /dev/vdb is not blank");
+
+  disks["/dev/vdd"] = {.mib = 9000};
+  disks["/dev/vde"] = {.mib = 4000};
+  EXPECT_EQ(find("/dev/*", 0), "/dev/vde");
+  EXPECT_EQ(find("/dev/*", 5000), "/dev/vdd");
+  EXPECT_EQ(find("/dev/disk/by-id/*d", 0), "/dev/vdd");
+}
 
 class NotedVolumes final : public storage::EncryptedVolumes {
  public:

@@ -5,8 +5,8 @@ import { groupBy, sum } from "../format";
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 
 const WORDS: Record<Tone, string> = {
-  good: "running,ready,healthy,successful,done,alive,good,leader,passing,allow",
-  busy: "pending,starting,deploying,initializing,leased,draining,staged,rebooting,trial,soaking,in progress,info",
+  good: "running,ready,healthy,successful,done,alive,good,leader,passing,allow,current,stable",
+  busy: "pending,starting,deploying,initializing,leased,draining,staged,rebooting,trial,soaking,in progress,info,updating,behind",
   warn: "degraded,unplaced,blocked,paused,ineligible,needs promotion,unknown,disconnected,restarting,aborting,warning,waiting,restart failed",
   bad: "failed,failing,lost,down,unhealthy,deployment failed,reverted,bad,unavailable,critical,last run failed,deny",
   idle: "",
