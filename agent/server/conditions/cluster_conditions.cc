@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/model/node_class.h"
+#include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rollout.pb.h"
@@ -185,6 +186,15 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
   examine_backups(snapshot, now, out);
   examine_moves(snapshot, now, out);
   examine_notification_targets(snapshot, out);
+
+  for (const schema::Profile& profile : rollout::stored_profiles(snapshot)) {
+    const schema::ProfileVersion& newest = *profile.versions().rbegin();
+    if (profile.deleted() || newest.status() != rollout::kFailedVersion) continue;
+    out.add(
+        kProfileFailed, profile.name(),
+        {std::format("version {} of the profile {} has failed: {}", newest.version(), profile.name(), newest.failure()),
+         std::format("apply a corrected one, or run `steppe machine profile revert {}`", profile.name())});
+  }
 
   if (const auto open = rollout::open_rollout(snapshot); open && open->status() == "paused") {
     out.add(kRolloutPaused, "",

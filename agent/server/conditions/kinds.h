@@ -56,6 +56,7 @@ inline constexpr Kind kServerDown{"server-down", kWarning, std::chrono::seconds(
 inline constexpr Kind kQuorumAtRisk{"quorum-at-risk", kCritical, std::chrono::seconds(10)};
 inline constexpr Kind kTwoServers{"two-servers", kInfo, std::chrono::seconds(5)};
 inline constexpr Kind kAgentRefused{"agent-refused", kWarning};
+inline constexpr Kind kProfileFailed{"profile-failed", kWarning};
 inline constexpr Kind kRolloutPaused{"rollout-paused", kWarning};
 inline constexpr Kind kCertificateExpiring{"certificate-expiring", kWarning};
 inline constexpr Kind kChannelFailing{"channel-failing", kWarning, std::chrono::minutes(10)};

@@ -56,4 +56,5 @@ expect_text "on its canary" 'failed: m1: .*reached no server' profile status web
 expect_text "which has reverted" '^17' swappiness_of m1
 expect_text "it has reached no other machine" '^Nodes += 1 reverted, 2 skipped$' steppe rollout status
 expect_text "and is not the target" '^Target += version 1 \(version 2 failed\)$' profile status web
+reaches "health reports it" 'profile web has failed' steppe health
 end_test

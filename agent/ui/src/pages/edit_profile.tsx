@@ -41,7 +41,15 @@ function Review({ plan, text }: { plan: Plan; text: string }) {
   return (
     <Card
       title="Plan"
-      actions={<Action label="Apply" kind="primary" ask={`Apply version ${plan.Version} of ${plan.Name}?`} text={`Machines that are drained and rebooted in turn: ${reboots}.`} run={apply} />}
+      actions={
+        <Action
+          label="Apply"
+          kind="primary"
+          ask={`Apply version ${plan.Version} of ${plan.Name}?`}
+          text={`Machines that are drained and rebooted in turn: ${reboots}.`}
+          run={apply}
+        />
+      }
     >
       {plan.Warnings.map((warning) => (
         <Notice tone="warn">{warning}</Notice>

@@ -34,9 +34,13 @@ export interface ProfileStatus {
   RolloutID: string;
 }
 
-const shownVersion = ({ Profile, Target }: ProfileStatus) => Profile.Versions.find((one) => one.Version === Target) ?? Profile.Versions.at(-1);
+const shownVersion = ({ Profile, Target }: ProfileStatus) =>
+  Profile.Versions.find((one) => one.Version === Target) ?? Profile.Versions.at(-1);
 
-export const countsOf = ({ Counts }: ProfileStatus) => Object.entries(Counts ?? {}).map(([state, count]) => `${count} ${state}`).join(", ") || "none";
+export const countsOf = ({ Counts }: ProfileStatus) =>
+  Object.entries(Counts ?? {})
+    .map(([state, count]) => `${count} ${state}`)
+    .join(", ") || "none";
 
 export function stateOf({ Profile, Counts }: ProfileStatus): string {
   if (Profile.Deleted) return "deleted";
@@ -46,7 +50,12 @@ export function stateOf({ Profile, Counts }: ProfileStatus): string {
 
 export function selectorsOf(status: ProfileStatus): string {
   const spec = shownVersion(status)?.Spec;
-  const lists = { pool: spec?.NodePools, class: spec?.NodeClasses, datacenter: spec?.Datacenters, hardware: spec?.Hardware };
+  const lists = {
+    pool: spec?.NodePools,
+    class: spec?.NodeClasses,
+    datacenter: spec?.Datacenters,
+    hardware: spec?.Hardware,
+  };
   const parts = Object.entries(lists).flatMap(([name, list]) => (list?.length ? [`${name} ${list.join(", ")}`] : []));
   const meta = Object.entries(spec?.Meta ?? {}).map(([key, value]) => `meta.${key} ${value}`);
   return [...parts, ...meta].join("; ") || "all machines";
@@ -97,11 +106,18 @@ export default function ProfilePage({ path: [name = ""] }: PageProps) {
     </>
   );
   return (
-    <Page title={name} above={[["Profiles", "profiles"]]} status={live.data && stateOf(live.data)} actions={live.data && actions}>
+    <Page
+      title={name}
+      above={[["Profiles", "profiles"]]}
+      status={live.data && stateOf(live.data)}
+      actions={live.data && actions}
+    >
       <Loaded live={live} what="this profile">
         {(status) => (
           <>
-            {status.Profile.Halted && <Notice tone="warn">Its rollout was aborted. Apply the profile again to go on.</Notice>}
+            {status.Profile.Halted && (
+              <Notice tone="warn">Its rollout was aborted. Apply the profile again to go on.</Notice>
+            )}
             <Card>
               <Facts
                 of={{
@@ -109,7 +125,9 @@ export default function ProfilePage({ path: [name = ""] }: PageProps) {
                   Priority: `${shownVersion(status)?.Priority}`,
                   Selects: selectorsOf(status),
                   Machines: countsOf(status),
-                  Rollout: status.RolloutID && <a href={api`rollouts/${status.RolloutID}`}>{shortId(status.RolloutID)}</a>,
+                  Rollout: status.RolloutID && (
+                    <a href={api`rollouts/${status.RolloutID}`}>{shortId(status.RolloutID)}</a>
+                  ),
                 }}
               />
             </Card>

@@ -16,6 +16,7 @@ const Sentence = ({ text }: { text: string }) => (
 function subjectLink({ JobID, Namespace, NodeID, Kind }: Condition): string {
   if (JobID) return jobLink(JobID, Namespace);
   if (NodeID) return nodeLink(NodeID);
+  if (Kind === "profile-failed") return "profiles";
   return Kind === "rollout-paused" ? "rollouts" : "servers";
 }
 

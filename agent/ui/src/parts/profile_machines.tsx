@@ -11,7 +11,9 @@ export interface ProfileMachine {
 }
 
 const noteOf = ({ Reason, Overridden }: ProfileMachine) =>
-  [Reason, Overridden.length > 0 && `its own configuration overrides ${Overridden.join(", ")}`].filter(Boolean).join("; ");
+  [Reason, Overridden.length > 0 && `its own configuration overrides ${Overridden.join(", ")}`]
+    .filter(Boolean)
+    .join("; ");
 
 export function ProfileMachines({ machines, column }: { machines: ProfileMachine[]; column: string }) {
   return (
