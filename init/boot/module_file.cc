@@ -45,6 +45,8 @@ std::string parameters_of(std::string_view path) {
   const char* defaults = name == "bonding" ? "max_bonds=0 " : "";
   // A panic leaves its cause for the next boot, and a plain reset does not.
   if (name == "softdog") defaults = "soft_panic=1 ";
+  // The generic driver also takes keyboards whose own driver the image lacks. Kernel arguments do not reach a module.
+  if (name == "hid") defaults = "ignore_special_drivers=1 ";
   return defaults + std::string(text, static_cast<size_t>(std::max<ssize_t>(size, 0)));
 }
 
