@@ -108,10 +108,8 @@ const JobAlloc* EvalRun::member(const std::string& alloc_id) const {
 
 std::map<std::string, NodeFate> EvalRun::tainted_nodes(const AllocSet& allocs) const {
   std::map<std::string, NodeFate> out_nodes;
-  std::set<std::string> seen;
   for (const JobAlloc& item : allocs) {
     const std::string& id = item.alloc->node_id();
-    if (!seen.insert(id).second) continue;
     const auto node = snapshot.node(view_of(*item.alloc).node_id());
     if (node && node->status() != state::NodeStatus::kReady && only_reboots(snapshot, node->id(), eval)) continue;
     if (!node || node->status() == state::NodeStatus::kDown) {
