@@ -137,7 +137,7 @@ async function scale() {
   await page.screenshot({ path: "/src/build/screenshots/overview-1000-nodes.png", fullPage: true });
   await Promise.all([churning, browser.close()]);
   report("1,000 nodes, 10,000 allocations: changes", `${rate.toFixed(0)} a second`, "", "", "", true);
-  report("longest task while the overview opens", `${opening.toFixed(0)} ms`, "", "", "<= 100 ms", opening <= 100);
+  report("longest task while the overview opens", `${opening.toFixed(0)} ms`, "", "", "<= 50 ms", opening <= 50);
   report("longest task while it follows", `${following.toFixed(0)} ms`, "", "", "<= 100 ms", following <= 100);
   report(
     "heap, and 40 s later",

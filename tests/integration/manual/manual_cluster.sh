@@ -29,7 +29,7 @@ mkdir proxy
 example web-ui '-authenticate' 'https://.*ott='
 example web-ui 'ca show' '' /etc/nginx proxy
 {
-  echo 'events {} http { access_log off; server { listen 8000;'
+  echo 'user nginx; events {} http { access_log off; server { listen 8000;'
   block web-ui proxy_pass | sed "s/10.0.0.1/${address[s1]}/"
   echo '} }'
 } >proxy/nginx.conf

@@ -39,9 +39,9 @@ example services 'service list' '\.consul\.$' ALLOC "$(live shop ID)"
 example troubleshooting 'operator debug' Wrote
 
 await runs_on part s1 s1
-example connect 'alloc status' api-sidecar-proxy ALLOC "$(query job/part/allocations '.[] | select(.TaskGroup == "web").ID')"
+example connect 'alloc status' 'part .*passing' ALLOC "$(query job/part/allocations '.[] | select(.TaskGroup == "web").ID')"
 must steppe intention delete web api
-example connect 'intention create' Denied 'check web db' 'check web db || [ $? = 1 ]'
+example connect 'intention create' Denied 'check web db' 'check web db || [ $? = 2 ]'
 example connect 'name bind' 'db +shop'
 example connect 'ca rotate' ''
 example consul-api 'service/register' ''
