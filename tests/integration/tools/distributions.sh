@@ -14,6 +14,9 @@ version=$(sed -n 's/^project(steppe VERSION \([0-9.]*\).*/\1/p' CMakeLists.txt)
 archive=$repo/build/steppe_${version}_linux_amd64.tar.gz package=$repo/build/steppe_${version}_amd64.deb
 
 if tools/package/package >"$work/log" 2>&1; then ok "tools/package/package"; else bad "tools/package/package"; tail -n 40 "$work/log"; exit 1; fi
+if ! command -v lintian >/dev/null; then echo "SKIPPED the package's lint: no lintian in PATH"
+elif lintian --fail-on error build/steppe_*_amd64.deb; then ok "lintian finds no error"
+else bad "lintian finds no error"; fi
 (cd build && sha256sum --quiet -c "steppe_${version}_SHA256SUMS") && ok "the checksums are right" || bad "the checksums are right"
 
 mkdir -p "$roots"
