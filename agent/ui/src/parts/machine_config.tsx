@@ -10,13 +10,18 @@ import { lazy } from "./lazy";
 
 const Editor = lazy<EditorProps>(() => import("./editor"));
 
+const FIRST_DOCUMENT = `# This machine has its settings from the steppe.hcl on its disk, or from the network.
+# A block here replaces the whole block of that name. Start with a copy of its identity block.
+version = 1
+`;
+
 /** A machine that was configured by its stick or its firmware has no document yet. */
-async function read(path: string, name: string): Promise<string> {
+async function read(path: string): Promise<string> {
   try {
     return (JSON.parse((await fetchAnswer(path)).body) as { Text: string }).Text;
   } catch (error) {
     if (!(error instanceof ApiError) || error.status !== 404) throw error;
-    return `# Each block here replaces the one that the machine was installed with.\nidentity {\n  name = ${JSON.stringify(name)}\n}\n`;
+    return FIRST_DOCUMENT;
   }
 }
 
@@ -28,7 +33,7 @@ export function MachineConfig({ node, trial }: { node: Node; trial?: string }) {
   const [summary, setSummary] = useState("");
 
   const edit = async () => {
-    setDraft(await read(path, node.Name));
+    setDraft(await read(path));
     setSummary("");
   };
   const apply = async () => {
