@@ -7,6 +7,7 @@ agent_settings='cluster { mdns = false }'
 
 configure() {
   printf 'version = 1\nidentity { hostname = "%s" }\n%s\n' "$1" "${2:-}" >"$work/$1/root/efi/steppe.hcl"
+  printf 'network {\nlink "eth0" { dhcp = false }\n}\n' >>"$work/$1/root/efi/steppe.hcl"
 }
 allow_rescue() {
   configure "$1" 'console { rescue = true }'
@@ -14,7 +15,7 @@ allow_rescue() {
   await grep -q 'read again' "$work/$1/node.log"
 }
 
-# Its machine service sees no disk, and manages no link.
+# Its machine service sees no disk, and leaves the address to the site.
 add_host_with_console() {
   local root=$work/$1/root
   add_host "$1"
@@ -25,7 +26,7 @@ add_host_with_console() {
   mkfifo "$work/$1/keys"
   setsid -f /src/tests/integration/programs/serial_line.py "$root/dev/ttyS0" <>"$work/$1/keys" >"$work/$1/console"
   await test -e "$root/dev/ttyS0"
-  on "$1" setsid -f "$bin/steppe-node" machine -root "$root" -agent "$bin/steppe" -kind dummy >"$work/$1/node.log" 2>&1
+  on "$1" setsid -f "$bin/steppe-node" machine -root "$root" -agent "$bin/steppe" -kind veth >"$work/$1/node.log" 2>&1
   await on "$1" test -d /run/steppe/agent.d
 }
 
