@@ -7,7 +7,7 @@ agent_settings='cluster { mdns = false }'
 
 configure() {
   printf 'version = 1\nidentity { hostname = "%s" }\n%s\n' "$1" "${2:-}" >"$work/$1/root/efi/steppe.hcl"
-  printf 'network {\nlink "eth0" { dhcp = false }\n}\n' >>"$work/$1/root/efi/steppe.hcl"
+  printf 'network { dhcp_on_others = false }\n' >>"$work/$1/root/efi/steppe.hcl"
 }
 allow_rescue() {
   configure "$1" 'console { rescue = true }'
