@@ -85,6 +85,30 @@ TEST_F(Reboot, APrestartTaskRunsAgainBeforeItsMainTask) {
   EXPECT_EQ(order, "first main first main ");
 }
 
+TEST_F(Reboot, APrestartTaskWhoseExitWasNotRecordedRunsAgain) {
+  server_->put(make_alloc(1, "service", {"main", "first:prestart"}));
+  live_until([&] { return runs("first"); });
+  driver_.process("first")->end(0);
+  ++boots_;
+
+  live_until([&] { return driver_.starts() == 2; });
+  EXPECT_TRUE(runs("first"));
+  EXPECT_FALSE(runs("main"));
+}
+
+TEST_F(Reboot, AnAttemptWhoseRecordWasLostIsClearedAway) {
+  const auto alloc = make_alloc(1, "service", {"web"});
+  run(alloc, "web");
+  cut_power();
+  drivers::TaskConfig unrecorded;
+  unrecorded.id = alloc.id() + ".web.2";
+  ASSERT_TRUE(driver_.start(std::move(unrecorded)).ok());
+
+  server_->silent = true;
+  live_until([&] { return is_held(alloc); });
+  EXPECT_EQ(driver_.remembered(), 0U);
+}
+
 TEST_F(Reboot, AnArtifactThatWasNotSyncedIsFetchedAgain) {
   auto alloc = make_alloc(1, "service", {"web"});
   schema::TaskArtifact& artifact = *group_in(alloc).mutable_tasks(0)->add_artifacts();

@@ -307,6 +307,14 @@ io::Task<void> TaskRunner::restore(StoredTask stored, Record record) {
     stored.snapshot.attempt = std::max(stored.snapshot.attempt, last);
   }
 
+  // A power cut can take the record of an attempt and leave the driver's files of it, which would block the next start.
+  if (has_driver_ && !stored.boot_id.empty() && stored.boot_id != context_.boot_id) {
+    StoredTask unrecorded{.name = name_};
+    unrecorded.snapshot.phase = TaskPhase::kDead;
+    unrecorded.snapshot.attempt = co_await process_.last_attempt(alloc_->id(), name_);
+    if (unrecorded.snapshot.attempt > stored.snapshot.attempt) co_await find_attempt(unrecorded);
+  }
+
   prepared_once_ = stored.prepared_once;
   // A time in the future was counted before the machine's last boot; the task begins anew, too.
   if (stored.begun <= context_.loop.now()) begun_ = stored.begun;
