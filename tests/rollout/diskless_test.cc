@@ -13,6 +13,7 @@ class DisklessMachine final : public rollout::Fleet {
     schema::Rollout one;
     one.set_id("r");
     one.set_version("2");
+    one.set_digest("second");
     one.set_status("running");
     one.add_hardware();
     EXPECT_TRUE(rollout::complete_limits(*one.mutable_spec()).ok());
