@@ -119,6 +119,15 @@ TEST(Profiles, ABadVersionReachesOneMachineAndStopsBeingTheTarget) {
   }
 }
 
+TEST(Profiles, AVersionThatMostMachinesHaveOutlastsABadSuccessor) {
+  ProfileRack rack(8);
+  rack.apply(live_setting("good"));
+  ASSERT_TRUE(rack.run_until([&](const auto&) { return rack.having("good") == 3; }));
+  rack.apply(live_setting("bad"));
+  EXPECT_EQ(rack.settle().target(), 1);
+  EXPECT_EQ(rack.having("good"), 5);
+}
+
 TEST(Profiles, ImageAndSettingsGoBackTogether) {
   ProfileRack rack(4);
   ASSERT_TRUE(rack.publish(make_image({})).ok());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/config/judge.h"
 #include "agent/config/load.h"
 #include "agent/os/rollout/spec.h"
 #include "agent/os/rollout_file/rollout_file.h"
@@ -205,24 +206,30 @@ Result<> check_values(Document& document) {
   return {};
 }
 
-// These checks begin their messages with a setting's name, and know no line.
+// These checks know no line, so the error goes to the setting that its message names first.
 Error placed(const Content& content, const std::string& block, const Error& error) {
   const std::string message = error.message();
   std::string key = block;
+  size_t earliest = std::string::npos;
   for (const auto& [candidate, value] : content.values) {
     if (!candidate.starts_with(block + ".")) continue;
-    if (key == block || message.contains(candidate.substr(candidate.rfind('.') + 1))) key = candidate;
+
+    const size_t named_at = message.find(candidate.substr(candidate.rfind('.') + 1));
+    if (key == block || named_at < earliest) key = candidate;
+    earliest = std::min(earliest, named_at);
   }
   return {Code::kInvalid, std::format("{}: {}", content.place_of(key), message)};
 }
 
-Result<> check_agent_block(const machine::MachineConfig& config, const Content& content) {
+Result<> check_agent_block(const machine::MachineConfig& config, const Content& content,
+                           std::vector<std::string>& ignored) {
   if (!config.given.contains(machine::Section::kAgent)) return {};
 
   const std::string text = std::string(config.agent_line - 1, '\n') + config.agent;
   config::AgentConfig agent;
-  STEPPE_TRY_VOID(config::load({{content.file, text}}, &agent, nullptr));
-  const Result<> checked = config::check_text("profile", text);
+  STEPPE_TRY_VOID(config::load({{content.file, text}}, &agent, &ignored));
+  Result<> checked = config::check_text("profile", text);
+  if (checked.ok()) checked = config::judge_container_keys(agent, ignored);
   if (!checked.ok()) return placed(content, "agent", checked.error());
   return {};
 }
@@ -274,7 +281,7 @@ Result<Document> parse_profile(const hcl::Source& source) {
 
   STEPPE_TRY(document.content, read_content(document.name, source));
   STEPPE_TRY_VOID(check_values(document));
-  STEPPE_TRY_VOID(check_agent_block(config, document.content));
+  STEPPE_TRY_VOID(check_agent_block(config, document.content, document.ignored));
   if (const Result<> completed = rollout::complete_limits(*document.version.mutable_spec()); !completed.ok())
     return placed(document.content, "rollout", completed.error());
 

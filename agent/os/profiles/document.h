@@ -2,6 +2,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "agent/schema/profile.pb.h"
 #include "init/machine/settings_tree.h"
@@ -32,6 +33,7 @@ struct Document {
   std::string name;
   schema::ProfileVersion version;  // has what the text says
   Content content;
+  std::vector<std::string> ignored = {};  // keys of the agent that have no effect
 };
 // kInvalid names the file and line of each error.
 Result<Document> parse_profile(const hcl::Source& source);

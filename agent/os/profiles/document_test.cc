@@ -32,6 +32,9 @@ TEST(ProfileDocument, EveryErrorHasItsLine) {
       {"", "agent {\nclient = [{ node_pool = \"a\" }]\n}", "5", "block"},
       {"", "agent {\nclient { edgy = true }\n}", "5", "edgy"},
       {"", "agent {\nlog_level = \"loud\"\n}", "5", "log_level"},
+      {"",
+       "agent {\nplugin \"docker\" {\nconfig {\nregistry \"a.io\" {\nmirors_only = true\nplain_http = true\n}\n}\n}\n}",
+       "8", "mirors_only"},
       {"", "kernel { sysctl = { swappiness = 1 } }", "4", "no kernel setting"},
       {"select { node_class = [\"db\"] }", "file \"/etc/steppe/a\" { content = \"x\" }", "4", "only by node_pool"},
   };

@@ -26,13 +26,18 @@ void judge_version(const schema::Rollout& rollout, const Turns& turns, schema::P
   const auto blamed = std::ranges::find_if(turns, &schema::RolloutNode::blamed);
   const auto passed = [](const schema::RolloutNode& turn) { return turn.state() == "done" && !turn.settings_follow(); };
 
+  // A rollout over edge machines may never complete. A failure of the next version must not undo what most of them have.
+  const auto done = std::ranges::count_if(turns, passed);
+  const bool mostly_done = rollout.superseded() && rollout.status() == "aborted" && 2 * done > std::ssize(turns);
+  const bool proven = (rollout.status() == "complete" && done > 0) || mostly_done;
+
   if (has_too_many_failures(rollout) && blamed != turns.end()) {
     version.set_status(rollout::kFailedVersion);
     version.set_failure(std::format("{}: {}", blamed->name(), blamed->reason()));
   } else if (rollout.turning_back() && !has_too_many_failures(rollout)) {
     version.set_status(rollout::kFailedVersion);
     version.set_failure("an operator reverted its rollout");
-  } else if (rollout.status() == "complete" && std::ranges::any_of(turns, passed)) {
+  } else if (proven) {
     version.set_status(rollout::kStableVersion);
   }
 }

@@ -13,7 +13,8 @@
 //   has more failures than max_failures          has failed      stays; those machines wait for the next apply
 //   is aborted by an operator                    is halted       is halted
 //   is aborted with -revert                      has failed      is halted
-//   no longer leads to its machines' targets     the rollout is aborted, and the next one takes over
+//   no longer leads to its machines' targets     the rollout is aborted, and the next one takes over. If most machines
+//                                                were done, the version is stable
 namespace steppe::profiles {
 
 // The step is the first of these that is not empty.

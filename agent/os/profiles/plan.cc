@@ -135,6 +135,7 @@ Outcome<Plan> plan_document(Planning& planning, std::vector<schema::Profile> pro
     plan.profile.set_settled_index(planning.snapshot.index());
   }
 
+  for (const std::string& key : document.ignored) plan.reply.add_warnings("the agent does not act on " + key);
   if (!same) {
     plan.text = std::move(text);
     STEPPE_TRY_VOID(add_version(planning, document, plan));

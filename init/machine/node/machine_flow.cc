@@ -300,6 +300,10 @@ io::Task<bool> MachineFlow::look() {
   const bool agent = found.config.given.contains(machine::Section::kAgent);
   if (!machine::opens_api(found.config)) parent_.show(kOnlyWithin);
   if (written.ok() && agent && !co_await agent_takes_it()) {
+    // An agent that starts without its block would pass the trial.
+    const std::optional<machine::ConfigTrial> trial = machine::read_trial(paths_.root);
+    if (trial && trial->of_profile && trial->running && machine::fail_trial(paths_.root, *trial, "the agent refused its block: see `steppe machine logs`").ok()) co_return co_await look();
+
     const std::vector<std::string> refused = std::exchange(faults_, {});
     found = read_all(false);
     faults_.insert(faults_.end(), refused.begin(), refused.end());
