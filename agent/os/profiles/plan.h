@@ -5,6 +5,7 @@
 
 #include "agent/endpoint/failure.h"
 #include "agent/os/profiles/library.h"
+#include "init/base/clock.h"
 
 // Works out an operator's change of a profile: the rows to write, and what it does to each machine. Pure.
 namespace steppe::profiles {
