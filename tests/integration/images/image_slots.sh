@@ -111,7 +111,7 @@ refuses "an image is no extension" "is no extension's file" extension add "$work
 for _ in $(seq 100); do http_port=$(sed -n 's/.* port \([0-9]*\) .*/\1/p' "$work/http"); [ -n "$http_port" ] && break; sleep 0.1; done
 notes_digest=$(sha256sum "$work/two/steppe-2.0-amd64.extensions/notes.ext" | cut -d' ' -f1)
 refuses "from a link, with another digest: refused" 'checksum does not match' extension add -sha256 "${notes_digest//[0-4]/5}" "http://10.0.2.2:$http_port/notes.ext"
-answers "the extension is added from a link" '^extension notes 2\.0 is on this machine$' extension add -sha256 "$notes_digest" "http://10.0.2.2:$http_port/notes.ext"
+answers "the extension is added from a link" '^extension notes [0-9a-f]{12} is on this machine$' extension add -sha256 "$notes_digest" "http://10.0.2.2:$http_port/notes.ext"
 kill "$server"
 answers "a newer one is staged" '^version 2\.0 staged' stage "$work/two/steppe-2.0-amd64.efi"
 answers "and started" 'reboots' reboot
@@ -119,7 +119,7 @@ seen "PID 1 knows that it is a trial" 1 '^steppe: this image is on trial$'
 seen "the agent has it blessed" 1 '^steppe: this image is good$' || exit 1
 answers "it runs" '^Image *= 2\.0' info
 slots_are "and is good" "steppe-2.0.efi:good steppe-1.0.efi:good"
-answers "with its extension" '^notes +2\.0 +mounted .*running, steppe-2\.0\.efi' extension list
+answers "with its extension" '^notes +[0-9a-f]{12} +mounted .*running, steppe-2\.0\.efi' extension list
 refuses "which stays while it is needed" '409 .*notes is needed by images on this machine: running, steppe-2\.0\.efi' extension remove notes
 
 # The same with a useless agent: after five minutes, in which the machine has nothing to do, it reboots itself.

@@ -56,8 +56,6 @@ started+=("$(cat "$data/agent.pid")")
 follow_manual
 run_says "the first run publishes" 0 '^published 0\.1\.0\^'
 folder=$(find "$data" -name channel.crt -printf %h -quit)
-earlier=$(sed '$d' "$folder/index" | jq -r '.Images[0].Files[1].SHA256')
-cp "$folder/files/$earlier" earlier.ext
 release_fix nvidia-smi
 run_again
 run_says "a fix in a package that is not used only renews the index" 1 '^nothing is newer'
@@ -73,7 +71,16 @@ boot 1
 until_text "the guest joins by the file on its stick" 'steppe-020000000001.* 0\.1\.0 ' steppe rollout machines || exit
 
 machine() { steppe machine -node steppe-020000000001 "$@"; }
-expect "it has an extension of an earlier version" machine extension add earlier.ext
+cat >earlier.hcl <<HCL
+image { version = "0.0.1" }
+kernel { directory = "/" }
+boot { init = "$bin/steppe-init" }
+extension "shares" {
+  file "/earlier" { content = "1" }
+}
+HCL
+earlier=$("$bin/steppe-image" build earlier.hcl -only-extensions -sign keys/image -o earlier -json | jq -r '.extensions[0].sha256')
+expect "it has an extension of an earlier version" machine extension add earlier/*.extensions/shares.ext
 
 cp -r "$folder" www/damaged
 truncate -s -1 www/damaged/files/*

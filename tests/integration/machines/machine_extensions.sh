@@ -62,13 +62,13 @@ eventually "and no machine would take it" 'lacks the extension amdgpu' cluster r
 eventually "with them beside it, they are published" 'Extension amdgpu is published with it' cluster image publish "$gpu.efi"
 cluster rollout start -detach 0.2.0 >"$work/out" 2>&1 || { bad "a rollout starts"; cat "$work/out"; exit 1; }
 seen "the rollout brings the image" 1 '^steppe: this image is good$' || { cluster rollout status; exit 1; }
-answers "with its extensions" '^amdgpu +0\.2\.0 +mounted' extension list
+answers "with its extensions" '^amdgpu +[0-9a-f]{12} +mounted' extension list
 eventually "amdgpu is loaded" 'amdgpu: Virtual CRAT table create' steppe machine dmesg -n 5000
 
 cluster netboot enable -network 127.0.0.0/8 0.2.0 >"$work/out" 2>&1 || { bad "network boot offers the image"; cat "$work/out"; }
 pc 1024 -kernel "$gpu.vmlinuz" -initrd "$gpu.initrd" -append "$(sed -n 's/^kernel [^ ]*\.efi \(.*\) || goto failed$/\1/p' "$gpu.ipxe")" \
   -fw_cfg "name=opt/steppe/config,file=$work/steppe.hcl" "${card[@]}"
 comes_up "a machine without a disk starts"
-eventually "it gets the extensions from the cluster" '^intel-gpu +0\.2\.0 +mounted' steppe machine extension list
+eventually "it gets the extensions from the cluster" '^intel-gpu +[0-9a-f]{12} +mounted' steppe machine extension list
 eventually "and loads amdgpu" 'amdgpu: Virtual CRAT table create' steppe machine dmesg -n 5000
 end_test
