@@ -79,7 +79,8 @@ extension "shares" {
   file "/earlier" { content = "1" }
 }
 HCL
-earlier=$("$bin/steppe-image" build earlier.hcl -only-extensions -sign keys/image -o earlier -json | jq -r '.extensions[0].sha256')
+expect "another extension of that name" "$bin/steppe-image" build earlier.hcl -only-extensions -sign keys/image -o earlier
+earlier=$(cat earlier/*.extensions/shares.ext | sha256sum | cut -c1-64)
 expect "it has an extension of an earlier version" machine extension add earlier/*.extensions/shares.ext
 
 cp -r "$folder" www/damaged
