@@ -214,7 +214,10 @@ TEST(Rollout, RefusesBadImagesBeforeAnyNodeIsLeased) {
   ASSERT_TRUE(rack.call<Method::kImageRemove>(gone).ok());
   rack.servers.loop.run_for(5s);
   const auto files = std::filesystem::recursive_directory_iterator(rack.folder);
-  EXPECT_EQ(std::ranges::count_if(files, [](const auto& entry) { return entry.is_regular_file(); }), 3 * 3);
+  const auto is_image = [](const auto& entry) {
+    return entry.is_regular_file() && !entry.path().string().contains("/root-");
+  };
+  EXPECT_EQ(std::ranges::count_if(files, is_image), 3 * 3);
   const WallTime later = rack.servers.loop.wall() + rollout::kUnusedImageKept;
   EXPECT_EQ(rollout::find_leftovers(rack.snapshot(), later).rows.size(), 3);
   EXPECT_EQ(rollout::find_leftovers(rack.snapshot(), rack.servers.loop.wall()).rows.size(), 0);
