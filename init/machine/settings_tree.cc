@@ -24,7 +24,14 @@ bool is_bare_name(std::string_view name) {
   return name[0] != '-' && std::isdigit(static_cast<unsigned char>(name[0])) == 0;
 }
 
-std::string name_as_key(const std::string& name) { return is_bare_name(name) ? name : hcl_text(name); }
+// A file's content may have a zero byte, which HCL takes only as an escape.
+std::string quoted_text(const std::string& text) {
+  std::string out;
+  for (const char c : hcl_text(text)) out += c == '\0' ? std::string("\\u0000") : std::string(1, c);
+  return out;
+}
+
+std::string name_as_key(const std::string& name) { return is_bare_name(name) ? name : quoted_text(name); }
 
 std::string value_as_hcl(const hcl::Value& value) {
   std::vector<std::string> items;
@@ -38,7 +45,7 @@ std::string value_as_hcl(const hcl::Value& value) {
   }
 
   switch (value.kind()) {
-    case hcl::Kind::kString: return hcl_text(value.string());
+    case hcl::Kind::kString: return quoted_text(value.string());
     case hcl::Kind::kNumber: return value.number().text();
     case hcl::Kind::kBool: return value.boolean() ? "true" : "false";
     default: return "null";
@@ -195,7 +202,7 @@ void write_node(const SettingsTree& node, const std::string& indent, Origins ori
 
   // Only an object may have quoted names.
   const bool bare = std::ranges::all_of(node.children, is_bare_name, &SettingsTree::name);
-  for (const std::string& label : node.labels) out += " " + hcl_text(label);
+  for (const std::string& label : node.labels) out += " " + quoted_text(label);
   out += node.kind == TreeKind::kObject || (!bare && node.labels.empty()) ? " = {\n" : " {\n";
   for (const SettingsTree& child : node.children) write_node(child, indent + "  ", origins, out);
   out += indent + "}\n";

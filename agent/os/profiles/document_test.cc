@@ -5,6 +5,7 @@
 #include "agent/os/profiles/conflicts.h"
 #include "init/base/rng.h"
 #include "init/base/text.h"
+#include "init/io/path_file.h"
 
 namespace steppe::profiles {
 namespace {
@@ -43,6 +44,35 @@ TEST(ProfileDocument, EveryErrorHasItsLine) {
     const std::string message = parsed.ok() ? "accepted" : parsed.error().message();
     EXPECT_TRUE(message.starts_with("p.hcl:" + one.line) && message.contains(one.message))
         << one.header << one.settings << message;
+  }
+}
+
+// Checks the fuzz target's property over random edits of its corpus. --gtest_shuffle draws other edits.
+TEST(ProfileDocument, AMachineReadsWhatTheServersAccepted) {
+  SeededRng rng(GTEST_FLAG_GET(shuffle) ? static_cast<uint64_t>(testing::UnitTest::GetInstance()->random_seed()) : 1);
+  const std::vector<std::string_view> pieces =
+      split("$|%|{|}|[|]|\"|\\|\n|=|,|#|\\u0000|\\u0001|\\u0024|$${|null|(|)|-|1e30|\"(hidden)\"|.| ", '|');
+
+  for (const std::string name : {"web.hcl", "secrets.hcl"}) {
+    const std::string sample = io::read_path("tests/fuzz/corpus/fuzz_profile/" + name, Bytes::kib(4)).value();
+    for (int round = 0; round < 2000; ++round) {
+      std::string text = sample;
+      for (uint64_t edits = 1 + rng.below(3); edits > 0; --edits) {
+        const std::string copied = sample.substr(rng.below(sample.size()), rng.below(40));
+        const size_t at = rng.below(text.size()), cut = rng.below(2);
+        text.replace(at, cut, rng.chance(1, 4) ? copied : std::string(pieces[rng.below(pieces.size())]));
+      }
+
+      (void)with_secrets_restored(text, sample);
+      const Result<Document> document = parse_profile({name, text});
+      if (!document.ok()) continue;
+
+      const std::string sent = machine::write_settings(document->content.settings, machine::Origins::kAsComments);
+      Result<machine::SettingsTree> received = machine::read_settings({"sent", sent}, "");
+      ASSERT_TRUE(received.ok()) << text;
+      machine::merge_settings(*received, document->content.settings);
+      ASSERT_EQ(machine::write_settings(*received, machine::Origins::kAsComments), sent);
+    }
   }
 }
 
