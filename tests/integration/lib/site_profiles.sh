@@ -38,7 +38,7 @@ profile "web" {
   select { node_pool = ["web"] }
   rollout {
     soak  = "1s"
-    trial = "${trial:-4m}"
+    trial = "${trial:-9m}"
   }
 }
 kernel { sysctl = { "vm.swappiness" = $2, "vm.dirty_ratio" = 11 } }
