@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # (long) Follows the first section of docs/machines.md: a machine joins from a stick, is installed, and is upgraded.
+export XDG_CACHE_HOME=${XDG_CACHE_HOME:-$HOME/.cache} # The builder keeps packages there, and the site changes HOME.
 . /src/tests/integration/lib/site_images.sh
 site_image first -var version=0.1.0 -disk 1GiB # This downloads the packages, which the site cannot.
 . /src/tests/integration/lib/site_machines.sh

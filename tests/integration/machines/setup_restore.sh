@@ -24,9 +24,12 @@ JSON
 done
 SH
 must on s2 install -D installer $root/usr/bin/steppe-node
-on s2 setsid -f "$bin/steppe" maintenance -root $root -run $root/run/steppe >console 2>&1
-await grep '^code ' console
-code=$(sed -n 's/^code //p' console)
+
+enter_maintenance() {
+  on s2 setsid -f "$bin/steppe" maintenance -root $root -run $root/run/steppe >console 2>&1
+  await grep '^code ' console
+  code=$(sed -n 's/^code //p' console)
+}
 
 page() { curl -sSk -m 60 -H "Authorization: Bearer $code" "https://10.96.0.2:4646/v1/setup$1" "${@:2}"; }
 # refused WHAT PATTERN NAME KEY
@@ -35,6 +38,18 @@ refused() {
   until_text "$1" "\"failed\".*$2" page ''
 }
 
+restart() {
+  NOMAD_TOKEN=$(page '' | jq -r .Token)
+  page /reboot -X PUT >/dev/null 2>&1
+
+  # The agent gets the settings that a machine derives from the document.
+  on s2 sed -n 's/^ *hostname/name/p; /^  cluster/,/^  }/p' $root/state/config/steppe.hcl >s2/config/document.hcl
+  printf 'data_dir = "%s"\nserver { enabled = true }\nclient { enabled = true }\n' $root/state/agent >s2/config/image.hcl
+  power_off s2
+  power_on s2
+}
+
+enter_maintenance
 node /src/agent/ui/tests/setup_restore.js installed 10.96.0.2 "$code" || bad "the page on an installed machine"
 
 code=AAAAA-AAAAA expect_text "an upload needs the code" 'its console shows a code' page /snapshot -T cut.snap
@@ -50,14 +65,7 @@ expect "none of these has written anything" test -z "$(on s2 ls $root/state/conf
 power_off s1
 node /src/agent/ui/tests/setup_restore.js restore 10.96.0.2 "$code" || { bad "the restore in a browser"; exit; }
 old_token=$NOMAD_TOKEN
-NOMAD_TOKEN=$(page '' | jq -r .Token)
-page /reboot -X PUT >/dev/null 2>&1
-
-# The agent gets the settings that a machine derives from the document.
-on s2 sed -n 's/^ *hostname/name/p; /^  cluster/,/^  }/p' $root/state/config/steppe.hcl >s2/config/document.hcl
-printf 'data_dir = "%s"\nserver { enabled = true }\nclient { enabled = true }\n' $root/state/agent >s2/config/image.hcl
-power_off s2
-power_on s2
+restart
 talk_to s2
 until_text "after a power cut, the page's token reads the snapshot's secrets" '^kept$' query var/shop .Items.password
 NOMAD_TOKEN=$old_token expect_text "the old token is valid too" '^management$' query acl/token/self .Type
@@ -68,4 +76,18 @@ power_off s2
 power_on s2
 until_text "another start does not restore again" '^new$' query var/later .Items.value
 expect "the snapshot and its key are gone" test "$(on s2 ls $root/state/config)" = steppe.hcl
+
+# A server whose data is damaged ends up in maintenance mode, and is restored in place.
+own_node=$(query agent/self .stats.client.node_id)
+rm backup.snap
+must steppe operator snapshot save backup.snap
+stop_agent_on s2
+on s2 truncate -s 10 $root/state/agent/server/identity
+enter_maintenance
+must page /snapshot -fT backup.snap
+must page '' -X PUT -d "{\"Name\": \"s1\", \"SnapshotKey\": \"$(cat key)\"}"
+until_text "a damaged server takes a snapshot" '"installed"' page ''
+restart
+await steppe node meta apply -node-id "$own_node" restored=again
+until_text "and registers as the same node" '^again$' query "node/$own_node" .Meta.restored
 end_test
