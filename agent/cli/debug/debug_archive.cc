@@ -26,8 +26,11 @@ io::Task<Result<>> DebugArchive::capture(std::string name, std::string path, htt
   const Result<> got = co_await context_.stream(std::move(path), std::move(query), sink,
                                                 io::Deadline::in(context_.loop(), kCaptureLimit));
 
+  // The health of unhealthy servers comes with the status 429.
+  const std::string why = got.ok() ? "" : got.error().message();
   if (got.ok()) answers_[name] = std::move(body);
-  else failures_[name] = got.error().message();
+  else if (why.contains(": 429 ({")) answers_[name] = why.substr(why.find('{'));
+  else failures_[name] = why;
   co_return got;
 }
 

@@ -50,6 +50,12 @@ io::Task<void> capture_cluster(Context& context, DebugArchive& archive) {
   co_await parts.join();
 }
 
+// This read fails without a leader, which the archive's summary then says too.
+io::Task<void> check_leader(Context& context, DebugArchive& archive) {
+  const Result<> led = co_await archive.capture("cluster/node-pools", "/v1/node/pools");
+  if (!led.ok()) context.ui().warn("The archive may be outdated or incomplete: " + led.error().message());
+}
+
 io::Task<void> capture_node(DebugArchive& archive, std::string id) {
   const std::string folder = std::format("nodes/{:.8}/", id), node = "/v1/node/" + id;
   co_await capture_part(archive, folder + "node", node, from_any_server());
@@ -111,6 +117,7 @@ io::Task<int> operator_debug(Context& context, const Flags& flags) {
   const Result<> reached = co_await archive.capture("agent/metrics", "/v1/metrics");
   if (!reached.ok()) co_return fail(context, "querying the agent", reached.error());
   co_await capture_cluster(context, archive);
+  co_await check_leader(context, archive);
 
   Result<std::vector<std::string>> nodes = nodes_to_capture(archive, flags);
   if (!nodes.ok()) co_return fail(context, "choosing nodes", nodes.error());
@@ -127,8 +134,10 @@ io::Task<int> operator_debug(Context& context, const Flags& flags) {
   const Result<> written = io::create_path(path, archive.pack(folder), io::Readers::kOwner);
   if (!written.ok()) co_return fail(context, "writing the archive", written.error());
 
-  context.ui().line(std::format(
-      "Wrote {}, with details of {} node(s). Secrets are removed; names and addresses are not.", path, count));
+  context.ui().line(
+      std::format("Wrote {}, with details of {} node(s). Tokens, keys and passwords are removed.\nNames, addresses and "
+                  "error messages are not, so read it before you publish it.",
+                  path, count));
   if (archive.failures() > 0)
     context.ui().line(std::format("{} part(s) could not be read. Its summary.txt says why.", archive.failures()));
   co_return 0;
@@ -139,7 +148,7 @@ io::Task<int> operator_debug(Context& context, const Flags& flags) {
 void add_debug_command(std::vector<Command>& all) {
   all.push_back({"operator debug",
                  "",
-                 "write an archive for a bug report, without secrets",
+                 "write an archive for a bug report",
                  {{"output", kText, "the archive's path, or a directory for it"},
                   {"node-id", kText, "names or ids of the nodes to examine, separated by commas (all)"},
                   {"max-nodes", kText, "examine at most this many nodes, or all with 0 (10)"}},

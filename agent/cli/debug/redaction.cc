@@ -17,7 +17,7 @@ constexpr size_t kShortestKnown = 8;
 // Such a field holds credentials, or free text of a user or a task.
 bool is_private_field(std::string_view name) {
   static const RE2 kNames(R"((?i)token$|secret|passw|passphrase|credential|psk|key$|auth$|headers?$|serial$|output$|)"
-                          R"(^(meta|env|environment|args|parameters)$)");
+                          R"(^(meta|env|environment|args|options|parameters)$)");
   return RE2::PartialMatch({name.data(), name.size()}, kNames);
 }
 

@@ -2,7 +2,8 @@
 # `operator debug` writes what a bug report needs, and none of the secrets that are planted in the cluster.
 . "$(dirname "$0")/../lib/site.sh"
 export DATABASE_URL=PLANTED-environment
-client_settings='meta { wallet = "PLANTED-meta" }' agent_settings="
+client_settings='meta { wallet = "PLANTED-meta" }
+options { own = "PLANTED-option" }' agent_settings="
 consul { token = \"PLANTED-consul\" }
 logs {
   forward \"loki\" { address = \"http://me:PLANTED-loki@$gateway:1\" }
