@@ -15,6 +15,9 @@ constexpr Advice kAdvice[] = {
     {"this port speaks HTTPS only",
      "`cluster init` saves the address and the token for the user who ran it: run this command with sudo, or first run "
      "eval \"$(sudo steppe context env)\""},
+    {"No cluster leader",
+     "most servers must run and reach each other. `server members` lists them, and Disaster recovery in the manual "
+     "covers lost ones"},
     {"expiration time cannot be more than",
      "the servers' acl { token_max_expiration_ttl } sets this limit; a token without -ttl never expires"},
     {"expiration time cannot be less than", "the servers' acl { token_min_expiration_ttl } sets this limit"},

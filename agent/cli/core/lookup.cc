@@ -93,7 +93,9 @@ io::Task<Result<std::string>> alloc_of_job(Context& context, JobName name, std::
   co_return best->id();
 }
 
-io::Task<Result<std::string>> find_node(Context& context, std::string prefix) {
+namespace {
+
+io::Task<Result<std::string>> node_by_id(Context& context, std::string prefix) {
   if (prefix.size() < 2) co_return Error(Code::kInvalid, "Node ID must contain at least two characters.");
   prefix = lower(prefix);
   if (!may_begin_an_id(prefix)) co_return nothing("node(s)", prefix);
@@ -111,6 +113,29 @@ io::Task<Result<std::string>> find_node(Context& context, std::string prefix) {
   if (rows.size() == 1) co_return nothing("node(s)", prefix);
   if (rows.size() > 2) co_return several("nodes", rows);
   co_return id;
+}
+
+}  // namespace
+
+io::Task<Result<std::string>> find_node(Context& context, std::string prefix) {
+  constexpr size_t kShortId = 8;
+  const Result<std::string> by_id = co_await node_by_id(context, prefix);
+  if (by_id.ok() ? prefix.size() >= kShortId : by_id.error().code() != Code::kNotFound) co_return by_id;
+
+  schema::NodeListReply reply;
+  const Result<> listed = co_await context.get_into("/v1/nodes", {}, &reply, "Nodes");
+  if (!listed.ok()) co_return by_id;
+
+  // A name such as "db" may also begin another node's id.
+  std::vector<Row> rows{{"ID", "DC", "Name", "Status"}};
+  Result<std::string> found = by_id;
+  for (const schema::NodeListStub& stub : reply.nodes()) {
+    if (stub.name() != prefix && !(by_id.ok() && stub.id() == *by_id)) continue;
+    found = stub.id();
+    rows.push_back({short_id(stub.id(), false), stub.datacenter(), stub.name(), stub.status()});
+  }
+  if (rows.size() > 2) co_return several("nodes", rows);
+  co_return found;
 }
 
 io::Task<Result<std::string>> find_eval(Context& context, std::string prefix) {

@@ -48,7 +48,9 @@ io::Task<Result<VolumePlace>> find_volume_place(Context& context, const Flags& f
   const std::vector<VolumePlace>& found = current.empty() ? copies : current;
   if (found.size() == 1) co_return found[0];
   if (!found.empty())
-    co_return Error(Code::kInvalid, std::format("several nodes have a volume {}: choose one with -node", word));
+    co_return Error(Code::kInvalid, std::format("several nodes have a volume {}: choose one with -node, or forget a "
+                                                "lost one with `volume delete -type host -force ID`",
+                                                word));
   if (!node_id.empty()) co_return VolumePlace{"", word, node_id};
   co_return Error(Code::kNotFound,
                   std::format("there is no dynamic host volume \"{}\"; any other volume needs -node", word));
