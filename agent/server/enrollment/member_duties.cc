@@ -80,12 +80,15 @@ io::Task<void> MemberDuties::guard_connections(std::stop_token stop) {
 }
 
 io::Task<void> MemberDuties::keep_sweeping(std::stop_token stop) {
+  // The first sweeps come sooner, so that an early snapshot of a new cluster links its first server to its node.
+  Duration interval = std::chrono::seconds(1);
+
   // The replica's event pulses when this server begins to lead, and after a restore.
   while (!stop.stop_requested() && (co_await core_.leads.wait({.stop = stop})).ok()) {
     const Outcome<> swept = co_await sweep_members(core_);
     if (!swept.ok()) core_.log.debug("the members were not swept", {{"error", swept.error()}});
-    (void)co_await replica_.changed().wait(
-        io::Deadline::in(core_.loop, swept.ok() ? kSweepInterval : kLookAtMembers, stop));
+    (void)co_await replica_.changed().wait(io::Deadline::in(core_.loop, swept.ok() ? interval : kLookAtMembers, stop));
+    interval = std::min(2 * interval, kSweepInterval);
   }
 }
 
