@@ -6,6 +6,7 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
+#include "agent/schema/node.pb.h"
 #include "agent/server/conditions/edge_fleet.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
@@ -22,6 +23,14 @@ std::string home_command(std::string_view verb, const schema::Job& job, const st
                      node);
 }
 
+bool has_left(const state::NodeView& view) {
+  if (view.eligible() || view.draining()) return false;
+
+  const schema::DrainMetadata drain = view.decode().last_drain();
+  return drain.status() == "complete" && drain.meta().contains("message") &&
+         drain.meta().at("message") == "cluster leave";
+}
+
 HomeWait wait_for_node(const schema::Job& job, const std::string& name, const scheduler::HomeRule& rule,
                        const state::NodeView& node) {
   const std::string state = why_takes_no_work(node);
@@ -30,10 +39,13 @@ HomeWait wait_for_node(const schema::Job& job, const std::string& name, const sc
                                         rule.data, state.empty() ? "" : " and " + state);
 
   std::string step = state.empty() ? "make it fit on that node" : how_to_reopen(node);
+  const bool left = has_left(node);
+  if (left) step = "run `steppe cluster join` on that host, which has left the cluster";
   if (rule.writer.empty()) {
-    if (node.status() == state::NodeStatus::kReady)
+    if (node.status() == state::NodeStatus::kReady && !left)
       step +=
           std::format(", take the data along with `steppe node drain -enable -move-data {}`", node.id().short_text());
+    else step += ", restore its backup (see Lost volumes in the manual)";
     step += ", or start it elsewhere without that data: " + home_command("release", job, name, node.name());
   }
   return {{.cause = cause, .next_step = step, .excused_until = absence_excused_until(node)}, state.empty()};
