@@ -1,6 +1,8 @@
 # PostgreSQL on the volume "notes", and a web page with its rows. docs/getting-started.md has the steps.
 job "notes" {
   group "db" {
+    shutdown_delay = "1s"
+
     network {
       port "db" { static = 5432 }
     }
@@ -45,6 +47,8 @@ job "notes" {
   }
 
   group "web" {
+    shutdown_delay = "1s"
+
     network {
       port "http" { to = 80 }
     }
