@@ -35,7 +35,9 @@ void erase_removed_members(Core& core, MemberChange& change) {
   int64_t horizon = 0;
   size_t kept = 0;
   for (const StoredMember& member : removed) {
-    const bool may_call = !member.row.replaced() && member.row.expires() > core.loop.wall().unix_ns;
+    // A replaced server can have a newer voucher than its row knows, so the horizon would not keep it out.
+    const bool may_call =
+        (!member.row.replaced() || member.row.role() == "server") && member.row.expires() > core.loop.wall().unix_ns;
     if (may_call && ++kept <= kMostRemovedMembers) continue;
     if (change.items().size() >= kMostSweptRows) break;
 
