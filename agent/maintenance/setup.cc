@@ -65,7 +65,7 @@ io::Task<http::Response> Setup::take_snapshot(http::ResponseWriter& body) {
 }
 
 http::Response Setup::begin(const http::Request& request) {
-  browser_ = counted_address(request.remote);
+  browser_ = request.body.contains("\"NetworkConfirmed\"") ? counted_address(request.remote) : "";
   request_.Clear();
   if (const Result<> read = schema::read_json(request.body, &request_); !read.ok())
     return http::Response::text(400, read.error().message() + "\n");
@@ -102,7 +102,10 @@ io::Task<Result<std::string>> Setup::check_cluster(Secret first_token) {
 }
 
 Result<> Setup::question_network() {
-  const auto cards = device::enumerate_interfaces().value_or(std::vector<device::Interface>());
+  // A script may prepare a machine for another network, so only settings that work nowhere stop it.
+  std::vector<device::Interface> cards;
+  if (!browser_.empty()) cards = device::enumerate_interfaces().value_or(cards);
+
   const std::vector<std::string> doubts = network_doubts(request_, cards, browser_);
   if (doubts.empty() || request_.network_confirmed()) return {};
 

@@ -59,7 +59,7 @@ class Setup {
   io::Event asked_;
   std::stop_token stop_;
   schema::SetupRequest request_;
-  std::string browser_;  // is the address that the request came from
+  std::string browser_;  // is the caller's address, if its request shows that it can answer a question
   std::optional<UploadedSnapshot> snapshot_;
   schema::SetupResult result_;
 };
