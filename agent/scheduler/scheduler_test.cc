@@ -528,7 +528,7 @@ TEST(Schedule, SystemJobIsDeployedAgainForALateNode) {
   c.set_eligible(away, true);
   const Outcome later = c.run(c.evaluation("sys", "system", "node-update"));
   ASSERT_TRUE(later.plan.has_deployment());
-  EXPECT_EQ(later.plan.deployment().task_groups().begin()->second.desired_total(), 1);
+  EXPECT_EQ(later.plan.deployment().task_groups().begin()->second.desired_total(), 3) << "the other two have reported no health";
   for (const auto& alloc : c.live("sys")) EXPECT_EQ(alloc.job().version(), 1);
 }
 

@@ -76,8 +76,8 @@ def drain(cluster: Cluster, node: str, total: int) -> None:
     allocs = cluster.api(f"/v1/node/{node}/allocations")
     jobs = len({one["JobID"] for one in allocs})
     began = time.monotonic()
-    words = [str(BIN / "steppe"), "node", "drain", f"-address=http://{cluster.asked}:4646", "-enable", "-yes", "-detach"]
-    subprocess.check_output([*words, node], stderr=subprocess.STDOUT)
+    words = [str(BIN / "steppe"), "node", "drain", f"-address=http://{cluster.asked}:4646"]
+    subprocess.check_output([*words, "-enable", "-yes", "-detach", node], stderr=subprocess.STDOUT)
 
     until("the drain ends", lambda: not cluster.api(f"/v1/node/{node}")["Drain"])
     await_running(cluster, total, began)

@@ -72,9 +72,9 @@ def output_of(*command: str) -> str:
 def copyright_of(package: str) -> str:
     """Reads it from the package's file, since the build root has no /usr/share/doc."""
     stem = output_of("dpkg-query", "-Wf", "${Package}_${Version}_${Architecture}", package).replace(":", "%3a")
-    content = subprocess.run(["dpkg-deb", "--fsys-tarfile", f"/run/debs/{stem}.deb"], check=True, stdout=subprocess.PIPE)
+    content = subprocess.check_output(["dpkg-deb", "--fsys-tarfile", f"/run/debs/{stem}.deb"])
 
-    with tarfile.open(fileobj=io.BytesIO(content.stdout)) as archive:
+    with tarfile.open(fileobj=io.BytesIO(content)) as archive:
         folder = archive.getmember(f"./usr/share/doc/{package}")
         if folder.issym():
             return copyright_of(Path(folder.linkname).name)
@@ -92,7 +92,8 @@ def libraries() -> Iterator[Component]:
 
     packages = {line.split(":")[0] for line in output_of("dpkg-query", "-S", *linked).splitlines()}
     for package in packages.union(UNLINKED_PACKAGES):
-        source, version = output_of("dpkg-query", "-Wf", "${source:Package} ${source:Upstream-Version}", package).split()
+        origin = output_of("dpkg-query", "-Wf", "${source:Package} ${source:Upstream-Version}", package)
+        source, version = origin.split()
         if source not in LIBRARY_LICENCES:
             sys.exit(f"notices: check what the licence of {source} asks, and add it to LIBRARY_LICENCES")
         yield Component(f"library {source} {version}", LIBRARY_LICENCES[source], copyright_of(package))

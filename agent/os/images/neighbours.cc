@@ -85,7 +85,8 @@ io::Task<void> Neighbours::offer(Share share, std::string ip) {
 
 uint64_t Neighbours::offset_in_delta(std::string_view digest, uint64_t offset) {
   uint64_t prefix = 0;
-  (void)std::from_chars(digest.data(), digest.data() + std::min(kDeltaDigits, digest.size()), prefix, 16);
+  const std::string_view digits = digest.substr(0, kDeltaDigits);
+  (void)std::from_chars(digits.data(), digits.data() + digits.size(), prefix, 16);
   return kAsksForDelta | prefix << 32 | offset;
 }
 

@@ -208,7 +208,7 @@ Result<> check_values(Document& document) {
 
 // These checks know no line, so the error goes to the setting that its message names first.
 Error placed(const Content& content, const std::string& block, const Error& error) {
-  const std::string message = error.message();
+  const std::string& message = error.message();
   std::string key = block;
   size_t earliest = std::string::npos;
   for (const auto& [candidate, value] : content.values) {
