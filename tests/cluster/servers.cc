@@ -1,5 +1,7 @@
 #include "tests/cluster/servers.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <cstdio>
 #include <cstdlib>
 #include <format>
@@ -13,8 +15,16 @@
 #include "agent/state/table.h"
 #include "init/base/assert.h"
 
+// Protobuf declares this function for tests to define.
+void google::protobuf::internal::MapTestForceDeterministic() {
+  io::CodedOutputStream::SetDefaultSerializationDeterministic();
+}
+
 namespace steppe::cluster {
 namespace {
+
+// A map's order follows memory addresses, and would change the size of a compressed entry between two runs of a seed.
+[[maybe_unused]] const bool kMapsAreOrdered = (google::protobuf::internal::MapTestForceDeterministic(), true);
 
 using endpoint::Method;
 using endpoint::Outcome;
