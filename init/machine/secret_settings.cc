@@ -11,10 +11,11 @@
 namespace steppe::machine {
 namespace {
 
-constexpr std::string_view kSecretEndings[] = {".passphrase", ".password",      ".token",     "_token",
-                                               "join.key",    "server.encrypt", "consul.auth"};
-constexpr std::string_view kAddressEndings[] = {".address", "proxy.http",  "proxy.https",
-                                                ".servers", ".retry_join", ".mirrors"};
+constexpr std::string_view kSecretEndings[] = {".passphrase", ".password",   ".token",
+                                               "_token",      "join.key",    "server.encrypt",
+                                               "consul.auth", ".secret_key", ".client_secret"};
+constexpr std::string_view kAddressEndings[] = {".address",    "proxy.http",  "proxy.https", ".servers",
+                                                ".retry_join", ".start_join", ".mirrors"};
 
 struct WrittenSetting {
   std::string path;  // holds the types and labels of its blocks: "network.wifi.home.passphrase"
@@ -40,9 +41,15 @@ struct WrittenSetting {
 
 using WrittenSettings = std::vector<WrittenSetting>;
 
-// The agent's blocks may also be written as objects.
+// The agent's blocks may also be written as objects, or as lists of them.
 void add_setting(const hcl::Source& source, const std::string& path, size_t start, const hcl::Expr& value,
                  WrittenSettings& out) {
+  const auto* list = std::get_if<hcl::TupleExpr>(&value.node);
+  if (list != nullptr && !list->items.empty() && std::holds_alternative<hcl::ObjectExpr>(list->items.front()->node)) {
+    for (const auto& item : list->items) add_setting(source, path, item->range.start, *item, out);
+    return;
+  }
+
   const auto* object = std::get_if<hcl::ObjectExpr>(&value.node);
   if (object == nullptr) {
     out.push_back({path, std::string(source.slice(value.range)), start, value.range.start});

@@ -22,10 +22,11 @@ constexpr std::pair<const char*, const char*> kDebugParts[] = {
     {"cluster/scheduler", "/v1/operator/scheduler/configuration"},
     {"cluster/nodes", "/v1/nodes"},
     {"cluster/machines", "/v1/machines"},
+    {"cluster/profiles", "/v1/profiles"},
     {"cluster/rollouts", "/v1/rollouts"},
 };
 constexpr const char* kDebugLists[] = {"jobs", "allocations", "deployments", "evaluations"};
-constexpr const char* kMachineParts[] = {"info", "slots", "disks", "mounts", "services", "time", "config"};
+constexpr const char* kMachineParts[] = {"info", "slots", "disks", "mounts", "services", "time"};
 
 // A server without a leader answers from its own state.
 http::Query from_any_server() {
@@ -70,6 +71,10 @@ io::Task<void> capture_node(DebugArchive& archive, std::string id) {
 
   const std::string machine_folder = folder + "machine/", machine = node + "/machine/";
   for (const char* part : kMachineParts) co_await capture_part(archive, machine_folder + part, machine + part, {});
+
+  http::Query all_sources;
+  all_sources.add("origins", "true");
+  co_await capture_part(archive, machine_folder + "config", machine + "config", all_sources);
 
   http::Query lines;
   lines.add("lines", "5000");

@@ -51,7 +51,7 @@ void remove_secret_forms(std::string& text) {
       // These are join tokens, JWTs and Vault's tokens.
       {R"(\b(steppe1-|eyJ|hv[sbr]\.)[\w.=+/-]{16,})", "[removed]"},
       {R"((?i)\b(bearer|basic) [\w.=+/-]{12,})", R"(\1 [removed])"},
-      {R"((?i)((?:token|secret|passw\w*|passphrase|psk|key|encrypt)(?:_?id)?\s*=\s*)("(\\.|[^"\\])*"|\S+))",
+      {R"((?i)((?:token|secret|passw\w*|passphrase|psk|key|encrypt)(?:_?id)?"?\s*=\s*)("(\\.|[^"\\])*"|\S+))",
        R"(\1[removed])"},
       // An event quotes the answer that a check has got.
       {R"((?s)( Output: ).*)", R"(\1[removed])"},

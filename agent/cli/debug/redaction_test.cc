@@ -14,6 +14,7 @@ TEST(Redaction, RemovesSecretsByTheirForm) {
       {"join steppe1-client-AAAABBBBCCCC now", "join [removed] now"},
       {"got eyJhbGciOiJSUzI1NiJ9.e30.c2ln", "got [removed]"},
       {R"(api_key = "a \" b" port=1)", "api_key = [removed] port=1"},
+      {R"("db.password" = "a"  # https://host/signed)", R"("db.password" = [removed]  # https://host/[removed])"},
       {"quiet steppe.config=x ro", "quiet steppe.config=[removed] ro"},
       {"id 01234567-89ab-cdef-0123-456789abcdef.", "id 01234567."},
       {"a -----BEGIN EC PRIVATE KEY-----\nabc", "a [removed]"},

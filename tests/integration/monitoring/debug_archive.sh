@@ -12,6 +12,8 @@ logs {
 must steppe var put nomad/jobs/leaky word=PLANTED-variable
 must steppe notify set -type slack -header 'Authorization: PLANTED-header' chat "http://$gateway:1/PLANTED-hook"
 must steppe node meta apply -node-id "$(node_id c1)" pool=PLANTED-dynamic
+printf 'profile "web" {}\nfile "/etc/steppe/a" { content = "PLANTED-profile" }\n' >web.hcl
+must steppe machine profile apply web.hcl
 must steppe job run -detach - <<HCL
 job "leaky" {
   meta { licence = "PLANTED-job-meta" }
@@ -62,6 +64,7 @@ while read -r file text; do expect "$file has $text" grep -q "$text" "whole/$fil
 cluster/health exited with code 3
 cluster/allocations Failed Artifact Download
 agent/configuration /var/lib/steppe
+cluster/profiles web.hcl
 agent/metrics Gauges
 $c1/node cpu.arch
 $c1/node steppe.version
