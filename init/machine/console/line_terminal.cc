@@ -22,13 +22,18 @@ void LineTerminal::print(std::string_view text) {
   write_or_drop(device_, out);
 }
 
-// Empty lines are skipped, because some terminal programs send both CR and LF for Enter.
-io::Task<Result<std::string>> LineTerminal::next_line(io::Deadline deadline) {
+// Empty lines are skipped, because some terminal programs send both CR and LF for Enter. One that comes too late
+// for that is an answer to a question.
+io::Task<Result<std::string>> LineTerminal::next_line(Input input, io::Deadline deadline) {
+  constexpr Duration kRestOfEnter = std::chrono::milliseconds(300);
+  const MonoTime asked = loop_.now();
+
   std::string line;
   while (true) {
     STEPPE_CO_TRY(const char key, co_await read_key(loop_, device_, deadline));
     const bool ends = key == '\n' || key == '\r';
-    if (ends && !line.empty()) co_return line;
+    const bool may_be_empty = input == Input::kAnswer && loop_.now() - asked > kRestOfEnter;
+    if (ends && (may_be_empty || !line.empty())) co_return line;
     if (!ends && line.size() < kLongestInput) line += key;
   }
 }
@@ -37,7 +42,7 @@ io::Task<Result<std::string>> LineTerminal::read_line(std::string question, Inpu
   if (input == Input::kSecret) set_echo(device_, Echo::kOff);
   if (!question.empty()) print(question);
 
-  Result<std::string> line = co_await next_line(std::move(deadline));
+  Result<std::string> line = co_await next_line(input, std::move(deadline));
   if (input == Input::kSecret) set_echo(device_, Echo::kOn);
   co_return line;
 }

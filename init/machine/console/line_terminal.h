@@ -18,7 +18,7 @@ class LineTerminal final : public Terminal {
   io::Task<Result<std::string>> read_line(std::string question, Input input, io::Deadline deadline) override;
 
  private:
-  io::Task<Result<std::string>> next_line(io::Deadline deadline);
+  io::Task<Result<std::string>> next_line(Input input, io::Deadline deadline);
 
   io::Loop& loop_;
   kernel::Fd device_;

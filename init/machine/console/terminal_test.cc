@@ -29,6 +29,7 @@ class AtTerminal : public testing::Test {
 
   std::unique_ptr<io::EpollLoop> loop_ = io::EpollLoop::create(1).value();
   std::string seen_;
+  Duration time_to_think_{};
 
  private:
   io::Deadline patience() { return io::Deadline::in(*loop_, std::chrono::minutes(1)); }
@@ -47,6 +48,7 @@ class AtTerminal : public testing::Test {
     machine.spawn(question(terminal, input, line));
 
     co_await see("Question");
+    (void)co_await io::sleep_for(*loop_, time_to_think_, {});
     write_or_drop(person_, keys);
     co_await see("Thanks");
     co_await machine.join();
@@ -64,6 +66,12 @@ TEST_F(AtTerminal, ASerialLineGoesOnAfterCtrlDAndEmptyLines) {
   LineTerminal terminal(*loop_, device());
   EXPECT_EQ(answer(terminal, Input::kCommand, "\004\r\nhelp\n"), "help");
   EXPECT_EQ(answer(terminal, Input::kCommand, std::string(1000, 'x') + "\n").size(), kLongestInput);
+}
+
+TEST_F(AtTerminal, AnEmptyLineAnswersAQuestion) {
+  LineTerminal terminal(*loop_, device());
+  time_to_think_ = std::chrono::milliseconds(400);
+  EXPECT_EQ(answer(terminal, Input::kAnswer, "\n"), "");
 }
 
 TEST_F(AtTerminal, ASerialLineEchoesAllButSecrets) {

@@ -100,7 +100,7 @@ std::string device_for(const network::Status& status, const std::string& named) 
   using Link = network::Status::Link;
   auto found = named.empty() ? std::ranges::find(status.links, true, &Link::carrier) : std::ranges::find(status.links, named, &Link::name);
   if (found == status.links.end() && named.empty()) found = status.links.begin();
-  if (found == status.links.end()) return named;
+  if (found == status.links.end()) return "";
   return found->bond.empty() ? found->name : found->bond;
 }
 

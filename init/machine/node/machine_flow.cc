@@ -366,7 +366,13 @@ void MachineFlow::show_maintenance() {
 std::string MachineFlow::take_typed_address(ConsoleLine line) {
   std::string& device = line.link.match.name;
   device = device_for(status_, device);
-  if (device.empty()) return "there is no network device";
+  if (status_.links.empty()) return "Error: there is no network device";
+  if (device.empty()) {
+    std::string refusal = "Error: there is no such device, so nothing was changed. There are:";
+    for (const network::Status::Link& link : status_.links) refusal += " " + link.name;
+    return refusal;
+  }
+
   std::string said = std::format("{} on {}, until the machine restarts or its configuration says anything else of the network", line.link.addresses[0].text(), device);
   logger_.info("an address was typed on the console", {{"address", line.link.addresses[0].text()}, {"device", device}});
   typed_ = std::move(line);

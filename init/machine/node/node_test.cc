@@ -71,7 +71,7 @@ TEST(ConsoleLine, AnAddressIsForWhatCarriesIt) {
   EXPECT_EQ(device_for(status, ""), "bond0") << "a member has no address of its own";
   EXPECT_EQ(device_for(status, "eth1"), "bond0");
   EXPECT_EQ(device_for(status, "eth0"), "eth0");
-  EXPECT_EQ(device_for(status, "eth7"), "eth7") << "it may come later";
+  EXPECT_EQ(device_for(status, "eth7"), "");
   EXPECT_EQ(device_for({{{"eth0", false, {}}}, {}}, ""), "eth0");
   EXPECT_EQ(device_for({}, ""), "");
 }

@@ -42,6 +42,7 @@ until_text "there are three voters" '^1$' query operator/autopilot/health .Failu
 until_text "a server's page has its cluster" '^Cluster .*reaches 3 of 3 servers, leader s' page_of s3
 expect_text "and the UI's address" '^Web UI +https://10.96.0.3:4646/ui/$' page_of s3
 until_text "a client's has no problems" '^Problems +none' page_of c1
+answers "a missing card gets no address" c1 'address 10.96.0.99/24 device eth9' 'no such device.*There are: .'
 
 for command in token recover reset; do answers "$command is off by default" s3 $command 'rescue commands are off'; done
 allow_rescue s3
