@@ -387,7 +387,7 @@ io::Task<endpoint::Outcome<>> MachineApi::config_apply(const schema::MachineConf
     STEPPE_TRY_VOID(ProfileStore(root).check_own_document(text));
     STEPPE_TRY(const machine::ConfigTrial trial, trial_for(standard, change, request.deadline()));
     STEPPE_TRY(machine::AppliedDocument applied, machine::apply_on_trial(root, text, trial));
-    reply.set_trial(machine::describe_trial(root));
+    if (machine::read_trial(root)) reply.set_trial(machine::describe_trial(root));
     return applied;
   };
   Result<machine::AppliedDocument> kept = co_await io::run_blocking(loop_, work);

@@ -21,7 +21,10 @@ io::Task<endpoint::Outcome<>> apply_and_show(io::Loop& loop, endpoint::Dispatche
   for (int round = 0; round < 2; ++round) {
     schema::MachineConfigApplyRequest apply;
     apply.set_data(document);
-    STEPPE_CO_TRY_VOID(co_await dispatcher.call<endpoint::Method::kMachineConfigApply>(apply, context));
+    if (round == 1) apply.set_deadline("0s");
+    STEPPE_CO_TRY(const auto applied, co_await dispatcher.call<endpoint::Method::kMachineConfigApply>(apply, context));
+    EXPECT_EQ(applied->trial().empty(), round == 1) << applied->trial();
+
     STEPPE_CO_TRY(const auto shown, co_await dispatcher.call<endpoint::Method::kMachineConfigGet>(show, context));
     document = shown->text();
   }
@@ -44,6 +47,10 @@ TEST(MachineConfiguration, IsShownWithoutSecretsAndKeepsThemWhenAppliedAgain) {
   endpoint::Dispatcher dispatcher(*resolver, *loop);
   MachineApi api(*loop, *processes, {}, {.root = root, .control = root + "/control", .directory = root + "/own"});
   api.serve(dispatcher);
+
+  // The answers must not tell of this earlier failure.
+  const std::string failed = "# steppe-profile 1 r/0 web@1\nno server";
+  ASSERT_TRUE(machine::keep_applied(machine::applied_places(root + "/"), failed, "profile.failed").ok());
 
   const std::string written = R"(version = 1
     network {

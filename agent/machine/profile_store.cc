@@ -51,7 +51,11 @@ schema::MachineProfileReport ProfileStore::look() const {
 
   const machine::KeptProfile failed = machine::read_kept_profile(root_, machine::kFailedProfileName);
   out.set_failed_attempt(failed.attempt);
-  out.set_failure(to_utf8(failed.text.substr(0, kLongestFailure)));
+
+  // Without a failed attempt, the failure is what the kernel has not taken of the settings in force.
+  std::string failure = failed.text;
+  if (failed.attempt.empty()) failure = kernel::read_host_file(root_ + "run/steppe/kernel-problems").value_or("");
+  out.set_failure(to_utf8(failure.substr(0, kLongestFailure)));
 
   const auto own = machine::read_settings({"own", own_settings()}, "").value_or(machine::SettingsTree());
   for (const auto& [key, value] : machine::settings_by_key(own)) {
@@ -82,7 +86,11 @@ Result<> ProfileStore::put(const schema::ProfileOrder& order, const std::string&
   STEPPE_TRY([[maybe_unused]] const kernel::Fd lock, machine::lock_config(root_));
   const machine::KeptProfile current = machine::read_kept_profile(root_);
   if (current.stamp == order.stamp()) return {};
-  if (machine::read_trial(root_)) return {Code::kUnavailable, "waits for the trial of an earlier configuration to end"};
+  if (const std::optional<machine::ConfigTrial> open = machine::read_trial(root_)) {
+    return {Code::kUnavailable, open->needs_reboot
+                                    ? "an earlier configuration is on trial from the next start: reboot this machine"
+                                    : "waits for the trial of an earlier configuration to end"};
+  }
 
   standard.of_profile = true;
   standard.limit = std::clamp(Duration(order.trial()), machine::kShortestTrial, machine::kLongestTrial);

@@ -65,5 +65,27 @@ TEST_F(StoredProfile, NeedsNoRebootForWhatTheMachineOverrides) {
   EXPECT_FALSE(store.check(settings).value().reboot);
 }
 
+TEST_F(StoredProfile, ShowsOriginsWithoutSecrets) {
+  std::ofstream(root + "run/steppe/own.hcl") << R"(version = 1
+    join { token = "sesame" }
+    file "/etc/steppe/key" { content = "sesame" }
+    network {
+      wifi "home" { passphrase = "open sesame" }
+    }
+    agent {
+      consul = [{ token = "sesame" }]
+      keyring "awskms" { secret_key = "sesame" }
+      server { encrypt = "sesame" }
+    })";
+  const std::string shown = store.show_origins().value();
+  EXPECT_TRUE(shown.contains("consul") && !shown.contains("sesame")) << shown;
+}
+
+TEST_F(StoredProfile, ReportsWhatTheKernelHasNotTaken) {
+  std::ofstream(root + "run/steppe/kernel-problems") << "sysctl vm/a: unknown";
+  EXPECT_EQ(store.look().failure(), "sysctl vm/a: unknown");
+  EXPECT_EQ(store.look().failed_attempt(), "");
+}
+
 }  // namespace
 }  // namespace steppe::machine_api

@@ -166,6 +166,8 @@ Result<AppliedDocument> apply_on_trial(const std::string& root, const std::strin
   wanted.document = checksum_of(text);
   wanted.boot = boot_id(root);
   if (const std::optional<ConfigTrial> open = read_trial(root)) {
+    if (wanted.of_profile && !open->of_profile && open->needs_reboot)
+      return {Code::kUnavailable, "the machine's own document is on trial from the next start: reboot the machine"};
     if (open->of_profile != wanted.of_profile) {
       return {Code::kUnavailable,
               std::format("{} on trial: try again when `steppe machine info` no longer says so",

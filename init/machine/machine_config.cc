@@ -22,6 +22,7 @@ bool hex_digits(std::string_view text) {
   return std::ranges::all_of(text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'); });
 }
 Error unfit(std::string_view text, std::string_view expected) {
+  if (text.contains('@') && text.contains(':')) return {Code::kInvalid, "has a user or a password, expected " + std::string(expected)};
   return {Code::kInvalid, "is \"" + std::string(text.substr(0, 80)) + "\", expected " + std::string(expected)};
 }
 

@@ -28,6 +28,10 @@ std::string normal_parameter(std::string_view written) {
 
 }  // namespace
 
+std::string refused_sysctl(const std::string& name, const std::string& value) {
+  return std::format("sysctl {}: the kernel refuses \"{}\"", name, value);
+}
+
 std::vector<std::string> Sysctls::apply(const machine::TextMap& wanted) {
   const auto path_of = [this](const std::string& name) { return std::format("{}proc/sys/{}", root_, name); };
   std::erase_if(written_, [&](const auto& entry) {
@@ -45,7 +49,7 @@ std::vector<std::string> Sysctls::apply(const machine::TextMap& wanted) {
     if (done.ok()) written_.try_emplace(name, Written{original, ""}).first->second.value = value;
     else if (done.error().code() == Code::kNotFound)
       problems.push_back(std::format("sysctl {}: the kernel has no such setting, or its module is not loaded", name));
-    else problems.push_back(std::format("sysctl {}: the kernel refuses \"{}\"", name, value));
+    else problems.push_back(refused_sysctl(name, value));
   }
   return problems;
 }

@@ -9,6 +9,9 @@
 // Carries out the `kernel` block. `root` is "/" but in tests. Each problem is a sentence for the machine's owner.
 namespace steppe::host {
 
+// Returns the problem that Sysctls reports for such a value.
+std::string refused_sysctl(const std::string& name, const std::string& value);
+
 class Sysctls {
  public:
   explicit Sysctls(std::string root) : root_(std::move(root)) {}

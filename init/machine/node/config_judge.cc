@@ -1,15 +1,40 @@
 #include "init/machine/node/config_judge.h"
 
+#include <algorithm>
 #include <format>
 
 #include "init/base/text.h"
+#include "init/machine/host/kernel_tuning.h"
+#include "init/machine/kept_profile.h"
 #include "init/machine/node/given_up.h"
+#include "init/sys/kernel/host_file.h"
 
 namespace steppe::node {
 namespace {
 
 constexpr Duration kJudgePeriod = std::chrono::seconds(1);
 constexpr Duration kEvidenceLife = std::chrono::seconds(10);
+
+machine::TextMap sysctls_of(const machine::KeptProfile& profile) {
+  hcl::Diagnostics ignored;  // The agent has checked the settings.
+  return machine::read_machine_config("profile", profile.text, ignored).kernel.sysctl;
+}
+
+// Returns the problem of a value that the profiles on trial have brought and that the kernel refuses, or "".
+// Values from before the turn do not count, because they would fail every later change and the way back.
+std::string newly_refused_sysctl(const std::string& root) {
+  const std::string problems = kernel::read_host_file(root + "run/steppe/kernel-problems").value_or("");
+  const std::vector<std::string_view> lines = split(problems, '\n');
+  const machine::TextMap before = sysctls_of(machine::read_kept_profile(root, machine::kPreviousProfileName));
+
+  for (const auto& [name, value] : sysctls_of(machine::read_kept_profile(root))) {
+    if (before.contains(name) && before.at(name) == value) continue;
+
+    std::string problem = host::refused_sysctl(name, value);
+    if (std::ranges::contains(lines, problem)) return problem;
+  }
+  return "";
+}
 
 }  // namespace
 
@@ -40,7 +65,8 @@ io::Task<std::optional<std::string>> ConfigJudge::observe(machine::ConfigTrial t
 
     const std::string_view lacks = machine::what_trial_lacks(trial, evidence);
     if (!lacks.empty()) lacked = loop_.now();
-    if (fresh && loop_.now() - lacked >= trial.steady_time()) co_return std::string();
+    if (fresh && loop_.now() - lacked >= trial.steady_time())
+      co_return trial.of_profile ? newly_refused_sysctl(machine_.root) : std::string();
     if (lacks.empty() || loop_.now() < deadline) continue;
 
     const std::string said = evidence.agent ? "" : last_error_of_boot(machine_.root, trial.boot);

@@ -104,6 +104,21 @@ TEST_F(Trial, ends_when_a_document_comes_by_another_way) {
   EXPECT_EQ(applied(), kAgent);
 }
 
+TEST_F(Trial, a_profile_fails_by_a_refused_sysctl_only_if_it_brings_that_value) {
+  const std::string profile =
+      "# steppe-profile 1 r/0 web@1\n" + kGood + "kernel { sysctl = { \"vm.a\" = \"lots\" } }\n";
+  const std::string problem = "sysctl vm/a: the kernel refuses \"lots\"";
+  tree_.write("run/steppe/kernel-problems", problem);
+  apply(profile, {.running = true, .of_profile = true});
+  agent_reports(40s);
+  EXPECT_EQ(state(), "a profile was reverted: " + problem);
+
+  tree_.write("state/config/profile.previous", profile);
+  apply(profile + "time {}\n", {.running = true, .of_profile = true});
+  agent_reports(40s);
+  EXPECT_EQ(state(), "");
+}
+
 TEST(TrialRecord, version_1_opens) {
   const std::string stored = kernel::read_host_file("tests/data/config-trial-1").value_or("");
   const Result<machine::ConfigTrial> trial = machine::decode_trial(stored);
