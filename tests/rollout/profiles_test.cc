@@ -194,6 +194,31 @@ TEST(Profiles, AnEdgeMachineTriesThreeTimesBeforeTheVersionFails) {
   EXPECT_EQ(rack.sum(&RackMachine::bad_trials), 3);
 }
 
+TEST(Profiles, AMachineWhoseOwnDocumentAwaitsARebootHoldsNobodyUp) {
+  ProfileRack rack(9);
+  ASSERT_TRUE(machine::apply_on_trial(rack.folder / "root-1/", "version = 1\n", {.needs_reboot = true}).ok());
+  rack.apply(live_setting("one"));
+  EXPECT_TRUE(rack.settle().machines(0).reason().contains("steppe machine reboot -node"));
+  EXPECT_EQ(rack.status().rollout().status_description(), "4 done, 1 skipped");
+
+  rack.machines[0]->power_off(cluster::End::kKilled, 5s);
+  rack.servers.loop.run_for(4min);
+  EXPECT_EQ(rack.having("one"), 5);
+}
+
+TEST(Profiles, APlanCountsATurnThatHasBegun) {
+  ProfileRack rack(10);
+  rack.apply(boot_setting("one"));
+  ASSERT_TRUE(rack.run_until([&](const auto&) { return !rack.machines[0]->node.up(); }));
+
+  schema::ProfileChangeRequest request;
+  request.set_name("web");
+  const schema::ProfilePlanReply plan = rack.call<Method::kProfileDelete>(request).value();
+  ASSERT_EQ(plan.machines_size(), 1);
+  EXPECT_EQ(plan.machines(0).state(), "reboot");
+  EXPECT_EQ(plan.machines(0).reason(), "it finishes its present turn first");
+}
+
 void act_at_random(ProfileRack& rack, Rng& rng, int number) {
   const std::string word = std::format("{}{}", rng.chance(1, 3) ? "bad" : "good", number);
   schema::ProfileChangeRequest request;

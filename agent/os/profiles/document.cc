@@ -234,6 +234,49 @@ Result<> check_agent_block(const machine::MachineConfig& config, const Content& 
   return {};
 }
 
+Result<Document> read_profile(const hcl::Source& source) {
+  if (source.text.size() > kLargestProfile || !is_utf8(source.text))
+    return Error(Code::kInvalid, std::format("{}:1: a profile is UTF-8 text of at most 128 KiB", source.name));
+
+  hcl::Diagnostics diagnostics;
+  hcl::Body top = hcl::parse_body(source, diagnostics);
+  if (!diagnostics.has_errors()) check_top_level(source, top, diagnostics);
+  if (diagnostics.has_errors()) return diagnostics.to_error();
+
+  hcl::Block& header = *std::ranges::find(top.blocks, "profile", &hcl::Block::type);
+  const machine::MachineConfig config =
+      machine::read_machine_config(source.name, without_header(source.text, top, header), diagnostics);
+  Document document{header.labels[0].text, HeaderReader(source, diagnostics).read(header.body), {}};
+  if (diagnostics.has_errors()) return diagnostics.to_error();
+
+  STEPPE_TRY(document.content, read_content(document.name, source));
+  STEPPE_TRY_VOID(check_values(document));
+  STEPPE_TRY_VOID(check_agent_block(config, document.content, document.ignored));
+  if (const Result<> completed = rollout::complete_limits(*document.version.mutable_spec()); !completed.ok())
+    return placed(document.content, "rollout", completed.error());
+
+  document.version.set_file(source.name);
+  document.version.set_chooses_extensions(config.given.contains(machine::Section::kExtensions));
+  document.version.mutable_extensions()->Assign(config.extensions.begin(), config.extensions.end());
+  if (!config.network.wifi.networks.empty()) document.version.add_extensions("wifi");
+  return document;
+}
+
+// In a document with errors, any line may hold a secret. So all excerpts go, and so do the credentials in addresses.
+Error without_quoted_secrets(const Error& error) {
+  const std::string message = error.message();
+  std::vector<std::string> kept;
+  for (const std::string_view line : split(message, '\n')) {
+    const size_t after_number = line.find_first_not_of(" 0123456789");
+    if (after_number != line.npos && line[after_number] == '|') continue;
+
+    std::string& text = kept.emplace_back(line);
+    const size_t scheme = text.find("://"), host = text.rfind('@');
+    if (host != text.npos && scheme < host) text.replace(scheme + 3, host - scheme - 3, machine::kHiddenContent);
+  }
+  return {error.code(), join(kept, "\n")};
+}
+
 }  // namespace
 
 std::string Content::place_of(const std::string& key) const {
@@ -265,30 +308,8 @@ Result<Content> read_content(const std::string& name, const hcl::Source& source)
 }
 
 Result<Document> parse_profile(const hcl::Source& source) {
-  if (source.text.size() > kLargestProfile || !is_utf8(source.text))
-    return Error(Code::kInvalid, std::format("{}:1: a profile is UTF-8 text of at most 128 KiB", source.name));
-
-  hcl::Diagnostics diagnostics;
-  hcl::Body top = hcl::parse_body(source, diagnostics);
-  if (!diagnostics.has_errors()) check_top_level(source, top, diagnostics);
-  if (diagnostics.has_errors()) return diagnostics.to_error();
-
-  hcl::Block& header = *std::ranges::find(top.blocks, "profile", &hcl::Block::type);
-  const machine::MachineConfig config =
-      machine::read_machine_config(source.name, without_header(source.text, top, header), diagnostics);
-  Document document{header.labels[0].text, HeaderReader(source, diagnostics).read(header.body), {}};
-  if (diagnostics.has_errors()) return diagnostics.to_error();
-
-  STEPPE_TRY(document.content, read_content(document.name, source));
-  STEPPE_TRY_VOID(check_values(document));
-  STEPPE_TRY_VOID(check_agent_block(config, document.content, document.ignored));
-  if (const Result<> completed = rollout::complete_limits(*document.version.mutable_spec()); !completed.ok())
-    return placed(document.content, "rollout", completed.error());
-
-  document.version.set_file(source.name);
-  document.version.set_chooses_extensions(config.given.contains(machine::Section::kExtensions));
-  document.version.mutable_extensions()->Assign(config.extensions.begin(), config.extensions.end());
-  if (!config.network.wifi.networks.empty()) document.version.add_extensions("wifi");
+  Result<Document> document = read_profile(source);
+  if (!document.ok()) return without_quoted_secrets(document.error());
   return document;
 }
 

@@ -98,5 +98,15 @@ TEST(ProfileDocument, SelectorsThatShareAMachineAlwaysOverlap) {
   EXPECT_GT(apart, 1000);
 }
 
+TEST(ProfileDocument, NoErrorQuotesASecret) {
+  for (const std::string settings :
+       {R"(join { token = "sesame" })", R"(proxy { https = "http://bob:sesame@proxy:1" })",
+        R"(file "/tmp/a" { content = "sesame" })", "agent {\ncluster { join_tokn = \"sesame\" }\n}"}) {
+    const auto parsed = parse_profile({"p.hcl", "profile \"p\" {}\n" + settings + "\n"});
+    const std::string message = parsed.ok() ? "accepted" : parsed.error().message();
+    EXPECT_TRUE(message.starts_with("p.hcl:") && !message.contains("sesame")) << message;
+  }
+}
+
 }  // namespace
 }  // namespace steppe::profiles

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/os/profiles/status.h"
+#include "init/base/text.h"
 #include "init/machine/config_trial.h"
 #include "init/machine/profile_merge.h"
 
@@ -48,6 +49,23 @@ const char* effect_on(const Standing& standing, bool settings_need_reboot) {
   return standing.turn.diskless() ? "restart" : "reboot";
 }
 
+// A turn takes the machine to all its targets, so the planned change may not be why it reboots.
+void add_other_causes(const Survey& survey, const Standing& standing, const std::string& planned,
+                      schema::ProfileMachine& line) {
+  std::vector<std::string> notes;
+  if (!line.reason().empty()) notes.push_back(line.reason());
+
+  for (const std::string& name : standing.turn.profiles()) {
+    if (name != planned) notes.push_back("it also takes the pending change of the profile " + name);
+  }
+  for (const std::string_view part : split(standing.has.stamp(), ',')) {
+    if (part.empty() || layers_of(survey.profiles(), std::string(part)).ok()) continue;
+    notes.push_back(std::format("it drops settings of the profile {} that the servers do not know, as after a restore",
+                                part.substr(0, part.find('@'))));
+  }
+  line.set_reason(join(notes, "; "));
+}
+
 }  // namespace
 
 void add_differences(const Content& before, const Content& after, schema::ProfilePlanReply& reply) {
@@ -87,12 +105,17 @@ Result<> add_effects(const Survey& survey, Library& library, const Content& afte
     line.set_state(effect_on(standing, *reboots));
     if (standing.turn.settings_follow() && line.reason().empty())
       line.set_reason("its old image takes no profiles, so the settings follow in a second turn");
+    if (line.state() == "reboot" || line.state() == "restart") add_other_causes(survey, standing, reply.name(), line);
 
     narrows_extensions =
         narrows_extensions || (standing.uses_all_extensions && after.values.contains("extensions.use"));
     offers_image = offers_image || !standing.turn.boot_ids().empty();
   }
 
+  if (reply.machines().empty() && reply.version() != 0)
+    reply.add_warnings(
+        "the profile selects no machine now: compare `select` with `steppe node status`. Only the nodes in `steppe "
+        "rollout machines` take profiles");
   if (narrows_extensions)
     reply.add_warnings("machines without an `extensions` block use all extensions now, and then only the listed ones");
   if (offers_image)

@@ -110,7 +110,7 @@ Outcome<Plan> finish_plan(Planning& planning, std::vector<schema::Profile> profi
 
   std::erase_if(profiles, [&](const schema::Profile& one) { return one.name() == plan.profile.name(); });
   profiles.push_back(plan.profile);
-  const Survey survey(planning.snapshot, std::move(profiles), planning.now);
+  const Survey survey(planning.snapshot, std::move(profiles), planning.now, Survey::BegunTurns::kFinished);
   STEPPE_TRY_VOID(add_effects(survey, planning.library, after, plan.reply));
   return plan;
 }

@@ -6,9 +6,12 @@
 
 #include "agent/os/profiles/delivery.h"
 #include "agent/os/profiles/next_step.h"
+#include "agent/os/profiles/status.h"
+#include "agent/os/rollout/cluster_fleet.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/scheduler/test_cluster.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/server/keyring/members.h"
 #include "init/io/path_file.h"
 
 namespace steppe::profiles {
@@ -113,6 +116,57 @@ TEST_F(ProfilePlan, AStoredRowLeadsToItsStableVersionAndAnUnknownProfileIsLeftAl
   const NextStep step = next_step(Survey(cluster.snapshot(), rollout::stored_profiles(cluster.snapshot()), {}));
   ASSERT_EQ(step.start.value().nodes.size(), 1U);
   EXPECT_EQ(step.start->nodes[0].profile().stamp(), "web@000000000001");
+}
+
+TEST_F(ProfilePlan, NamesTheOtherCausesOfAReboot) {
+  EXPECT_TRUE(apply(kWithSecret).value().reply.warnings(0).contains("selects no machine"));
+  report.mutable_profile()->set_stamp("lost@1");
+  add_machine("db");
+
+  const auto machine = apply("profile \"a\" {}\ntime { servers = [\"a\"] }").value().reply.machines(0);
+  EXPECT_EQ(machine.state(), "reboot");
+  EXPECT_TRUE(machine.reason().contains("pending change of the profile db; it drops settings of the profile lost"));
+}
+
+TEST_F(ProfilePlan, TheStatusHasTheKernelsProblems) {
+  report.mutable_profile()->set_stamp("a@0");
+  report.mutable_profile()->set_failure("one\ntwo");
+  add_machine("web");
+  const schema::Profile profile = apply("profile \"a\" {}\nkernel { sysctl = { \"vm.a\" = 1 } }").value().profile;
+
+  const Content* content = library.content({&profile, &profile.versions(0)}).value();
+  EXPECT_EQ(status_of(Survey(cluster.snapshot(), {profile}, {}), profile, content).machines(0).reason(), "one; two");
+}
+
+TEST_F(ProfilePlan, AReplacedNodeLosesItsTurnAndDoesNotCount) {
+  const std::string node = add_machine("db");
+  const schema::Profile profile = apply(kWithSecret).value().profile;
+  rollout::Selection begun = next_step(Survey(cluster.snapshot(), {profile}, {})).start.value();
+  begun.rollout.set_status("running");
+  begun.nodes[0].set_state("trial");
+  begun.nodes[0].set_lease("r");
+
+  rollout::Rules rules(begun.rollout, begun.nodes, {});
+  const auto step = [&] {
+    rollout::ClusterFleet fleet(cluster.snapshot(), rules.rollout(), {});
+    (void)rules.step(fleet, {});
+    return rules.rollout().status();
+  };
+  cluster.set_status(node, "down");
+  EXPECT_EQ(step(), "running");
+
+  schema::ClusterMember member;
+  member.add_node_ids(node);
+  const std::string present = member.SerializeAsString();
+  member.set_removed(true);
+  member.set_replaced(true);
+  put(server::kMemberItems, "old", member.SerializeAsString());
+  EXPECT_EQ(step(), "complete");
+  EXPECT_EQ(rules.members()[0].row.lease(), "") << "a setback would hold up the new node of this name";
+  EXPECT_TRUE(Survey(cluster.snapshot(), {profile}, {}).machines().empty());
+
+  put(server::kMemberItems, "heir", present);
+  EXPECT_EQ(Survey(cluster.snapshot(), {profile}, {}).machines().size(), 1U);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 #include "agent/os/rollout/spec.h"
+#include "init/base/text.h"
 
 namespace steppe::profiles {
 namespace {
@@ -35,6 +36,14 @@ void describe_machine(const Survey& survey, const Standing& standing, const std:
     line.set_state("behind");
     line.set_reason(queued ? "it waits for its turn" : std::format("it waits for rollout {:.8} to end", open->id()));
   }
+}
+
+// A report without a failed attempt has the problems of the `kernel` block as its failure.
+std::string kernel_problems_of(const schema::MachineProfileReport& report) {
+  if (!report.failed_attempt().empty()) return "";
+
+  const std::vector<std::string_view> lines = split(report.failure(), '\n');
+  return join(std::vector<std::string>(lines.begin(), lines.end()), "; ");
 }
 
 }  // namespace
@@ -71,6 +80,8 @@ schema::ProfileStatus status_of(const Survey& survey, const schema::Profile& pro
     schema::ProfileMachine& line = *status.add_machines();
     line = line_for(standing, content);
     describe_machine(survey, standing, profile.name(), open, line);
+    if (line.state() == "current" && content != nullptr && content->settings.find("kernel") != nullptr)
+      line.set_reason(kernel_problems_of(standing.has));
     ++(*status.mutable_counts())[line.state()];
     has_work = has_work || (behind && standing.state <= Standing::State::kSettling);
   }

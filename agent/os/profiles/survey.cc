@@ -10,6 +10,29 @@
 #include "init/base/text.h"
 
 namespace steppe::profiles {
+namespace {
+
+// Returns the machine as its turn will leave it, if an abort would not stop that turn.
+std::optional<rollout::KnownMachine> after_begun_turn(const state::Snapshot& snapshot, const schema::Rollout& open,
+                                                      const rollout::KnownMachine& machine) {
+  schema::RolloutNode turn;
+  if (!rollout::read_row(snapshot, rollout::kMemberItems, rollout::member_key(open.id(), machine.id), turn))
+    return std::nullopt;
+
+  constexpr std::string_view kBegun[] = {"staged", "rebooting", "trial", "soaking"};
+  const bool begun = turn.order() == "stage" || std::ranges::contains(kBegun, turn.state());
+  if (!begun || turn.going_back() || turn.profiles().empty()) return std::nullopt;
+
+  rollout::KnownMachine after = machine;
+  if (turn.has_profile()) after.report.mutable_profile()->set_stamp(turn.profile().stamp());
+  if (!turn.keeps_image()) {
+    after.report.set_version(turn.version());
+    if (after.report.has_slots()) after.report.set_digest(turn.digest());
+  }
+  return after;
+}
+
+}  // namespace
 
 bool Standing::is_selected_by(std::string_view profile) const {
   return std::ranges::any_of(layers, [&](const Layer& layer) { return layer.profile->name() == profile; });
@@ -17,7 +40,7 @@ bool Standing::is_selected_by(std::string_view profile) const {
 
 bool Standing::is_behind_on(std::string_view profile) const { return std::ranges::contains(turn.profiles(), profile); }
 
-Survey::Survey(state::Snapshot snapshot, std::vector<schema::Profile> profiles, WallTime now)
+Survey::Survey(state::Snapshot snapshot, std::vector<schema::Profile> profiles, WallTime now, BegunTurns begun)
     : snapshot_(std::move(snapshot)),
       profiles_(std::move(profiles)),
       now_(now),
@@ -39,7 +62,15 @@ Survey::Survey(state::Snapshot snapshot, std::vector<schema::Profile> profiles, 
     }
   }
 
-  if (!profiles_.empty()) rollout::each_machine(snapshot_, std::bind_front(&Survey::add_machine, this));
+  if (profiles_.empty()) return;
+
+  const auto open = begun == BegunTurns::kFinished ? rollout::open_rollout(snapshot_) : std::nullopt;
+  rollout::each_machine(snapshot_, [&](const rollout::KnownMachine& machine) {
+    const auto after = open ? after_begun_turn(snapshot_, *open, machine) : std::nullopt;
+    Standing standing;
+    standing.in_turn = after.has_value();
+    add_machine(after ? *after : machine, std::move(standing));
+  });
   std::ranges::stable_sort(machines_, {}, [](const Standing& one) -> const std::string& { return one.turn.name(); });
 }
 
@@ -113,9 +144,16 @@ std::pair<Standing::State, std::string> Survey::hindrance(const rollout::KnownMa
     return {kBlocked, std::format("{}; {}", setback->second->reason(), next)};
   }
 
+  if (standing.in_turn) return {kSettling, "it finishes its present turn first"};
   if (machine.node.status() != state::NodeStatus::kReady)
     return {kWaiting, "it is offline, and catches up when it returns"};
-  if (standing.has.own_trial()) return {kWaiting, "its own configuration is on trial, or waits for a reboot"};
+  if (standing.has.own_trial()) {
+    return {
+        kWaiting,
+        std::format(
+            "its own configuration is on trial; if that waits for the next start, run `steppe machine reboot -node {}`",
+            machine.node.name())};
+  }
 
   const Facts& first = facts_.at(standing.turn.profiles(0));
   if (!first.window_open) return {kWaiting, std::format("it waits for the window ({})", first.limits->spec().window())};
@@ -123,8 +161,7 @@ std::pair<Standing::State, std::string> Survey::hindrance(const rollout::KnownMa
   return {kDue, ""};
 }
 
-void Survey::add_machine(const rollout::KnownMachine& machine) {
-  Standing standing;
+void Survey::add_machine(const rollout::KnownMachine& machine, Standing standing) {
   for (const Layer& layer : targets_) {
     if (rollout::selects(layer.version->spec(), machine)) standing.layers.push_back(layer);
   }

@@ -27,6 +27,7 @@ struct Standing {
   schema::RolloutNode turn;
   schema::MachineProfileReport has;
   bool uses_all_extensions = false;
+  bool in_turn = false;  // It counts as having what its present turn gives it.
 
   bool is_selected_by(std::string_view profile) const;
   bool is_behind_on(std::string_view profile) const;
@@ -35,8 +36,12 @@ struct Standing {
 // Compares every machine with the profiles' targets. Pure; its time grows with machines times profiles.
 class Survey {
  public:
+  // A change of a profile does not stop the turns that have begun, so its plan takes them as finished.
+  enum class BegunTurns : uint8_t { kAsReported, kFinished };
+
   // `profiles` need not be the stored ones.
-  Survey(state::Snapshot snapshot, std::vector<schema::Profile> profiles, WallTime now);
+  Survey(state::Snapshot snapshot, std::vector<schema::Profile> profiles, WallTime now,
+         BegunTurns begun = BegunTurns::kAsReported);
   Survey(const Survey&) = delete;
   Survey& operator=(const Survey&) = delete;
 
@@ -58,7 +63,7 @@ class Survey {
     std::map<std::string_view, const schema::ProfileSetback*> setbacks;
   };
 
-  void add_machine(const rollout::KnownMachine& machine);
+  void add_machine(const rollout::KnownMachine& machine, Standing standing);
   std::vector<std::string> changed_profiles(std::string_view from, std::string_view to) const;
   std::string aim_at_image(const rollout::KnownMachine& machine, Standing& standing);
   std::pair<Standing::State, std::string> hindrance(const rollout::KnownMachine& machine,

@@ -38,6 +38,10 @@ bool lasts(const AllocView& alloc) {
   return alloc.job().type() == JobType::kService || alloc.job().type() == JobType::kSystem;
 }
 
+const char* after_change(const schema::RolloutNode& row) {
+  return row.keeps_image() ? "with the new settings" : "on the new image";
+}
+
 }  // namespace
 
 std::string check_job_id(const schema::Rollout& rollout, const schema::RolloutNode& node) {
@@ -68,6 +72,8 @@ Sight ClusterFleet::look(const Member& member) {
 
   // The old node of a diskless machine may be collected before the new one registers.
   if (!node) return {.exists = member.row.diskless() && member.phase == Phase::kRebooting};
+  if (!member.row.diskless() && replaced_.contains(snapshot_, *node)) return {};
+
   Sight sight{.exists = true, .ready = node->status() == state::NodeStatus::kReady, .draining = node->draining()};
   if (read_row(snapshot_, kMachineItems, member.row.node_id(), report_)) sight.report = &report_;
   look_at_seat(member.row.name(), sight);
@@ -181,8 +187,8 @@ Gates ClusterFleet::stayers(const schema::RolloutNode& row, const std::vector<Al
 
     const bool failed = unwell->client_status() == ClientStatus::kFailed;
     return {failed ? Gates::Kind::kFailed : Gates::Kind::kWaitForNode,
-            std::format("{} ({}) {} on the new image", unwell->name(), unwell->id().short_text(),
-                        failed ? "failed" : "is not healthy")};
+            std::format("{} ({}) {} {}", unwell->name(), unwell->id().short_text(),
+                        failed ? "failed" : "is not healthy", after_change(row))};
   }
   return {};
 }
@@ -212,8 +218,8 @@ Gates ClusterFleet::newcomers(const schema::RolloutNode& row, const std::vector<
       continue;
     }
     if (!alloc.decode(state::WithJob::kNo).reschedule_tracker().events().empty()) continue;
-    return {Gates::Kind::kFailed, std::format("{} ({}) {} on the new image", alloc.name(), alloc.id().short_text(),
-                                              unhealthy ? "is unhealthy" : "failed")};
+    return {Gates::Kind::kFailed, std::format("{} ({}) {} {}", alloc.name(), alloc.id().short_text(),
+                                              unhealthy ? "is unhealthy" : "failed", after_change(row))};
   }
   return {};
 }

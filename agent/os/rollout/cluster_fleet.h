@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/os/rollout/replaced_nodes.h"
 #include "agent/os/rollout/rules.h"
 #include "agent/state/snapshot.h"
 
@@ -60,6 +61,7 @@ class ClusterFleet final : public Fleet {
   const std::vector<Seat> seats_;
   schema::MachineReport report_;
   std::map<std::string_view, state::NodeView> newest_;  // by name; is filled when it is first needed
+  ReplacedNodes replaced_;
 };
 
 }  // namespace steppe::rollout

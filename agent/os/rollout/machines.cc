@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/os/rollout/replaced_nodes.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/selection.h"
 #include "init/base/text.h"
@@ -32,10 +33,11 @@ std::map<std::string_view, state::NodeView> newest_nodes(const state::Snapshot& 
 }
 
 void each_machine(const state::Snapshot& snapshot, const std::function<void(const KnownMachine&)>& visit) {
+  ReplacedNodes replaced;
   std::map<std::string_view, state::NodeView> newest;
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
     const std::optional<KnownMachine> machine = find_machine(snapshot, node);
-    if (!machine) return true;
+    if (!machine || replaced.contains(snapshot, node)) return true;
 
     if (machine->report.diskless() && newest.empty()) newest = newest_nodes(snapshot);
     if (!machine->report.diskless() || newest.at(node.name()).id() == node.id()) visit(*machine);

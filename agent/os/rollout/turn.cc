@@ -8,7 +8,26 @@
 namespace steppe::rollout {
 namespace {
 
+constexpr const char* kNodeIsGone = "the node is gone";
+
 std::string span_of(int64_t nanoseconds) { return format_duration(Duration(nanoseconds)); }
+
+bool is_untouched(const Member& member) { return member.phase <= Phase::kDraining && member.row.order() != "stage"; }
+
+// Returns why a profile's machine gives up its turn, or "".
+std::string_view why_turn_is_void(const Member& member, const Sight& sight) {
+  const schema::RolloutNode& row = member.row;
+  if (row.going_back()) return {};
+  if (!sight.exists) return kNodeIsGone;
+  if (member.phase == Phase::kLeased && !sight.ready && !sight.edge) return "it was offline";
+  if (!row.has_profile() || sight.report == nullptr) return {};
+
+  // The trial of its own document may wait for a reboot that only an operator can ask for.
+  const schema::MachineProfileReport& has = sight.report->profile();
+  const bool tried = has.next() == row.profile().stamp() || has.failed_attempt() == row.profile().attempt();
+  if (!has.own_trial() || tried || !(is_untouched(member) || row.keeps_image())) return {};
+  return "its own configuration is on trial: reboot it if that trial waits for the next start";
+}
 
 }  // namespace
 
@@ -64,10 +83,17 @@ void Rules::advance(Fleet& fleet, size_t at) {
   const Member& member = members_[at];
   const Sight sight = fleet.look(member);
   if (follow_successor(at, sight)) return;
-  if (!sight.exists) return let_go(at, Phase::kSkipped, "the node is gone");
+
+  // A profile's machine, or the node that replaces it, catches up later, as if it had had no turn.
+  if (const std::string_view why = why_turn_is_void(member, sight); !why.empty() && !rollout_.profiles().empty()) {
+    --begun_;
+    members_[at].row.clear_lease();
+    return let_go(at, Phase::kSkipped, std::string(why));
+  }
+
+  if (!sight.exists) return let_go(at, Phase::kSkipped, kNodeIsGone);
   const bool forward = !member.row.going_back();
-  const bool untouched = member.phase <= Phase::kDraining && member.row.order() != "stage";
-  if (forward && untouched && (rollout_.aborting() || rollout_.turning_back())) {
+  if (forward && is_untouched(member) && (rollout_.aborting() || rollout_.turning_back())) {
     return let_go(at, Phase::kSkipped, rollout_.aborting() ? "the rollout was aborted" : "the rollout turned back");
   }
   if (edge_waits(at, sight)) return;
@@ -100,13 +126,6 @@ void Rules::leased(Fleet& fleet, size_t at, const Sight& sight) {
     }
     fleet.before_drain(member.row);
     return enter(at, Phase::kDraining);
-  }
-
-  // A profile's machine catches up later, as if it had had no turn.
-  if (!sight.ready && !rollout_.profiles().empty()) {
-    --begun_;
-    member.row.clear_lease();
-    return let_go(at, Phase::kSkipped, "it was offline");
   }
 
   const std::string what = member.row.keeps_image() ? "the settings" : "the image";
