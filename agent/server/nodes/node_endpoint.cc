@@ -304,7 +304,7 @@ io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& re
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core_.holds.take(call.deadline()));
   const OperatorWish wish = request.has_drain_spec() ? OperatorWish::kKeepAway : request.mark_eligible() ? OperatorWish::kLetIn : OperatorWish::kEndDrain;
   STEPPE_CO_TRY(const bool takes_effect, co_await note_operator(core_, NodeId(id), wish));
-  if (!takes_effect) co_return Outcome<>();
+  if (!takes_effect && !drain_waits_for_data(core_.store.snapshot(), NodeId(id))) co_return Outcome<>();
   schema::LogNodeDrain command;
   const int64_t now = core_.loop.wall().unix_ns;
   bool needs_evals = false;
@@ -328,7 +328,7 @@ io::Task<Outcome<>> NodeEndpoint::drain(const schema::NodeUpdateDrainRequest& re
     command.mutable_event()->set_subsystem("Drain");
   }
   command.set_node_id(request.node_id());
-  command.set_mark_eligible(request.mark_eligible());
+  command.set_mark_eligible(takes_effect && request.mark_eligible());
   *command.mutable_meta() = request.meta();
   command.set_unix_ns(now);
   command.set_updated_at(now / 1'000'000'000);

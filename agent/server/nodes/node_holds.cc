@@ -10,6 +10,7 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_evals.h"
+#include "agent/volumes/node_data.h"
 
 namespace steppe::server {
 namespace {
@@ -70,6 +71,11 @@ std::vector<std::string> ineligible_for(const state::Snapshot& snapshot, const s
   return reasons;
 }
 
+bool drain_waits_for_data(const state::Snapshot& snapshot, const NodeId& node) {
+  const auto view = snapshot.node(node);
+  return view && view->draining() && volumes::has_data_to_move(snapshot, view->decode());
+}
+
 io::Task<Outcome<bool>> note_operator(Core& core, NodeId node, OperatorWish wish) {
   std::optional<schema::NodeHold> hold = stored_hold(core.store.snapshot(), node);
   if (!hold) co_return true;
@@ -80,7 +86,7 @@ io::Task<Outcome<bool>> note_operator(Core& core, NodeId node, OperatorWish wish
     STEPPE_CO_TRY_VOID(co_await store_hold(core, node, hold));
     co_return true;
   }
-  if (of_rollout && !hold->by_operator()) {
+  if (of_rollout && !hold->by_operator() && !drain_waits_for_data(core.store.snapshot(), node)) {
     co_return endpoint::Failure(409, Code::kUnavailable,
                                 std::format("rollout {} keeps work away from this node until its turn is over; "
                                             "`steppe rollout abort` ends the rollout",

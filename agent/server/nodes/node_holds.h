@@ -26,6 +26,9 @@ std::string holding_rollout(const state::Snapshot& snapshot, const NodeId& node)
 // "operator", "rollout", "fault". Empty where an operator alone keeps work away, as in Nomad, or nobody does.
 std::vector<std::string> ineligible_for(const state::Snapshot& snapshot, const state::NodeView& node);
 
+// Such a drain is the operator's and may never end, so it can be cancelled also while a rollout holds the node.
+bool drain_waits_for_data(const state::Snapshot& snapshot, const NodeId& node);
+
 enum class OperatorWish : uint8_t { kKeepAway, kEndDrain, kLetIn };
 // Before an operator's change of drain or eligibility is proposed, with Core::holds taken. False: it is noted, and nothing
 // is to be proposed, as a rollout goes on holding the node. 409 when it would only undo what a rollout needs.
