@@ -10,7 +10,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 
   for (const client::Dependency& read : {client::Dependency(client::KeyRead{"a"}), {client::VariableRead{"b", "c"}}}) {
     const auto values = client::decode_values(client::encode_values({{read, {.encoded = Secret(bytes)}}}));
-    STEPPE_ASSERT(!values.ok() || values->at(read).recalled);
+    // A key without an answer is left out.
+    STEPPE_ASSERT(!values.ok() || (values->contains(read) ? values->at(read).recalled : bytes.empty()));
   }
   return 0;
 }
