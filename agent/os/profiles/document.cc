@@ -264,7 +264,7 @@ Result<Document> read_profile(const hcl::Source& source) {
 
 // In a document with errors, any line may hold a secret. So all excerpts go, and so do the credentials in addresses.
 Error without_quoted_secrets(const Error& error) {
-  const std::string message = error.message();
+  const std::string& message = error.message();
   std::vector<std::string> kept;
   for (const std::string_view line : split(message, '\n')) {
     const size_t after_number = line.find_first_not_of(" 0123456789");
