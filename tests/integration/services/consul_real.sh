@@ -3,8 +3,7 @@
 peers=consul
 . "$(dirname "$0")/../lib/service_peers.sh"
 if grep -Eq '^Consul v(0\.|1\.[0-7]\.)' <<<"$(consul version)"; then
-  echo "SKIPPED ${0##*/}: jobs with services are placed only beside Consul 1.8 or later"
-  exit 0
+  skip_test "jobs with services are placed only beside Consul 1.8 or later"
 fi
 . /src/tests/integration/lib/consul_checks.sh
 end_test
