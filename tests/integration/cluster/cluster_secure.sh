@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Three hosts form a secure cluster by the README's commands, and refuse what they must.
+# Three hosts form a secure cluster by the manual's commands, and refuse what they must.
 #
 #   cluster_secure.sh [PROMETHEUS]     with that program, it also scrapes them by the manual's example
 . "$(dirname "$0")/../lib/secure.sh"
