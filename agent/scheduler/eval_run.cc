@@ -86,12 +86,15 @@ AllocSet EvalRun::load_allocs() {
     const state::JobSpecView spec = view.job();
     auto [it, added] = decoded.try_emplace(spec.identity(), nullptr);
     if (added) it->second = &jobs_.emplace_back(spec.decode());
-    const schema::Allocation& alloc = allocs_.emplace_back(options.carry_scores ? state::alloc_with_carried_scores(view) : view.decode(state::WithJob::kNo));
+    schema::Allocation& alloc = *google::protobuf::Arena::CreateMessage<schema::Allocation>(&decoded_allocs_);
+    state::decode_with_carried_scores(view, alloc);
+    if (!options.carry_scores && alloc.has_metrics()) state::expand_carried_scores(*alloc.mutable_metrics());
     views_.emplace(&alloc, view);
     const auto node = view.terminal() ? std::nullopt : snapshot.node(view.node_id());
     const bool absent = node && node->status() != state::NodeStatus::kReady;
     const bool edge = node && (absent || !alloc.alloc_states().empty()) && state::is_edge(*node);
     set.push_back({&alloc, it->second, edge, edge && absent});
+    if (!node || absent) unsure_nodes_.insert(view.node_id());
   }
   sort_allocs(set);
   members_ = set;
@@ -106,16 +109,15 @@ const JobAlloc* EvalRun::member(const std::string& alloc_id) const {
   return it == member_of_.end() ? nullptr : &members_[it->second];
 }
 
-std::map<std::string, NodeFate> EvalRun::tainted_nodes(const AllocSet& allocs) const {
+std::map<std::string, NodeFate> EvalRun::tainted_nodes() const {
   std::map<std::string, NodeFate> out_nodes;
-  for (const JobAlloc& item : allocs) {
-    const std::string& id = item.alloc->node_id();
-    const auto node = snapshot.node(view_of(*item.alloc).node_id());
+  for (const NodeId& id : unsure_nodes_) {
+    const auto node = snapshot.node(id);
     if (node && node->status() != state::NodeStatus::kReady && only_reboots(snapshot, node->id(), eval)) continue;
     if (!node || node->status() == state::NodeStatus::kDown) {
-      out_nodes[id] = NodeFate::kDown;
+      out_nodes[id.text()] = NodeFate::kDown;
     } else if (node->status() == state::NodeStatus::kDisconnected) {
-      out_nodes[id] = NodeFate::kDisconnected;
+      out_nodes[id.text()] = NodeFate::kDisconnected;
     }
   }
   return out_nodes;

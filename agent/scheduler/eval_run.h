@@ -1,5 +1,7 @@
 #pragma once
 
+#include <google/protobuf/arena.h>
+
 #include <deque>
 #include <map>
 #include <memory>
@@ -41,7 +43,8 @@ class EvalRun {
   // The alloc of that id; null: not of this job.
   const JobAlloc* member(const std::string& alloc_id) const;
   const state::AllocView& view_of(const schema::Allocation& alloc) const { return views_.at(&alloc); }
-  std::map<std::string, NodeFate> tainted_nodes(const AllocSet& allocs) const;
+  // Judges the nodes of the loaded allocs.
+  std::map<std::string, NodeFate> tainted_nodes() const;
 
   // Told to stop, but its node went down before the client could answer: it is lost.
   void mark_stopped_lost(const AllocSet& allocs, const std::map<std::string, NodeFate>& tainted);
@@ -81,7 +84,8 @@ class EvalRun {
   std::vector<JobMember> members_for(const GroupAsk& ask) const;
   PlacementRules rules_of(const schema::Job* job) const;
 
-  std::deque<schema::Allocation> allocs_;
+  google::protobuf::Arena decoded_allocs_;
+  std::set<NodeId> unsure_nodes_;  // load_allocs() has not seen these to be ready.
   std::deque<schema::Job> jobs_;
   std::unordered_map<const schema::Allocation*, state::AllocView> views_;
   std::deque<GroupAsk> asks_;
@@ -100,7 +104,7 @@ class EvalRun {
   };
   Eligibility dropped_;  // of the tables that are gone
   AllocSet members_;
-  std::unordered_map<std::string, size_t> member_of_;
+  std::unordered_map<std::string_view, size_t> member_of_;
   struct GroupMembers {
     std::vector<const schema::Allocation*> known;  // to the snapshot
     std::vector<uint32_t> placed_on;

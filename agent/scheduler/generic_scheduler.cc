@@ -21,7 +21,7 @@ class GenericRun {
 
   void operator()() {
     const AllocSet allocs = run_.load_allocs();
-    const auto tainted = run_.tainted_nodes(allocs);
+    const auto tainted = run_.tainted_nodes();
     run_.mark_stopped_lost(allocs, tainted);
     std::optional<schema::Deployment> deployment;
     if (const auto latest = run_.snapshot.latest_deployment(run_.eval.namespace_(), run_.eval.job_id())) {

@@ -23,7 +23,7 @@ class SystemRun {
 
   void operator()() {
     allocs_ = run_.load_allocs();
-    tainted_ = run_.tainted_nodes(allocs_);
+    tainted_ = run_.tainted_nodes();
     run_.mark_stopped_lost(allocs_, tainted_);
     load_deployment();
     const bool stopped = model::job_stopped(run_.job);

@@ -169,16 +169,15 @@ std::pair<size_t, size_t> task_states_in(std::string_view encoded) {
   return {begin, size};
 }
 
-schema::Allocation unpack_placement(std::string_view tail, Scores scores = Scores::kExpanded) {
+void unpack_placement(std::string_view tail, Scores scores, schema::Allocation& fixed) {
   auto group_size = load_le<uint32_t>(tail.data());
   auto size = load_le<uint32_t>(tail.data() + 4);
-  auto fixed = decode<schema::Allocation>(tail.substr(kSizes + group_size, size));
+  STEPPE_ASSERT(fixed.ParseFromArray(tail.data() + kSizes + group_size, static_cast<int>(size)));
   tail.remove_prefix(kSizes + group_size + size);
-  if (tail.empty()) return fixed;
+  if (tail.empty()) return;
 
   if (scores == Scores::kCarried) carry_scores(tail, *fixed.mutable_metrics());
   else STEPPE_ASSERT(unpack_scores(tail, *fixed.mutable_metrics()));
-  return fixed;
 }
 
 }  // namespace
@@ -348,7 +347,8 @@ std::string_view task_group(const Placement& placement) {
 }
 
 std::string alloc_name(const Placement& placement) {
-  if (placement.name_index == Placement::kNoIndex) return unpack_placement(placement.tail()).name();
+  if (placement.name_index == Placement::kNoIndex)
+    return decode<schema::Allocation>(stored_parts(placement).message).name();
   return model::alloc_name(placement.spec->id, task_group(placement), placement.name_index);
 }
 
@@ -362,8 +362,14 @@ std::string_view previous_allocation(const Placement& placement) {
 }
 
 schema::Allocation decode_alloc(const AllocRow& row, Scores scores) {
+  schema::Allocation alloc;
+  decode_alloc_into(row, scores, alloc);
+  return alloc;
+}
+
+void decode_alloc_into(const AllocRow& row, Scores scores, schema::Allocation& alloc) {
   const Placement& p = *row.placement;
-  schema::Allocation alloc = unpack_placement(p.tail(), scores);
+  unpack_placement(p.tail(), scores, alloc);
   STEPPE_ASSERT(alloc.MergeFromString(std::string(row.tail())));
   alloc.set_id(p.id.text());
   alloc.set_namespace_(p.spec->ns);
@@ -382,7 +388,6 @@ schema::Allocation decode_alloc(const AllocRow& row, Scores scores) {
   alloc.set_alloc_modify_index(row.alloc_modify_index);
   alloc.set_create_time(p.create_time);
   alloc.set_modify_time(row.modify_time);
-  return alloc;
 }
 
 }  // namespace steppe::state

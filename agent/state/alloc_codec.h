@@ -67,6 +67,7 @@ void take_changing_fields(const schema::Allocation& from, schema::Allocation& to
 // The whole alloc, without its job.
 enum class Scores : uint8_t { kExpanded, kCarried };  // carried_scores.h
 schema::Allocation decode_alloc(const AllocRow& row, Scores scores = Scores::kExpanded);
+void decode_alloc_into(const AllocRow& row, Scores scores, schema::Allocation& alloc);
 schema::AllocatedResources decode_resources(const Placement& placement);
 std::string_view previous_allocation(const Placement& placement);  // empty: none
 std::string_view task_group(const Placement& placement);

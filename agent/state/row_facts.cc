@@ -33,6 +33,10 @@ schema::Allocation alloc_with_carried_scores(const AllocView& alloc) {
   return decode_alloc(alloc.row(), Scores::kCarried);
 }
 
+void decode_with_carried_scores(const AllocView& alloc, schema::Allocation& into) {
+  decode_alloc_into(alloc.row(), Scores::kCarried, into);
+}
+
 std::string encode_for_node(const AllocView& alloc) {
   WireOut out;
   encode_alloc(alloc.row(), out, WithMetrics::kNo);

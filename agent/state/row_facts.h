@@ -19,6 +19,8 @@ size_t alloc_bytes(const Snapshot& snapshot, const AllocId& id);
 std::optional<AllocId> replaced_alloc(const AllocView& alloc);
 // The alloc without its job, and with its scores as carried_scores.h has them: for plans, and for those who read none.
 schema::Allocation alloc_with_carried_scores(const AllocView& alloc);
+// Decodes the same into a message of the caller, which may be on an arena.
+void decode_with_carried_scores(const AllocView& alloc, schema::Allocation& into);
 // The encoding of what a node needs to run the alloc: all but its job and its metrics.
 std::string encode_for_node(const AllocView& alloc);
 bool has_deployment_status(const AllocView& alloc);
