@@ -55,6 +55,8 @@ void remove_secret_forms(std::string& text) {
        R"(\1[removed])"},
       // An event quotes the answer that a check has got.
       {R"((?s)( Output: ).*)", R"(\1[removed])"},
+      // An error quotes a task's `command`, in which people write whole command lines by mistake.
+      {R"((?s)(\bexecute [^\s=]*[^\s=:])[\s=].*)", R"(\1 [removed])"},
       // These are in a machine's kernel log.
       {R"((\bsteppe\.[\w.]+=)("[^"]*"|\S+))", R"(\1[removed])"},
       {R"((maintenance: code |SerialNumber: ).*)", R"(\1[removed])"},

@@ -18,6 +18,9 @@ TEST(Redaction, RemovesSecretsByTheirForm) {
       {"quiet steppe.config=x ro", "quiet steppe.config=[removed] ro"},
       {"id 01234567-89ab-cdef-0123-456789abcdef.", "id 01234567."},
       {"a -----BEGIN EC PRIVATE KEY-----\nabc", "a [removed]"},
+      {"execute mysql -psesame: not found", "execute mysql [removed]"},
+      {"execute PIN=1234 run: not found", "execute PIN [removed]"},
+      {"execute /bin/run: not found", "execute /bin/run: not found"},
       {"node 10.0.0.1:4647 is down", "node 10.0.0.1:4647 is down"},
   };
   for (const auto& [text, shown] : rows) EXPECT_EQ(Redaction().of_text(text), shown);

@@ -32,6 +32,15 @@ job "leaky" {
       }
     }
   }
+  group "mistyped" {
+    task "t" {
+      driver = "docker"
+      config {
+        image   = "busybox:1"
+        command = "echo -pPLANTED-command"
+      }
+    }
+  }
   group "fetches" {
     task "t" {
       driver = "docker"
@@ -42,6 +51,7 @@ job "leaky" {
 }
 HCL
 until_text "health quotes the task's secrets" 'PLANTED-variable' steppe health
+until_text "and a command line" 'PLANTED-command' steppe health
 until_text "a download has failed" 'Failed Artifact Download' events_of leaky
 expect "a notification has failed" not steppe notify test chat
 
