@@ -190,7 +190,7 @@ Result<> LocalAgent::check_blank(io::Network& network) const {
   if (is_enrolled())
     return {Code::kExists,
             "this host is in a cluster already: `steppe cluster token create` lets others join it, and `steppe cluster "
-            "leave` takes it out"};
+            "leave` takes it out (with -force if it is the only server, which ends that cluster)"};
   STEPPE_TRY_VOID(check_writable_files());
 
   for (const std::string& part :

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/cli/secure/commands.h"
+#include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/homes.pb.h"
@@ -64,13 +65,20 @@ void warn_of_server_pair(Context& context, size_t servers) {
     context.ui().warn("The cluster now has two servers, and stops if either of them fails. Add a third.");
 }
 
-void advise_after_server(Context& context, const NamedMember& former) {
-  if (former.member.role() != machine::kServerRole) return;
+io::Task<void> advise_after_server(Context& context, const NamedMember& former) {
+  if (former.member.role() != machine::kServerRole) co_return;
 
   context.ui().line(std::format(
       "It had the authority's key. If you do not trust it, run `{0} cluster ca rotate` and `{0} cluster ca retire`.",
       context.program()));
-  warn_of_server_pair(context, former.other_servers);
+  if (former.other_servers != 2) co_return;
+
+  // After a restore or a recovery, the lost servers are still members, but no longer part of the quorum.
+  schema::RaftConfigurationReply quorum;
+  http::Query query;
+  query.add("stale", "true");
+  const Result<> read = co_await context.get_into("/v1/operator/raft/configuration", std::move(query), &quorum);
+  if (!read.ok() || quorum.servers_size() > 1) warn_of_server_pair(context, former.other_servers);
 }
 
 io::Task<Result<NamedMember>> assign_member_role(Context& context, std::string word, std::string role) {
@@ -145,7 +153,7 @@ Step cluster_member_promote(Context& context, const Flags& flags) {
 Step cluster_member_demote(Context& context, const Flags& flags) {
   STEPPE_CO_TRY(const NamedMember found,
                 co_await assign_member_role(context, flags.words()[0], std::string(machine::kClientRole)));
-  advise_after_server(context, found);
+  co_await advise_after_server(context, found);
   co_return Result<>();
 }
 
@@ -156,7 +164,7 @@ Step cluster_member_remove(Context& context, const Flags& flags) {
 
   context.ui().line(
       std::format("{} is removed. If it has a join token that is still valid, revoke that too.", found.member.name()));
-  advise_after_server(context, found);
+  co_await advise_after_server(context, found);
   co_return Result<>();
 }
 

@@ -45,7 +45,7 @@ HomeWait wait_for_node(const schema::Job& job, const std::string& name, const sc
     if (node.status() == state::NodeStatus::kReady && !left)
       step +=
           std::format(", take the data along with `steppe node drain -enable -move-data {}`", node.id().short_text());
-    else step += ", restore its backup (see Lost volumes in the manual)";
+    else step += ", restore its backup if the node is lost for good (see Lost volumes in the manual)";
     step += ", or start it elsewhere without that data: " + home_command("release", job, name, node.name());
   }
   return {{.cause = cause, .next_step = step, .excused_until = absence_excused_until(node)}, state.empty()};

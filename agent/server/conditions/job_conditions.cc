@@ -218,6 +218,7 @@ class JobExamination {
 
       Diagnosis diagnosis = failing.example;
       diagnosis.cause = std::format("service \"{}\" {}: {}", name, state, diagnosis.cause);
+      if (kind == &kServiceStarting) diagnosis.next_step.insert(0, "wait for it to start. If it stays so, ");
       add(*kind, name, diagnosis).condition.set_count(failing.instances);
     }
   }

@@ -69,7 +69,9 @@ types s3 token 'Earlier tokens'
 NOMAD_TOKEN=$(shown_token)
 until_text "its token reads the old secrets" '^kept$' query var/shop .Items.password
 expect "no log has that token" not grep -q "$NOMAD_TOKEN" s3/agent.log s3/node.log
-expect "a lost server can be removed" steppe cluster member remove -yes s1
+said=$(steppe cluster member remove -yes s1 2>&1)
+expect_text "a lost server can be removed" 's1 is removed' echo "$said"
+expect "and the other lost one does not count as a server" not grep 'two servers' <<<"$said"
 
 add_host s4
 enroll s4 init
