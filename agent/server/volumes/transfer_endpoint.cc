@@ -35,7 +35,8 @@ Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Ca
   const schema::Node node = view->decode();
   const auto offered = node.host_volumes().find(name);
   if (offered == node.host_volumes().end())
-    return Error(Code::kNotFound, std::format("node {} offers no volume {}: `steppe volume create` makes one", node.name(), name));
+    return Error(Code::kNotFound,
+                 std::format("node {} offers no volume {}: `steppe volume create` makes one", node.name(), name));
   if (access == VolumeAccess::kReadWrite && offered->second.read_only()) return bad_request("the volume is read-only");
   if (offered->second.id().empty()) return {};
 
