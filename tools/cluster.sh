@@ -81,7 +81,7 @@ power_on() {
   local n=$1 dir below; dir=$(node_dir "$n"); below=/src/${dir#"$repo/"}
   node_alive "$n" && return 0
   : >"$dir/console.log"
-  setsid tools/sdk/sdk run qemu-system-x86_64 -name "steppe-node-$n" -machine q35 -accel tcg -cpu max -smp 1 -m 1536 -nodefaults -display none \
+  setsid tools/sdk/sdk run qemu-system-x86_64 -name "steppe-node-$n" -machine q35 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m 1536 -nodefaults -display none \
     -serial "file:$below/console.log" -fw_cfg "name=opt/steppe/config,file=$below/machine.hcl" -qmp "unix:$below/qmp,server=on,wait=off" \
     -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$below/firmware.vars" \
     -drive "if=virtio,format=raw,file=$below/machine.raw" -device virtio-rng-pci -device i6300esb \

@@ -189,7 +189,7 @@ boot_media() {
   media_words "$variant" "$work" >"$work/words"
   mapfile -t words <"$work/words"
   : >"$work/serial"
-  qemu-system-x86_64 -accel tcg -cpu max -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/serial" -device virtio-rng-pci "${words[@]}" </dev/null >"$work/qemu.log" 2>&1 &
+  qemu-system-x86_64 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/serial" -device virtio-rng-pci "${words[@]}" </dev/null >"$work/qemu.log" 2>&1 &
   guest=$!
   wrong='nothing was looked at'
   for _ in $(seq $((deadline * 2))); do

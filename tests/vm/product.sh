@@ -38,7 +38,7 @@ product_board() {
       printf '%s\n' -machine virt -cpu max,pauth-impdef=on -smp 2 -m 1024 -bios "$arm64/usr/share/qemu-efi-aarch64/QEMU_EFI.fd" ;;
     *)
       cp /usr/share/OVMF/OVMF_VARS_4M.fd "$2/vars"
-      printf '%s\n' -machine q35 -cpu max -smp 1 -m "$(case $1 in memory) echo 256 ;; memory-less) echo 128 ;; *) echo 1024 ;; esac)" -device i6300esb \
+      printf '%s\n' -machine q35 -cpu max,erms=off,fsrm=off -smp 1 -m "$(case $1 in memory) echo 256 ;; memory-less) echo 128 ;; *) echo 1024 ;; esac)" -device i6300esb \
         -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$2/vars" ;;
   esac
 }

@@ -31,7 +31,7 @@ boot() {
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars-$1"
   ip tuntap add "tap$1" mode tap
   ip link set "tap$1" master lan up
-  qemu-system-x86_64 -machine q35 -accel tcg -cpu max -smp 1 -m 1024 -nodefaults -display none -device virtio-rng-pci -serial stdio \
+  qemu-system-x86_64 -machine q35 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m 1024 -nodefaults -display none -device virtio-rng-pci -serial stdio \
     -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$work/vars-$1" \
     -netdev "tap,id=net,ifname=tap$1,script=no,downscript=no" -device "virtio-net-pci,netdev=net,romfile=,mac=02:00:00:00:00:0$1" \
     -drive "if=none,id=stick,format=raw,cache=unsafe,file=$work/stick-$1" -device qemu-xhci -device usb-storage,drive=stick,bootindex=1 \

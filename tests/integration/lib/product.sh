@@ -29,7 +29,7 @@ pc() {
   end_guest
   cp /usr/share/OVMF/OVMF_VARS_4M.fd "$work/vars"
   readies=$(said '^steppe: ready$')
-  qemu-system-x86_64 -machine q35 -accel tcg -cpu max -smp 1 -m "$1" -nodefaults -display none -device virtio-rng-pci \
+  qemu-system-x86_64 -machine q35 -accel tcg -cpu max,erms=off,fsrm=off -smp 1 -m "$1" -nodefaults -display none -device virtio-rng-pci \
     -chardev "file,id=console,path=$console,append=on" -serial chardev:console -monitor "unix:$work/monitor,server,nowait" \
     -netdev "user,id=net,hostfwd=tcp:127.0.0.1:$api_port-:4646${dhcp:-}" -device virtio-net-pci,netdev=net,romfile= "${@:2}" </dev/null >>"$work/qemu.out" 2>&1 &
   guest_pid=$!

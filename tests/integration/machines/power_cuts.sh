@@ -70,7 +70,7 @@ HCL
 # machine DISK LOG TASK: runs until it powers off, through restarts; its requests go to LOG.
 machine() {
   : >"$2"; : >"$work/console"
-  timeout -k 5 "${STEPPE_VM_DEADLINE:-900}" qemu-system-x86_64 -machine q35 -accel tcg,thread=multi -cpu max -smp 1 -m 512 -nodefaults -display none -serial "file:$work/console" \
+  timeout -k 5 "${STEPPE_VM_DEADLINE:-900}" qemu-system-x86_64 -machine q35 -accel tcg,thread=multi -cpu max,erms=off,fsrm=off -smp 1 -m 512 -nodefaults -display none -serial "file:$work/console" \
     -drive if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd -drive "if=pflash,format=raw,file=$work/vars" -device virtio-rng-pci \
     -blockdev "driver=file,filename=$1,node-name=disk-file" -blockdev driver=raw,file=disk-file,node-name=disk \
     -blockdev "driver=file,filename=$2,node-name=log-file" -blockdev driver=raw,file=log-file,node-name=log \

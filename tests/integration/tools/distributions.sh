@@ -135,7 +135,7 @@ exec /busybox switch_root /new /sbin/init
 IN
   chmod 755 "$machine/root/init" "$machine/root/check"
   tools/sdk/sdk run sh -c 'cd build/test/machine && (cd root && find . -path ./proc -prune -o -print | cpio -o -H newc --quiet) | gzip -1 >initrd &&
-    exec timeout 600 qemu-system-x86_64 -accel tcg -cpu max -m 3500 -nodefaults -no-reboot -display none -serial stdio -kernel vmlinuz -initrd initrd -append "console=ttyS0 quiet panic=-1 systemd.show_status=0"' </dev/null 2>&1 | tr -d '\r' >"$work/said"
+    exec timeout 600 qemu-system-x86_64 -accel tcg -cpu max,erms=off,fsrm=off -m 3500 -nodefaults -no-reboot -display none -serial stdio -kernel vmlinuz -initrd initrd -append "console=ttyS0 quiet panic=-1 systemd.show_status=0"' </dev/null 2>&1 | tr -d '\r' >"$work/said"
   rm -rf "$machine"
 }
 
