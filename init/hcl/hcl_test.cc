@@ -182,6 +182,7 @@ TEST(Expression, FailsWithPlaceAndReason) {
       {"<<EOT\nabc\n", "No line holds only the end marker \"EOT\""},
       {"<<EOT abc\n", "Invalid heredoc"},
       {"'a'", "Use double quotes"},
+      {"1 +\r2", "carriage return alone"},
       {"\xE2\x80\x9C"
        "a\xE2\x80\x9D",
        "Curly quotes"},

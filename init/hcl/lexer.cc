@@ -245,6 +245,7 @@ class Lexer {
     std::string hint = "This character is not used in the language.";
     if (sign == "“" || sign == "”" || sign == "„")
       hint = "\"Curly quotes\" are not valid here. Use straight quotes (\").";
+    if (c == '\r') hint = "This line ends with a carriage return alone. Save the file with LF or CRLF line ends.";
     if (c == '\'') hint = "Single quotes are not valid. Use double quotes (\") around strings.";
     if (c == '&') hint = "Did you mean the boolean operator \"&&\"?";
     if (c == '|') hint = "Did you mean the boolean operator \"||\"?";

@@ -9,6 +9,7 @@
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/codec.h"
 #include "init/base/ids.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 #include "init/json/writer.h"
@@ -61,7 +62,8 @@ Result<> bring_token(const Flags& flags, schema::ACLToken& token) {
     return flags.words().empty() ? Result<>() : wrong("A SecretID file path was provided but -accessor was not set");
   if (flags.words().empty()) return wrong(R"(-accessor requires a SecretID supplied as a file path or "-" for stdin)");
   if (!Uuid::parse(flags.text("accessor")).ok()) return wrong("-accessor value must be a valid UUID");
-  STEPPE_TRY(const std::string secret, io::read_path(flags.words()[0], kLongestPolicy).wrap("Error reading SecretID"));
+  STEPPE_TRY(const std::string saved, io::read_path(flags.words()[0], kLongestPolicy).wrap("Error reading SecretID"));
+  const std::string secret = as_plain_utf8(saved);
   if (!Uuid::parse(trim(secret)).ok()) return wrong("SecretID must be a valid UUID");
   token.set_accessor_id(flags.text("accessor"));
   token.set_secret_id(std::string(trim(secret)));
@@ -88,7 +90,7 @@ io::Task<int> acl_bootstrap(Context& context, const Flags& flags) {
     json::Writer writer(&body);
     writer.begin_object();
     writer.key("BootstrapSecret");
-    writer.text(trim(*secret));
+    writer.text(trim(as_plain_utf8(*secret)));
     writer.end_object();
   }
   const Result<http::Response> done = co_await context.request("PUT", "/v1/acl/bootstrap", {}, std::move(body));

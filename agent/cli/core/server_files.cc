@@ -1,12 +1,14 @@
 #include "agent/cli/core/server_files.h"
 
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
 
 Result<std::vector<Secret>> parse_recovery_keys(std::string_view text) {
   std::vector<Secret> keys;
-  for (const std::string_view line : split(text, '\n')) {
+  const std::string plain = as_plain_utf8(text);
+  for (const std::string_view line : split(plain, '\n')) {
     if (trim(line).empty()) continue;
 
     Result<std::string> key = unbase64(trim(line));

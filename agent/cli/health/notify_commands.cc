@@ -4,6 +4,7 @@
 #include "agent/cli/health/commands.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/conditions.pb.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
@@ -19,7 +20,7 @@ std::string target_path(const Flags& flags) { return "/v1/notification/" + http:
 Result<std::string> text_or_file(const std::string& word) {
   if (!word.starts_with('@')) return word;
   STEPPE_TRY(const std::string text, io::read_path(word.substr(1), kLongestTargetFile));
-  return std::string(trim(text));
+  return std::string(trim(as_plain_utf8(text)));
 }
 
 Result<> read_target_secrets(const Flags& flags, schema::NotificationSecrets& secrets) {

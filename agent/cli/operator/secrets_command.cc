@@ -10,6 +10,7 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/keyring.pb.h"
 #include "init/base/bytes.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -71,7 +72,8 @@ io::Task<int> root_keyring_recover(Context& context, const Flags& flags) {
   if (!text.ok()) co_return fail(context, "reading the standard input", text.error());
   size_t given = 0;
   std::string refusal;
-  for (const std::string_view line : split(*text, '\n')) {
+  const std::string plain = as_plain_utf8(*text);
+  for (const std::string_view line : split(plain, '\n')) {
     const std::string_view key = trim(line);
     if (key.empty()) continue;
     if (!unbase64(key).ok()) co_return usage(context, "the standard input has a line that is no key in base64");

@@ -7,6 +7,7 @@
 #include "agent/cli/secure/port_check.h"
 #include "agent/cli/secure/service_proxy.h"
 #include "agent/cluster/enrollment/succession.h"
+#include "init/base/saved_text.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
@@ -145,7 +146,7 @@ Step cluster_join(Context& context, const Flags& flags) {
   if (text == "-") {
     STEPPE_CO_TRY(text, io::read_path("-", Bytes::kib(16)));
   }
-  STEPPE_CO_TRY(const auto token, machine::JoinToken::parse(trim(text)));
+  STEPPE_CO_TRY(const auto token, machine::JoinToken::parse(trim(as_plain_utf8(text))));
   STEPPE_CO_TRY(const LocalAgent agent, LocalAgent::find(flags));
 
   if (agent.is_enrolled()) co_return co_await join_again(context, flags, agent, token);

@@ -26,6 +26,8 @@ key=wrong.key expect_text "a wrong key is refused" 'does not open the snapshot' 
 expect_text "so is a cut file" 'damaged at byte' cluster_on s2 restore -recovery-key recovery.key -drill short.snap
 expect_text "the owner has to choose" 'either -old-cluster-is-gone' restore_on s2
 expect_text "a living cluster is not replaced" 'still runs at 10.96.0.1:4646' restore_on s2 -old-cluster-is-gone
+python3 -c 'import sys; sys.stdout.buffer.write(sys.stdin.read().replace("\n", "\r\n").encode("utf-16"))' <recovery.key >windows.key
+key=windows.key expect_text "a key that PowerShell has saved opens the snapshot too" 'still runs at' restore_on s2 -old-cluster-is-gone
 expect_text "these change nothing" '^agent.log site.hcl$' on s2 sh -c 'echo $(ls /var/lib/steppe) $(ls s2/config)'
 
 expect "a drill starts beside the living cluster" restore_on s2 -drill
