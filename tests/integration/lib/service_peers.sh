@@ -27,3 +27,8 @@ start_consul() {
   consul_pid=$!; started+=($!)
   until_text "Consul is up" ':8300' get "http://127.0.0.1:$1/v1/status/leader" || { tail "$work/consul.log"; exit 1; }
 }
+
+need_consul_for_jobs() {
+  grep -Eq '^Consul v(0\.|1\.[0-7]\.)' <<<"$(consul version)" || return 0
+  skip_test "jobs with services are placed only beside Consul 1.8 or later"
+}

@@ -3,6 +3,7 @@
 # shellcheck disable=SC2016 # templates and tasks expand these
 peers="nomad consul vault"
 . "$(dirname "$0")/../lib/service_peers.sh"
+need_consul_for_jobs
 export VAULT_ADDR=http://127.0.0.1:8200 STEPPE_TEST_TRIES=600
 start_consul 8500 8600
 vault server -dev -dev-no-store-token -dev-root-token-id root -log-level warn >"$work/vault.log" 2>&1 &
