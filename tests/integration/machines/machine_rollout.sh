@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # (long) (host) Rollouts over the five machines of tools/run, under a service that is probed all the time.
 #
-#   machine_rollout.sh [PART...]   doors, refusals, good, unhealthy, kills; all of them by default: up to two hours
+#   machine_rollout.sh [PART...]   doors, refusals, good, panics, unhealthy, kills; all of them by default: up to two hours
 #
 # With STEPPE_RUN_STATE and STEPPE_HTTP_PORT it takes the machines that run there, and leaves them running.
 set -uo pipefail
@@ -112,6 +112,7 @@ falls_back() {
   says "it is aborted" 'aborted' steppe rollout abort
   until [ "$(rollout .Rollout.Status)" = aborted ]; do sleep 1; done
 }
+panics() { falls_back 'sleep(3); write(open("/proc/sysrq-trigger", O_WRONLY), "c", 1); pause();' 'Kernel panic - not syncing'; }
 # Its three tries take five minutes each, unless STEPPE_TRY_SECONDS ends them by the machine's power.
 unhealthy() { falls_back 'fputs("this agent never gets ready\n", stderr); sync(); pause();' 'this agent never gets ready' "${STEPPE_TRY_SECONDS:-}"; }
 
@@ -148,6 +149,6 @@ if ! api /v1/jobs | grep -q '"answering"'; then
   sdk ninja -C "$tree" answering-service >/dev/null && cp "$tree/bin/answering-service" "$state/www/" || die "the service's program"
   says "a service of six" 'successful' steppe job run -var "source=http://10.0.2.2:$((port + 10))/answering-service" tests/vm/answering.nomad.hcl
 fi
-[ $# -gt 0 ] || set -- doors refusals good unhealthy kills
+[ $# -gt 0 ] || set -- doors refusals good panics unhealthy kills
 for part in "$@"; do say "$part"; "$part"; done
 end_test
