@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/os/rollout/leftovers.h"
+#include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/server/nodes/node_holds.h"
 #include "tests/rollout/test_rack.h"
@@ -107,6 +108,42 @@ void drain_beside_a_failure(bool of_the_leader) {
 
 TEST(Rollout, ADrainDoesNotCountOnASilentNode) { drain_beside_a_failure(false); }
 TEST(Rollout, ADrainDoesNotCountOnTheLeaderThatWasLost) { drain_beside_a_failure(true); }
+
+// Registers a node that is like the first machine, and returns the report that it has yet to send.
+schema::MachineReportRequest join_without_report(Rack& rack, const std::string& name, const std::string& system) {
+  const state::Snapshot snapshot = rack.snapshot();
+  const state::NodeView first = *snapshot.node(*NodeId::parse(rack.machines[0]->node.node_id()));
+  schema::NodeRegisterRequest request;
+  schema::Node& node = *request.mutable_node() = first.decode();
+  node.set_id(std::format("00000000-0000-4000-8000-{:012}", crc32c(as_bytes(name), 0)));
+  node.set_secret_id("1" + node.id().substr(1));
+  node.set_name(name);
+  (*node.mutable_attributes())["os.name"] = system;
+  EXPECT_TRUE(rack.call<Method::kNodeRegister>(request).ok());
+
+  schema::MachineReportRequest report;
+  report.set_node_id(node.id());
+  report.set_secret_id(node.secret_id());
+  *report.mutable_report() = rollout::find_machine(snapshot, first).value().report;
+  return report;
+}
+
+TEST(Rollout, NamesAMachineThatHasJoinedWithoutAReport) {
+  Rack rack(1);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+  join_without_report(rack, "host", "debian");
+  join_without_report(rack, "mute", "steppe");
+  ASSERT_TRUE(rack.call<Method::kRolloutReport>(join_without_report(rack, "new", "steppe")).ok());
+
+  const MonoTime asked = rack.servers.loop.now();
+  const schema::RolloutReply started = rack.start().value();
+  EXPECT_GE(rack.servers.loop.now() - asked, 10s);
+  EXPECT_EQ(started.nodes_size(), 7);
+  for (const schema::RolloutNode& node : started.nodes()) {
+    EXPECT_EQ(node.state() == "skipped", node.name() == "mute") << node.name();
+    EXPECT_EQ(node.reason().contains("not yet reported"), node.name() == "mute") << node.name();
+  }
+}
 
 TEST(Rollout, ExtensionsTravelWithTheirImage) {
   Rack rack(1);

@@ -65,6 +65,25 @@ bool selects(const schema::RolloutSpec& spec, const KnownMachine& machine) {
           std::ranges::any_of(hardware.pci(), of_hardware));
 }
 
+std::vector<KnownMachine> unreported_machines(const state::Snapshot& snapshot, const schema::RolloutSpec& spec) {
+  schema::RolloutSpec any_hardware = spec;
+  any_hardware.clear_hardware();
+
+  std::vector<KnownMachine> machines;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    if (node.status() == state::NodeStatus::kDown || snapshot.item(kMachineItems, node.id().text())) return true;
+
+    const schema::Node whole = node.decode();
+    const auto system = whole.attributes().find("os.name");
+    if (system == whole.attributes().end() || system->second != "steppe") return true;
+
+    KnownMachine machine{node, node.id().text(), state::meta_of(snapshot, node), {}};
+    if (selects(any_hardware, machine)) machines.push_back(std::move(machine));
+    return true;
+  });
+  return machines;
+}
+
 bool runs_image(const schema::MachineReport& report, const schema::Image& image) {
   if (report.has_slots()) return report.digest() == image.digest();
   return report.version() == image.version() && report.arch() == image.arch();

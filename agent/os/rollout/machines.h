@@ -29,6 +29,8 @@ std::map<std::string_view, state::NodeView> newest_nodes(const state::Snapshot& 
 // An empty list matches everything.
 bool one_matches(const google::protobuf::RepeatedPtrField<std::string>& patterns, std::string_view text);
 bool selects(const schema::RolloutSpec& spec, const KnownMachine& machine);
+// Returns the selected machines that have joined, but have not yet said what they run. Their reports are empty.
+std::vector<KnownMachine> unreported_machines(const state::Snapshot& snapshot, const schema::RolloutSpec& spec);
 
 // A machine without slots does not know the digest of its image, so its version counts.
 bool runs_image(const schema::MachineReport& report, const schema::Image& image);

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/os/rollout/forecast.h"
+#include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
@@ -23,6 +24,7 @@ using Keys = std::vector<WatchKey>;
 
 constexpr size_t kLargestReport = 48 << 10;
 constexpr size_t kLargestCertificate = 8 << 10;
+constexpr int kSecondsForFirstReport = 10;
 
 Outcome<uint64_t> show_rollout(const Snapshot& snapshot, std::string_view name, schema::RolloutReply& reply) {
   STEPPE_TRY(*reply.mutable_rollout(), find_rollout(snapshot, name));
@@ -42,6 +44,17 @@ bool read_share(const Snapshot& snapshot, std::string_view node_id, schema::Imag
                       read_row(snapshot, kRolloutItems, share.rollout_id(), rollout) && is_open(rollout);
   share.set_digest(digest_for(rollout, member));
   return shares;
+}
+
+// A new machine is a ready node some seconds before its first report arrives.
+io::Task<void> await_first_reports(server::Core& core, const schema::RolloutSpec& spec, std::stop_token stop) {
+  for (int second = 0; second < kSecondsForFirstReport && !stop.stop_requested(); ++second) {
+    auto look = [&spec, snapshot = core.store.snapshot()] { return unreported_machines(snapshot, spec).empty(); };
+    const bool complete = co_await io::run_blocking(core.loop, std::move(look));
+    if (complete) co_return;
+
+    (void)co_await io::sleep_for(core.loop, std::chrono::seconds(1), stop);
+  }
 }
 
 }  // namespace
@@ -121,6 +134,8 @@ io::Task<Outcome<>> RolloutEndpoint::plan(const schema::RolloutStartRequest& req
 
 io::Task<Outcome<>> RolloutEndpoint::start(const schema::RolloutStartRequest& request, const Call& call,
                                            schema::RolloutReply& reply) {
+  co_await await_first_reports(core_, request.spec(), call.deadline().stop);
+
   auto work = [&request, snapshot = core_.store.snapshot()] { return select_nodes(snapshot, request.spec()); };
   STEPPE_CO_TRY(Selection selection, co_await io::run_blocking(core_.loop, std::move(work)));
   STEPPE_CO_TRY(const std::string id, co_await conductor_.start(std::move(selection), call.deadline()));

@@ -209,6 +209,12 @@ endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schem
   });
   if (taking.empty()) return nobody_takes_it(out.nodes, current);
 
+  for (const KnownMachine& machine : unreported_machines(snapshot, spec)) {
+    schema::RolloutNode& row = out.nodes.emplace_back(maker.turn_of(machine));
+    row.set_state(std::string(phase_name(Phase::kSkipped)));
+    row.set_reason("it had not yet reported its image: roll out again once `steppe rollout machines` lists it");
+  }
+
   *out.rollout.mutable_spec() = std::move(spec);
   out.rollout.set_digest(builds.front().digest());
   out.rollout.set_version(builds.front().version());
