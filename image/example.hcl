@@ -145,7 +145,7 @@ sign {
 
 # The build ends when something is larger.
 limits {
-  image     = "32MiB" # this
+  image     = "64MiB" # this
   task_root = "8MiB"  # this
 }
 

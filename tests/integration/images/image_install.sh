@@ -10,7 +10,6 @@ classes='"virtio", "fs"' spec "$work/machine.hcl" '"loop", "squashfs", "overlay"
   key         = \"$work/ours.key\"
   certificate = \"$work/ours.crt\"
 }"'
-limits { image = "64MiB" }
 extension "notes" {
   file "/usr/share/notes" { content = "some" }
 }' "${machine_programs[@]}"
@@ -115,7 +114,7 @@ seen "a machine without any medium is up" 1 '^steppe: ready$' || exit 1
 refuses "it has no image to copy: refused, with what to do" '404 .*machine install -image' install /dev/vda
 refuses "a boot loader that nobody signed: refused" '403 .*boot loader.*not signed' install -image "$made.efi" -loader /usr/lib/systemd/boot/efi/systemd-bootx64.efi /dev/vda
 refuses "an image whose extension is not there: refused" '404 .*needs an extension' install -image "$made.efi" /dev/vda
-answers "that is added" '^extension notes 0\.0\.7 is on this machine; the running image needs it' extension add "$made.extensions/notes.ext"
+answers "that is added" '^extension notes [0-9a-f]{12} is on this machine; the running image needs it' extension add "$made.extensions/notes.ext"
 answers "then it is installed" 'steppe-0\.0\.7\.efi is installed on /dev/vda' install -image "$made.efi" /dev/vda
 power_off "it powers off" || exit 1
 new_firmware
@@ -129,7 +128,7 @@ new_firmware
 console=$work/anew
 disk_order='' machine "$other" -kernel "$made.vmlinuz" -initrd "$made.initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check cryptomgr.notests steppe.diskless" "${told[@]}"
 seen "over the network again, told to leave disks alone: it is up" 1 '^steppe: ready$' || exit 1
-answers "it has the extension" '^extension notes 0\.0\.7 is on this machine' extension add "$made.extensions/notes.ext"
+answers "it has the extension" '^extension notes [0-9a-f]{12} is on this machine' extension add "$made.extensions/notes.ext"
 refuses "what its disk holds is not overwritten unasked" '409 .*an installation of Steppe: say -wipe' install -image "$made.efi" /dev/vda
 answers "a configuration is applied to it" 'a reboot is needed for: identity, agent; it is kept in memory alone' config apply "$work/second.hcl"
 answers "then it is installed anew" 'steppe-0\.0\.7\.efi is installed on /dev/vda with its configuration' install -wipe -image "$made.efi" /dev/vda

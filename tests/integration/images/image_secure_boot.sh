@@ -53,7 +53,7 @@ refuses "nothing signed, the boot loader neither: it is refused" "$plain"
 "$bin/steppe-image" rotate "$work/ours" "$work/next" -o "$work/rotation" >"$work/out" || { bad "a rotation"; cat "$work/out"; exit 1; }
 # change STEP KEY: an image that KEY signed and that brings this step.
 change() {
-  spec "$work/$1.hcl" '"loop", "squashfs", "overlay"' "$(signed_by "$2" "  rotation = \"$work/rotation/$1\""$'\n')"$'\nlimits { image = "64MiB" }' "${machine_programs[@]}"
+  spec "$work/$1.hcl" '"loop", "squashfs", "overlay"' "$(signed_by "$2" "  rotation = \"$work/rotation/$1\""$'\n')" "${machine_programs[@]}"
   build "$work/$1.hcl" "$work/$1"
 }
 change first ours; change last next
