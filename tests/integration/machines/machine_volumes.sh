@@ -158,6 +158,7 @@ job "laptop" {
         args    = ["sh", "/local/start"]
         cap_add = ["net_admin"]
       }
+      resources { memory = 64 } # The guest has no room for a third task of the default size.
       template {
         destination = "local/start"
         data        = <<-SH
@@ -176,6 +177,8 @@ job "laptop" {
   }
 }
 HCL
+running_jobs() { steppe operator api /v1/allocations | jq -r 'map(select(.ClientStatus == "running").JobID) | sort | join(" ")'; }
+eventually "all three jobs run" '^files laptop wireguard$' running_jobs
 eventually "a peer of the VPN stores a file on the file server and reads it" '^by VPN\.' printed laptop
 eventually "which needs the password" '401' printed laptop
 for name in laptop wireguard files; do steppe job stop -purge -detach $name >/dev/null; done
