@@ -10,7 +10,6 @@
 #include "agent/schema/codec.h"
 #include "agent/schema/keyring.pb.h"
 #include "init/base/bytes.h"
-#include "init/base/saved_text.h"
 #include "init/base/text.h"
 
 namespace steppe::cli {
@@ -70,13 +69,13 @@ io::Task<int> root_keyring_recover(Context& context, const Flags& flags) {
     co_return misused(context, "This command takes no arguments: the key comes on the standard input");
   const Result<std::string> text = co_await read_all_input(context);
   if (!text.ok()) co_return fail(context, "reading the standard input", text.error());
+  const Result<std::vector<Secret>> keys = parse_recovery_keys(*text);
+  if (!keys.ok()) co_return usage(context, "in the standard input, " + std::string(keys.error().message()));
+
   size_t given = 0;
   std::string refusal;
-  const std::string plain = as_plain_utf8(*text);
-  for (const std::string_view line : split(plain, '\n')) {
-    const std::string_view key = trim(line);
-    if (key.empty()) continue;
-    if (!unbase64(key).ok()) co_return usage(context, "the standard input has a line that is no key in base64");
+  for (const Secret& secret : *keys) {
+    const std::string key = base64(as_bytes(secret.reveal()));
     const Result<http::Response> done =
         co_await context.request("PUT", "/v1/operator/keyring/recover", {}, std::format(R"({{"Key":"{}"}})", key));
     if (done.ok()) ++given;
