@@ -34,9 +34,11 @@ Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Ca
 
   const schema::Node node = view->decode();
   const auto offered = node.host_volumes().find(name);
-  if (offered == node.host_volumes().end())
-    return Error(Code::kNotFound,
-                 std::format("node {} offers no volume {}: `steppe volume create` makes one", node.name(), name));
+  if (offered == node.host_volumes().end()) {
+    const char* advice = access == VolumeAccess::kReadWrite ? "`steppe volume create` makes one"
+                                                            : "`steppe volume status` lists the volumes";
+    return Error(Code::kNotFound, std::format("node {} offers no volume {}: {}", node.name(), name, advice));
+  }
   if (access == VolumeAccess::kReadWrite && offered->second.read_only()) return bad_request("the volume is read-only");
   if (offered->second.id().empty()) return {};
 

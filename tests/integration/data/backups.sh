@@ -37,6 +37,8 @@ expect_text "an import is begun" '"Received":1048576' curl -s -T cut.tar -H "X-N
   "$STEPPE_ADDR/v1/node/$(node_id 3)/volume/declared/archive?sha256=$(cut -c1-64 data.tar.sha256)&size=$(stat -c %s data.tar)"
 expect_text "it resumes" 'Resumed: 1.* MiB' import declared data.tar
 expect "and gives the same files" same_files declared
+expect_text "an import says how to make a missing volume" 'no volume absent: .steppe volume create' import absent data.tar
+expect_text "an export says how to find one" 'no volume absent: .steppe volume status' steppe volume export -node client-3 absent absent.tar
 expect_text "files are not replaced unasked" 'not empty: -replace' import declared data.tar
 expect_text "a cut archive is refused" 'its end is missing' import -replace declared cut.tar
 printf damage | dd of=again.tar bs=1M seek=5 conv=notrunc status=none
