@@ -148,7 +148,7 @@ while read -r line; do
     tools/reference/update) ok "documents: $line (manual)" ;;
     tools/tidy/lint) ok "documents: $line (a stage of tools/test)" ;;
     "tools/tidy/tidy") says "documents: $line" 'nothing found' $line ;;
-    tools/threaded-rooms | tools/tidy/lint-base | tools/sdk/packages | tools/sdk/ | tools/tidy/exceptions | tools/tidy/unformatted | tools/decisions/ | tools/ | tools/sdk | tools/tidy) [ -e "$line" ] && ok "documents: $line is there" || bad "documents: $line is not there" ;;
+    tools/channel/publish | tools/threaded-rooms | tools/tidy/lint-base | tools/sdk/packages | tools/sdk/ | tools/tidy/exceptions | tools/tidy/unformatted | tools/decisions/ | tools/ | tools/sdk | tools/tidy) [ -e "$line" ] && ok "documents: $line is there" || bad "documents: $line is not there" ;;
     *) bad "documents: nothing runs \"$line\"" ;;
   esac
 done <"$work/commands"
