@@ -209,6 +209,9 @@ TEST(Rollout, ReplacesAllMachinesUnderAServiceAsItsPlanSaid) {
   EXPECT_LE(rack.ground.begun() - begun - 5, 12U);
   for (size_t at = 0; at < 5; ++at) EXPECT_EQ(held_by(rack, at), "eligible");
   EXPECT_THAT(rack.start().error().message(), HasSubstr("run this image already"));
+
+  join_without_report(rack, "mute", "steppe");
+  EXPECT_THAT(rack.start().error().message(), HasSubstr("mute has not yet reported its image"));
 }
 
 TEST(Rollout, RefusesBadImagesBeforeAnyNodeIsLeased) {

@@ -207,9 +207,17 @@ endpoint::Outcome<Selection> select_nodes(const state::Snapshot& snapshot, schem
     if (!row.reason().empty()) row.set_state(std::string(phase_name(Phase::kSkipped)));
     (row.reason().empty() ? taking : out.nodes).push_back(std::move(row));
   });
+
+  const std::vector<KnownMachine> unreported = unreported_machines(snapshot, spec);
+  if (taking.empty() && out.nodes.empty() && !unreported.empty()) {
+    return endpoint::Failure(400, Code::kExists,
+                             std::format("{} has not yet reported its image, and no other machine needs this one: "
+                                         "roll out again once `steppe rollout machines` lists it",
+                                         maker.turn_of(unreported.front()).name()));
+  }
   if (taking.empty()) return nobody_takes_it(out.nodes, current);
 
-  for (const KnownMachine& machine : unreported_machines(snapshot, spec)) {
+  for (const KnownMachine& machine : unreported) {
     schema::RolloutNode& row = out.nodes.emplace_back(maker.turn_of(machine));
     row.set_state(std::string(phase_name(Phase::kSkipped)));
     row.set_reason("it had not yet reported its image: roll out again once `steppe rollout machines` lists it");
