@@ -38,13 +38,15 @@ io::Task<void> Endpoints::serve(SimNode& node, std::shared_ptr<SimNode::Program>
   scope.spawn(reporter.run([&own]() -> const schema::Node& { return own; }, stop));
   scope.spawn(copy.run(stop));
   std::set<std::string> reported;
+  // This task ends with its node, which outlives `this`.
+  const World& world = world_;
   while ((co_await io::sleep_for(program->loop, 300ms, stop)).ok()) {
-    for (const auto& [id, process] : world_.ground.running()) {
+    for (const auto& [id, process] : world.ground.running()) {
       if (process.node != node.ip() || !reported.insert(id).second) continue;
       schema::ServiceSet set;
       set.set_id(id);
       set.add_services()->set_name(process.job);
-      reporter.set(std::move(set));
+      reporter.set(set);
     }
   }
   co_await scope.join();
