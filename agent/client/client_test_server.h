@@ -69,7 +69,7 @@ class FakeServer final : public ServerLink {
   }
 
   io::Task<Result<Registered>> register_node(std::shared_ptr<const schema::Node> who, io::Deadline) override {
-    if (silent || (failing_calls > 0 && failing_calls--)) co_return Error(Code::kUnavailable, "No cluster leader");
+    if (silent || take_failure(failing_calls)) co_return Error(Code::kUnavailable, "No cluster leader");
     ++registrations;
     forgot = false;
     node = who;
@@ -102,7 +102,7 @@ class FakeServer final : public ServerLink {
   }
   io::Task<Result<>> update_allocs(std::string, std::string, std::vector<std::unique_ptr<schema::Allocation>> allocs,
                                    io::Deadline) override {
-    if (silent || (failing_updates > 0 && failing_updates--)) co_return Error(Code::kUnavailable, "No cluster leader");
+    if (silent || take_failure(failing_updates)) co_return Error(Code::kUnavailable, "No cluster leader");
     for (auto& alloc : allocs) {
       reports_[alloc->id()] = *alloc;
       if (!allocs_.contains(alloc->id())) continue;
@@ -114,6 +114,12 @@ class FakeServer final : public ServerLink {
   }
 
  private:
+  static bool take_failure(int& left) {
+    if (left <= 0) return false;
+    --left;
+    return true;
+  }
+
   io::Loop& loop_;
   io::Event changed_;
   uint64_t index_ = 1;

@@ -3,6 +3,7 @@
 #include <functional>
 #include <string>
 
+#include "init/base/bytes.h"
 #include "init/base/clock.h"
 #include "init/sys/kernel/fd.h"
 

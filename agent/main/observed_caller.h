@@ -1,5 +1,7 @@
 #pragma once
 
+#include <google/protobuf/message.h>
+
 #include "agent/endpoint/caller.h"
 
 namespace steppe::agent {

@@ -19,6 +19,7 @@ Change change_of(const std::string& source, const std::string& before, const std
 
 std::vector<std::string> ids(const Change& change) {
   std::vector<std::string> out;
+  out.reserve(change.fixes.size());
   for (const Fix& fix : change.fixes) out.push_back(fix.id);
   return out;
 }
@@ -68,6 +69,7 @@ TEST(Changes, NamesEachPackageOnce) {
   }
   EXPECT_EQ(seen, (std::vector<std::string>{"linux-image-6.12.2 6.12.1-1 6.12.2-1", "fresh - 1", "gone 1 -",
                                             "libc6 2-1 2-2"}));
+  // NOLINTNEXTLINE(readability-suspicious-call-argument): a downgrade swaps them.
   EXPECT_TRUE(changes_between(after, before).front().goes_back());
   EXPECT_TRUE(changes_between(after, after).empty());
 }

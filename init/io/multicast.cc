@@ -148,6 +148,7 @@ std::optional<MulticastSocket::Packet> MulticastSocket::take(ByteSpan into) cons
 
 void MulticastSocket::wait(const std::vector<MulticastSocket>& sockets, Duration most) {
   std::vector<pollfd> waits;
+  waits.reserve(sockets.size());
   for (const MulticastSocket& socket : sockets) waits.push_back({.fd = socket.fd(), .events = POLLIN, .revents = 0});
   poll(waits.data(), waits.size(), static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(most).count()));
 }

@@ -53,7 +53,7 @@ class Greeting : public testing::Test {
     out = told;
   }
 
-  static connections::NodeRule strict(connections::NodeKeys keys) {
+  static connections::NodeRule strict(const connections::NodeKeys& keys) {
     return {.nodes_prove = true, .keys_of = [keys](const std::string& id, std::string_view introduction) {
               EXPECT_EQ(id, kNode);
               connections::NodeKeys out = keys;

@@ -43,6 +43,7 @@ TEST(ClusterSeeds, ASeedReplaysToTheSameTrace) {
     const SeedReport first = run_seed({.seed = seed});
     // Other memory the second time: no order may come from where things lie.
     std::vector<std::unique_ptr<char[]>> holes;
+    holes.reserve(20'000);
     for (size_t i = 0; i < 20'000; ++i) holes.push_back(std::make_unique<char[]>(16 + i * 7 % 900));
     for (size_t i = 0; i < holes.size(); i += 1 + i % 3) holes[i].reset();
     const SeedReport second = run_seed({.seed = seed});

@@ -53,14 +53,14 @@ bool SimNetwork::strikes(uint32_t per_million) {
 }
 
 // The first piece travels; the others wait behind it.
-void SimNetwork::push(std::shared_ptr<Half> half) {
+void SimNetwork::push(const std::shared_ptr<Half>& half) {
   if (half->travelling || half->under_way.empty() || half->dark) return;
   half->travelling = true;
   const Duration delay = strikes(weather.loss_per_million) ? kResend + travel() : travel();
   loop_.start_timer(loop_.now() + delay, [this, half] { deliver(half); });
 }
 
-void SimNetwork::deliver(std::shared_ptr<Half> half) {
+void SimNetwork::deliver(const std::shared_ptr<Half>& half) {
   if (half->dark) return;
   if (!passes(half->from, half->to)) {
     loop_.start_timer(loop_.now() + kResend, [this, half] { deliver(half); });

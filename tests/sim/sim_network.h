@@ -64,8 +64,8 @@ class SimNetwork {
   bool passes(const std::string& from, const std::string& to) const { return !cuts_.contains({from, to}); }
   Duration travel();
   bool strikes(uint32_t per_million);
-  void push(std::shared_ptr<Half> half);
-  void deliver(std::shared_ptr<Half> half);
+  void push(const std::shared_ptr<Half>& half);
+  void deliver(const std::shared_ptr<Half>& half);
 
   SimLoop& loop_;
   std::set<std::pair<std::string, std::string>> cuts_;

@@ -3,6 +3,7 @@
 #include "agent/client/alloc/alloc_runner.h"
 #include "agent/client/containers/node_images.h"
 #include "agent/fetch/fetcher.h"
+#include "agent/schema/job.pb.h"
 
 namespace steppe::client {
 

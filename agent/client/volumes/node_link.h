@@ -29,14 +29,14 @@ struct NodeLink {
   }
   // Calls a kNodeSelf row, whose request has the node's id and secret.
   template <endpoint::Method M, class Request>
-  auto call(Request& request, io::Deadline deadline) const {
+  auto call(Request& request, const io::Deadline& deadline) const {
     request.mutable_write()->set_region(region);
     request.set_node_id(client->context.node->id());
     request.set_secret_id(client->context.node->secret_id());
     return servers.call<M>(request, {.home = &loop,
                                      .token = Secret(request.secret_id()),
                                      .peer = {.role = endpoint::CertificateRole::kClient},
-                                     .deadline = std::move(deadline)});
+                                     .deadline = deadline});
   }
 };
 

@@ -31,7 +31,7 @@ class NeighboursTest : public testing::Test {
   Neighbours& add(const std::string& key) {
     const std::string ip = std::format("192.0.2.{}", hosts.size() + 1);
     Host& host = hosts.emplace_back(network.host(ip));
-    const auto read = [this](std::string, uint64_t offset, size_t most) { return piece_of_file(offset, most); };
+    const auto read = [this](const std::string&, uint64_t offset, size_t most) { return piece_of_file(offset, most); };
     host.neighbours = std::make_unique<Neighbours>(loop, *host.network, log::Logger(), read);
     run(host.neighbours->offer({"digest", Secret(key)}, ip));
     return *host.neighbours;

@@ -7,6 +7,7 @@
 
 #include "agent/os/profiles/library.h"
 #include "agent/os/rollout/selection.h"
+#include "init/base/clock.h"
 
 namespace steppe::profiles {
 

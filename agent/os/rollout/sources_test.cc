@@ -28,6 +28,7 @@ TEST(Sources, NeighboursShareDatacenterAndSubnet) {
 
 TEST(Sources, OnlyTheFirstOfANeighbourhoodAsksTheServers) {
   std::vector<Member> members;
+  members.reserve(7);
   for (int i = 0; i < 6; ++i) members.push_back(member_at(std::format("192.0.2.{}", i), Phase::kLeased));
   members.push_back(member_at("198.51.100.1", Phase::kLeased));
   Sources sources = choose_sources(members, {0, 1, 2, 3, 4, 5, 6});

@@ -24,7 +24,7 @@ TEST(JobFaults, validateNamesPlacesThatAreNotThere) {
   job.set_namespace_("infra");
   job.set_node_pool("gpu");
   const schema::JobValidateReply reply = validation(cluster, job);
-  const std::string all = reply.error();
+  const std::string& all = reply.error();
   EXPECT_TRUE(all.contains("infra")) << all;
   EXPECT_TRUE(all.contains("gpu")) << all;
 }

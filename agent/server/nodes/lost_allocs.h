@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/failure.h"
+#include "agent/schema/rpc.pb.h"
 #include "agent/server/core/core.h"
 
 // Takes back the stop of lost allocations when their node returns with them (decision 0280).

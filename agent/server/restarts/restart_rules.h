@@ -6,6 +6,7 @@
 
 #include "agent/schema/conditions.pb.h"
 #include "agent/state/snapshot.h"
+#include "init/base/clock.h"
 
 // The steps of a rolling restart. Each is stored before it is acted on, so the next leader goes on from there. Pure.
 //

@@ -35,7 +35,7 @@ static void answer(int client) {
   FILE* notes = words[2] ? fopen("/state/notes", "a+") : NULL;
   if (!notes) return;
   fprintf(notes, "%s ", words[2]);
-  rewind(notes);
+  if (fseek(notes, 0, SEEK_SET) != 0) return;
   if (fgets(line, sizeof line, notes)) puts(line);
 }
 
