@@ -16,7 +16,7 @@ any_node_alive() { local n; for n in $(nodes); do node_alive "$n" && return 0; d
 on_node() { local n=$1; shift; sdk env STEPPE_ADDR="http://127.0.0.1:$(node_port "$n")" timeout 20 "/src/$tree/bin/steppe" "$@"; }
 # The first machine that answers; its API speaks for all.
 speaker() { local n; for n in $(nodes); do node_alive "$n" && sdk curl -s -m 5 "http://127.0.0.1:$(node_port "$n")/v1/status/leader" | grep -q "$lan" && { printf '%s' "$n"; return 0; }; done; return 1; }
-api() { local n; n=$(speaker) && sdk curl -s -m 10 -H @- <<<"X-Nomad-Token: ${NOMAD_TOKEN:-}" "http://127.0.0.1:$(node_port "$n")$1"; }
+api() { local n; n=$(speaker) && sdk curl -s -m 10 -H @- <<<"X-Nomad-Token: ${NOMAD_TOKEN:-}" "${@:2}" "http://127.0.0.1:$(node_port "$n")$1"; }
 leader_node() { api /v1/status/leader | sed -n "s/^\"$lan\.\([0-9]*\):.*/\1/p"; }
 running_on() { api "/v1/job/$1/allocations" | sdk jq -r '[.[] | select(.ClientStatus == "running" and .DesiredStatus == "run") | .NodeName] | sort | join(" ")'; }
 
@@ -226,6 +226,14 @@ replaced() {
   whole || { echo "waiting for all nodes and the job's instances"; return 1; }
   stored >"$state/stored.now"
 }
+# These machines do not enroll, so the servers cannot know that the former node is gone for good. A rollout would wait for it.
+purge_former_nodes() {
+  local id nodes
+  nodes=$(api /v1/nodes -f) || return 1
+  for id in $(sdk jq -r --arg name "node-$1" 'map(select(.Name == $name)) | sort_by(.CreateIndex)[:-1][].ID' <<<"$nodes"); do
+    api "/v1/node/$id/purge" -f -X PUT >/dev/null || return 1
+  done
+}
 replace_node() {
   need_known_node "$1"
   local n=${1#node-} dir other left=0 lost start=$SECONDS; dir=$(node_dir "$n")
@@ -241,6 +249,7 @@ replace_node() {
   end "node-$n/machine" qemu-system KILL
   rm -f "$dir/machine.image" "$dir/cut"; make_node_disk "$dir"; power_on "$n"
   await 900 replaced "$n" || { show_cluster; die "node-$n did not come back (console: $dir/console.log)"; }
+  await 120 purge_former_nodes "$n" || die "the node that node-$n was before could not be purged"
   lost=$(grep -vxFf "$state/stored.now" "$state/stored") && die "gone since node-$n was replaced: $lost"
   say "node-$n is replaced after $((SECONDS - start)) s; still there: $(grep -c '^job ' "$state/stored") job(s), $(grep -c '^variable ' "$state/stored") variable(s)"
   show_cluster
