@@ -173,7 +173,7 @@ io::Task<Outcome<>> AgentEndpoint::self(const schema::AgentRequest&, const Call&
   json::Writer writer(reply.mutable_body());
   writer.begin_object();
   writer.key("config");
-  writer.raw(settings_.shown);
+  writer.raw(settings_.show(settings_.data_dir));
   writer.key("member");
   schema::write_json(own, &writer);
   writer.key("stats");

@@ -256,7 +256,7 @@ void set_leaving(const config::AgentConfig& config, Settings& settings) {
 }
 
 // With the places that were found for those that the files leave open.
-std::string shown_of(config::AgentConfig config, const Settings& settings, const std::vector<config::File>& files) {
+Settings::Show shown_of(config::AgentConfig config, const Settings& settings, const std::vector<config::File>& files) {
   const std::string& own = settings.advertise_address.empty() ? settings.bind_address : settings.advertise_address;
   config.bind_addr = settings.bind_address;
   if (config.cluster.enabled) config.tls.http = config.tls.rpc = true;
@@ -266,7 +266,11 @@ std::string shown_of(config::AgentConfig config, const Settings& settings, const
   for (const std::string& ip : settings.more_bind_addresses) config.addresses.http += " " + ip;
   config::Origin origin{.dev = settings.dev, .paths = settings.config_paths, .files = {}};
   for (const config::File& file : files) origin.files.push_back(file.name);
-  return config::show_as_nomad(config, origin);
+  return [config = std::move(config), origin = std::move(origin)](const std::string& data_dir) {
+    config::AgentConfig placed = config;
+    if (placed.data_dir.empty()) placed.data_dir = data_dir;
+    return config::show_as_nomad(placed, origin);
+  };
 }
 
 }  // namespace
@@ -322,7 +326,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
     if (const auto given = environment.find(name); given != environment.end() && !given->second.empty()) settings.join.introduction_token = given->second;
   }
   STEPPE_TRY_VOID(set_logging(config, settings));
-  settings.shown = shown_of(config, settings, files);
+  settings.show = shown_of(config, settings, files);
   settings.encrypted = !config.server.encrypt.empty();
   settings.acl = acl_of(config);
   settings.machine_debug = config.machine_debug;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -98,7 +99,9 @@ struct Settings {
   std::vector<std::string> ignored;  // keys and flags that are known and not acted on yet
   std::vector<std::string> config_paths;
   std::vector<std::string> words;    // of the command line: read again on SIGHUP
-  std::string shown;                 // the configuration as JSON, for whoever asks the API
+  // Returns the configuration as JSON, for the API. A dev agent knows its data directory only once it has started.
+  using Show = std::function<std::string(const std::string& data_dir)>;
+  Show show;
   bool encrypted = false;            // gossip and RPC between servers need a key
 };
 

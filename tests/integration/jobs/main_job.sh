@@ -100,6 +100,7 @@ until_text "it runs" '[0-9a-f]{8}-' running_alloc hello
 until_text "with its word" 'hello last' steppe alloc logs "$(running_alloc hello)"
 alloc=$(running_alloc hello)
 data=$(steppe operator api /v1/agent/self | jq -r '.config.DataDir')
+expect_text "the agent names its data directory" '^[0-9a-f]{8}-' ls "$data/alloc"
 expect "its executor is there" pgrep -f "^steppe-executor: ${alloc:0:8}"
 expect "the agent ends on SIGTERM" stop_agent
 expect_text "its tasks ended with it" '^0$' pgrep -fc "^steppe-executor: ${alloc:0:8}"
