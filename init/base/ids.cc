@@ -40,7 +40,7 @@ Result<Uuid> Uuid::parse(std::string_view text) {
   // Ids are parsed many times per request: no allocation on the way.
   Uuid id;
   int all = 0;
-#pragma unroll
+#pragma GCC unroll 16
   for (size_t i = 0; i < kDigitsAt.size(); ++i) {
     const int value = nibble(text[kDigitsAt[i]]) * 16 | nibble(text[kDigitsAt[i] + 1]);
     all |= value;
@@ -54,7 +54,7 @@ std::string Uuid::text() const {
   static constexpr char kDigits[] = "0123456789abcdef";
   std::string out(36, '-');
   char* const to = out.data();
-#pragma unroll
+#pragma GCC unroll 16
   for (size_t i = 0; i < kDigitsAt.size(); ++i) {
     const int value = std::to_integer<int>(bytes[i]);
     to[kDigitsAt[i]] = kDigits[value >> 4];

@@ -60,7 +60,7 @@ class WireFields {
     return true;
   }
   bool long_varint(uint64_t& value) {
-#pragma nounroll
+#pragma GCC unroll 1
     for (unsigned shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
       const auto byte = static_cast<uint8_t>(rest_.front());
       rest_.remove_prefix(1);
