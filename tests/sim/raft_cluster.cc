@@ -508,6 +508,7 @@ ClusterReport Cluster::run() {
       scope_.spawn(bury(graveyard_.back()));
     }
     member->up = false;
+    ++member->life;  // A read that ends now must not look for the buried state machine.
   }
   bool joined = false;
   io::start_root(loop_, scope_.join(), [&joined] { joined = true; });
