@@ -52,6 +52,16 @@ class TextSource final : public upgrade::ImageSource {
   std::string bytes_;
 };
 
+// Returns the first cluster of the image that a step back has set aside, which identifies the file under any name.
+std::optional<uint64_t> set_aside_chain(FatDisk& disk) {
+  const std::vector<upgrade::DirectoryEntry> entries = *disk.list();
+  for (const upgrade::DirectoryEntry& entry : entries) {
+    const auto slot = upgrade::parse_slot_name(entry.name);
+    if (slot && slot->set_aside() && entry.size > 0) return entry.chain;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 SlotWalk::SlotWalk(uint64_t seed, SlotMutant mutant)
@@ -129,7 +139,7 @@ void SlotWalk::check_future() {
 }
 
 std::string SlotWalk::run(int starts) {
-  for (int i = 0; i < starts && broken_.empty(); i++) start_once();
+  for (int i = 0; i < starts && broken_.empty() && !lost_fallback_; i++) start_once();
   return broken_;
 }
 
@@ -141,10 +151,13 @@ void SlotWalk::start_once() {
   check_future();
   if (!broken_.empty()) return;
   if (rng_.chance(1, 2)) variables_ = {.entry_default = variables_.entry_default};  // the power was off, not a mere reset
+  const std::optional<uint64_t> fallback = set_aside_chain(disk_);
   if (rng_.chance(1, 8)) disk_.cut_after(1 + rng_.below(6));
   std::optional<Started> started = boot(disk_, loader_, variables_);
   if (!started) {
     (disk_.off() ? cuts_ : stood_still_)++;
+    disk_.power_on();
+    lost_fallback_ = fallback && !std::ranges::contains(*disk_.list(), *fallback, &upgrade::DirectoryEntry::chain);
     variables_ = {.entry_default = variables_.entry_default};
     return;
   }

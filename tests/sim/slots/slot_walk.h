@@ -31,6 +31,8 @@ enum class Behaviour : uint8_t { kHealthy, kNeverHealthy, kPanics, kUnloadable }
 //   - a digest whose trial failed, or was turned back, is refused from the next completed start on;
 //   - after recovery no leftover, no second name and no shared cluster is there;
 //   - a trial's last try is one: should it fail, the loader starts something else.
+// The first promise has one exception (decision 0013): a power cut in the firmware's rename of an image that was set
+// aside can lose that image. The walk ends there, and lost_fallback() says so.
 class SlotWalk {
  public:
   SlotWalk(uint64_t seed, SlotMutant mutant);
@@ -42,6 +44,7 @@ class SlotWalk {
   uint64_t reverted() const { return reverted_; }
   uint64_t doubles() const { return doubles_; }
   uint64_t stood_still() const { return stood_still_; }
+  bool lost_fallback() const { return lost_fallback_; }
 
  private:
   struct Made {
@@ -70,6 +73,7 @@ class SlotWalk {
   Loader loader_;
   LoaderVariables variables_;
   bool has_variables_ = true;
+  bool lost_fallback_ = false;
   std::map<std::string, Made> made_;       // by content
   std::set<upgrade::Digest> must_refuse_;  // recorded for good
   uint64_t next_version_ = 2;

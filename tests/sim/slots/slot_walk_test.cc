@@ -16,7 +16,7 @@ uint64_t seeds(uint64_t otherwise) {
 }
 
 TEST(SlotWalk, LeavesABootableImageUnderEveryPowerCut) {
-  uint64_t cuts = 0, staged = 0, blessed = 0, reverted = 0, stood = 0;
+  uint64_t cuts = 0, staged = 0, blessed = 0, reverted = 0, stood = 0, lost = 0;
   for (uint64_t seed = 0; seed < seeds(200); seed++) {
     SlotWalk walk(seed, {});
     std::string broken = walk.run(30);
@@ -26,13 +26,23 @@ TEST(SlotWalk, LeavesABootableImageUnderEveryPowerCut) {
     blessed += walk.blessed();
     reverted += walk.reverted();
     stood += walk.stood_still();
+    lost += walk.lost_fallback() ? 1 : 0;
   }
   // The walks go where they should: all of this happens often.
   EXPECT_GT(cuts, seeds(200));
   EXPECT_GT(staged, seeds(200));
   EXPECT_GT(blessed, seeds(200) / 2);
   EXPECT_GT(reverted, seeds(200) / 4);
+  EXPECT_LE(lost, seeds(200) / 1000);
+  std::printf("%lu walks lost the fallback of a step back\n", lost);
   std::printf("%lu cuts, %lu staged, %lu blessed, %lu turned back, %lu stood still\n", cuts, staged, blessed, reverted, stood);
+}
+
+// This seed steps back, and then loses its power in the firmware's rename at two starts in a row.
+TEST(SlotWalk, TheFirmwareCanLoseTheFallbackOfAStepBack) {
+  SlotWalk walk(3873, {});
+  EXPECT_EQ(walk.run(30), "");
+  EXPECT_TRUE(walk.lost_fallback());
 }
 
 // Seeds until a planted fault shows; 0 when it does not in `limit`.
