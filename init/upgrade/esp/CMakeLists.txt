@@ -2,3 +2,7 @@
 steppe_room(init/upgrade/esp
   ROOMS init/base init/boot init/control init/frame init/json init/machine init/sys/fat init/sys/kernel init/upgrade init/upgrade/delta init/upgrade/extension init/upgrade/verify
   TEST_ROOMS init/io image/uki image/sign)
+if(STEPPE_TREE STREQUAL "asan")
+  # Part of this room runs in the confined child of init/upgrade/verify, whose CMakeLists.txt has the reason.
+  target_compile_options(init_upgrade_esp PRIVATE -fno-sanitize=vptr)
+endif()
