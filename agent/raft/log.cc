@@ -150,7 +150,7 @@ io::Task<Result<>> DiskLog::read_segments(DiskLog& log, Replay& replay) {
       record.payload = std::string_view(scans[i].first).substr(static_cast<size_t>(record.payload.data() - bytes->data()), record.payload.size());
     }
     if (scan.records.empty()) {
-      // Prepared, or cut during its first write: not in use yet. Only the newest one may be that.
+      // Earlier releases named a segment before its first write: it is not in use yet. Only the newest one may be that.
       if (end) co_return broken(number, "it has no header");
       replay.torn |= scan.torn;
       log.segments_.pop_back();
@@ -271,14 +271,24 @@ io::Task<Result<>> DiskLog::roll() {
   // A crash may have left it half made, and another setting too small. A log name has its full size.
   STEPPE_CO_TRY(const uint64_t size, co_await file->size());
   if (size < settings_.segment.count) STEPPE_CO_TRY_VOID(co_await file->allocate(settings_.segment.count));
+
+  // The header is durable before the file gets its name. It says where the segment before it ends, so that damage to
+  // that segment's last batch is never taken for a cut write.
+  const SegmentHeader header{segments_.empty() ? 0 : durable_end_, settings_.segment.count, hard_, boot_};
+  std::string first;
+  append_record(first, number, 0,
+                {.kind = RecordKind::kHeader, .index = last_index_, .term = last_term_, .payload = header.encode()},
+                settings_.seal);
+  STEPPE_CO_TRY_VOID(co_await directory_.sync());  // A recycled file must not get its former name back.
+  STEPPE_CO_TRY_VOID(co_await file->write_at(0, as_bytes(first)));
   STEPPE_CO_TRY_VOID(co_await file->sync());
   STEPPE_CO_TRY_VOID(co_await directory_.rename(spare, segment_name(number)));
   STEPPE_CO_TRY_VOID(co_await directory_.sync());
-  const SegmentHeader header{segments_.empty() ? 0 : durable_end_, settings_.segment.count, hard_, boot_};
+
   file_ = std::move(file);
   segments_.push_back({number, last_index_});
-  end_ = durable_end_ = 0;
-  put({.kind = RecordKind::kHeader, .index = last_index_, .term = last_term_, .payload = header.encode()});
+  end_ = durable_end_ = first.size();
+  counters_.bytes += first.size();
   ++counters_.segments;
   co_return {};
 }

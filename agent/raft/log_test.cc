@@ -290,6 +290,30 @@ uint32_t head_seal(uint64_t segment, uint64_t offset, std::string_view record) {
 }
 TEST(DiskLog, AWrongChecksumScopeIsFoundByTheSweep) { EXPECT_GT(flip_bits(&head_seal, 13).silent, 0); }
 
+TEST(DiskLog, ANextSegmentProvesTheLastBatchWheneverThePowerGoes) {
+  int proved = 0;
+  for (uint64_t seed = 0; seed < 200; ++seed) {
+    Bench bench(seed);
+    auto opened = bench.open();
+    const std::vector<Entry> all = {entry(1, 1, std::string(8000, 'i')), entry(2, 1, std::string(4000, 'j'))};
+    ASSERT_TRUE(bench.write(*opened->log, batch_of(all, HardState{1, 1, 0})).ok());
+
+    uint64_t left = 1 + seed % 40;
+    bench.disk.on_operation = [&] {
+      if (--left == 0) bench.disk.crash();
+    };
+    (void)bench.write(*opened->log, batch_of({entry(3, 1, std::string(8000, 'k'))}));
+    bench.disk.on_operation = nullptr;
+    if (!bench.disk.files().contains("log-0000000000000002.seg")) continue;
+
+    std::string& content = bench.disk.files().at("log-0000000000000001.seg")->content;
+    content[content.find("jjjj")] = 'x';
+    EXPECT_EQ(judge(bench, all), Verdict::kRefused) << "seed " << seed;
+    ++proved;
+  }
+  EXPECT_GT(proved, 20);
+}
+
 // The last batch before a power cut looks like a cut write when it is changed, unless a mark follows it.
 TEST(DiskLog, AMarkProvesTheLastBatchWithoutASync) {
   for (const bool marked : {false, true}) {

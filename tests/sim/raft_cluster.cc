@@ -337,6 +337,8 @@ void Cluster::flip_old_bit(Member& member) {
   const size_t at = rng_.below(std::min<size_t>(inode.content.size(), 12 << 10));
   inode.content[at] ^= static_cast<char>(1 << rng_.below(8));
   inode.durable = inode.content;
+  if (options_.trace)
+    std::fprintf(stderr, "a bit flips on member %d, at byte %zu of its last segment but one\n", static_cast<int>(member.id), at);
   member.damaged = true;
 }
 
