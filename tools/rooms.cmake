@@ -179,8 +179,10 @@ function(steppe_header_set name)
   file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled.cc CONTENT "")
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/precompiled.cc)
   set_target_properties(${name} PROPERTIES CXX_COMPILER_LAUNCHER "")
-  # The same bytes each time, so that the files which use it are found in the cache.
-  target_compile_options(${name} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    # The same bytes each time, so that the files which use it are found in the cache.
+    target_compile_options(${name} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
+  endif()
 endfunction()
 
 # steppe_precompile_own(TARGET HEADER...): system headers for a target whose options differ from the rooms'.
@@ -204,7 +206,7 @@ endfunction()
 
 # Headers that most files read (the standard library's, a few of init/, the messages', GoogleTest's) are parsed once a tree.
 # Which set a target gets follows from the rooms that it may use; a file still names what it includes
-# (`tools/tidy/tidy --headers` and the second compiler build without these).
+# (`tools/tidy/tidy --headers` checks that of each header).
 function(steppe_uses_messages out target)
   set(answer FALSE)
   set(queue ${target})
@@ -229,9 +231,6 @@ function(steppe_uses_messages out target)
 endfunction()
 
 function(steppe_precompile)
-  if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    return()
-  endif()
   set(standard <algorithm> <array> <charconv> <chrono> <coroutine> <cstdint> <cstring> <deque> <expected> <filesystem>
       <format> <functional> <map> <memory> <optional> <set> <span> <stop_token> <string> <string_view> <utility> <variant> <vector>)
   foreach(header std_instances/std_instances base/bytes base/clock base/result)
