@@ -19,18 +19,25 @@ constexpr size_t kMostLiterals = 8, kMostAtoms = 256, kSampleBytes = 4096, kText
 constexpr int kShortestLiteral = 1, kLargestProgram = 5000;
 constexpr unsigned char kCaseBit = 0x20;
 
-using ByteVector = unsigned char __attribute__((ext_vector_type(64)));
-using BitVector = bool __attribute__((ext_vector_type(64)));
-
 unsigned char folded(char byte) { return static_cast<unsigned char>(byte) | kCaseBit; }
 
 // Bit i is set if first[i] and second[i] are the two wanted bytes, in either case.
 uint64_t pairs_at(const char* first, unsigned char wanted_first, const char* second, unsigned char wanted_second) {
+#ifdef __clang__
+  using ByteVector = unsigned char __attribute__((ext_vector_type(64)));
+  using BitVector = bool __attribute__((ext_vector_type(64)));
   ByteVector a, b;
   std::memcpy(&a, first, sizeof a);
   std::memcpy(&b, second, sizeof b);
   const auto equal = ((a | kCaseBit) == wanted_first) & ((b | kCaseBit) == wanted_second);
   return __builtin_bit_cast(uint64_t, __builtin_convertvector(equal, BitVector));
+#else
+  uint64_t bits = 0;
+  for (size_t i = 0; i < 64; ++i) {
+    if (folded(first[i]) == wanted_first && folded(second[i]) == wanted_second) bits |= uint64_t{1} << i;
+  }
+  return bits;
+#endif
 }
 
 std::string_view line_around(std::string_view text, size_t at) {
