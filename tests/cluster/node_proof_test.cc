@@ -80,8 +80,8 @@ TEST_F(Greeting, ANodeComesInByItsSecretOrItsToken) {
 }
 
 TEST_F(Greeting, AStrangerDoesNot) {
-  const auto refused = [this](connections::NodeStanding node, connections::NodeKeys keys) {
-    const std::string told = meet(std::move(node), strict(std::move(keys)));
+  const auto refused = [this](connections::NodeStanding node, const connections::NodeKeys& keys) {
+    const std::string told = meet(std::move(node), strict(keys));
     return told.find("node intro create") != std::string::npos;
   };
   EXPECT_TRUE(refused({}, {}));
