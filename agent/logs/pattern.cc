@@ -18,14 +18,15 @@ constexpr size_t kNowhere = std::string_view::npos;
 constexpr size_t kMostLiterals = 8, kMostAtoms = 256, kSampleBytes = 4096, kTextsPerSample = 32;
 constexpr int kShortestLiteral = 1, kLargestProgram = 5000;
 constexpr unsigned char kCaseBit = 0x20;
+constexpr size_t kPairsAtOnce = 64;
 
 unsigned char folded(char byte) { return static_cast<unsigned char>(byte) | kCaseBit; }
 
 // Bit i is set if first[i] and second[i] are the two wanted bytes, in either case.
 uint64_t pairs_at(const char* first, unsigned char wanted_first, const char* second, unsigned char wanted_second) {
 #ifdef __clang__
-  using ByteVector = unsigned char __attribute__((ext_vector_type(64)));
-  using BitVector = bool __attribute__((ext_vector_type(64)));
+  using ByteVector = unsigned char __attribute__((ext_vector_type(kPairsAtOnce)));
+  using BitVector = bool __attribute__((ext_vector_type(kPairsAtOnce)));
   ByteVector a, b;
   std::memcpy(&a, first, sizeof a);
   std::memcpy(&b, second, sizeof b);
@@ -33,7 +34,7 @@ uint64_t pairs_at(const char* first, unsigned char wanted_first, const char* sec
   return __builtin_bit_cast(uint64_t, __builtin_convertvector(equal, BitVector));
 #else
   uint64_t bits = 0;
-  for (size_t i = 0; i < 64; ++i) {
+  for (size_t i = 0; i < kPairsAtOnce; ++i) {
     if (folded(first[i]) == wanted_first && folded(second[i]) == wanted_second) bits |= uint64_t{1} << i;
   }
   return bits;
@@ -164,7 +165,7 @@ size_t Pattern::Literal::find(std::string_view in, size_t from) const {
   };
   const unsigned char first = folded(text[rarest]), second = folded(text[second_rarest]);
 
-  for (; from + sizeof(ByteVector) + text.size() <= in.size(); from += sizeof(ByteVector)) {
+  for (; from + kPairsAtOnce + text.size() <= in.size(); from += kPairsAtOnce) {
     uint64_t places = pairs_at(&in[from + rarest], first, &in[from + second_rarest], second);
     for (; places != 0; places &= places - 1) {
       if (const size_t at = from + std::countr_zero(places); stands_at(at)) return at;
