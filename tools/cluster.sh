@@ -249,7 +249,7 @@ replace_node() {
   end "node-$n/machine" qemu-system KILL
   rm -f "$dir/machine.image" "$dir/cut"; make_node_disk "$dir"; power_on "$n"
   await 900 replaced "$n" || { show_cluster; die "node-$n did not come back (console: $dir/console.log)"; }
-  await 120 purge_former_nodes "$n" || die "the node that node-$n was before could not be purged"
+  await 120 purge_former_nodes "$n" || die "the old record of node-$n could not be purged"
   lost=$(grep -vxFf "$state/stored.now" "$state/stored") && die "gone since node-$n was replaced: $lost"
   say "node-$n is replaced after $((SECONDS - start)) s; still there: $(grep -c '^job ' "$state/stored") job(s), $(grep -c '^variable ' "$state/stored") variable(s)"
   show_cluster

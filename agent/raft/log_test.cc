@@ -314,6 +314,22 @@ TEST(DiskLog, ANextSegmentProvesTheLastBatchWheneverThePowerGoes) {
   EXPECT_GT(proved, 20);
 }
 
+TEST(DiskLog, OpensWhereAnEarlierReleaseLeftASegmentWithoutAHeader) {
+  Bench bench(24);
+  auto opened = bench.open();
+  const std::vector<Entry> all = {entry(1, 1, "kept")};
+  ASSERT_TRUE(bench.write(*opened->log, batch_of(all, HardState{1, 1, 0})).ok());
+  auto blank = std::make_shared<sim::SimInode>();
+  blank->content = blank->durable = std::string(kSegment, '\0');
+  bench.disk.files()["log-0000000000000002.seg"] = blank;
+
+  auto again = bench.open();
+  ASSERT_TRUE(again.ok()) << again.error().message();
+  EXPECT_EQ(again->saved.entries, all);
+  ASSERT_TRUE(bench.write(*again->log, batch_of({entry(2, 1, "next")})).ok());
+  EXPECT_EQ(bench.open()->saved.entries.size(), 2U);
+}
+
 // The last batch before a power cut looks like a cut write when it is changed, unless a mark follows it.
 TEST(DiskLog, AMarkProvesTheLastBatchWithoutASync) {
   for (const bool marked : {false, true}) {

@@ -15,7 +15,7 @@ uint64_t seeds(uint64_t otherwise) {
   return text ? parse_uint(text).value_or(otherwise) : otherwise;
 }
 
-TEST(SlotWalk, LeavesABootableImageUnderEveryPowerCut) {
+TEST(SlotWalk, LeavesABootableImageUnlessTheFirmwareLosesTheFallback) {
   uint64_t cuts = 0, staged = 0, blessed = 0, reverted = 0, stood = 0, lost = 0;
   for (uint64_t seed = 0; seed < seeds(200); seed++) {
     SlotWalk walk(seed, {});
