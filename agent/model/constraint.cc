@@ -159,8 +159,6 @@ ConstraintChecker::~ConstraintChecker() = default;
 ConstraintChecker::ConstraintChecker(ConstraintChecker&&) noexcept = default;
 ConstraintChecker& ConstraintChecker::operator=(ConstraintChecker&&) noexcept = default;
 
-bool is_known_operand(std::string_view operand) { return find_operand(operand).has_value(); }
-
 bool ConstraintChecker::check(std::string_view operand, std::optional<std::string_view> left,
                               std::optional<std::string_view> right) {
   const auto kind = find_operand(operand);

@@ -19,9 +19,6 @@ namespace steppe::model {
 inline constexpr std::string_view kDistinctHosts = "distinct_hosts";
 inline constexpr std::string_view kDistinctProperty = "distinct_property";
 
-// An operand that check() knows, or distinct_*.
-bool is_known_operand(std::string_view operand);
-
 // The syntax of one operand's right side: regular expression, version list, bool or count. kInvalid says what is wrong.
 // An empty operand means "=".
 Result<> validate_operand(std::string_view operand, std::string_view left_target, std::string_view right_target);

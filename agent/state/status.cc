@@ -38,7 +38,6 @@ std::string_view text(EvalStatus status) { return word(kEval, status); }
 std::string_view text(NodeStatus status) { return word(kNode, status); }
 std::string_view text(DeploymentStatus status) { return word(kDeployment, status); }
 
-Result<JobStatus> parse_job_status(std::string_view text) { return parse<JobStatus>(kJobStatus, "job status", text); }
 Result<JobType> parse_job_type(std::string_view text) { return parse<JobType>(kJobType, "job type", text); }
 Result<DesiredStatus> parse_desired_status(std::string_view text) {
   return parse<DesiredStatus>(kDesired, "desired status", text);

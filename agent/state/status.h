@@ -36,7 +36,6 @@ std::string_view text(EvalStatus status);
 std::string_view text(NodeStatus status);
 std::string_view text(DeploymentStatus status);
 
-Result<JobStatus> parse_job_status(std::string_view text);
 Result<JobType> parse_job_type(std::string_view text);
 Result<DesiredStatus> parse_desired_status(std::string_view text);
 Result<ClientStatus> parse_client_status(std::string_view text);

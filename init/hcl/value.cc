@@ -170,7 +170,6 @@ Result<Value> Value::make_mapping(Kind kind, Mapping items) {
 }
 
 Value Value::empty_sequence(Kind kind) { return *make_sequence(kind, {}); }
-Value Value::empty_mapping(Kind kind) { return *make_mapping(kind, {}); }
 
 Kind Value::kind() const {
   switch (content_.index()) {

@@ -75,7 +75,6 @@ class Value {
   static Result<Value> make_sequence(Kind kind, Sequence items);
   static Result<Value> make_mapping(Kind kind, Mapping items);  // kMap or kObject
   static Value empty_sequence(Kind kind);
-  static Value empty_mapping(Kind kind);
 
   Kind kind() const;
   bool is_null() const { return kind() == Kind::kNull; }

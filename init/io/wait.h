@@ -143,12 +143,6 @@ class Channel {
     items_.pop_front();
     co_return value;
   }
-  std::optional<T> try_pop() {
-    if (items_.empty()) return std::nullopt;
-    std::optional<T> value(std::move(items_.front()));
-    items_.pop_front();
-    return value;
-  }
   void close() {
     closed_ = true;
     changed_.pulse();
