@@ -1,5 +1,6 @@
 """The measurements of bench/report/million."""
 
+import collections
 import os
 import subprocess
 import sys
@@ -74,7 +75,7 @@ def operate(cluster: Cluster, total: int) -> None:
 
 def drain(cluster: Cluster, node: str, total: int) -> None:
     allocs = cluster.api(f"/v1/node/{node}/allocations")
-    jobs = len({one["JobID"] for one in allocs})
+    jobs = collections.Counter(one["JobID"] for one in allocs)
     began = time.monotonic()
     words = [str(BIN / "steppe"), "node", "drain", f"-address=http://{cluster.asked}:4646"]
     subprocess.check_output([*words, "-enable", "-yes", "-detach", node], stderr=subprocess.STDOUT)
@@ -82,7 +83,8 @@ def drain(cluster: Cluster, node: str, total: int) -> None:
     until("the drain ends", lambda: not cluster.api(f"/v1/node/{node}")["Drain"])
     await_running(cluster, total, began)
     seconds = time.monotonic() - began
-    goal(f"draining {len(allocs)} allocations of {jobs} jobs", f"{seconds:.1f} s", "<= 3 s", seconds <= 3)
+    what = f"draining {len(allocs)} allocations of {len(jobs)} jobs, at most {max(jobs.values())} of one"
+    goal(what, f"{seconds:.1f} s", "<= 3 s", seconds <= 3)
 
 
 def place(cluster: Cluster, jobs: int, clients: int) -> None:

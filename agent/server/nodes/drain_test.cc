@@ -127,6 +127,25 @@ TEST_F(Drain, TheNextGoesWhenTheReplacementIsHealthy) {
   EXPECT_EQ(on(from).size(), 1U);
 }
 
+TEST_F(Drain, OnlyTheFirstMoveWaitsForOtherDrains) {
+  const std::string from = add("from");
+  submit(service(6, 1));
+  cluster_.obey(from);
+  const std::string to = add("to");
+
+  drain(from);
+  cluster_.run_for(200ms);
+  EXPECT_TRUE(on(to).empty());
+
+  // Five more pauses like the first would not fit in this simulated time.
+  for (const MonoTime end = cluster_.loop.now() + 1s; cluster_.loop.now() < end; cluster_.run_for(10ms)) {
+    for (const schema::Allocation& alloc : cluster_.allocs("web")) {
+      if (alloc.client_status() == "pending") cluster_.report(to, alloc.id(), "running", true);
+    }
+  }
+  EXPECT_EQ(on(to).size(), 6U);
+}
+
 TEST_F(Drain, AnUnhealthyReplacementHoldsIt) {
   const std::string from = add("from");
   submit(service(3, 1));

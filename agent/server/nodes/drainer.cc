@@ -1,5 +1,6 @@
 #include "agent/server/nodes/drainer.h"
 
+#include <algorithm>
 #include <set>
 
 #include "agent/schema/log.pb.h"
@@ -17,6 +18,7 @@ using state::Snapshot;
 namespace {
 
 constexpr Duration kDrainGather = std::chrono::milliseconds(250);
+constexpr Duration kDrainFollowUp = std::chrono::milliseconds(10);
 constexpr Duration kDrainRetry = std::chrono::seconds(1);
 constexpr int kHearingPatience = 4;  // times suspect_after: how long a new leader waits to know whom the servers hear
 constexpr size_t kMaxMarks = 1000;  // in one log entry; the rest goes with the next look
@@ -35,6 +37,13 @@ void Drainer::restore(const Snapshot& snapshot) {
   pending_ = !clock_.drains().empty();
 }
 
+// Changes are gathered, so that nodes drained together do not get each other's allocs. A replacement may be healthy at
+// once, so the pause is short just after a move, and grows while nothing more moves.
+Duration Drainer::pause() const {
+  if (!moved_at_) return kDrainGather;
+  return std::clamp<Duration>(core_.loop.now() - *moved_at_, kDrainFollowUp, kDrainGather);
+}
+
 io::Task<void> Drainer::run(std::stop_token stop) {
   led_since_ = core_.loop.now();
   while (!stop.stop_requested()) {
@@ -43,7 +52,7 @@ io::Task<void> Drainer::run(std::stop_token stop) {
       if (deadline_) deadline.at = *deadline_;
       static_cast<void>(co_await changed_.wait(deadline));
     }
-    static_cast<void>(co_await io::sleep_for(core_.loop, kDrainGather, stop));
+    static_cast<void>(co_await io::sleep_for(core_.loop, pause(), stop));
     if (stop.stop_requested()) co_return;
     pending_ = false;
     Outcome<> done = co_await step();
@@ -98,6 +107,7 @@ io::Task<Outcome<>> Drainer::step() {
   if (!command.transitions().empty()) {
     command.set_unix_ns(core_.loop.wall().unix_ns);
     STEPPE_CO_TRY_VOID(co_await core_.commands.propose(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+    moved_at_ = core_.loop.now();
   }
   if (!hand_overs.empty()) STEPPE_CO_TRY_VOID(co_await store_evals(core_, std::move(hand_overs)));
   for (const NodeId& node : step.done) STEPPE_CO_TRY_VOID(co_await finish(node));

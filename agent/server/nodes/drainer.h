@@ -24,6 +24,7 @@ class Drainer {
   io::Task<void> run(std::stop_token stop);
 
  private:
+  Duration pause() const;
   io::Task<endpoint::Outcome<>> step();
   io::Task<endpoint::Outcome<>> finish(NodeId node);
 
@@ -32,6 +33,7 @@ class Drainer {
   bool pending_ = false;
   DrainClock clock_;
   std::optional<MonoTime> deadline_;
+  std::optional<MonoTime> moved_at_;
   MonoTime led_since_;
 };
 
