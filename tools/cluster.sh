@@ -10,6 +10,7 @@ take_token
 
 node_dir() { printf '%s/node-%s' "$state" "$1"; }
 node_port() { printf '%s' $((port + $1 - 1)); }
+web_port() { printf '%s' $((port + 11 + $1)); }
 nodes() { local dir; for dir in "$state"/node-[0-9]*; do [ -d "$dir" ] && printf '%s\n' "${dir##*-}"; done | sort -n; }
 node_alive() { alive "node-$1/machine" qemu-system; }
 any_node_alive() { local n; for n in $(nodes); do node_alive "$n" && return 0; done; return 1; }

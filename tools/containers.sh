@@ -2,7 +2,6 @@
 # machine of the cluster.
 # shellcheck disable=SC2154 # port and state are those of tools/run
 registry_port() { printf '%s' $((port + 11)); }
-web_port() { printf '%s' $((port + 11 + $1)); }
 
 start_registry() {
   local storage

@@ -147,7 +147,8 @@ if ! speaker >/dev/null; then
 fi
 if ! api /v1/jobs | grep -q '"answering"'; then
   sdk ninja -C "$tree" answering-service >/dev/null && cp "$tree/bin/answering-service" "$state/www/" || die "the service's program"
-  says "a service of six" 'successful' steppe job run -var "source=http://10.0.2.2:$((port + 10))/answering-service" tests/vm/answering.nomad.hcl
+  says "a service of six" 'successful' steppe job run -var "source=http://10.0.2.2:$((port + 10))/answering-service" tests/vm/probed.nomad.hcl
+  [ "$failures" = 0 ] || exit 1
 fi
 [ $# -gt 0 ] || set -- doors refusals good panics unhealthy kills
 for part in "$@"; do say "$part"; "$part"; done
