@@ -62,6 +62,10 @@ head -c 1M /dev/urandom >"$work/uploads/file"
 expect_text "a node tells the size of a volume" '"uploads".*"UsedBytes":10[0-9]{5},' steppe operator api /v1/client/volumes/usage
 expect_text "and its agent's log" 'node is registered' steppe operator api /v1/agent/log
 
+# A snapshot from the middle of the restart would bring back a step that has been done.
+until_text "the restart completes" '^complete$' restart_status
+expect_text "with each allocation restarted once" '^\[1,1\]$' restart_counts
+
 steppe operator snapshot save "$work/failing.snap" >/dev/null
 steppe job stop -detach mailer >/dev/null
 until_text "the failure's end is sent" 'ended. job mailer.*The job was stopped' posts /hook '.[1].body'
@@ -69,6 +73,4 @@ steppe operator snapshot restore "$work/failing.snap" >/dev/null
 until_text "a restore that brings the failure back is sent" 'critical. job mailer' posts /hook '.[2].body'
 steppe job stop -detach mailer >/dev/null
 until_text "heartbeats arrive" '^true$' posts /alive 'length > 1'
-until_text "the restart completes" '^complete$' restart_status
-expect_text "with each allocation restarted once" '^\[1,1\]$' restart_counts
 end_test
