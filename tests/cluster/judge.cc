@@ -131,7 +131,8 @@ void Judge::look_at_state(const state::Snapshot& snapshot) {
     const std::string node = alloc.node_id().text();
     // One that was given up as lost, and is heard again, has lost its ports to others.
     const bool given_up = was_lost(alloc);
-    for (const auto& port : alloc.decode_resources().shared().ports()) {
+    const schema::AllocatedResources resources = alloc.decode_resources();
+    for (const auto& port : resources.shared().ports()) {
       if (given_up) break;
       const auto [other, first] = ports.emplace(std::pair(node, port.value()), id);
       if (!first)
@@ -214,7 +215,8 @@ std::string Judge::unrest_of_work(const state::Snapshot& snapshot) const {
     if (state::terminal(deployment.status())) return true;
     why = std::format("deployment {} of {} is {}:", deployment.id().text(), deployment.job_id(),
                       state::text(deployment.status()));
-    for (const auto& [name, group] : deployment.decode().task_groups())
+    const schema::Deployment decoded = deployment.decode();
+    for (const auto& [name, group] : decoded.task_groups())
       why += std::format(" {} of {} healthy, {} placed;", group.healthy_allocs(), group.desired_total(),
                          group.placed_allocs());
     snapshot.each_alloc({}, Order::kForward, [&](const state::AllocView& alloc) {

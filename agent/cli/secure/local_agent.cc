@@ -289,7 +289,9 @@ io::Task<Result<std::string>> LocalAgent::start(Context& context) const {
   const std::string script = R"(cd / && (umask 077; : >>"$3/agent.log") || exit
 setsid "$1" agent -config "$2" </dev/null >>"$3/agent.log" 2>&1 &
 echo $! >"$3/agent.pid")";
-  STEPPE_CO_TRY_VOID(co_await run_script(context, script, {program, directory_, config_.data_dir}));
+  // GCC 14 crashes on this list inside the macro.
+  const std::vector<std::string> arguments{program, directory_, config_.data_dir};
+  STEPPE_CO_TRY_VOID(co_await run_script(context, script, arguments));
   context.ui().warn(
       std::format("The agent runs in the background, not as a service. After a reboot, run: {} agent -config {}",
                   context.program(), directory_));
