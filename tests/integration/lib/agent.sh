@@ -38,6 +38,11 @@ end_tasks() {
     grep -qs '^steppe-exec' "/proc/${above// /}/comm" && kill -KILL $above 2>/dev/null  # it would keep the exit for that agent
     kill "$process" 2>/dev/null
   done
+
+  # Redis and nginx overwrite their environment, so a container is also known by the layers of its root.
+  for process in $(grep -las " / / .*lowerdir+\?=$work/" /proc/[0-9]*/mountinfo | cut -d/ -f3); do
+    kill -KILL "$process" 2>/dev/null
+  done
 }
 finish() {
   [ -n "$files_pid" ] && kill "$files_pid" 2>/dev/null
