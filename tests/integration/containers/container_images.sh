@@ -84,7 +84,7 @@ pull load app:local 'load = "saved"' "artifact { source = \"http://127.0.0.1:$((
 prints "load of a compressed docker save" load '^saved$'
 space=other pull built app:local
 space=other prints "an image that only the Docker daemon has" built '^saved$'
-space=other expect_text "is imported" 'Importing image from the Docker daemon' events_of built
+space=other until_text "is imported" 'Importing image from the Docker daemon' events_of built
 
 pull online odd/offline; prints "latest is pulled" online '^offline$'
 pull allowed $faulty/odd/revoked; prints "so is an image that will be revoked" allowed '^revoked$'
@@ -92,7 +92,7 @@ touch "$storage/revoked"
 pull revoked $faulty/odd/revoked; fails "after a 403 the node's copy is not used" revoked '403'
 kill "$mirror_pid" "$faulty_pid"; wait "$mirror_pid" "$faulty_pid" 2>/dev/null
 pull offline odd/offline; prints "with the registry gone, the node's copy is" offline '^offline$'
-expect_text "and an event says so" 'registry cannot be reached, so the node.s copy' events_of offline
+until_text "and an event says so" 'registry cannot be reached, so the node.s copy' events_of offline
 pull still $faulty/odd/revoked; fails "but not the revoked one" still 'Connection refused'
 curl -s "$STEPPE_ADDR/v1/allocations?namespace=*" >"$work/events"
 no_match "no credential is in a log, an event or the image store" -rE 'marked-|bWFya2Vk|YWRhOm1h' "$work/agent.log" "$work/events" "$data/containers/images"
