@@ -367,7 +367,7 @@ extension "amdgpu" {
 
 extension "intel-gpu" {
   enabled = var.gpu == "intel" || var.gpu == "all"
-  modules = ["i915", "xe"]
+  modules = var.arch == "amd64" ? ["i915", "xe"] : ["xe"] # Linux builds i915 only for x86.
   package "firmware-intel-graphics" {
     files = ["/usr/lib/firmware/i915/*", "/usr/lib/firmware/xe/*"]
   }
@@ -376,14 +376,18 @@ extension "intel-gpu" {
   }
 }
 
+# In the Pi 5's newer kernel, gcm and the Wi-Fi stack bring their own GHASH and Michael MIC.
 extension "shares" {
   enabled = { "false" = false, "true" = true }[var.shares]
-  modules = ["nfs", "nfsv3", "nfsv4", "cifs", "iscsi_tcp", "cmac", "ccm", "ctr", "gcm", "ghash_generic"]
+  modules = [
+    for name in ["nfs", "nfsv3", "nfsv4", "cifs", "iscsi_tcp", "cmac", "ccm", "ctr", "gcm", "ghash_generic"] :
+    name if var.board != "pi5" || name != "ghash_generic"
+  ]
 }
 
 extension "wifi" {
   enabled = var.wifi != "none"
-  modules = {
+  modules = [for name in {
     none     = []
     intel    = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "iwlwifi", "iwlmvm", "iwldvm"]
     realtek  = ["mac80211", "ccm", "cmac", "ctr", "gcm", "ghash_generic", "rtw88_*", "rtw89_*", "rtl8xxxu", "rtl8188ee", "rtl8192*", "rtl8723*"]
@@ -395,7 +399,7 @@ extension "wifi" {
       "rtl8188ee", "rtl8192*", "rtl8723*", "ath9k", "ath9k_htc", "ath10k_pci", "ath11k_pci", "qrtr", "qrtr_mhi", "michael_mic",
       "mt7601u", "mt76x0*", "mt76x2*", "mt7921*", "mt7925*", "rt2800usb", "brcmfmac*",
     ]
-  }[var.wifi]
+  }[var.wifi] : name if var.board != "pi5" || (name != "ghash_generic" && name != "michael_mic")]
   package "wpasupplicant" {
     files = ["/usr/sbin/wpa_supplicant"]
   }
@@ -520,7 +524,7 @@ extension "ceph" {
 
 extension "filesystems" {
   enabled = { "false" = false, "true" = true }[var.filesystems]
-  modules = ["exfat", "ntfs3"]
+  modules = ["exfat", var.board == "pi5" ? "ntfs" : "ntfs3"]
 }
 
 extension "video" {

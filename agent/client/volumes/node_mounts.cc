@@ -89,6 +89,17 @@ kernel::MountRequest mount_request(const MountSettings& wanted, std::string targ
   return request;
 }
 
+// The Pi 5's kernel has "ntfs" in place of "ntfs3". On a host, that name may be the old driver, which only reads.
+Result<> mount_with_driver(const kernel::MountRequest& request, bool on_machine) {
+  if (request.type != "ntfs") return kernel::mount_device(request);
+
+  kernel::MountRequest usual = request;
+  usual.type = "ntfs3";
+  Result<> mounted = kernel::mount_device(usual);
+  if (mounted.ok() || mounted.error().code() != Code::kUnsupported || !on_machine) return mounted;
+  return kernel::mount_device(request);
+}
+
 std::optional<std::string_view> option_value(const MountSettings& wanted, std::string_view prefix) {
   for (const std::string_view option : wanted.options) {
     if (option.starts_with(prefix)) return option.substr(prefix.size());
@@ -159,12 +170,12 @@ io::Task<Result<>> NodeMounts::mount_disk(const std::string& name, std::stop_tok
   }
 
   const std::string content = request.type;
-  if (request.type == "ntfs") request.type = "ntfs3";
-  Result<> mounted = co_await guarded(name, [request] { return kernel::mount_device(request); }, stop);
+  const bool on_machine = !node_.settings.host_path_root.empty();
+  auto mount_it = [request, on_machine] { return mount_with_driver(request, on_machine); };
+  Result<> mounted = co_await guarded(name, std::move(mount_it), stop);
   if (mounted.ok()) node_.logger.info("using a disk", {{"device", request.source}, {"holds", content}});
   else mounted = mounted.error().wrap(std::format("{} holds {}, which stays as it is", request.source, content));
-  if (mounted.ok() || mounted.error().code() != Code::kUnsupported || node_.settings.host_path_root.empty())
-    co_return mounted;
+  if (mounted.ok() || mounted.error().code() != Code::kUnsupported || !on_machine) co_return mounted;
   co_return Error(Code::kUnsupported,
                   std::format("{}: build the image with -var {}", mounted.error().message(),
                               request.type == "xfs" || request.type == "btrfs" ? "drivers=full" : "filesystems=true"));

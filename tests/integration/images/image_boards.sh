@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # (long) The arm64 images have drivers for the SD, USB and network controllers of the Raspberry Pis, and for their suppliers.
+# Their extensions build for both kernels.
 . "$(dirname "$0")/../lib/image_guest.sh"
 echo none >"$work/init"
 
@@ -26,6 +27,24 @@ boards() {
   python3 "$(dirname "$0")/../programs/image_drivers.py" pi "$work/$1"/*.initrd "$work/$1"/*.vmlinuz "${@:4}" &&
     ok "drivers for ${*:4}" || bad "drivers for ${*:4}"
 }
+
+# extensions BOARD: each extension names only modules and files that the board's kernel and packages have.
+extensions() {
+  local variable words=()
+  for variable in arch=arm64 "board=$1" gpu=all wifi=all \
+    {shares,tools,java,qemu,kvm,raid,zram,binfmt,ceph,filesystems,bluetooth,video,guest_agent}=true; do
+    words+=(-var "$variable")
+  done
+  cp /src/image/steppe.arm64*.lock "$work/"
+  cat /src/image/steppe.hcl - <<<'compression { level = 1 }' >"$work/steppe.hcl"
+
+  "$bin/steppe-image" build "$work/steppe.hcl" "${words[@]}" -only-extensions -o "$work/extensions" >"$work/out" 2>&1 &&
+    ok "the extensions for $1 are built" || { bad "the extensions for $1 are built"; tail "$work/out"; }
+  rm -rf "$work/extensions"
+}
+
+extensions any
+extensions pi5
 boards any arm64 linux-image bcm2837-rpi-{3-b,3-b-plus,zero-2-w}.dtb bcm2711-rpi-{4-b,400}.dtb
 boards pi5 arm64.backports linux-base bcm2712-rpi-5-b.dtb bcm2711-rpi-4-b.dtb
 end_test
