@@ -20,7 +20,9 @@ Result<std::string> rsa_signed(Guarded& cluster, const std::string& subject) {
   schema::WorkloadClaims claims;
   claims.set_sub(subject);
   claims.set_exp(4'102'444'800);
-  return server::sign_rsa_token(*cluster.servers[0].replica().core().keyring, claims);
+  server::RsaSigner signer;
+  STEPPE_TRY_VOID(signer.use_active_key(*cluster.servers[0].replica().core().keyring));
+  return signer.sign(claims);
 }
 
 // The subject, or nothing.
@@ -76,6 +78,25 @@ TEST(RsaIdentities, AKeyIsPublishedBeforeItSignsAndCountsUntilItIsRemoved) {
   cluster.must("DELETE /v1/operator/keyring/key/" + first_key);
   EXPECT_EQ(taken_by_cluster(cluster, first), "");
   EXPECT_EQ(taken_by_cluster(cluster, rsa_signed(cluster, "third").value()), "third");
+}
+
+TEST(RsaIdentities, ASignerFollowsARotationAndItsCopyKeepsTheOldKey) {
+  Guarded cluster(rsa_options());
+  server::Keyring& keyring = *cluster.servers[0].replica().core().keyring;
+  const schema::WorkloadClaims claims;
+  server::RsaSigner signer;
+  ASSERT_TRUE(signer.use_active_key(keyring).ok());
+  const server::RsaSigner copy = signer;
+  const std::string first = signer.sign(claims).value();
+
+  cluster.must("PUT /v1/operator/keyring/rotate?full=true");
+  cluster.servers.loop.run_for(30s);
+  ASSERT_TRUE(signer.use_active_key(keyring).ok());
+
+  const std::string second = signer.sign(claims).value();
+  EXPECT_NE(second, first);
+  EXPECT_TRUE(verifies_by(cluster.must("GET /.well-known/jwks.json").body, second));
+  EXPECT_EQ(copy.sign(claims).value(), first);
 }
 
 }  // namespace

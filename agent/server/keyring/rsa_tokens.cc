@@ -30,14 +30,12 @@ Error rsa_failed(std::string what) {
   return {Code::kIo, std::move(what)};
 }
 
-Result<std::string> rsa_signature(const Secret& private_key, const std::string& text) {
-  const unsigned char* der = octets_of(private_key.reveal());
-  const RsaKey key(d2i_PrivateKey(EVP_PKEY_RSA, nullptr, &der, std::ssize(private_key.reveal())), EVP_PKEY_free);
+Result<std::string> rsa_signature(EVP_PKEY* key, const std::string& text) {
   const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> digest(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   std::string signature(kRsaBits / 8, '\0');
   size_t size = signature.size();
   if (key == nullptr || digest == nullptr ||
-      EVP_DigestSignInit(digest.get(), nullptr, EVP_sha256(), nullptr, key.get()) != 1 ||
+      EVP_DigestSignInit(digest.get(), nullptr, EVP_sha256(), nullptr, key) != 1 ||
       EVP_DigestSign(digest.get(), octets_of(signature), &size, octets_of(text), text.size()) != 1) {
     return rsa_failed("signing by the RSA half of the root key failed");
   }
@@ -81,7 +79,7 @@ schema::JsonWebKey rsa_web_key(const RootKey& key) {
   return shown;
 }
 
-Result<std::string> sign_rsa_token(Keyring& keyring, const google::protobuf::Message& claims) {
+Result<> RsaSigner::use_active_key(Keyring& keyring) {
   const std::optional<RootKey> key = keyring.active();
   if (!key || key->record.rsa_modulus().empty()) {
     return Error(
@@ -90,13 +88,26 @@ Result<std::string> sign_rsa_token(Keyring& keyring, const google::protobuf::Mes
         "with EdDSA, only if its configuration has server.identity_algorithm = \"RS256\" too");
   }
   STEPPE_TRY(const Secret private_key, keyring.rsa_half(*key));
+  if (key->id == key_id_ && key->record.rsa_modulus() == modulus_) return {};
+
+  const unsigned char* der = octets_of(private_key.reveal());
+  RsaKey parsed(d2i_PrivateKey(EVP_PKEY_RSA, nullptr, &der, std::ssize(private_key.reveal())), EVP_PKEY_free);
+  if (parsed == nullptr) return rsa_failed("the RSA half of the root key cannot be read");
+
+  key_ = std::move(parsed);
+  key_id_ = key->id;
+  modulus_ = key->record.rsa_modulus();
+  return {};
+}
+
+Result<std::string> RsaSigner::sign(const google::protobuf::Message& claims) const {
   schema::TokenHeader header;
   header.set_alg(std::string(kRsaAlgorithm));
-  header.set_kid(key->id + std::string(kRsaIdEnd));
+  header.set_kid(key_id_ + std::string(kRsaIdEnd));
   header.set_typ("JWT");
   const std::string token =
       url_base64(as_bytes(schema::write_json(header))) + "." + url_base64(as_bytes(schema::write_json(claims)));
-  STEPPE_TRY(const std::string signature, rsa_signature(private_key, token));
+  STEPPE_TRY(const std::string signature, rsa_signature(key_.get(), token));
   return token + "." + url_base64(as_bytes(signature));
 }
 

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <openssl/types.h>
+
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -25,8 +28,19 @@ Result<RsaPair> make_rsa_pair();
 // Of a key that has an RSA half.
 schema::JsonWebKey rsa_web_key(const RootKey& key);
 
-// By the active key; kUnavailable while that has no RSA half. The same claims give the same text.
-Result<std::string> sign_rsa_token(Keyring& keyring, const google::protobuf::Message& claims);
+// Keeps the RSA half of a root key parsed, so that it is not prepared for each token. Copies share the
+// key.
+class RsaSigner {
+ public:
+  // Takes the active key; kUnavailable while that has no RSA half.
+  Result<> use_active_key(Keyring& keyring);
+  // Runs on any thread. The same claims give the same text.
+  Result<std::string> sign(const google::protobuf::Message& claims) const;
+
+ private:
+  std::string key_id_, modulus_;
+  std::shared_ptr<EVP_PKEY> key_;
+};
 
 // By its header alone.
 bool is_rsa_token(std::string_view token);

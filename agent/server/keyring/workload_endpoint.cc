@@ -5,6 +5,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/keyring/rsa_tokens.h"
+#include "agent/server/keyring/tokens.h"
 #include "agent/server/keyring/workload_identity.h"
 #include "init/base/bytes.h"
 
@@ -23,19 +24,32 @@ bool signs_by_rsa(const Core& core) {
 
 }  // namespace
 
-io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& request, const Call&,
+// RSA runs on the pool: when thousands of nodes ask at once, it would keep the loop from consensus for seconds.
+io::Task<Result<std::string>> WorkloadEndpoint::sign_claims(const google::protobuf::Message& claims) {
+  if (!signs_by_rsa(core_)) co_return sign_token(*core_.keyring, claims);
+
+  STEPPE_CO_TRY_VOID(rsa_.use_active_key(*core_.keyring));
+  auto work = [signer = rsa_, &claims] { return signer.sign(claims); };
+  co_return co_await io::run_blocking(core_.loop, std::move(work));
+}
+
+io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& request, const Call& call,
                                            schema::SignIdentitiesReply& reply) {
   if (request.names_size() > kMostIdentitiesAtOnce) co_return endpoint::bad_request("a task has 64 identities at most");
   STEPPE_CO_TRY(const Uuid id, parse_id("alloc", request.alloc_id()));
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await signing_.take(call.deadline()));
+
   const state::Snapshot snapshot = core_.store.snapshot();
   const auto alloc = snapshot.alloc(AllocId(id));
   const auto node = alloc ? snapshot.node(alloc->node_id()) : std::nullopt;
   if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
   if (alloc->client_terminal()) co_return endpoint::bad_request("the allocation has ended");
   const WorkloadSigning signing{core_.settings.region, core_.settings.oidc_issuer, core_.loop.wall(),
-                                signs_by_rsa(core_), core_.settings.vault_identity};
+                                core_.settings.vault_identity};
   for (const std::string& name : request.names()) {
-    STEPPE_CO_TRY(*reply.add_tokens(), sign_workload(*core_.keyring, snapshot, *alloc, request.task(), name, signing));
+    STEPPE_CO_TRY(const schema::WorkloadClaims claims,
+                  workload_claims(*core_.keyring, snapshot, *alloc, request.task(), name, signing));
+    STEPPE_CO_TRY(*reply.add_tokens(), co_await sign_claims(claims));
   }
   set_meta(core_, snapshot.index(), reply.mutable_meta());
   co_return Outcome<>();

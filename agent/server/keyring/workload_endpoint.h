@@ -2,6 +2,8 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
+#include "agent/server/keyring/rsa_tokens.h"
+#include "init/io/wait.h"
 
 namespace steppe::server {
 
@@ -19,8 +21,13 @@ class WorkloadEndpoint {
   Done check(const schema::CheckIdentityRequest& request, const Call& call, schema::CheckIdentityReply& reply);
   Done public_keys(const schema::EmptyRequest& request, const Call& call, schema::PublicKeysReply& reply);
   Done discovery(schema::OpenIdConfigurationReply& reply);
+  io::Task<Result<std::string>> sign_claims(const google::protobuf::Message& claims);
+
+  static constexpr size_t kSigningAtOnce = 4;
 
   Core& core_;
+  io::Permits signing_{core_.loop, kSigningAtOnce};
+  RsaSigner rsa_;
 };
 
 }  // namespace steppe::server

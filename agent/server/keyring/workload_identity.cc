@@ -102,8 +102,9 @@ bool job_hands_out_tokens(const schema::Job& job) {
 
 }  // namespace
 
-Result<std::string> sign_workload(Keyring& keyring, const state::Snapshot& snapshot, const state::AllocView& alloc,
-                                  std::string_view task, std::string_view name, const WorkloadSigning& signing) {
+Result<schema::WorkloadClaims> workload_claims(Keyring& keyring, const state::Snapshot& snapshot,
+                                               const state::AllocView& alloc, std::string_view task,
+                                               std::string_view name, const WorkloadSigning& signing) {
   const schema::Job job = alloc.job().decode();
   const auto identity = identity_in_job(job, alloc.task_group(), task, name, signing.vault);
   if (!identity) return Error(Code::kNotFound, std::format("task \"{}\" has no identity \"{}\"", task, name));
@@ -131,7 +132,7 @@ Result<std::string> sign_workload(Keyring& keyring, const state::Snapshot& snaps
     if (name == kVaultIdentity) (*claims.mutable_extra_claims())[claim] = fill_claim(text, values);
   }
   add_claims_of_namespace(snapshot, values, *identity, claims);
-  return signing.rsa ? sign_rsa_token(keyring, claims) : sign_token(keyring, claims);
+  return claims;
 }
 
 Result<endpoint::Workload> verify_workload(const state::Snapshot& snapshot, std::string_view token, WallTime now,

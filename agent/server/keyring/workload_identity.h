@@ -8,6 +8,10 @@
 #include "agent/state/snapshot.h"
 #include "init/base/clock.h"
 
+namespace steppe::schema {
+class WorkloadClaims;
+}
+
 // The tokens by which tasks say who they are (decision 0044). None is stored: a server signs one when the task's node
 // asks, and the state says whether it still counts.
 namespace steppe::server {
@@ -24,13 +28,13 @@ struct WorkloadSigning {
   std::string_view region;
   std::string_view issuer;
   WallTime now;
-  bool rsa = false;
   VaultIdentity vault;
 };
-// The identity `name` of a task of the alloc; kNotFound when its job has no such task or identity. One without a ttl is
-// the same text each time, as long as the active key is.
-Result<std::string> sign_workload(Keyring& keyring, const state::Snapshot& snapshot, const state::AllocView& alloc,
-                                  std::string_view task, std::string_view name, const WorkloadSigning& signing);
+// Returns what the identity `name` of a task says; kNotFound when the job has no such task or identity. One without a
+// ttl says the same each time.
+Result<schema::WorkloadClaims> workload_claims(Keyring& keyring, const state::Snapshot& snapshot,
+                                               const state::AllocView& alloc, std::string_view task,
+                                               std::string_view name, const WorkloadSigning& signing);
 
 // Whether a task that still runs may hold a token that was signed before that index.
 bool workloads_signed_before(const state::Snapshot& snapshot, uint64_t index);

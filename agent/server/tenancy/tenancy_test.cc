@@ -11,6 +11,7 @@
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/server/test_cluster.h"
 #include "init/base/text.h"
+#include "init/io/scope.h"
 
 namespace steppe::server {
 namespace {
@@ -350,6 +351,23 @@ TEST_F(TenancyOfCluster, AFullQuotaLetsAJobBeUpdatedAndLimitsVariables) {
   write(putting("more", large));
 }
 
+io::Task<void> count_signed(TestCluster& c, const schema::SignIdentitiesRequest& request, int& answers) {
+  const auto reply = co_await c.dispatcher->call<Method::kAllocSignIdentities>(request, c.context());
+  if (reply.ok()) ++answers;
+}
+
+io::Task<void> expect_timers_during_burst(TestCluster& c, const schema::SignIdentitiesRequest& request) {
+  constexpr int kBurst = 200;
+  int answers = 0;
+  io::Scope calls(c.loop);
+  for (int i = 0; i < kBurst; ++i) calls.spawn(count_signed(c, request, answers));
+
+  (void)co_await io::sleep_for(c.loop, 1ms, {});
+  EXPECT_LT(answers, kBurst) << "a timer, such as Raft's, waited for every signature";
+  co_await calls.join();
+  EXPECT_EQ(answers, kBurst);
+}
+
 TEST(TenancyOfRsaCluster, TakesTheTokensThatItSigns) {
   TestCluster c(1, {.rsa_identities = true});
   c.make_keys();
@@ -374,6 +392,7 @@ TEST(TenancyOfRsaCluster, TakesTheTokensThatItSigns) {
   const std::string token = c.call<Method::kAllocSignIdentities>(request).tokens(0);
   EXPECT_TRUE(is_rsa_token(token));
   EXPECT_EQ(verify_workload(c.snapshot(), token, c.loop.wall()).value().job_id, "web");
+  c.run(expect_timers_during_burst(c, request));
   c.report(node, request.alloc_id(), "complete");
   EXPECT_FALSE(verify_workload(c.snapshot(), token, c.loop.wall()).ok());
 }
