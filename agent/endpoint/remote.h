@@ -2,8 +2,8 @@
 
 #include <memory>
 
-#include "agent/cluster/rpc/session.h"
 #include "agent/endpoint/caller.h"
+#include "agent/rpc/session.h"
 
 // Methods over a session: a channel is one call, named by its row. The caller sends a CallHead and the request; then come
 // messages of one kind byte and their content, from the called side (kStream: from both).

@@ -2,20 +2,20 @@ steppe_room(agent/main
   ROOMS agent/server/rights
         drivers/isolate init/sys/access
         agent/client/lifecycle agent/machine/rescue
-        agent/cluster/joining agent/telemetry/logging agent/http/routes agent/cli/server_files agent/services/proxy agent/services/proxy/launch drivers/sidecar
+        agent/server/joining agent/telemetry/logging agent/routes agent/server/files agent/services/proxy agent/services/proxy/launch drivers/sidecar
         agent/cluster/enrollment agent/server/enrollment agent/server/hosts agent/client/network init/machine
         agent/client/dns agent/client/services agent/services/providers agent/lib/resolver
         init/base init/io init/json init/sys/kernel init/sys/device agent/schema agent/model agent/endpoint agent/tls
-        agent/cluster/rpc agent/cluster/discover agent/cluster/connections agent/http agent/machine agent/raft agent/acl agent/cluster/gossip
+        agent/rpc agent/cluster/discover agent/cluster/connections agent/http agent/machine agent/raft agent/acl agent/cluster/gossip
         agent/lib/filter agent/state agent/server agent/server/access agent/server/core agent/server/keyring
-        agent/server/conditions agent/server/notifications agent/server/restarts
+        agent/monitoring/conditions agent/monitoring/notifications agent/server/restarts
         agent/server/membership agent/server/nodes agent/os/profiles agent/os/rollout agent/os/netboot agent/client agent/client/alloc
         agent/client/api agent/client/context agent/client/fingerprint agent/client/link agent/client/store agent/fetch agent/maintenance
         agent/cli agent/cli/core agent/config agent/jobspec agent/telemetry drivers/api drivers/executor
-        agent/ui agent/server/metrics agent/client/containers agent/fetch/registry drivers/oci
+        agent/ui agent/monitoring/metrics agent/client/containers agent/fetch/registry drivers/oci
         agent/client/devices drivers/devices drivers/raw_exec drivers/exec drivers/mock
         drivers/java drivers/launcher drivers/qemu agent/client/volumes
-        agent/client/container_tools agent/client/docker_socket agent/lib/copy
+        agent/client/container_tools agent/client/docker_socket agent/fetch/copy
         agent/client/node_logs agent/logs/forward agent/logs/settings agent/server/backups agent/server/logs
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)

@@ -6,7 +6,6 @@
 #include <cstdio>
 #include <format>
 
-#include "agent/cli/server_files/server_files.h"
 #include "agent/client/node_home.h"
 #include "agent/cluster/enrollment/renewer.h"
 #include "agent/cluster/enrollment/server_api.h"
@@ -16,6 +15,7 @@
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/connect.pb.h"
 #include "agent/server/enrollment/stored_authority.h"
+#include "agent/server/files/server_files.h"
 #include "agent/server/keyring/members.h"
 #include "agent/tls/certificate.h"
 #include "init/base/text.h"

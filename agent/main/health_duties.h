@@ -1,8 +1,8 @@
 #pragma once
 
-#include "agent/server/conditions/condition_endpoint.h"
+#include "agent/monitoring/conditions/condition_endpoint.h"
+#include "agent/monitoring/notifications/notifier.h"
 #include "agent/server/membership/replica.h"
-#include "agent/server/notifications/notifier.h"
 #include "agent/server/restarts/restarter.h"
 #include "agent/server/rights/denial_reporter.h"
 

@@ -16,7 +16,7 @@
 #include "agent/config/client_options.h"
 #include "agent/client/context/template_rules.h"
 #include "agent/client/volumes/volume_settings.h"
-#include "agent/cluster/joining/joining.h"
+#include "agent/server/joining/joining.h"
 #include "agent/model/edge.h"
 #include "agent/telemetry/logging/log_file.h"
 #include "agent/telemetry/logging/log_sink.h"

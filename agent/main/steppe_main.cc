@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "agent/cli/core/command.h"
-#include "agent/lib/copy/copy_command.h"
+#include "agent/fetch/copy/copy_command.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/fetch/document_child.h"
 #include "agent/client/store/state_recovery.h"
@@ -18,7 +18,7 @@
 #include "agent/main/host_cleanup.h"
 #include "agent/main/image_command.h"
 #include "agent/main/portable.h"
-#include "agent/cli/server_files/server_files.h"
+#include "agent/server/files/server_files.h"
 #include "agent/main/settings.h"
 #include "agent/maintenance/maintenance_command.h"
 #include "agent/os/netboot/ask_command.h"

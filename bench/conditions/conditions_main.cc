@@ -4,7 +4,7 @@
 #include <ctime>
 #include <format>
 
-#include "agent/server/conditions/monitor.h"
+#include "agent/monitoring/conditions/monitor.h"
 #include "agent/server/test_cluster.h"
 
 namespace steppe::bench {

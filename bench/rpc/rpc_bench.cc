@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/cluster/rpc/session.h"
+#include "agent/rpc/session.h"
 #include "agent/tls/mutual.h"
 #include "bench/report/goal.h"
 #include "init/io/epoll_loop.h"

@@ -4,8 +4,8 @@
 #include <format>
 
 #include "agent/client/client.h"
+#include "agent/monitoring/conditions/job_conditions.h"
 #include "agent/schema/codec.h"
-#include "agent/server/conditions/job_conditions.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/rows.h"

@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "agent/cluster/rpc/session.h"
+#include "agent/rpc/session.h"
 #include "init/io/scope.h"
 #include "tests/sim/pipe.h"
 #include "tests/sim/sim_loop.h"

@@ -3,8 +3,8 @@
 #include <string>
 #include <string_view>
 
+#include "agent/jobspec/template_library/library.h"
 #include "agent/lib/gotemplate/format.h"
-#include "agent/lib/gotemplate/library/library.h"
 #include "agent/lib/gotemplate/render.h"
 
 namespace {

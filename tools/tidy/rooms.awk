@@ -28,10 +28,10 @@ function inside_ok(from, to) {
   if (to == "agent/main") return 0
   if (from ~ /^agent\/lib\// && to !~ /^agent\/(lib\/|fetch$|jobspec$)/) return 0
   # The commands know this room only by an interface of cli/core, which agent/main hands them.
-  if (from == "agent/cli/server_files") return 1
-  if (to == "agent/cli/server_files") return 0
+  if (from == "agent/server/files") return 1
+  if (to == "agent/server/files") return 0
   if (from ~ /^agent\/(client|fetch)(\/|$)/ && to ~ /^agent\/(server|state|raft|scheduler)(\/|$)/) return 0
-  if (from ~ /^agent\/(cli|ui)(\/|$)/ && to ~ /^agent\/(server|state|raft|scheduler|client|endpoint|cluster\/rpc)(\/|$)/) return 0
+  if (from ~ /^agent\/(cli|ui)(\/|$)/ && to ~ /^agent\/(server|state|raft|scheduler|client|endpoint|rpc)(\/|$)/) return 0
   if (from == "agent/http" && to ~ /^agent\/(server|client|state|raft|scheduler)(\/|$)/) return 0
   if (from ~ /^agent\/(server|fetch|client\/network)(\/|$)/ && to ~ /^agent\/(client|cli)(\/|$)/) return 0
   # A top folder wires its subjects, which do not see it. A few folders drive the wired whole and so stand above it.

@@ -1,4 +1,4 @@
-// `alloc cp`. The tar stream is the input or output of a command in the task (agent/lib/copy).
+// `alloc cp`. The tar stream is the input or output of a command in the task (agent/fetch/copy).
 #include <fcntl.h>
 
 #include <cerrno>
@@ -6,8 +6,8 @@
 
 #include "agent/cli/alloc/commands.h"
 #include "agent/cli/alloc/exec_session.h"
-#include "agent/lib/copy/packer.h"
-#include "agent/lib/copy/unpack.h"
+#include "agent/fetch/copy/packer.h"
+#include "agent/fetch/copy/unpack.h"
 #include "init/base/text.h"
 #include "init/io/scope.h"
 #include "init/sys/kernel/descriptor_io.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "agent/cli/core/api_types.h"
-#include "agent/lib/gotemplate/library/library.h"
+#include "agent/jobspec/template_library/library.h"
 #include "agent/lib/gotemplate/render.h"
 #include "init/base/text.h"
 #include "init/io/epoll_loop.h"

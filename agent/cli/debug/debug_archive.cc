@@ -3,8 +3,8 @@
 #include <format>
 
 #include "agent/cli/debug/redaction.h"
+#include "agent/fetch/copy/tar_writer.h"
 #include "agent/http/server.h"
-#include "agent/lib/copy/tar_writer.h"
 #include "init/base/version.h"
 
 namespace steppe::cli {

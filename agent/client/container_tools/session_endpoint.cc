@@ -5,7 +5,7 @@
 #include "agent/client/api/exec_frames.h"
 #include "agent/client/container_tools/container_tools.h"
 #include "agent/client/container_tools/stand_in.h"
-#include "agent/lib/copy/copy_command.h"
+#include "agent/fetch/copy/copy_command.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/containers.pb.h"
 #include "agent/schema/job.pb.h"

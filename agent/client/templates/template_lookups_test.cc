@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "agent/lib/gotemplate/library/library.h"
+#include "agent/jobspec/template_library/library.h"
 #include "agent/lib/gotemplate/providers.h"
 #include "agent/lib/gotemplate/render.h"
 

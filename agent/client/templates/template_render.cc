@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/client/templates/template_lookups.h"
-#include "agent/lib/gotemplate/library/library.h"
+#include "agent/jobspec/template_library/library.h"
 #include "agent/lib/gotemplate/providers.h"
 #include "agent/lib/gotemplate/render.h"
 #include "agent/lib/sockaddr/sockaddr.h"

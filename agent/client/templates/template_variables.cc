@@ -4,8 +4,8 @@
 #include <format>
 
 #include "agent/client/templates/template_lookups.h"
+#include "agent/jobspec/template_library/library.h"
 #include "agent/lib/gotemplate/format.h"
-#include "agent/lib/gotemplate/library/library.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 

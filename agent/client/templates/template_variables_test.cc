@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/client/templates/template_render.h"
-#include "agent/lib/gotemplate/library/library.h"
+#include "agent/jobspec/template_library/library.h"
 #include "agent/lib/gotemplate/render.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"

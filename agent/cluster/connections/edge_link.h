@@ -2,8 +2,8 @@
 
 #include <memory>
 
-#include "agent/cluster/rpc/session.h"
 #include "agent/endpoint/caller.h"
+#include "agent/rpc/session.h"
 
 // Sets the pace of an edge node's connection, which may be metered, slow and filled by a download (decision 0291).
 namespace steppe::connections {

@@ -3,7 +3,7 @@
 // asks anything costs its server one connection and one session.
 #include "agent/cluster/connections/edge_link.h"
 #include "agent/cluster/connections/pool.h"
-#include "agent/cluster/rpc/tunnel.h"
+#include "agent/rpc/tunnel.h"
 
 namespace steppe::connections {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "agent/server/conditions/stored_set.h"
+#include "agent/monitoring/conditions/stored_set.h"
 #include "init/base/text.h"
 
 namespace steppe::rescue {

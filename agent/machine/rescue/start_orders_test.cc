@@ -4,8 +4,8 @@
 
 #include <filesystem>
 
-#include "agent/cli/server_files/server_files.h"
 #include "agent/server/core/servers.h"
+#include "agent/server/files/server_files.h"
 #include "init/io/epoll_loop.h"
 #include "init/io/path_file.h"
 #include "init/io/posix_disk.h"

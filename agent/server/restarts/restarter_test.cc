@@ -1,6 +1,6 @@
 #include "agent/server/restarts/restarter.h"
 
-#include "agent/server/conditions/test_watched_cluster.h"
+#include "agent/monitoring/conditions/test_watched_cluster.h"
 
 namespace steppe::restarts {
 namespace {

@@ -3,7 +3,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "agent/lib/copy/tar_writer.h"
+#include "agent/fetch/copy/tar_writer.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/archive/tree_archive.h"
 #include "agent/volumes/archive/upload.h"

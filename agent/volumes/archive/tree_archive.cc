@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "agent/lib/copy/tar_writer.h"
+#include "agent/fetch/copy/tar_writer.h"
 #include "agent/volumes/archive/attributes.h"
 #include "init/sys/kernel/file_access.h"
 #include "init/upgrade/sha256.h"

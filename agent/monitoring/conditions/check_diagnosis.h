@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "agent/monitoring/conditions/findings.h"
+
+namespace steppe::schema {
+class Allocation;
+class CheckState;
+class ServiceInstance;
+class TaskGroup;
+}  // namespace steppe::schema
+
+namespace steppe::conditions {
+
+// Whether the group has only containers, each on a bridge, and none of them lists the port in `ports`.
+bool is_unpublished(const schema::TaskGroup& group, const std::string& label);
+Diagnosis unpublished_port(const std::string& label);
+
+Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGroup& group,
+                          const schema::ServiceInstance& service, const schema::CheckState& check);
+
+}  // namespace steppe::conditions

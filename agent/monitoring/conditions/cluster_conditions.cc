@@ -1,0 +1,207 @@
+#include "agent/monitoring/conditions/cluster_conditions.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/model/node_class.h"
+#include "agent/monitoring/conditions/edge_fleet.h"
+#include "agent/monitoring/conditions/receiver_conditions.h"
+#include "agent/monitoring/conditions/volume_conditions.h"
+#include "agent/os/rollout/profile_rows.h"
+#include "agent/os/rollout/rows.h"
+#include "agent/schema/node.pb.h"
+#include "agent/schema/rollout.pb.h"
+#include "agent/server/backups/backup_state.h"
+#include "agent/server/core/refusals.h"
+#include "agent/server/nodes/absent_nodes.h"
+#include "init/base/text.h"
+
+namespace steppe::conditions {
+namespace {
+
+constexpr Duration kPlannedDowntime = std::chrono::minutes(10);  // of a node that was drained first
+constexpr Duration kCrashShown = std::chrono::hours(24);
+
+std::string node_attribute(const schema::Node& node, std::string_view name) {
+  const auto found = node.attributes().find(std::string(name));
+  return found == node.attributes().end() ? "" : found->second;
+}
+
+std::string whole_seconds(WallTime time) { return format_rfc3339({time.unix_ns - time.unix_ns % 1'000'000'000}); }
+
+// A cluster's certificates tend to be made on one day, so they are one condition.
+void examine_certificates(const std::vector<server::ExpiringCertificate>& all, WallTime now, Findings& out) {
+  if (all.empty()) return;
+
+  const auto first = std::ranges::min_element(all, {}, [](const auto& one) { return one.expires.unix_ns; });
+  std::string cause =
+      std::format("the certificate of agent {} {} at {}", first->agent,
+                  out.before(now, first->expires) ? "expires" : "expired", whole_seconds(first->expires));
+  if (all.size() > 1) cause += std::format(", followed by {} more", all.size() - 1);
+
+  const char* step = first->issued ? "see that agent's log for why the renewal fails"
+                                   : "replace the agent's `tls.cert_file` and send it SIGHUP";
+  out.add(kCertificateExpiring, "", {cause, step}).condition.set_count(std::ssize(all));
+}
+
+void examine_hardware(const schema::Node& node, Findings& out) {
+  if (const std::string full = node_attribute(node, "unique.storage.full"); !full.empty())
+    out.add(kNodeFull, "",
+            {full, "delete data, or free space with `steppe system gc` and `steppe container image prune`"});
+
+  if (const std::string trouble = node_attribute(node, model::kDiskTroubleAttribute); !trouble.empty())
+    out.add(kDiskFailing, "",
+            {"the node takes no new work: " + trouble, "drain the node, and check its disk and the kernel's log"});
+
+  for (const schema::NodeDeviceResource& model : node.node_resources().devices()) {
+    for (const schema::NodeDevice& device : model.instances()) {
+      if (device.healthy()) continue;
+      out.add(kDeviceUnhealthy, device.id(),
+              {std::format("{} {} ({}) is unhealthy: {}", model.type() == "gpu" ? "GPU" : "device", device.id(),
+                           model.name(), device.health_description()),
+               std::format("check its cooling, power and cables; `steppe node status -verbose {}` shows its readings",
+                           node.id().substr(0, 8))});
+    }
+  }
+}
+
+void examine_crash(const state::Snapshot& snapshot, const std::string& node_id, WallTime now, Findings& out) {
+  schema::MachineReport machine;
+  if (!rollout::read_row(snapshot, rollout::kMachineItems, node_id, machine) || machine.crash().empty()) return;
+  if (!out.before(now, WallTime{machine.crash_time()} + kCrashShown)) return;
+
+  out.add(kMachineCrashed, machine.boot_id(),
+          {std::format("the machine restarted at {} after a {}", whole_seconds({machine.crash_time()}),
+                       one_line(machine.crash(), 300)),
+           std::format("see `steppe machine logs -node {}`; if it recurs, check its memory, cooling and power",
+                       node_id.substr(0, 8))});
+}
+
+Findings examine_absent_node(const state::Snapshot& snapshot, const Subject& subject) {
+  const std::optional<std::string> name = server::absent_node_name(snapshot, subject.id);
+  if (!name) return {subject};
+
+  Findings out{subject, "node " + *name};
+  out.add(kNodeDown, "",
+          {"the node has been down for so long that it is no longer listed",
+           "check its power, its network and its agent; if it is gone for good, `steppe system gc` removes it"});
+  return out;
+}
+
+void examine_servers(const std::vector<server::MemberHealth>& members, Findings& out) {
+  size_t voters = 0;
+  std::vector<std::string> lost;
+  for (const server::MemberHealth& member : members) {
+    if (member.voter) ++voters;
+    if (member.voter && (member.unreachable_for || !member.stable_for)) lost.push_back(member.server.name);
+  }
+  if (lost.empty()) return;
+
+  const bool at_risk = voters - lost.size() <= voters / 2 + 1;
+  out.add(at_risk ? kQuorumAtRisk : kServerDown, "",
+          {std::format("{} of {} servers {} not keep up with the leader ({}){}", lost.size(), voters,
+                       lost.size() == 1 ? "does" : "do", join(lost, ", "),
+                       at_risk ? ", and the cluster stops if one more fails" : ""),
+           "start or replace that server; `steppe operator autopilot health` lists them all"});
+}
+
+void examine_server_pair(const std::vector<server::MemberHealth>& members, Findings& out) {
+  if (members.size() != 2) return;
+
+  const bool both_vote =
+      std::ranges::all_of(members, [](const auto& one) { return one.voter || !one.server.as_needed; });
+  if (both_vote) {
+    out.add(kTwoServers, "",
+            {"the cluster has two servers, and stops if either of them fails",
+             "add a third server, or go back to one; see `steppe cluster member promote` and `demote`"});
+    return;
+  }
+
+  const std::string& voter = members[members[0].voter ? 0 : 1].server.name;
+  out.add(kTwoServers, "",
+          {std::format("of two servers only {} votes, and the cluster stops if it fails", voter),
+           "add a third server: then all three vote, and any one of them may fail"});
+}
+
+void examine_refusals(const state::Snapshot& snapshot, WallTime now, Findings& out) {
+  for (const server::RefusedAgent& agent : server::refused_agents(snapshot)) {
+    if (!out.before(now, agent.at + server::kRefusalShown)) continue;
+    out.add(kAgentRefused, agent.name,
+            {std::format("agent {} is refused: {}", agent.name, agent.cause), agent.next_step});
+  }
+}
+
+void examine_backups(const state::Snapshot& snapshot, WallTime now, Findings& out) {
+  const auto backup = server::backup_state(snapshot);
+  if (!backup || out.before(now, backup->stale_at())) return;
+
+  std::string cause = "no scheduled snapshot has been saved";
+  if (backup->last_success.unix_ns != 0) cause += " since " + whole_seconds(backup->last_success);
+  if (!backup->error.empty()) cause += ": " + backup->error;
+  out.add(kBackupStale, "", {cause, "see `steppe operator snapshot schedule status`"});
+}
+
+}  // namespace
+
+Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, WallTime now) {
+  const Result<NodeId> id = NodeId::parse(subject.id);
+  const auto view = id.ok() ? snapshot.node(*id) : std::nullopt;
+  if (!view) return examine_absent_node(snapshot, subject);
+
+  const schema::Node node = view->decode();
+  Findings out{subject, "node " + node.name()};
+  if (const std::optional<WallTime> excused = absence_excused_until(*view)) {
+    if (!out.before(now, *excused)) {
+      out.add(kNodeDisconnected, "",
+              {"the edge node is offline since " + whole_seconds(offline_since(*view).value_or(now)),
+               "check its power and its link, or raise its `client.edge_alert_after`"});
+    }
+  } else if (view->status() == state::NodeStatus::kDown) {
+    Finding& down =
+        out.add(kNodeDown, "",
+                {"the node is down: the servers get no heartbeats from it",
+                 "check its power, its network and its agent; if it is gone for good, `steppe system gc` removes it "
+                 "once no job has its home there"});
+    if (!view->eligible()) down.hold = kPlannedDowntime;
+  } else if (view->status() == state::NodeStatus::kDisconnected) {
+    out.add(kNodeDisconnected, "",
+            {"the node is cut off from the servers, and its tasks may still run", "check its network and its agent"});
+  }
+
+  // What a silent node has last reported still counts: its fault has not ended.
+  examine_hardware(node, out);
+  examine_crash(snapshot, subject.id, now, out);
+  examine_full_volumes(node, out);
+  examine_log_receivers(node, out);
+  return out;
+}
+
+Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members,
+                         const std::vector<server::ExpiringCertificate>& certificates, WallTime now) {
+  Findings out{{}, "cluster"};
+  examine_servers(members, out);
+  examine_server_pair(members, out);
+  examine_refusals(snapshot, now, out);
+  examine_certificates(certificates, now, out);
+  examine_backups(snapshot, now, out);
+  examine_moves(snapshot, now, out);
+  examine_notification_targets(snapshot, out);
+
+  for (const schema::Profile& profile : rollout::stored_profiles(snapshot)) {
+    const schema::ProfileVersion& newest = *profile.versions().rbegin();
+    if (profile.deleted() || newest.status() != rollout::kFailedVersion) continue;
+    out.add(
+        kProfileFailed, profile.name(),
+        {std::format("version {} of the profile {} has failed: {}", newest.version(), profile.name(), newest.failure()),
+         std::format("apply a corrected one, or run `steppe machine profile revert {}`", profile.name())});
+  }
+
+  if (const auto open = rollout::open_rollout(snapshot); open && open->status() == "paused") {
+    out.add(kRolloutPaused, "",
+            {std::format("the rollout of version {} is paused: {}", open->version(), open->status_description()),
+             "see `steppe rollout status`, then resume, abort or revert it"});
+  }
+  return out;
+}
+
+}  // namespace steppe::conditions

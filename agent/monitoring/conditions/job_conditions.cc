@@ -1,0 +1,473 @@
+#include "agent/monitoring/conditions/job_conditions.h"
+
+#include <algorithm>
+#include <format>
+#include <ranges>
+
+#include "agent/model/cron.h"
+#include "agent/monitoring/conditions/check_diagnosis.h"
+#include "agent/monitoring/conditions/home_conditions.h"
+#include "agent/monitoring/conditions/placement_diagnosis.h"
+#include "agent/monitoring/conditions/right_conditions.h"
+#include "agent/monitoring/conditions/task_diagnosis.h"
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/plan.pb.h"
+#include "agent/server/restarts/restart_rules.h"
+#include "agent/server/services/service_rows.h"
+#include "agent/state/row_facts.h"
+
+namespace steppe::conditions {
+namespace {
+
+using state::AllocView;
+using state::ClientStatus;
+
+// A task that has failed has recovered when it has run this long, and a new task has this long to pass its checks.
+constexpr Duration kSettleTime = std::chrono::minutes(1);
+constexpr Duration kRollbackShownFor = std::chrono::hours(1);
+// Some reasons name a node or a volume, whose changes do not mark the job.
+constexpr Duration kUnplacedLook = std::chrono::seconds(15);
+constexpr int kSkipsThatCount = 3;
+constexpr size_t kMostRunsExamined = 20, kMostEvalsExamined = 20;
+
+WallTime later_by(int64_t unix_ns, Duration duration) { return {unix_ns + duration.count()}; }
+
+bool is_on_every_node(const state::JobView& job) {
+  return job.type() == state::JobType::kSystem || job.type() == state::JobType::kSysBatch;
+}
+
+// The instances of one service whose checks fail.
+struct FailingService {
+  std::set<std::string> groups;
+  int64_t instances = 0;
+  int64_t started = 0;  // of those, the ones that have had their time to start
+  Diagnosis example;
+};
+
+// One look at one job, or at one run of a periodic or parameterized job.
+class JobExamination {
+ public:
+  JobExamination(const state::Snapshot& snapshot, state::JobView job, WallTime now, const JobHistory& history,
+                 Findings& out)
+      : snapshot_(snapshot),
+        job_(job),
+        spec_(job.decode()),
+        now_(now),
+        history_(history),
+        out_(out),
+        allocs_(snapshot.allocs_by_job(job.ns(), job.id(), state::Incarnation::kCurrent)) {}
+
+  // Returns the allocations that must be decoded again next time.
+  std::set<AllocId> run() {
+    for (const AllocView& alloc : allocs_) {
+      if (!alloc.terminal()) examine_live(alloc);
+    }
+    examine_failed();
+    add_services();
+    examine_placement();
+    examine_deployment();
+    examine_restart();
+    examine_ports();
+    if (job_.status() != state::JobStatus::kDead) examine_upstreams(snapshot_, spec_, history_.acls, out_);
+    examine_copies(snapshot_, spec_, out_);
+    return std::move(suspects_);
+  }
+
+  // The cause of the first fault that run() has found.
+  const std::optional<Diagnosis>& first_cause() const { return first_cause_; }
+
+ private:
+  Finding& add(const Kind& kind, std::string_view part, const Diagnosis& diagnosis) {
+    if (!first_cause_) first_cause_ = diagnosis;
+    return out_.add(kind, part, diagnosis);
+  }
+
+  const schema::TaskGroup& group_named(std::string_view name) const {
+    const auto found = std::ranges::find(spec_.task_groups(), name, &schema::TaskGroup::name);
+    return found == spec_.task_groups().end() ? schema::TaskGroup::default_instance() : *found;
+  }
+
+  void examine_live(const AllocView& view) {
+    const bool reported = view.modify_index() != view.create_index();
+    if (!reported || view.client_status() == ClientStatus::kUnknown) return;
+
+    const auto services = snapshot_.item(server::kServiceItems, view.id().text());
+    const bool serves = services && view.client_status() == ClientStatus::kRunning;
+    const uint64_t changed_at = std::max(view.modify_index(), services ? services->modify_index() : 0);
+    if (serves) ++serving_[std::string(view.task_group())];
+    if (changed_at <= history_.index && !history_.suspects.contains(view.id())) return;
+
+    const schema::Allocation alloc = state::alloc_with_carried_scores(view);
+    const bool tasks_fail = examine_tasks(alloc);
+    const bool checks_fail = serves && examine_checks(alloc);
+    if (tasks_fail || checks_fail) suspects_.insert(view.id());
+  }
+
+  // A node's clock may be ahead. The servers have heard of the start by the allocation's last change.
+  bool started_recently(const schema::Allocation& alloc, const schema::TaskState& task) {
+    return out_.before(now_, later_by(std::min(task.started_at(), alloc.modify_time()), kSettleTime));
+  }
+
+  // Returns whether the task holds up the others of its group.
+  bool examine_prestart(const schema::Allocation& alloc, const std::string& name, const schema::TaskState& state) {
+    const auto is_pending = [](const auto& entry) { return entry.second.state() == "pending"; };
+    if (state.state() != "running" || std::ranges::none_of(alloc.task_states(), is_pending)) return false;
+
+    const auto& tasks = group_named(alloc.task_group()).tasks();
+    const auto task = std::ranges::find(tasks, name, &schema::Task::name);
+    if (task == tasks.end() || task->lifecycle().hook() != "prestart" || task->lifecycle().sidecar()) return false;
+    if (started_recently(alloc, state) && !alloc.deployment_status().has_healthy()) return true;
+
+    add(kTaskWaiting, std::format("{}/{}", alloc.task_group(), name),
+        {std::format("the prestart task \"{}\" has not ended, and the other tasks wait for that", name),
+         std::format("if it is meant to keep running, set `sidecar = true` in its `lifecycle` block; otherwise see "
+                     "`steppe alloc logs {}{:.8} {}`",
+                     namespace_flag(job_.ns()), alloc.id(), rights::shell_word(name)),
+         alloc.id()});
+    return true;
+  }
+
+  bool examine_tasks(const schema::Allocation& alloc) {
+    bool any = false;
+    for (const auto& [task, state] : alloc.task_states()) {
+      const std::string part = std::format("{}/{}", alloc.task_group(), task);
+      if (examine_task_data(alloc, task, out_)) any = true;
+      if (examine_refused_calls(snapshot_, state, history_.acls, now_, out_)) any = true;
+      if (examine_prestart(alloc, task, state)) any = true;
+      if (const auto wait = state.state() == "pending" ? why_task_waits(alloc, task) : std::nullopt) {
+        add(kTaskWaiting, part, *wait);
+        any = true;
+        continue;
+      }
+
+      if (state.state() == "dead" && !state.failed()) continue;
+      const std::optional<Diagnosis> failure = why_task_failed(alloc, task);
+      if (failure && (state.state() != "running" || started_recently(alloc, state))) {
+        add(kTaskFailing, part, *failure);
+        failing_allocs_.insert(alloc.id());
+        any = true;
+      } else if (const auto item = missing_item(alloc, task)) {
+        out_.add(kItemMissing, part, *item);
+        any = true;
+      }
+    }
+    return any;
+  }
+
+  bool is_starting(const schema::Allocation& alloc) {
+    const schema::AllocDeploymentStatus& verdict = alloc.deployment_status();
+    if (!alloc.deployment_id().empty() && !verdict.has_healthy()) {
+      const auto deployment = snapshot_.latest_deployment(job_.ns(), job_.id());
+      if (deployment && deployment->active()) return true;
+    }
+
+    return std::ranges::any_of(alloc.task_states(), [&](const auto& entry) {
+      const bool judged_since = verdict.has_healthy() && verdict.timestamp() >= entry.second.started_at();
+      return entry.second.state() == "pending" || (!judged_since && started_recently(alloc, entry.second));
+    });
+  }
+
+  bool examine_checks(const schema::Allocation& alloc) {
+    const std::optional<schema::ServiceSet> set = server::stored_services(snapshot_, alloc.id());
+    if (!set) return false;
+
+    std::set<std::string> names;
+    for (const schema::ServiceInstance& service : set->services()) {
+      // A sidecar's alias check repeats its service's.
+      const auto fails = [](const auto& check) { return check.status() == "critical" && check.type() != "alias"; };
+      const auto check = std::ranges::find_if(service.checks(), fails);
+      if (check == service.checks().end() || !names.insert(service.name()).second) continue;
+
+      FailingService& failing = failing_[service.name()];
+      if (failing.started == 0)
+        failing.example = why_check_fails(alloc, group_named(alloc.task_group()), service, *check);
+      failing.groups.insert(alloc.task_group());
+      ++failing.instances;
+      if (!is_starting(alloc)) ++failing.started;
+    }
+    return !names.empty();
+  }
+
+  int64_t instances_of(const std::string& name, const FailingService& failing) const {
+    const auto declares = [&](const auto& owner) {
+      return std::ranges::contains(owner.services(), name, &schema::Service::name);
+    };
+    int64_t total = 0;
+    for (const auto& [group_name, count] : serving_) {
+      const schema::TaskGroup& group = group_named(group_name);
+      if (failing.groups.contains(group_name) || declares(group) || std::ranges::any_of(group.tasks(), declares))
+        total += count;
+    }
+    return total;
+  }
+
+  void add_services() {
+    for (const auto& [name, failing] : failing_) {
+      const int64_t total = instances_of(name, failing);
+      const bool was_down = history_.active.contains(out_.id_of(kServiceDown, name));
+
+      const Kind* kind = &kServiceStarting;
+      std::string state = "is not ready yet";
+      if (failing.instances >= total && (failing.started > 0 || was_down)) {
+        kind = &kServiceDown;
+        state = "has no passing instance";
+      } else if (failing.started > 0) {
+        kind = &kCheckFailing;
+        state = std::format("fails on {} of {} instances", failing.instances, total);
+      }
+
+      Diagnosis diagnosis = failing.example;
+      diagnosis.cause = std::format("service \"{}\" {}: {}", name, state, diagnosis.cause);
+      if (kind == &kServiceStarting) diagnosis.next_step.insert(0, "wait for it to start. If it stays so, ");
+      add(*kind, name, diagnosis).condition.set_count(failing.instances);
+    }
+  }
+
+  // A failed allocation counts until its replacement has settled, so that a crash loop is one condition.
+  void examine_failed() {
+    const auto has_failed = [&](const AllocView& alloc) {
+      return alloc.client_status() == ClientStatus::kFailed && alloc.job().version() == job_.version();
+    };
+    if (std::ranges::none_of(allocs_, has_failed)) return;
+
+    std::map<std::string, std::vector<AllocView>> places;
+    for (const AllocView& alloc : allocs_)
+      places[alloc.name() + (is_on_every_node(job_) ? alloc.node_id().text() : "")].push_back(alloc);
+
+    for (auto& [place, line] : places) {
+      std::ranges::sort(line, std::greater(), &AllocView::create_index);
+      const AllocView& newest = line.front();
+      const bool replaces_failed = line.size() > 1 && has_failed(line[1]) && !newest.terminal();
+
+      if (has_failed(newest)) add_failed(newest);
+      else if (replaces_failed && !failing_allocs_.contains(newest.id().text()) &&
+               out_.before(now_, later_by(newest.create_time(), kSettleTime)))
+        add_failed(line[1]);
+    }
+  }
+
+  void add_failed(const AllocView& view) {
+    if (is_on_every_node(job_) && !snapshot_.node(view.node_id())) return;
+
+    const schema::Allocation alloc = view.decode(state::WithJob::kNo);
+    examine_tasks(alloc);
+    if (failing_allocs_.contains(alloc.id())) return;
+
+    add(kTaskFailing, alloc.task_group(),
+        {std::format("an allocation of group \"{}\" has failed: {}", alloc.task_group(), alloc.client_description()),
+         std::format("see `steppe alloc status {}{}`", namespace_flag(job_.ns()), alloc.id().substr(0, 8)),
+         alloc.id()});
+  }
+
+  void add_unplaced(const schema::TaskGroup& group, const schema::AllocMetric& metric, int64_t count) {
+    const std::optional<HomeWait> wait = why_waits_for_home(snapshot_, spec_, group);
+    if (wait || metric.nodes_exhausted() == 0) out_.before(now_, later_by(now_.unix_ns, kUnplacedLook));
+
+    const bool awaits_home = wait && !wait->has_no_room;
+    const std::optional<Diagnosis> home = wait ? std::optional(wait->diagnosis) : std::nullopt;
+    const Diagnosis why = awaits_home ? wait->diagnosis : why_unplaced(snapshot_, spec_, group, metric, home);
+    if (why.excused_until && out_.before(now_, *why.excused_until)) return;
+
+    add(awaits_home ? kWaitsForHome : kUnplaced, group.name(), why).condition.set_count(count);
+  }
+
+  void examine_placement() {
+    // The summary does not count a system job that no node suits as queued.
+    const bool runs_nowhere = is_on_every_node(job_) && allocs_.empty();
+    const schema::JobSummary summary = job_.summary();
+    std::map<std::string, int64_t> queued;
+    for (const auto& [group, counts] : summary.summary()) {
+      if (counts.queued() > 0 || runs_nowhere) queued[group] = std::max<int64_t>(counts.queued(), 1);
+    }
+    if (queued.empty()) return;
+
+    std::vector<state::EvalView> evals = snapshot_.evals_by_job(job_.ns(), job_.id());
+    std::ranges::sort(evals, std::greater(), &state::EvalView::modify_index);
+    for (const state::EvalView& view : evals | std::views::take(kMostEvalsExamined)) {
+      if (view.modify_index() < job_.create_index()) break;
+
+      const schema::Evaluation eval = view.decode();
+      for (const auto& [group, metric] : eval.failed_tg_allocs()) {
+        const auto waiting = queued.extract(group);
+        if (!waiting || group_named(group).name() != group) continue;
+        add_unplaced(group_named(group), metric, waiting.mapped());
+      }
+    }
+
+    // The evaluation that had the reasons has been collected.
+    if (!std::ranges::contains(evals, state::EvalStatus::kBlocked, &state::EvalView::status)) return;
+    for (const auto& [group, count] : queued) {
+      add(kUnplaced, group,
+          {std::format("group \"{}\" waits for a node that suits it", group),
+           std::format("`steppe job eval {}{}` gives the reasons", namespace_flag(job_.ns()), job_.id())});
+    }
+  }
+
+  std::optional<Diagnosis> why_deployment_failed(const DeploymentId& id) const {
+    for (const AllocView& alloc : allocs_) {
+      if (alloc.deployment_id() != id || alloc.healthy().value_or(false)) continue;
+      if (auto diagnosis = why_unhealthy(alloc.decode(state::WithJob::kNo))) return diagnosis;
+    }
+    return std::nullopt;
+  }
+
+  void examine_deployment() {
+    const auto all = snapshot_.deployments_by_job(job_.ns(), job_.id(), state::Incarnation::kCurrent);
+    const auto failed = std::ranges::find(all, state::DeploymentStatus::kFailed, &state::DeploymentView::status);
+    if (failed == all.end()) return;
+
+    const schema::Deployment deployment = failed->decode();
+    const bool rolled_back =
+        failed->job_version() + 1 == job_.version() && deployment.status_description().contains("- rolling back");
+    if (rolled_back) {
+      if (!out_.before(now_, later_by(job_.submit_time(), kRollbackShownFor))) return;
+    } else {
+      const auto is_old = [&](const AllocView& alloc) {
+        return !alloc.terminal() && alloc.job().version() != job_.version();
+      };
+      const auto is_pending = [](const AllocView& alloc) {
+        return !alloc.terminal() && alloc.client_status() == ClientStatus::kPending;
+      };
+      const bool recovered =
+          !first_cause_ && std::ranges::none_of(allocs_, is_old) && std::ranges::none_of(allocs_, is_pending);
+      if (failed != all.begin() || failed->job_version() != job_.version() || recovered) return;
+    }
+
+    const std::optional<Diagnosis> known =
+        first_cause_ && !rolled_back ? first_cause_ : why_deployment_failed(failed->id());
+    Diagnosis diagnosis = known.value_or(Diagnosis{
+        deployment.status_description(), "correct the job and run it again, or go back with `steppe job revert`"});
+    diagnosis.cause = std::format("version {} failed to deploy{}: {}", failed->job_version(),
+                                  rolled_back ? " and was rolled back" : "", diagnosis.cause);
+    out_.add(kDeploymentFailed, "", diagnosis);
+  }
+
+  void examine_restart() {
+    const auto restart = restarts::stored_restart(snapshot_, job_.ns(), job_.id());
+    if (!restart || restart->status() != restarts::kFailed || restart->job_modify_index() != job_.job_modify_index())
+      return;
+
+    out_.add(kRestartFailed, "",
+             {std::format("the restart stopped after {} of {} allocations: {}", restart->done(), restart->total(),
+                          restart->description()),
+              std::format("restart the job again, or dismiss this with `steppe job restart -cancel {}{}`",
+                          namespace_flag(job_.ns()), job_.id()),
+              restart->alloc_id()});
+  }
+
+  // Without a check, a forgotten `ports` has no other symptom.
+  void examine_ports() {
+    if (first_cause_ || job_.status() != state::JobStatus::kRunning) return;
+
+    for (const schema::TaskGroup& group : spec_.task_groups()) {
+      for (const schema::NetworkResource& network : group.networks()) {
+        for (const auto* ports : {&network.reserved_ports(), &network.dynamic_ports()}) {
+          for (const schema::Port& port : *ports) {
+            if (is_unpublished(group, port.label()))
+              out_.add(kPortUnpublished, port.label(), unpublished_port(port.label()));
+          }
+        }
+      }
+    }
+  }
+
+  const state::Snapshot& snapshot_;
+  const state::JobView job_;
+  const schema::Job spec_;
+  const WallTime now_;
+  const JobHistory& history_;
+  Findings& out_;
+  const std::vector<AllocView> allocs_;
+
+  std::set<AllocId> suspects_;
+  std::set<std::string> failing_allocs_;
+  std::map<std::string, int64_t> serving_;  // running allocations with services, by group
+  std::map<std::string, FailingService> failing_;  // by name
+  std::optional<Diagnosis> first_cause_;
+};
+
+std::optional<Diagnosis> why_run_failed(const state::Snapshot& snapshot, const state::JobView& run, WallTime now) {
+  const JobHistory none;
+  Findings unused;
+  JobExamination examination(snapshot, run, now, none, unused);
+  examination.run();
+  if (examination.first_cause()) return examination.first_cause();
+
+  // The summary outlives the allocations.
+  const schema::JobSummary summary = run.summary();
+  for (const auto& [group, counts] : summary.summary()) {
+    if (counts.failed() + counts.lost() == 0 || counts.complete() > 0) continue;
+    return Diagnosis{std::format("no allocation of group \"{}\" has completed", group),
+                     std::format("see `steppe job status {}{}`", namespace_flag(run.ns()), run.id())};
+  }
+  return std::nullopt;
+}
+
+void examine_skipped_launches(const state::JobView& parent, const state::JobView& run, WallTime now, Findings& out) {
+  const schema::PeriodicConfig periodic = parent.decode().periodic();
+  if (!periodic.enabled() || !periodic.prohibit_overlap()) return;
+
+  WallTime due{run.submit_time()};
+  for (int skip = 0; skip < kSkipsThatCount; ++skip) {
+    const auto next = model::next_launch(periodic, due);
+    if (!next.ok() || !*next) return;
+    due = **next;
+  }
+  if (out.before(now, due)) return;
+
+  out.add(kRunsSkipped, "",
+          {std::format("the run {} has not ended, so {} or more launches were skipped", run.id(), kSkipsThatCount),
+           std::format("stop it with `steppe job stop {}{}`, and limit later runs with `max_run_duration`",
+                       namespace_flag(run.ns()), run.id())});
+}
+
+// The newest runs that are under way, and the finished ones back to the last success.
+void examine_runs(const state::Snapshot& snapshot, const state::JobView& parent, WallTime now,
+                  const JobHistory& history, Findings& out) {
+  std::vector<state::JobView> runs = snapshot.jobs_by_parent(parent.ns(), parent.id());
+  std::erase_if(runs,
+                [&](const state::JobView& run) { return run.stop() || run.create_index() < parent.create_index(); });
+  std::ranges::sort(runs, std::greater(), &state::JobView::create_index);
+  const auto is_over = [](const state::JobView& run) { return run.status() == state::JobStatus::kDead; };
+
+  if (const auto open = std::ranges::find_if_not(runs, is_over); open != runs.end())
+    examine_skipped_launches(parent, *open, now, out);
+
+  const JobHistory unseen{.active = history.active, .acls = history.acls};
+  for (const state::JobView& run :
+       runs | std::views::filter(std::not_fn(is_over)) | std::views::take(kMostRunsExamined))
+    JobExamination(snapshot, run, now, unseen, out).run();
+
+  // A run's next attempt may succeed, and one that fails for good is reported as a failed run.
+  for (auto& [id, finding] : out.found) {
+    if (finding.condition.kind() == kTaskFailing.name) finding.hold = kSettleTime;
+  }
+
+  for (const state::JobView& run : runs | std::views::filter(is_over) | std::views::take(kMostRunsExamined)) {
+    std::optional<Diagnosis> failure = why_run_failed(snapshot, run, now);
+    if (!failure) break;
+    failure->cause = "the last run failed: " + failure->cause;
+    out.add(kRunFailed, "", *failure);
+  }
+}
+
+}  // namespace
+
+Findings examine_job(const state::Snapshot& snapshot, const Subject& subject, WallTime now, JobHistory& history) {
+  Findings out{subject, "job " + subject.id + (subject.space == "default" ? "" : " in " + subject.space)};
+  const auto job = snapshot.job(subject.space, subject.id);
+  if (job && !job->stop()) examine_denials(snapshot, *job, now, out);
+
+  if (!job || job->stop()) {
+    history = {};
+  } else if (job->periodic() || job->parameterized()) {
+    examine_runs(snapshot, *job, now, history, out);
+    history = {};
+  } else {
+    history.suspects = JobExamination(snapshot, *job, now, history, out).run();
+    history.index = snapshot.index();
+  }
+  return out;
+}
+
+}  // namespace steppe::conditions

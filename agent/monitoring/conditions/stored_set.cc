@@ -1,0 +1,58 @@
+#include "agent/monitoring/conditions/stored_set.h"
+
+#include "agent/schema/log.pb.h"
+#include "agent/server/core/item_batch.h"
+
+namespace steppe::conditions {
+namespace {
+
+constexpr int kRowsPerEntry = 500;
+
+std::vector<server::ItemBatch> set_difference(const state::Snapshot& snapshot, const StoredSet& set,
+                                              const ConditionMap& wanted) {
+  std::vector<server::ItemBatch> batches;
+  const auto batch = [&]() -> server::ItemBatch& {
+    return batches.empty() || batches.back().size() >= kRowsPerEntry ? batches.emplace_back() : batches.back();
+  };
+
+  snapshot.each_item(set.kind, set.prefix, state::Order::kForward, [&](const state::ItemView& item) {
+    if (!item.id().starts_with(set.prefix)) return false;
+    if (!wanted.contains(std::string(item.id().substr(set.prefix.size())))) batch().erase(set.kind, item.id());
+    return true;
+  });
+
+  for (const auto& [id, condition] : wanted) {
+    if (!snapshot.item(set.kind, set.prefix + id))
+      batch().put(set.kind, set.prefix + id, without_output(condition).SerializeAsString());
+  }
+  return batches;
+}
+
+}  // namespace
+
+ConditionMap load_set(const state::Snapshot& snapshot, const StoredSet& set) {
+  ConditionMap out;
+  snapshot.each_item(set.kind, set.prefix, state::Order::kForward, [&](const state::ItemView& item) {
+    if (!item.id().starts_with(set.prefix)) return false;
+    if (schema::Condition condition; condition.ParseFromString(item.value())) out.emplace(condition.id(), condition);
+    return true;
+  });
+  return out;
+}
+
+io::Task<endpoint::Outcome<>> store_set(server::Core& core, StoredSet set, const ConditionMap& wanted) {
+  while (true) {
+    std::vector<server::ItemBatch> batches = set_difference(core.store.snapshot(), set, wanted);
+    if (batches.empty()) co_return endpoint::Outcome<>();
+
+    for (server::ItemBatch& batch : batches) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
+  }
+}
+
+schema::Condition without_output(schema::Condition condition) {
+  condition.clear_check_output();
+  condition.clear_task_output();
+  return condition;
+}
+
+}  // namespace steppe::conditions

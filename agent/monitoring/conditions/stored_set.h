@@ -1,0 +1,27 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "agent/monitoring/conditions/findings.h"
+#include "agent/server/core/core.h"
+
+namespace steppe::conditions {
+
+inline constexpr std::string_view kConditionItems = state::declared_kind("condition");
+
+// A set of conditions in the item table, for the next leader: the rows of a kind whose ids begin with a prefix.
+struct StoredSet {
+  std::string_view kind;
+  std::string prefix;
+};
+
+ConditionMap load_set(const state::Snapshot& snapshot, const StoredSet& set);
+
+// Adds and erases rows until they have the ids of `wanted`, which may change meanwhile. A row is never rewritten.
+io::Task<endpoint::Outcome<>> store_set(server::Core& core, StoredSet set, const ConditionMap& wanted);
+
+// Removes task and check output, which may contain secrets.
+schema::Condition without_output(schema::Condition condition);
+
+}  // namespace steppe::conditions

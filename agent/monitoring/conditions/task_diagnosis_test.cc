@@ -1,0 +1,51 @@
+#include "agent/monitoring/conditions/task_diagnosis.h"
+
+#include <gmock/gmock.h>
+
+#include "agent/schema/alloc.pb.h"
+#include "agent/schema/task_cause.h"
+
+namespace steppe::conditions {
+namespace {
+
+using schema::TaskCause;
+using testing::HasSubstr;
+
+Diagnosis diagnose_event(const std::string& type, const std::string& message, const TaskCause& cause = {}) {
+  schema::Allocation alloc;
+  alloc.set_namespace_("default");
+  schema::TaskEvent& event = *(*alloc.mutable_task_states())["t"].add_events();
+  event.set_type(type);
+  event.set_message(message);
+  cause.write_to(*event.mutable_details());
+  return why_unhealthy(alloc).value_or(Diagnosis());
+}
+
+TEST(TaskDiagnosis, AdvisesByTheCauseAndNotByTheSentence) {
+  EXPECT_THAT(diagnose_event("Template", "?", {TaskCause::Kind::kVariableMissing, "db", "", "shop"}).next_step,
+              HasSubstr("shop db KEY=VALUE"));
+  EXPECT_THAT(diagnose_event("Template", "?", {TaskCause::Kind::kKeyMissing, "a(b)@c"}).cause,
+              HasSubstr("key a(b)@c,"));
+  EXPECT_THAT(diagnose_event("Driver Failure", "?", {TaskCause::Kind::kNodeForbids}).next_step, HasSubstr("allow it"));
+  EXPECT_THAT(diagnose_event("Driver Failure", "no file \"not allowed on this node\"").next_step,
+              HasSubstr("correct the job"));
+}
+
+TEST(TaskDiagnosis, KeepsWhatAScriptWroteOutOfTheCause) {
+  const std::string verdict = "check \"c\" is critical";
+  for (const TaskCause& cause : {TaskCause{TaskCause::Kind::kCheckFails, "c", verdict}, TaskCause()}) {
+    const Diagnosis found = diagnose_event("Alloc Unhealthy", verdict + ": HTTP secret", cause);
+    EXPECT_EQ(found.cause, verdict);
+    EXPECT_EQ(found.check_output, "HTTP secret");
+  }
+}
+
+TEST(TaskDiagnosis, QuotesTheWaitsOfEarlierReleases) {
+  EXPECT_THAT(diagnose_event("Template", "Missing: kv.block(a)").cause,
+              HasSubstr("cannot start yet: Missing: kv.block(a)"));
+  EXPECT_THAT(diagnose_event("Task Setup", "Waiting for volume v: away").cause, HasSubstr("volume v: away"));
+  EXPECT_EQ(diagnose_event("Task Setup", "Building Task Directory").cause, "");
+}
+
+}  // namespace
+}  // namespace steppe::conditions

@@ -1,0 +1,139 @@
+#include "agent/monitoring/notifications/notifier.h"
+
+#include <format>
+
+#include "agent/monitoring/conditions/receiver_conditions.h"
+#include "agent/monitoring/conditions/stored_set.h"
+#include "agent/monitoring/notifications/presets.h"
+#include "agent/schema/agent.pb.h"
+#include "agent/server/core/item_batch.h"
+#include "agent/server/core/led.h"
+#include "agent/server/core/query.h"
+#include "agent/server/keyring/keyring.h"
+
+namespace steppe::notifications {
+namespace {
+
+using endpoint::Method;
+using endpoint::Outcome;
+
+constexpr size_t kMaxTargets = 32;
+
+// A template must render for a beginning and for an end.
+Outcome<> try_template(const Target& target, const std::string& region, WallTime now) {
+  const schema::Notification begun = test_message(region, now);
+  schema::Notification ended = begun;
+  ended.mutable_ended()->Swap(ended.mutable_begun());
+
+  for (const schema::Notification& message : {begun, ended}) {
+    if (const Result<Post> post = compose(target, message, now); !post.ok())
+      return endpoint::bad_request(post.error().message());
+  }
+  return {};
+}
+
+}  // namespace
+
+void Notifier::add_methods(endpoint::Dispatcher& dispatcher) {
+  const auto led = [this](auto method) {
+    return [this, method](const auto& request, const auto& call, auto& reply) {
+      return server::led(core_, *this, method, request, call, reply);
+    };
+  };
+  dispatcher.add<Method::kNotificationList>(core_.loop, led(&Notifier::list));
+  dispatcher.add<Method::kNotificationApply>(core_.loop, led(&Notifier::apply));
+  dispatcher.add<Method::kNotificationDelete>(core_.loop, led(&Notifier::remove));
+  dispatcher.add<Method::kNotificationTest>(core_.loop, led(&Notifier::test));
+}
+
+Notifier::Done Notifier::list(const schema::EmptyRequest&, const endpoint::Call&,
+                              schema::NotificationListReply& reply) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  server::set_meta(core_, snapshot.index(), reply.mutable_meta());
+
+  for (schema::NotificationTarget& target : stored_targets(snapshot)) {
+    if (const auto courier = couriers_.find(target.name()); courier != couriers_.end())
+      courier->second->describe(target);
+    *reply.add_targets() = std::move(target);
+  }
+  co_return Outcome<>();
+}
+
+Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const endpoint::Call&,
+                               schema::GenericReply& reply) {
+  STEPPE_CO_TRY(const Target target, checked_target(request));
+  STEPPE_CO_TRY_VOID(try_template(target, core_.settings.region, core_.loop.wall()));
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  if (!snapshot.item(kTargetItems, request.name())) {
+    if (stored_targets(snapshot).size() >= kMaxTargets)
+      co_return endpoint::bad_request(std::format("a cluster has at most {} targets: delete one", kMaxTargets));
+
+    // A leader may have died while it deleted an earlier target of this name.
+    const conditions::ConditionMap nothing;
+    STEPPE_CO_TRY_VOID(co_await conditions::store_set(core_, announced_set(request.name()), nothing));
+  }
+
+  STEPPE_CO_TRY(schema::ItemWrite write,
+                core_.keyring->seal_item(kTargetItems, request.name(), target.settings.SerializeAsString(),
+                                         target.secrets.SerializeAsString()));
+  co_return co_await server::ItemBatch()
+      .add(std::move(write))
+      .erase(conditions::kFailingTargetItems, request.name())
+      .commit(core_, *reply.mutable_meta());
+}
+
+Notifier::Done Notifier::remove(const schema::NotificationRequest& request, const endpoint::Call&,
+                                schema::GenericReply& reply) {
+  if (!core_.store.snapshot().item(kTargetItems, request.name())) co_return endpoint::not_found("notification target");
+
+  STEPPE_CO_TRY_VOID(
+      co_await server::ItemBatch().erase(kTargetItems, request.name()).commit(core_, *reply.mutable_meta()));
+
+  co_await note_delivery(core_, request.name(), "");
+
+  const conditions::ConditionMap nothing;
+  co_return co_await conditions::store_set(core_, announced_set(request.name()), nothing);
+}
+
+Notifier::Done Notifier::test(const schema::NotificationRequest& request, const endpoint::Call& call,
+                              schema::GenericReply&) {
+  const WallTime now = core_.loop.wall();
+  STEPPE_CO_TRY(const Target target, open_target(core_, request.name()));
+  STEPPE_CO_TRY(Post post, compose(target, test_message(core_.settings.region, now), now));
+
+  const Result<> sent = co_await send_(std::move(post), call.deadline().stop);
+  if (!sent.ok())
+    co_return endpoint::Failure(500, Code::kIo, "the message was not delivered: " + sent.error().message());
+
+  co_await note_delivery(core_, request.name(), "");
+  co_return Outcome<>();
+}
+
+io::Task<void> Notifier::serve_target(std::string name, std::stop_token stop) {
+  const uint64_t restored = core_.store.snapshot().restored_index();
+  Courier& courier = *couriers_.at(name);
+  co_await courier.run(std::move(stop));
+
+  if (core_.leader && core_.store.snapshot().restored_index() != restored) before_restore_[name] = courier.announced();
+  couriers_.erase(name);
+}
+
+io::Task<void> Notifier::run(std::stop_token stop) {
+  io::Scope running(core_.loop);
+  while ((co_await monitor_.examined().wait({.stop = stop})).ok()) {
+    if (!monitor_.ready()) continue;
+
+    for (const schema::NotificationTarget& target : stored_targets(core_.store.snapshot())) {
+      if (couriers_.contains(target.name())) continue;
+      couriers_[target.name()] = std::make_unique<Courier>(core_, monitor_, send_, target);
+      if (auto told = before_restore_.extract(target.name()))
+        couriers_[target.name()]->remember(std::move(told.mapped()));
+      running.spawn(serve_target(target.name(), stop));
+    }
+    before_restore_.clear();
+  }
+  co_await running.join();
+}
+
+}  // namespace steppe::notifications

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "agent/endpoint/dispatcher.h"
+#include "agent/monitoring/conditions/monitor.h"
+#include "agent/monitoring/notifications/courier.h"
+
+namespace steppe::notifications {
+
+// The methods of notification targets, and the leader's duty to run a Courier for each. Loop thread only.
+class Notifier {
+ public:
+  Notifier(server::Core& core, conditions::Monitor& monitor, Sender send)
+      : core_(core), monitor_(monitor), send_(std::move(send)) {}
+
+  void add_methods(endpoint::Dispatcher& dispatcher);
+  io::Task<void> run(std::stop_token stop);
+
+ private:
+  using Done = io::Task<endpoint::Outcome<>>;
+
+  Done list(const schema::EmptyRequest& request, const endpoint::Call& call, schema::NotificationListReply& reply);
+  Done apply(const schema::NotificationRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
+  Done remove(const schema::NotificationRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
+  Done test(const schema::NotificationRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
+  io::Task<void> serve_target(std::string name, std::stop_token stop);
+
+  server::Core& core_;
+  conditions::Monitor& monitor_;
+  const Sender send_;
+  std::map<std::string, std::unique_ptr<Courier>> couriers_;  // by the target's name
+  std::map<std::string, conditions::ConditionMap> before_restore_;  // what each was told, until its next courier
+};
+
+}  // namespace steppe::notifications

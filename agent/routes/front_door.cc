@@ -1,0 +1,41 @@
+#include "agent/routes/front_door.h"
+
+#include "agent/endpoint/route.h"
+#include "agent/ui/multiplexer.h"
+
+namespace steppe::agent {
+namespace {
+
+// Browsers send both headers with every request, and a page can remove neither.
+bool from_browser(const http::Request& request) {
+  const std::string* agent = http::find_header(request.headers, "User-Agent");
+  return agent != nullptr && agent->starts_with("Mozilla/") &&
+         http::find_header(request.headers, "Accept-Language") != nullptr;
+}
+
+io::Task<void> send_response(http::Response response, http::ResponseWriter& writer) {
+  static_cast<void>(co_await writer.send(std::move(response)));
+}
+
+}  // namespace
+
+bool is_forgeable_write(const http::Request& request) {
+  if (!from_browser(request) || (request.method != "GET" && request.method != "HEAD")) return false;
+  const std::string path = http::percent_decode(request.path, false).value_or("");
+  const endpoint::HttpRoute* route = endpoint::match_route(endpoint::Verb::kGet, path).route;
+  return route != nullptr && endpoint::row(route->method).kind == endpoint::Kind::kWrite;
+}
+
+http::Handler front_door(io::Loop& loop, ui::SiteSettings site, http::Handler api) {
+  return [&loop, site = std::move(site), api = std::move(api)](http::Request& request, http::ResponseWriter& writer) {
+    if (request.path == ui::kMultiplexPath) return ui::multiplex(loop, api, request, writer);
+    if (site.enabled && ui::is_site_path(request.path)) return send_response(ui::serve_site(request, site), writer);
+    if (is_forgeable_write(request)) {
+      return send_response(http::Response::text(405, "This route changes the cluster: from a browser, use PUT"),
+                           writer);
+    }
+    return api(request, writer);
+  };
+}
+
+}  // namespace steppe::agent

@@ -1,5 +1,0 @@
-# Tells outside services when a condition begins or ends.
-steppe_room(agent/server/notifications
-  ROOMS agent/lib/resolver agent/endpoint agent/fetch agent/lib/gotemplate agent/lib/gotemplate/library agent/http agent/services/providers agent/schema
-        agent/server/conditions agent/server/core agent/server/keyring agent/state init/base init/io init/json
-  TEST_ROOMS agent/server agent/server/test_cluster)
