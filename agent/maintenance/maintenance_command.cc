@@ -137,7 +137,7 @@ Result<std::unique_ptr<io::Listener>> listen(io::Network& network, uint16_t port
   return both.ok() ? std::move(both) : network.listen({"", "0.0.0.0", port});
 }
 
-Result<> run(const Words& words, cli::MakeServerFiles make_files) {
+Result<> run(const Words& words, server_files::MakeServerFiles make_files) {
   sigset_t set;
   ::sigemptyset(&set);
   ::sigaddset(&set, SIGTERM);
@@ -158,7 +158,7 @@ Result<> run(const Words& words, cli::MakeServerFiles make_files) {
   const std::unique_ptr<io::Processes> processes = io::make_posix_processes(*loop);
   Installer installer(*loop, *processes, words.root + "usr/bin/steppe-node");
   const std::string memory_path = words.root + "run/steppe/applied";
-  const std::unique_ptr<cli::ServerFiles> server_files = make_files(*loop);
+  const std::unique_ptr<server_files::ServerFiles> server_files = make_files(*loop);
   Setup setup({*loop, *network, io::system_rng(), installer, kept, memory_path, *server_files});
   kernel::Confinement confinement;
   for (const machine::AppliedPlace& place : kept) confinement.writable.push_back(place.directory.fd());
@@ -180,7 +180,7 @@ Result<> run(const Words& words, cli::MakeServerFiles make_files) {
 
 }  // namespace
 
-int run_maintenance_command(const std::vector<std::string>& words, cli::MakeServerFiles make_files) {
+int run_maintenance_command(const std::vector<std::string>& words, server_files::MakeServerFiles make_files) {
   Result<Words> read = read_words(words);
   if (!read.ok()) {
     std::fprintf(stderr, "%s\n", read.error().message().c_str());

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/cli/core/server_files.h"
+#include "agent/cluster/server_files/server_files.h"
 
 namespace steppe::maintenance {
 
@@ -16,6 +16,6 @@ namespace steppe::maintenance {
 // It parses what anybody on the network sends: no capability, no file but these (kernel::confine_self). SIGTERM ends it with 3;
 // 1: it could not serve, 2: words that it does not know.
 inline constexpr const char* kMaintenanceCommand = "maintenance";
-int run_maintenance_command(const std::vector<std::string>& words, cli::MakeServerFiles make_files);
+int run_maintenance_command(const std::vector<std::string>& words, server_files::MakeServerFiles make_files);
 
 }  // namespace steppe::maintenance

@@ -33,7 +33,7 @@ class Setup {
     Installer& installer;
     const std::vector<machine::AppliedPlace>& places;
     std::string memory_path;  // is that of the last place
-    cli::ServerFiles& server_files;
+    server_files::ServerFiles& server_files;
   };
 
   explicit Setup(Parts parts);

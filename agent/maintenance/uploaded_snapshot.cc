@@ -43,11 +43,11 @@ io::Task<Result<std::string>> UploadedSnapshot::check(const schema::SetupRequest
   if (!complete_) co_return Error(Code::kInvalid, std::format("upload the snapshot first: PUT {}", kSnapshotRoute));
 
   const enrollment::Applicant who{.name = request.name()};
-  cli::ServerFiles::RestoreOrder order{.snapshot = std::format("{}/{}", path_, machine::kRestoreSnapshot),
-                                       .server = &who};
+  server_files::ServerFiles::RestoreOrder order{.snapshot = std::format("{}/{}", path_, machine::kRestoreSnapshot),
+                                                .server = &who};
   order.admin_token = std::move(first_token);
   STEPPE_CO_TRY(order.recovery_keys,
-                cli::parse_recovery_keys(request.snapshot_key()).wrap("the cluster's recovery key"));
+                server_files::parse_recovery_keys(request.snapshot_key()).wrap("the cluster's recovery key"));
 
   const auto restore = co_await files_.prepare_restore(std::move(order));
   if (!restore.ok()) co_return restore.error().wrap("the snapshot cannot be restored");

@@ -2,8 +2,8 @@
 
 #include <string>
 
-#include "agent/cli/core/server_files.h"
 #include "agent/cluster/enrollment/server_api.h"
+#include "agent/cluster/server_files/server_files.h"
 #include "agent/http/server.h"
 #include "init/sys/kernel/beneath.h"
 
@@ -15,7 +15,7 @@ inline constexpr std::string_view kSnapshotRoute = "/v1/setup/snapshot";
 // (init/machine/restore_order.h). `path` is that of the directory `memory`. Loop thread only.
 class UploadedSnapshot {
  public:
-  UploadedSnapshot(io::Loop& loop, cli::ServerFiles& files, const kernel::Beneath& memory, std::string path)
+  UploadedSnapshot(io::Loop& loop, server_files::ServerFiles& files, const kernel::Beneath& memory, std::string path)
       : loop_(loop), files_(files), memory_(memory), path_(std::move(path)) {}
   UploadedSnapshot(const UploadedSnapshot&) = delete;
   ~UploadedSnapshot();
@@ -34,7 +34,7 @@ class UploadedSnapshot {
   io::Task<Result<>> copy_body(http::ResponseWriter& request);
 
   io::Loop& loop_;
-  cli::ServerFiles& files_;
+  server_files::ServerFiles& files_;
   const kernel::Beneath& memory_;
   std::string path_;
   bool receiving_ = false, complete_ = false;

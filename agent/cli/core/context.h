@@ -17,9 +17,11 @@ namespace google::protobuf {
 class Message;
 }
 
-namespace steppe::cli {
-
+namespace steppe::server_files {
 class ServerFiles;
+}
+
+namespace steppe::cli {
 
 using Environment = std::map<std::string, std::string, std::less<>>;
 
@@ -77,8 +79,8 @@ class Context {
   bool denied() const { return denied_; }
 
   // What works on servers' files without an agent; null in programs that have no servers' code.
-  void set_server_files(ServerFiles* files) { server_files_ = files; }
-  ServerFiles* server_files() { return server_files_; }
+  void set_server_files(server_files::ServerFiles* files) { server_files_ = files; }
+  server_files::ServerFiles* server_files() { return server_files_; }
   void set_host_cleanup(HostCleanup cleanup) { host_cleanup_ = std::move(cleanup); }
   const HostCleanup& host_cleanup() const { return host_cleanup_; }
 
@@ -138,7 +140,7 @@ class Context {
   bool denied_ = false;
   http::Headers headers_;
   std::string output_template_;
-  ServerFiles* server_files_ = nullptr;
+  server_files::ServerFiles* server_files_ = nullptr;
   HostCleanup host_cleanup_;
   bool may_choose_agent_ = false;  // until the first request, if address and trust are all the saved context's
   std::string silent_agent_;       // the saved context's own address, once another agent stands in for it

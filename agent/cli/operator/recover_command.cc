@@ -1,13 +1,13 @@
 // What an operator does after most servers of a cluster are lost for good.
 #include <format>
 
-#include "agent/cli/core/server_files.h"
 #include "agent/cli/operator/commands.h"
+#include "agent/cluster/server_files/server_files.h"
 
 namespace steppe::cli {
 namespace {
 
-void show_standing(Context& context, const ServerFiles::Standing& server) {
+void show_standing(Context& context, const server_files::ServerFiles::Standing& server) {
   context.ui().line(key_values({{"Cluster", server.cluster_id},
                                 {"Last Index", std::to_string(server.last_index)},
                                 {"Last Term", std::to_string(server.last_term)},
@@ -15,7 +15,7 @@ void show_standing(Context& context, const ServerFiles::Standing& server) {
                                 {"Nodes", std::to_string(server.nodes)},
                                 {"Allocations", std::to_string(server.allocs)}}));
   std::vector<Row> rows{{"Server", "Address", "ID", "After the Recovery"}};
-  for (const ServerFiles::Member& member : server.members)
+  for (const server_files::ServerFiles::Member& member : server.members)
     rows.push_back({member.name, member.address, member.id, member.stays ? "the only member" : "no member any more"});
   context.ui().line("\n" + table(rows) + "\n");
   context.ui().line(

@@ -4,9 +4,9 @@
 #include <format>
 #include <span>
 
-#include "agent/cli/core/server_files.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/operator/commands.h"
+#include "agent/cluster/server_files/server_files.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/keyring.pb.h"
 #include "init/base/bytes.h"
@@ -69,7 +69,7 @@ io::Task<int> root_keyring_recover(Context& context, const Flags& flags) {
     co_return misused(context, "This command takes no arguments: the key comes on the standard input");
   const Result<std::string> text = co_await read_all_input(context);
   if (!text.ok()) co_return fail(context, "reading the standard input", text.error());
-  const Result<std::vector<Secret>> keys = parse_recovery_keys(*text);
+  const Result<std::vector<Secret>> keys = server_files::parse_recovery_keys(*text);
   if (!keys.ok()) co_return usage(context, "in the standard input, " + std::string(keys.error().message()));
 
   size_t given = 0;

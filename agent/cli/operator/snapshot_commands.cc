@@ -4,8 +4,8 @@
 #include <filesystem>
 #include <format>
 
-#include "agent/cli/core/server_files.h"
 #include "agent/cli/operator/commands.h"
+#include "agent/cluster/server_files/server_files.h"
 #include "agent/schema/enrollment.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -100,11 +100,11 @@ int no_snapshot(Context& context, const std::string& path) {
   return usage(context, std::format("Error opening snapshot file: open {}: no such file or directory", path));
 }
 
-std::string snapshot_id(const ServerFiles::SnapshotSummary& snapshot) {
+std::string snapshot_id(const server_files::ServerFiles::SnapshotSummary& snapshot) {
   return std::format("{}-{}-{}", snapshot.term, snapshot.index, snapshot.created_ns / 1'000'000);
 }
 
-void print_summary(Context& context, const ServerFiles::SnapshotSummary& snapshot) {
+void print_summary(Context& context, const server_files::ServerFiles::SnapshotSummary& snapshot) {
   context.ui().line(key_values({{"Created", date(snapshot.created_ns)},
                                 {"ID", snapshot_id(snapshot)},
                                 {"Size", size_text(snapshot.file_bytes)},
@@ -118,7 +118,7 @@ void print_summary(Context& context, const ServerFiles::SnapshotSummary& snapsho
   std::vector<Row> rows{{"Type", "Count", "Size"}};
   uint64_t count = 0;
   uint64_t bytes = 0;
-  for (const ServerFiles::Rows& one : snapshot.rows) {
+  for (const server_files::ServerFiles::Rows& one : snapshot.rows) {
     rows.push_back({one.kind, std::to_string(one.count), size_text(one.bytes)});
     count += one.count;
     bytes += one.bytes;
@@ -127,7 +127,7 @@ void print_summary(Context& context, const ServerFiles::SnapshotSummary& snapsho
   context.ui().line("\n" + table(rows));
 }
 
-void print_summary_json(Context& context, const ServerFiles::SnapshotSummary& snapshot) {
+void print_summary_json(Context& context, const server_files::ServerFiles::SnapshotSummary& snapshot) {
   std::string out;
   json::Writer writer(&out, json::Style::kPretty);
   const auto text = [&](std::string_view key, std::string_view value) {
@@ -153,7 +153,7 @@ void print_summary_json(Context& context, const ServerFiles::SnapshotSummary& sn
   writer.end_object();
   writer.key("Stats");
   writer.begin_array();
-  for (const ServerFiles::Rows& one : snapshot.rows) {
+  for (const server_files::ServerFiles::Rows& one : snapshot.rows) {
     writer.begin_object();
     text("Name", one.kind);
     number("Sum", one.bytes);

@@ -1,9 +1,9 @@
 // `cluster admin-token` and `cluster restore` are the ways back after the loss of the token, or of all servers.
 #include <format>
 
-#include "agent/cli/core/server_files.h"
 #include "agent/cli/secure/host_steps.h"
 #include "agent/cluster/enrollment/server_search.h"
+#include "agent/cluster/server_files/server_files.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/hosts.pb.h"
 #include "init/io/path_file.h"
@@ -44,7 +44,7 @@ Result<std::vector<Secret>> read_key_file(const std::string& path) {
   const Result<std::string> text = io::read_path(path, Bytes::kib(64));
   if (!text.ok()) return {Code::kInvalid, "-recovery-key needs a readable file with the key, or - for standard input"};
 
-  return parse_recovery_keys(*text).wrap("-recovery-key");
+  return server_files::parse_recovery_keys(*text).wrap("-recovery-key");
 }
 
 Step check_old_cluster_is_gone(Context& context, const schema::EnrollGrant& old) {
@@ -83,9 +83,9 @@ Step cluster_restore(Context& context, const Flags& flags) {
   STEPPE_CO_TRY_VOID(agent.check_server_ports(context.network()));
 
   const enrollment::Applicant who = agent.applicant();
-  ServerFiles::RestoreOrder order{.snapshot = flags.words()[0], .server = &who, .drill = drill};
+  server_files::ServerFiles::RestoreOrder order{.snapshot = flags.words()[0], .server = &who, .drill = drill};
   STEPPE_CO_TRY(order.recovery_keys, read_key_file(flags.text("recovery-key")));
-  STEPPE_CO_TRY(ServerFiles::PreparedRestore restore,
+  STEPPE_CO_TRY(server_files::ServerFiles::PreparedRestore restore,
                 co_await context.server_files()->prepare_restore(std::move(order)));
 
   const schema::EnrollGrant& old = restore.old_cluster.grant();

@@ -1,6 +1,6 @@
 #include "agent/client/network/attachment.h"
 
-#include "agent/cluster/discover/cloud/document.h"
+#include "agent/lib/document/document.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
@@ -46,11 +46,11 @@ std::string Attachment::encode() const {
 }
 
 Result<Attachment> Attachment::decode(std::string_view text) {
-  STEPPE_TRY(const discover::Document in, discover::Document::parse(text));
-  const auto number = [](const discover::Document& from, const char* key) {
+  STEPPE_TRY(const document::Document in, document::Document::parse(text));
+  const auto number = [](const document::Document& from, const char* key) {
     return parse_uint(from.first(key)).value_or(0);
   };
-  const auto address = [](const discover::Document& from, const char* key) {
+  const auto address = [](const document::Document& from, const char* key) {
     return or_default(kernel::IpAddress::parse(from.first(key)));
   };
   if (number(in, "version") != 1 || number(in, "mode") > static_cast<uint64_t>(Mode::kCni) || in.first("id").empty()) {
@@ -67,7 +67,7 @@ Result<Attachment> Attachment::decode(std::string_view text) {
                  .ipv6 = address(in, "ipv6"),
                  .cni_config = in.first("cni_config"),
                  .cni_result = in.first("cni_result")};
-  for (const discover::Document* port : in.all("ports")) {
+  for (const document::Document* port : in.all("ports")) {
     out.spec.ports.push_back({address(*port, "host"), static_cast<uint16_t>(number(*port, "port")),
                               static_cast<uint16_t>(number(*port, "to"))});
   }

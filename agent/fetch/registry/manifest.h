@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/cluster/discover/cloud/document.h"
+#include "agent/lib/document/document.h"
 #include "drivers/api/container.h"
 #include "init/base/bytes.h"
 #include "init/base/result.h"
@@ -14,7 +14,7 @@
 // The documents of the OCI image specification, and Docker's version 2 of the same. Pure.
 namespace steppe::registry {
 
-using discover::Document;
+using document::Document;
 
 inline constexpr Bytes kMaxDocument = Bytes::mib(4);  // a manifest, an index, a configuration
 inline constexpr size_t kMaxLayers = 256;

@@ -44,7 +44,7 @@ io::Task<bool> recovery_was_cut_off(io::Loop& loop, std::string server_dir) {
 }
 
 // The order goes first, so that a recovery which cannot begin does not keep the agent from starting.
-io::Task<Result<>> recover_server(io::Loop& loop, std::unique_ptr<cli::ServerFiles> files,
+io::Task<Result<>> recover_server(io::Loop& loop, std::unique_ptr<server_files::ServerFiles> files,
                                   const kernel::Beneath& orders, std::string data_dir) {
   const bool ordered = orders.stat(kRecoveryOrder).ok();
   STEPPE_CO_TRY_VOID(orders.remove_tree(kRecoveryOrder));
@@ -55,9 +55,10 @@ io::Task<Result<>> recover_server(io::Loop& loop, std::unique_ptr<cli::ServerFil
   co_return Result<>();
 }
 
-io::Task<Result<>> restore_server(io::Loop& loop, std::unique_ptr<cli::ServerFiles> files,
-                                  cli::ServerFiles::RestoreOrder order, std::string data_dir) {
-  STEPPE_CO_TRY(const cli::ServerFiles::PreparedRestore restore, co_await files->prepare_restore(std::move(order)));
+io::Task<Result<>> restore_server(io::Loop& loop, std::unique_ptr<server_files::ServerFiles> files,
+                                  server_files::ServerFiles::RestoreOrder order, std::string data_dir) {
+  STEPPE_CO_TRY(const server_files::ServerFiles::PreparedRestore restore,
+                co_await files->prepare_restore(std::move(order)));
 
   (void)::mkdir(data_dir.c_str(), 0711);  // The next step reports a failure.
   STEPPE_CO_TRY(const kernel::Beneath data, kernel::Beneath::at(data_dir));
@@ -95,7 +96,7 @@ void put_first(google::protobuf::RepeatedPtrField<std::string>& addresses, const
 
 }  // namespace
 
-Result<> recover_if_ordered(cli::MakeServerFiles files, const std::string& console_directory,
+Result<> recover_if_ordered(server_files::MakeServerFiles files, const std::string& console_directory,
                             const std::string& data_dir) {
   const Result<kernel::Beneath> orders = kernel::Beneath::at(console_directory);
   if (!orders.ok()) return {};
@@ -128,17 +129,17 @@ machine::JoinToken with_named_server(const std::string& console_directory, machi
   return token;
 }
 
-Result<> restore_if_ordered(cli::MakeServerFiles files, const std::string& data_dir, const enrollment::Applicant& who,
-                            const Secret& first_token) {
+Result<> restore_if_ordered(server_files::MakeServerFiles files, const std::string& data_dir,
+                            const enrollment::Applicant& who, const Secret& first_token) {
   const std::filesystem::path place = std::filesystem::path(data_dir).parent_path() / "config";
   if (io::kind_of_path(place / machine::kRestoreKey) == io::PathKind::kMissing) return {};
 
   STEPPE_TRY(const kernel::Beneath config, kernel::Beneath::at(place));
   STEPPE_TRY(const std::string key_file, config.read(machine::kRestoreKey, Bytes::mib(2)));
   if (const std::string header = machine::restore_key_header(first_token); key_file.starts_with(header)) {
-    cli::ServerFiles::RestoreOrder order{.snapshot = place / machine::kRestoreSnapshot, .server = &who};
+    server_files::ServerFiles::RestoreOrder order{.snapshot = place / machine::kRestoreSnapshot, .server = &who};
     order.admin_token = first_token;
-    STEPPE_TRY(order.recovery_keys, cli::parse_recovery_keys(key_file.substr(header.size())));
+    STEPPE_TRY(order.recovery_keys, server_files::parse_recovery_keys(key_file.substr(header.size())));
     STEPPE_TRY_VOID(run_to_end([&](io::Loop& loop) { return restore_server(loop, files(loop), order, data_dir); }));
     std::fputs("==> The cluster is restored from the snapshot of the set-up page\n", stderr);
   } else if (!key_file.empty()) {

@@ -187,7 +187,7 @@ io::Task<Result<>> write_restored(io::Loop& loop, std::shared_ptr<server::Restor
 
 }  // namespace
 
-io::Task<Result<cli::ServerFiles::SnapshotSummary>> LocalServerFiles::inspect_snapshot(std::string path) {
+io::Task<Result<server_files::ServerFiles::SnapshotSummary>> LocalServerFiles::inspect_snapshot(std::string path) {
   STEPPE_CO_TRY(const SnapshotInFile file, co_await read_snapshot(loop_, std::move(path)));
   SnapshotSummary out{.created_ns = file.head.created_ns(),
                       .index = file.head.index(),
@@ -230,7 +230,7 @@ io::Task<Result<std::vector<std::string>>> LocalServerFiles::recovery_keys(std::
   co_return out;
 }
 
-io::Task<Result<cli::ServerFiles::Standing>> LocalServerFiles::look_at_server(std::string data_dir) {
+io::Task<Result<server_files::ServerFiles::Standing>> LocalServerFiles::look_at_server(std::string data_dir) {
   STEPPE_CO_TRY(const ServerPlace place, lock_place(loop_, data_dir));
   STEPPE_CO_TRY(const auto server,
                 co_await server::StoppedServer::open(loop_, rng_, *place.directory, *place.raft_directory));
@@ -262,7 +262,7 @@ io::Task<Result<std::string>> LocalServerFiles::recover_server(std::string data_
   co_return server->identity().cluster_id;
 }
 
-io::Task<Result<cli::ServerFiles::PreparedRestore>> LocalServerFiles::prepare_restore(RestoreOrder order) {
+io::Task<Result<server_files::ServerFiles::PreparedRestore>> LocalServerFiles::prepare_restore(RestoreOrder order) {
   using Purpose = server::RestoredServer::Purpose;
   STEPPE_CO_TRY(SnapshotInFile file, co_await read_snapshot(loop_, order.snapshot));
   const auto restored = std::make_shared<server::RestoredServer>(rng_, std::move(file.state), file.head.region());
@@ -278,7 +278,7 @@ io::Task<Result<cli::ServerFiles::PreparedRestore>> LocalServerFiles::prepare_re
   co_return prepared;
 }
 
-std::unique_ptr<cli::ServerFiles> make_server_files(io::Loop& loop) {
+std::unique_ptr<server_files::ServerFiles> make_server_files(io::Loop& loop) {
   return std::make_unique<LocalServerFiles>(loop, io::system_rng());
 }
 

@@ -1,13 +1,13 @@
 #pragma once
 
-#include "agent/cli/core/server_files.h"
+#include "agent/cluster/server_files/server_files.h"
 #include "init/base/rng.h"
 #include "init/io/loop.h"
 
 namespace steppe::agent {
 
 // The command line's way to files that only servers' code reads.
-class LocalServerFiles final : public cli::ServerFiles {
+class LocalServerFiles final : public server_files::ServerFiles {
  public:
   LocalServerFiles(io::Loop& loop, Rng& rng) : loop_(loop), rng_(rng) {}
 
@@ -23,6 +23,6 @@ class LocalServerFiles final : public cli::ServerFiles {
   Rng& rng_;
 };
 
-std::unique_ptr<cli::ServerFiles> make_server_files(io::Loop& loop);
+std::unique_ptr<server_files::ServerFiles> make_server_files(io::Loop& loop);
 
 }  // namespace steppe::agent

@@ -7,10 +7,12 @@
 #include <utility>
 
 #include "agent/cluster/discover/cloud/cloud.h"
-#include "agent/cluster/discover/cloud/document.h"
+#include "agent/lib/document/document.h"
 
 // What the clouds' files of this room share.
 namespace steppe::discover {
+
+using document::Document;
 
 // Where a machine of EC2, GCE or Azure asks about itself.
 inline constexpr const char* kMetadata = "http://169.254.169.254";

@@ -15,7 +15,7 @@ namespace steppe::enrollment {
 struct Applicant;
 }
 
-namespace steppe::cli {
+namespace steppe::server_files {
 
 // What is done with servers' files while no agent need run. The command line knows no server's code: main/ hands this in.
 class ServerFiles {
@@ -83,4 +83,4 @@ using MakeServerFiles = std::unique_ptr<ServerFiles> (*)(io::Loop& loop);
 // Reads one key in base64 from each line. The error never quotes the text.
 Result<std::vector<Secret>> parse_recovery_keys(std::string_view text);
 
-}  // namespace steppe::cli
+}  // namespace steppe::server_files

@@ -6,7 +6,7 @@
 
 #include "init/base/result.h"
 
-namespace steppe::discover {
+namespace steppe::document {
 
 // An API's answer, JSON or XML, as a tree of named texts. The items of a JSON array are siblings with the array's
 // name, and null is absent. Of XML only elements and their text are kept.
@@ -27,4 +27,4 @@ struct Document {
   std::vector<Document> children;
 };
 
-}  // namespace steppe::discover
+}  // namespace steppe::document

@@ -1,4 +1,4 @@
-#include "agent/cluster/discover/cloud/document.h"
+#include "agent/lib/document/document.h"
 
 #include <algorithm>
 #include <format>
@@ -6,7 +6,7 @@
 #include "init/base/text.h"
 #include "init/json/reader.h"
 
-namespace steppe::discover {
+namespace steppe::document {
 namespace {
 
 // Every item of an array has a copy of its name.
@@ -120,4 +120,4 @@ bool Document::has(std::string_view path, std::string_view value) const {
   return std::ranges::any_of(all(path), [value](const Document* one) { return one->text == value; });
 }
 
-}  // namespace steppe::discover
+}  // namespace steppe::document

@@ -1,9 +1,9 @@
-#include "agent/cli/core/server_files.h"
+#include "agent/cluster/server_files/server_files.h"
 
 #include "init/base/saved_text.h"
 #include "init/base/text.h"
 
-namespace steppe::cli {
+namespace steppe::server_files {
 
 Result<std::vector<Secret>> parse_recovery_keys(std::string_view text) {
   std::vector<Secret> keys;
@@ -19,4 +19,4 @@ Result<std::vector<Secret>> parse_recovery_keys(std::string_view text) {
   return keys;
 }
 
-}  // namespace steppe::cli
+}  // namespace steppe::server_files
