@@ -1,5 +1,5 @@
-# Who may include whom. Arguments: the rooms' CMakeLists.txt files, then the code. A room may include itself, the ROOMS of its
-# CMakeLists.txt (TEST_ROOMS too in tests), and those must obey the directions of the design.
+# Who may include whom. Arguments: the file `layers`, the rooms' CMakeLists.txt files, then the code. A room may include itself, the ROOMS of its
+# CMakeLists.txt (TEST_ROOMS too in tests), and those must obey the directions below.
 
 function room_of(path,   parts, n, i, candidate) {
   n = split(path, parts, "/")
@@ -23,24 +23,19 @@ function direction_ok(from, to,   a, b) {
   if (b == "drivers") return a == "agent" && (from == "agent/main" || to == "drivers/api")
   return 0
 }
+function folder(room,   parts) { split(room, parts, "/"); return parts[2] }
+function is_below(from, to) { return folder(from) in depth && folder(to) in depth && depth[folder(to)] > depth[folder(from)] }
+
 function inside_ok(from, to) {
-  if (from == "agent/main" || to == "agent/schema" || to == "agent/model") return to != "agent/main"
-  if (to == "agent/main") return 0
-  if (from ~ /^agent\/lib\// && to !~ /^agent\/(lib\/|fetch$|jobspec$)/) return 0
-  # The commands know this room only by an interface of cli/core, which agent/main hands them.
-  if (from == "agent/server/files") return 1
-  if (to == "agent/server/files") return 0
+  if (top(from) == "agent" && folder(from) != folder(to) && !is_below(from, to)) return 0
   if (from ~ /^agent\/(client|fetch)(\/|$)/ && to ~ /^agent\/(server|state|raft|scheduler)(\/|$)/) return 0
-  if (from ~ /^agent\/(cli|ui)(\/|$)/ && to ~ /^agent\/(server|state|raft|scheduler|client|endpoint|rpc)(\/|$)/) return 0
-  if (from == "agent/http" && to ~ /^agent\/(server|client|state|raft|scheduler)(\/|$)/) return 0
-  if (from ~ /^agent\/(server|fetch|client\/network)(\/|$)/ && to ~ /^agent\/(client|cli)(\/|$)/) return 0
+  if (from ~ /^agent\/(cli|ui)(\/|$)/ && to ~ /^agent\/(server|monitoring|state|raft|scheduler|client|endpoint|rpc)(\/|$)/) return 0
+  if (from == "agent/client/network" && to ~ /^agent\/client(\/|$)/) return 0
   # A top folder wires its subjects, which do not see it. A few folders drive the wired whole and so stand above it.
   if (to ~ /^agent\/(server|client|cli)$/ && index(from, to "/") == 1) return from ~ /^agent\/(server\/membership|client\/(api|container_tools|node_logs))$/
   if (from ~ /^agent\/(server|cli)\/core$/ && to ~ /^agent\/(server|cli)\//) return 0
-  if (from == "agent/schema" && to ~ /^agent\//) return 0
-  if (from == "agent/model" && to ~ /^agent\// && to != "agent/schema") return 0
-  if (from == "agent/state" && to ~ /^agent\/(scheduler|server|client|http|cli|endpoint)/) return 0
-  if (from == "agent/scheduler" && to ~ /^agent\/(server|client|http|cli|endpoint|raft)/) return 0
+  if (from == "agent/state" && to == "agent/endpoint") return 0
+  if (from == "agent/scheduler" && to ~ /^agent\/(http|endpoint|raft)/) return 0
   if (from ~ /^drivers\/(raw_exec|exec|java|qemu|oci|mock)$/ && to ~ /^drivers\/(raw_exec|exec|java|qemu|oci|mock)$/) return 0
   if (from ~ /^init\/base/) return 0
   return 1
@@ -55,6 +50,11 @@ function is_feature(header) {
   if (header ~ /^init\// || header ~ /^agent\/client\/(alloc|task|hooks|lifecycle|store)\//) return 0
   if (header ~ /^agent\/client\/context\/(alloc_dir|client_context|disk_sync|leftovers|task_env|task_group)\.h$/) return 0
   return header !~ /^(agent\/client\/link\/server_link|agent\/model\/group_data|drivers\/api\/driver|agent\/schema\/(alloc|job|node|nodes)\.pb)\.h$/
+}
+
+FILENAME ~ /\/layers$/ {
+  if ($1 != "#") for (i = 1; i <= NF; i++) depth[$i] = FNR
+  next
 }
 
 FILENAME ~ /CMakeLists\.txt$/ {
@@ -85,6 +85,8 @@ function reaches(room, goal,   next_rooms, count, i) {
 
 FNR == 1 && !checked {
   checked = 1
+  for (room in declared) if (top(room) == "agent" && !(folder(room) in depth))
+    printf "%s/CMakeLists.txt:1: [folder-layer] agent/%s is in no layer of tools/tidy/layers\n", room, folder(room)
   for (room in listed) {
     count = split(listed[room], rooms, " ")
     for (i = 1; i <= count; i++) if (!direction_ok(room, rooms[i]))
