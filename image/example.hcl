@@ -101,7 +101,7 @@ extension "e100" {
     remove   = ["/usr/share/metainfo/*"]
     links    = { "/usr/bin/nic" = "ethtool" }
   }
-  # NVIDIA's kernel modules, compiled for kernel.package and signed with the image's key (docs/nvidia.md).
+  # NVIDIA's kernel modules, compiled for kernel.package and signed with the image's key (docs/reference/nvidia.md).
   nvidia_driver {
     package = "nvidia-kernel-dkms"
     # directory = "NVIDIA-Linux-x86_64-580.95.05/kernel-open" # instead of a package

@@ -31,7 +31,7 @@ constexpr IgnoredKeys kIgnored[] = {
     {"vault.token vault.allow_unauthenticated vault.task_token_ttl",
      "tasks log in to Vault by workload identity alone"},
     {"consul.* vault.* ui.consul ui.vault client.template.consul_retry client.template.vault_*",
-     "not configurable; see [Services](../services.md). Unknown keys in these blocks are accepted too"},
+     "not configurable; see [Services](services.md). Unknown keys in these blocks are accepted too"},
     {"client.nomad_service_discovery", "service discovery is always on"},
     {"server.csi_*", "a CSI claim is released when its allocation ends, and a plugin is listed while it runs", false},
     {"client.gc_volumes_on_node_gc", "only `volume delete` removes a volume"},
@@ -58,7 +58,7 @@ constexpr IgnoredKeys kIgnored[] = {
      "client.host_network.*",
      "not configurable: a node's IPv4 address comes first"},
     {"limits.https_handshake_timeout", "the handshake counts towards the time limits of the first request"},
-    {"telemetry.*", "not supported; see [Monitoring](../monitoring.md) for the sinks and labels that exist"},
+    {"telemetry.*", "not supported; see [Monitoring](monitoring.md) for the sinks and labels that exist"},
     {"ui.*", "the web UI has a fixed content security policy and shows no hints"},
 };
 

@@ -1,4 +1,4 @@
-# Prometheus alert rules for the scrape configuration in ../monitoring.md.
+# Prometheus alert rules for the scrape configuration in ../health.md.
 groups:
   - name: steppe
     rules:

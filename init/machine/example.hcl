@@ -1,5 +1,5 @@
 # All that a machine's configuration may say, each with what holds without it. Nothing here is required but `version`: take what you need.
-# `steppe machine validate FILE` checks yours; which source may set which block is in docs/machines.md.
+# `steppe machine validate FILE` checks yours; which source may set which block is in docs/reference/machines.md.
 
 version = 1 # of this format
 
@@ -57,7 +57,7 @@ network {
     members = ["lan"] # none; cards as in `bond`, or bonds and VLANs by name
   }
 
-  # A wireless network; the label is its name. It needs the extension `wifi` (docs/wifi.md).
+  # A wireless network; the label is its name. It needs the extension `wifi` (docs/reference/wifi.md).
   wifi_country = "DE" # none; whose radio rules apply
   wifi "Workshop" {
     passphrase = "correct horse" # required, unless the network is open
@@ -79,7 +79,7 @@ console {
 # The cluster to join: the same block on each machine, the first ones included. servers = ["provider=mdns"] names nobody: machines of
 # one network find each other. Three of those named here found it, or the one where there are
 # fewer; the cluster keeps three servers, and every other machine works for them. Names of SRV records and the providers of clouds stand here too
-# (docs/clusters.md).
+# (docs/reference/clusters.md).
 join {
   servers = ["10.0.0.3", "server.example.org:4648", "[fd00::3]:4648"]
   key     = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=" # without: whoever reaches a machine may join as a server. openssl rand -base64 32

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# (long) A cluster that was formed by hand, as docs/manual-setup.md says, turns on issued certificates and ACLs. No task stops.
+# (long) A cluster that was formed by hand, as docs/reference/manual-setup.md says, turns on issued certificates and ACLs. No task stops.
 #
 #   cluster_adopt.sh [own]     own: it has certificates of its own at first; without the word, both cases run
 [ $# -gt 0 ] || { "$0" none && exec "$0" own; exit; }
 . "$(dirname "$0")/../lib/secure.sh"
-example() { sed -n "/^Configure $1/,/^[A-Z]/{s/10\.0\.0\./10.98.0./g; s/…/$(printf %032d 0 | base64)/; s/^    //p}" /src/docs/manual-setup.md; }
+example() { sed -n "/^Configure $1/,/^[A-Z]/{s/10\.0\.0\./10.98.0./g; s/…/$(printf %032d 0 | base64)/; s/^    //p}" /src/docs/reference/manual-setup.md; }
 for n in 1 2 3 4; do add_host $n; example 'three servers' >"$work/$n/etc/steppe.d/steppe.hcl"; done
 example 'each client' >"$work/4/etc/steppe.d/steppe.hcl"
 printf 'plugin "raw_exec" {\n config { enabled = true }\n}\n' >"$work/4/etc/steppe.d/driver.hcl"
 
 if [ "$1" = own ]; then
-  expect "the manual's certificates are made" on 1 sh -ec "$(sed -n 's/10\.0\.0\./10.98.0./; /^    steppe tls /p' /src/docs/manual-setup.md)"
+  expect "the manual's certificates are made" on 1 sh -ec "$(sed -n 's/10\.0\.0\./10.98.0./; /^    steppe tls /p' /src/docs/reference/manual-setup.md)"
   for n in 1 2 3 4; do
     printf 'tls {\n rpc = true\n http = true\n rpc_upgrade_mode = true\n ca_file = "%s"\n cert_file = "%s"\n key_file = "%s"\n}\n' \
       "$work"/1/{nomad-agent-ca,global-server-nomad,global-server-nomad-key}.pem >"$work/$n/etc/steppe.d/tls.hcl"

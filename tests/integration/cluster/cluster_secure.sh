@@ -19,10 +19,10 @@ while read -r -u 8 line; do
       until_text "three nodes are ready" '^host-1 host-2 host-3$' ready_nodes || exit
       elapsed ;;
     "steppe ui "*) expect_text "$line" 'https://10.98.0.1:4646.*ott=' on 1 sh -c "$line" ;;
-    "steppe server members") expect_text "$line" 'host-3.*alive' on 1 sh -c "$line" ;;
     *) bad "this test does not know \"$line\"" ;;
   esac
-done 8< <(sed -n 's/ *#.*//; s/^    sudo //p' /src/docs/getting-started.md | awk '!seen[$0]++')
+done 8< <(sed -n 's/ *#.*//; s/^    [$] sudo //p' /src/docs/getting-started.md | awk '!seen[$0]++')
+expect_text "all three are servers" 'host-3.*alive' on 1 steppe server members
 on 1 sh -c 'steppe job init web.nomad.hcl && steppe job run web.nomad.hcl' >"$work/job.out" 2>&1 & job_run=$!
 
 admin cluster ca show >"$work/steppe-ca.pem"
@@ -88,7 +88,7 @@ elapsed
 if [ $# -gt 0 ]; then
   cp /src/docs/monitoring/alerts.yml "$work/"
   echo 'global: { scrape_interval: 1s }' >"$work/prometheus.yml"
-  sed -n '/^Scrape every agent/,/^Load /{s/10\.0\.0\./10.98.0./g; s/^    //p}' /src/docs/monitoring.md >>"$work/prometheus.yml"
+  sed -n '/^Scrape every agent/,/^Load /{s/10\.0\.0\./10.98.0./g; s/^    //p}' /src/docs/health.md >>"$work/prometheus.yml"
   "$1" --config.file "$work/prometheus.yml" --storage.tsdb.path "$work/tsdb" --web.listen-address 127.0.0.1:9090 2>"$work/prometheus.log" &
   started+=($!)
   until_text "Prometheus scrapes both targets" ',"2"]' curl -s 'http://127.0.0.1:9090/api/v1/query?query=count(steppe_agent_tls_cert_expiring==0)'

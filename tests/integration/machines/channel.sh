@@ -24,6 +24,10 @@ offer 1.1
 expect_text "a wrong key" "not signed by the channel's key" steppe channel follow -key /src/tests/data/channel-1/channel.crt "$url"
 expect_text "a window without the policy" 'need the policy rollout' follow -window '0 2 * * *' -window-duration 1h "$url"
 expect_text "none of them has changed anything" 'follows no channel' steppe channel status
+python3 /src/tests/integration/programs/manual_blocks.py "$work/blocks" /src
+follow -policy rollout -window '0 2 * * *' -window-duration 3h "$url" | sed "s,$url,https://example.org/channel," >"$work/printed"
+expect "it prints what the manual shows" \
+  python3 /src/tests/integration/programs/manual_output.py <(cat "$work"/blocks/shown/channels.*) "$work/printed"
 expect_text "it follows, and shows the fixes" '^CVE-2026-0003 +libssl3t64 +high' follow -interval 1s "$url"
 offer 1.2
 until_text "it notices a new version by itself" '^Version += 1.2$' steppe channel status

@@ -5,7 +5,7 @@ here=$(dirname "$0")
 . "$here/../lib/image_guest.sh"
 . "$here/../lib/product.sh"
 . "$here/../lib/host.sh"
-manual=/src/docs/tasks-on-machines.md
+manual=/src/docs/reference/tasks-on-machines.md
 variables=()
 for variable in $(grep -oE '[a-z]+=true' $manual | sort -u) guest_agent=true; do variables+=(-var "$variable"); done
 product programs "$quick_spec" "${variables[@]}" -disk 2GiB

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# (long) Follows the first section of docs/machines.md: a machine joins from a stick, is installed, and is upgraded.
+# (long) Follows "Install by commands" in docs/machines.md: a machine joins from a stick, is installed, and is upgraded.
 export XDG_CACHE_HOME=${XDG_CACHE_HOME:-$HOME/.cache} # The builder keeps packages there, and the site changes HOME.
 . /src/tests/integration/lib/site_images.sh
 site_image first -var version=0.1.0 -disk 1GiB # This downloads the packages, which the site cannot.
@@ -16,7 +16,7 @@ cp /src/image/steppe.lock image
 ln -s "$bin" build/release/bin
 PATH=$bin:$PATH
 
-sed -n '/^## Your first machine/,/^## Virtual/p' /src/docs/machines.md >section
+sed -n '/^## Install by commands/,/^## /p' /src/docs/machines.md >section
 sed -n '/^    version = 1$/,/^$/s/^    //p' section | sed "s/TOKEN/$(join_token client)/" >steppe.hcl
 mapfile -t commands < <(grep -E '^    (steppe|steppe-image|mcopy) ' section | sed 's/ *#.*//; s/^ *//')
 

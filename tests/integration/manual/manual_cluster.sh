@@ -3,19 +3,38 @@
 images="busybox nginx"
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/manual.sh
-form_cluster s1 c1
-example clusters 'server members' 's1.global.*alive'
+add_host s1
+add_host c1
+example getting-started 'cluster init' ''
+host=c1 example getting-started 'cluster join' '' TOKEN "$(grep -o 'steppe1-client-.*' example.out)"
+eval "$(steppe_on s1 context env)"
+talk_to s1
+tries=60 example getting-started 'node status' ''
+
+# The pages show the job on s1. The README's first two commands are those above.
+close_node c1
+example getting-started 'hello.nomad.hcl' ''
+example README 'hello.nomad.hcl' '' 'sudo steppe cluster' : /usr/share/doc/steppe /src
+must steppe job stop hello
+open_node c1
+
+example nodes 'token create' ''
+example upgrading 'server members' ''
+example migrating-from-nomad 'config validate' '' /etc/nomad.d "$work/s1/config"
+example profiles 'profile plan' ''
+example nodes 'server members' 's1.global.*alive'
 example upgrading 'finalize' ''
-example configuration 'rack.hcl' 'valid' /etc/steppe.d "$work/s1/config" 'sudo systemctl' :
+example nodes 'rack.hcl' 'valid' /etc/steppe.d "$work/s1/config" 'sudo systemctl' :
 
-example security 'policy apply' 'Secret ID'
-example security 'token/onetime' '"SecretID"' '</dev/null' '</dev/null | jq -r .OneTimeToken.OneTimeSecretID >once' ... "'\$(cat once)'"
-example security 'keyring generate' '' OLD_KEY "$(query agent/keyring/list '.Keys | keys[0]')"
+example access 'policy apply' 'Secret ID'
+expect "the team's policy is accepted" steppe acl policy apply shop <(block access 'shop-*')
+example reference-security 'token/onetime' '"SecretID"' '</dev/null' '</dev/null | jq -r .OneTimeToken.OneTimeSecretID >once' ... "'\$(cat once)'"
+example reference-security 'keyring generate' '' OLD_KEY "$(query agent/keyring/list '.Keys | keys[0]')"
 
-example joining 'token create' '' 'revoke ID' "revoke $(steppe cluster token list | awk 'NR == 2 {print $1}')"
+example reference-joining 'token create' '' 'revoke ID' "revoke $(steppe cluster token list | awk 'NR == 2 {print $1}')"
 steppe cluster ca show >steppe-ca.crt
-host=c1 token=$NOMAD_TOKEN example joining 'context add' home 10.0.0.1 "${address[s1]}"
-example joining 'context env' 'env:NOMAD_ADDR' 'ssh root@HOST' sudo '| Out-String | Invoke-Expression' ''
+host=c1 token=$NOMAD_TOKEN example access 'context add' home 10.0.0.1 "${address[s1]}"
+example access 'context env' 'env:NOMAD_ADDR' 'ssh root@HOST' sudo '| Out-String | Invoke-Expression' ''
 
 python3 -c 'from http.server import *
 class Receiver(BaseHTTPRequestHandler):
@@ -26,11 +45,11 @@ await curl -s -d x "$gateway:81"
 example health 'notify set' phone https://ntfy.example.org "http://$gateway:81"
 
 mkdir proxy
-example web-ui '-authenticate' 'https://.*ott='
-example web-ui 'ca show' '' /etc/nginx proxy
+example getting-started '-authenticate' 'https://.*ott='
+example reference-web-ui 'ca show' '' /etc/nginx proxy
 {
   echo 'user nginx; events {} http { access_log off; server { listen 8000;'
-  block web-ui proxy_pass | sed "s/10.0.0.1/${address[s1]}/"
+  block reference-web-ui proxy_pass | sed "s/10.0.0.1/${address[s1]}/"
   echo '} }'
 } >proxy/nginx.conf
 must steppe job run -detach - <<HCL
@@ -52,12 +71,12 @@ expect_text "and the API" '"Name":"proxy"' proxied v1/jobs
 expect_text "and WebSockets" '101 Switching' proxied v1/multiplex -i -H 'Connection: Upgrade' -H 'Upgrade: websocket' \
   -H 'Sec-WebSocket-Version: 13' -H "Sec-WebSocket-Key: $(printf %016d 0 | base64)"
 
-example clusters 'node drain' 'complete' NODE_ID "$(node_id c1)"
-host=c1 example members 'cluster join' '' TOKEN "$(join_token client)"
-example members 'member update' '' 'core pi' 'core c1'
+example nodes 'node drain' 'complete' NODE_ID "$(node_id c1)"
+host=c1 example reference-members 'cluster join' '' TOKEN "$(join_token client)"
+example nodes 'member update' '' 'core pi' 'core c1'
 
 join_hosts c2
 power_off c2
-example clusters 'node replace' '' NODE "$(node_id c2)"
-example joining 'ca rotate' '' 'ca retire' 'ca retire -force'
+example reference-clusters 'node replace' '' NODE "$(node_id c2)"
+example reference-joining 'ca rotate' '' 'ca retire' 'ca retire -force'
 end_test

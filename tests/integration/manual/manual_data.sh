@@ -5,34 +5,52 @@ images="busybox postgres"
 . /src/tests/integration/lib/manual.sh
 form_cluster s1 c1
 close_node s1
-block homes 'job "db"' >db.hcl
-must steppe job run -detach db.hcl
+block volumes 'job "journal"' >journal.nomad.hcl
+example volumes 'journal.nomad.hcl' ''
+must steppe job run -detach - <<'HCL'
+job "named" {
+  task "sleep" {
+    driver = "docker"
+    config {
+      image = "busybox:1"
+      init  = true
+      args  = ["sleep", "9999"]
+      mount {
+        source = "files"
+        target = "/files"
+      }
+    }
+  }
+}
+HCL
 example getting-started 'notes.nomad.hcl' 'INSERT 0 1'
 notes() { curl -fsS -m 5 "http://$(query 'service/notes?provider=all' '.[0] | "\(.Address):\(.Port)"')/"; }
 until_text "the page has the row" hello notes
+example networking 'notes-db' ''
 
 expect "the volume's file is accepted" steppe volume create <(block volumes '# data.hcl' | sed s/10GiB/16MiB/)
-example backups 'export data' '' pi-3 c1
+example reference-backups 'export data' '' pi-3 c1
 join_hosts c2
-example homes 'volume move' '' pi-1 c1 pi-3 c2 ' files ' ' pgdata '
-example homes '-move-data' '' NODE "$(node_id c1)"
+example reference-homes 'volume move' '' pi-1 c1 pi-3 c2
+example volumes 'volume move' ''
+example volumes '-move-data' '' NODE "$(node_id c1)"
 expect_text "a node is found by its name" '^Name += s1' steppe node status s1
-host=c1 example members 'cluster leave' ''
+host=c1 example nodes 'cluster leave' ''
 await runs_on notes c2 c2
 until_text "the row has moved with the database" hello notes
 
 example backups 'snapshot save' 'State file written'
 example backups 'notes.tar' ''
 example backups '/mnt/backups' '' /mnt/backups /srv
-example disaster-recovery 'snapshot restore' 'Snapshot Restored'
-example disaster-recovery 'node orphans' '' NODE "$(node_id c2)"
-example disaster-recovery 'node rejoin' ''
-example disaster-recovery 'admin-token' ''
-host=c1 example disaster-recovery '-drill' 'notes +service'
+example backups 'snapshot restore' 'Snapshot Restored'
+example reference-backups 'node orphans' '' NODE "$(node_id c2)"
+example reference-backups 'node rejoin' ''
+example backups 'admin-token' ''
+host=c1 example backups '-drill' 'notes +service'
 
 power_off s1
 add_host s2
-host=s2 example disaster-recovery '-old-cluster-is-gone' steppe1-server
+host=s2 example backups '-old-cluster-is-gone' steppe1-server
 talk_to s2
 await answers c2
 until_text "the restored cluster has the row" hello notes
@@ -40,9 +58,9 @@ until_text "the restored cluster has the row" hello notes
 must steppe cluster member remove -yes s1
 expect_text "the lost server's node goes with its member" '^null$' node_id s1
 power_off c2
-host=s2 example disaster-recovery 'volume import' '' OLD c2 \
+host=s2 example backups 'volume import' '' OLD c2 \
   VOLUME_ID "$(query "volumes?type=host&node_id=$(node_id c2)" '.[] | select(.Name == "notes").ID')"
 await runs_on notes s2 s2
 until_text "the row outlasts the loss of its host" hello notes
-host=s2 example members 'leave -force' ''
+host=s2 example reference-members 'leave -force' ''
 end_test

@@ -11,16 +11,16 @@ consul agent -dev -client "$gateway" -hcl 'disable_update_check = true' >consul.
 disown
 await vault kv put secret/db password=sesame
 await consul kv put -http-addr "$gateway:8500" old/key kept
-agent_settings=$(block vault 'enabled = true' | sed "s,https://vault.example.org:8200,$VAULT_ADDR,") form_cluster s1
+agent_settings=$(block secrets 'enabled = true' | sed "s,https://vault.example.org:8200,$VAULT_ADDR,") form_cluster s1
 
-example consul-api 'consul lock' blue ./backup.sh 'consul kv get shop/color'
-example consul-api 'kv export' 'old/key' OLD:8500 "$gateway:8500"
+example reference-consul-api 'consul lock' blue ./backup.sh 'consul kv get shop/color'
+example reference-consul-api 'kv export' 'old/key' OLD:8500 "$gateway:8500"
 
-example vault 'vault auth enable' Success SERVER "${address[s1]}"
-block vault 'vault {}' | sed 's/config { image.*/config {\nimage = "busybox:1"\nargs = ["env"]\n}/' >reader.hcl
+example secrets 'vault auth enable' Success SERVER "${address[s1]}"
+block secrets 'vault {}' | sed 's/config { image.*/config {\nimage = "busybox:1"\nargs = ["env"]\n}/' >reader.hcl
 must steppe job run -detach reader.hcl
 until_text "a task reads Vault's secret" PASSWORD=sesame steppe log search -job part
 
-example services 'shop.nomad.hcl' 'from PostgreSQL' NODE "${address[s1]}"
-example monitoring 'prometheus.nomad.hcl' successful
+example networking 'shop.nomad.hcl' 'from PostgreSQL' NODE "${address[s1]}"
+example health 'prometheus.nomad.hcl' successful
 end_test

@@ -1,7 +1,8 @@
-"""manual_blocks.py OUT PAGE...: writes each example of the pages to OUT/PAGE.LINE.KIND.
+"""manual_blocks.py OUT ROOT: writes each example of the README and the manual to OUT/PAGE.LINE.KIND.
 
 KIND is sh for commands, job for a job file, agent for an agent's configuration, and txt for anything else. A part of a
-job is completed to a whole one.
+job is completed to a whole one. The output that follows commands with a `$` goes to OUT/shown/, under the same name.
+PAGE is `jobs` for docs/jobs.md, and `reference-jobs` for docs/reference/jobs.md.
 """
 
 import re
@@ -43,10 +44,16 @@ def classified(text):
     return "job" if text.startswith("job ") else "txt", text
 
 
-for page in map(Path, sys.argv[2:]):
+out, root = map(Path, sys.argv[1:])
+(out / "shown").mkdir(parents=True)
+for page in [root / "README.md", *root.glob("docs/**/*.md")]:
+    prefix = "reference-" if page.parent.name == "reference" else ""
     source = page.read_text()
     for block in BLOCK.finditer(source):
-        if example := block[1] or block[2]:
-            kind, content = classified(textwrap.dedent(example))
+        if example := textwrap.dedent(block[1] or block[2] or ""):
+            kind, content = classified(example)
             line = source.count("\n", 0, block.start()) + 1
-            Path(sys.argv[1], f"{page.stem}.{line:03}.{kind}").write_text(content)
+            name = f"{prefix}{page.stem}.{line:03}.{kind}"
+            (out / name).write_text(content)
+            shown = re.sub(r"(?m)^\$ .*\n", "", example) if example.startswith("$ ") else ""
+            (out / "shown" / name).write_text(shown)
