@@ -11,7 +11,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/server/nodes/node_holds.h"
-#include "agent/server/services/service_rows.h"
+#include "agent/server/services/alloc_health.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
@@ -89,16 +89,8 @@ Sight ClusterFleet::look(const Member& member) {
   return sight;
 }
 
-// Allocs outside a deployment may be watched by nobody: running is healthy then. That verdict is given once, so after a
-// reboot only the checks tell.
 bool ClusterFleet::serves_well(const AllocView& alloc) const {
-  if (alloc.terminal() || alloc.migrate() || alloc.client_status() != ClientStatus::kRunning) return false;
-  if (!alloc.healthy().value_or(alloc.deployment_id().nil())) return false;
-
-  const auto set = server::stored_services(snapshot_, alloc.id().text());
-  return !set || std::ranges::none_of(set->services(), [](const auto& service) {
-    return std::ranges::any_of(service.checks(), [](const auto& check) { return check.status() == "critical"; });
-  });
+  return server::health_obstacle(snapshot_, alloc, server::Disruption::kRollout).empty();
 }
 
 int64_t ClusterFleet::healthy_of(const schema::RolloutGroup& group) const {

@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/schema/alloc.pb.h"
-#include "agent/server/services/service_rows.h"
+#include "agent/server/services/alloc_health.h"
 
 namespace steppe::restarts {
 namespace {
@@ -17,39 +17,6 @@ std::vector<state::AllocView> allocs_left(const state::Snapshot& snapshot, const
            alloc.create_index() > restart.start_index() || alloc.id() <= last;
   });
   return allocs;
-}
-
-std::vector<schema::CheckState> checks_of(const state::Snapshot& snapshot, const std::string& alloc_id) {
-  std::vector<schema::CheckState> out;
-  const schema::ServiceSet set = server::stored_services(snapshot, alloc_id).value_or(schema::ServiceSet());
-  for (const schema::ServiceInstance& service : set.services())
-    out.insert(out.end(), service.checks().begin(), service.checks().end());
-  return out;
-}
-
-// As in a deployment, a check with `on_update = "ignore"` holds nothing up.
-bool is_ignored(const schema::TaskGroup& group, const schema::CheckState& state) {
-  const auto ignores = [&](const auto& owner) {
-    return std::ranges::any_of(owner.services(), [&](const schema::Service& service) {
-      return std::ranges::any_of(service.checks(), [&](const auto& check) {
-        return check.name() == state.name() && check.on_update() == "ignore";
-      });
-    });
-  };
-  return ignores(group) || std::ranges::any_of(group.tasks(), ignores);
-}
-
-std::string check_obstacle(const state::Snapshot& snapshot, const schema::RollingRestart& restart,
-                           const schema::TaskGroup& group) {
-  if (group.update().health_check() == "task_states") return {};
-
-  const std::vector<schema::CheckState> checks = checks_of(snapshot, restart.alloc_id());
-  if (std::ssize(checks) < restart.checks_before()) return "its services are not registered";
-  for (const schema::CheckState& check : checks) {
-    if (check.status() == "critical" && !is_ignored(group, check))
-      return std::format("its {} check fails", check.type());
-  }
-  return {};
 }
 
 }  // namespace
@@ -90,9 +57,10 @@ void choose_next(const state::Snapshot& snapshot, schema::RollingRestart& restar
   restart.clear_restarts_before();
   if (left.empty()) return restart.set_status(kComplete);
 
-  const schema::Allocation next = std::ranges::min(left, {}, &state::AllocView::id).decode(state::WithJob::kNo);
+  const state::AllocView view = std::ranges::min(left, {}, &state::AllocView::id);
+  const schema::Allocation next = view.decode(state::WithJob::kNo);
   restart.set_alloc_id(next.id());
-  restart.set_checks_before(std::ssize(checks_of(snapshot, next.id())));
+  restart.set_checks_before(server::count_checks(snapshot, view));
   for (const auto& [task, state] : next.task_states()) {
     if (state.state() == "running") (*restart.mutable_restarts_before())[task] = state.restarts();
   }
@@ -109,17 +77,16 @@ Progress progress_of(const state::Snapshot& snapshot, const schema::RollingResta
   const auto group = std::ranges::find(alloc.job().task_groups(), alloc.task_group(), &schema::TaskGroup::name);
   if (group == alloc.job().task_groups().end()) return {Stage::kEnded, "its group is gone"};
 
-  Progress out{Stage::kStarting, check_obstacle(snapshot, restart, *group)};
+  Progress out{Stage::kStarting, server::health_obstacle(snapshot, *view, server::Disruption::kRestart, restart.checks_before())};
   if (group->update().has_min_healthy_time()) out.min_healthy_time = Duration(group->update().min_healthy_time());
   if (group->update().healthy_deadline() > 0) out.healthy_deadline = Duration(group->update().healthy_deadline());
-  if (view->client_status() == state::ClientStatus::kUnknown) out.obstacle = "its node is cut off";
+  
 
   for (const auto& [task, state] : alloc.task_states()) {
     const auto before = restart.restarts_before().find(task);
     if (before == restart.restarts_before().end()) continue;
 
     out.restarts += state.restarts();
-    if (state.state() == "pending" || state.failed()) out.obstacle = std::format("task \"{}\" does not run", task);
     if (state.state() == "running" && state.restarts() <= before->second) out.stage = Stage::kNotRestarted;
   }
 
