@@ -6,6 +6,7 @@
 
 #include "agent/cli/core/advice.h"
 #include "agent/cli/core/command.h"
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/schema/codec.h"
@@ -95,47 +96,45 @@ io::Task<Result<std::string>> alloc_of_job(Context& context, JobName name, std::
 
 namespace {
 
-io::Task<Result<std::string>> node_by_id(Context& context, std::string prefix) {
-  if (prefix.size() < 2) co_return Error(Code::kInvalid, "Node ID must contain at least two characters.");
-  prefix = lower(prefix);
-  if (!may_begin_an_id(prefix)) co_return nothing("node(s)", prefix);
-  http::Query query;
-  query.add("prefix", even_prefix(prefix));
+// Lists only the nodes whose ids begin with `word` where that decides, since the list of a large cluster is long.
+io::Task<Result<schema::NodeListReply>> nodes_to_choose_from(Context& context, std::string word) {
   schema::NodeListReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/nodes", std::move(query), &reply, "Nodes"));
-  std::vector<Row> rows{{"ID", "DC", "Name", "Status"}};
-  std::string id;
-  for (const schema::NodeListStub& stub : reply.nodes()) {
-    if (!stub.id().starts_with(prefix)) continue;
-    id = stub.id();
-    rows.push_back({short_id(stub.id(), false), stub.datacenter(), stub.name(), stub.status()});
+  const std::string prefix = lower(word);
+  if (prefix.size() >= model::kShortNodeId && may_begin_an_id(prefix)) {
+    http::Query query;
+    query.add("prefix", even_prefix(prefix));
+    STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/nodes", std::move(query), &reply, "Nodes"));
+
+    const auto matches = [&](const schema::NodeListStub& stub) { return stub.id().starts_with(prefix); };
+    if (std::ranges::any_of(reply.nodes(), matches)) co_return reply;
+    reply.Clear();
   }
-  if (rows.size() == 1) co_return nothing("node(s)", prefix);
-  if (rows.size() > 2) co_return several("nodes", rows);
-  co_return id;
+
+  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/nodes", {}, &reply, "Nodes"));
+  co_return reply;
 }
 
 }  // namespace
 
 io::Task<Result<std::string>> find_node(Context& context, std::string prefix) {
-  constexpr size_t kShortId = 8;
-  const Result<std::string> by_id = co_await node_by_id(context, prefix);
-  if (by_id.ok() ? prefix.size() >= kShortId : by_id.error().code() != Code::kNotFound) co_return by_id;
+  STEPPE_CO_TRY(const schema::NodeListReply reply, co_await nodes_to_choose_from(context, prefix));
+  std::vector<model::NamedNode> nodes;
+  for (const schema::NodeListStub& stub : reply.nodes())
+    nodes.push_back({stub.id(), stub.name(), stub.status() == "down", stub.create_index()});
 
-  schema::NodeListReply reply;
-  const Result<> listed = co_await context.get_into("/v1/nodes", {}, &reply, "Nodes");
-  if (!listed.ok()) co_return by_id;
+  const model::NodeWord word{prefix};
+  const std::vector<std::string> ids = co_await nodes_meant(context, nodes, word);
+  if (ids.size() == 1) co_return ids.front();
+  if (ids.empty() && prefix.size() < word.min_id_prefix)
+    co_return Error(Code::kInvalid, "Node ID must contain at least two characters.");
+  if (ids.empty()) co_return nothing("node(s)", prefix);
 
-  // A name such as "db" may also begin another node's id.
   std::vector<Row> rows{{"ID", "DC", "Name", "Status"}};
-  Result<std::string> found = by_id;
   for (const schema::NodeListStub& stub : reply.nodes()) {
-    if (stub.name() != prefix && !(by_id.ok() && stub.id() == *by_id)) continue;
-    found = stub.id();
-    rows.push_back({short_id(stub.id(), false), stub.datacenter(), stub.name(), stub.status()});
+    if (std::ranges::binary_search(ids, stub.id()))
+      rows.push_back({short_id(stub.id(), false), stub.datacenter(), stub.name(), stub.status()});
   }
-  if (rows.size() > 2) co_return several("nodes", rows);
-  co_return found;
+  co_return several("nodes", rows);
 }
 
 io::Task<Result<std::string>> find_eval(Context& context, std::string prefix) {

@@ -2,8 +2,8 @@
 #include <ranges>
 #include <set>
 
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/data/commands.h"
-#include "agent/cli/data/lookup.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/logs.pb.h"
 #include "init/base/text.h"

@@ -2,26 +2,9 @@
 
 #include <format>
 
-#include "agent/schema/rpc.pb.h"
-#include "init/base/ids.h"
+#include "agent/cli/core/node_lookup.h"
 
 namespace steppe::cli {
-
-io::Task<Result<std::string>> node_by_name_or_id(Context& context, std::string word) {
-  if (Uuid::parse(word).ok()) co_return word;
-  schema::NodeListReply reply;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/nodes", {}, &reply, "Nodes"));
-
-  std::vector<std::string> up, down;  // a reinstalled machine leaves a node of its name behind
-  for (const auto& node : reply.nodes()) {
-    if (node.name() == word) (node.status() == "down" ? down : up).push_back(node.id());
-  }
-
-  const std::vector<std::string>& named = up.empty() ? down : up;
-  if (named.empty()) co_return co_await find_node(context, word);
-  if (named.size() > 1) co_return Error(Code::kInvalid, std::format("several nodes are named {}: give an id", word));
-  co_return named[0];
-}
 
 io::Task<Result<VolumePlace>> find_volume_place(Context& context, const Flags& flags) {
   const std::string& word = flags.words()[0];

@@ -6,9 +6,6 @@
 
 namespace steppe::cli {
 
-// The id of the node with this name, or whose id begins so.
-io::Task<Result<std::string>> node_by_name_or_id(Context& context, std::string word);
-
 struct VolumePlace {
   std::string id, name, node_id;  // no id: the node's configuration declares it
 };

@@ -1,5 +1,6 @@
 #include <format>
 
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/data/commands.h"
 #include "agent/cli/data/lookup.h"
 #include "agent/cli/data/transfer.h"

@@ -3,6 +3,7 @@
 #include <format>
 #include <ranges>
 
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/debug/commands.h"
 #include "agent/cli/debug/debug_archive.h"
 #include "init/io/path_file.h"
@@ -83,28 +84,38 @@ io::Task<void> capture_node(DebugArchive& archive, std::string id) {
 }
 
 // Nodes that a condition names come first.
-Result<std::vector<std::string>> nodes_to_capture(const DebugArchive& archive, const Flags& flags) {
-  STEPPE_TRY(const gotemplate::Value listed, read_api_data(archive.answer("cluster/nodes"), "", DataUse::kTemplate));
-  STEPPE_TRY(const int64_t most, flags.count("max-nodes", 10));
+io::Task<Result<std::vector<std::string>>> nodes_to_capture(Context& context, const DebugArchive& archive,
+                                                            const Flags& flags) {
+  STEPPE_CO_TRY(const gotemplate::Value listed,
+                read_api_data(archive.answer("cluster/nodes"), "[*NodeListStub", DataUse::kTemplate));
+  STEPPE_CO_TRY(const int64_t most, flags.count("max-nodes", 10));
 
-  const gotemplate::List nodes = listed.list() != nullptr ? *listed.list() : gotemplate::List();
+  std::vector<model::NamedNode> nodes;
+  for (const gotemplate::Value& node : listed.list() != nullptr ? *listed.list() : gotemplate::List()) {
+    nodes.push_back({text_in(node, "ID"), text_in(node, "Name"), text_in(node, "Status") == "down",
+                     static_cast<uint64_t>(number_in(node, "CreateIndex"))});
+  }
+
   std::vector<std::string> ids;
   const std::string named = flags.text("node-id", "all");
   for (const auto part : std::views::split(named, ',')) {
-    const std::string_view word(part);
-    const size_t before = ids.size();
-    for (const gotemplate::Value& node : nodes) {
-      const bool chosen = word == "all" || text_in(node, "Name") == word || text_in(node, "ID").starts_with(word);
-      if (chosen) ids.push_back(text_in(node, "ID"));
+    const model::NodeWord word{.text = std::string_view(part), .min_id_prefix = 1};
+    if (word.text == "all") {
+      for (const model::NamedNode& node : nodes) ids.push_back(node.id);
+      continue;
     }
-    if (word != "all" && ids.size() == before)
-      return Error(Code::kNotFound, std::format("no node has the name or id \"{}\"; `node status` lists them", word));
+
+    const std::vector<std::string> meant = co_await nodes_meant(context, nodes, word);
+    if (meant.empty())
+      co_return Error(Code::kNotFound,
+                      std::format("no node has the name or id \"{}\"; `node status` lists them", word.text));
+    ids.insert(ids.end(), meant.begin(), meant.end());
   }
 
   std::ranges::stable_partition(ids,
                                 [&](const std::string& id) { return archive.answer("cluster/health").contains(id); });
   if (most > 0 && std::ssize(ids) > most) ids.resize(static_cast<size_t>(most));
-  return ids;
+  co_return ids;
 }
 
 io::Task<void> capture_nodes(DebugArchive& archive, std::vector<std::string>& left) {
@@ -124,7 +135,7 @@ io::Task<int> operator_debug(Context& context, const Flags& flags) {
   co_await capture_cluster(context, archive);
   co_await check_leader(context, archive);
 
-  Result<std::vector<std::string>> nodes = nodes_to_capture(archive, flags);
+  Result<std::vector<std::string>> nodes = co_await nodes_to_capture(context, archive, flags);
   if (!nodes.ok()) co_return fail(context, "choosing nodes", nodes.error());
 
   constexpr int kNodesAtOnce = 10;

@@ -5,6 +5,7 @@
 #include <span>
 
 #include "agent/cli/alloc/exec_session.h"
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/core/local_file.h"
 #include "agent/cli/core/show.h"
@@ -415,29 +416,8 @@ io::Task<int> machine_config_apply(Context& context, const Flags& flags) {
 }
 
 io::Task<Result<>> aim_at_machine(Context& context, std::string node) {
-  // A whole id needs no right to list nodes.
-  if (const Result<Uuid> id = Uuid::parse(node); id.ok()) {
-    context.set_machine(id->text());
-    co_return Result<>();
-  }
-  if (node.size() < 2) co_return Error(Code::kInvalid, "-node takes a name, or two characters of an id at least");
-  schema::NodeListReply all;
-  STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/nodes", {}, &all, "Nodes"));
-
-  // A machine that is installed or reset leaves its earlier node behind, under the same name.
-  const auto is_superseded = [&all](const schema::NodeListStub& old) {
-    return old.status() == "down" && std::ranges::any_of(all.nodes(), [&old](const schema::NodeListStub& other) {
-      return other.name() == old.name() && other.address() == old.address() && other.create_index() > old.create_index();
-    });
-  };
-
-  std::vector<std::string> meant;
-  for (const schema::NodeListStub& stub : all.nodes()) {
-    if ((stub.name() == node && !is_superseded(stub)) || stub.id().starts_with(node)) meant.push_back(stub.id());
-  }
-  if (meant.empty()) co_return Error(Code::kNotFound, std::format("no node has the name or id \"{}\"", node));
-  if (meant.size() > 1) co_return Error(Code::kInvalid, std::format("\"{}\" may be any of {}", node, join(meant, ", ")));
-  context.set_machine(meant[0]);
+  STEPPE_CO_TRY(std::string id, co_await node_by_name_or_id(context, std::move(node)));
+  context.set_machine(std::move(id));
   co_return Result<>();
 }
 

@@ -3,6 +3,7 @@
 #include <array>
 #include <format>
 
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/machine/commands.h"
 #include "agent/cli/machine/report_text.h"
 #include "agent/schema/codec.h"
@@ -26,7 +27,7 @@ class HardwareReport {
 
   io::Task<void> add_node(std::string named) {
     schema::Node node;
-    const Result<std::string> id = co_await find_node(std::move(named));
+    const Result<std::string> id = co_await reported_node(std::move(named));
     const Result<> got = id.ok() ? co_await context_.get_into("/v1/node/" + *id, {}, &node) : Result<>(id.error());
     schema::Node shown;
     for (const auto& [key, value] : node.attributes()) {
@@ -75,16 +76,9 @@ class HardwareReport {
   const Result<>& outcome() const { return outcome_; }  // an error when no part could be read
 
  private:
-  io::Task<Result<std::string>> find_node(std::string named) {
-    if (Uuid::parse(named).ok()) co_return named;
-    if (!named.empty()) {
-      schema::NodeListReply all;
-      STEPPE_CO_TRY_VOID(co_await context_.get_into("/v1/nodes", {}, &all, "Nodes"));
-      for (const schema::NodeListStub& stub : all.nodes()) {
-        if (stub.name() == named || stub.id().starts_with(named)) co_return stub.id();
-      }
-      co_return Error(Code::kNotFound, "no such node");
-    }
+  io::Task<Result<std::string>> reported_node(std::string named) {
+    if (!named.empty()) co_return co_await node_by_name_or_id(context_, std::move(named));
+
     STEPPE_CO_TRY(const std::string self, co_await context_.get("/v1/agent/self"));
     json::Reader reader(self);
     for (json::Kind kind = reader.next(); kind != json::Kind::kEnd && kind != json::Kind::kError;

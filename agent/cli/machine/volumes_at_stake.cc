@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <format>
 
-#include "init/base/ids.h"
+#include "agent/cli/core/node_lookup.h"
 
 namespace steppe::cli {
 
@@ -11,12 +11,8 @@ io::Task<Result<VolumesAtStake>> volumes_at_stake(Context& context, const Flags&
   std::string id = flags.text("node");
   if (id.empty()) {
     STEPPE_CO_TRY(id, co_await own_node(context));
-  } else if (!Uuid::parse(id).ok()) {  // as aim_at_machine() has found it
-    STEPPE_CO_TRY(const gotemplate::Value nodes, co_await get_data(context, "/v1/nodes", {}, ""));
-    for (const gotemplate::Value& one : nodes.list() == nullptr ? gotemplate::List() : *nodes.list()) {
-      if (text_in(one, "Name") == flags.text("node") || text_in(one, "ID").starts_with(flags.text("node")))
-        id = text_in(one, "ID");
-    }
+  } else {
+    STEPPE_CO_TRY(id, co_await node_by_name_or_id(context, flags.text("node")));
   }
   STEPPE_CO_TRY(const gotemplate::Value node, co_await get_data(context, "/v1/node/" + id, {}, "Node"));
   const auto& attributes = map_in(node, "Attributes");

@@ -1,3 +1,4 @@
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/operator/commands.h"
 
@@ -10,9 +11,13 @@ io::Task<int> agent_monitor(Context& context, const Flags& flags) {
   query.add("plain", "true");
   query.add("log_level", flags.text("log-level", "info"));
   if (flags.on("json")) query.add("log_json", "true");
-  for (const auto& [flag, parameter] : {std::pair{"node-id", "node_id"}, {"server-id", "server_id"}}) {
-    if (flags.given(flag)) query.add(parameter, flags.text(flag));
+  if (flags.given("server-id")) query.add("server_id", flags.text("server-id"));
+  if (!flags.text("node-id").empty()) {
+    const Result<std::string> node = co_await node_by_name_or_id(context, flags.text("node-id"));
+    if (!node.ok()) co_return usage(context, node.error().message());
+    query.add("node_id", *node);
   }
+
   end_well_on_interrupt();
   Result<> ended = co_await context.stream("/v1/agent/monitor", std::move(query), printer(context.ui(), false), {});
   if (!ended.ok()) co_return fail(context, "starting monitor", ended.error());

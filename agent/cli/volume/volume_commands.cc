@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/volume/commands.h"
 #include "agent/schema/conditions.pb.h"
@@ -47,19 +48,22 @@ struct VolumeKind {
 constexpr VolumeKind kKinds[] = {{"host", "Dynamic Host Volumes", "host volumes", kHostVolumes},
                                  {"csi", "Container Storage Interface", "CSI volumes", kCsiVolumes}};
 
-http::Query query_of(const Flags& flags, const VolumeKind& kind, const std::string& prefix) {
+io::Task<Result<gotemplate::Value>> query_volumes(Context& context, const Flags& flags, const VolumeKind& kind,
+                                                  std::string prefix) {
   http::Query query;
   query.add("type", std::string(kind.name));
   if (!prefix.empty()) query.add("prefix", prefix);
-  if (kind.name == "host" && flags.given("node")) query.add("node_id", flags.text("node"));
+  if (kind.name == "host" && !flags.text("node").empty()) {
+    STEPPE_CO_TRY(std::string node, co_await node_by_name_or_id(context, flags.text("node")));
+    query.add("node_id", std::move(node));
+  }
   if (kind.name == "host" && flags.given("node-pool")) query.add("node_pool", flags.text("node-pool"));
-  return query;
+  co_return co_await get_data(context, "/v1/volumes", std::move(query), kind.type);
 }
 
 io::Task<int> list_volumes(Context& context, const Flags& flags, const VolumeKind& kind) {
   if (!flags.on("json")) context.ui().line(context.ui().bold(kind.title));
-  const Result<gotemplate::Value> found =
-      co_await get_data(context, "/v1/volumes", query_of(flags, kind, ""), kind.type);
+  const Result<gotemplate::Value> found = co_await query_volumes(context, flags, kind, "");
   if (!found.ok()) co_return fail(context, std::format("querying {}", kind.many), found.error());
   const gotemplate::List volumes = by_id(*found);
   if (volumes.empty()) {
@@ -74,8 +78,7 @@ io::Task<int> list_volumes(Context& context, const Flags& flags, const VolumeKin
 // Those whose ids begin so; of several the one that is named.
 io::Task<Result<gotemplate::List>> find_volumes(Context& context, const Flags& flags, const VolumeKind& kind,
                                                 std::string prefix) {
-  STEPPE_CO_TRY(const gotemplate::Value found,
-                co_await get_data(context, "/v1/volumes", query_of(flags, kind, prefix), kind.type));
+  STEPPE_CO_TRY(const gotemplate::Value found, co_await query_volumes(context, flags, kind, prefix));
   gotemplate::List volumes = by_id(found);
   const auto named = [&](const gotemplate::Value& one) {
     return text_in(one, "ID") == prefix || text_in(one, "Name") == prefix;

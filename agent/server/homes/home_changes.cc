@@ -4,7 +4,9 @@
 #include <format>
 #include <set>
 
+#include "agent/model/node_names/node_names.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/server/keyring/members.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
@@ -70,15 +72,33 @@ bool names_instance(const schema::Home& home, const std::string& instance) {
          home.job_id() + "." + instance == home.name();
 }
 
-Result<std::string> named_node(const std::vector<schema::Home>& homes, const schema::HomeChangeRequest& request) {
-  std::set<std::string> ids, all;
+model::NamedNode as_named_node(const state::NodeView& node) {
+  return {node.id().text(), std::string(node.name()), node.status() == state::NodeStatus::kDown, node.create_index()};
+}
+
+model::NodeWord node_word(const state::Snapshot& snapshot, std::string_view text) {
+  model::NodeWord word{.text = text, .min_id_prefix = 4};
+  for (const server::StoredMember& member : server::present_members(snapshot)) {
+    if (member.row.name() == text && !member.row.node_ids().empty())
+      word.member_nodes.insert(*member.row.node_ids().rbegin());
+  }
+  return word;
+}
+
+// Chooses among the nodes with a copy. A copy keeps the name of a node that has been removed or renamed.
+Result<std::string> named_node(const state::Snapshot& snapshot, const std::vector<schema::Home>& homes,
+                               const schema::HomeChangeRequest& request) {
+  std::vector<model::NamedNode> nodes;
+  std::set<std::string> all;
   for (const schema::Home& home : homes) {
     for (const HomeCopy& copy : home.copies()) {
       all.insert(std::format("{} ({:.8})", copy.node_name(), copy.node_id()));
-      if (copy.node_name() == request.node()) ids.insert(copy.node_id());
-      if (request.node().size() >= 4 && copy.node_id().starts_with(request.node())) ids.insert(copy.node_id());
+      nodes.push_back({.id = copy.node_id(), .name = copy.node_name(), .down = true});
+      if (const auto node = volumes::find_node(snapshot, copy.node_id())) nodes.push_back(as_named_node(*node));
     }
   }
+
+  const std::vector<std::string> ids = model::resolve_node(nodes, node_word(snapshot, request.node()));
   if (ids.size() == 1) return *ids.begin();
 
   return Error(Code::kInvalid,
@@ -86,23 +106,22 @@ Result<std::string> named_node(const std::vector<schema::Home>& homes, const sch
                            ids.empty() ? "none" : "several", request.job_id(), join({all.begin(), all.end()}, ", ")));
 }
 
-// Whoever types a name means the node that runs under it, and not a former one.
+// Whoever types a name means the node that has it now, and not a former one.
 Result<> check_no_namesake(const state::Snapshot& snapshot, const std::string& node_id, const std::string& word) {
   const auto chosen = volumes::find_node(snapshot, node_id);
   if (!chosen || node_id.starts_with(word)) return {};
-  if (chosen->status() == state::NodeStatus::kReady && chosen->name() == word && chosen->eligible()) return {};
 
-  std::string namesake;
+  std::vector<model::NamedNode> nodes;
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-    if (node.id() != chosen->id() && node.name() == word && node.status() == state::NodeStatus::kReady)
-      namesake = node.id().text();
-    return namesake.empty();
+    if (node.name() == word) nodes.push_back(as_named_node(node));
+    return true;
   });
-  if (namesake.empty()) return {};
+  const std::vector<std::string> meant = model::resolve_node(nodes, node_word(snapshot, word));
+  if (meant.empty() || std::ranges::contains(meant, node_id)) return {};
 
   return {Code::kInvalid, std::format("node {} ({:.8}) has no data of this job. The copy is on an earlier node of that "
                                       "name, which is {}: give its ID, {:.8}, to keep that one",
-                                      word, namesake, state::text(chosen->status()), node_id)};
+                                      word, meant.front(), state::text(chosen->status()), node_id)};
 }
 
 }  // namespace
@@ -182,7 +201,7 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
                                               request.instance().empty() ? "" : ", instance ", request.instance()));
   }
 
-  STEPPE_TRY(const std::string node_id, named_node(homes, request));
+  STEPPE_TRY(const std::string node_id, named_node(snapshot, homes, request));
   std::erase_if(homes, [&](const schema::Home& home) { return volumes::copy_on(home, node_id) == nullptr; });
   if (keeps && !volumes::find_node(snapshot, node_id))
     return Error(Code::kInvalid, std::format("node {} was removed: keep the copy of another node", request.node()));
