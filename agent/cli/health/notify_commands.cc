@@ -120,7 +120,7 @@ void add_notify_commands(std::vector<Command>& all) {
       {"type", kText, "ntfy, slack, discord, telegram, alertmanager, webhook or heartbeat"},
       {"severity", kText, "the lowest that is sent: info, warning (the default) or critical"},
       {"kind", kList, "only conditions of this kind; takes *, may be repeated"},
-      {"in-namespace", kList, "only jobs in this namespace; takes *, may be repeated"},
+      {"in-namespace", kList, "only jobs and volumes in this namespace; takes *, may be repeated"},
       {"job", kList, "only this job; takes *, may be repeated"},
       {"header", kList, "\"Name: value\" or @FILE; may be repeated"},
       {"template", kText, "Go template of the body, or @FILE"},

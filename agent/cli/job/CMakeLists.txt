@@ -1,3 +1,4 @@
 # The commands job, deployment and scaling.
 steppe_room(agent/cli/job
-  ROOMS agent/cli/alloc agent/cli/core agent/jobspec agent/model agent/schema init/base init/io)
+  ROOMS agent/lib/shell
+        agent/cli/alloc agent/cli/core agent/jobspec agent/model agent/schema init/base init/io)

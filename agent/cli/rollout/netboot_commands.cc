@@ -8,7 +8,7 @@
 #include <format>
 
 #include "agent/cli/core/command.h"
-#include "agent/cli/core/shell_quoted.h"
+#include "agent/lib/shell/shell_words.h"
 #include "agent/schema/netboot.pb.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"

@@ -2,9 +2,9 @@
 
 #include "agent/cli/core/agent_choice.h"
 #include "agent/cli/core/saved_contexts.h"
-#include "agent/cli/core/shell_quoted.h"
 #include "agent/cli/core/tls_settings.h"
 #include "agent/cli/secure/commands.h"
+#include "agent/lib/shell/shell_words.h"
 #include "agent/tls/certificate.h"
 
 namespace steppe::cli {

@@ -1,10 +1,11 @@
 # What is wrong in the cluster, derived from the state.
 steppe_room(agent/monitoring/conditions
-  ROOMS agent/state/edge
+  ROOMS agent/http agent/lib/shell agent/server/keyring
+        agent/state/edge
         agent/server/access
         agent/server/rights
         agent/server/nodes
         agent/scheduler
         agent/endpoint agent/model agent/os/rollout agent/schema agent/server/backups agent/server/core agent/server/logs
         agent/server/membership agent/server/restarts agent/server/services agent/state agent/telemetry agent/volumes init/base init/io
-  TEST_ROOMS agent/server agent/server/test_cluster)
+  TEST_ROOMS agent/cli agent/cli/core agent/server agent/server/test_cluster)

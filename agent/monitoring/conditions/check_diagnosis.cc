@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/monitoring/conditions/reported_causes.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/services.pb.h"
 
@@ -31,7 +32,7 @@ void explain_refusal(const schema::TaskGroup& group, const schema::AllocatedPort
     out.cause += std::format("; port \"{}\" has `to = {}`, and nothing answers there", port.label(), port.to());
     out.next_step = "set `to` to the port that the program listens on, and let it listen on 0.0.0.0";
   } else {
-    out.next_step = std::format("let the program listen on the port in $NOMAD_PORT_{}", port.label());
+    out.next_step = std::format("let the program listen on the port in $NOMAD_PORT_{}", as_prose(port.label()));
   }
 }
 
@@ -45,7 +46,7 @@ bool is_unpublished(const schema::TaskGroup& group, const std::string& label) {
 
 Diagnosis unpublished_port(const std::string& label) {
   return {std::format("port \"{}\" is not published, because no task lists it in `ports`", label),
-          std::format("add `ports = [\"{}\"]` to the task's `config` block", label)};
+          std::format("add `ports = [\"{}\"]` to the task's `config` block", as_prose(label))};
 }
 
 Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGroup& group,
@@ -54,8 +55,8 @@ Diagnosis why_check_fails(const schema::Allocation& alloc, const schema::TaskGro
   const bool named = !check.name().empty() && !check.name().starts_with("service: ");
   Diagnosis out{
       named ? std::format("check \"{}\" fails", check.name()) : std::format("its {} check fails", check.type()),
-      std::format("compare the check with what the task serves; `steppe alloc checks {}{}` shows its last answer",
-                  namespace_flag(alloc.namespace_()), alloc.id().substr(0, 8)),
+      "compare the check with what the task serves; " + steps::alloc_checks({alloc.namespace_(), alloc.id()}) +
+          " shows its last answer",
       alloc.id()};
   if (!answer.result.empty()) out.cause += std::format(" ({})", answer.result);
   out.check_output = answer.body;

@@ -13,6 +13,7 @@
 #include "agent/schema/rollout.pb.h"
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/core/refusals.h"
+#include "agent/server/keyring/members.h"
 #include "agent/server/nodes/absent_nodes.h"
 #include "init/base/text.h"
 
@@ -21,6 +22,7 @@ namespace {
 
 constexpr Duration kPlannedDowntime = std::chrono::minutes(10);  // of a node that was drained first
 constexpr Duration kCrashShown = std::chrono::hours(24);
+constexpr const char* kCheckDownNode = "check its power, its network and its agent";
 
 std::string node_attribute(const schema::Node& node, std::string_view name) {
   const auto found = node.attributes().find(std::string(name));
@@ -47,7 +49,9 @@ void examine_certificates(const std::vector<server::ExpiringCertificate>& all, W
 void examine_hardware(const schema::Node& node, Findings& out) {
   if (const std::string full = node_attribute(node, "unique.storage.full"); !full.empty())
     out.add(kNodeFull, "",
-            {full, "delete data, or free space with `steppe system gc` and `steppe container image prune`"});
+            {full, "delete data, remove unused images with " + steps::prune_images(node.id()) +
+                       ", or delete the files of the node's finished allocations with " +
+                       steps::collect_allocs(node.id())});
 
   if (const std::string trouble = node_attribute(node, model::kDiskTroubleAttribute); !trouble.empty())
     out.add(kDiskFailing, "",
@@ -59,8 +63,7 @@ void examine_hardware(const schema::Node& node, Findings& out) {
       out.add(kDeviceUnhealthy, device.id(),
               {std::format("{} {} ({}) is unhealthy: {}", model.type() == "gpu" ? "GPU" : "device", device.id(),
                            model.name(), device.health_description()),
-               std::format("check its cooling, power and cables; `steppe node status -verbose {}` shows its readings",
-                           node.id().substr(0, 8))});
+               "check its cooling, power and cables; " + steps::node_details(node.id()) + " shows its readings"});
     }
   }
 }
@@ -73,22 +76,45 @@ void examine_crash(const state::Snapshot& snapshot, const std::string& node_id, 
   out.add(kMachineCrashed, machine.boot_id(),
           {std::format("the machine restarted at {} after a {}", whole_seconds({machine.crash_time()}),
                        one_line(machine.crash(), 300)),
-           std::format("see `steppe machine logs -node {}`; if it recurs, check its memory, cooling and power",
-                       node_id.substr(0, 8))});
+           "see " + steps::machine_logs(node_id) + "; if it recurs, check its memory, cooling and power"});
 }
 
-Findings examine_absent_node(const state::Snapshot& snapshot, const Subject& subject) {
+Advice advise_on_silent_node(const char* check, const std::string& node_id, const std::optional<NodeMember>& owner) {
+  // A purge of the earlier node would lock the running agent out as well.
+  if (owner && !owner->newer_node.empty()) {
+    return std::format(
+        "its agent has since registered as node {:.8}; this one is collected once no job has its home there",
+        owner->newer_node);
+  }
+
+  const Advice removal = owner ? steps::remove_member(owner->member, node_id) : steps::purge_node(node_id);
+  return Advice(check) + "; if it is gone for good, " + removal + " removes it, and jobs no longer wait for its data";
+}
+
+Findings examine_absent_node(const state::Snapshot& snapshot, const Subject& subject,
+                             const std::optional<NodeMember>& owner) {
   const std::optional<std::string> name = server::absent_node_name(snapshot, subject.id);
   if (!name) return {subject};
 
   Findings out{subject, "node " + *name};
   out.add(kNodeDown, "",
           {"the node has been down for so long that it is no longer listed",
-           "check its power, its network and its agent; if it is gone for good, `steppe system gc` removes it"});
+           advise_on_silent_node(kCheckDownNode, subject.id, owner)});
   return out;
 }
 
-void examine_servers(const std::vector<server::MemberHealth>& members, Findings& out) {
+Advice advise_on_lost_server(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members) {
+  Advice advice = "start or replace that server; " + steps::server_health() + " lists them all";
+  const auto silent = std::ranges::find_if(members, [](const auto& one) { return one.voter && one.unreachable_for; });
+  if (silent == members.end()) return advice;
+
+  const server::StoredMember member = server::find_member(snapshot, silent->server.member_id);
+  const Advice removal = member.present() ? steps::remove_server({member.row.id(), member.row.name()})
+                                          : steps::remove_peer(silent->server.id);
+  return advice + ". If " + as_prose(silent->server.name) + " is gone for good, " + removal + " removes it";
+}
+
+void examine_servers(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members, Findings& out) {
   size_t voters = 0;
   std::vector<std::string> lost;
   for (const server::MemberHealth& member : members) {
@@ -102,7 +128,7 @@ void examine_servers(const std::vector<server::MemberHealth>& members, Findings&
           {std::format("{} of {} servers {} not keep up with the leader ({}){}", lost.size(), voters,
                        lost.size() == 1 ? "does" : "do", join(lost, ", "),
                        at_risk ? ", and the cluster stops if one more fails" : ""),
-           "start or replace that server; `steppe operator autopilot health` lists them all"});
+           advise_on_lost_server(snapshot, members)});
 }
 
 void examine_server_pair(const std::vector<server::MemberHealth>& members, Findings& out) {
@@ -111,9 +137,10 @@ void examine_server_pair(const std::vector<server::MemberHealth>& members, Findi
   const bool both_vote =
       std::ranges::all_of(members, [](const auto& one) { return one.voter || !one.server.as_needed; });
   if (both_vote) {
-    out.add(kTwoServers, "",
-            {"the cluster has two servers, and stops if either of them fails",
-             "add a third server, or go back to one; see `steppe cluster member promote` and `demote`"});
+    out.add(
+        kTwoServers, "",
+        {"the cluster has two servers, and stops if either of them fails",
+         "add a third server, or go back to one; see " + steps::promote_member() + " and " + steps::demote_member()});
     return;
   }
 
@@ -138,15 +165,16 @@ void examine_backups(const state::Snapshot& snapshot, WallTime now, Findings& ou
   std::string cause = "no scheduled snapshot has been saved";
   if (backup->last_success.unix_ns != 0) cause += " since " + whole_seconds(backup->last_success);
   if (!backup->error.empty()) cause += ": " + backup->error;
-  out.add(kBackupStale, "", {cause, "see `steppe operator snapshot schedule status`"});
+  out.add(kBackupStale, "", {cause, "see " + steps::backup_status()});
 }
 
 }  // namespace
 
-Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, WallTime now) {
+Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, const std::optional<NodeMember>& owner,
+                      WallTime now) {
   const Result<NodeId> id = NodeId::parse(subject.id);
   const auto view = id.ok() ? snapshot.node(*id) : std::nullopt;
-  if (!view) return examine_absent_node(snapshot, subject);
+  if (!view) return examine_absent_node(snapshot, subject, owner);
 
   const schema::Node node = view->decode();
   Findings out{subject, "node " + node.name()};
@@ -154,14 +182,13 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, W
     if (!out.before(now, *excused)) {
       out.add(kNodeDisconnected, "",
               {"the edge node is offline since " + whole_seconds(offline_since(*view).value_or(now)),
-               "check its power and its link, or raise its `client.edge_alert_after`"});
+               advise_on_silent_node("check its power and its link, or raise its `client.edge_alert_after`", subject.id,
+                                     owner)});
     }
   } else if (view->status() == state::NodeStatus::kDown) {
-    Finding& down =
-        out.add(kNodeDown, "",
-                {"the node is down: the servers get no heartbeats from it",
-                 "check its power, its network and its agent; if it is gone for good, `steppe system gc` removes it "
-                 "once no job has its home there"});
+    Finding& down = out.add(kNodeDown, "",
+                            {"the node is down: the servers get no heartbeats from it",
+                             advise_on_silent_node(kCheckDownNode, subject.id, owner)});
     if (!view->eligible()) down.hold = kPlannedDowntime;
   } else if (view->status() == state::NodeStatus::kDisconnected) {
     out.add(kNodeDisconnected, "",
@@ -171,7 +198,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, W
   // What a silent node has last reported still counts: its fault has not ended.
   examine_hardware(node, out);
   examine_crash(snapshot, subject.id, now, out);
-  examine_full_volumes(node, out);
+  examine_full_volumes(snapshot, node, now, out);
   examine_log_receivers(node, out);
   return out;
 }
@@ -179,7 +206,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, W
 Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members,
                          const std::vector<server::ExpiringCertificate>& certificates, WallTime now) {
   Findings out{{}, "cluster"};
-  examine_servers(members, out);
+  examine_servers(snapshot, members, out);
   examine_server_pair(members, out);
   examine_refusals(snapshot, now, out);
   examine_certificates(certificates, now, out);
@@ -193,13 +220,13 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
     out.add(
         kProfileFailed, profile.name(),
         {std::format("version {} of the profile {} has failed: {}", newest.version(), profile.name(), newest.failure()),
-         std::format("apply a corrected one, or run `steppe machine profile revert {}`", profile.name())});
+         "apply a corrected one, or run " + steps::revert_profile(profile.name())});
   }
 
   if (const auto open = rollout::open_rollout(snapshot); open && open->status() == "paused") {
     out.add(kRolloutPaused, "",
             {std::format("the rollout of version {} is paused: {}", open->version(), open->status_description()),
-             "see `steppe rollout status`, then resume, abort or revert it"});
+             "see " + steps::rollout_status() + ", then resume, abort or revert it"});
   }
   return out;
 }

@@ -3,14 +3,22 @@
 #include <vector>
 
 #include "agent/monitoring/conditions/findings.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/server/core/certificate_expiry.h"
 #include "agent/server/membership/autopilot.h"
 #include "agent/state/snapshot.h"
 
 namespace steppe::conditions {
 
-// A node, its disk and its devices. Any thread.
-Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, WallTime now);
+// The member that a node belongs to. Only the loop's thread can look it up.
+struct NodeMember {
+  steps::Member member;
+  std::string newer_node;  // the id under which its agent has registered since, if any
+};
+
+// A node, its disk and its devices. `owner` matters only for a node that is not ready. Any thread.
+Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, const std::optional<NodeMember>& owner,
+                      WallTime now);
 
 // The servers, certificates, the open rollout and scheduled snapshots. It reads no row of a node or job.
 Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members,

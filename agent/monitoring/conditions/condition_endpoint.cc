@@ -22,25 +22,34 @@ constexpr int kMostOfOneKind = 500;
 
 // Who may see nothing is refused, since an empty list would say that all is well.
 bool may_ask(const endpoint::Identity& who, const std::string& space, const schema::ConditionListRequest& request) {
-  const bool jobs = space == "*" ? who.allows_somewhere(Capability::kReadJob) : who.allows(Capability::kReadJob, space);
+  const auto holds = [&](Capability capability) {
+    return space == "*" ? who.allows_somewhere(capability) : who.allows(capability, space);
+  };
+  const bool jobs = holds(Capability::kReadJob);
   const bool nodes = who.allows(Capability::kNodeRead, {});
   if (!request.job_id().empty()) return jobs;
   if (!request.node_id().empty()) return nodes;
-  return jobs || nodes || who.allows(Capability::kOperatorRead, {});
+  return jobs || nodes || holds(Capability::kHostVolumeRead) || who.allows(Capability::kOperatorRead, {});
 }
 
-bool is_visible(const schema::Condition& condition, const endpoint::Identity& who, const std::string& space) {
-  if (!condition.job_id().empty())
-    return (space == "*" || space == condition.namespace_()) &&
-           who.allows(Capability::kReadJob, condition.namespace_());
+bool is_visible(const schema::Condition& condition, const endpoint::Identity& who) {
+  if (const std::string& space = condition.namespace_(); !space.empty()) {
+    const bool of_volume = condition.job_id().empty();
+    return who.allows(Capability::kReadJob, space) || (of_volume && who.allows(Capability::kHostVolumeRead, space));
+  }
 
   const bool of_nodes = !condition.node_id().empty() || condition.kind() == kRolloutPaused.name;
   return who.allows(of_nodes ? Capability::kNodeRead : Capability::kOperatorRead, {});
 }
 
-bool is_asked_for(const schema::Condition& condition, const schema::ConditionListRequest& request) {
-  return (request.job_id().empty() || request.job_id() == condition.job_id()) &&
-         (request.node_id().empty() || request.node_id() == condition.node_id());
+bool is_asked_for(const schema::Condition& condition, const schema::ConditionListRequest& request,
+                  const std::string& space) {
+  if (!request.node_id().empty() && request.node_id() != condition.node_id()) return false;
+
+  const bool in_space = space == "*" || space == condition.namespace_();
+  if (!request.job_id().empty()) return in_space && std::ranges::contains(jobs_concerned(condition), request.job_id());
+  // A node has volumes of all namespaces.
+  return in_space || condition.namespace_().empty() || !request.node_id().empty();
 }
 
 // A run's conditions are kept under its parent, so it is examined when somebody asks for it alone.
@@ -108,7 +117,7 @@ ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListReque
   std::vector<const schema::Condition*> shown;
   const auto offer = [&](const ConditionMap& conditions) {
     for (const auto& [id, condition] : conditions) {
-      if (is_asked_for(condition, request) && is_visible(condition, call.identity(), space))
+      if (is_asked_for(condition, request, space) && is_visible(condition, call.identity()))
         shown.push_back(&condition);
     }
   };
@@ -130,6 +139,7 @@ ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListReque
     }
 
     schema::Condition& out = *reply.add_conditions() = *condition;
+    if (!call.identity().allows(Capability::kReadJob, out.namespace_())) out.clear_used_by();
     if (!out.task().empty() && call.identity().allows(Capability::kReadLogs, out.namespace_()))
       quote_output(core_, snapshot, out);
   }

@@ -46,7 +46,7 @@ Finding& Findings::add(const Kind& kind, std::string_view part, const Diagnosis&
   if (subject.type == Subject::Type::kNode) out.set_node_id(subject.id);
 
   out.set_cause(sentence(diagnosis.cause));
-  out.set_next_step(sentence(diagnosis.next_step));
+  diagnosis.next_step.append_to(out);
   out.set_alloc_id(diagnosis.alloc_id);
   out.set_task(diagnosis.task);
   out.set_check_output(one_line(diagnosis.check_output, kLongestSentence / 2));
@@ -77,8 +77,13 @@ std::string counted(int64_t count, std::string_view noun) {
   return std::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
-std::string namespace_flag(std::string_view space) {
-  return space == "default" ? "" : std::format("-namespace {} ", space);
+std::string title_in(std::string_view space, std::string_view title) {
+  return space == "default" ? std::string(title) : std::format("{} in {}", title, space);
+}
+
+std::vector<std::string> jobs_concerned(const schema::Condition& condition) {
+  if (!condition.job_id().empty()) return {condition.job_id()};
+  return {condition.used_by().begin(), condition.used_by().end()};
 }
 
 }  // namespace steppe::conditions

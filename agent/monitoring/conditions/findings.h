@@ -5,7 +5,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "agent/monitoring/conditions/advice.h"
 #include "agent/monitoring/conditions/kinds.h"
 #include "agent/schema/conditions.pb.h"
 
@@ -28,7 +30,7 @@ struct Subject {
 
 struct Diagnosis {
   std::string cause;  // a clause in lower case, without a full stop
-  std::string next_step;
+  Advice next_step;
   std::string alloc_id, task, check_output;
   std::optional<WallTime> excused_until = {};  // is set if the cause is that an edge node is away
 };
@@ -56,7 +58,9 @@ struct Findings {
 std::string one_line(std::string_view text, size_t limit);
 // "1 node", "2 nodes".
 std::string counted(int64_t count, std::string_view noun);
-// "" for the default namespace, else the flag that names it and a space.
-std::string namespace_flag(std::string_view space);
+// "job shop", "volume ledger in red".
+std::string title_in(std::string_view space, std::string_view title);
+// The job that the condition is about, or those that use its volume.
+std::vector<std::string> jobs_concerned(const schema::Condition& condition);
 
 }  // namespace steppe::conditions

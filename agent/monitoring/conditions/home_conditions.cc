@@ -6,8 +6,10 @@
 #include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/nodes/leave_drain.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
@@ -15,54 +17,63 @@
 namespace steppe::conditions {
 namespace {
 
-std::string home_command(std::string_view verb, const schema::Job& job, const std::string& alloc_name,
-                         std::string_view node) {
+// Returns the node's name, or its id where the name could mean another node.
+std::string word_for_node(const state::Snapshot& snapshot, const std::string& node_id) {
+  const auto node = volumes::find_node(snapshot, node_id);
+  if (!node) return node_id.substr(0, 8);
+
+  bool is_unique = true;
+  snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& other) {
+    is_unique = other.name() != node->name() || other.id() == node->id();
+    return is_unique;
+  });
+  return is_unique ? std::string(node->name()) : node_id.substr(0, 8);
+}
+
+steps::Copy copy_of(const state::Snapshot& snapshot, const schema::Job& job, const std::string& alloc_name,
+                    const std::string& node_id) {
   const bool alone = job.task_groups_size() == 1 && job.task_groups(0).count() == 1;
-  const std::string instance = alone ? "" : std::format("-instance '{}' ", alloc_name);
-  return std::format("`steppe job home {} {}{}{} {}`", verb, namespace_flag(job.namespace_()), instance, job.id(),
-                     node);
+  return {{job.namespace_(), job.id()}, alone ? "" : alloc_name, word_for_node(snapshot, node_id)};
 }
 
 bool has_left(const state::NodeView& view) {
   if (view.eligible() || view.draining()) return false;
 
   const schema::DrainMetadata drain = view.decode().last_drain();
-  return drain.status() == "complete" && drain.meta().contains("message") &&
-         drain.meta().at("message") == "cluster leave";
+  return drain.status() == "complete" && server::is_leave_drain(drain);
 }
 
-HomeWait wait_for_node(const schema::Job& job, const std::string& name, const scheduler::HomeRule& rule,
-                       const state::NodeView& node) {
+HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, const std::string& name,
+                       const scheduler::HomeRule& rule, const state::NodeView& node) {
   const std::string state = why_takes_no_work(node);
   const std::string whose = rule.writer.empty() ? "its" : std::format("job {}'s", rule.writer);
   const std::string cause = std::format("instance {} waits for node {}, which has {} {}{}", name, node.name(), whose,
                                         rule.data, state.empty() ? "" : " and " + state);
 
-  std::string step = state.empty() ? "make it fit on that node" : how_to_reopen(node);
+  Advice step = state.empty() ? "make it fit on that node" : how_to_reopen(node);
   const bool left = has_left(node);
-  if (left) step = "run `steppe cluster join` on that host, which has left the cluster";
+  if (left) step = "run " + steps::join_cluster() + " on that host, which has left the cluster";
   if (rule.writer.empty()) {
     if (node.status() == state::NodeStatus::kReady && !left)
-      step +=
-          std::format(", take the data along with `steppe node drain -enable -move-data {}`", node.id().short_text());
+      step += ", take the data along with " + steps::drain_with_data(rule.node_id);
     else step += ", restore its backup if the node is lost for good (see Lost volumes in the manual)";
-    step += ", or start it elsewhere without that data: " + home_command("release", job, name, node.name());
+    step +=
+        ", or start it elsewhere without that data: " + steps::release_copy(copy_of(snapshot, job, name, rule.node_id));
   }
   return {{.cause = cause, .next_step = step, .excused_until = absence_excused_until(node)}, state.empty()};
 }
 
 // A node starts no task on the copy that a move has left, whichever copy the owner keeps.
-std::string how_to_undo_move(const state::Snapshot& snapshot, const schema::Job& job, const std::string& name,
-                             const std::string& node_id) {
+Advice how_to_undo_move(const state::Snapshot& snapshot, const schema::Job& job, const std::string& name,
+                        const std::string& node_id) {
   for (const schema::Home& home : volumes::homes_of_job(snapshot, job.namespace_(), job.id())) {
     const schema::HomeCopy* copy = volumes::copy_on(home, node_id);
     if (home.name() != name || copy == nullptr) continue;
 
     for (const schema::HomeData& data : copy->data()) {
       if (data.moved_to().empty()) continue;
-      return std::format(
-          ". A move has left that copy, so first delete the newer ones and run `steppe volume move -cancel {}{}`",
-          namespace_flag(job.namespace_()), data.name());
+      return ". A move has left that copy, so first delete the newer ones and run " +
+             steps::cancel_move({job.namespace_(), data.name()}, node_id);
     }
   }
   return "";
@@ -76,10 +87,9 @@ std::string why_takes_no_work(const state::NodeView& node) {
   return node.eligible() ? "" : "is ineligible";
 }
 
-std::string how_to_reopen(const state::NodeView& node) {
+Advice how_to_reopen(const state::NodeView& node) {
   if (node.status() != state::NodeStatus::kReady) return "bring that node back";
-  return std::format("run `steppe node {} {}`", node.draining() ? "drain -disable" : "eligibility -enable",
-                     node.id().short_text());
+  return "run " + (node.draining() ? steps::end_drain(node.id().text()) : steps::make_eligible(node.id().text()));
 }
 
 void examine_copies(const state::Snapshot& snapshot, const schema::Job& job, Findings& out) {
@@ -94,7 +104,7 @@ void examine_copies(const state::Snapshot& snapshot, const schema::Job& job, Fin
           {std::format("instance {} has started empty on node {}, which no longer has the files of its {}", home.name(),
                        newest.node_name(), volumes::describe_data(volumes::used_data(snapshot, newest, job, *group))),
            "restore a backup if you need them, and then run " +
-               home_command("keep", job, home.name(), newest.node_name())});
+               steps::keep_copy(copy_of(snapshot, job, home.name(), newest.node_id()))});
     }
 
     for (int i = 1; i < home.copies_size(); ++i) {
@@ -107,9 +117,9 @@ void examine_copies(const state::Snapshot& snapshot, const schema::Job& job, Fin
       out.add(kDataSplit, home.name(),
               {std::format("instance {} has started on node {} without the data that it wrote to its {} on node {}",
                            home.name(), newest.node_name(), volumes::describe_data(left), older.node_name()),
-               std::format("choose one copy: {} goes back, and {} stays. Neither deletes files",
-                           home_command("keep", job, home.name(), older.node_name()),
-                           home_command("keep", job, home.name(), newest.node_name()))});
+               "choose one copy: " + steps::keep_copy(copy_of(snapshot, job, home.name(), older.node_id())) +
+                   " goes back, and " + steps::keep_copy(copy_of(snapshot, job, home.name(), newest.node_id())) +
+                   " stays. Neither deletes files"});
     }
   }
 }
@@ -137,7 +147,7 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
 
     const scheduler::HomeRule rule = scheduler::home_rule(snapshot, checker, job, group, name);
     if (rule.binding) {
-      HomeWait wait = wait_for_node(job, name, rule, *volumes::find_node(snapshot, rule.node_id));
+      HomeWait wait = wait_for_node(snapshot, job, name, rule, *volumes::find_node(snapshot, rule.node_id));
       if (!wait.has_no_room) return wait;
       if (!found) found = std::move(wait);
     }
@@ -147,7 +157,8 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
       if (!node || !node->placeable()) continue;
       return HomeWait{{std::format("instance {} fits on no other node than {}, whose copy of its {} is outdated", name,
                                    node->name(), rule.data),
-                       "add a node, or start from that copy with " + home_command("keep", job, name, node->name()) +
+                       "add a node, or start from that copy with " +
+                           steps::keep_copy(copy_of(snapshot, job, name, id)) +
                            how_to_undo_move(snapshot, job, name, id)}};
     }
   }
@@ -161,10 +172,10 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
 
   const auto& last = state.events().rbegin()->details();
   if (const auto held = last.find(model::kHeldBackFor); held != last.end()) {
-    out.add(
-        kTaskHeldBack, part,
-        {std::format("task \"{}\" waits for {}", task, held->second),
-         "see why with `steppe alloc status` of that allocation; the task starts by itself afterwards", alloc.id()});
+    out.add(kTaskHeldBack, part,
+            {std::format("task \"{}\" waits for {}", task, held->second),
+             "see why with " + steps::some_alloc_status() + " of that allocation; the task starts by itself afterwards",
+             alloc.id()});
     return true;
   }
 
@@ -175,7 +186,8 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
             {std::format("what task \"{}\" writes to {} is deleted when it stops: the image's VOLUME there hides the "
                          "job's mount",
                          task, hidden->second),
-             std::format("save the files with `steppe alloc cp`, and then mount the volume at {}", hidden->second),
+             "save the files with " + steps::copy_files(alloc.namespace_()) + ", and then mount the volume at " +
+                 as_prose(hidden->second),
              alloc.id()});
     return true;
   }
@@ -186,8 +198,7 @@ void examine_home_settings(const state::Snapshot& snapshot, Findings& out) {
   if (snapshot.item_index(volumes::kHomeItems) == 0 || volumes::waits_for_homes(snapshot).has_value()) return;
   out.add(kHomesNotAwaited, "",
           {"a group of one instance starts without its data when the node that has it is down or drained",
-           "let such groups wait with `steppe operator scheduler set-config -wait-for-homes`, or keep it so with "
-           "`-wait-for-homes=false`"});
+           "let such groups wait with " + steps::wait_for_homes() + ", or keep it so with `-wait-for-homes=false`"});
 }
 
 }  // namespace steppe::conditions

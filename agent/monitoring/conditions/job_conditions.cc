@@ -9,6 +9,7 @@
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/placement_diagnosis.h"
 #include "agent/monitoring/conditions/right_conditions.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/monitoring/conditions/task_diagnosis.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -120,9 +121,8 @@ class JobExamination {
 
     add(kTaskWaiting, std::format("{}/{}", alloc.task_group(), name),
         {std::format("the prestart task \"{}\" has not ended, and the other tasks wait for that", name),
-         std::format("if it is meant to keep running, set `sidecar = true` in its `lifecycle` block; otherwise see "
-                     "`steppe alloc logs {}{:.8} {}`",
-                     namespace_flag(job_.ns()), alloc.id(), rights::shell_word(name)),
+         "if it is meant to keep running, set `sidecar = true` in its `lifecycle` block; otherwise see " +
+             steps::task_output({job_.ns(), alloc.id()}, name),
          alloc.id()});
     return true;
   }
@@ -218,7 +218,8 @@ class JobExamination {
 
       Diagnosis diagnosis = failing.example;
       diagnosis.cause = std::format("service \"{}\" {}: {}", name, state, diagnosis.cause);
-      if (kind == &kServiceStarting) diagnosis.next_step.insert(0, "wait for it to start. If it stays so, ");
+      if (kind == &kServiceStarting)
+        diagnosis.next_step = "wait for it to start. If it stays so, " + diagnosis.next_step;
       add(*kind, name, diagnosis).condition.set_count(failing.instances);
     }
   }
@@ -255,8 +256,7 @@ class JobExamination {
 
     add(kTaskFailing, alloc.task_group(),
         {std::format("an allocation of group \"{}\" has failed: {}", alloc.task_group(), alloc.client_description()),
-         std::format("see `steppe alloc status {}{}`", namespace_flag(job_.ns()), alloc.id().substr(0, 8)),
-         alloc.id()});
+         "see " + steps::alloc_status({job_.ns(), alloc.id()}), alloc.id()});
   }
 
   void add_unplaced(const schema::TaskGroup& group, const schema::AllocMetric& metric, int64_t count) {
@@ -299,7 +299,7 @@ class JobExamination {
     for (const auto& [group, count] : queued) {
       add(kUnplaced, group,
           {std::format("group \"{}\" waits for a node that suits it", group),
-           std::format("`steppe job eval {}{}` gives the reasons", namespace_flag(job_.ns()), job_.id())});
+           steps::evaluate_job({job_.ns(), job_.id()}) + " gives the reasons"});
     }
   }
 
@@ -335,8 +335,9 @@ class JobExamination {
 
     const std::optional<Diagnosis> known =
         first_cause_ && !rolled_back ? first_cause_ : why_deployment_failed(failed->id());
-    Diagnosis diagnosis = known.value_or(Diagnosis{
-        deployment.status_description(), "correct the job and run it again, or go back with `steppe job revert`"});
+    Diagnosis diagnosis =
+        known.value_or(Diagnosis{deployment.status_description(), "correct the job and run it again, or go back with " +
+                                                                      steps::revert_job({job_.ns(), job_.id()})});
     diagnosis.cause = std::format("version {} failed to deploy{}: {}", failed->job_version(),
                                   rolled_back ? " and was rolled back" : "", diagnosis.cause);
     out_.add(kDeploymentFailed, "", diagnosis);
@@ -350,8 +351,7 @@ class JobExamination {
     out_.add(kRestartFailed, "",
              {std::format("the restart stopped after {} of {} allocations: {}", restart->done(), restart->total(),
                           restart->description()),
-              std::format("restart the job again, or dismiss this with `steppe job restart -cancel {}{}`",
-                          namespace_flag(job_.ns()), job_.id()),
+              "restart the job again, or dismiss this with " + steps::dismiss_restart({job_.ns(), job_.id()}),
               restart->alloc_id()});
   }
 
@@ -398,7 +398,7 @@ std::optional<Diagnosis> why_run_failed(const state::Snapshot& snapshot, const s
   for (const auto& [group, counts] : summary.summary()) {
     if (counts.failed() + counts.lost() == 0 || counts.complete() > 0) continue;
     return Diagnosis{std::format("no allocation of group \"{}\" has completed", group),
-                     std::format("see `steppe job status {}{}`", namespace_flag(run.ns()), run.id())};
+                     "see " + steps::job_status({run.ns(), run.id()})};
   }
   return std::nullopt;
 }
@@ -417,8 +417,7 @@ void examine_skipped_launches(const state::JobView& parent, const state::JobView
 
   out.add(kRunsSkipped, "",
           {std::format("the run {} has not ended, so {} or more launches were skipped", run.id(), kSkipsThatCount),
-           std::format("stop it with `steppe job stop {}{}`, and limit later runs with `max_run_duration`",
-                       namespace_flag(run.ns()), run.id())});
+           "stop it with " + steps::stop_job({run.ns(), run.id()}) + ", and limit later runs with `max_run_duration`"});
 }
 
 // The newest runs that are under way, and the finished ones back to the last success.
@@ -454,7 +453,7 @@ void examine_runs(const state::Snapshot& snapshot, const state::JobView& parent,
 }  // namespace
 
 Findings examine_job(const state::Snapshot& snapshot, const Subject& subject, WallTime now, JobHistory& history) {
-  Findings out{subject, "job " + subject.id + (subject.space == "default" ? "" : " in " + subject.space)};
+  Findings out{subject, title_in(subject.space, "job " + subject.id)};
   const auto job = snapshot.job(subject.space, subject.id);
   if (job && !job->stop()) examine_denials(snapshot, *job, now, out);
 

@@ -10,6 +10,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/server/nodes/absent_nodes.h"
+#include "agent/server/nodes/member_nodes.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/rights/denial_rows.h"
 #include "agent/server/services/service_rows.h"
@@ -28,13 +29,29 @@ constexpr size_t kSubjectsPerBatch = 128;
 struct Examined {
   Findings findings;
   JobHistory history;
+  std::optional<NodeMember> owner;
 };
+
+std::optional<NodeMember> owner_of_silent_node(server::Core& core, const Subject& subject) {
+  if (subject.type != Subject::Type::kNode) return std::nullopt;
+
+  const NodeId id = NodeId::parse(subject.id).value_or(NodeId());
+  const state::Snapshot snapshot = core.store.snapshot();
+  if (const auto node = snapshot.node(id); node && node->status() == state::NodeStatus::kReady) return std::nullopt;
+
+  const std::optional<server::StoredMember> member = server::member_of_node(core, id);
+  if (!member) return std::nullopt;
+
+  const auto& nodes = member->row.node_ids();
+  const bool is_newest = nodes.empty() || *nodes.rbegin() == subject.id;
+  return NodeMember{{member->row.id(), member->row.name()}, is_newest ? "" : *nodes.rbegin()};
+}
 
 std::vector<Examined> examine_batch(const state::Snapshot& snapshot, std::vector<Examined> batch, WallTime now) {
   for (Examined& one : batch) {
     const Subject subject = one.findings.subject;
     one.findings = subject.type == Subject::Type::kJob ? examine_job(snapshot, subject, now, one.history)
-                                                       : examine_node(snapshot, subject, now);
+                                                       : examine_node(snapshot, subject, one.owner, now);
   }
   return batch;
 }
@@ -85,6 +102,9 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
           mark_job(snapshot, id.substr(0, id.find('/')), id.substr(id.find('/') + 1));
           return true;
         });
+      } else if (head == server::kMemberItems) {
+        const server::StoredMember member = server::find_member(snapshot, tail);
+        for (const std::string& id : member.row.node_ids()) marked_.insert(Subject::node(id));
       } else if (head == server::kIntentionItems) {
         snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
           if (job.status() != state::JobStatus::kDead) mark_job(snapshot, job.ns(), job.id());
@@ -149,6 +169,7 @@ io::Task<void> Monitor::examine_marked(std::stop_token stop) {
       Examined& one = batch.emplace_back();
       one.findings.subject = std::move(subjects.extract(subjects.begin()).value());
       if (auto kept = histories_.extract(one.findings.subject)) one.history = std::move(kept.mapped());
+      one.owner = owner_of_silent_node(core_, one.findings.subject);
       one.history.active = tracker_.active_of(one.findings.subject);
       one.history.acls = core_.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
     }
@@ -187,7 +208,8 @@ void Monitor::update_cluster() {
   Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
   examine_home_settings(snapshot, findings);
   if (!channel_problem_.empty())
-    findings.add(kChannelFailing, "", {"machines get no updates: " + channel_problem_, "see `steppe channel status`"});
+    findings.add(kChannelFailing, "",
+                 {"machines get no updates: " + channel_problem_, "see " + steps::channel_status()});
   tracker_.update(std::move(findings), now, wall);
 }
 
@@ -257,9 +279,8 @@ void Monitor::report(const telemetry::LabelPairs& labels, telemetry::Report& out
   std::map<telemetry::LabelPairs, double> by_job;
   for (const auto& [id, one] : tracker_.active()) {
     ++by_kind[one.kind()];
-    if (one.job_id().empty()) continue;
-    ++by_job[{
-        {"kind", one.kind()}, {"severity", one.severity()}, {"namespace", one.namespace_()}, {"job", one.job_id()}}];
+    for (const std::string& job : jobs_concerned(one))
+      ++by_job[{{"kind", one.kind()}, {"severity", one.severity()}, {"namespace", one.namespace_()}, {"job", job}}];
   }
 
   for (const Kind& kind : kKinds) {

@@ -117,6 +117,18 @@ TEST_F(Conditions, ANodeReportsItsDiskAndDevicesAndIsMissed) {
     EXPECT_TRUE(account().contains(part)) << account();
 }
 
+TEST_F(Conditions, TheAdviceForADownNodeRemovesNothingElse) {
+  cluster.run_for(10min);
+  const auto advice = [&](const std::optional<NodeMember>& owner) {
+    const Findings found = examine_node(cluster.snapshot(), Subject::node(node), owner, cluster.loop.wall());
+    return found.found.at(found.id_of(kNodeDown, "")).condition.next_step();
+  };
+
+  EXPECT_TRUE(advice(std::nullopt).contains("/v1/node/" + node + "/purge`"));
+  EXPECT_TRUE(advice(NodeMember{{"id", "rig 1"}}).contains("`steppe cluster member remove 'rig 1'`"));
+  EXPECT_FALSE(advice(NodeMember{{"id", "rig 1"}, "newer"}).contains("steppe"));
+}
+
 TEST_F(Conditions, TheQuorumIsAtRiskWhenNoOtherServerMayFail) {
   members.assign(5, {.voter = true, .stable_for = 1h});
   members[0].unreachable_for = 1s;

@@ -6,6 +6,7 @@
 
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/home_conditions.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/scheduler/feasibility.h"
 #include "agent/scheduler/placement_causes.h"
 #include "agent/schema/alloc.pb.h"
@@ -146,8 +147,8 @@ std::optional<Diagnosis> unusable_volume(const Unplaced& what) {
 
     if (volume.state() == volumes::kMoving) {
       return Diagnosis{std::format("its volume {} is being moved from node {}", volume.name(), node->name()),
-                       std::format("wait for the move, or end it with `steppe volume move -cancel {}{:.8}`",
-                                   namespace_flag(volume.namespace_()), volume.id())};
+                       "wait for the move, or end it with " +
+                           steps::cancel_move({volume.namespace_(), volume.name()}, volume.node_id())};
     }
     if (volume.state() == "unavailable" && node->placeable()) {
       return Diagnosis{std::format("its volume {} is unavailable on node {}", volume.name(), node->name()),
@@ -160,8 +161,8 @@ std::optional<Diagnosis> unusable_volume(const Unplaced& what) {
 Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const scheduler::PlacementCause& cause) {
   using enum scheduler::PlacementCause::Kind;
   const std::string nodes = counted(cause.nodes, "node");
-  const char* change_job =
-      "change the job, or add a node that suits it; `steppe node status -verbose NODE` shows what a node has";
+  const Advice change_job =
+      "change the job, or add a node that suits it; " + steps::some_node_details() + " shows what a node has";
 
   switch (cause.kind) {
     case kPort: return port_collision(what, cause.port);
@@ -173,15 +174,17 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
               "ask for less, stop another job, or add a node"};
     case kDriver:
       return {std::format("the driver {} is missing or disabled on {}", join(ask.drivers, " or "), nodes),
-              "correct `driver`, or enable it; `steppe node status -verbose NODE` lists a node's drivers"};
+              "correct `driver`, or enable it; " + steps::some_node_details() + " lists a node's drivers"};
     case kVolume:
       return {std::format("{} ({})", cause.key, nodes),
-              "compare `source` with `steppe volume status`, or create the volume with `steppe volume create`"};
+              "compare `source` with " + steps::list_volumes(what.job.namespace_()) + ", or create the volume with " +
+                  steps::create_volume(what.job.namespace_())};
     case kConstraint:
       if (cause.key.starts_with("${attr.vault.") && std::ranges::any_of(what.group.tasks(), &schema::Task::has_vault)) {
         return {std::format("it has a `vault` block, and no Vault is configured or reachable on {}", nodes),
-                "remove the block and keep the secrets in variables (`steppe var put`), or add a `vault` block to the "
-                "nodes' configuration"};
+                "remove the block and keep the secrets in variables (" +
+                    steps::put_some_variable(what.job.namespace_()) +
+                    "), or add a `vault` block to the nodes' configuration"};
       }
       return {std::format("the constraint `{}` excludes {}", cause.key, nodes), change_job};
     default: return {std::format("{} ({})", cause.key, nodes), change_job};
@@ -212,7 +215,7 @@ Diagnosis why_unplaced(const state::Snapshot& snapshot, const schema::Job& job, 
   if (reasons.empty()) {
     reasons.push_back({std::format("no ready node is in datacenter {} and pool {}",
                                    join({job.datacenters().begin(), job.datacenters().end()}, " or "), pool_of(job)),
-                       "compare `datacenters` and `node_pool` with `steppe node status`"});
+                       "compare `datacenters` and `node_pool` with " + steps::list_nodes()});
   }
 
   std::vector<std::string> causes;

@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/model/node_logs.h"
+#include "agent/monitoring/conditions/steps.h"
 
 namespace steppe::conditions {
 
@@ -10,7 +11,7 @@ void examine_notification_targets(const state::Snapshot& snapshot, Findings& clu
   snapshot.each_item(kFailingTargetItems, "", state::Order::kForward, [&](const state::ItemView& row) {
     cluster.add(kNotificationFailing, row.id(),
                 {std::format("notifications do not reach the target \"{}\": {}", row.id(), row.value()),
-                 std::format("correct the receiver or the target, then run `steppe notify test {}`", row.id())});
+                 "correct the receiver or the target, then run " + steps::test_target(row.id())});
     return true;
   });
 }

@@ -3,16 +3,15 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/lib/shell/shell_words.h"
 #include "agent/monitoring/conditions/reported_causes.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/server/rights/denial_rows.h"
 #include "agent/server/rights/task_reads.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
 namespace {
-
-// A longer command would be cut, and must not be pasted then.
-constexpr size_t kLongestCommand = 560;
 
 bool is_in_job_text(const schema::Job& job, const acl::Denial& denial) {
   const auto group = std::ranges::find(job.task_groups(), denial.task.group, &schema::TaskGroup::name);
@@ -22,18 +21,17 @@ bool is_in_job_text(const schema::Job& job, const acl::Denial& denial) {
   return task != group->tasks().end() && rights::reads_of(job, *group, *task).contains(denial.right);
 }
 
-std::string how_to_allow(const schema::Job& job, const rights::TaskRules& rules, const acl::Denial& denial) {
+Advice how_to_allow(const schema::Job& job, const rights::TaskRules& rules, const acl::Denial& denial) {
   if (denial.right.kind == endpoint::Right::Kind::kCapability && denial.right.name == "management")
     return "no policy allows that; if the task should do it, give it a management token in a variable";
 
-  const bool has_rule = rules.standing(denial.right) == rights::Standing::kMissing;
-  const std::string command = has_rule ? rights::apply_command(rules.policy_for({&denial.right, 1})) : "";
-  if (!has_rule || command.size() > kLongestCommand)
-    return "if it should, write a policy and attach it with `steppe acl policy apply -job`";
+  const steps::Named name{job.namespace_(), job.id()};
+  if (rules.standing(denial.right) != rights::Standing::kMissing)
+    return "if it should, write a policy and attach it with " + steps::attach_policy(name);
 
-  if (!is_in_job_text(job, denial)) return std::format("if it should, allow it with `{}`", command);
-  return std::format("allow all that the job's text reads with `steppe job grant {}{}`, or only this with `{}`",
-                     namespace_flag(job.namespace_()), rights::shell_word(job.id()), command);
+  const Advice command = steps::apply_policy(rules.policy_for({&denial.right, 1}));
+  if (!is_in_job_text(job, denial)) return "if it should, allow it with " + command;
+  return "allow all that the job's text reads with " + steps::grant_job(name) + ", or only this with " + command;
 }
 
 bool examine_call(const state::Snapshot& snapshot, const rights::ServiceCall& call, rights::Acls acls, Findings& out) {
@@ -41,11 +39,11 @@ bool examine_call(const state::Snapshot& snapshot, const rights::ServiceCall& ca
   const bool denied = standing == rights::Standing::kDenied;
   if (!denied && standing != rights::Standing::kMissing) return false;
 
-  const std::string both = rights::shell_word(call.source) + " " + rights::shell_word(call.destination);
+  const std::string both = shell_word(call.source) + " " + shell_word(call.destination);
   const Diagnosis diagnosis{
       std::format("{}: {}", rights::describe(call), denied ? "an intention denies it" : "no intention allows it"),
-      std::format("if it should, allow it with `steppe intention create {}`{}", both,
-                  denied ? "; otherwise remove the upstream from the job" : "")};
+      "if it should, allow it with " + steps::allow_call(call.source, call.destination) +
+          (denied ? "; otherwise remove the upstream from the job" : "")};
   out.add(kCallDenied, both, diagnosis).condition.set_count(1);
   return true;
 }
@@ -111,13 +109,14 @@ void explain_refused_file(const state::Snapshot& snapshot, rights::Acls acls, sc
 
   const std::string driver = driver_of_task(snapshot, condition);
   if (driver == "raw_exec" && output.contains(condition.alloc_id())) {
-    condition.mutable_next_step()->append(
-        " Only the task's `user` may enter its directory; the node's `client.alloc_dir_users` admits others.");
+    Advice("only the task's `user` may enter its directory; the node's `client.alloc_dir_users` admits others")
+        .append_to(condition);
   } else if ((driver == "exec" || driver == "java") && acls == rights::Acls::kOn &&
              (output.contains("/etc/") || output.contains("/usr/"))) {
-    condition.mutable_next_step()->append(
-        " A task reads only the host's public files, unless the node's plugin \"exec\" has `allow_protected_files = "
-        "true`.");
+    Advice(
+        "a task reads only the host's public files, unless the node's plugin \"exec\" has `allow_protected_files = "
+        "true`")
+        .append_to(condition);
   }
 }
 

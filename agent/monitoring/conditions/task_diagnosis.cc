@@ -6,6 +6,7 @@
 #include <set>
 
 #include "agent/monitoring/conditions/reported_causes.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/alloc.pb.h"
 #include "init/base/text.h"
 
@@ -22,15 +23,10 @@ std::string event_detail(const schema::TaskEvent& event, const std::string& key)
   return found == event.details().end() ? "" : found->second;
 }
 
-std::string alloc_argument(const schema::Allocation& alloc) {
-  return namespace_flag(alloc.namespace_()) + alloc.id().substr(0, 8);
-}
-
 Diagnosis exit_diagnosis(const schema::Allocation& alloc, const std::string& task, const schema::TaskEvent& exit) {
-  Diagnosis out{
-      .next_step = std::format("read its output with `steppe alloc logs -stderr {} {}`", alloc_argument(alloc), task),
-      .alloc_id = alloc.id(),
-      .task = task};
+  Diagnosis out{.next_step = "read its output with " + steps::task_errors({alloc.namespace_(), alloc.id()}, task),
+                .alloc_id = alloc.id(),
+                .task = task};
 
   if (event_detail(exit, "oom_killed") == "true") {
     const auto& tasks = alloc.allocated_resources().tasks();
@@ -69,15 +65,14 @@ const schema::TaskEvent* request_before(const schema::TaskState& state, int posi
 std::optional<Diagnosis> waiting_diagnosis(const schema::Allocation& alloc, const std::string& task,
                                            const schema::TaskEvent& event) {
   const schema::TaskCause cause = cause_of(event);
-  const auto diagnosis = [&](const std::string& what, std::string step) {
+  const auto diagnosis = [&](const std::string& what, Advice step) {
     return Diagnosis{std::format("task \"{}\" {}", task, what), std::move(step), alloc.id()};
   };
 
   switch (cause.kind) {
     case EventCause::kVariableMissing:
-      return diagnosis(
-          std::format("waits for the variable {}, which does not exist", cause.subject),
-          std::format("create it with `steppe var put {}{} KEY=VALUE`", namespace_flag(cause.space), cause.subject));
+      return diagnosis(std::format("waits for the variable {}, which does not exist", cause.subject),
+                       "create it with " + steps::put_variable({cause.space, cause.subject}));
     case EventCause::kKeyMissing:
       return diagnosis(std::format("waits for the key {}, which does not exist", cause.subject),
                        "create the key, or read it with `keyOrDefault`");
@@ -87,8 +82,9 @@ std::optional<Diagnosis> waiting_diagnosis(const schema::Allocation& alloc, cons
                                                         : "create it, or correct the template");
     case EventCause::kDenied:
       return diagnosis(std::format("waits for the right to read {}", cause.subject),
-                       "allow it with `steppe job grant JOB`, or with the policy that its `access-denied` condition "
-                       "gives; it then starts by itself");
+                       "allow it with " + steps::grant_job({alloc.namespace_(), alloc.job_id()}) +
+                           ", or with the policy that its `access-denied` condition "
+                           "gives; it then starts by itself");
     case EventCause::kWaiting:
       return diagnosis(
           (cause.subject.empty() ? "cannot start yet" : "waits for " + cause.subject) + ": " + cause.reason,
@@ -113,14 +109,13 @@ std::optional<Diagnosis> why_task_failed(const schema::Allocation& alloc, const 
   const schema::TaskState& state = alloc.task_states().at(task);
   const auto quoting = [&](std::string_view verb, const schema::TaskEvent& event) {
     const std::string& text = event_text(event);
-    std::string step = std::format("correct the job and run it again; `steppe alloc status {}` lists the task's events",
-                                   alloc_argument(alloc));
+    Advice step = "correct the job and run it again; " + steps::alloc_status({alloc.namespace_(), alloc.id()}) +
+                  " lists the task's events";
 
     // `job run` of an unchanged job would only show this failure again.
     if (cause_of(event).kind == EventCause::kNodeForbids) {
-      step = std::format(
-          "change the job, or allow it, restart the node's agent and run `steppe job eval -force-reschedule {}{}`",
-          namespace_flag(alloc.namespace_()), alloc.job_id());
+      step = "change the job, or allow it, restart the node's agent and run " +
+             steps::reschedule_job({alloc.namespace_(), alloc.job_id()});
     }
     return Diagnosis{std::format("task \"{}\" {}: {}", task, verb, text), step, alloc.id()};
   };

@@ -22,12 +22,13 @@ Diagnosis diagnose_event(const std::string& type, const std::string& message, co
 }
 
 TEST(TaskDiagnosis, AdvisesByTheCauseAndNotByTheSentence) {
-  EXPECT_THAT(diagnose_event("Template", "?", {TaskCause::Kind::kVariableMissing, "db", "", "shop"}).next_step,
+  EXPECT_THAT(diagnose_event("Template", "?", {TaskCause::Kind::kVariableMissing, "db", "", "shop"}).next_step.text(),
               HasSubstr("shop db KEY=VALUE"));
   EXPECT_THAT(diagnose_event("Template", "?", {TaskCause::Kind::kKeyMissing, "a(b)@c"}).cause,
               HasSubstr("key a(b)@c,"));
-  EXPECT_THAT(diagnose_event("Driver Failure", "?", {TaskCause::Kind::kNodeForbids}).next_step, HasSubstr("allow it"));
-  EXPECT_THAT(diagnose_event("Driver Failure", "no file \"not allowed on this node\"").next_step,
+  EXPECT_THAT(diagnose_event("Driver Failure", "?", {TaskCause::Kind::kNodeForbids}).next_step.text(),
+              HasSubstr("allow it"));
+  EXPECT_THAT(diagnose_event("Driver Failure", "no file \"not allowed on this node\"").next_step.text(),
               HasSubstr("correct the job"));
 }
 

@@ -175,6 +175,19 @@ TEST(StoredRows, ThoseOfTheFirstVersionAreRead) {
   EXPECT_EQ(restart.restarts_before().at("web"), 3U);
 }
 
+TEST(Presets, ACommandIsSentAsItIsOrNotAtAll) {
+  schema::Notification message = test_message("global", {1});
+  const auto sent = [&](const std::string& next_step) {
+    message.mutable_begun(0)->set_next_step(next_step);
+    return compose(checked_target(target_request(R"({"Target":{"Type":"discord"}})")).value(), message, {2})
+        .value()
+        .body;
+  };
+
+  EXPECT_TRUE(sent("`steppe job stop 'a;b'`.").contains("`steppe job stop 'a;b'`."));
+  EXPECT_FALSE(sent("`steppe job stop " + std::string(900, 'a') + "`.").contains("job stop"));
+}
+
 TEST(Presets, NamesStayTextAndLongListsAreCut) {
   schema::Notification message = test_message("global", {1});
   message.mutable_begun(0)->set_subject("job <!channel> ``` \"");

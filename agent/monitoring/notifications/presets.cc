@@ -29,6 +29,13 @@ std::string_view why_ended(const schema::Condition& ended) {
   return {};
 }
 
+// A command that is cut must not be pasted, so the next step is given whole or not at all.
+std::string begun_line(const schema::Condition& begun) {
+  const std::string head = std::format("[{}] {}: {} ", begun.severity(), begun.subject(), begun.cause());
+  const bool fits = head.size() + begun.next_step().size() <= kLongestChatText / 2;
+  return head + (fits ? begun.next_step() : "See `steppe health` for the next step.");
+}
+
 std::string ended_line(const schema::Condition& ended) {
   if (why_ended(ended).empty()) return std::format("[resolved] {}: {}", ended.subject(), ended.cause());
   return std::format("[ended] {}: {} {}", ended.subject(), ended.cause(), why_ended(ended));
@@ -46,8 +53,7 @@ std::string title_of(const schema::Notification& message) {
 
 std::string text_of(const schema::Notification& message) {
   std::vector<std::string> lines;
-  for (const schema::Condition& one : message.begun())
-    lines.push_back(std::format("[{}] {}: {} {}", one.severity(), one.subject(), one.cause(), one.next_step()));
+  for (const schema::Condition& one : message.begun()) lines.push_back(begun_line(one));
   for (const schema::Condition& one : message.ended()) lines.push_back(ended_line(one));
 
   std::string out;
@@ -78,9 +84,12 @@ std::string slack_body(std::string_view text) {
   return std::format(R"({{"text":{},"mrkdwn":false,"unfurl_links":false}})", json_text(escaped));
 }
 
-// Discord has no plain text but a code block.
+// Discord has no plain text but a code block, which a run of backticks would end. Single ones stay, since quotes
+// around a command would turn its own quoting inside out.
 std::string discord_body(std::string text) {
-  std::ranges::replace(text, '`', '\'');
+  for (size_t at = text.find("``"); at != std::string::npos; at = text.find("``", at)) {
+    while (at < text.size() && text[at] == '`') text[at++] = '\'';
+  }
   return std::format(R"({{"content":{},"allowed_mentions":{{"parse":[]}}}})", json_text("```\n" + text + "\n```"));
 }
 

@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/fetch/artifact_plan.h"
-#include "agent/monitoring/conditions/kinds.h"
+#include "agent/monitoring/conditions/findings.h"
 #include "agent/server/keyring/keyring.h"
 #include "init/base/text.h"
 
@@ -94,9 +94,10 @@ bool wants(const schema::NotificationTarget& target, const schema::Condition& co
     const auto matches = [&](const std::string& pattern) { return glob_match(pattern, value); };
     return patterns.empty() || (!value.empty() && std::ranges::any_of(patterns, matches));
   };
+  const auto is_chosen_job = [&](const std::string& job) { return passes(target.jobs(), job); };
   return conditions::severity_rank(condition.severity()) >= conditions::severity_rank(target.severity()) &&
          passes(target.kinds(), condition.kind()) && passes(target.namespaces(), condition.namespace_()) &&
-         passes(target.jobs(), condition.job_id());
+         (target.jobs().empty() || std::ranges::any_of(conditions::jobs_concerned(condition), is_chosen_job));
 }
 
 std::vector<schema::NotificationTarget> stored_targets(const state::Snapshot& snapshot) {

@@ -11,6 +11,7 @@
 #include "agent/server/enrollment/member_removal.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/nodes/drain_rules.h"
+#include "agent/server/nodes/leave_drain.h"
 #include "agent/server/nodes/node_drains.h"
 #include "agent/volumes/homes.h"
 #include "init/machine/join_token.h"
@@ -98,7 +99,8 @@ class HostMethods {
     }
 
     schema::LogNodeDrain command = drain_command(core_, id, "Node drains to leave the cluster");
-    (*command.mutable_meta())["message"] = "cluster leave";
+    (*command.mutable_meta())["message"] = kLeaveDrainMessage;
+    (*command.mutable_meta())[kLeaveDrainMeta] = "true";
     schema::DrainStrategy& strategy = *command.mutable_drain_strategy();
     strategy.set_deadline(deadline);
     strategy.set_started_at(command.unix_ns());

@@ -5,6 +5,7 @@
 
 #include "agent/model/node_class.h"
 #include "agent/server/keyring/introduction.h"
+#include "agent/server/nodes/leave_drain.h"
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_holds.h"
@@ -57,9 +58,7 @@ io::Task<Outcome<>> reopen_left_node(Core& core, NodeId id) {
   const auto view = snapshot.node(id);
   if (!view || view->eligible() || !lost_its_member(core, id)) co_return Outcome<>();
 
-  const schema::Node node = view->decode();
-  const auto& meta = node.last_drain().meta();
-  if (!meta.contains("message") || meta.at("message") != "cluster leave") co_return Outcome<>();
+  if (!is_leave_drain(view->decode().last_drain())) co_return Outcome<>();
 
   schema::LogNodeDrain command = drain_command(core, id, "Node has joined the cluster again");
   command.set_mark_eligible(true);

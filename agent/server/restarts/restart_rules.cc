@@ -77,10 +77,10 @@ Progress progress_of(const state::Snapshot& snapshot, const schema::RollingResta
   const auto group = std::ranges::find(alloc.job().task_groups(), alloc.task_group(), &schema::TaskGroup::name);
   if (group == alloc.job().task_groups().end()) return {Stage::kEnded, "its group is gone"};
 
-  Progress out{Stage::kStarting, server::health_obstacle(snapshot, *view, server::Disruption::kRestart, restart.checks_before())};
+  Progress out{Stage::kStarting,
+               server::health_obstacle(snapshot, *view, server::Disruption::kRestart, restart.checks_before())};
   if (group->update().has_min_healthy_time()) out.min_healthy_time = Duration(group->update().min_healthy_time());
   if (group->update().healthy_deadline() > 0) out.healthy_deadline = Duration(group->update().healthy_deadline());
-  
 
   for (const auto& [task, state] : alloc.task_states()) {
     const auto before = restart.restarts_before().find(task);

@@ -190,24 +190,10 @@ std::string describe(const Right& right) {
                              where));
 }
 
-std::string shell_word(std::string_view text) {
-  const auto is_plain = [](char c) { return is_letter_or_digit(c) || std::string_view("-_./").contains(c); };
-  if (!text.empty() && std::ranges::all_of(text, is_plain)) return std::string(text);
-
-  std::string word = "'";
-  for (const char c : text) word += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return word + "'";
-}
-
-std::string apply_command(const schema::ACLPolicy& policy) {
+std::string rules_in_one_line(const schema::ACLPolicy& policy) {
   std::vector<std::string> lines;
   for (const std::string_view line : split(trim(policy.rules()), '\n')) lines.emplace_back(trim(line));
-
-  const schema::ACLJobLink& link = policy.job();
-  const std::string task = link.task().empty() ? "" : " -task " + shell_word(link.task());
-  return std::format("echo {} | steppe acl policy apply -namespace {} -job {} -group {}{} {} -",
-                     shell_word(join(lines, " ")), shell_word(link.namespace_()), shell_word(link.job_id()),
-                     shell_word(link.group()), task, policy.name());
+  return join(lines, " ");
 }
 
 }  // namespace steppe::rights

@@ -42,9 +42,7 @@ class TaskRules {
 
 // Returns "read the key app/level", to follow "may not".
 std::string describe(const endpoint::Right& right);
-// Returns a shell command of one line that creates the policy.
-std::string apply_command(const schema::ACLPolicy& policy);
-// Returns `text` as one word of such a command.
-std::string shell_word(std::string_view text);
+// Returns the rules of a policy from policy_for() as the input of a command.
+std::string rules_in_one_line(const schema::ACLPolicy& policy);
 
 }  // namespace steppe::rights

@@ -17,7 +17,7 @@ TaskRules rules_with(const std::vector<std::string>& texts) {
 
 Right variable(std::string path) { return {Right::Kind::kVariable, "default", std::move(path)}; }
 
-TEST(TaskRules, TheCommandForEachRightAllowsIt) {
+TEST(TaskRules, TheRulesForEachRightAllowIt) {
   std::vector<Right> all = {variable("kv:ü x$y"),
                             {Right::Kind::kPrefix, "other", "a/", endpoint::VariableAccess::kDestroy}};
   for (uint8_t number = 0; number < std::to_underlying(endpoint::Capability::kAnyToken); ++number) {
@@ -27,9 +27,9 @@ TEST(TaskRules, TheCommandForEachRightAllowsIt) {
 
   for (const Right& right : all) {
     ASSERT_EQ(rules_with({}).standing(right), Standing::kMissing) << right.name;
-    const std::string command = apply_command(rules_with({}).policy_for({&right, 1}));
-    const TaskRules after = rules_with({std::string(split(command, '\'')[1])});
-    EXPECT_EQ(after.standing(right), Standing::kHeld) << command;
+    const std::string line = rules_in_one_line(rules_with({}).policy_for({&right, 1}));
+    const TaskRules after = rules_with({line});
+    EXPECT_EQ(after.standing(right), Standing::kHeld) << line;
     EXPECT_EQ(after.standing(variable("kv:other")), Standing::kMissing);
   }
 }

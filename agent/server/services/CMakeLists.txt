@@ -2,4 +2,4 @@
 steppe_room(agent/server/services
   ROOMS agent/services/catalog/dns agent/model agent/tls
         agent/services/catalog agent/endpoint agent/schema agent/server/core agent/server/keyring agent/state init/base init/io
-  TEST_ROOMS agent/server agent/server/test_cluster)
+  TEST_ROOMS agent/monitoring/conditions agent/server agent/server/test_cluster)

@@ -5,6 +5,15 @@ import { type Live, useLive } from "./live";
 import { useRights } from "./session";
 import type { JobName } from "./types";
 
+export interface AdviceCall {
+  Label: string;
+  Method: string;
+  Path: string;
+  Body: string;
+  Capabilities: string[];
+  RemovesNode: string;
+}
+
 export interface Condition {
   ID: string;
   Kind: string;
@@ -16,6 +25,8 @@ export interface Condition {
   Since: string;
   Cause: string;
   NextStep: string;
+  /** An older leader gives only `NextStep`. */
+  Advice?: { Text: string; Command: { Call: AdviceCall | null } | null }[];
   Count: number;
   AllocID: string;
   Task: string;
@@ -31,7 +42,7 @@ interface Account {
 /** The worst come first. */
 export function useConditions(query = "namespace=*"): Live<Account> {
   const rights = useRights();
-  const allowed = rights.anywhere("read-job") || rights.has("node:read", "operator:read");
+  const allowed = rights.anywhere("read-job", "host-volume-read") || rights.has("node:read", "operator:read");
   const live = useLive<Account>(allowed ? `/v1/conditions?${query}` : null, { poll: 1500 });
   return rights.known && !allowed ? DENIED : live;
 }

@@ -70,7 +70,8 @@ function Summary({ node }: { node: Node }) {
   const allocs = useLive<Allocation[]>(api`/v1/node/${node.ID}/allocations`, { bulk: true }).data ?? [];
   const up = node.Status === "ready";
   const history = useLive<History>(up ? api`/v1/client/stats/history?node_id=${node.ID}` : null, { poll: 5000 }).data;
-  const conditions = useConditions(api`node_id=${node.ID}`).data?.Conditions ?? [];
+  // A drained node counts as a problem only after a while, but its condition has the button that removes it.
+  const conditions = useConditions(api`node_id=${node.ID}&pending=${node.Status === "down"}`).data?.Conditions ?? [];
   const attributes = node.Attributes ?? {};
   return (
     <>

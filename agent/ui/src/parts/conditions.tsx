@@ -8,13 +8,19 @@ import { NextSteps } from "./next_steps";
 
 const SHOWN_OF_ONE_KIND = 3;
 
-/** The servers put commands and keys between backticks. */
+/** The servers put keys between backticks. */
 const Sentence = ({ text }: { text: string }) => (
   <>{text.split(/`([^`]*)`/).map((part, i) => (i % 2 ? <code>{part}</code> : part))}</>
 );
 
+function Advice({ of }: { of: Condition }) {
+  if (!of.Advice?.length) return <Sentence text={of.NextStep} />;
+  return <>{of.Advice.map((part) => (part.Command ? <code>{part.Text}</code> : <Sentence text={part.Text} />))}</>;
+}
+
 function subjectLink({ JobID, Namespace, NodeID, Kind }: Condition): string {
   if (JobID) return jobLink(JobID, Namespace);
+  if (Namespace) return "storage";
   if (NodeID) return nodeLink(NodeID);
   if (Kind === "profile-failed") return "profiles";
   return Kind === "rollout-paused" ? "rollouts" : "servers";
@@ -31,7 +37,7 @@ function withoutRepeats(conditions: Condition[]): Condition[] {
 }
 
 function ConditionNotice({ condition, named }: { condition: Condition; named?: boolean }) {
-  const { Severity, Subject, Cause, NextStep, Since, Count, AllocID, Task } = condition;
+  const { Severity, Subject, Cause, Since, Count, AllocID, Task } = condition;
   const output = condition.TaskOutput ?? condition.CheckOutput;
   return (
     <Notice tone={toneOf(Severity)}>
@@ -46,7 +52,7 @@ function ConditionNotice({ condition, named }: { condition: Condition; named?: b
         </strong>
         {output && <Text label={`Output for ${Subject}: ${Cause}`}>{output.trimEnd()}</Text>}
         <span>
-          <Sentence text={NextStep} />
+          <Advice of={condition} />
         </span>
         <span class="row">
           <small>

@@ -1,0 +1,112 @@
+#include "agent/monitoring/conditions/advice.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "agent/cli/core/command.h"
+#include "agent/monitoring/conditions/steps.h"
+#include "agent/server/rights/task_rules.h"
+
+namespace steppe::conditions {
+namespace {
+
+schema::Condition advised(const Advice& advice) {
+  schema::Condition condition;
+  advice.append_to(condition);
+  return condition;
+}
+
+std::vector<Advice> every_step(const std::string& name) {
+  const std::string id = "11111111-2222-4333-8444-555555555555";
+  const steps::Named named{"red", name}, alloc{"red", id};
+  const steps::Copy copy{named, name, name};
+  const steps::Member member{id, name};
+  schema::ACLPolicy policy;
+  policy.set_name("policy");
+  policy.mutable_job()->set_job_id(name);
+  policy.mutable_job()->set_task(name);
+
+  return {steps::alloc_status(alloc),       steps::alloc_checks(alloc),
+          steps::task_output(alloc, name),  steps::task_errors(alloc, name),
+          steps::job_status(named),         steps::list_nodes(),
+          steps::node_details(id),          steps::machine_logs(id),
+          steps::list_volumes("red"),       steps::follow_move(named, id),
+          steps::server_health(),           steps::backup_status(),
+          steps::rollout_status(),          steps::channel_status(),
+          steps::some_alloc_status(),       steps::some_node_details(),
+          steps::copy_files("red"),         steps::revert_job(named),
+          steps::put_variable(named),       steps::put_some_variable("red"),
+          steps::attach_policy(named),      steps::create_volume("red"),
+          steps::change_volume(named),      steps::join_cluster(),
+          steps::promote_member(),          steps::demote_member(),
+          steps::stop_job(named),           steps::grant_job(named),
+          steps::apply_policy(policy),      steps::allow_call(name, name),
+          steps::keep_copy(copy),           steps::release_copy(copy),
+          steps::wait_for_homes(),          steps::end_drain(id),
+          steps::drain_with_data(id),       steps::cancel_move(named, id),
+          steps::collect_allocs(id),        steps::remove_server(member),
+          steps::remove_peer(id),           steps::revert_profile(name),
+          steps::evaluate_job(named),       steps::reschedule_job(named),
+          steps::dismiss_restart(named),    steps::make_eligible(id),
+          steps::prune_images(id),          steps::test_target(name),
+          steps::remove_member(member, id), steps::purge_node(id)};
+}
+
+// The usage has "<job>" for an operand that is required, and "[node]" or "[<node>]" for one that is not.
+void expect_operands(std::string_view usage, size_t given) {
+  const auto required = static_cast<size_t>(std::ranges::count(usage.substr(0, usage.find('[')), '<'));
+  EXPECT_GE(given, required) << usage;
+  EXPECT_LE(given, required + static_cast<size_t>(std::ranges::count(usage, '['))) << usage;
+}
+
+TEST(NextSteps, TheCommandLineAcceptsEachWhateverTheNames) {
+  for (const char* name : {"shop", "web server", "-purge", "--", "it's `r&d` $(id)"}) {
+    for (const Advice& step : every_step(name)) {
+      SCOPED_TRACE(step.text());
+      const schema::AdviceCommand command = advised(step).advice(0).command();
+      std::vector<std::string> words(command.args().begin(), command.args().end());
+      const cli::Found found = cli::find_command(words);
+      ASSERT_TRUE(found.command != nullptr && found.command->run != nullptr);
+
+      std::vector<cli::Spec> specs = cli::common_flags();
+      specs.insert(specs.end(), found.command->flags.begin(), found.command->flags.end());
+      words.erase(words.begin(), words.begin() + static_cast<ptrdiff_t>(found.words));
+      const Result<cli::Flags> flags = cli::Flags::parse(specs, words);
+      ASSERT_TRUE(flags.ok()) << flags.error().message();
+      EXPECT_FALSE(flags->given("purge"));
+      expect_operands(found.command->arguments, flags->words().size());
+    }
+  }
+}
+
+TEST(NextSteps, TheSentenceAndTheCallComeFromTheSameNames) {
+  const schema::Condition condition = advised("run\nthis: " + steps::evaluate_job({"red", "-r&d/x"}) + ", then wait");
+  EXPECT_EQ(condition.next_step(), "Run this: `steppe job eval -namespace red -- '-r&d/x'`, then wait.");
+  ASSERT_EQ(condition.advice_size(), 3);
+  EXPECT_EQ(*condition.advice(1).command().args().rbegin(), "-r&d/x");
+  EXPECT_EQ(condition.advice(1).command().call().path(), "/v1/job/-r%26d%2Fx/evaluate?namespace=red");
+}
+
+TEST(NextSteps, ACommandIsNeverCut) {
+  const std::string name(900, 'x');
+  EXPECT_EQ(advised(steps::stop_job({"default", name})).next_step(), "`steppe job stop " + name + "`.");
+
+  const schema::Condition too_long = advised(steps::stop_job({"default", name + name + name}));
+  EXPECT_EQ(too_long.next_step(), "`steppe job stop`.");
+  EXPECT_TRUE(too_long.advice(0).command().incomplete());
+}
+
+TEST(NextSteps, AVariablesPathNamesNoFile) {
+  EXPECT_EQ(steps::put_variable({"default", "@notes"}).text(), "`steppe var put PATH KEY=VALUE`");
+}
+
+TEST(NextSteps, ASentenceIsAddedToThatOfAnOlderLeader) {
+  schema::Condition condition;
+  condition.set_next_step("Wait.");
+  Advice("then look").append_to(condition);
+  EXPECT_EQ(condition.next_step(), "Wait. Then look.");
+}
+
+}  // namespace
+}  // namespace steppe::conditions

@@ -1,0 +1,90 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "agent/monitoring/conditions/advice.h"
+
+namespace steppe::schema {
+class ACLPolicy;
+}
+
+// Every command that a condition advises. Each has a line in advice_test.cc, which gives it to the command line's
+// parser. tests/integration/monitoring/advice.sh follows advice in a cluster.
+namespace steppe::conditions::steps {
+
+// A job, allocation, variable or volume.
+struct Named {
+  std::string_view space, id;
+};
+
+// An instance's data on one node.
+struct Copy {
+  Named job;
+  std::string instance;  // empty: the job has only one
+  std::string node;  // a name or an id
+};
+
+struct Member {
+  std::string id, name;
+};
+
+// These only show something.
+Advice alloc_status(Named alloc);
+Advice alloc_checks(Named alloc);
+Advice task_output(Named alloc, std::string_view task);
+Advice task_errors(Named alloc, std::string_view task);
+Advice job_status(Named job);
+Advice list_nodes();
+Advice node_details(std::string_view node_id);
+Advice machine_logs(std::string_view node_id);
+Advice list_volumes(std::string_view space);
+Advice follow_move(Named volume, std::string_view node_id);
+Advice server_health();
+Advice backup_status();
+Advice rollout_status();
+Advice channel_status();
+
+// These have a placeholder for the user to replace.
+Advice some_alloc_status();
+Advice some_node_details();
+Advice copy_files(std::string_view space);
+Advice revert_job(Named job);
+Advice put_variable(Named variable);
+Advice put_some_variable(std::string_view space);
+Advice attach_policy(Named job);
+Advice create_volume(std::string_view space);
+Advice change_volume(Named volume);
+Advice join_cluster();
+Advice promote_member();
+Advice demote_member();
+
+// These change something, and have no button.
+Advice stop_job(Named job);
+Advice grant_job(Named job);
+Advice apply_policy(const schema::ACLPolicy& policy);
+Advice allow_call(std::string_view source, std::string_view destination);
+Advice keep_copy(const Copy& copy);
+Advice release_copy(const Copy& copy);
+Advice wait_for_homes();
+Advice end_drain(std::string_view node_id);
+Advice drain_with_data(std::string_view node_id);
+Advice cancel_move(Named volume, std::string_view node_id);
+Advice collect_allocs(std::string_view node_id);
+Advice remove_server(const Member& member);
+Advice remove_peer(std::string_view server_id);
+Advice revert_profile(std::string_view profile);
+
+// These have a button, since they stop no task and delete no data.
+Advice evaluate_job(Named job);
+Advice reschedule_job(Named job);
+Advice dismiss_restart(Named job);
+Advice make_eligible(std::string_view node_id);
+Advice prune_images(std::string_view node_id);
+Advice test_target(std::string_view target);
+
+// These have a button that first shows what the node holds.
+Advice remove_member(const Member& member, std::string_view node_id);
+Advice purge_node(std::string_view node_id);
+
+}  // namespace steppe::conditions::steps

@@ -1,0 +1,38 @@
+// What the cluster gives up when a node is removed.
+import { api } from "../api/http";
+import { useLive } from "../api/live";
+import { useRights } from "../api/session";
+
+interface Home {
+  Namespace: string;
+  JobID: string;
+  Name: string;
+  Copies: { NodeID: string; Status: string; Data: { Kind: string; Name: string }[] | null }[];
+}
+
+function dataOn(id: string, home: Home): string[] {
+  const copy = home.Copies.find((one) => one.NodeID === id && one.Status === "home");
+  const owner = `${home.JobID && ` of ${home.Name}`} in ${home.Namespace}`;
+  return copy?.Data?.map((data) => `${data.Kind} ${data.Name}`.trim() + owner) ?? [];
+}
+
+export function NodeHoldings({ id }: { id: string }) {
+  const seesAll = useRights().has("management");
+  const homes = useLive<{ Homes: Home[] }>(api`/v1/node/${id}/homes`, { poll: 5000 });
+  const node = useLive<{ HostVolumes: Record<string, unknown> | null }>(api`/v1/node/${id}`).data;
+  if (homes.error && homes.error.status !== 404) return <>Its data cannot be listed: {homes.error.message}</>;
+  if (!homes.data && !homes.error) return <>Looking for its data…</>;
+
+  const held = homes.data?.Homes.flatMap((home) => dataOn(id, home)) ?? [];
+  const volumes = Object.keys(node?.HostVolumes ?? {});
+  const lines = held.length
+    ? [
+        "It holds this data:",
+        ...held.map((one) => `• ${one}`),
+        "The data stays on its disk. A job that needs it starts elsewhere without it, or waits if no other node has its host volume.",
+      ]
+    : ["No job has its data on this node."];
+  if (volumes.length > 0) lines.push(`Its host volumes: ${volumes.join(", ")}.`);
+  if (!seesAll) lines.push("Jobs that your token may not read are left out.");
+  return <span class="lines">{lines.join("\n")}</span>;
+}
