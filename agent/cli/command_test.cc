@@ -118,6 +118,35 @@ TEST_F(CommandTest, StopsAnotherJobThanTheNamedOneOnlyWhenTold) {
   EXPECT_EQ(stopped(), 3);
 }
 
+TEST_F(CommandTest, ChecksAllNamesAndOptionsBeforeItActs) {
+  const std::string node = "11111111-2222-3333-4444-555555555555";
+  answers_ = {{"GET /v1/jobs", R"([{"ID":"web"},{"ID":"shop"}])"},
+              {"DELETE /v1/job/web", "{}"},
+              {"GET /v1/volume/csi/a", "{}"},
+              {"GET /v1/nodes", R"([{"ID":")" + node + R"("}])"},
+              {"GET /v1/client/containers/volumes", R"({"Volumes":[{"Name":"a","Namespace":"default"}]})"}};
+  const auto deletions = [&] {
+    return std::ranges::count_if(asked_, [](const std::string& call) { return call.starts_with("DELETE"); });
+  };
+
+  const std::vector<std::pair<std::vector<std::string>, std::string>> refused{
+      {{"job", "stop", "web", "typo"}, "No job was stopped"},
+      {{"job", "stop", "web", "-prge"}, "not defined: -prge"},
+      {{"job", "stop", "web", "-namespace"}, "needs an argument: -namespace"},
+      {{"system", "gc", "web"}, "takes no arguments"},
+      {{"volume", "delete", "a", "typo"}, "\"typo\"; none was deleted"},
+      {{"container", "volume", "remove", "a", "typo", "-node-id", node}, "none was removed: volume \"typo\""}};
+  for (const auto& [words, error] : refused) {
+    EXPECT_EQ(run(words), 1) << error;
+    EXPECT_TRUE(said().contains(error)) << said();
+  }
+  EXPECT_EQ(run({"job", "stop", "web", "-help"}), 0);
+  EXPECT_EQ(deletions(), 0);
+
+  EXPECT_EQ(run({"job", "stop", "web", "-namespace", "shop"}), 0);
+  EXPECT_EQ(deletions(), 1);
+}
+
 TEST_F(CommandTest, FindsTheAgentByItsName) {
   answers_ = {{"GET /v1/jobs", "[]"}};
   EXPECT_EQ(run({"job", "status"}, "no..name"), 1);

@@ -23,6 +23,7 @@
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/rollout/netboot_commands.h"
 #include "agent/cli/rollout/rollout_commands.h"
+#include "agent/cli/word_order.h"
 #include "init/base/text.h"
 #include "init/hcl/diagnostic.h"
 
@@ -185,7 +186,10 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
   const Command& command = *found.command;
   context.set_command(std::string(command.name));
   words.erase(words.begin(), words.begin() + static_cast<ptrdiff_t>(found.words));
-  const bool help = !words.empty() && (words[0] == "-h" || words[0] == "-help" || words[0] == "--help");
+  if (command.run != nullptr) words.insert(words.begin(), aim.begin(), aim.end());
+  const std::vector<Spec> specs = with(common_flags(), command.flags);
+  const OrderedWords ordered = put_options_first(command.name, specs, words);
+  const bool help = ordered.asks_for_help;
   if (command.run == nullptr) {
     if (!words.empty() && !words[0].starts_with("-")) {
       context.ui().error(no_such_command(program, command.name, words[0]));
@@ -198,14 +202,7 @@ io::Task<int> run_command(Context& context, std::string program, std::vector<std
     context.ui().line(help_of(command, program));
     co_return 0;
   }
-  words.insert(words.begin(), aim.begin(), aim.end());
-  Result<Flags> flags = Flags::parse(with(common_flags(), command.flags), words);
-  // These are not Nomad's commands, and nothing follows their one argument: options may.
-  if (flags.ok() && flags->words().size() > 1 && (command.name == "machine install" || command.name == "machine config apply")) {
-    const auto argument = words.end() - std::ssize(flags->words());
-    std::rotate(argument, argument + 1, words.end());
-    flags = Flags::parse(with(common_flags(), command.flags), words);
-  }
+  Result<Flags> flags = Flags::parse(specs, ordered.words);
   if (!flags.ok()) {
     context.ui().error(flags.error().message() + "\n" + help_of(command, program));
     co_return 1;

@@ -79,7 +79,7 @@ Completion complete(std::string_view line) {
   if (runs && out.prefix.starts_with('-')) {
     add_flags(flags, may);
   } else if (runs && found.command != nullptr) {
-    // Flags stand before arguments: the first word that is none, nor a flag's value, is the one argument that has an id.
+    // The first word that is neither a flag nor a flag's value is the one argument that has an id.
     size_t at = found.words;
     while (at < words.size() && words[at].starts_with('-')) at += wants_value(flags, words[at]) ? 2 : 1;
     if (at >= words.size()) out.ids = ids_of(found.command->arguments);

@@ -203,13 +203,15 @@ io::Task<int> version(Context& context, const Flags&) {
   co_return 0;
 }
 
-io::Task<int> system_gc(Context& context, const Flags&) {
+io::Task<int> system_gc(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
   Result<http::Response> response = co_await context.request("PUT", "/v1/system/gc", {});
   if (!response.ok()) co_return fail(context, "running system garbage-collection", response.error());
   co_return 0;
 }
 
-io::Task<int> system_reconcile(Context& context, const Flags&) {
+io::Task<int> system_reconcile(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
   Result<http::Response> response = co_await context.request("PUT", "/v1/system/reconcile/summaries", {});
   if (!response.ok()) co_return fail(context, "running system summary reconciliation", response.error());
   co_return 0;

@@ -1,5 +1,6 @@
 #include "agent/cli/container/commands.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/cli/core/shared_flags.h"
@@ -106,10 +107,33 @@ io::Task<int> list_volumes(Context& context, const Flags& flags) {
   co_return 0;
 }
 
+// Fails for the first of the named volumes that is missing or in use.
+io::Task<Result<>> check_removable(Context& context, const Flags& flags, http::Query query) {
+  schema::ContainerVolumesReply reply;
+  STEPPE_CO_TRY_VOID(co_await context.get_into(path_of("volumes"), std::move(query), &reply));
+  const std::string space = context.options().space.empty() ? "default" : context.options().space;
+
+  for (const std::string& name : flags.words()) {
+    const auto is_it = [&](const auto& volume) { return volume.name() == name && volume.space() == space; };
+    const auto volume = std::ranges::find_if(reply.volumes(), is_it);
+    if (volume == reply.volumes().end())
+      co_return Error(Code::kNotFound, std::format(R"(volume "{}" of namespace "{}" not found)", name, space));
+    if (!volume->alloc_ids().empty())
+      co_return Error(Code::kInvalid,
+                      std::format(R"(volume "{}" is in use by allocation {:.8})", name, volume->alloc_ids(0)));
+  }
+  co_return Result<>();
+}
+
 io::Task<int> remove_volumes(Context& context, const Flags& flags) {
   if (flags.words().empty()) co_return misused(context, "This command takes at least one argument: <name>");
   const Result<http::Query> query = co_await node_query(context, flags);
   if (!query.ok()) co_return fail(context, "looking up node", query.error());
+
+  if (flags.words().size() > 1) {
+    const Result<> removable = co_await check_removable(context, flags, *query);
+    if (!removable.ok()) co_return fail(context, "removing volumes", removable.error().wrap("none was removed"));
+  }
 
   for (const std::string& name : flags.words()) {
     const auto removed = co_await context.request("DELETE", path_of("volume/" + http::percent_encode(name)), *query);

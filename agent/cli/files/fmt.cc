@@ -22,14 +22,17 @@ class Formatter {
         write_((!flags.given("write") || flags.on("write")) && !check_),
         recursive_(flags.on("recursive")) {}
 
+  void check_path(const std::string& path) {
+    if (path == "-") return;
+
+    const io::PathKind kind = io::kind_of_path(path);
+    if (kind == io::PathKind::kMissing) return refuse(std::format("No file or directory at {}", path));
+    if (kind != io::PathKind::kDirectory && !is_hcl_file(path))
+      refuse("Only .nomad and .hcl files can be processed using fmt: " + path);
+  }
+
   void path(const std::string& path) {
-    if (path == "-") return file(path);
-    switch (io::kind_of_path(path)) {
-      case io::PathKind::kMissing: return refuse(std::format("No file or directory at {}", path));
-      case io::PathKind::kDirectory: return directory(path);
-      default: break;
-    }
-    if (!is_hcl_file(path)) return refuse("Only .nomad and .hcl files can be processed using fmt: " + path);
+    if (path != "-" && io::kind_of_path(path) == io::PathKind::kDirectory) return directory(path);
     file(path);
   }
 
@@ -79,6 +82,9 @@ class Formatter {
 
 io::Task<int> format_files(Context& context, const Flags& flags) {
   Formatter formatter(context, flags);
+  for (const std::string& path : flags.words()) formatter.check_path(path);
+  if (formatter.code() != 0) co_return formatter.code();
+
   if (flags.words().empty()) formatter.path(".");
   for (const std::string& path : flags.words()) formatter.path(path);
   co_return formatter.code();

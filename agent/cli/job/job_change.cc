@@ -26,25 +26,32 @@ io::Task<int> follow(Context& context, const Flags& flags, std::string eval_id, 
   co_return co_await monitor_eval(context, std::move(eval_id), flags.on("verbose"));
 }
 
-io::Task<int> stop_one(Context& context, const Flags& flags, std::string id) {
-  Result<JobName> name = co_await find_job(context, id);
-  if (!name.ok()) co_return usage(context, name.error().message());
+// Gives nothing if the user declines.
+io::Task<Result<std::optional<JobName>>> job_to_stop(Context& context, const Flags& flags, std::string id) {
+  STEPPE_CO_TRY(JobName name, co_await find_job(context, id));
+  if (name.id == id || flags.on("yes")) co_return std::optional(std::move(name));
+
   // The beginning of a name may be all that is left of a job that is gone: the one that it finds may be another's.
-  if (name->id != id && !flags.on("yes")) {
-    const Result<bool> sure = co_await confirm(context, std::format("Are you sure you want to stop job \"{}\"?", name->id));
-    if (!sure.ok()) co_return usage(context, std::format("No job is named \"{}\", and \"{}\" was not stopped: {}. Write its whole name, or -yes.", id, name->id, sure.error().message()));
-    if (!*sure) {
-      context.ui().line("Cancelling job stop");
-      co_return 0;
-    }
+  const Result<bool> sure = co_await confirm(context, std::format("Are you sure you want to stop job \"{}\"?", name.id));
+  if (!sure.ok()) {
+    co_return Error(Code::kInvalid,
+                    std::format(R"(No job is named "{}", and "{}" was not stopped: {}. Write its whole name, or -yes.)",
+                                id, name.id, sure.error().message()));
   }
-  http::Query query = in_space(name->space);
+  if (*sure) co_return std::optional(std::move(name));
+
+  context.ui().line("Cancelling job stop");
+  co_return std::optional<JobName>();
+}
+
+io::Task<int> stop_one(Context& context, const Flags& flags, JobName name) {
+  http::Query query = in_space(name.space);
   query.add("purge", flags.on("purge") ? "true" : "false");
   query.add("global", flags.on("global") ? "true" : "false");
   query.add("no_shutdown_delay", flags.on("no-shutdown-delay") ? "true" : "false");
   if (flags.given("eval-priority")) query.add("eval_priority", flags.text("eval-priority"));
-  Result<http::Response> response = co_await context.request("DELETE", job_path(*name), std::move(query));
-  if (!response.ok()) co_return fail(context, std::format("deregistering job with id {} err", name->id), response.error());
+  Result<http::Response> response = co_await context.request("DELETE", job_path(name), std::move(query));
+  if (!response.ok()) co_return fail(context, std::format("deregistering job with id {} err", name.id), response.error());
   schema::JobDeregisterReply reply;
   if (Result<> read = read_answer(response->body, &reply); !read.ok()) co_return fail(context, "reading the answer", read.error());
   co_return co_await follow(context, flags, reply.eval_id(), "");
@@ -54,8 +61,17 @@ io::Task<int> stop_one(Context& context, const Flags& flags, std::string id) {
 
 io::Task<int> job_stop(Context& context, const Flags& flags) {
   if (flags.words().empty()) co_return misused(context, "This command takes at least one argument: <job>");
+
+  std::vector<JobName> jobs;
+  for (const std::string& id : flags.words()) {
+    const Result<std::optional<JobName>> job = co_await job_to_stop(context, flags, id);
+    if (!job.ok())
+      co_return usage(context, job.error().message() + (flags.words().size() > 1 ? "\nNo job was stopped" : ""));
+    if (*job) jobs.push_back(**job);
+  }
+
   int worst = 0;
-  for (const std::string& id : flags.words()) worst = std::max(worst, co_await stop_one(context, flags, id));
+  for (const JobName& job : jobs) worst = std::max(worst, co_await stop_one(context, flags, job));
   co_return worst;
 }
 

@@ -89,6 +89,7 @@ io::Task<int> job_dispatch(Context& context, const Flags& flags) {
 
 io::Task<int> job_action(Context& context, const Flags& flags) {
   if (flags.words().empty()) co_return misused(context, "An action name is required");
+  if (flags.words().size() > 1) co_return misused(context, "This command takes one argument: <action>");
   if (!flags.given("job")) co_return misused(context, "A job ID is required");
   const bool any = !flags.given("alloc");
   if (any && !flags.given("group")) co_return misused(context, "A group name is required if no allocation is provided");

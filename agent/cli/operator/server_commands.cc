@@ -70,6 +70,8 @@ io::Task<int> raft_list_peers(Context& context, const Flags& flags) {
 }
 
 io::Task<int> raft_remove_peer(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+
   const std::string id = flags.text("peer-id");
   if (id.empty()) {
     context.ui().error("Missing peer id required");
@@ -84,6 +86,8 @@ io::Task<int> raft_remove_peer(Context& context, const Flags& flags) {
 }
 
 io::Task<int> raft_transfer_leadership(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+
   const std::string id = flags.text("peer-id");
   const std::string address = flags.text("peer-address");
   const std::string_view wrong = id.empty() && address.empty() ? "an address or id is required for the destination peer"
@@ -149,6 +153,8 @@ io::Task<int> autopilot_health(Context& context, const Flags& flags) {
 }
 
 io::Task<int> autopilot_set(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+
   schema::AutopilotConfiguration config;
   Result<> got = co_await context.get_into("/v1/operator/autopilot/configuration", {}, &config);
   if (!got.ok()) co_return fail(context, "querying Autopilot configuration", got.error());

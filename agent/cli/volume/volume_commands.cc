@@ -188,6 +188,27 @@ io::Task<int> show_volume(Context& context, const Flags& flags, const VolumeKind
   co_return 0;
 }
 
+// Returns the ids of the volumes that the words name, or fails for the first that does not exist.
+io::Task<Result<std::vector<std::string>>> volumes_to_delete(Context& context, const Flags& flags, std::string type) {
+  std::vector<std::string> ids;
+  for (std::string id : flags.words()) {
+    if (type == "host") {
+      STEPPE_CO_TRY(id, co_await host_volume_id(context, id));
+    }
+    if (!std::ranges::contains(ids, id)) ids.push_back(std::move(id));
+  }
+  if (ids.size() == 1) co_return ids;
+
+  // A token may be allowed to delete a volume and not to read it, so only "not found" counts.
+  for (const std::string& id : ids) {
+    const auto found = co_await context.get(std::format("/v1/volume/{}/{}", type, http::percent_encode(id)), {});
+    if (!found.ok() && found.error().code() == Code::kNotFound)
+      co_return Error(Code::kNotFound,
+                      std::format(R"(no volume of -type {} is named "{}"; none was deleted)", type, id));
+  }
+  co_return ids;
+}
+
 }  // namespace
 
 io::Task<int> volume_status(Context& context, const Flags& flags) {
@@ -272,12 +293,11 @@ io::Task<int> volume_delete(Context& context, const Flags& flags) {
   const std::string type = flags.text("type", "csi");
   if (type != "csi" && type != "host") co_return usage(context, std::format("No such volume type \"{}\"", type));
   send_csi_secrets(context, flags);
-  for (std::string id : flags.words()) {
-    if (type == "host") {
-      const Result<std::string> whole = co_await host_volume_id(context, id);
-      if (!whole.ok()) co_return fail(context, "deleting volume", whole.error());
-      id = *whole;
-    }
+
+  const Result<std::vector<std::string>> ids = co_await volumes_to_delete(context, flags, type);
+  if (!ids.ok()) co_return fail(context, "deleting volume", ids.error());
+
+  for (const std::string& id : *ids) {
     const std::string path =
         std::format("/v1/volume/{}/{}{}", type, http::percent_encode(id), type == "csi" ? "/delete" : "");
     http::Query query;

@@ -43,6 +43,15 @@ pinned node c1 suits it, but is down
 prestart has not ended.*sidecar = true
 TABLE
 
+must steppe namespace apply shop
+submit shop exec "$(shell 'exec sleep 600')"
+job_file front exec "$(shell 'exec sleep 600')"
+must steppe job run front.hcl -detach -namespace shop
+expect "options may follow a name" steppe job stop front -namespace shop -purge -detach
+expect_text "and have their effect" '^0$' query 'jobs?namespace=shop' length
+expect_text "all names are checked first" 'No job was stopped' steppe job stop shop no-such-job
+expect_text "neither command has stopped another job" '^false$' query job/shop .Stop
+
 expect_text "a token's lifetime names its limit" token_max_expiration_ttl steppe acl token create -type management -ttl 9000h
 without_sudo() { on s1 setpriv --reuid 4321 --regid 4321 --clear-groups env -i HOME=/nonexistent "$bin/steppe" "$@"; }
 for command in status 'node status' health 'job run db.hcl' 'job status db' 'var list' 'cluster token create -role client' 'context env'; do
