@@ -3,9 +3,11 @@
 #include <format>
 
 #include "agent/client/link/server_link.h"
+#include "agent/client/updates/download_tries.h"
 #include "agent/client/updates/update_lock.h"
 #include "agent/fetch/staged_artifacts.h"
 #include "agent/model/edge.h"
+#include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "init/base/text.h"
 #include "init/io/backoff.h"
@@ -13,8 +15,9 @@
 namespace steppe::client {
 namespace {
 
-constexpr io::Backoff::Steps kDownloadRetry{std::chrono::seconds(4), std::chrono::minutes(30)};
-constexpr int kDownloadAttempts = 3;
+constexpr io::Backoff::Steps kDownloadRetry{std::chrono::seconds(2), std::chrono::seconds(30)};
+// A job without deployments still wants its version after the download has failed for good.
+constexpr io::Backoff::Steps kFailedDownloadRetry{std::chrono::seconds(30), std::chrono::minutes(30)};
 constexpr Duration kNextJobLimit = std::chrono::seconds(30), kNextJobPause = std::chrono::seconds(3);
 constexpr Duration kLockLook = std::chrono::milliseconds(200);
 // The node keeps the lock this long for the servers' order to stop. Then the task may have it again.
@@ -24,9 +27,8 @@ constexpr size_t kLongestUpdateReport = 1000;
 Error update_is_off() { return {Code::kCancelled, "the update is off"}; }
 
 std::string download_failure_text(uint64_t version, const Error& error) {
-  const bool full = error.sys_errno() == ENOSPC || error.message().contains("No space left");
   return std::format("Version {} was not downloaded{}: {}", version,
-                     full ? ", as the disk has no room for both versions" : "", error.message());
+                     is_disk_full(error) ? ", as the disk has no room for both versions" : "", error.message());
 }
 
 }  // namespace
@@ -76,6 +78,15 @@ void NodeUpdates::report(Preparation& work, Stage stage, std::string message) co
   changed_(work.runner.alloc().id());
 }
 
+void NodeUpdates::report_trouble(Preparation& work, Stage stage, std::string message) const {
+  if (work.stop.stop_requested()) return;
+
+  // The report's text has no secrets.
+  report(work, stage, std::move(message));
+  parts_.context.logger.warn("an update is held up",
+                             {{"alloc_id", work.runner.alloc().id()}, {"why", work.report.message}});
+}
+
 // Succeeds only if the runner is still there afterwards.
 io::Task<Result<>> NodeUpdates::pause(const Preparation& work, Duration time) const {
   (void)co_await io::sleep_for(parts_.context.loop, time, work.stop.get_token());
@@ -100,7 +111,7 @@ io::Task<void> NodeUpdates::prepare(std::shared_ptr<Preparation> work) {
 // Gives nothing if the servers are too old to say.
 io::Task<Result<std::optional<schema::Job>>> NodeUpdates::fetch_next_job(Preparation& work) const {
   const ClientContext& context = parts_.context;
-  while (!work.stop.stop_requested()) {
+  for (int failures = 0; !work.stop.stop_requested(); ++failures) {
     const io::Deadline deadline = io::Deadline::in(context.loop, kNextJobLimit, work.stop.get_token());
     const Result<std::string> encoded = co_await context.servers->next_job(
         context.node->id(), context.node->secret_id(), work.runner.alloc().id(), deadline);
@@ -112,6 +123,12 @@ io::Task<Result<std::optional<schema::Job>>> NodeUpdates::fetch_next_job(Prepara
       if (!job.ParseFromString(*encoded) || job.version() != work.report.version) break;
       co_return std::optional(std::move(job));
     }
+
+    if (failures == 0 && work.report.stage != Stage::kFailed) {
+      const std::string text =
+          std::format("Version {}: waiting for the servers: {}", work.report.version, encoded.error().message());
+      report_trouble(work, Stage::kDownloading, text);
+    }
     (void)co_await pause(work, kNextJobPause);
   }
   co_return update_is_off();
@@ -119,35 +136,47 @@ io::Task<Result<std::optional<schema::Job>>> NodeUpdates::fetch_next_job(Prepara
 
 io::Task<Result<>> NodeUpdates::download_once(Preparation& work, schema::Job next) const {
   const auto progress = [&](const std::string& text) {
-    if (work.report.stage != Stage::kFailed)
-      report(work, Stage::kDownloading, std::format("Version {}: {}", work.report.version, text));
+    if (work.report.stage == Stage::kFailed) return;
+    const std::string earlier = work.last_failure.empty() ? "" : ". The last try failed: " + work.last_failure;
+    report(work, Stage::kDownloading, std::format("Version {}: {}{}", work.report.version, text, earlier));
   };
-  progress("downloading, while this version keeps running");
+  if (work.last_failure.empty()) progress("downloading, while this version keeps running");
 
   for (TaskInput& task : future_tasks(parts_.context, work.runner, std::move(next)))
     STEPPE_CO_TRY_VOID(co_await download_early(parts_, std::move(task), progress, work.stop.get_token()));
   co_return Result<>();
 }
 
-// A failure counts only if the servers answer right after it: otherwise the node's own link is to blame.
+// If the servers do not answer right after a failure, the node's own link is to blame, and the count starts again.
 io::Task<Result<>> NodeUpdates::download(Preparation& work) const {
   io::Loop& loop = parts_.context.loop;
-  io::Backoff backoff(loop, parts_.context.rng, kDownloadRetry);
   STEPPE_CO_TRY(std::optional<schema::Job> next, co_await fetch_next_job(work));
+  const schema::TaskGroup* group = next ? model::find_group(*next, work.runner.alloc().task_group()) : nullptr;
+  if (group == nullptr) co_return Result<>();
 
-  for (int failures = 0; next;) {
+  DownloadTries tries(group->update());
+  io::Backoff soon(loop, parts_.context.rng, kDownloadRetry), seldom(loop, parts_.context.rng, kFailedDownloadRetry);
+  while (next) {
     const Result<> done = co_await download_once(work, *next);
     if (done.ok()) break;
 
     const MonoTime failed_at = loop.now();
+    work.last_failure = done.error().message();
     STEPPE_CO_TRY(next, co_await fetch_next_job(work));
     if (loop.now() - failed_at >= kNextJobPause) {
-      failures = 0;
-      backoff.reset();
-    } else if (++failures >= kDownloadAttempts) {
-      report(work, Stage::kFailed, download_failure_text(work.report.version, done.error()));
+      tries.reset();
+      soon.reset();
     }
-    STEPPE_CO_TRY_VOID(co_await pause(work, backoff.next()));
+
+    const std::optional<Duration> left = tries.count_failure(done.error(), loop.now());
+    if (left) {
+      report_trouble(work, Stage::kDownloading,
+                     std::format("Version {} is not downloaded yet, and the node keeps trying for up to {}: {}",
+                                 work.report.version, format_duration(tries.patience()), work.last_failure));
+    } else {
+      report_trouble(work, Stage::kFailed, download_failure_text(work.report.version, done.error()));
+    }
+    STEPPE_CO_TRY_VOID(co_await pause(work, left ? std::min(*left, soon.next()) : seldom.next()));
   }
   co_return Result<>();
 }

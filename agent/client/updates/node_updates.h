@@ -33,6 +33,7 @@ class NodeUpdates {
     std::stop_source stop = {};
     kernel::Fd lock = {};
     std::unique_ptr<schema::Allocation> deferred_stop = {};
+    std::string last_failure = {};  // of a download
   };
 
   io::Task<void> prepare(std::shared_ptr<Preparation> work);
@@ -44,6 +45,7 @@ class NodeUpdates {
   io::Task<Result<>> stop_under_lock(Preparation& work) const;
   io::Task<Result<>> pause(const Preparation& work, Duration time) const;
   void report(Preparation& work, Stage stage, std::string message) const;
+  void report_trouble(Preparation& work, Stage stage, std::string message) const;
 
   const DownloadParts parts_;
   const AllocRunners& allocs_;

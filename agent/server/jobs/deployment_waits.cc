@@ -35,12 +35,15 @@ void add_edge_verdict(const schema::Allocation& alloc, const schema::Deployment&
   waits.rollback = true;
 }
 
+bool has_unhealthy_allocs(const schema::Deployment& deployment) {
+  return std::ranges::any_of(deployment.task_groups(),
+                             [](const auto& group) { return group.second.unhealthy_allocs() > 0; });
+}
+
 }  // namespace
 
 DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::Deployment& deployment) {
-  const auto has_unhealthy = [](const auto& group) { return group.second.unhealthy_allocs() > 0; };
-  const bool update_has_failures =
-      deployment.job_version() > 0 && std::ranges::any_of(deployment.task_groups(), has_unhealthy);
+  const bool update_has_failures = deployment.job_version() > 0 && has_unhealthy_allocs(deployment);
 
   DeploymentWaits waits;
   for (const state::AllocView& view :
@@ -63,6 +66,26 @@ DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::
                       !view.decode(state::WithJob::kNo).deployment_status().has_healthy();
   }
   return waits;
+}
+
+bool is_stuck_at_download(const state::Snapshot& snapshot, const state::JobView& job) {
+  using Stage = model::UpdateReport::Stage;
+  const auto deployment = snapshot.latest_deployment(job.ns(), job.id());
+  const bool failed_while_healthy = deployment && deployment->job_version() == job.version() &&
+                                    deployment->status() == state::DeploymentStatus::kFailed &&
+                                    !has_unhealthy_allocs(deployment->decode());
+
+  for (const state::AllocView& view : snapshot.allocs_by_job(job.ns(), job.id(), state::Incarnation::kCurrent)) {
+    if (view.terminal() || view.job().version() >= job.version() || !state::has_alloc_states(view)) continue;
+    const schema::Allocation alloc = view.decode(state::WithJob::kNo);
+    if (model::asked_version(alloc) != job.version()) continue;
+
+    // An agent forgets its report when it restarts, and a job may have no deployments, so either of the two is enough.
+    const auto report = model::update_report(alloc);
+    if (failed_while_healthy || (report && report->version == job.version() && report->stage == Stage::kFailed))
+      return true;
+  }
+  return false;
 }
 
 }  // namespace steppe::server

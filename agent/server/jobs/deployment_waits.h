@@ -16,4 +16,8 @@ struct DeploymentWaits {
 
 DeploymentWaits deployment_waits(const state::Snapshot& snapshot, const schema::Deployment& deployment);
 
+// Whether the job's version was given up before its nodes had downloaded it. Nodes and deployments try a version once,
+// so submitting the same job then makes a new version.
+bool is_stuck_at_download(const state::Snapshot& snapshot, const state::JobView& job);
+
 }  // namespace steppe::server

@@ -46,7 +46,7 @@ class EdgeFleet : public testing::Test {
     (*group.mutable_tasks(0)->mutable_env())["RELEASE"] = name;
     if (type != "sysbatch") {
       group.mutable_update()->set_max_parallel(parallel);
-      group.mutable_update()->set_auto_revert(true);
+      group.mutable_update()->set_auto_revert(auto_revert);
     }
     cluster.call<Method::kJobRegister>(registration(job));
   }
@@ -138,6 +138,7 @@ class EdgeFleet : public testing::Test {
   TestCluster cluster{1, patient()};
   std::vector<Device> devices;
   size_t ticks = 0;
+  bool auto_revert = true;
 };
 
 TEST_F(EdgeFleet, ADownloadOutlastsTheProgressDeadline) {
@@ -169,6 +170,25 @@ TEST_F(EdgeFleet, AFailedDownloadFailsTheDeploymentAndStopsNothing) {
             "Failed due to a download on node n: 404 - rolling back to job version 0");
   ASSERT_EQ(cluster.allocs("app").size(), 1U);
   EXPECT_EQ(cluster.allocs("app")[0].desired_status(), "run");
+}
+
+TEST_F(EdgeFleet, TheSameJobIsANewVersionOnlyAfterAFailedDownload) {
+  auto_revert = false;
+  begin_with(2);
+  const auto version_after_release = [&](Stage stage) {
+    devices[1].prepares = stage;
+    release("good");
+    pass(5min);
+    return deployment().job_version();
+  };
+
+  EXPECT_EQ(version_after_release(Stage::kDownloading), 1U);
+  EXPECT_EQ(version_after_release(Stage::kFailed), 1U);
+  EXPECT_EQ(deployment().status(), "failed");
+
+  EXPECT_EQ(version_after_release(Stage::kReady), 2U);
+  EXPECT_EQ(running("good"), 2);
+  EXPECT_EQ(version_after_release(Stage::kReady), 2U);
 }
 
 TEST_F(EdgeFleet, LockedDevicesLetOthersGoAhead) {

@@ -10,6 +10,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/scheduler/scheduler.h"
+#include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/off_loop.h"
@@ -57,7 +58,8 @@ Outcome<> prepare_plan(const Core& core, const schema::JobPlanRequest& request, 
   }
   const uint64_t index = run.snapshot.index();
   // To register what is there already makes no new version, and the allocations need no update.
-  const bool unchanged = existing && old.stop() == job.stop() && !model::spec_changed(old, job);
+  const bool unchanged = existing && old.stop() == job.stop() && !model::spec_changed(old, job) &&
+                         !is_stuck_at_download(run.snapshot, *existing);
   job.set_job_modify_index(unchanged ? old.job_modify_index() : index + 1);
   job.set_modify_index(unchanged ? old.modify_index() : index + 1);
   job.set_version(unchanged ? old.version() : existing ? old.version() + 1 : 0);

@@ -16,6 +16,7 @@
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/access/acl_endpoint.h"
+#include "agent/server/jobs/deployment_waits.h"
 #include "agent/server/jobs/job_endpoint.h"
 #include "agent/server/jobs/job_items.h"
 #include "agent/server/core/namespace_rules.h"
@@ -212,6 +213,12 @@ Outcome<Registration> prepare_registration(const Core& core, const state::Snapsh
   if (existing) {
     const schema::Job old = existing->decode();
     out.changed = old.stop() != job.stop() || model::spec_changed(old, job);
+    if (!out.changed && is_stuck_at_download(snapshot, *existing)) {
+      // Servers of every release apply a job as a new version only if its bytes differ. NomadTokenID is the one stored
+      // field that nothing reads, and that spec_changed() and diffs leave out.
+      job.set_nomad_token_id(std::format("retry of version {}", old.version()));
+      out.changed = true;
+    }
     out.unchanged_index = existing->job_modify_index();
   }
   return out;

@@ -10,10 +10,11 @@ publish one
 must release one
 first=$(live app ID)
 
-release missing >missing.out 2>&1
-expect_text "a missing artifact fails the deployment" 'Failed due to a download on node c1: .*404' cat missing.out
+short=$'healthy_deadline = "4s"\nprogress_deadline = "5s"'
+deadlines=$short release missing >missing.out 2>&1
+expect_text "a missing artifact fails the deployment at its progress_deadline" 'Failed due to a download on node c1: .*404' cat missing.out
 await deployed
-image=nothing:1 release one >image.out 2>&1
+deadlines=$short image=nothing:1 release one >image.out 2>&1
 expect_text "so does a missing image" 'Failed due to a download on node c1: .*nothing:1' cat image.out
 await deployed
 expect "the first allocation has run all along" test "$(live app ID) $(starts)" = "$first one"
@@ -34,4 +35,19 @@ start_agent_on c1
 until_text "the new version starts once it is there" '^one one two$' starts
 expect_text "it was fetched once" '^1$' grep -c 'GET /two.* 200' files.log
 await deployed
+
+failed_often() { [ "$(grep -c 'GET /late.* 404' files.log)" -gt 3 ]; }
+must release late -detach
+until_text "the status says why a node keeps trying" 'c1, allocation .*keeps trying for up to 10m.*404' steppe job status app
+await failed_often
+publish late
+until_text "a version whose artifact comes late starts by itself" ' two late$' starts
+await deployed
+
+reverts=false deadlines=$short
+expect_text "a download fails without a revert" 'Failed due to a download' release again
+publish again
+must release again -detach
+until_text "running the same job again tries again" ' late again$' starts
+expect_text "its new version differs in nothing" '^None$' query 'job/app/versions?diffs=true' '.Diffs[0].Type'
 end_test

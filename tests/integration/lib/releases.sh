@@ -8,7 +8,7 @@ await curl -sf "http://$gateway:8000/"
 publish() { printf 'echo %s >>/log/starts\n%s\ntrap exit TERM; sleep 9999 & wait\n' "$1" "${2:-}" >"files/$1"; }
 starts() { xargs <log/starts; }
 
-# job_of NAME: prints the job. $job_type and $image change it.
+# job_of NAME: prints the job. $job_type, $image, $reverts and $deadlines change it.
 job_of() {
   cat <<HCL
 job "app" {
@@ -20,7 +20,8 @@ job "app" {
     }
     update {
       min_healthy_time = "${healthy_after:-1s}"
-      auto_revert      = true
+      auto_revert      = ${reverts:-true}
+      ${deadlines:-}
     }
     task "t" {
       driver = "docker"
