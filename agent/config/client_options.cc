@@ -39,6 +39,8 @@ ClientOptions read_client_options(const TextMap& options) {
     else if (key == "user.denylist") out.denied_users = listed(value);
     else if (key == "user.checked_drivers") out.checked_drivers = listed(value);
     else if (key == "env.denylist") out.denied_env = listed(value);
+    else if (key == "env.allowlist") out.allowed_env = listed(value);
+    else if (key == "port.allowlist") out.allowed_ports = value;
     else if (key == "ephemeral_disk.enforce") out.hold_to_disk = flag(written, value);
     else out.unknown.push_back(written);
   }

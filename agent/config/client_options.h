@@ -22,6 +22,8 @@ struct ClientOptions {
   Names denied_users = {"Administrator", "root"};
   Names checked_drivers = {"exec", "java", "qemu"};  // user.checked_drivers
   std::optional<Names> denied_env;      // env.denylist; absent: the default
+  Names allowed_env;                    // env.allowlist, Steppe's own: names or patterns that tasks get, credentials included
+  std::string allowed_ports;            // port.allowlist, Steppe's own: ports and ranges that jobs may take from the agent or the host
   bool hold_to_disk = false;            // ephemeral_disk.enforce, Steppe's own: an allocation over its ephemeral_disk always ends
   std::vector<std::string> unknown;     // keys that nothing acts on
 

@@ -10,6 +10,7 @@
 #include <format>
 
 #include "agent/acl/resolver.h"
+#include "agent/main/task_environment.h"
 #include "agent/server/files/server_files.h"
 #include "agent/cluster/connections/shared_port.h"
 #include "agent/fetch/artifact_fetcher.h"
@@ -46,6 +47,7 @@
 #include "agent/server/membership/routes.h"
 #include "agent/tls/server_identity.h"
 #include "agent/tls/certificate.h"
+#include "init/base/text.h"
 #include "init/base/version.h"
 #include "init/io/free_memory.h"
 #include "init/io/epoll_loop.h"
@@ -76,10 +78,13 @@ Result<> make_directories(const std::string& path, mode_t mode = 0700) {
 
 bool loopback(const std::string& address) { return address.starts_with("127.") || address == "::1"; }
 
-client::EnvMap host_environment(const std::map<std::string, std::string, std::less<>>& environment, const config::ClientOptions& options) {
-  std::vector<std::string> entries;
-  for (const auto& [key, value] : environment) entries.push_back(key + "=" + value);
-  return client::filter_host_env(entries, options.denied_env);
+client::EnvMap host_environment(const Settings& settings, const log::Logger& logger) {
+  TaskEnvironment environment = task_environment(settings);
+  if (!environment.withheld.empty()) {
+    logger.info("tasks do not get these variables, or the passwords in them; the client option env.allowlist allows that",
+                {{"names", join(environment.withheld, ",")}});
+  }
+  return std::move(environment.variables);
 }
 
 // A key keeps out other servers, but not clients and their calls.
@@ -107,7 +112,7 @@ class Agent {
         router_(*loop_, dispatcher_, routes_),
         failed_(*loop_) {}
 
-  Result<> prepare(const std::map<std::string, std::string, std::less<>>& environment);
+  Result<> prepare();
   io::Task<void> life(int& exit_code);
   io::EpollLoop& loop() { return *loop_; }
   void clean_up();
@@ -230,7 +235,7 @@ void Agent::name_addresses() {
   settings_.node.http_addr = authority(own, settings_.advertise_http_port);
 }
 
-Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& environment) {
+Result<> Agent::prepare() {
   STEPPE_TRY_VOID(open_logs());
   if (Result<> raised = kernel::raise_open_files(); !raised.ok()) logger_.warn("the open file limit allows few tasks and connections", {{"error", raised.error()}});
   STEPPE_TRY_VOID(make_places().wrap("data directory"));
@@ -244,7 +249,7 @@ Result<> Agent::prepare(const std::map<std::string, std::string, std::less<>>& e
   if (settings_.machine_open) dispatcher_.open_machine_verbs();
   if (settings_.client) {
     const ClientRole::Places places{settings_.state_dir, settings_.alloc_dir, settings_.data_dir + "/run", forwarding_dir(), host_logs_};
-    STEPPE_TRY(client_, ClientRole::create(settings_, places, host_environment(environment, settings_.options), logger_, router_).wrap("client"));
+    STEPPE_TRY(client_, ClientRole::create(settings_, places, host_environment(settings_, logger_), logger_, router_).wrap("client"));
     client_->add_methods(dispatcher_);
     serve_link(*loop_, cluster_->pool(), dispatcher_);
     client_->on_standing([this] { loop_->post([this] { node_changed_.pulse(); }); });
@@ -597,7 +602,7 @@ void Agent::clean_up() {
 
 }  // namespace
 
-Result<int> run_agent(Settings settings, const std::map<std::string, std::string, std::less<>>& environment) {
+Result<int> run_agent(Settings settings) {
   signal(SIGPIPE, SIG_IGN);
   if (!settings.dev) STEPPE_TRY_VOID(rescue::recover_if_ordered(make_server_files, rescue::kConsoleDirectory, settings.data_dir));
   STEPPE_TRY(const bool as_granted, enroll_agent(settings));
@@ -605,7 +610,7 @@ Result<int> run_agent(Settings settings, const std::map<std::string, std::string
   STEPPE_TRY(std::unique_ptr<Signals> signals, Signals::block({SIGINT, SIGTERM, SIGHUP, SIGUSR2}));
   STEPPE_TRY(std::unique_ptr<io::EpollLoop> loop, io::EpollLoop::create(kPoolThreads + std::max<size_t>(scheduler_workers(settings.server_config), 2)));
   Agent agent(std::move(settings), std::move(loop), std::move(signals));
-  Result<> prepared = agent.prepare(environment);
+  Result<> prepared = agent.prepare();
   if (!prepared.ok()) {
     agent.clean_up();
     return std::move(prepared).error();

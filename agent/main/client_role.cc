@@ -14,6 +14,7 @@
 #include "agent/client/container_tools/container_tools.h"
 #include "agent/client/docker_socket/node_containers.h"
 #include "agent/main/machine_debug.h"
+#include "agent/model/agent_ports.h"
 #include "agent/routes/metrics_endpoint.h"
 #include "agent/client/identity_endpoint.h"
 #include "agent/routes/task_api.h"
@@ -91,6 +92,15 @@ std::vector<client::DiskPlaces> disk_places(const client::ContainerHost& contain
     if (volumes.host_path_root.empty()) places.push_back({"host volume " + name, volume.path});
   }
   return places;
+}
+
+void describe_ports(const Settings& settings, schema::Node& node) {
+  (*node.mutable_attributes())["nomad.bridge.hairpin_mode"] = settings.network.hairpin ? "true" : "false";
+  if (settings.agent_ports.empty()) return;
+
+  (*node.mutable_attributes())[model::kAgentPortsAttribute] = settings.agent_ports;
+  std::string& reserved = *node.mutable_reserved_resources()->mutable_networks()->mutable_reserved_host_ports();
+  reserved += (trim(reserved).empty() ? "" : ",") + settings.agent_ports;
 }
 
 }  // namespace
@@ -212,7 +222,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   STEPPE_TRY_VOID(client::check_node(about, machine));
   auto node = client::fingerprint_node(about, machine, role->table_, io::system_clock().wall());
   role->node_name_ = node->name();
-  (*node->mutable_attributes())["nomad.bridge.hairpin_mode"] = settings.network.hairpin ? "true" : "false";
+  describe_ports(settings, *node);
   role->open_devices(settings, places, *node, servers);
   model::describe_edge(settings.edge, *node);
   client::ClientConfig config;

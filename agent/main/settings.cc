@@ -17,6 +17,7 @@
 #include "agent/config/shown.h"
 #include "agent/main/granted_settings.h"
 #include "agent/main/host_file_settings.h"
+#include "agent/main/own_ports.h"
 #include "agent/main/service_settings.h"
 #include "agent/main/volume_settings.h"
 #include "agent/tls/certificate.h"
@@ -355,6 +356,7 @@ Result<Settings> read_settings(const std::vector<std::string>& words, const std:
   STEPPE_TRY_VOID(read_exec_plugins(config, settings));
   STEPPE_TRY_VOID(read_volume_settings(config, settings));
   STEPPE_TRY_VOID(read_host_file_settings(config, settings));
+  STEPPE_TRY_VOID(protect_own_ports(settings));
   STEPPE_TRY(settings.logs, config::log_settings(config.logs));
   if (settings.dev || settings.options.raw_exec) settings.raw_exec_plugin.enabled = true;
   return settings;

@@ -95,5 +95,21 @@ TEST_F(SettingsTest, ByWhichNamesTheApiIsAsked) {
   EXPECT_TRUE(settings.ignored.empty());
 }
 
+TEST_F(SettingsTest, TheAgentsPortsAreReservedUnlessAllowed) {
+  const std::string acls = "acl { enabled = true }\n";
+  const auto allowing = [&](const std::string& ports) {
+    return read(acls + "client {\noptions = { \"port.allowlist\" = \"" + ports + "\" }\n}");
+  };
+
+  EXPECT_EQ(read("ports { http = 5000 }").value().agent_ports, "4011,4647,4648,4650,5000");
+  EXPECT_FALSE(read("").value().network.coverable_ports);
+  EXPECT_EQ(read(acls).value().agent_ports, "4011,4646,4647,4648,4650,8500,8600");
+  EXPECT_EQ(read(acls + "service_catalog { mode = \"consul\" }").value().agent_ports, "4011,4646,4647,4648,4650");
+
+  EXPECT_EQ(allowing("4011,4650-8500").value().agent_ports, "4646,4647,4648,8600");
+  EXPECT_EQ(allowing("22").value().network.coverable_ports, std::vector<uint32_t>{22});
+  EXPECT_TRUE(allowing("ssh").error().message().contains("port.allowlist \"ssh\": expected ports"));
+}
+
 }  // namespace
 }  // namespace steppe::agent

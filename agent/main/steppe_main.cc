@@ -108,7 +108,7 @@ int run_agent(const std::string& program, const std::vector<std::string>& words,
   }
 #endif
   if (settings->executor.empty()) settings->executor = steppe::agent::directory_of_program() + "/steppe-executor";
-  auto code = steppe::agent::run_agent(std::move(*settings), environment);
+  auto code = steppe::agent::run_agent(std::move(*settings));
   if (!code.ok()) {
     std::fprintf(stderr, "==> Error starting agent: %s\n", code.error().message().c_str());
     return 1;

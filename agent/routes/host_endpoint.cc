@@ -14,6 +14,7 @@
 #include <map>
 #include <set>
 
+#include "agent/config/variable_secrets.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/codec.h"
@@ -48,15 +49,9 @@ void write_member(json::Writer& writer, std::string_view key, std::string_view v
   writer.text(value);
 }
 
-// Values of names like these are somebody's keys.
-bool is_secret_name(std::string_view name) {
-  static const std::set<std::string_view> kNames = {"AWS_ACCESS_KEY_ID", "AWS_METADATA_URL",
-                                                    "GOOGLE_APPLICATION_CREDENTIALS"};
-  const std::string small = lower(name);
-  for (const char* part : {"token", "secret", "password", "license", "_key"}) {
-    if (small.contains(part)) return true;
-  }
-  return kNames.contains(name);
+std::string shown_variable(std::string_view name, std::string_view value) {
+  if (config::names_credential(name) || lower(name).contains("license")) return "<redacted>";
+  return config::without_url_credentials(name, value);
 }
 
 void write_environment(json::Writer& writer) {
@@ -67,7 +62,7 @@ void write_environment(json::Writer& writer) {
     if (equals != std::string_view::npos) sorted[entry.substr(0, equals)] = entry.substr(equals + 1);
   }
   writer.begin_object();
-  for (const auto& [name, value] : sorted) write_member(writer, name, is_secret_name(name) ? "<redacted>" : value);
+  for (const auto& [name, value] : sorted) write_member(writer, name, shown_variable(name, value));
   writer.end_object();
 }
 

@@ -24,8 +24,10 @@ std::map<std::string, PlacementCause> possible_causes(const GroupAsk& ask) {
   for (const schema::Constraint* constraint : ask.constraints) causes[constraint_text(*constraint)] = {kConstraint};
 
   const auto add_ports = [&](const schema::NetworkResource& network) {
-    for (const schema::Port& port : network.reserved_ports())
+    for (const schema::Port& port : network.reserved_ports()) {
       causes[kNetworkRefusal + port_collision_text(port)] = {.kind = kPort, .port = port.value()};
+      causes[kNetworkRefusal + agent_port_text(port)] = {kOther};  // Stopping another job would not free it.
+    }
   };
   if (ask.network != nullptr) add_ports(*ask.network);
   for (const schema::Task* task : ask.port_tasks) add_ports(task->resources().networks(0));

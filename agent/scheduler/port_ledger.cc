@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/model/agent_ports.h"
 #include "agent/model/fit.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
@@ -44,6 +45,8 @@ PortLedger::PortLedger(const schema::Node& node) {
       if (!network.ip().empty()) add_address(network.ip(), std::string(kDefaultAlias), network.device(), "");
     }
   }
+  if (const auto own = node.attributes().find(model::kAgentPortsAttribute); own != node.attributes().end())
+    model::parse_port_ranges(own->second, &agent_ports_);
   std::vector<uint32_t> reserved;
   model::parse_port_ranges(node.reserved_resources().networks().reserved_host_ports(), &reserved);
   for (Address& address : addresses_) {
@@ -133,6 +136,7 @@ PortLedger::Offer PortLedger::offer(const schema::NetworkResource& ask, Rng& rng
   };
   std::vector<Drawn> drawn;
   for (const auto& port : ask.reserved_ports()) {
+    if (std::ranges::contains(agent_ports_, port.value())) return {.ports = {}, .refusal = agent_port_text(port)};
     bool known = false;
     bool placed = false;
     // Who names no network listens on all addresses, most often: a port that one of them has taken is taken.
@@ -200,6 +204,10 @@ std::string PortLedger::default_device() const {
 
 std::string port_collision_text(const schema::Port& port) {
   return std::format("reserved port collision {}={}", port.label(), port.value());
+}
+
+std::string agent_port_text(const schema::Port& port) {
+  return port_collision_text(port) + ", a port of the node's agent";
 }
 
 }  // namespace steppe::scheduler

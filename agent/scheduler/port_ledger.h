@@ -60,11 +60,14 @@ class PortLedger {
   std::optional<uint32_t> dynamic_port(const Address& address, const std::vector<uint32_t>& drawn, Rng& rng) const;
 
   std::vector<Address> addresses_;
+  std::vector<uint32_t> agent_ports_;
   uint32_t min_dynamic_ = 20000;
   uint32_t max_dynamic_ = 32000;
 };
 
 // The refusal of an offer whose static port is taken.
 std::string port_collision_text(const schema::Port& port);
+// The same for a port of the node's agent.
+std::string agent_port_text(const schema::Port& port);
 
 }  // namespace steppe::scheduler

@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "agent/model/agent_ports.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 
@@ -180,6 +181,17 @@ TEST(PortLedger, SameSeedSamePorts) {
   const std::string one = text(ledger.offer(ask, first));
   EXPECT_EQ(one, text(ledger.offer(ask, second)));
   EXPECT_NE(one, text(ledger.offer(ask, third)));
+}
+
+TEST(PortLedger, ARefusalNamesThePortsOfTheAgent) {
+  schema::Node node = two_networks();
+  (*node.mutable_attributes())[model::kAgentPortsAttribute] = "4646,4647";
+  const PortLedger ledger(node);
+  SeededRng rng(1);
+
+  for (const auto& ask : {fixed(4647), fixed(4647, "private"), fixed(4647, "", true)})
+    EXPECT_EQ(ledger.offer(ask, rng).refusal, "reserved port collision http=4647, a port of the node's agent");
+  EXPECT_TRUE(ledger.offer(fixed(4648), rng).ok());
 }
 
 }  // namespace

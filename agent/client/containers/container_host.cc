@@ -139,6 +139,10 @@ Result<std::unique_ptr<ContainerHost>> ContainerHost::open(io::Loop& loop, log::
 io::Task<Result<>> ContainerHost::attach_group(const schema::Allocation& alloc) {
   std::optional<network::Spec> spec = group_network_spec(alloc, settings_.network.any_address);
   if (!spec) co_return Result<>();
+
+  const auto& coverable = settings_.network.coverable_ports;
+  if (coverable && networks_->find(spec->id) == nullptr)
+    STEPPE_CO_TRY_VOID(co_await require_free_group_ports(loop_, spec->ports, *coverable));
   co_return co_await networks_->attach(*std::move(spec));
 }
 

@@ -38,6 +38,8 @@ struct NetworkSettings {
   bool hairpin = false;
   bool any_address = true;  // a group's ports are mapped on every address of the node, not on the one they were given
   std::string cni_path, cni_config_dir;
+  // The ports that a group may map although a program of the host listens there. Absent: all.
+  std::optional<std::vector<uint32_t>> coverable_ports = {};
 };
 
 // A node's images and network namespaces, as its allocations use them. Loop thread only.

@@ -1,5 +1,7 @@
 #include "agent/client/containers/port_conflicts.h"
 
+#include <algorithm>
+
 #include "agent/client/network/firewall.h"
 #include "init/base/text.h"
 #include "init/io/wait.h"
@@ -9,6 +11,7 @@ namespace steppe::client {
 namespace {
 
 constexpr size_t kMostNamedListeners = 4;
+constexpr uint32_t kStubResolverPort = 53;
 constexpr int kPortChecks = 5;
 constexpr Duration kBetweenPortChecks = std::chrono::milliseconds(250);
 
@@ -42,6 +45,17 @@ io::Task<Result<>> require_free_ports(io::Loop& loop, std::vector<network::PortM
 
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(loop, kBetweenPortChecks, {}));
   }
+}
+
+io::Task<Result<>> require_free_group_ports(io::Loop& loop, std::vector<network::PortMap> ports,
+                                            std::vector<uint32_t> allowed) {
+  allowed.push_back(kStubResolverPort);
+  std::erase_if(ports, [&](const network::PortMap& map) { return std::ranges::contains(allowed, uint32_t{map.port}); });
+
+  const Result<> free = co_await require_free_ports(loop, std::move(ports));
+  if (free.ok()) co_return free;
+  co_return Error(free.error().code(),
+                  free.error().message() + ". The client option port.allowlist lets a group take it");
 }
 
 }  // namespace steppe::client

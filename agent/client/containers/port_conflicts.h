@@ -16,4 +16,8 @@ io::Task<std::vector<std::string>> covered_listeners(io::Loop& loop, std::vector
 // kUnavailable names the programs. One that is just closing its port gets a second to do so.
 io::Task<Result<>> require_free_ports(io::Loop& loop, std::vector<network::PortMap> ports);
 
+// The same for a group, which may cover the `allowed` ports. It may also cover port 53, where most hosts have a stub resolver.
+io::Task<Result<>> require_free_group_ports(io::Loop& loop, std::vector<network::PortMap> ports,
+                                            std::vector<uint32_t> allowed);
+
 }  // namespace steppe::client

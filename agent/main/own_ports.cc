@@ -1,0 +1,50 @@
+#include "agent/main/own_ports.h"
+
+#include <algorithm>
+#include <format>
+#include <set>
+
+#include "agent/model/fit.h"
+#include "agent/os/netboot/dhcp.h"
+#include "agent/os/netboot/rows.h"
+#include "init/base/text.h"
+
+namespace steppe::agent {
+namespace {
+
+std::set<uint16_t> ports_of_agent(const Settings& settings) {
+  std::set<uint16_t> ports{settings.http_port};
+
+  // A member can be promoted to a server at any time. The ports of DHCP and TFTP stay free for jobs that serve those.
+  if (settings.server || settings.cluster.enabled)
+    ports.insert({settings.rpc_port, settings.serf_port, netboot::kDefaultPort, netboot::kBootServerPort});
+
+  // Without ACLs no token goes to the catalogue, which then gives its ports to a job that runs Consul.
+  if (settings.acl.enabled && settings.services.catalog != client::ServiceSettings::Catalog::kConsul)
+    ports.insert({settings.services.http_port, settings.services.dns_port});
+
+  ports.erase(0);
+  return ports;
+}
+
+}  // namespace
+
+Result<> protect_own_ports(Settings& settings) {
+  std::vector<uint32_t> allowed;
+  if (!model::parse_port_ranges(settings.options.allowed_ports, &allowed)) {
+    return {Code::kInvalid,
+            std::format(R"(client.options: port.allowlist "{}": expected ports and ranges, as in 80,8500-8600)",
+                        settings.options.allowed_ports)};
+  }
+
+  std::vector<std::string> reserved;
+  for (const uint16_t port : ports_of_agent(settings)) {
+    if (!std::ranges::contains(allowed, uint32_t{port})) reserved.push_back(std::to_string(port));
+  }
+  settings.agent_ports = join(reserved, ",");
+
+  if (settings.acl.enabled) settings.network.coverable_ports = std::move(allowed);
+  return {};
+}
+
+}  // namespace steppe::agent
