@@ -117,7 +117,7 @@ void Client::make_gate() {
   DataRoots roots{config_.named_volume_dir, config_.host_path_root};
   const auto in_step = [this] { return compared_ && waiting_.empty() && !refused_; };
   gate_ = std::make_unique<StartGate>(HomeNode{*context_, allocs_, servers_.homes(), in_step, std::move(roots)});
-  context_->find_disk = std::bind_front(&StartGate::find_disk, gate_.get());
+  context_->find_disk = std::bind_front(&StartGate::find_disk, gate_.get(), std::bind_front(&Client::mark, this));
 }
 
 void Client::fill_meta(schema::Node& node) const {
@@ -609,6 +609,7 @@ io::Task<Result<>> Client::flush_updates(Duration limit) {
   }
   std::vector<std::string> judged;
   for (const auto& state : states) {
+    gate_->describe(*state);
     updates_->describe(*state);
     if (state->deployment_status().has_healthy()) judged.push_back(state->id());
   }

@@ -16,6 +16,9 @@ using namespace std::chrono_literals;
 
 class FakeServer final : public ServerLink {
  public:
+  HomeLink* home_link = nullptr;
+  HomeLink* homes() override { return home_link; }
+
   explicit FakeServer(io::Loop& loop) : loop_(loop), changed_(loop) {}
 
   void put(schema::Allocation alloc) {

@@ -43,6 +43,7 @@ io::Task<Result<Bytes>> copy_disk(ClientContext& context, const DiskFetch& what,
   request.set_alloc_id(what.previous);
   request.set_token(what.token);
   MonoTime answered = context.loop.now();
+  bool failing = false;
   for (bool last = false; !last;) {
     request.set_path(copy.place().path);
     request.set_offset(copy.place().offset);
@@ -54,7 +55,11 @@ io::Task<Result<Bytes>> copy_disk(ClientContext& context, const DiskFetch& what,
       const bool for_good = code == Code::kNotFound || code == Code::kDenied || code == Code::kUnsupported ||
                             code == Code::kInvalid || stop.stop_requested();
       if (for_good || context.loop.now() - answered >= context.disk_patience) co_return got.error();
+      if (!std::exchange(failing, true))
+        context.logger.warn("the previous disk is not copied yet",
+                            {{"previous", what.previous}, {"error", got.error()}});
     } else {
+      failing = false;
       answered = context.loop.now();
     }
     if (!got.ok() || piece.in_use()) {

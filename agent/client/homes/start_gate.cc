@@ -2,8 +2,10 @@
 
 #include <format>
 
+#include "agent/client/hooks/start_retry.h"
 #include "agent/model/edge.h"
 #include "agent/model/group_data.h"
+#include "init/base/text.h"
 #include "init/io/backoff.h"
 
 namespace steppe::client {
@@ -65,20 +67,33 @@ std::set<int64_t> exclusive_ports(const schema::Allocation& alloc) {
   return ports;
 }
 
-io::Task<Result<>> StartGate::until_free(Look look, Report report, std::stop_token stop) const {
-  io::Loop& loop = node_.context.loop;
-  io::Backoff again(loop, node_.context.rng, kGateBackoff), retry(loop, node_.context.rng, kGateRetry);
-  io::Scope reporting(loop);
+// A failed look blocks the start too, because a second writer could corrupt the data.
+io::Task<Result<>> StartGate::until_free(std::string alloc_id, Look look, Report report, std::stop_token stop) const {
+  STEPPE_ASSERT(report != nullptr);
+  const ClientContext& context = node_.context;
   std::string waiting_for;
+  const auto show_error = [&](const Error& error) {
+    waiting_for =
+        std::format("the servers to confirm that no other allocation of this instance runs ({})", error.message());
+  };
+
+  io::Backoff poll(context.loop, context.rng, kGateBackoff);
+  StartRetry retry(context.loop, context.rng, context.logger.with({{"alloc_id", alloc_id}}), kGateRetry, show_error);
+  io::Scope reporting(context.loop);
   Result<> done;
 
-  while (done.ok()) {
-    const Result<std::string> found = co_await look();
-    if (found.ok() && found->empty()) break;
+  for (bool first = true; done.ok(); first = false) {
+    const Result<std::string> blocker = co_await look();
+    if (blocker.ok() && blocker->empty()) break;
+    if (first) reporting.spawn(report_lasting(context.loop, waiting_for, report, reporting.token()));
 
-    if (waiting_for.empty() && report) reporting.spawn(report_lasting(loop, waiting_for, report, reporting.token()));
-    waiting_for = found.ok() ? *found : "the servers to confirm that no other allocation of this instance runs";
-    done = co_await (found.ok() ? again : retry).wait(stop);
+    if (blocker.ok()) {
+      waiting_for = *blocker;
+      retry.reset();
+      done = co_await poll.wait(stop);
+    } else {
+      done = co_await retry.pause(blocker.error(), stop);
+    }
   }
 
   reporting.request_stop();
@@ -111,13 +126,13 @@ io::Task<Result<schema::PredecessorReply>> StartGate::await_predecessors(schema:
   Result<schema::PredecessorReply> reply = schema::PredecessorReply();
   if (knows_predecessors(node_, request)) reply = Error(Code::kUnsupported, "the servers are not asked");
   const Look look = [&] { return ask_for_predecessors(request, reply, stop); };
-  STEPPE_CO_TRY_VOID(co_await until_free(look, std::move(report), stop));
+  STEPPE_CO_TRY_VOID(co_await until_free(request.successor(), look, std::move(report), stop));
   co_return reply;
 }
 
 io::Task<Result<>> StartGate::await_home(HomeRecords::Use use, Report report, std::stop_token stop) {
   const Look look = [&] { return records_.claim(use, stop); };
-  co_return co_await until_free(look, std::move(report), stop);
+  co_return co_await until_free(use.alloc->id(), look, std::move(report), stop);
 }
 
 std::string StartGate::shared_with(const AllocRunner& other, const schema::Allocation& alloc,
@@ -152,7 +167,7 @@ io::Task<Result<std::string>> StartGate::stopping_in_the_way(const std::string& 
 io::Task<Result<>> StartGate::await_stopping(std::string alloc_id, std::vector<std::string> paths, Report report,
                                              std::stop_token stop) {
   const Look look = [&] { return stopping_in_the_way(alloc_id, paths); };
-  co_return co_await until_free(look, std::move(report), std::move(stop));
+  co_return co_await until_free(alloc_id, look, std::move(report), std::move(stop));
 }
 
 void StartGate::note_listed(const std::map<std::string, uint64_t>& listed) {
@@ -166,12 +181,24 @@ void StartGate::add_written(const std::string& alloc_id, const std::vector<std::
   if (!paths.empty()) written_[alloc_id].insert(paths.begin(), paths.end());
 }
 
-io::Task<Result<DiskSource>> StartGate::find_disk(std::string alloc_id, std::stop_token stop) {
+void StartGate::describe(schema::Allocation& status) const {
+  const auto wait = disk_waits_.find(status.id());
+  if (wait != disk_waits_.end()) status.set_client_description(to_utf8("Its ephemeral disk waits for " + wait->second));
+}
+
+io::Task<Result<DiskSource>> StartGate::find_disk(std::function<void(const std::string&)> changed, std::string alloc_id,
+                                                  std::stop_token stop) {
   schema::PredecessorRequest request;
   request.set_successor(alloc_id);
   request.set_by_name(true);
-  STEPPE_CO_TRY(const schema::PredecessorReply reply,
-                co_await await_predecessors(std::move(request), {}, std::move(stop)));
+  const Report report = [&](const std::string& what) {
+    disk_waits_[alloc_id] = what;
+    changed(alloc_id);
+  };
+
+  Result<schema::PredecessorReply> ended = co_await await_predecessors(std::move(request), report, std::move(stop));
+  if (disk_waits_.erase(alloc_id) > 0) changed(alloc_id);
+  STEPPE_CO_TRY(const schema::PredecessorReply reply, std::move(ended));
 
   DiskSource source{reply.disk_holder(), reply.disk_token()};
   if (source.alloc_id.empty()) co_return source;

@@ -38,8 +38,11 @@ class StartGate {
   void add_written(const std::string& alloc_id, const std::vector<std::string>& paths);
   void forget_written(const std::string& alloc_id) { written_.erase(alloc_id); }
 
-  // ClientContext::find_disk.
-  io::Task<Result<DiskSource>> find_disk(std::string alloc_id, std::stop_token stop);
+  // ClientContext::find_disk. The allocation's tasks cannot have events yet, so describe() shows what it waits for, and
+  // `changed` gets its id whenever that changes.
+  io::Task<Result<DiskSource>> find_disk(std::function<void(const std::string&)> changed, std::string alloc_id,
+                                         std::stop_token stop);
+  void describe(schema::Allocation& status) const;
 
   // After a restore the servers hand out old allocations before the node has stopped those that they no longer list.
   void note_listed(const std::map<std::string, uint64_t>& listed);
@@ -48,7 +51,7 @@ class StartGate {
   // Gives what is waited for, or "". An error is a reason to wait, too.
   using Look = std::function<io::Task<Result<std::string>>()>;
 
-  io::Task<Result<>> until_free(Look look, Report report, std::stop_token stop) const;
+  io::Task<Result<>> until_free(std::string alloc_id, Look look, Report report, std::stop_token stop) const;
   io::Task<Result<std::string>> ask_for_predecessors(schema::PredecessorRequest& request,
                                                      Result<schema::PredecessorReply>& reply,
                                                      std::stop_token stop) const;
@@ -60,6 +63,7 @@ class StartGate {
   const HomeNode node_;
   HomeRecords records_;
   std::map<std::string, std::set<std::string>> written_;  // by allocation
+  std::map<std::string, std::string> disk_waits_;  // by allocation
   std::set<std::string> unlisted_;
 };
 

@@ -61,11 +61,11 @@ class ConsulHook final : public TaskHook {
 
  private:
   io::Task<Result<Secret>> await_token(std::stop_token stop) {
-    io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
+    StartRetry retry = retry_with_events(context_);
     while (true) {
       Result<Secret> token = co_await sources_->identities().own(stop);
       if (token.ok()) co_return token;
-      STEPPE_CO_TRY_VOID(co_await pause_with_event(context_, backoff, token.error(), stop));
+      STEPPE_CO_TRY_VOID(co_await retry.pause(token.error(), stop));
     }
   }
 

@@ -143,12 +143,12 @@ class IdentityHook final : public TaskHook {
              (one.ttl() <= 0 || stores_values(input) || !renewals_[one.name()].over(context_.loop));
     };
 
-    io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
+    StartRetry retry = retry_with_events(context_);
     while (true) {
       const Result<> done = co_await sign(identities, stop);
       if (done.ok() || std::ranges::all_of(identities, held)) break;
       if (!worth_retrying(from_outside(done.error()))) co_return done;
-      STEPPE_CO_TRY_VOID(co_await pause_with_event(context_, backoff, done.error(), stop));
+      STEPPE_CO_TRY_VOID(co_await retry.pause(done.error(), stop));
     }
 
     for (const schema::WorkloadIdentity& identity : identities)

@@ -99,7 +99,7 @@ class VaultHook final : public TaskHook {
 
   // A sealed or absent Vault is waited for. A refusal is the job's or the role's fault, and fails the attempt.
   io::Task<Result<>> first_login(std::stop_token stop) {
-    io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
+    StartRetry retry = retry_with_events(context_);
     while (true) {
       const Result<> done = co_await log_in(stop);
       if (done.ok() || !worth_retrying(done.error()) || stop.stop_requested()) co_return done;
@@ -109,7 +109,7 @@ class VaultHook final : public TaskHook {
         if (!token().empty()) co_return Result<>();
       }
 
-      STEPPE_CO_TRY_VOID(co_await pause_with_event(context_, backoff, done.error(), stop));
+      STEPPE_CO_TRY_VOID(co_await retry.pause(done.error(), stop));
     }
   }
 
@@ -142,6 +142,8 @@ class VaultHook final : public TaskHook {
 
       const Result<providers::VaultLease> lease = co_await vault_->renew_token(sources_->vault().session(), stop);
       if (!lease.ok() && lease.error().code() == Code::kUnavailable) {
+        if (backoff.failures() == 0 || backoff.worth_logging())
+          context_.logger.warn("the Vault token is not renewed yet", {{"error", lease.error()}});
         least = backoff.next();
         continue;
       }

@@ -48,6 +48,7 @@ class VolumeHook final : public TaskHook {
         .task = input.task,
         .bound_paths = bound_host_paths(input),
         .report_wait = [this](const std::string& volume, const std::string& reason) {
+          context_.logger.info("the task waits for a volume", {{"volume", volume}, {"reason", reason}});
           context_.task.emit_event(event::waiting(event::kTaskSetup, "volume " + volume, reason));
         }};
     const Result<TaskVolumes::Opened> opened = co_await volumes_.open(std::move(request), std::move(stop));

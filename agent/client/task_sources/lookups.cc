@@ -125,6 +125,8 @@ io::Task<void> Lookups::follow(Dependency dependency, std::shared_ptr<Followed> 
     }
 
     followed->trouble = done.error().message();
+    if (backoff.worth_logging() && !stop.stop_requested())
+      context_.logger.warn("a lookup of the task keeps failing", {{"error", done.error()}});
     (void)co_await backoff.wait(stop);
   }
 }

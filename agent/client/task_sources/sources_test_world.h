@@ -13,12 +13,12 @@ class FakeServers final : public WorkloadLink {
  public:
   explicit FakeServers(io::Loop& loop) : changed_(loop) {}
 
-  void put(const std::string& path, const std::string& value) {
+  void put(const std::string& path, const std::string& value, const std::string& item = "value") {
     schema::VariablesFound& found = variables_[path] = {};
     schema::Variable& variable = *found.add_variables();
     variable.set_path(path);
     variable.set_modify_time(static_cast<int64_t>(++index_));
-    (*variable.mutable_items())["value"] = value;
+    (*variable.mutable_items())[item] = value;
     changed_.pulse();
   }
 

@@ -85,11 +85,11 @@ io::Task<Result<>> pause_for_servers(const TaskHookContext& context, io::Backoff
   co_return co_await backoff.wait(std::move(stop));
 }
 
-io::Task<Result<>> pause_with_event(const TaskHookContext& context, io::Backoff& backoff, Error why,
-                                    std::stop_token stop) {
-  if (backoff.failures() == 0 && !stop.stop_requested())
-    context.task.emit_event(event::waiting(event::kTaskSetup, "", why.message()));
-  return pause_for_servers(context, backoff, std::move(why), std::move(stop));
+StartRetry retry_with_events(const TaskHookContext& context) {
+  const auto show = [&task = context.task](const Error& error) {
+    task.emit_event(event::waiting(event::kTaskSetup, "", error.message()));
+  };
+  return {context.loop, context.rng, context.logger, kServerBackoff, show};
 }
 
 }  // namespace steppe::client

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "agent/client/hooks/retry.h"
+#include "agent/client/hooks/start_retry.h"
 #include "agent/client/hooks/task_hook.h"
 #include "agent/client/link/workload_link.h"
 
@@ -44,8 +45,7 @@ class TaskIdentities {
 io::Task<Result<>> pause_for_servers(const TaskHookContext& context, io::Backoff& backoff, Error why,
                                      std::stop_token stop);
 
-// The same for a wait that holds up the task: the first failure is also an event.
-io::Task<Result<>> pause_with_event(const TaskHookContext& context, io::Backoff& backoff, Error why,
-                                    std::stop_token stop);
+// The same for a wait that holds up the task, whose events show the error.
+StartRetry retry_with_events(const TaskHookContext& context);
 
 }  // namespace steppe::client

@@ -94,12 +94,12 @@ io::Task<Result<>> TaskSources::fetch(Wait wait, std::stop_token stop) {
 }
 
 io::Task<Result<>> TaskSources::fetch_patiently(Wait wait, std::stop_token stop) {
-  io::Backoff backoff(context_.loop, context_.rng, kServerBackoff);
+  StartRetry retry = retry_with_events(context_);
   while (true) {
     const Result<> done = co_await fetch(wait, stop);
     if (done.ok() || !worth_retrying(from_outside(done.error()))) co_return done;
 
-    const Result<> paused = co_await pause_with_event(context_, backoff, done.error(), stop);
+    const Result<> paused = co_await retry.pause(done.error(), stop);
     if (!paused.ok()) co_return from_outside(done.error());
   }
 }

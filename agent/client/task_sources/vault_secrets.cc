@@ -94,6 +94,8 @@ io::Task<void> VaultSecrets::renew(const VaultRequest& request, Leased& leased, 
 
     providers::Vault::Found held{leased.json, leased.lease};
     const Result<providers::VaultLease> renewed = co_await vault_->renew_lease(session_, std::move(held), stop);
+    if (!renewed.ok() && !stop.stop_requested())
+      context_.logger.warn("a Vault lease was not renewed", {{"error", renewed.error()}});
     if (!renewed.ok() && renewed.error().code() == Code::kUnavailable) continue;
     if (!renewed.ok() || stop.stop_requested()) co_return;
 
