@@ -18,6 +18,7 @@
 #include "agent/client/task_hooks/identity_hook.h"
 #include "agent/client/task_hooks/image_hook.h"
 #include "agent/client/task_hooks/network_hook.h"
+#include "agent/client/task_hooks/secret_checks.h"
 #include "agent/client/task_hooks/secrets_hook.h"
 #include "agent/client/task_hooks/sidecar_hook.h"
 #include "agent/client/task_hooks/template_hook.h"
@@ -66,6 +67,7 @@ TaskHooks task_hooks(const NodeFeatures& node, const TaskHookContext& context, c
   add_hook(hooks, "consul", make_consul_hook(context, input, sources, catalog));
   add_hook(hooks, "artifact", make_artifact_hook(context, input, node.artifacts, limit));
   add_hook(hooks, "template", make_template_hook(context, input, sources, node.templates));
+  add_hook(hooks, "secret_check", make_secret_check_hook(input));
   add_hook(hooks, "csi_plugin", make_csi_plugin_hook(context, input, node.plugins));
   add_hook(hooks, "container_config", make_container_config_hook(input, driver));
   if (node.logs != nullptr) add_hook(hooks, "logs", node.logs->make_hook(context, input));

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "agent/model/quoted.h"
+#include "agent/model/secret_references.h"
 #include "agent/model/validate_parts.h"
 #include "agent/model/time_units.h"
 #include "agent/schema/job.pb.h"
@@ -215,6 +216,7 @@ void validate_parts(const schema::TaskGroup& group, const schema::Task& task, Fi
     if (secret.path().empty()) out->add("secret path cannot be empty");
     if (!secrets.insert(secret.name()).second) out->add("secret {} is defined more than once", go_quoted(secret.name()));
   }
+  if (const Result<> used = check_secret_references(task); !used.ok()) out->add("{}", used.error().message());
 }
 
 drivers::ConfigValue written_value(const schema::Value& value, int depth) {

@@ -6,6 +6,7 @@
 #include "agent/client/context/config_expressions.h"
 #include "agent/model/alloc_status.h"
 #include "agent/model/interpolate.h"
+#include "agent/model/secret_references.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/node.pb.h"
@@ -140,7 +141,10 @@ void TaskEnv::add_meta(const EnvSources& s) {
     for (const auto& [key, value] : group->meta()) merged[key] = value;
   }
   for (const auto& [key, value] : s.task.meta()) merged[key] = value;
+  // The meta of the job or the group may use a secret that only another task has.
+  const auto is_unresolved = [&](const model::SecretReference& one) { return !secrets_.contains(one.name); };
   for (const auto& [key, value] : merged) {
+    if (std::ranges::any_of(model::secret_references(value), is_unresolved)) continue;
     std::string text = replace(value);
     variables_["NOMAD_META_" + model::clean_env_name(key)] = text;
     variables_["NOMAD_META_" + model::clean_env_name(upper(key))] = text;

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/client/task_hooks/secret_checks.h"
 #include "agent/client/templates/template_lookups.h"
 #include "agent/lib/gotemplate/format.h"
 #include "agent/schema/alloc.pb.h"
@@ -37,8 +38,15 @@ Result<SecretBlocks> secret_blocks(const TaskInput& input) {
   return blocks;
 }
 
-// kNotFound names the secrets that do not exist or may not be read yet, and `cause` is set for the first of them.
-Result<EnvMap> secret_items(const SecretBlocks& blocks, const KnownVariables& known, TaskCause& cause) {
+TaskCause missing_item_cause(const MissingSecretItem& missing, const Dependency& source) {
+  const auto* variable = std::get_if<VariableRead>(&source);
+  const std::string place = variable != nullptr ? "the variable " + variable->path : describe(source);
+  return {TaskCause::Kind::kWaiting, std::format("the item \"{}\" of {}", missing.item, place), missing.present};
+}
+
+// kNotFound names the secrets or the item that do not exist or may not be read yet. `cause` is set for the first.
+Result<EnvMap> secret_items(const TaskInput& input, const SecretBlocks& blocks, const KnownVariables& known,
+                            TaskCause& cause) {
   EnvMap items;
   std::vector<std::string> missing;
   for (const auto& [name, source] : blocks) {
@@ -63,6 +71,11 @@ Result<EnvMap> secret_items(const SecretBlocks& blocks, const KnownVariables& kn
   }
 
   if (!missing.empty()) return Error(Code::kNotFound, "Missing: " + join(missing, ", "));
+
+  if (const auto item = find_missing_item(input, items)) {
+    cause = missing_item_cause(*item, blocks.at(item->block));
+    return Error(Code::kNotFound, std::format("Missing: {}: {}", cause.subject, cause.reason));
+  }
   return items;
 }
 
@@ -77,13 +90,14 @@ class SecretsHook final : public TaskHook {
     STEPPE_CO_TRY(const SecretBlocks blocks, begin_reading(input));
 
     // While no server answers, a task that ran before restarts on what it knew.
+    if (items_ && find_missing_item(input, *items_)) items_.reset();
     io::Task<Result<>> fetching =
         items_ ? sources_->fetch(Wait::kNo, stop) : sources_->fetch_patiently(Wait::kNo, stop);
     const Result<> fetched = co_await std::move(fetching);
     if (!fetched.ok() && !items_) co_return fetched.error();
 
     if (fetched.ok()) {
-      Result<EnvMap> items = co_await await_items(blocks, stop);
+      Result<EnvMap> items = co_await await_items(input, blocks, stop);
       if (!items.ok()) co_return from_outside(items.error());
       items_ = *std::move(items);
     }
@@ -108,6 +122,8 @@ class SecretsHook final : public TaskHook {
         co_return context_.task.update_env(*this, {.secrets = *items_});
       }
 
+      if (backoff.worth_logging())
+        context_.logger.warn("the task's secrets cannot be read", {{"error", items.error()}});
       if (items.error().message() != reported && !input.task->templates().empty()) {
         reported = items.error().message();
         const std::string text = "Templates are not updated until the task's secrets can be read: " + reported;
@@ -134,13 +150,15 @@ class SecretsHook final : public TaskHook {
     return blocks;
   }
 
-  io::Task<Result<EnvMap>> await_items(const SecretBlocks& blocks, std::stop_token stop) {
+  io::Task<Result<EnvMap>> await_items(const TaskInput& input, const SecretBlocks& blocks, std::stop_token stop) {
     std::string reported;
     while (true) {
       TaskCause cause;
-      Result<EnvMap> items = secret_items(blocks, *sources_->known(), cause);
+      Result<EnvMap> items = secret_items(input, blocks, *sources_->known(), cause);
       if (items.ok() || items.error().code() != Code::kNotFound) co_return items;
-      if (lost_ && cause.kind == TaskCause::Kind::kDenied) co_return items;  // watch() says what that means.
+
+      // watch() says what these mean for a task that runs.
+      if (lost_ && (cause.kind == TaskCause::Kind::kDenied || cause.kind == TaskCause::Kind::kWaiting)) co_return items;
 
       if (items.error().message() != reported) {
         reported = items.error().message();
@@ -153,7 +171,7 @@ class SecretsHook final : public TaskHook {
   io::Task<Result<EnvMap>> read_again(const TaskInput& input, std::stop_token stop) {
     STEPPE_CO_TRY(const SecretBlocks blocks, begin_reading(input));
     STEPPE_CO_TRY_VOID(co_await sources_->fetch_patiently(Wait::kNo, stop));
-    co_return co_await await_items(blocks, stop);
+    co_return co_await await_items(input, blocks, stop);
   }
 
   const TaskHookContext context_;

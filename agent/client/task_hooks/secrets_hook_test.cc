@@ -71,5 +71,41 @@ TEST_F(SecretsHookTest, ReleaseForgetsTheValues) {
   EXPECT_FALSE(pending->has_value());
 }
 
+TEST_F(SecretsHookTest, PrepareWaitsForAMissingItemAndNamesTheOthers) {
+  (*task().mutable_env())["PASSWORD"] = "${secret.db.password}";
+  servers_.put("app/db", "hunter2", "pasword");
+  const auto pending = begin_prepare();
+  loop_.run_for(1min);
+  EXPECT_FALSE(pending->has_value());
+  EXPECT_EQ(events_with(R"(the item "password" of the variable app/db: it has only "pasword")"), 1u);
+
+  servers_.put("app/db", "hunter2", "password");
+  ASSERT_TRUE(finish(pending).ok());
+  EXPECT_EQ(env_.secrets["secret.db.password"], "hunter2");
+}
+
+TEST_F(SecretsHookTest, ARestartWaitsForADeletedItemOfTheGroupsMeta) {
+  (*group().mutable_meta())["word"] = "${secret.db.value}";
+  servers_.put("app/db", "hunter2");
+  start();
+
+  servers_.put("app/db", "hunter2", "other");
+  const auto pending = begin_prepare();
+  loop_.run_for(1min);
+  EXPECT_FALSE(pending->has_value());
+  EXPECT_EQ(events_with(R"(the item "value")"), 1u);
+}
+
+TEST_F(SecretsHookTest, AWaitShowsItsNewestError) {
+  servers_.answer = away_;
+  const auto pending = begin_prepare();
+  loop_.run_for(5min);
+  servers_.answer = Error(Code::kUnavailable, "the certificate has expired");
+  loop_.run_for(5min);
+
+  EXPECT_EQ(events_with("connection refused"), 1u);
+  EXPECT_EQ(events_with("the certificate has expired"), 1u);
+}
+
 }  // namespace
 }  // namespace steppe::client::test

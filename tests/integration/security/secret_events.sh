@@ -60,6 +60,17 @@ done
 api 'conditions?pending=true' >>shown
 expect "no allocation and no condition has a secret" not grep -Eio '.{60}(private-words|cHJpdmF0ZS13|eyJhbGci)' shown
 
+secret=$'secret "db" {\nprovider = "nomad"\npath = "nomad/jobs/typo"\n}\n'
+must steppe var put nomad/jobs/typo pasword=private-words
+submit typo exec "$(shell 'echo got $WORD; exec sleep 600')" "$secret"'env { WORD = "${secret.db.password}" }'
+until_text "a task waits for a missing item" 'item "password" of the variable nomad/jobs/typo: it has only "pasword"' \
+  conditions_of typo
+must steppe var put -force nomad/jobs/typo password=private-words
+until_text "and starts when it is there" '^got private-words$' output_of typo
+
+job_file label docker "$boxed"$'\nauth {\nusername = "me"\npassword = "${secret.bd.password}"\n}' "$secret"
+expect_text "a wrong label is refused" 'secret.bd.password.*secret blocks: "db"' steppe job validate label.hcl
+
 must steppe namespace apply guest
 job_file chat exec "$idle" '' $'service {\nname = "chat"\naddress = "10.96.0.254"\n}'
 must steppe job run -detach -namespace guest chat.hcl
