@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# (long) (machines) A machine of an earlier release, with 512 MiB, upgrades, takes a profile, upgrades by a delta, and panics.
-# STEPPE_BEFORE_DELTAS names a folder with the programs of such a release, such as commit b1ea2638.
+# (long) (machines) A machine of the previous release, with 512 MiB, upgrades, takes a profile, upgrades by a delta, and panics.
 . /src/tests/integration/lib/site_images.sh
-old=${STEPPE_BEFORE_DELTAS:-$site_programs}
-programs=$old builder=$old/steppe-image site_image before-deltas -var version=0.1.0 -var shares=true -disk 1GiB
+. /src/tests/integration/lib/previous_release.sh
+old=$previous_build
+[ -d "$old" ] || old=$site_programs
+programs=$old builder=$old/steppe-image site_image previous -var version=0.1.0 -var shares=true -disk 1GiB
 site_image with-shares -var version=0.2.0 -var shares=true
 site_image with-zram -var version=0.2.1 -var shares=true -var zram=true
 site_image next -var version=0.1.1
 . /src/tests/integration/lib/site_machines.sh
-[ -n "${STEPPE_BEFORE_DELTAS:-}" ] || echo "SKIPPED the earlier release: STEPPE_BEFORE_DELTAS names no folder"
+[ "$old" = "$previous_build" ] || echo "SKIPPED the start from the previous release: run tools/previous/build"
 
 extensions() { steppe machine extension list -node m1 -json | jq -r 'map(select(.NeededBy | index("running")) | .Name + ":" + .State) | join(" ")'; }
 received() { ip -s -j link show to-m1 | jq '.[0].stats64.tx.bytes'; }
@@ -28,7 +29,7 @@ HCL
 
 program['s1']=$old/steppe
 add_machine m1
-start_from_stick m1 before-deltas -m 512
+start_from_stick m1 previous -m 512
 form_cluster s1
 install_machine m1 client '"Extensions": ["shares"]'
 mkfifo m1/monitor.{in,out}
