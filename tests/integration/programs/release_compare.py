@@ -17,7 +17,8 @@ MIN_ENTRIES = 100
 
 
 def output(*words: str) -> str:
-    return subprocess.run(words, env={}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
+    done = subprocess.run(words, env={}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    return done.stdout
 
 
 def commands(program: str) -> set[str]:
