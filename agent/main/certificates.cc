@@ -14,6 +14,7 @@
 #include "agent/main/granted_settings.h"
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/connect.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/files/server_files.h"
 #include "agent/server/keyring/members.h"
@@ -199,7 +200,8 @@ io::Task<Result<>> finish_founding(const CertificateParts& parts, schema::Enroll
   co_return Result<>();
 }
 
-io::Task<Result<>> lead_enrollment(const CertificateParts& parts, enrollment::Renewer& renewer, std::stop_token stop) {
+io::Task<endpoint::Outcome<>> lead_enrollment(const CertificateParts& parts, enrollment::Renewer& renewer,
+                                              std::stop_token stop) {
   if (!renewer.enrollment().bootstrap_token().empty()) {
     STEPPE_CO_TRY_VOID(co_await finish_founding(parts, renewer.enrollment(), stop));
     renewer.forget_bootstrap_token();
@@ -208,7 +210,7 @@ io::Task<Result<>> lead_enrollment(const CertificateParts& parts, enrollment::Re
   const schema::EnrollGrant& grant = renewer.enrollment().grant();
   STEPPE_CO_TRY_VOID(
       co_await server::assert_authority(parts.server->core(), {grant.authority(), Secret(grant.authority_key())}));
-  co_return Result<>();
+  co_return endpoint::Outcome<>();
 }
 
 void tell_of_apis(const schema::Enrollment& own, ClusterRole& role) {
@@ -243,12 +245,9 @@ io::Task<void> keep_issued(const CertificateParts& parts, std::stop_token stop) 
   beside.spawn(renewer.run(stop));
   beside.spawn(parts.role.follow_moved_servers(renewer, stop));
 
-  io::Backoff backoff(parts.loop, io::system_rng(), {std::chrono::milliseconds(200), kExpiryPollInterval});
-  while (parts.server != nullptr && (co_await parts.server->core().leads.wait({.stop = stop})).ok()) {
-    const Result<> led = co_await lead_enrollment(parts, renewer, stop);
-    if (led.ok()) backoff.reset();
-    else if (backoff.worth_logging()) parts.logger.warn("the authority is not stored", {{"error", led.error()}});
-    if (!(co_await io::sleep_for(parts.loop, led.ok() ? kExpiryPollInterval : backoff.next(), stop)).ok()) break;
+  if (parts.server != nullptr) {
+    const auto lead = [&](server::DutyPass& pass) { return lead_enrollment(parts, renewer, pass.stop); };
+    beside.spawn(parts.server->core().duties.run(server::Duty::kAuthority, lead, stop));
   }
   co_await beside.join();
 }

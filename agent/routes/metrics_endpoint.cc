@@ -52,6 +52,7 @@ MetricsEndpoint::Gathered MetricsEndpoint::gather() {
   if (server::Replica* replica = parts_.server; replica != nullptr && !replica->works_for_others()) {
     const server::ClusterMetricsOptions options{labels_, !options_.disable_dispatched_job_summary_metrics};
     server::report_raft(replica->metrics(), replica->members().voters.size(), options, out.server);
+    server::report_duties(replica->core().duties, options, out.server);
     if (parts_.conditions) parts_.conditions(labels_, out.server);
     if (replica->leading()) server::report_cluster(replica->core().store.snapshot(), options, out.server);
   }

@@ -4,6 +4,8 @@
 
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 
@@ -33,10 +35,8 @@ std::string node_after_forgotten_moves(const HomeSeeker& seeker, const std::stri
   if (data.kind() != model::kHostVolume || seeker.snapshot.restored_index() == 0) return node_id;
   if (is_absent(seeker.snapshot, node_id)) return node_id;
 
-  auto copies = volumes::rows_of<schema::HostVolume>(seeker.snapshot, volumes::kHostVolumeItems);
-  std::erase_if(copies, [&](const auto& one) {
-    return one.name() != data.name() || one.namespace_() != seeker.job.namespace_();
-  });
+  auto copies = tables::kHostVolumesByName.list(seeker.snapshot, data.name());
+  std::erase_if(copies, [&](const auto& one) { return one.namespace_() != seeker.job.namespace_(); });
   const auto gone = std::ranges::find(copies, node_id, &schema::HostVolume::node_id);
   const auto is_usable_there = [&](const auto& one) { return one.node_id() == node_id && one.state() == "ready"; };
   if (gone == copies.end() || std::ranges::any_of(copies, is_usable_there)) return node_id;
@@ -144,7 +144,7 @@ HomeRule home_rule(const state::Snapshot& snapshot, model::ConstraintChecker& ch
 
   const HomeSeeker seeker{snapshot, job, group};
   const std::string key = volumes::key_of({job.namespace_(), job.id(), alloc_name});
-  if (const auto home = volumes::find_row<schema::Home>(snapshot, volumes::kHomeItems, key)) {
+  if (const auto home = tables::kHomes.find(snapshot, key)) {
     const std::vector<schema::HomeData> used = volumes::used_data(snapshot, home->copies(0), job, group);
     if (!used.empty()) return own_rule(seeker, *home, used);
   }

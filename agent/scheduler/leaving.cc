@@ -3,13 +3,14 @@
 #include "agent/model/group_data.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/homes.pb.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::scheduler {
 
 std::set<AllocId> staying_on(const state::Snapshot& snapshot, const NodeId& node) {
   std::set<AllocId> staying;
-  const auto row = volumes::find_row<schema::NodeStay>(snapshot, kStayItems, node.text());
+  const auto row = tables::kNodeStays.find(snapshot, node.text());
   if (!row) return staying;
 
   for (const std::string& id : row->alloc_ids()) {

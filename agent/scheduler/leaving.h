@@ -9,8 +9,6 @@
 // on them. Pure.
 namespace steppe::scheduler {
 
-inline constexpr std::string_view kStayItems = state::declared_kind("node-stay");  // NodeStay by node id
-
 // The live allocations that stay on the node through a rollout's reboot. They are not drained, and not lost while the
 // node is down. The rollout removes the row when the node's turn ends, or when it gives the node up.
 std::set<AllocId> staying_on(const state::Snapshot& snapshot, const NodeId& node);

@@ -9,6 +9,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/feasibility.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/csi_messages.h"
 #include "agent/volumes/moves.h"
@@ -46,10 +47,11 @@ std::string no_capability(const schema::VolumeRequest& request) {
 // Returns the moves that may have stopped instances of the job.
 std::vector<schema::VolumeMove> moves_of_job(const state::Snapshot& snapshot, const schema::Job& job) {
   std::vector<schema::VolumeMove> moves;
-  snapshot.each_item(volumes::kMoveItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kVolumeMoves, {}, state::Order::kForward, [&](const state::ItemView& item) {
     if (!item.value().contains(job.id())) return true;  // This spares decoding most rows.
-    auto move = volumes::row_of<schema::VolumeMove>(item);
-    if (move.space() == job.namespace_() && move.status() != volumes::kMoveFailed) moves.push_back(std::move(move));
+    auto move = tables::kVolumeMoves.decode(item);
+    if (move && move->space() == job.namespace_() && move->status() != volumes::kMoveFailed)
+      moves.push_back(*std::move(move));
     return true;
   });
   return moves;
@@ -57,7 +59,7 @@ std::vector<schema::VolumeMove> moves_of_job(const state::Snapshot& snapshot, co
 
 bool needs_volume_check(const state::Snapshot& snapshot, const schema::TaskGroup& group) {
   return !group.volumes().empty() ||
-         (snapshot.item_index(volumes::kMoveItems) != 0 && !model::group_data(group).empty());
+         (snapshot.item_index(tables::kVolumeMoves) != 0 && !model::group_data(group).empty());
 }
 
 }  // namespace
@@ -98,7 +100,7 @@ class VolumeCheck::Checker {
   std::string host_refusal(uint32_t ordinal, std::string_view name, const schema::VolumeRequest& request,
                            std::string_view alloc_name) {
     // check_node() has judged the others by what the node's configuration declares.
-    if (!request.per_alloc() && snapshot_.item_index(volumes::kHostVolumeItems) == 0) return {};
+    if (!request.per_alloc() && snapshot_.item_index(tables::kHostVolumes) == 0) return {};
     const schema::Node& node = proposed_.cluster().node(ordinal);
     if (std::string why = host_volume_refusal(node, name, request, alloc_name); !why.empty()) return why;
     const std::string source = volumes::source_of(request, alloc_name);
@@ -107,11 +109,11 @@ class VolumeCheck::Checker {
       return std::format("{}: volume {} {}", kMissingVolumes, source, why);
     };
     const std::string key = volumes::key_of({job_.namespace_(), job_.id(), alloc_name, source});
-    const auto claim = volumes::find_row<schema::StickyClaim>(snapshot_, volumes::kStickyClaimItems, key);
+    const auto claim = tables::kStickyClaims.find(snapshot_, key);
     if (request.sticky() && claim && claim->volume_id() != id)
       return refuse(std::format("is sticky, and claim {} names another node's", claim->id().substr(0, 8)));
     if (id.empty()) return {};
-    const auto volume = volumes::find_row<schema::HostVolume>(snapshot_, volumes::kHostVolumeItems, id);
+    const auto volume = tables::kHostVolumes.find(snapshot_, id);
     if (!volume) return refuse("is not known to the servers");
     if (volume->namespace_() != job_.namespace_()) return refuse("is in another namespace");
     if (volumes::is_fenced(volume->state()))
@@ -165,7 +167,7 @@ class VolumeCheck::Checker {
       note(job_.namespace_(), AllocGroups::in(job_, alloc->task_group()), alloc->name());
     keys.erase(volumes::key_of({volume.namespace_(), volume.id()}));
     return std::ranges::count_if(keys, [&](const std::string& key) {
-      const auto other = volumes::find_row<schema::CSIVolume>(snapshot_, volumes::kCsiVolumeItems, key);
+      const auto other = tables::kCsiVolumes.find(snapshot_, key);
       return other && other->plugin_id() == volume.plugin_id();
     });
   }
@@ -241,8 +243,7 @@ std::string host_volume_clash(const state::Snapshot& snapshot, const schema::Pla
     for (const auto& [name, request] : AllocGroups::in(plan.job(), alloc.task_group()).volumes()) {
       const auto offered = node.host_volumes().find(volumes::source_of(request, alloc.name()));
       if (request.type() == "csi" || offered == node.host_volumes().end()) continue;
-      const auto volume =
-          volumes::find_row<schema::HostVolume>(snapshot, volumes::kHostVolumeItems, offered->second.id());
+      const auto volume = tables::kHostVolumes.find(snapshot, offered->second.id());
       if (volume && volumes::is_fenced(volume->state())) return std::format("volume {} is being moved", volume->name());
       if (!volume || !volumes::is_exclusive(*volume)) continue;
       const std::optional<Use> mine = volumes::use_of(request, volume->requested_capabilities());

@@ -142,19 +142,17 @@ void ClusterEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   const auto add = [&]<Method M>(auto member) {
     dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) { return (this->*member)(request, call, reply); });
   };
-  const auto add_led = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) { return led(core_, *this, member, request, call, reply); });
-  };
+  const LedMethods methods{dispatcher, core_, *this};
   add.operator()<Method::kStatusLeader>(&ClusterEndpoint::leader);
   add.operator()<Method::kStatusPeers>(&ClusterEndpoint::peers);
   add.operator()<Method::kStatusPing>(&ClusterEndpoint::ping);
   add.operator()<Method::kStatusMembers>(&ClusterEndpoint::members);
   add.operator()<Method::kRegionList>(&ClusterEndpoint::regions);
-  add_led.operator()<Method::kOperatorSchedulerGetConfiguration>(&ClusterEndpoint::get_scheduler);
-  add_led.operator()<Method::kOperatorSchedulerSetConfiguration>(&ClusterEndpoint::set_scheduler);
-  add_led.operator()<Method::kSystemReconcileJobSummaries>(&ClusterEndpoint::reconcile_summaries);
-  add_led.operator()<Method::kSystemGarbageCollect>(&ClusterEndpoint::garbage_collect);
-  add_led.operator()<Method::kPeriodicForce>(&ClusterEndpoint::force_periodic);
+  methods.add<Method::kOperatorSchedulerGetConfiguration>(&ClusterEndpoint::get_scheduler);
+  methods.add<Method::kOperatorSchedulerSetConfiguration>(&ClusterEndpoint::set_scheduler);
+  methods.add<Method::kSystemReconcileJobSummaries>(&ClusterEndpoint::reconcile_summaries);
+  methods.add<Method::kSystemGarbageCollect>(&ClusterEndpoint::garbage_collect);
+  methods.add<Method::kPeriodicForce>(&ClusterEndpoint::force_periodic);
 }
 
 }  // namespace steppe::server

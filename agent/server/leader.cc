@@ -8,6 +8,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/server/access/acl_endpoint.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/jobs/garbage.h"
 #include "agent/server/nodes/node_evals.h"
@@ -25,8 +26,6 @@ using telemetry::Metric;
 
 namespace {
 
-constexpr Duration kCancelInterval = std::chrono::seconds(5);
-constexpr Duration kUnblockFailedInterval = std::chrono::minutes(1);
 constexpr Duration kRetry = std::chrono::seconds(1);
 constexpr Duration kStall = std::chrono::seconds(1);
 // Minutes for which capacity changes are remembered: no scheduling attempt takes as long.
@@ -56,20 +55,25 @@ void Leader::start() {
   core_.leader = true;
   core_.leader_known = true;
   stop_ = std::make_unique<std::stop_source>();
+  core_.duties.begin_term();
   restore();
+
+  // The workers and the broker's timer are the scheduler's pipeline, and make no passes.
   scope_.spawn(run_workers());
   scope_.spawn(run_broker_timer());
-  scope_.spawn(run_heartbeats());
-  scope_.spawn(run_failed_reaper());
-  scope_.spawn(run_cancel_reaper());
-  if (core_.settings.acl.enabled) scope_.spawn(run_acl_duties(core_, stop_->get_token()));
-  scope_.spawn(run_minute());
   scope_.spawn(evaluate_missed_nodes());
-  scope_.spawn(run_garbage_collection());
-  scope_.spawn(deployments_.run(stop_->get_token()));
-  scope_.spawn(drainer_.run(stop_->get_token()));
-  scope_.spawn(periodic_.run(stop_->get_token()));
-  scope_.spawn(purged_.run(stop_->get_token()));
+
+  core_.duties.start(Duty::kHeartbeats, std::bind_front(&Leader::expire_heartbeats, this));
+  core_.duties.start(Duty::kFailedEvals, std::bind_front(&Leader::reap_failed, this));
+  core_.duties.start(Duty::kCanceledEvals, std::bind_front(&Leader::reap_canceled, this));
+  core_.duties.start(Duty::kBlockedEvals, std::bind_front(&Leader::retry_blocked, this));
+  core_.duties.start(Duty::kGarbage, std::bind_front(&Leader::collect_aged, this));
+  core_.duties.start(Duty::kDeployments, std::bind_front(&DeploymentWatcher::look_at_noted, &deployments_));
+  core_.duties.start(Duty::kDrains, std::bind_front(&Drainer::advance, &drainer_));
+  core_.duties.start(Duty::kPeriodicJobs, std::bind_front(&PeriodicLauncher::launch_due, &periodic_));
+  core_.duties.start(Duty::kPurgedJobs, std::bind_front(&PurgedJobs::remove_noted, &purged_));
+  if (core_.settings.acl.enabled) start_acl_duties(core_);
+
   core_.leads.set();
   core_.log.info("leadership established", {{"index", core_.commands.applied_index()}});
 }
@@ -79,6 +83,7 @@ io::Task<void> Leader::stop() {
   core_.leader = false;
   core_.leads.reset();
   stop_->request_stop();
+  co_await core_.duties.end_term();
   co_await scope_.join();
   core_.broker.clear();
   core_.blocked.clear();
@@ -175,7 +180,7 @@ void Leader::node_changed(const Snapshot& before, const Snapshot& after, const N
   const auto now = after.node(id);
   if (!now) {
     core_.heartbeats.forget(id);
-    core_.beats_changed.pulse();
+    core_.duties.wake(Duty::kHeartbeats);
     return;
   }
   if (!now->placeable()) return;
@@ -241,7 +246,7 @@ io::Task<void> Leader::run_broker_timer() {
   const std::stop_token stop = stop_->get_token();
   while (!stop.stop_requested()) {
     core_.broker.expire(core_.loop.now());
-    core_.failed_ready.pulse();
+    core_.duties.wake(Duty::kFailedEvals);
     static_cast<void>(co_await core_.evals_ready.wait(at_or_stop(core_.broker.next_deadline(), stop)));
     const auto due = core_.broker.next_deadline();
     if (due && *due <= core_.loop.now()) {
@@ -251,18 +256,18 @@ io::Task<void> Leader::run_broker_timer() {
   }
 }
 
-io::Task<void> Leader::run_heartbeats() {
-  const std::stop_token stop = stop_->get_token();
-  while (!stop.stop_requested()) {
-    // While this loop stood still it read no heartbeats: that is no silence of the nodes.
-    const MonoTime now = core_.loop.now();
-    if (const auto due = core_.heartbeats.next_deadline(); due && now - *due > kStall) {
-      core_.log.warn("this server stood still: all nodes get new time for their heartbeats", {{"for_ms", (now - *due) / std::chrono::milliseconds(1)}});
-      give_nodes_time(core_);
-    }
-    for (const NodeId& node : core_.heartbeats.expire(core_.loop.now())) scope_.spawn(node_missed(node));
-    static_cast<void>(co_await core_.beats_changed.wait(at_or_stop(core_.heartbeats.next_deadline(), stop)));
+io::Task<endpoint::Outcome<>> Leader::expire_heartbeats(DutyPass& pass) {
+  // While this loop stood still it read no heartbeats: that is no silence of the nodes.
+  const MonoTime now = core_.loop.now();
+  if (const auto due = core_.heartbeats.next_deadline(); due && now - *due > kStall) {
+    core_.log.warn("this server stood still: all nodes get new time for their heartbeats",
+                   {{"for_ms", (now - *due) / std::chrono::milliseconds(1)}});
+    give_nodes_time(core_);
   }
+
+  for (const NodeId& node : core_.heartbeats.expire(core_.loop.now())) pass.tasks.spawn(node_missed(node));
+  if (const auto due = core_.heartbeats.next_deadline()) pass.again_at(*due);
+  co_return endpoint::Outcome<>();
 }
 
 io::Task<void> Leader::node_missed(NodeId node) {
@@ -276,7 +281,7 @@ io::Task<void> Leader::node_missed(NodeId node) {
     if (view->status() == NodeStatus::kDisconnected && state::is_edge(*view)) co_return;
     if (const auto until = core_.suspects.respite(node, view->datacenter(), core_.loop.now())) {
       core_.heartbeats.set(node, *until);
-      core_.beats_changed.pulse();
+      core_.duties.wake(Duty::kHeartbeats);
       co_return;
     }
     before = view->status();
@@ -286,6 +291,7 @@ io::Task<void> Leader::node_missed(NodeId node) {
   core_.log.warn("node missed its heartbeat", {{"node", node}, {"status", state::text(after)}});
   // A disconnected node is looked at again: at lost_after it is down.
   if (after == NodeStatus::kDisconnected) core_.heartbeats.reset(node, core_.loop.now());
+  core_.duties.wake(Duty::kHeartbeats);
   if (before == after) co_return;
   command.set_node_id(node.text());
   command.set_status(std::string(state::text(after)));
@@ -304,23 +310,17 @@ io::Task<void> Leader::node_missed(NodeId node) {
   }
   // Tried again soon: nobody else would.
   if (core_.leader) core_.heartbeats.reset(node, core_.loop.now());
+  core_.duties.wake(Duty::kHeartbeats);
 }
 
-io::Task<void> Leader::run_failed_reaper() {
-  const std::stop_token stop = stop_->get_token();
-  while (!stop.stop_requested()) {
-    while (const auto delivery = core_.broker.dequeue_failed(core_.loop.now())) {
-      const bool ended = co_await end_failed(*delivery);
-      if (ended) continue;
-      static_cast<void>(co_await io::sleep_for(core_.loop, kRetry, stop));
-      if (stop.stop_requested()) co_return;
-    }
-    static_cast<void>(co_await core_.failed_ready.wait({.stop = stop}));
-  }
+io::Task<endpoint::Outcome<>> Leader::reap_failed(DutyPass&) {
+  while (const auto delivery = core_.broker.dequeue_failed(core_.loop.now()))
+    STEPPE_CO_TRY_VOID(co_await end_failed(*delivery));
+  co_return endpoint::Outcome<>();
 }
 
-// An evaluation that failed three times ends, and one more tries after a while. False: it could not be stored.
-io::Task<bool> Leader::end_failed(Delivery delivery) {
+// An evaluation that failed three times ends, and one more tries after a while.
+io::Task<endpoint::Outcome<>> Leader::end_failed(Delivery delivery) {
   const auto view = core_.store.snapshot().eval(delivery.id);
   if (view && !view->terminal()) {
     schema::Evaluation eval = view->decode();
@@ -340,80 +340,72 @@ io::Task<bool> Leader::end_failed(Delivery delivery) {
     both.push_back(std::move(next));
     auto done = co_await store_evals(core_, std::move(both));
     if (!done.ok()) {
-      core_.log.error("failed evaluation stays open", {{"eval", delivery.id}, {"error", done.error()}});
       static_cast<void>(core_.broker.nack(delivery.id, delivery.token, core_.loop.now()));
-      co_return false;
+      co_return done.error();
     }
   }
   static_cast<void>(core_.broker.ack(delivery.id, delivery.token, core_.loop.now()));
   core_.evals_ready.pulse();
-  co_return true;
+  co_return endpoint::Outcome<>();
 }
 
 // Superseded evaluations are marked so in batches. Nobody else knows a batch any more: it is kept until it is stored.
-io::Task<void> Leader::run_cancel_reaper() {
-  const std::stop_token stop = stop_->get_token();
-  std::vector<EvalId> ids;
-  while (!stop.stop_requested()) {
-    static_cast<void>(co_await io::sleep_for(core_.loop, kCancelInterval, stop));
-    if (stop.stop_requested()) co_return;
-    show_gauges();
-    if (ids.empty()) {
-      ids = core_.broker.take_cancelable(kCancelBatch);
-      const std::vector<EvalId> duplicates = core_.blocked.take_duplicates(kCancelBatch);
-      ids.insert(ids.end(), duplicates.begin(), duplicates.end());
-    }
-    std::vector<schema::Evaluation> evals;
-    {
-      const Snapshot snapshot = core_.store.snapshot();
-      for (const EvalId& id : ids) {
-        const auto view = snapshot.eval(id);
-        if (!view || view->terminal()) continue;
-        schema::Evaluation eval = view->decode();
-        const bool was_blocked = view->status() == state::EvalStatus::kBlocked;
-        eval.set_status("canceled");
-        eval.set_status_description(was_blocked ? "existing blocked evaluation exists for job " + std::string(view->job_id()) : "canceled after more recent eval was processed");
-        eval.set_modify_time(core_.loop.wall().unix_ns);
-        evals.push_back(std::move(eval));
-      }
-    }
-    auto done = co_await store_evals(core_, std::move(evals));
-    if (done.ok()) ids.clear();
-    else core_.log.warn("superseded evaluations stay open, tried again", {{"count", ids.size()}, {"error", done.error()}});
+io::Task<endpoint::Outcome<>> Leader::reap_canceled(DutyPass& pass) {
+  show_gauges();
+  if (pass.is_first || canceled_.empty()) {
+    canceled_ = core_.broker.take_cancelable(kCancelBatch);
+    const std::vector<EvalId> duplicates = core_.blocked.take_duplicates(kCancelBatch);
+    canceled_.insert(canceled_.end(), duplicates.begin(), duplicates.end());
   }
+
+  std::vector<schema::Evaluation> evals;
+  {
+    const Snapshot snapshot = core_.store.snapshot();
+    for (const EvalId& id : canceled_) {
+      const auto view = snapshot.eval(id);
+      if (!view || view->terminal()) continue;
+      schema::Evaluation eval = view->decode();
+      const bool was_blocked = view->status() == state::EvalStatus::kBlocked;
+      eval.set_status("canceled");
+      eval.set_status_description(was_blocked ? "existing blocked evaluation exists for job " + eval.job_id()
+                                              : "canceled after more recent eval was processed");
+      eval.set_modify_time(core_.loop.wall().unix_ns);
+      evals.push_back(std::move(eval));
+    }
+  }
+
+  STEPPE_CO_TRY_VOID(co_await store_evals(core_, std::move(evals)));
+  canceled_.clear();
+  co_return endpoint::Outcome<>();
 }
 
-io::Task<void> Leader::run_minute() {
-  const std::stop_token stop = stop_->get_token();
-  std::deque<uint64_t> minutes;  // the applied index at each, oldest first
-  while (!stop.stop_requested()) {
-    minutes.push_back(core_.commands.applied_index());
-    if (minutes.size() > kUnblockMemory) {
-      core_.blocked.prune(minutes.front());
-      minutes.pop_front();
-    }
-    static_cast<void>(co_await io::sleep_for(core_.loop, kUnblockFailedInterval, stop));
-    if (stop.stop_requested()) co_return;
-    enqueue_unblocked(core_, core_.blocked.unblock_failed());
-    if (core_.broker_overflowed && core_.broker.size() < core_.settings.broker.capacity / 2) {
-      core_.broker_overflowed = false;
-      const Snapshot snapshot = core_.store.snapshot();
-      snapshot.each_eval({}, state::Order::kForward, [&](const state::EvalView& eval) {
-        if (eval.status() == state::EvalStatus::kPending) track_eval(core_, state::brief_eval(snapshot, eval.id()));
-        return true;
-      });
-    }
+io::Task<endpoint::Outcome<>> Leader::retry_blocked(DutyPass& pass) {
+  if (pass.is_first) {
+    minutes_ = {core_.commands.applied_index()};
+    co_return endpoint::Outcome<>();
   }
+
+  enqueue_unblocked(core_, core_.blocked.unblock_failed());
+  if (core_.broker_overflowed && core_.broker.size() < core_.settings.broker.capacity / 2) {
+    core_.broker_overflowed = false;
+    const Snapshot snapshot = core_.store.snapshot();
+    snapshot.each_eval({}, state::Order::kForward, [&](const state::EvalView& eval) {
+      if (eval.status() == state::EvalStatus::kPending) track_eval(core_, state::brief_eval(snapshot, eval.id()));
+      return true;
+    });
+  }
+
+  minutes_.push_back(core_.commands.applied_index());
+  if (minutes_.size() > kUnblockMemory) {
+    core_.blocked.prune(minutes_.front());
+    minutes_.pop_front();
+  }
+  co_return endpoint::Outcome<>();
 }
 
-io::Task<void> Leader::run_garbage_collection() {
-  const std::stop_token stop = stop_->get_token();
-  while (!stop.stop_requested()) {
-    static_cast<void>(co_await io::sleep_for(core_.loop, core_.settings.gc.interval, stop));
-    if (stop.stop_requested()) co_return;
-    auto done = co_await collect_garbage(core_, GcScope::kAged);
-    if (!done.ok()) core_.log.warn("garbage collection failed", {{"error", done.error()}});
-  }
+io::Task<endpoint::Outcome<>> Leader::collect_aged(DutyPass&) {
+  STEPPE_CO_TRY_VOID(co_await collect_garbage(core_, GcScope::kAged));
+  co_return endpoint::Outcome<>();
 }
 
 void Leader::show_gauges() {

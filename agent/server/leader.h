@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <deque>
 #include <memory>
 #include <vector>
 
@@ -40,13 +41,13 @@ class Leader {
   io::Task<void> store_scheduler_defaults();
   io::Task<void> run_workers();
   io::Task<void> run_broker_timer();
-  io::Task<void> run_heartbeats();
+  io::Task<endpoint::Outcome<>> expire_heartbeats(DutyPass& pass);
   io::Task<void> node_missed(NodeId node);
-  io::Task<void> run_failed_reaper();
-  io::Task<bool> end_failed(Delivery delivery);
-  io::Task<void> run_cancel_reaper();
-  io::Task<void> run_minute();
-  io::Task<void> run_garbage_collection();
+  io::Task<endpoint::Outcome<>> reap_failed(DutyPass& pass);
+  io::Task<endpoint::Outcome<>> end_failed(Delivery delivery);
+  io::Task<endpoint::Outcome<>> reap_canceled(DutyPass& pass);
+  io::Task<endpoint::Outcome<>> retry_blocked(DutyPass& pass);
+  io::Task<endpoint::Outcome<>> collect_aged(DutyPass& pass);
   io::Task<void> evaluate_missed_nodes();
 
   Core& core_;
@@ -59,6 +60,8 @@ class Leader {
   io::Scope scope_;
   std::unique_ptr<std::stop_source> stop_;  // of this term of office
   std::vector<std::unique_ptr<Worker>> workers_;
+  std::vector<EvalId> canceled_;  // taken from the broker, and not yet stored
+  std::deque<uint64_t> minutes_;  // the applied index at each, oldest first
 };
 
 }  // namespace steppe::server

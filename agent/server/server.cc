@@ -16,6 +16,7 @@
 #include "agent/server/scheduling/plan_applier.h"
 #include "agent/server/events/search_endpoint.h"
 #include "agent/server/services/services.h"
+#include "agent/server/sweeper/sweeper.h"
 #include "agent/server/tenancy/tenancy.h"
 #include "agent/server/nodes/update_batcher.h"
 #include "agent/server/scheduling/worker_endpoint.h"
@@ -52,6 +53,8 @@ struct Server::Parts {
       services.applied(before, after, outcome);
       volumes.applied(before, after, outcome);
       homes.applied(before, after, outcome);
+      sweeper.applied(outcome);
+      core.duties.applied(before, after);
       events.log().applied(before, after, outcome);
       if (core.observer) core.observer(before, after, outcome);
     });
@@ -78,6 +81,7 @@ struct Server::Parts {
   WorkerEndpoint workers;
   KeyringEndpoint keys;
   MetaQueue meta{core};
+  Sweeper sweeper{core};
 };
 
 Server::Server(io::Loop& loop, Rng& rng, log::Logger log, telemetry::Registry& metrics, Settings settings)
@@ -122,17 +126,13 @@ void Server::establish() {
   parts_->tenancy.lead();
   parts_->services.lead();
   parts_->meta.lead();
+  parts_->sweeper.lead();
 }
 
 io::Task<void> Server::revoke() {
   parts_->core.leader_address.clear();
   parts_->core.leader_known = false;
-  co_await parts_->volumes.stop();
-  co_await parts_->homes.stop();
   co_await parts_->leader.stop();
-  co_await parts_->tenancy.stop();
-  co_await parts_->services.stop();
-  co_await parts_->meta.stop();
 }
 
 void Server::set_leader(std::string rpc_address) {
@@ -141,12 +141,7 @@ void Server::set_leader(std::string rpc_address) {
 }
 
 io::Task<void> Server::stop() {
-  co_await parts_->volumes.stop();
-  co_await parts_->homes.stop();
   co_await parts_->leader.stop();
-  co_await parts_->tenancy.stop();
-  co_await parts_->services.stop();
-  co_await parts_->meta.stop();
   co_await parts_->updates.stop();
 }
 

@@ -6,6 +6,7 @@
 #include "agent/lib/cipher/cipher.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/state/table.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -54,7 +55,7 @@ void TestCluster::make_keys() {
   run(commit(*server, schema::LOG_CLUSTER_VERSION, version));
   schema::LogItems command;
   schema::ItemWrite& named = *command.add_writes();
-  named.set_kind(std::string(state::kClusterItems));
+  named.set_kind(std::string(tables::kClusterFacts.name()));
   named.set_id("cluster");
   named.set_value(cluster.SerializeAsString());
   *command.add_writes() = *ring.new_root_key(cluster.recovery_key(), root_key::kActive, loop.wall());

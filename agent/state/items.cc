@@ -8,6 +8,8 @@
 #include "agent/state/entry.h"
 #include "agent/state/root.h"
 #include "agent/state/snapshot.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 
 namespace steppe::state {
@@ -52,7 +54,8 @@ bool Snapshot::holds_user_data() const {
   const auto& keys = root_->items.keys;
   for (auto cursor = keys.lower_bound(std::string()); !found && cursor.valid();) {
     const std::string kind(kind_of_item(cursor.key()));
-    if (find_item_kind(kind).holds == ItemKind::Holds::kUserData) {
+    const ItemKind* table = tables::find(kind);  // One that a later version has added counts as the users' data.
+    if (table == nullptr || table->holds == Holds::kUserData) {
       each_item(kind, {}, Order::kForward, [&](const ItemView&) {
         found = true;
         return false;
@@ -65,11 +68,25 @@ bool Snapshot::holds_user_data() const {
 
 namespace {
 
-void read_origin(Root& root, const std::string& bytes) {
-  schema::LogOriginRecord origin;
-  if (!origin.ParseFromString(bytes)) return;
-  root.log_offset = origin.offset();
-  root.restored_index = origin.restored_index();
+void read_origin(Root& root, const ItemRow& row) {
+  const auto origin = tables::kLogOrigin.decode(ItemView(row));
+  if (!origin) return;
+  root.log_offset = origin->offset();
+  root.restored_index = origin->restored_index();
+}
+
+void add_to_indexes(Root& root, Reclaimer& reclaimer, const ItemRow& row, uint32_t ordinal) {
+  for (const uint64_t hash : index_hashes(kind_of_item(row.key), ItemView(row))) {
+    const bool added = root.items_by_key.insert(reclaimer, Posting::of(hash, ordinal));
+    STEPPE_ASSERT(added);
+  }
+}
+
+void remove_from_indexes(Root& root, Reclaimer& reclaimer, const ItemRow& row, uint32_t ordinal) {
+  for (const uint64_t hash : index_hashes(kind_of_item(row.key), ItemView(row))) {
+    const bool removed = root.items_by_key.erase(reclaimer, Posting::of(hash, ordinal));
+    STEPPE_ASSERT(removed);
+  }
 }
 
 }  // namespace
@@ -78,8 +95,10 @@ void Writer::put_item(ItemRow* row) {
   const uint32_t* known = root_.items.keys.find(row->key);
   const uint32_t ordinal = known != nullptr ? *known : item_ordinals_.take();
   row->digest = row->compute_digest();
-  if (row->key == item_key(kClusterItems, "log")) read_origin(root_, row->bytes);
+  if (row->key == item_key(tables::kLogOrigin, "log")) read_origin(root_, *row);
   digest(Table::kItems) += row->digest - (known != nullptr ? root_.items.at(ordinal)->digest : 0);
+  if (known != nullptr) remove_from_indexes(root_, reclaimer_, *root_.items.at(ordinal), ordinal);
+  add_to_indexes(root_, reclaimer_, *row, ordinal);
   if (known == nullptr) root_.items.keys.insert(reclaimer_, row->key, ordinal);
   root_.items.rows.set(reclaimer_, ordinal, row);
   touch(Table::kItems, Change::Kind::kUpsert, {}, row->key);
@@ -89,6 +108,7 @@ void Writer::erase_item(const ItemRow& row) {
   const std::string key = row.key;
   const uint32_t ordinal = *root_.items.keys.find(key);
   digest(Table::kItems) -= row.digest;
+  remove_from_indexes(root_, reclaimer_, row, ordinal);
   root_.items.keys.erase(reclaimer_, key);
   root_.items.rows.set(reclaimer_, ordinal, nullptr);
   item_ordinals_.give(ordinal);

@@ -4,16 +4,10 @@
 #include <string>
 #include <string_view>
 
-#include "agent/state/item_kinds.h"
-
 namespace steppe::state {
 
-// The item table holds what needs no index or column of its own: rows of a kind and an id, whose value is a message that
-// only the servers' code reads. A new kind needs no new table, log command or snapshot format, only a line in
-// item_kinds.h.
-inline constexpr std::string_view kServerItems = declared_kind("server");  // ServerRecord by server id
-// ClusterRecord, id "cluster"; LogOriginRecord, id "log"
-inline constexpr std::string_view kClusterItems = declared_kind("cluster");
+// The item table holds rows of a kind and an id, whose value only the servers' code reads. tables/tables.h declares the
+// kinds and gives each its type.
 
 // No kind holds a zero byte, and no id is empty: a kind's own row, which has its last change's index, stands before them.
 inline std::string item_key(std::string_view kind, std::string_view id) {

@@ -13,6 +13,7 @@
 #include "agent/state/persist.h"
 #include "agent/state/persist_sections.h"
 #include "agent/state/encoding/record.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 
 namespace steppe::state {
@@ -43,7 +44,9 @@ std::string_view title_of(Section section, std::string_view record) {
   if (section != Section::kItems) return section_name(section);
 
   const std::string_view key = RecordIn(record).text();
-  return key.ends_with('\0') ? section_name(section) : find_item_kind(kind_of_item(key)).title;
+  if (key.ends_with('\0')) return section_name(section);
+  const ItemKind* table = tables::find(kind_of_item(key));
+  return table == nullptr ? "Unknown" : table->title;
 }
 
 constexpr size_t kMaxVersions = 100000;  // of one job: a bound for what a record may make us reserve

@@ -9,6 +9,7 @@
 #include "agent/state/items.h"
 #include "agent/state/packed.h"
 #include "agent/state/root.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 
 namespace steppe::state {
@@ -19,15 +20,12 @@ Result<> feed_slice(PersistReader& reader, std::string_view packed) {
   return reader.feed(as_bytes(bytes));
 }
 
-// What says who the cluster is: never another's.
-bool belongs_to_cluster(std::string_view key) {
-  return kind_of_item(key) == kServerItems || key == item_key(kClusterItems, "cluster");
-}
+OnRestore restore_rule(std::string_view key) {
+  // This row says who the cluster is, and is never another's.
+  if (key == item_key(tables::kClusterRecord, "cluster")) return OnRestore::kKept;
 
-bool grants_membership(std::string_view key) {
-  static constexpr std::string_view kKinds[] = {declared_kind("member"), declared_kind("member_notice"),
-                                                declared_kind("member_horizon"), declared_kind("join_token")};
-  return std::ranges::contains(kKinds, kind_of_item(key));
+  const ItemKind* table = tables::find(kind_of_item(key));
+  return table == nullptr ? OnRestore::kRestored : table->restore;
 }
 
 ItemRow* copy_of(const ItemRow& row) {
@@ -62,7 +60,7 @@ Result<std::unique_ptr<Writer>> Staging::finish(const Root& root, const schema::
   if (reader != nullptr && attempt_ == command.attempt() && next_ == command.pieces()) return reader->finish();
   reader = std::make_unique<PersistReader>();
   for (uint32_t number = 0; number < command.pieces(); ++number) {
-    const ItemRow* row = root.items.find(item_key(kRestoreItems, restore_slice_id(command.attempt(), number)));
+    const ItemRow* row = root.items.find(item_key(tables::kRestoreSlices, restore_slice_id(command.attempt(), number)));
     if (row == nullptr) return Error(Code::kNotFound, std::format("slice {} of the saved state is missing", number));
     STEPPE_TRY_VOID(feed_slice(*reader, row->bytes));
   }
@@ -81,12 +79,13 @@ Result<> succeed(const Root& current, uint64_t index, const schema::LogRestore& 
   const uint64_t offset = current.log_offset + (now - index);
   restored.begin(now, false);
   const auto kept = [&](std::string_view key) {
-    return belongs_to_cluster(key) || (command.keep_members() && grants_membership(key));
+    const OnRestore rule = restore_rule(key);
+    return rule == OnRestore::kKept || (rule == OnRestore::kKeptInOwnCluster && command.keep_members());
   };
   std::vector<const ItemRow*> dropped;
   for (auto at = root.items.keys.first(); at.valid(); at.next()) {
     const std::string& key = at.key();
-    if (kind_of_item(key) == kRestoreItems || kept(key)) dropped.push_back(root.items.at(at.value()));
+    if (restore_rule(key) == OnRestore::kDropped || kept(key)) dropped.push_back(root.items.at(at.value()));
   }
   for (const ItemRow* row : dropped) restored.erase_item(*row);
   for (auto at = current.items.keys.first(); at.valid(); at.next()) {
@@ -97,7 +96,7 @@ Result<> succeed(const Root& current, uint64_t index, const schema::LogRestore& 
   origin.set_restored_index(now);
   for (const std::string_view id : {std::string_view("log"), std::string_view()}) {
     auto* row = new ItemRow();
-    row->key = item_key(kClusterItems, id);
+    row->key = item_key(tables::kClusterFacts, id);
     if (!id.empty()) row->bytes = origin.SerializeAsString();
     row->create_index = row->modify_index = now;
     restored.put_item(row);

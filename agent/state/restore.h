@@ -6,7 +6,6 @@
 #include <string>
 #include <string_view>
 
-#include "agent/state/item_kinds.h"
 #include "agent/state/persist.h"
 #include "init/base/result.h"
 
@@ -30,7 +29,7 @@ class Writer;
 // version. Indexes only rise: where the saved state is ahead of the log, as in a new cluster, the state's indexes go on from
 // the saved ones, and are ahead of the log's by Root::log_offset from then on.
 // With LogRestore.keep_members, the members and join tokens are kept too: what was taken back stays so.
-inline constexpr std::string_view kRestoreItems = declared_kind("restore");
+
 // The id of a slice; they count from 0.
 std::string restore_slice_id(std::string_view attempt, uint32_t number);
 

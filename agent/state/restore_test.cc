@@ -6,6 +6,7 @@
 #include "agent/state/packed.h"
 #include "agent/state/sample_test.h"
 #include "agent/state/store.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 
 namespace steppe::state {
@@ -29,8 +30,8 @@ class Cluster {
     apply(schema::LOG_CLUSTER_VERSION, newest);
     schema::ClusterRecord record;
     record.set_id(id);
-    put(kClusterItems, "cluster", record.SerializeAsString());
-    put(kServerItems, "server of " + id, id);
+    put(tables::kClusterRecord, "cluster", record);
+    put(tables::kServers, "server of " + id, id);
   }
   template <class Command>
   Outcome apply(schema::LogType type, const Command& command) {
@@ -53,7 +54,7 @@ class Cluster {
     apply(schema::LOG_JOB_REGISTER, command);
   }
   void stage(const std::vector<std::string>& slices) {
-    for (uint32_t i = 0; i < slices.size(); ++i) put(kRestoreItems, restore_slice_id("try", i), slices[i]);
+    for (uint32_t i = 0; i < slices.size(); ++i) put(tables::kRestoreSlices, restore_slice_id("try", i), slices[i]);
   }
   Outcome restore(size_t pieces) {
     schema::LogRestore command;
@@ -84,12 +85,12 @@ TEST(Restore, TakesTheStateAndLeavesTheServers) {
   EXPECT_TRUE(now.has_job("saved"));
   EXPECT_FALSE(now.has_job("later"));
   EXPECT_TRUE(state.item("other", "kept with the state"));
-  EXPECT_TRUE(state.item(kServerItems, "server of now"));
-  EXPECT_FALSE(state.item(kServerItems, "server of old"));
+  EXPECT_TRUE(state.item(tables::kServers, "server of now"));
+  EXPECT_FALSE(state.item(tables::kServers, "server of old"));
   schema::ClusterRecord cluster;
-  ASSERT_TRUE(cluster.ParseFromString(state.item(kClusterItems, "cluster")->value()));
+  ASSERT_TRUE(cluster.ParseFromString(state.item(tables::kClusterRecord, "cluster")->value()));
   EXPECT_EQ(cluster.id(), "now");
-  EXPECT_EQ(state.item_index(kRestoreItems), 0u) << "the slices have done their duty";
+  EXPECT_EQ(state.item_index(tables::kRestoreSlices), 0u) << "the slices have done their duty";
   EXPECT_EQ(state.index(), before + 1);
   EXPECT_EQ(state.log_offset(), 0u);
   EXPECT_EQ(state.restored_index(), before + 1);

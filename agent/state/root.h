@@ -83,6 +83,7 @@ struct Root {
   Rows<PlainRow, std::string> node_pools;
   Trie config;  // ordinal 0: the scheduler configuration
   Rows<ItemRow, std::string> items;  // by item_key()
+  Postings items_by_key;  // tables/item_index.h
 
   // Calls f with every handle that owns references.
   template <class F>
@@ -94,7 +95,7 @@ struct Root {
     f(allocs.keys), f(allocs.rows);
     f(allocs_by_node), f(allocs_by_job), f(allocs_by_eval), f(allocs_by_deployment);
     f(deployments.keys), f(deployments.rows), f(deployments_by_job);
-    f(node_pools.keys), f(node_pools.rows), f(config), f(items.keys), f(items.rows);
+    f(node_pools.keys), f(node_pools.rows), f(config), f(items.keys), f(items.rows), f(items_by_key);
   }
   Root share() {
     Root copy = *this;

@@ -83,7 +83,7 @@ class Snapshot {
   uint64_t item_index(std::string_view kind) const;
   void each_item(std::string_view kind, std::string_view from, Order order,
                  const std::function<bool(const ItemView&)>& visit) const;
-  // Whether users have stored anything: any row but those that a cluster writes by itself (item_kinds.h).
+  // Whether users have stored anything: any row but those that a cluster writes by itself (tables/tables.h).
   bool holds_user_data() const;
 
   // Lists in key order (UUID order; jobs by namespace and id; pools by name), starting at the first key not before

@@ -8,6 +8,7 @@
 
 #include "agent/schema/log.pb.h"
 #include "agent/state/entry.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 
 namespace steppe::state {
@@ -178,9 +179,9 @@ void Store::install(std::unique_ptr<Writer> restored) {
 
 void Store::stage(const std::vector<Change>& changes) {
   for (const Change& change : changes) {
-    if (change.table != Table::kItems || kind_of_item(change.key) != kRestoreItems) continue;
+    if (change.table != Table::kItems || kind_of_item(change.key) != tables::kRestoreSlices) continue;
     const ItemRow* row = writer_->root().items.find(change.key);
-    const std::string_view id = std::string_view(change.key).substr(kRestoreItems.size() + 1);
+    const std::string_view id = std::string_view(change.key).substr(tables::kRestoreSlices.name().size() + 1);
     if (row == nullptr) staging_.drop();
     else if (!id.empty()) staging_.take(id, row->bytes);
   }

@@ -5,6 +5,8 @@
 
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
@@ -31,21 +33,10 @@ std::set<std::string> index_keys(const schema::Home& home) {
 
 std::vector<schema::Home> indexed_homes(const state::Snapshot& snapshot, const std::string& prefix) {
   std::vector<schema::Home> homes;
-  snapshot.each_item(kHomeIndexItems, prefix, state::Order::kForward, [&](const state::ItemView& item) {
-    if (!item.id().starts_with(prefix)) return false;
-    if (auto home = find_row<schema::Home>(snapshot, kHomeItems, item.value())) homes.push_back(*std::move(home));
-    return true;
-  });
+  for (const std::string& key : tables::kHomeIndex.list(snapshot, prefix)) {
+    if (auto home = tables::kHomes.find(snapshot, key)) homes.push_back(*std::move(home));
+  }
   return homes;
-}
-
-schema::ItemWrite home_item(std::string_view kind, std::string id, std::optional<std::string> value) {
-  schema::ItemWrite write;
-  write.set_kind(std::string(kind));
-  write.set_id(std::move(id));
-  if (value) write.set_value(*std::move(value));
-  else write.set_erase(true);
-  return write;
 }
 
 std::string_view without_last_slash(std::string_view path) { return path.substr(0, path.find_last_not_of('/') + 1); }
@@ -62,13 +53,12 @@ bool names_data(const model::GroupData& asked, const schema::HomeData& data) {
 // A restore can drop the row of a volume that its node still offers.
 bool was_deleted(const state::Snapshot& snapshot, const schema::HomeCopy& copy, const schema::HomeData& data) {
   if (data.kind() != model::kHostVolume || (data.volume_id().empty() && !data.path().empty())) return false;
-  if (!data.volume_id().empty() && snapshot.item(kHostVolumeItems, data.volume_id())) return false;
+  if (!data.volume_id().empty() && snapshot.item(tables::kHostVolumes, data.volume_id())) return false;
 
   const auto node = find_node(snapshot, copy.node_id());
   if (node && node->decode().host_volumes().contains(data.name())) return false;
-  return std::ranges::none_of(rows_of<schema::HostVolume>(snapshot, kHostVolumeItems), [&](const auto& volume) {
-    return volume.node_id() == copy.node_id() && volume.name() == data.name();
-  });
+  return !std::ranges::contains(tables::kHostVolumesByNode.list(snapshot, copy.node_id()), data.name(),
+                                &schema::HostVolume::name);
 }
 
 // Only a move leaves a host volume without a path.
@@ -104,12 +94,12 @@ bool mark_moved(schema::Home& home, std::span<const MovedVolume> moved, const st
 std::string home_key(const schema::Home& home) { return key_of({home.namespace_(), home.job_id(), home.name()}); }
 
 std::optional<schema::Home> find_home(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-  if (alloc.job().type() != state::JobType::kService || snapshot.item_index(kHomeItems) == 0) return std::nullopt;
-  return find_row<schema::Home>(snapshot, kHomeItems, key_of({alloc.ns(), alloc.job_id(), alloc.name()}));
+  if (alloc.job().type() != state::JobType::kService || snapshot.item_index(tables::kHomes) == 0) return std::nullopt;
+  return tables::kHomes.find(snapshot, key_of({alloc.ns(), alloc.job_id(), alloc.name()}));
 }
 
 std::vector<schema::Home> homes_of_job(const state::Snapshot& snapshot, std::string_view space, std::string_view job) {
-  return rows_of<schema::Home>(snapshot, kHomeItems, key_of({space, job, ""}));
+  return tables::kHomes.list(snapshot, key_of({space, job, ""}));
 }
 
 std::vector<schema::Home> homes_on(const state::Snapshot& snapshot, std::string_view node_id) {
@@ -166,12 +156,12 @@ std::string describe_data(std::span<const schema::HomeData> data) {
 }
 
 std::optional<bool> waits_for_homes(const state::Snapshot& snapshot) {
-  const auto settings = find_row<schema::HomeSettings>(snapshot, kHomeSettingsItems, kHomeSettingsId);
+  const auto settings = tables::kHomeSettings.find(snapshot, kHomeSettingsId);
   return settings ? std::optional(settings->wait_for_homes()) : std::nullopt;
 }
 
 schema::ItemWrite home_settings_write(const schema::HomeSettings& settings) {
-  return home_item(kHomeSettingsItems, std::string(kHomeSettingsId), settings.SerializeAsString());
+  return tables::kHomeSettings.put(kHomeSettingsId, settings);
 }
 
 void put_data(schema::HomeCopy& copy, const schema::HomeData& data) {
@@ -221,18 +211,19 @@ void follow_move(const state::Snapshot& snapshot, schema::Home& home, const sche
 
 std::vector<schema::ItemWrite> home_writes(const state::Snapshot& snapshot, const schema::Home& home) {
   const std::string key = home_key(home);
-  const auto stored = snapshot.item(kHomeItems, key);
+  const auto stored = snapshot.item(tables::kHomes, key);
   const auto value = home.copies().empty() ? std::nullopt : std::optional(home.SerializeAsString());
   if (stored ? value == stored->value() : !value) return {};
 
-  std::vector<schema::ItemWrite> writes{home_item(kHomeItems, key, value)};
-  writes.back().set_expected_index(stored ? stored->modify_index() : 0);
+  const uint64_t read_at = stored ? stored->modify_index() : 0;
+  std::vector<schema::ItemWrite> writes{value ? tables::kHomes.put(key, home, read_at)
+                                              : tables::kHomes.erase(key, read_at)};
 
-  std::set<std::string> old = index_keys(stored ? row_of<schema::Home>(*stored) : schema::Home());
+  std::set<std::string> old = index_keys(tables::kHomes.find_or_new(snapshot, key).row);
   for (const std::string& entry : index_keys(home)) {
-    if (old.erase(entry) == 0) writes.push_back(home_item(kHomeIndexItems, entry, key));
+    if (old.erase(entry) == 0) writes.push_back(tables::kHomeIndex.put(entry, key));
   }
-  for (const std::string& entry : old) writes.push_back(home_item(kHomeIndexItems, entry, std::nullopt));
+  for (const std::string& entry : old) writes.push_back(tables::kHomeIndex.erase(entry));
   return writes;
 }
 

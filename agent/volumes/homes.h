@@ -19,10 +19,6 @@
 // cannot turn a home back.
 namespace steppe::volumes {
 
-inline constexpr std::string_view kHomeItems = state::declared_kind("home");  // Home by home_key()
-// Finds homes by node and by data. The value is a home's key.
-inline constexpr std::string_view kHomeIndexItems = state::declared_kind("home_index");
-inline constexpr std::string_view kHomeSettingsItems = state::declared_kind("home_settings");
 inline constexpr std::string_view kHomeSettingsId = "scheduler";
 
 std::string home_key(const schema::Home& home);

@@ -5,6 +5,8 @@
 
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
@@ -90,8 +92,7 @@ bool has_data_to_move(const state::Snapshot& snapshot, const schema::Node& node)
   const auto leaves = [&](const auto& move) {
     return move.status() == kMoveRunning && move.source_node_id() == node.id();
   };
-  return std::ranges::any_of(rows_of<schema::VolumeMove>(snapshot, kMoveItems), leaves) ||
-         !node_data(snapshot, node).groups.empty();
+  return std::ranges::any_of(tables::kVolumeMoves.list(snapshot), leaves) || !node_data(snapshot, node).groups.empty();
 }
 
 bool is_moved_data(const schema::VolumeMove& move, const schema::Home& home, const schema::HomeData& data) {
@@ -100,10 +101,8 @@ bool is_moved_data(const schema::VolumeMove& move, const schema::Home& home, con
 
 NodeData node_data(const state::Snapshot& snapshot, const schema::Node& node) {
   NodeData out;
-  for (const auto& volume : rows_of<schema::HostVolume>(snapshot, kHostVolumeItems)) {
-    if (volume.node_id() != node.id() || volume.state() == kIncoming || volume.state() == kMoved ||
-        volume.state() == "pending")
-      continue;
+  for (const auto& volume : tables::kHostVolumesByNode.list(snapshot, node.id())) {
+    if (volume.state() == kIncoming || volume.state() == kMoved || volume.state() == "pending") continue;
     out.groups.push_back({{move_from(node.id(), volume.namespace_(), volume.name(), volume.id())}});
   }
 

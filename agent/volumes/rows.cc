@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
+
 namespace steppe::volumes {
 namespace {
 
@@ -33,32 +36,26 @@ std::string_view role_of(const schema::CSIPluginInstance& instance) {
 
 std::optional<schema::CSIVolume> find_csi_volume(const state::Snapshot& snapshot, std::string_view space,
                                                  std::string_view id) {
-  return find_row<schema::CSIVolume>(snapshot, kCsiVolumeItems, key_of({space, id}));
+  return tables::kCsiVolumes.find(snapshot, key_of({space, id}));
 }
 
 std::vector<schema::CSIPluginInstance> instances_of(const state::Snapshot& snapshot, std::string_view plugin,
                                                     std::string_view role) {
-  auto instances = rows_of<schema::CSIPluginInstance>(snapshot, kCsiPluginItems, key_of({plugin, role, ""}));
+  auto instances = tables::kCsiPlugins.list(snapshot, key_of({plugin, role, ""}));
   for (schema::CSIPluginInstance& instance : instances) judge_health(snapshot, instance);
   return instances;
 }
 
 std::optional<schema::CSIPluginInstance> node_plugin(const state::Snapshot& snapshot, std::string_view plugin,
                                                      std::string_view node_id) {
-  auto instance =
-      find_row<schema::CSIPluginInstance>(snapshot, kCsiPluginItems, key_of({plugin, kNodePlugin, node_id}));
+  auto instance = tables::kCsiPlugins.find(snapshot, key_of({plugin, kNodePlugin, node_id}));
   if (instance) judge_health(snapshot, *instance);
   return instance;
 }
 
 bool runs_plugin(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-  const std::string node = alloc.node_id().text(), id = alloc.id().text();
-  bool found = false;
-  snapshot.each_item(kCsiPluginItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
-    found = item.id().ends_with(node) && row_of<schema::CSIPluginInstance>(item).alloc_id() == id;
-    return !found;
-  });
-  return found;
+  return std::ranges::contains(tables::kCsiPluginsByAlloc.list(snapshot, alloc.id().text()), alloc.node_id().text(),
+                               &schema::CSIPluginInstance::node_id);
 }
 
 std::optional<state::NodeView> find_node(const state::Snapshot& snapshot, std::string_view id) {
@@ -78,20 +75,17 @@ bool alloc_ended(const state::Snapshot& snapshot, std::string_view id) {
 
 bool has_volumes(const state::Snapshot& snapshot, std::string_view space) {
   const auto in_space = [&](const schema::HostVolume& volume) { return volume.namespace_() == space; };
-  return !rows_of<schema::CSIVolume>(snapshot, kCsiVolumeItems, key_of({space, ""})).empty() ||
-         std::ranges::any_of(rows_of<schema::HostVolume>(snapshot, kHostVolumeItems), in_space);
+  return !tables::kCsiVolumes.list(snapshot, key_of({space, ""})).empty() ||
+         std::ranges::any_of(tables::kHostVolumes.list(snapshot), in_space);
 }
 
 std::vector<schema::CSIClaim> claims_on_node(const state::Snapshot& snapshot, std::string_view node_id) {
   std::vector<schema::CSIClaim> claims;
-  snapshot.each_item(kCsiVolumeItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
-    if (!item.value().contains(node_id)) return true;  // spares decoding most rows
-    const auto volume = row_of<schema::CSIVolume>(item);
+  for (const schema::CSIVolume& volume : tables::kCsiVolumesByClaimingNode.list(snapshot, node_id)) {
     for (const schema::CSIClaim& claim : volume.claims()) {
       if (claim.node_id() == node_id) claims.push_back(claim);
     }
-    return true;
-  });
+  }
   return claims;
 }
 

@@ -7,20 +7,10 @@
 #include <vector>
 
 #include "agent/schema/volumes.pb.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 
 // The items of the state that are about volumes. Any thread.
 namespace steppe::volumes {
-
-inline constexpr std::string_view kHostVolumeItems = state::declared_kind("host_volume");  // HostVolume by id
-// StickyClaim by sticky_key()
-inline constexpr std::string_view kStickyClaimItems = state::declared_kind("host_volume_claim");
-inline constexpr std::string_view kCsiVolumeItems = state::declared_kind("csi_volume");  // CSIVolume by {namespace, id}
-// CSIPluginInstance by {plugin, role, node}
-inline constexpr std::string_view kCsiPluginItems = state::declared_kind("csi_plugin");
-
-inline constexpr std::string_view kMoveItems = state::declared_kind("volume_move");  // VolumeMove by its source's id
 
 // The states of a host volume in which no allocation is placed on it: the source of a move, its target, and the source
 // afterwards.
@@ -33,34 +23,6 @@ inline constexpr std::string_view kController = "controller", kNodePlugin = "nod
 std::string key_of(std::initializer_list<std::string_view> parts);
 std::string sticky_key(const schema::StickyClaim& claim);
 std::string_view role_of(const schema::CSIPluginInstance& instance);
-
-template <class Row>
-Row row_of(const state::ItemView& item) {
-  Row row;
-  (void)row.ParseFromString(item.value());  // the servers wrote it, and the log has checksums
-  if constexpr (requires { row.modify_index(); }) {
-    row.set_create_index(item.create_index());
-    row.set_modify_index(item.modify_index());
-  }
-  return row;
-}
-
-template <class Row>
-std::optional<Row> find_row(const state::Snapshot& snapshot, std::string_view kind, std::string_view key) {
-  const auto item = snapshot.item(kind, key);
-  return item ? std::optional(row_of<Row>(*item)) : std::nullopt;
-}
-
-template <class Row>
-std::vector<Row> rows_of(const state::Snapshot& snapshot, std::string_view kind, std::string_view prefix = {}) {
-  std::vector<Row> rows;
-  snapshot.each_item(kind, prefix, state::Order::kForward, [&](const state::ItemView& item) {
-    if (!item.id().starts_with(prefix)) return false;
-    rows.push_back(row_of<Row>(item));
-    return true;
-  });
-  return rows;
-}
 
 std::optional<schema::CSIVolume> find_csi_volume(const state::Snapshot& snapshot, std::string_view space,
                                                  std::string_view id);

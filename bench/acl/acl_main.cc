@@ -10,6 +10,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/server/access/acl_records.h"
+#include "agent/state/tables/tables.h"
 #include "bench/report/goal.h"
 #include "init/base/assert.h"
 #include "tests/sim/sim_loop.h"
@@ -47,7 +48,7 @@ size_t add_policies(server::Core& core) {
     policy.set_rules(std::format("namespace \"team-{}-*\" {{\n  policy = \"write\"\n}}\n", i) +
                      "namespace \"default\" {\n  policy = \"read\"\n}\nnode {\n  policy = \"read\"\n}\n");
     bytes += schema::write_json(policy).size();
-    batch.put(server::kPolicyItems, policy.name(), policy.SerializeAsString());
+    batch.put(tables::kAclPolicies, policy.name(), policy);
     if (i % kAtOnce == 0) apply(core, batch);
   }
   return bytes;

@@ -8,6 +8,7 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/scheduler/test_cluster.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 #include "bench/report/goal.h"
 #include "image/sign/authenticode.h"
 #include "init/base/assert.h"
@@ -35,15 +36,15 @@ void fill(scheduler::TestCluster& cluster) {
   report.add_keys(trusted);
   report.mutable_profile()->add_own_keys("agent.bind_addr");
   server::ItemBatch rows;
-  rows.put(rollout::kImageItems, image.digest(), image.SerializeAsString());
-  rows.put(rollout::kCertificateItems, trusted, certificate->der());
+  rows.put(tables::kImages, image.digest(), image);
+  rows.put(tables::kImageCertificates, trusted, certificate->der());
   for (int i = 0; i < kNodes; ++i) {
     const std::string id = cluster.add_node([&](schema::Node& node) {
       (*node.mutable_meta())["rack"] = std::to_string(i % kRacks);
       for (int j = 0; j < 30; ++j) (*node.mutable_attributes())[std::format("attribute.{}", j)] = "some value";
       node.mutable_node_resources()->mutable_cpu()->set_cpu_shares(2000);
     });
-    rows.put(rollout::kMachineItems, id, report.SerializeAsString());
+    rows.put(tables::kMachines, id, report);
   }
   schema::LogClusterVersion version;
   version.set_version(2);
@@ -87,8 +88,7 @@ double time_profile_plan(scheduler::TestCluster& cluster) {
     const std::string name = std::format("racks{}", i);
     const profiles::Plan made = plan(name, std::format("select {{ meta = {{ rack = \"{}?\" }} }}", i));
     texts[profiles::text_id(name, 1)] = made.text;
-    cluster.apply(schema::LOG_ITEMS,
-                  server::ItemBatch().put(rollout::kProfileItems, name, made.profile.SerializeAsString()).command());
+    cluster.apply(schema::LOG_ITEMS, server::ItemBatch().put(tables::kProfiles, name, made.profile).command());
   }
 
   return median_seconds([&] {

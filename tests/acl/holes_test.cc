@@ -3,6 +3,7 @@
 #include "agent/schema/api.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/server/access/acl_records.h"
+#include "agent/state/tables/tables.h"
 #include "tests/acl/guarded.h"
 
 namespace steppe::cluster {
@@ -79,7 +80,7 @@ class HoledResolver final : public endpoint::Resolver {
     STEPPE_TRY(schema::ACLGrant grant, records.grant({.jwt = token}));
     for (task.job_id.pop_back(); !task.job_id.empty(); task.job_id.pop_back()) {
       for (const std::string& name : records.policies_of_workload(snapshot, task))
-        grant.add_rules(server::acl_row<schema::ACLPolicy>(snapshot, server::kPolicyItems, name)->rules());
+        grant.add_rules(tables::kAclPolicies.find(snapshot, name)->rules());
     }
     return acl::Compiler().compile(grant).value();
   }

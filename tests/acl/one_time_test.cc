@@ -1,4 +1,5 @@
 #include "agent/server/access/acl_records.h"
+#include "agent/state/tables/tables.h"
 #include "tests/acl/guarded.h"
 
 namespace steppe::cluster {
@@ -21,7 +22,7 @@ class AclOneTime : public testing::Test {
   }
   std::string rows() {
     std::string all;
-    for (const std::string_view kind : {server::kOneTimeItems, server::kOneTimeOwnerItems}) {
+    for (const std::string_view kind : {tables::kOneTimeTokens.name(), tables::kOneTimeOwners.name()}) {
       server::each_acl_item(cluster.servers[0].replica().snapshot(), kind, [&](const state::ItemView& item) {
         all.append(item.id()).append(item.value());
         return true;

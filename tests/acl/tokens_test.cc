@@ -1,6 +1,7 @@
 // Tokens, policies and roles through the API: on servers, on agents that are none, and across regions.
 #include "agent/schema/machine.pb.h"
 #include "agent/server/access/acl_records.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 #include "tests/acl/guarded.h"
 
@@ -13,7 +14,7 @@ using endpoint::Outcome;
 
 TEST(AclTokens, BootstrapHappensOnceAndAgainByItsIndex) {
   Guarded cluster;
-  const uint64_t index = cluster.servers[0].replica().snapshot().item_index(server::kBootstrapItems);
+  const uint64_t index = cluster.servers[0].replica().snapshot().item_index(tables::kAclBootstrap);
   EXPECT_EQ(cluster.ask("", "PUT /v1/acl/bootstrap").body,
             std::format("ACL bootstrap already done (reset index: {})", index));
   cluster.api.reset();
@@ -318,7 +319,7 @@ TEST(AclRegions, TheAuthorityKeepsWhatAllShare) {
   const auto global = cluster.token(kReadsDefault, R"(, "Global": true)"), local = cluster.token(kReadsDefault);
   // More than a page.
   server::ItemBatch many;
-  for (int i = 0; i < 1500; ++i) many.put(server::kPolicyItems, std::format("many-{}", i), "");
+  for (int i = 0; i < 1500; ++i) many.put(tables::kAclPolicies, std::format("many-{}", i), "");
   ASSERT_TRUE(finish(servers.loop, many.commit(servers[0].replica().core())).ok());
   options.region = "west";
   options.acl.replication_token = Secret(cluster.root);

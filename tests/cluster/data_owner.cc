@@ -6,6 +6,7 @@
 #include "agent/client/client.h"
 #include "agent/monitoring/conditions/job_conditions.h"
 #include "agent/schema/codec.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/node_data.h"
 #include "agent/volumes/rows.h"
@@ -130,7 +131,7 @@ void DataOwner::move_volume(const SimNode& target) {
   request.set_target_node_id(target.node_id());
   request.set_delete_source(site_.rng.chance(2, 3));
   const state::Snapshot snapshot = site_.leader()->replica().snapshot();
-  for (const auto& volume : volumes::rows_of<schema::HostVolume>(snapshot, volumes::kHostVolumeItems)) {
+  for (const auto& volume : tables::kHostVolumes.list(snapshot)) {
     if (volume.state() == "ready") request.set_id(volume.id());
   }
 

@@ -4,6 +4,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/tables/tables.h"
 #include "tests/cluster/servers.h"
 
 namespace steppe::cluster {
@@ -20,7 +21,7 @@ bool has_keys(SimServer& server) {
 
 io::Task<void> put(SimServer& server, std::string id, std::string secret, std::optional<bool>& done) {
   schema::LogItems command;
-  *command.add_writes() = *ring(server).seal_item(server::kVariableItems, id, "", secret);
+  *command.add_writes() = *ring(server).seal_item(tables::kVariables, id, "", secret);
   done = (co_await server.replica().core().commands.request(schema::LOG_ITEMS, command)).ok();
 }
 
@@ -33,9 +34,9 @@ void put_variable(SimServers& servers, SimServer& leader, const std::string& id,
 
 std::string variable(SimServer& server, const std::string& id) {
   const state::Snapshot snapshot = server.replica().snapshot();
-  const auto item = snapshot.item(server::kVariableItems, id);
+  const auto item = snapshot.item(tables::kVariables, id);
   if (!item) return "none";
-  const auto opened = ring(server).open_item(server::kVariableItems, *item);
+  const auto opened = ring(server).open_item(tables::kVariables, *item);
   return opened.ok() ? opened->secret.reveal() : std::string(opened.error().message());
 }
 

@@ -10,6 +10,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/members.h"
+#include "agent/state/tables/tables.h"
 #include "tests/cluster/servers.h"
 
 namespace steppe::cluster::member_lives {
@@ -151,10 +152,10 @@ class Lives {
     machines_.loop.run_for(65s);
     if (state().node_count() > members_.size()) return "there are too many nodes";
 
-    for (const state::ItemKind& kind : state::item_kinds::kAll) {
+    for (const state::ItemKind& kind : tables::all()) {
       size_t rows = 0;
       state().each_item(kind.name, "", state::Order::kForward, [&](const state::ItemView&) { return ++rows != 0; });
-      const size_t most = kind.name == server::kMemberItems ? members_.size() + removals_ : kMachines;
+      const size_t most = kind.name == tables::kMembers ? members_.size() + removals_ : kMachines;
       if (rows > most) return std::format("the table {} has {} rows", kind.name, rows);
     }
     return "";

@@ -11,6 +11,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/state/table.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::cluster {
 namespace {
@@ -227,7 +228,7 @@ TEST(Servers, OneThatIsRemovedDoesNotStayLeader) {
     const std::string id = other.replica().identity().id;
     schema::LogItems command;
     schema::ItemWrite& write = *command.add_writes();
-    write.set_kind(std::string(state::kServerItems));
+    write.set_kind(std::string(tables::kServers.name()));
     write.set_id(id);
     write.set_erase(true);
     std::optional<bool> written;

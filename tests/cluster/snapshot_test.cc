@@ -4,6 +4,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/membership/recovery.h"
+#include "agent/state/tables/tables.h"
 #include "tests/cluster/servers.h"
 
 namespace steppe::cluster {
@@ -87,7 +88,7 @@ TEST_F(Snapshots, ADamagedFileChangesNothing) {
   EXPECT_TRUE(all_know("later"));
   for (size_t i = 0; i < 3; ++i) {
     size_t left = 0;
-    servers_[i].replica().snapshot().each_item(state::kRestoreItems, {}, state::Order::kForward,
+    servers_[i].replica().snapshot().each_item(tables::kRestoreSlices, {}, state::Order::kForward,
                                                [&](const state::ItemView&) { return ++left, true; });
     EXPECT_EQ(left, 0u) << "what came in is forgotten";
   }

@@ -6,6 +6,7 @@
 #include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/server/nodes/node_holds.h"
+#include "agent/state/tables/tables.h"
 #include "tests/rollout/test_rack.h"
 
 namespace steppe::rollout_sim {
@@ -247,7 +248,7 @@ TEST(Rollout, RefusesBadImagesBeforeAnyNodeIsLeased) {
     EXPECT_THAT(refused.error().message(), HasSubstr(why));
   }
   EXPECT_EQ(rack.start().error().http_status(), 404);
-  EXPECT_EQ(rack.snapshot().item_index(rollout::kLeaseItems), 0U);
+  EXPECT_EQ(rack.snapshot().item_index(tables::kLeases), 0U);
 
   schema::ImageChangeRequest gone;
   gone.set_image("0.9");

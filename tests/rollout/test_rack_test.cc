@@ -6,6 +6,7 @@
 #include "agent/os/images/fit.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
+#include "agent/state/tables/tables.h"
 #include "image/sign/authenticode.h"
 #include "image/uki/assemble.h"
 #include "init/io/path_file.h"
@@ -252,7 +253,7 @@ Rack::Rack(uint64_t seed, size_t count, cluster::Ledger* ledger) : folder(new_fo
       [&] {
         const auto all_told = [count](const state::Snapshot& snapshot) {
           size_t reports = 0;
-          snapshot.each_item(rollout::kMachineItems, {}, state::Order::kForward,
+          snapshot.each_item(tables::kMachines, {}, state::Order::kForward,
                              [&](const state::ItemView&) { return ++reports > 0; });
           return reports == count;
         };

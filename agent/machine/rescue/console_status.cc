@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/monitoring/conditions/stored_set.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::rescue {
@@ -34,7 +35,7 @@ std::string role_text(const AgentStatus& agent, const server::Replica* server) {
 
 void add_conditions(const state::Snapshot& snapshot, const std::string& node_id, std::vector<std::string>& problems) {
   size_t elsewhere = 0;
-  for (const auto& [id, condition] : conditions::load_set(snapshot, {conditions::kConditionItems})) {
+  for (const auto& [id, condition] : conditions::load_set(snapshot, {tables::kConditions})) {
     if (condition.severity() == "info") continue;
 
     const bool concerns_us =

@@ -15,6 +15,7 @@
 #include "agent/server/core/refusals.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/nodes/absent_nodes.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
@@ -70,7 +71,7 @@ void examine_hardware(const schema::Node& node, Findings& out) {
 
 void examine_crash(const state::Snapshot& snapshot, const std::string& node_id, WallTime now, Findings& out) {
   schema::MachineReport machine;
-  if (!rollout::read_row(snapshot, rollout::kMachineItems, node_id, machine) || machine.crash().empty()) return;
+  if (!tables::kMachines.read(snapshot, node_id, machine) || machine.crash().empty()) return;
   if (!out.before(now, WallTime{machine.crash_time()} + kCrashShown)) return;
 
   out.add(kMachineCrashed, machine.boot_id(),
@@ -152,7 +153,7 @@ void examine_server_pair(const std::vector<server::MemberHealth>& members, Findi
 
 void examine_refusals(const state::Snapshot& snapshot, WallTime now, Findings& out) {
   for (const server::RefusedAgent& agent : server::refused_agents(snapshot)) {
-    if (!out.before(now, agent.at + server::kRefusalShown)) continue;
+    if (!out.before(now, agent.at + tables::kRefusalShown)) continue;
     out.add(kAgentRefused, agent.name,
             {std::format("agent {} is refused: {}", agent.name, agent.cause), agent.next_step});
   }

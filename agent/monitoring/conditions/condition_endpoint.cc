@@ -11,6 +11,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/logs/failure_output.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::conditions {
 namespace {
@@ -77,14 +78,10 @@ void quote_output(server::Core& core, const state::Snapshot& snapshot, schema::C
 }  // namespace
 
 void ConditionEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto led = [this](auto method) {
-    return [this, method](const auto& request, const auto& call, auto& reply) {
-      return server::led(core_, *this, method, request, call, reply);
-    };
-  };
-  dispatcher.add<endpoint::Method::kConditionList>(core_.loop, led(&ConditionEndpoint::list));
-  dispatcher.add<endpoint::Method::kPeriodicNext>(core_.loop, led(&ConditionEndpoint::next_launch));
-  dispatcher.add<endpoint::Method::kNodeFleet>(core_.loop, led(&ConditionEndpoint::fleet));
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<endpoint::Method::kConditionList>(&ConditionEndpoint::list);
+  methods.add<endpoint::Method::kPeriodicNext>(&ConditionEndpoint::next_launch);
+  methods.add<endpoint::Method::kNodeFleet>(&ConditionEndpoint::fleet);
 }
 
 ConditionEndpoint::Done ConditionEndpoint::fleet(const schema::EmptyRequest& request, const endpoint::Call& call,
@@ -98,7 +95,7 @@ ConditionEndpoint::Done ConditionEndpoint::fleet(const schema::EmptyRequest& req
 
     for (const state::Table table : {state::Table::kAllocs, state::Table::kJobs})
       keys.push_back(state::WatchKey::whole(table));
-    for (const std::string_view kind : {rollout::kMachineItems, rollout::kRolloutItems})
+    for (const std::string_view kind : {tables::kMachines.name(), tables::kRollouts.name()})
       keys.push_back(state::WatchKey::item(kind, ""));
     return snapshot.index();
   };
@@ -123,7 +120,7 @@ ConditionEndpoint::Done ConditionEndpoint::list(const schema::ConditionListReque
   };
 
   // A stale read on a follower gets each condition as it was at its start.
-  const ConditionMap stored = monitor_.ready() ? ConditionMap() : load_set(snapshot, {kConditionItems});
+  const ConditionMap stored = monitor_.ready() ? ConditionMap() : load_set(snapshot, {tables::kConditions});
   const ConditionMap of_run = conditions_of_run(snapshot, Subject::job(space, request.job_id()), core_.loop.wall());
   offer(monitor_.ready() ? monitor_.tracker().active() : stored);
   offer(of_run);

@@ -6,6 +6,7 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/state/edge/edge_nodes.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::conditions {
 namespace {
@@ -35,14 +36,14 @@ void add_fleet_jobs(const state::Snapshot& snapshot, const endpoint::Identity& w
 void add_fleet_image(const state::Snapshot& snapshot, const std::vector<schema::Rollout>& newest_first,
                      schema::FleetNode& out) {
   schema::MachineReport report;
-  if (!rollout::read_row(snapshot, rollout::kMachineItems, out.id(), report)) return;
+  if (!tables::kMachines.read(snapshot, out.id(), report)) return;
   out.set_os_version(report.version());
 
   for (const schema::Rollout& one : newest_first) {
     if (one.turning_back() || one.status() == "failed") continue;
 
     schema::RolloutNode member;
-    if (!rollout::read_row(snapshot, rollout::kMemberItems, rollout::member_key(one.id(), out.id()), member)) continue;
+    if (!tables::kRolloutNodes.read(snapshot, rollout::member_key(one.id(), out.id()), member)) continue;
     if (member.from_version() == report.version() && one.version() != report.version())
       out.set_os_latest(one.version());
     return;

@@ -10,6 +10,7 @@
 #include "agent/scheduler/home_rule.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/nodes/leave_drain.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
@@ -134,7 +135,7 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
   }
 
   // A move that has stopped an instance has its own condition.
-  for (const auto& move : volumes::rows_of<schema::VolumeMove>(snapshot, volumes::kMoveItems)) {
+  for (const auto& move : tables::kVolumeMoves.list(snapshot)) {
     if (move.space() == job.namespace_() && move.status() == volumes::kMoveRunning)
       placed.insert(move.instances().begin(), move.instances().end());
   }
@@ -195,7 +196,7 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
 }
 
 void examine_home_settings(const state::Snapshot& snapshot, Findings& out) {
-  if (snapshot.item_index(volumes::kHomeItems) == 0 || volumes::waits_for_homes(snapshot).has_value()) return;
+  if (snapshot.item_index(tables::kHomes) == 0 || volumes::waits_for_homes(snapshot).has_value()) return;
   out.add(kHomesNotAwaited, "",
           {"a group of one instance starts without its data when the node that has it is down or drained",
            "let such groups wait with " + steps::wait_for_homes() + ", or keep it so with `-wait-for-homes=false`"});

@@ -16,6 +16,7 @@
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/state/row_facts.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::conditions {
 namespace {
@@ -92,7 +93,7 @@ class JobExamination {
     const bool reported = view.modify_index() != view.create_index();
     if (!reported || view.client_status() == ClientStatus::kUnknown) return;
 
-    const auto services = snapshot_.item(server::kServiceItems, view.id().text());
+    const auto services = snapshot_.item(tables::kServices, view.id().text());
     const bool serves = services && view.client_status() == ClientStatus::kRunning;
     const uint64_t changed_at = std::max(view.modify_index(), services ? services->modify_index() : 0);
     if (serves) ++serving_[std::string(view.task_group())];

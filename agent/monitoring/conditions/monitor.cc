@@ -9,11 +9,13 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/access/acl_records.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/nodes/member_nodes.h"
 #include "agent/server/restarts/restart_rules.h"
 #include "agent/server/rights/denial_rows.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
 #include "init/io/backoff.h"
@@ -21,8 +23,7 @@
 namespace steppe::conditions {
 namespace {
 
-constexpr Duration kIdlePass = std::chrono::seconds(1);
-constexpr Duration kGatherChanges = std::chrono::milliseconds(250);
+constexpr Duration kMaxRest = std::chrono::seconds(1);
 constexpr int kRestPerWork = 10;  // a busy cluster gives a tenth of a thread to conditions
 constexpr size_t kSubjectsPerBatch = 128;
 
@@ -89,28 +90,28 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
     case state::Table::kEvals: mark_owner(snapshot.eval(EvalId(change.id))); break;
     case state::Table::kDeployments: mark_owner(snapshot.deployment(DeploymentId(change.id))); break;
     case state::Table::kItems:
-      if (head == server::kServiceItems) {
+      if (head == tables::kServices) {
         if (const Result<AllocId> id = AllocId::parse(tail); id.ok()) mark_owner(snapshot.alloc(*id));
-      } else if ((head == server::kAbsentNodeItems || head == rollout::kMachineItems) && !tail.empty()) {
+      } else if ((head == tables::kAbsentNodes || head == tables::kMachines) && !tail.empty()) {
         marked_.insert(Subject::node(std::string(tail)));
-      } else if (head == volumes::kHomeItems) {
+      } else if (head == tables::kHomes) {
         const std::vector<std::string_view> parts = split(tail, '\0');
         if (parts.size() == 3 && !parts[1].empty()) mark_job(snapshot, parts[0], parts[1]);
-      } else if (head == server::kPolicyItems) {
-        snapshot.each_item(rights::kDenialItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+      } else if (head == tables::kAclPolicies) {
+        snapshot.each_item(tables::kJobDenials, {}, state::Order::kForward, [&](const state::ItemView& item) {
           const std::string id(item.id());
           mark_job(snapshot, id.substr(0, id.find('/')), id.substr(id.find('/') + 1));
           return true;
         });
-      } else if (head == server::kMemberItems) {
+      } else if (head == tables::kMembers) {
         const server::StoredMember member = server::find_member(snapshot, tail);
         for (const std::string& id : member.row.node_ids()) marked_.insert(Subject::node(id));
-      } else if (head == server::kIntentionItems) {
+      } else if (head == tables::kIntentions) {
         snapshot.each_job({}, state::Order::kForward, [&](const state::JobView& job) {
           if (job.status() != state::JobStatus::kDead) mark_job(snapshot, job.ns(), job.id());
           return true;
         });
-      } else if ((head == restarts::kRestartItems || head == rights::kDenialItems) && tail.contains('/')) {
+      } else if ((head == tables::kJobRestarts || head == tables::kJobDenials) && tail.contains('/')) {
         mark_job(snapshot, tail.substr(0, tail.find('/')), tail.substr(tail.find('/') + 1));
       }
       break;
@@ -128,12 +129,12 @@ void Monitor::applied(const state::Snapshot& before, const state::Snapshot& afte
   if (marked_.empty()) return;
 
   marked_index_ = after.index();
-  changed_.set();
+  core_.duties.wake(server::Duty::kConditions);
 }
 
 void Monitor::begin_epoch() {
   const state::Snapshot snapshot = core_.store.snapshot();
-  tracker_ = Tracker(load_set(snapshot, {kConditionItems}));
+  tracker_ = Tracker(load_set(snapshot, {tables::kConditions}));
   histories_.clear();
   last_job_ = {};
 
@@ -197,7 +198,7 @@ void Monitor::update_cluster() {
 
   // These two read a row for each agent, which is too much for every pass.
   const bool due = now >= read_again_at_;
-  const uint64_t index = snapshot.item_index(server::kCertificateItems);
+  const uint64_t index = snapshot.item_index(tables::kCertificateExpiries);
   if (std::exchange(certificates_index_, index) != index || due)
     certificates_ = server::expiring_certificates(snapshot, wall);
   if (due) {
@@ -214,56 +215,43 @@ void Monitor::update_cluster() {
 }
 
 io::Task<void> Monitor::run(std::stop_token stop) {
-  io::Loop& loop = core_.loop;
-  io::Scope beside(loop);
-  beside.spawn(keep_stored(stop));
-
-  while (!stop.stop_requested()) {
-    if (!core_.leader) {
-      following_ = false;
-      (void)co_await core_.leads.wait({.stop = stop});
-      continue;
-    }
-    if (!following_) begin_epoch();
-
-    const MonoTime began = loop.now();
-    changed_.reset();
-    awaited_.reset();
-    update_cluster();
-    co_await examine_marked(stop);
-    examined_.pulse();
-
-    // A reader that waits skips the gathering, but not the rest.
-    (void)co_await io::sleep_for(loop, std::min((loop.now() - began) * kRestPerWork, kIdlePass), stop);
-    const Result<> changed = co_await changed_.wait(io::Deadline::in(loop, kIdlePass, stop));
-    if (changed.ok()) (void)co_await awaited_.wait(io::Deadline::in(loop, kGatherChanges, stop));
-  }
-  co_await beside.join();
+  io::Scope duties(core_.loop);
+  duties.spawn(core_.duties.run(server::Duty::kConditions, std::bind_front(&Monitor::examine, this), stop,
+                                [this] { following_ = false; }));
+  duties.spawn(
+      core_.duties.run(server::Duty::kStoredConditions, std::bind_front(&Monitor::store_conditions, this), stop));
+  co_await duties.join();
 }
 
-io::Task<void> Monitor::keep_stored(std::stop_token stop) {
-  io::Backoff backoff(core_.loop, core_.rng, {std::chrono::seconds(1), std::chrono::minutes(1)});
-  std::pair<uint64_t, uint64_t> stored;
+io::Task<endpoint::Outcome<>> Monitor::examine(server::DutyPass& pass) {
+  if (!following_) begin_epoch();
 
-  while ((co_await examined_.wait({.stop = stop})).ok()) {
-    const std::pair wanted{epoch_, tracker_.version()};
-    if (!ready() || stored == wanted) continue;
+  const MonoTime began = core_.loop.now();
+  update_cluster();
+  co_await examine_marked(pass.stop);
 
-    const endpoint::Outcome<> done = co_await store_set(core_, {kConditionItems}, tracker_.active());
-    if (done.ok()) {
-      stored = wanted;
-      backoff.reset();
-    } else {
-      core_.log.debug("conditions were not stored", {{"error", done.error().message()}});
-      (void)co_await backoff.wait(stop);
-    }
-  }
+  examined_.pulse();
+  core_.duties.wake(server::Duty::kStoredConditions);
+  core_.duties.wake(server::Duty::kNotifications);
+
+// A reader that waits skips the gathering, but not the rest.
+  pass.rest = std::min((core_.loop.now() - began) * kRestPerWork, kMaxRest);
+  co_return endpoint::Outcome<>();
+}
+
+io::Task<endpoint::Outcome<>> Monitor::store_conditions(server::DutyPass&) {
+  const std::pair wanted{epoch_, tracker_.version()};
+  if (!ready() || stored_ == wanted) co_return endpoint::Outcome<>();
+
+  STEPPE_CO_TRY_VOID(co_await store_set(core_, {tables::kConditions}, tracker_.active()));
+  stored_ = wanted;
+  co_return endpoint::Outcome<>();
 }
 
 io::Task<void> Monitor::catch_up(io::Deadline deadline) {
   const uint64_t wanted = marked_index_;
   while (core_.leader && (!following_ || examined_index_ < wanted)) {
-    awaited_.set();
+    core_.duties.hurry(server::Duty::kConditions);
     if (!(co_await examined_.wait(deadline)).ok()) co_return;
   }
 }

@@ -48,7 +48,8 @@ class Monitor {
   void begin_epoch();
   void update_cluster();
   io::Task<void> examine_marked(std::stop_token stop);
-  io::Task<void> keep_stored(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> examine(server::DutyPass& pass);
+  io::Task<endpoint::Outcome<>> store_conditions(server::DutyPass& pass);
 
   server::Core& core_;
   const Members members_;
@@ -65,7 +66,8 @@ class Monitor {
   bool following_ = false;  // every entry since begin_epoch() was seen as the leader
   uint64_t epoch_ = 0, examinations_ = 0;
   uint64_t marked_index_ = 0, examined_index_ = 0;
-  io::Event changed_{core_.loop}, awaited_{core_.loop}, examined_{core_.loop};
+  std::pair<uint64_t, uint64_t> stored_;  // the epoch, and the tracker's version
+  io::Event examined_{core_.loop};
 };
 
 }  // namespace steppe::conditions

@@ -5,6 +5,7 @@
 #include "agent/schema/backups.pb.h"
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::conditions {
@@ -160,7 +161,7 @@ TEST_F(Conditions, ACrashIsShownForADay) {
   pass(2s);
 
   server::ItemBatch rows;
-  rows.put(rollout::kMachineItems, node, machine.SerializeAsString());
+  rows.put(tables::kMachines, node, machine);
   cluster.run(commit_rows(cluster.server->core(), rows.command()));
   pass(5s);
   EXPECT_TRUE(account().contains("after a kernel panic: Fatal exception")) << account();
@@ -179,8 +180,8 @@ TEST_F(Conditions, APausedRolloutAndAStaleBackupAreReported) {
   backups.set_configured_at(cluster.loop.wall().unix_ns);
 
   server::ItemBatch rows;
-  rows.put(rollout::kRolloutItems, "r", paused.SerializeAsString());
-  rows.put(server::kBackupStatusItems, std::string(server::kBackupRow), backups.SerializeAsString());
+  rows.put(tables::kRollouts, "r", paused);
+  rows.put(tables::kBackupStatus, std::string(server::kBackupRow), backups);
   cluster.run(commit_rows(cluster.server->core(), rows.command()));
   pass(15s);
   EXPECT_EQ(account(), "rollout-paused: The rollout of version 2 is paused: a trial failed.\n");

@@ -11,6 +11,7 @@
 #include "agent/scheduler/placement_causes.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
@@ -136,7 +137,7 @@ std::optional<Diagnosis> closed_node(const Unplaced& what, const scheduler::Grou
 // These go before the advice to create the volume, since a new one would be empty.
 std::optional<Diagnosis> unusable_volume(const Unplaced& what) {
   if (what.group.volumes().empty()) return std::nullopt;
-  for (const auto& volume : volumes::rows_of<schema::HostVolume>(what.snapshot, volumes::kHostVolumeItems)) {
+  for (const auto& volume : tables::kHostVolumes.list(what.snapshot)) {
     const auto names_it = [&](const auto& entry) {
       const schema::VolumeRequest& block = entry.second;
       return block.per_alloc() ? volume.name().starts_with(block.source() + "[") : volume.name() == block.source();

@@ -4,11 +4,12 @@
 
 #include "agent/model/node_logs.h"
 #include "agent/monitoring/conditions/steps.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::conditions {
 
 void examine_notification_targets(const state::Snapshot& snapshot, Findings& cluster) {
-  snapshot.each_item(kFailingTargetItems, "", state::Order::kForward, [&](const state::ItemView& row) {
+  snapshot.each_item(tables::kFailingTargets, "", state::Order::kForward, [&](const state::ItemView& row) {
     cluster.add(kNotificationFailing, row.id(),
                 {std::format("notifications do not reach the target \"{}\": {}", row.id(), row.value()),
                  "correct the receiver or the target, then run " + steps::test_target(row.id())});

@@ -7,9 +7,6 @@
 // Finds the receivers of logs and notifications that keep refusing. Any thread.
 namespace steppe::conditions {
 
-// A row has the name of a notification target, and its first error since its last success.
-inline constexpr std::string_view kFailingTargetItems = state::declared_kind("notify_failure");
-
 void examine_notification_targets(const state::Snapshot& snapshot, Findings& cluster);
 void examine_log_receivers(const schema::Node& node, Findings& out);
 

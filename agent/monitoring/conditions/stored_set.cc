@@ -15,15 +15,13 @@ std::vector<server::ItemBatch> set_difference(const state::Snapshot& snapshot, c
     return batches.empty() || batches.back().size() >= kRowsPerEntry ? batches.emplace_back() : batches.back();
   };
 
-  snapshot.each_item(set.kind, set.prefix, state::Order::kForward, [&](const state::ItemView& item) {
-    if (!item.id().starts_with(set.prefix)) return false;
-    if (!wanted.contains(std::string(item.id().substr(set.prefix.size())))) batch().erase(set.kind, item.id());
+  state::each_item_below(snapshot, set.table, set.prefix, [&](const state::ItemView& item) {
+    if (!wanted.contains(std::string(item.id().substr(set.prefix.size())))) batch().erase(set.table, item.id());
     return true;
   });
 
   for (const auto& [id, condition] : wanted) {
-    if (!snapshot.item(set.kind, set.prefix + id))
-      batch().put(set.kind, set.prefix + id, without_output(condition).SerializeAsString());
+    if (!snapshot.item(set.table, set.prefix + id)) batch().put(set.table, set.prefix + id, without_output(condition));
   }
   return batches;
 }
@@ -32,11 +30,8 @@ std::vector<server::ItemBatch> set_difference(const state::Snapshot& snapshot, c
 
 ConditionMap load_set(const state::Snapshot& snapshot, const StoredSet& set) {
   ConditionMap out;
-  snapshot.each_item(set.kind, set.prefix, state::Order::kForward, [&](const state::ItemView& item) {
-    if (!item.id().starts_with(set.prefix)) return false;
-    if (schema::Condition condition; condition.ParseFromString(item.value())) out.emplace(condition.id(), condition);
-    return true;
-  });
+  for (const schema::Condition& condition : set.table.list(snapshot, set.prefix))
+    out.emplace(condition.id(), condition);
   return out;
 }
 

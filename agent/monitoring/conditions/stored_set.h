@@ -5,14 +5,13 @@
 
 #include "agent/monitoring/conditions/findings.h"
 #include "agent/server/core/core.h"
+#include "agent/state/tables/item_table.h"
 
 namespace steppe::conditions {
 
-inline constexpr std::string_view kConditionItems = state::declared_kind("condition");
-
 // A set of conditions in the item table, for the next leader: the rows of a kind whose ids begin with a prefix.
 struct StoredSet {
-  std::string_view kind;
+  const state::ItemTable<schema::Condition>& table;
   std::string prefix;
 };
 

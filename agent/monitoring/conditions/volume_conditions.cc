@@ -7,6 +7,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/node_data.h"
@@ -82,7 +83,7 @@ std::optional<schema::HostVolume> dynamic_volume(const state::Snapshot& snapshot
                                                  const std::string& name) {
   const auto offered = node.host_volumes().find(name);
   if (offered == node.host_volumes().end() || offered->second.id().empty()) return std::nullopt;
-  return volumes::find_row<schema::HostVolume>(snapshot, volumes::kHostVolumeItems, offered->second.id());
+  return tables::kHostVolumes.find(snapshot, offered->second.id());
 }
 
 std::string move_end_name(const state::Snapshot& snapshot, const std::string& node_id) {
@@ -110,7 +111,7 @@ void examine_failed_move(const state::Snapshot& snapshot, const schema::VolumeMo
                           move_end_name(snapshot, move.source_node_id()), move.name(), move.error()),
               "remove the cause, and repeat " + steps::drain_with_data(move.source_node_id())});
   } else if (volumes::has_work_left(move) ||
-             (!move.target_id().empty() && snapshot.item(volumes::kHostVolumeItems, move.target_id()))) {
+             (!move.target_id().empty() && snapshot.item(tables::kHostVolumes, move.target_id()))) {
     add_move(snapshot, kVolumeMoveFailed, move, out,
              {std::format("a failed move has left a second copy of volume {} on node {}: {}", move.name(), target,
                           move.error()),
@@ -142,7 +143,7 @@ void examine_full_volumes(const state::Snapshot& snapshot, const schema::Node& n
 }
 
 void examine_moves(const state::Snapshot& snapshot, WallTime now, Findings& out) {
-  for (const auto& move : volumes::rows_of<schema::VolumeMove>(snapshot, volumes::kMoveItems)) {
+  for (const auto& move : tables::kVolumeMoves.list(snapshot)) {
     if (move.status() == volumes::kMoveFailed) examine_failed_move(snapshot, move, now, out);
     if (move.status() != volumes::kMoveRunning || move.instances().empty()) continue;
 

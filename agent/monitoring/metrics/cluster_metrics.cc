@@ -88,6 +88,18 @@ void report_raft(const raft::NodeMetrics& raft, size_t voters, const ClusterMetr
   gauge("steppe.raft.pending_proposals", raft.pending);
 }
 
+void report_duties(const LeaderDuties& duties, const ClusterMetricsOptions& options, telemetry::Report& out) {
+  for (const LeaderDuties::Totals& duty : duties.totals()) {
+    telemetry::LabelPairs pairs = options.labels;
+    pairs.emplace_back("duty", duty.name);
+    const telemetry::Labels labels = telemetry::make_labels(std::move(pairs));
+
+    out.counter("steppe.leader.duty.passes", labels, static_cast<double>(duty.passes));
+    out.counter("steppe.leader.duty.failures", labels, static_cast<double>(duty.failures));
+    out.counter("steppe.leader.duty.seconds", labels, std::chrono::duration<double>(duty.time).count());
+  }
+}
+
 void report_cluster(const state::Snapshot& state, const ClusterMetricsOptions& options, Report& out) {
   report_jobs(state, options, out);
   report_nodes(state, options, out);

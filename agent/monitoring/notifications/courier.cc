@@ -4,6 +4,7 @@
 #include "agent/monitoring/conditions/receiver_conditions.h"
 #include "agent/monitoring/notifications/presets.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 #include "init/io/backoff.h"
 
 namespace steppe::notifications {
@@ -23,12 +24,12 @@ Duration time_between_messages(const std::string& type) {
 }  // namespace
 
 io::Task<void> note_delivery(server::Core& core, std::string target, std::string error) {
-  const bool was_failing = core.store.snapshot().item(conditions::kFailingTargetItems, target).has_value();
+  const bool was_failing = core.store.snapshot().item(tables::kFailingTargets, target).has_value();
   if (was_failing == !error.empty()) co_return;
 
   server::ItemBatch batch;
-  if (was_failing) batch.erase(conditions::kFailingTargetItems, target);
-  else batch.put(conditions::kFailingTargetItems, target, std::move(error));
+  if (was_failing) batch.erase(tables::kFailingTargets, target);
+  else batch.put(tables::kFailingTargets, target, error);
 
   const auto stored = co_await batch.commit(core);
   if (!stored.ok()) core.log.debug("a target's state was not stored", {{"error", stored.error().message()}});
@@ -51,9 +52,7 @@ void Courier::describe(schema::NotificationTarget& out) const {
 }
 
 uint64_t Courier::target_index() const {
-  const state::Snapshot snapshot = core_.store.snapshot();
-  const auto item = snapshot.item(kTargetItems, target_.name());
-  return item ? item->modify_index() : 0;
+  return tables::kNotificationTargets.row_index(core_.store.snapshot(), target_.name());
 }
 
 bool Courier::is_current() const { return monitor_.ready() && monitor_.epoch() == epoch_ && target_index() == index_; }

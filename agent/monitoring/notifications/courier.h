@@ -7,11 +7,14 @@
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/monitoring/notifications/post.h"
 #include "agent/monitoring/notifications/target.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::notifications {
 
 // The conditions that a target has been told about, and whose end it has not.
-inline conditions::StoredSet announced_set(const std::string& target) { return {kAnnouncedItems, target + "/"}; }
+inline conditions::StoredSet announced_set(const std::string& target) {
+  return {tables::kAnnouncedConditions, target + "/"};
+}
 
 // Begins the condition of a target that fails, or ends it with an empty `error`.
 io::Task<void> note_delivery(server::Core& core, std::string target, std::string error);

@@ -6,10 +6,12 @@
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/monitoring/notifications/presets.h"
 #include "agent/schema/agent.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::notifications {
 namespace {
@@ -35,15 +37,11 @@ Outcome<> try_template(const Target& target, const std::string& region, WallTime
 }  // namespace
 
 void Notifier::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto led = [this](auto method) {
-    return [this, method](const auto& request, const auto& call, auto& reply) {
-      return server::led(core_, *this, method, request, call, reply);
-    };
-  };
-  dispatcher.add<Method::kNotificationList>(core_.loop, led(&Notifier::list));
-  dispatcher.add<Method::kNotificationApply>(core_.loop, led(&Notifier::apply));
-  dispatcher.add<Method::kNotificationDelete>(core_.loop, led(&Notifier::remove));
-  dispatcher.add<Method::kNotificationTest>(core_.loop, led(&Notifier::test));
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kNotificationList>(&Notifier::list);
+  methods.add<Method::kNotificationApply>(&Notifier::apply);
+  methods.add<Method::kNotificationDelete>(&Notifier::remove);
+  methods.add<Method::kNotificationTest>(&Notifier::test);
 }
 
 Notifier::Done Notifier::list(const schema::EmptyRequest&, const endpoint::Call&,
@@ -65,7 +63,7 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
   STEPPE_CO_TRY_VOID(try_template(target, core_.settings.region, core_.loop.wall()));
 
   const state::Snapshot snapshot = core_.store.snapshot();
-  if (!snapshot.item(kTargetItems, request.name())) {
+  if (!snapshot.item(tables::kNotificationTargets, request.name())) {
     if (stored_targets(snapshot).size() >= kMaxTargets)
       co_return endpoint::bad_request(std::format("a cluster has at most {} targets: delete one", kMaxTargets));
 
@@ -75,20 +73,22 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
   }
 
   STEPPE_CO_TRY(schema::ItemWrite write,
-                core_.keyring->seal_item(kTargetItems, request.name(), target.settings.SerializeAsString(),
-                                         target.secrets.SerializeAsString()));
+                core_.keyring->seal_item(tables::kNotificationTargets, request.name(),
+                                         target.settings.SerializeAsString(), target.secrets.SerializeAsString()));
   co_return co_await server::ItemBatch()
       .add(std::move(write))
-      .erase(conditions::kFailingTargetItems, request.name())
+      .erase(tables::kFailingTargets, request.name())
       .commit(core_, *reply.mutable_meta());
 }
 
 Notifier::Done Notifier::remove(const schema::NotificationRequest& request, const endpoint::Call&,
                                 schema::GenericReply& reply) {
-  if (!core_.store.snapshot().item(kTargetItems, request.name())) co_return endpoint::not_found("notification target");
+  if (!core_.store.snapshot().item(tables::kNotificationTargets, request.name()))
+    co_return endpoint::not_found("notification target");
 
-  STEPPE_CO_TRY_VOID(
-      co_await server::ItemBatch().erase(kTargetItems, request.name()).commit(core_, *reply.mutable_meta()));
+  STEPPE_CO_TRY_VOID(co_await server::ItemBatch()
+                         .erase(tables::kNotificationTargets, request.name())
+                         .commit(core_, *reply.mutable_meta()));
 
   co_await note_delivery(core_, request.name(), "");
 
@@ -115,25 +115,27 @@ io::Task<void> Notifier::serve_target(std::string name, std::stop_token stop) {
   Courier& courier = *couriers_.at(name);
   co_await courier.run(std::move(stop));
 
-  if (core_.leader && core_.store.snapshot().restored_index() != restored) before_restore_[name] = courier.announced();
+  if (core_.store.snapshot().restored_index() != restored) before_restore_[name] = courier.announced();
   couriers_.erase(name);
 }
 
-io::Task<void> Notifier::run(std::stop_token stop) {
-  io::Scope running(core_.loop);
-  while ((co_await monitor_.examined().wait({.stop = stop})).ok()) {
-    if (!monitor_.ready()) continue;
+Notifier::Done Notifier::start_couriers(server::DutyPass& pass) {
+  if (!monitor_.ready()) co_return Outcome<>();
 
-    for (const schema::NotificationTarget& target : stored_targets(core_.store.snapshot())) {
-      if (couriers_.contains(target.name())) continue;
-      couriers_[target.name()] = std::make_unique<Courier>(core_, monitor_, send_, target);
-      if (auto told = before_restore_.extract(target.name()))
-        couriers_[target.name()]->remember(std::move(told.mapped()));
-      running.spawn(serve_target(target.name(), stop));
-    }
-    before_restore_.clear();
+  for (const schema::NotificationTarget& target : stored_targets(core_.store.snapshot())) {
+    if (couriers_.contains(target.name())) continue;
+    couriers_[target.name()] = std::make_unique<Courier>(core_, monitor_, send_, target);
+    if (auto told = before_restore_.extract(target.name()))
+      couriers_[target.name()]->remember(std::move(told.mapped()));
+    pass.tasks.spawn(serve_target(target.name(), pass.stop));
   }
-  co_await running.join();
+  before_restore_.clear();
+  co_return Outcome<>();
+}
+
+io::Task<void> Notifier::run(std::stop_token stop) {
+  return core_.duties.run(server::Duty::kNotifications, std::bind_front(&Notifier::start_couriers, this),
+                          std::move(stop));
 }
 
 }  // namespace steppe::notifications

@@ -27,6 +27,7 @@ class Notifier {
   Done remove(const schema::NotificationRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
   Done test(const schema::NotificationRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
   io::Task<void> serve_target(std::string name, std::stop_token stop);
+  Done start_couriers(server::DutyPass& pass);
 
   server::Core& core_;
   conditions::Monitor& monitor_;

@@ -6,6 +6,7 @@
 #include "agent/fetch/artifact_plan.h"
 #include "agent/monitoring/conditions/findings.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::notifications {
@@ -101,22 +102,15 @@ bool wants(const schema::NotificationTarget& target, const schema::Condition& co
 }
 
 std::vector<schema::NotificationTarget> stored_targets(const state::Snapshot& snapshot) {
-  std::vector<schema::NotificationTarget> out;
-  snapshot.each_item(kTargetItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
-    schema::SealedItem row;
-    schema::NotificationTarget target;
-    if (row.ParseFromString(item.value()) && target.ParseFromString(row.shown())) out.push_back(std::move(target));
-    return true;
-  });
-  return out;
+  return tables::kNotificationTargets.list(snapshot);
 }
 
 Result<Target> open_target(server::Core& core, std::string_view name) {
   const state::Snapshot snapshot = core.store.snapshot();
-  const auto item = snapshot.item(kTargetItems, name);
+  const auto item = snapshot.item(tables::kNotificationTargets, name);
   if (!item) return Error(Code::kNotFound, "notification target not found");
 
-  STEPPE_TRY(const server::Keyring::Opened opened, core.keyring->open_item(kTargetItems, *item));
+  STEPPE_TRY(const server::Keyring::Opened opened, core.keyring->open_item(tables::kNotificationTargets, *item));
   Target out;
   if (!out.settings.ParseFromString(opened.shown) || !out.secrets.ParseFromString(opened.secret.reveal()))
     return Error(Code::kCorrupt, "the stored target cannot be read: set it again");

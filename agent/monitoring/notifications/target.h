@@ -8,8 +8,6 @@
 
 namespace steppe::notifications {
 
-inline constexpr std::string_view kTargetItems = state::declared_kind("notify_target");
-inline constexpr std::string_view kAnnouncedItems = state::declared_kind("notify_state");
 inline constexpr std::string_view kAlertmanager = "alertmanager", kHeartbeat = "heartbeat";
 
 struct Target {

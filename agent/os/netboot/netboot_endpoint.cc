@@ -16,6 +16,7 @@
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/tables/tables.h"
 #include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::netboot {
@@ -24,7 +25,6 @@ namespace {
 using endpoint::bad_request;
 using endpoint::Method;
 using endpoint::Outcome;
-using rollout::kOfferedItems;
 
 constexpr int kMostNetworks = 32, kMostCards = 8;
 constexpr size_t kLongestHardware = 80;
@@ -57,17 +57,17 @@ Outcome<schema::NetbootSettings> settings_of(const schema::NetbootEnableRequest&
 // The rows of the settings go; what is put behind them in the same command stays.
 server::ItemBatch without_settings(const state::Snapshot& snapshot) {
   server::ItemBatch batch;
-  snapshot.each_item(kOfferedItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
-    batch.erase(kOfferedItems, row.id());
+  snapshot.each_item(tables::kOfferedImages, {}, state::Order::kForward, [&](const state::ItemView& row) {
+    batch.erase(tables::kOfferedImages, row.id());
     return true;
   });
-  snapshot.each_item(rollout::kPinItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+  snapshot.each_item(tables::kNetbootPins, {}, state::Order::kForward, [&](const state::ItemView& row) {
     // Further pins do not count once their images are not offered.
-    batch.erase(rollout::kPinItems, row.id());
+    batch.erase(tables::kNetbootPins, row.id());
     return batch.size() < rollout::kWritesOfAnEntry;
   });
-  batch.erase(kSettingsItems, kSettingsId);
-  batch.erase(server::kNetbootSecretItems, kConfigId);
+  batch.erase(tables::kNetbootSettings, kSettingsId);
+  batch.erase(tables::kNetbootSecrets, kConfigId);
   return batch;
 }
 
@@ -103,25 +103,25 @@ schema::NetbootAnswer answer_of(std::string_view status, std::string reason) {
 
 Outcome<Secret> NetbootEndpoint::secret(std::string_view id) {
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto row = snapshot.item(server::kNetbootSecretItems, id);
+  const auto row = snapshot.item(tables::kNetbootSecrets, id);
   if (!row) return Secret();
-  STEPPE_TRY(server::Keyring::Opened opened, core_.keyring->open_item(server::kNetbootSecretItems, *row));
+  STEPPE_TRY(server::Keyring::Opened opened, core_.keyring->open_item(tables::kNetbootSecrets, *row));
   return std::move(opened.secret);
 }
 
 io::Task<Outcome<>> NetbootEndpoint::status(const schema::EmptyRequest&, const Call&,
                                             schema::NetbootStatusReply& reply) {
   const state::Snapshot snapshot = core_.store.snapshot();
-  server::set_meta(core_, snapshot.item_index(kSettingsItems), reply.mutable_meta());
-  reply.set_has_key(snapshot.item(server::kNetbootSecretItems, kKeyId).has_value());
-  reply.set_has_config(snapshot.item(server::kNetbootSecretItems, kConfigId).has_value());
+  server::set_meta(core_, snapshot.item_index(tables::kNetbootSettings), reply.mutable_meta());
+  reply.set_has_key(snapshot.item(tables::kNetbootSecrets, kKeyId).has_value());
+  reply.set_has_config(snapshot.item(tables::kNetbootSecrets, kConfigId).has_value());
   reply.set_server(core_.settings.name);
   const std::optional<schema::NetbootSettings> settings = stored_settings(snapshot);
   if (!settings) co_return Outcome<>();
   *reply.mutable_settings() = *settings;
   for (const schema::NetbootImage& image : settings->images()) {
     const bool here = co_await files_.has(image.digest());
-    if (!snapshot.item(rollout::kImageItems, image.digest())) {
+    if (!snapshot.item(tables::kImages, image.digest())) {
       reply.add_warnings(std::format("image {} is not published any more: publish it again", image.version()));
     } else if (!here) {
       reply.add_warnings(std::format("this server has no copy of image {} yet", image.version()));
@@ -158,11 +158,11 @@ io::Task<Outcome<>> NetbootEndpoint::enable(const schema::NetbootEnableRequest& 
     *settings.add_images() = std::move(image);
   }
   server::ItemBatch batch = without_settings(core_.store.snapshot());
-  batch.put(kSettingsItems, kSettingsId, settings.SerializeAsString());
-  for (const schema::NetbootImage& image : settings.images()) batch.put(kOfferedItems, image.digest(), {});
+  batch.put(tables::kNetbootSettings, kSettingsId, settings);
+  for (const schema::NetbootImage& image : settings.images()) batch.put(tables::kOfferedImages, image.digest(), {});
   if (!request.config().empty()) {
     STEPPE_CO_TRY(schema::ItemWrite sealed_row,
-                  core_.keyring->seal_item(server::kNetbootSecretItems, kConfigId, {}, request.config()));
+                  core_.keyring->seal_item(tables::kNetbootSecrets, kConfigId, {}, request.config()));
     batch.add(std::move(sealed_row));
   }
   STEPPE_CO_TRY_VOID(co_await batch.commit(core_, *reply.mutable_meta()));
@@ -179,19 +179,17 @@ io::Task<Outcome<>> NetbootEndpoint::disable(const Change&, const Call& call, sc
 io::Task<Outcome<>> NetbootEndpoint::create_key(const Change&, const Call&, schema::NetbootKeyReply& reply) {
   reply.set_key(hex(as_bytes(cipher::random_key(core_.rng, 20).reveal())));
   STEPPE_CO_TRY(schema::ItemWrite sealed_row,
-                core_.keyring->seal_item(server::kNetbootSecretItems, kKeyId, {}, reply.key()));
+                core_.keyring->seal_item(tables::kNetbootSecrets, kKeyId, {}, reply.key()));
   co_return co_await server::ItemBatch().add(std::move(sealed_row)).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NetbootEndpoint::remove_key(const Change&, const Call&, schema::GenericReply& reply) {
-  co_return co_await server::ItemBatch()
-      .erase(server::kNetbootSecretItems, kKeyId)
-      .commit(core_, *reply.mutable_meta());
+  co_return co_await server::ItemBatch().erase(tables::kNetbootSecrets, kKeyId).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NetbootEndpoint::list(const schema::EmptyRequest&, const Call&, schema::NetbootListReply& reply) {
   const state::Snapshot snapshot = core_.store.snapshot();
-  server::set_meta(core_, snapshot.item_index(kRuleItems), reply.mutable_meta());
+  server::set_meta(core_, snapshot.item_index(tables::kNetbootRules), reply.mutable_meta());
   for (WaitingRoom::Machine& machine : waiting_.find("", core_.loop.now())) {
     const std::vector<std::string> ids(machine.shown.ids().begin(), machine.shown.ids().end());
     if (!rule_for(snapshot, ids, machine.public_key)) *reply.add_waiting() = std::move(machine.shown);
@@ -224,7 +222,7 @@ io::Task<Outcome<>> NetbootEndpoint::decide(schema::NetbootRule rule, const Call
   }
   rule.set_modify_time(core_.loop.wall().unix_ns);
   server::ItemBatch batch;
-  batch.put(kRuleItems, rule.id(), rule.SerializeAsString());
+  batch.put(tables::kNetbootRules, rule.id(), rule);
   STEPPE_CO_TRY_VOID(co_await batch.commit(core_, *reply.mutable_meta()));
   core_.log.info(
       "a machine is decided on",
@@ -272,8 +270,8 @@ io::Task<Outcome<>> NetbootEndpoint::deny(const Change& request, const Call& cal
 
 io::Task<Outcome<>> NetbootEndpoint::forget(const Change& request, const Call&, schema::GenericReply& reply) {
   STEPPE_CO_TRY(const std::string id, machine_id(request.machine()));
-  if (!core_.store.snapshot().item(kRuleItems, id)) co_return endpoint::not_found("machine");
-  co_return co_await server::ItemBatch().erase(kRuleItems, id).commit(core_, *reply.mutable_meta());
+  if (!core_.store.snapshot().item(tables::kNetbootRules, id)) co_return endpoint::not_found("machine");
+  co_return co_await server::ItemBatch().erase(tables::kNetbootRules, id).commit(core_, *reply.mutable_meta());
 }
 
 Outcome<schema::NetbootAnswer> NetbootEndpoint::let_wait(const schema::NetbootAskRequest& request,
@@ -387,22 +385,18 @@ io::Task<Outcome<>> NetbootEndpoint::ask(const schema::NetbootAskRequest& reques
 }
 
 void NetbootEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return server::led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kNetbootStatus>(&NetbootEndpoint::status);
-  add.operator()<Method::kNetbootEnable>(&NetbootEndpoint::enable);
-  add.operator()<Method::kNetbootDisable>(&NetbootEndpoint::disable);
-  add.operator()<Method::kNetbootCreateKey>(&NetbootEndpoint::create_key);
-  add.operator()<Method::kNetbootRemoveKey>(&NetbootEndpoint::remove_key);
-  add.operator()<Method::kNetbootList>(&NetbootEndpoint::list);
-  add.operator()<Method::kNetbootAllow>(&NetbootEndpoint::allow);
-  add.operator()<Method::kNetbootApprove>(&NetbootEndpoint::approve);
-  add.operator()<Method::kNetbootDeny>(&NetbootEndpoint::deny);
-  add.operator()<Method::kNetbootForget>(&NetbootEndpoint::forget);
-  add.operator()<Method::kNetbootAsk>(&NetbootEndpoint::ask);
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kNetbootStatus>(&NetbootEndpoint::status);
+  methods.add<Method::kNetbootEnable>(&NetbootEndpoint::enable);
+  methods.add<Method::kNetbootDisable>(&NetbootEndpoint::disable);
+  methods.add<Method::kNetbootCreateKey>(&NetbootEndpoint::create_key);
+  methods.add<Method::kNetbootRemoveKey>(&NetbootEndpoint::remove_key);
+  methods.add<Method::kNetbootList>(&NetbootEndpoint::list);
+  methods.add<Method::kNetbootAllow>(&NetbootEndpoint::allow);
+  methods.add<Method::kNetbootApprove>(&NetbootEndpoint::approve);
+  methods.add<Method::kNetbootDeny>(&NetbootEndpoint::deny);
+  methods.add<Method::kNetbootForget>(&NetbootEndpoint::forget);
+  methods.add<Method::kNetbootAsk>(&NetbootEndpoint::ask);
 }
 
 }  // namespace steppe::netboot

@@ -15,6 +15,7 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/test_cluster.h"
+#include "agent/state/tables/tables.h"
 #include "image/uki/assemble.h"
 #include "init/io/path_file.h"
 #include "tests/sim/sim_network.h"
@@ -136,7 +137,7 @@ class Netboot : public testing::Test {
     image.set_arch("x86-64");
     image.set_size(file.size());
     server::ItemBatch command;
-    command.put(rollout::kImageItems, digest, image.SerializeAsString());
+    command.put(tables::kImages, digest, image);
     ASSERT_TRUE(finish(command.commit(core)).ok());
   }
   static schema::NetbootEnableRequest settings() {

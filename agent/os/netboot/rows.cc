@@ -3,22 +3,16 @@
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/state/items.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::netboot {
 
 std::optional<schema::NetbootSettings> stored_settings(const state::Snapshot& snapshot) {
-  schema::NetbootSettings settings;
-  if (!rollout::read_row(snapshot, kSettingsItems, kSettingsId, settings)) return std::nullopt;
-  return settings;
+  return tables::kNetbootSettings.find(snapshot, kSettingsId);
 }
 
 std::vector<schema::NetbootRule> stored_rules(const state::Snapshot& snapshot) {
-  std::vector<schema::NetbootRule> all;
-  snapshot.each_item(kRuleItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
-    if (!all.emplace_back().ParseFromString(row.value())) all.pop_back();
-    return true;
-  });
-  return all;
+  return tables::kNetbootRules.list(snapshot);
 }
 
 std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, const std::vector<std::string>& ids,
@@ -26,7 +20,7 @@ std::optional<schema::NetbootRule> rule_for(const state::Snapshot& snapshot, con
   std::optional<schema::NetbootRule> best;
   for (const std::string& id : ids) {
     schema::NetbootRule rule;
-    if (!rollout::read_row(snapshot, kRuleItems, id, rule)) continue;
+    if (!tables::kNetbootRules.read(snapshot, id, rule)) continue;
     if (rule.verdict() == kDenied) return rule;
     const bool this_start = !public_key.empty() && rule.approved_key() == public_key;
     if (this_start || (!best && rule.verdict() == kAllowed)) best = std::move(rule);
@@ -51,8 +45,8 @@ const schema::NetbootImage* offered_image(const schema::NetbootSettings& setting
 
 std::optional<schema::NetbootImage> rolled_out_image(const state::Snapshot& snapshot, std::string_view digest) {
   schema::Image published;
-  if (!rollout::read_row(snapshot, rollout::kImageItems, digest, published)) return std::nullopt;
-  if (!snapshot.item(rollout::kOfferedItems, digest)) return std::nullopt;
+  if (!tables::kImages.read(snapshot, digest, published)) return std::nullopt;
+  if (!snapshot.item(tables::kOfferedImages, digest)) return std::nullopt;
 
   schema::NetbootImage image;
   image.set_digest(published.digest());
@@ -68,7 +62,7 @@ std::optional<schema::NetbootImage> image_for(const state::Snapshot& snapshot, c
   if (usual == nullptr) return std::nullopt;
 
   for (const std::string& id : ids) {
-    const auto pin = snapshot.item(rollout::kPinItems, id);
+    const auto pin = snapshot.item(tables::kNetbootPins, id);
     std::optional<schema::NetbootImage> pinned = pin ? rolled_out_image(snapshot, pin->value()) : std::nullopt;
     if (pinned && pinned->arch() == usual->arch()) return pinned;
   }

@@ -6,17 +6,13 @@
 #include <vector>
 
 #include "agent/schema/netboot.pb.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 
 // This room's rows of the item table (agent/state/items.h), and what follows from them. Pure.
 namespace steppe::netboot {
 
-// NetbootSettings, id kSettingsId; no row: it is off
-inline constexpr std::string_view kSettingsItems = state::declared_kind("netboot");
 inline constexpr std::string_view kSettingsId = "settings";
-inline constexpr std::string_view kRuleItems = state::declared_kind("netboot-machine");  // NetbootRule by machine_id()
-inline constexpr std::string_view kKeyId = "key", kConfigId = "config";  // of server::kNetbootSecretItems
+inline constexpr std::string_view kKeyId = "key", kConfigId = "config";  // of tables::kNetbootSecrets
 
 inline constexpr std::string_view kAllowed = "allowed", kApproved = "approved", kDenied = "denied";  // verdicts
 inline constexpr std::string_view kUnknownWait = "wait", kUnknownRefused = "refuse";

@@ -10,6 +10,7 @@
 #include "agent/os/netboot/proxy_dhcp.h"
 #include "agent/os/netboot/rows.h"
 #include "agent/os/netboot/tftp.h"
+#include "agent/state/tables/tables.h"
 #include "init/io/host_address.h"
 #include "init/sys/kernel/ip_prefix.h"
 
@@ -48,8 +49,8 @@ class Service::Ports {
     io::Event changed(core_.loop);
     while (!stop.stop_requested()) {
       changed.reset();
-      const auto watch =
-          core_.store.watches().wait({state::WatchKey::item(kSettingsItems, "")}, [&](uint64_t) { changed.set(); });
+      const auto watch = core_.store.watches().wait({state::WatchKey::item(tables::kNetbootSettings, "")},
+                                                    [&](uint64_t) { changed.set(); });
       const std::optional<schema::NetbootSettings> settings = stored_settings(core_.store.snapshot());
       const schema::NetbootSettings wanted = settings && options_.serves() ? *settings : schema::NetbootSettings();
       co_await follow(wanted);

@@ -3,13 +3,14 @@
 #include <algorithm>
 
 #include "agent/os/rollout/rows.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::profiles {
 
 endpoint::Outcome<schema::ProfileFetchReply> leased_settings(const state::Snapshot& snapshot,
                                                              const state::NodeView& node, Library& library) {
   schema::Lease lease;
-  if (!rollout::read_row(snapshot, rollout::kLeaseItems, node.id().text(), lease) || !lease.has_profile())
+  if (!tables::kLeases.read(snapshot, node.id().text(), lease) || !lease.has_profile())
     return endpoint::Failure(409, Code::kUnavailable, "this node has no lease for settings");
 
   const std::vector<schema::Profile> profiles = rollout::stored_profiles(snapshot);

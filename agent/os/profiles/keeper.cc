@@ -5,12 +5,13 @@
 #include "agent/os/profiles/next_step.h"
 #include "agent/os/profiles/profile_endpoint.h"
 #include "agent/os/rollout/conductor.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::profiles {
 namespace {
 
-constexpr Duration kLookForChanges = std::chrono::seconds(2);
 constexpr Duration kLookAnyway = std::chrono::seconds(30);  // Windows open and setbacks end without a write.
 
 class Keeper final : public rollout::Driver {
@@ -20,23 +21,21 @@ class Keeper final : public rollout::Driver {
   void add_methods(endpoint::Dispatcher& dispatcher) override { endpoint_.add_methods(dispatcher); }
 
   io::Task<void> run(std::stop_token stop) override {
-    uint64_t seen = 0;
-    MonoTime looked = core_.loop.now();
-
-    while ((co_await io::sleep_for(core_.loop, kLookForChanges, stop)).ok()) {
-      if (!core_.leader) (void)co_await core_.leads.wait({.stop = stop});
-      const uint64_t index = survey_index(core_.store.snapshot());
-      if (!core_.leader || (index == seen && core_.loop.now() - looked < kLookAnyway)) continue;
-
-      seen = index;
-      looked = core_.loop.now();
-      const endpoint::Outcome<> done = co_await advance(stop);
-      if (!done.ok() && core_.leader)
-        core_.log.warn("a step towards the profiles is tried again", {{"error", done.error()}});
-    }
+    return core_.duties.run(server::Duty::kProfiles, std::bind_front(&Keeper::look, this), std::move(stop));
   }
 
  private:
+  io::Task<endpoint::Outcome<>> look(server::DutyPass& pass) {
+    const uint64_t index = survey_index(core_.store.snapshot());
+    if (!pass.is_first && index == seen_index_ && core_.loop.now() - looked_at_ < kLookAnyway)
+      co_return endpoint::Outcome<>();
+
+    STEPPE_CO_TRY_VOID(co_await advance(pass.stop));
+    seen_index_ = index;
+    looked_at_ = core_.loop.now();
+    co_return endpoint::Outcome<>();
+  }
+
   io::Task<endpoint::Outcome<>> advance(std::stop_token stop) {
     STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held held, co_await changing_.take({.stop = stop}));
     const state::Snapshot snapshot = core_.store.snapshot();
@@ -56,13 +55,11 @@ class Keeper final : public rollout::Driver {
   }
 
   io::Task<endpoint::Outcome<>> store(const state::Snapshot& snapshot, const NextStep& step) {
-    const auto read_at = [&](const schema::Profile& one) {
-      return snapshot.item(rollout::kProfileItems, one.name())->modify_index();
-    };
+    const auto read_at = [&](const schema::Profile& one) { return tables::kProfiles.row_index(snapshot, one.name()); };
 
     for (const schema::Profile& profile : step.changed) {
       server::ItemBatch batch;
-      batch.put(rollout::kProfileItems, profile.name(), profile.SerializeAsString()).if_index(read_at(profile));
+      batch.put(tables::kProfiles, profile.name(), profile).if_index(read_at(profile));
       STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
 
       const schema::ProfileVersion& newest = *profile.versions().rbegin();
@@ -72,9 +69,9 @@ class Keeper final : public rollout::Driver {
 
     for (const schema::Profile& profile : step.expired) {
       server::ItemBatch batch;
-      batch.erase(rollout::kProfileItems, profile.name()).if_index(read_at(profile));
+      batch.erase(tables::kProfiles, profile.name()).if_index(read_at(profile));
       for (const schema::ProfileVersion& one : profile.versions())
-        batch.erase(kTextItems, text_id(profile.name(), one.version()));
+        batch.erase(tables::kProfileTexts, text_id(profile.name(), one.version()));
       STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
     }
     co_return endpoint::Outcome<>();
@@ -84,6 +81,8 @@ class Keeper final : public rollout::Driver {
   rollout::Conductor& conductor_;
   io::Permits changing_{core_.loop, 1};
   ProfileEndpoint endpoint_{core_, changing_};
+  uint64_t seen_index_ = 0;
+  MonoTime looked_at_;
 };
 
 }  // namespace

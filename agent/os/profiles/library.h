@@ -14,8 +14,6 @@ namespace steppe::profiles {
 using rollout::Layer;
 using Layers = std::vector<Layer>;  // the strongest first
 
-// Holds each version's document as a SealedItem, by text_id().
-inline constexpr std::string_view kTextItems = state::declared_kind("profile-text");
 std::string text_id(const std::string& name, int64_t version);
 
 // These return null if there is none.

@@ -12,6 +12,7 @@
 #include "agent/scheduler/test_cluster.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/members.h"
+#include "agent/state/tables/tables.h"
 #include "init/io/path_file.h"
 
 namespace steppe::profiles {
@@ -35,7 +36,7 @@ class ProfilePlan : public testing::Test {
 
   std::string add_machine(const std::string& pool) {
     const std::string id = cluster.add_node([&](schema::Node& node) { node.set_node_pool(pool); });
-    put(rollout::kMachineItems, id, report.SerializeAsString());
+    put(tables::kMachines, id, report);
     return id;
   }
 
@@ -44,7 +45,7 @@ class ProfilePlan : public testing::Test {
     STEPPE_TRY(Plan plan, plan_apply(planning, {"p.hcl", text}));
     texts[text_id(plan.profile.name(), plan.reply.version())] = plan.text;
     plan.profile.mutable_versions()->rbegin()->set_status(status);
-    put(rollout::kProfileItems, plan.profile.name(), plan.profile.SerializeAsString());
+    put(tables::kProfiles, plan.profile.name(), plan.profile);
     return plan;
   }
 
@@ -73,7 +74,7 @@ TEST_F(ProfilePlan, SecretsGoOnlyToTheirPool) {
 
   schema::Lease lease;
   lease.mutable_profile()->set_stamp("db@0");
-  for (const std::string& node : {inside, outside}) put(rollout::kLeaseItems, node, lease.SerializeAsString());
+  for (const std::string& node : {inside, outside}) put(tables::kLeases, node, lease);
   EXPECT_TRUE(fetch(leased_settings, inside).contains("sesame"));
   EXPECT_EQ(fetch(leased_settings, outside), "this node is in no pool of the profile db");
 }
@@ -108,7 +109,7 @@ TEST_F(ProfilePlan, SaysThatAnOldImageTakesNoProfiles) {
 }
 
 TEST_F(ProfilePlan, AStoredRowLeadsToItsStableVersionAndAnUnknownProfileIsLeftAlone) {
-  put(rollout::kProfileItems, "web", io::read_path("tests/data/profile-1/row", Bytes::kib(4)).value());
+  put(tables::kProfiles, "web", io::read_path("tests/data/profile-1/row", Bytes::kib(4)).value());
   add_machine("web");
   report.mutable_profile()->set_stamp("lost@1,web@000000000001");
   add_machine("web");
@@ -160,12 +161,12 @@ TEST_F(ProfilePlan, AReplacedNodeLosesItsTurnAndDoesNotCount) {
   const std::string present = member.SerializeAsString();
   member.set_removed(true);
   member.set_replaced(true);
-  put(server::kMemberItems, "old", member.SerializeAsString());
+  put(tables::kMembers, "old", member);
   EXPECT_EQ(step(), "complete");
   EXPECT_EQ(rules.members()[0].row.lease(), "") << "a setback would hold up the new node of this name";
   EXPECT_TRUE(Survey(cluster.snapshot(), {profile}, {}).machines().empty());
 
-  put(server::kMemberItems, "heir", present);
+  put(tables::kMembers, "heir", present);
   EXPECT_EQ(Survey(cluster.snapshot(), {profile}, {}).machines().size(), 1U);
 }
 

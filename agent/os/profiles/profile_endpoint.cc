@@ -12,6 +12,7 @@
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::profiles {
 
@@ -19,17 +20,17 @@ using endpoint::Method;
 using endpoint::Outcome;
 
 uint64_t survey_index(const state::Snapshot& snapshot) {
-  return std::max({snapshot.item_index(rollout::kProfileItems), snapshot.item_index(rollout::kMachineItems),
-                   snapshot.item_index(rollout::kRolloutItems), snapshot.item_index(rollout::kImageItems),
+  return std::max({snapshot.item_index(tables::kProfiles), snapshot.item_index(tables::kMachines),
+                   snapshot.item_index(tables::kRollouts), snapshot.item_index(tables::kImages),
                    snapshot.table_index(state::Table::kNodes)});
 }
 
 Result<std::string> ProfileEndpoint::open_text(const std::string& id) {
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto row = snapshot.item(kTextItems, id);
+  const auto row = snapshot.item(tables::kProfileTexts, id);
   if (!row) return Error(Code::kNotFound, std::format("the profile has no version {}", id));
 
-  STEPPE_TRY(const server::Keyring::Opened opened, core_.keyring->open_item(kTextItems, *row));
+  STEPPE_TRY(const server::Keyring::Opened opened, core_.keyring->open_item(tables::kProfileTexts, *row));
   return std::string(opened.secret.reveal());
 }
 
@@ -66,14 +67,13 @@ io::Task<Outcome<>> ProfileEndpoint::change(const schema::ProfileChangeRequest& 
   if (method == Method::kProfilePlan) co_return Outcome<>();
 
   const std::string& name = plan.profile.name();
-  const auto stored = planning.snapshot.item(rollout::kProfileItems, name);
+  const auto stored = planning.snapshot.item(tables::kProfiles, name);
   server::ItemBatch batch;
-  batch.put(rollout::kProfileItems, name, plan.profile.SerializeAsString())
-      .if_index(stored ? stored->modify_index() : 0);
-  for (const int64_t version : plan.dropped) batch.erase(kTextItems, text_id(name, version));
+  batch.put(tables::kProfiles, name, plan.profile).if_index(stored ? stored->modify_index() : 0);
+  for (const int64_t version : plan.dropped) batch.erase(tables::kProfileTexts, text_id(name, version));
   if (!plan.text.empty()) {
     STEPPE_CO_TRY(schema::ItemWrite sealed,
-                  core_.keyring->seal_item(kTextItems, text_id(name, reply.version()), {}, plan.text));
+                  core_.keyring->seal_item(tables::kProfileTexts, text_id(name, reply.version()), {}, plan.text));
     batch.add(std::move(sealed));
   }
 
@@ -88,7 +88,7 @@ io::Task<Outcome<>> ProfileEndpoint::await_change(const schema::ProfileRequest& 
   auto look = [](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     keys = {state::WatchKey::whole(state::Table::kNodes)};
     for (const std::string_view kind :
-         {rollout::kProfileItems, rollout::kMachineItems, rollout::kRolloutItems, rollout::kImageItems})
+         {tables::kProfiles.name(), tables::kMachines.name(), tables::kRollouts.name(), tables::kImages.name()})
       keys.push_back(state::WatchKey::item(kind, ""));
     return survey_index(snapshot);
   };
@@ -153,24 +153,20 @@ io::Task<Outcome<>> ProfileEndpoint::fetch(const schema::ProfileFetchRequest& re
   Library texts = library();
   STEPPE_CO_TRY(reply,
                 request.at_start() ? settings_at_start(snapshot, node, texts) : leased_settings(snapshot, node, texts));
-  server::set_meta(core_, snapshot.item_index(rollout::kProfileItems), reply.mutable_meta());
+  server::set_meta(core_, snapshot.item_index(tables::kProfiles), reply.mutable_meta());
   co_return Outcome<>();
 }
 
 void ProfileEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return server::led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kProfilePlan>(&ProfileEndpoint::change);
-  add.operator()<Method::kProfileApply>(&ProfileEndpoint::change);
-  add.operator()<Method::kProfileRevert>(&ProfileEndpoint::change);
-  add.operator()<Method::kProfileDelete>(&ProfileEndpoint::change);
-  add.operator()<Method::kProfileList>(&ProfileEndpoint::list);
-  add.operator()<Method::kProfileStatus>(&ProfileEndpoint::status);
-  add.operator()<Method::kProfileText>(&ProfileEndpoint::text);
-  add.operator()<Method::kProfileFetch>(&ProfileEndpoint::fetch);
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kProfilePlan>(&ProfileEndpoint::change);
+  methods.add<Method::kProfileApply>(&ProfileEndpoint::change);
+  methods.add<Method::kProfileRevert>(&ProfileEndpoint::change);
+  methods.add<Method::kProfileDelete>(&ProfileEndpoint::change);
+  methods.add<Method::kProfileList>(&ProfileEndpoint::list);
+  methods.add<Method::kProfileStatus>(&ProfileEndpoint::status);
+  methods.add<Method::kProfileText>(&ProfileEndpoint::text);
+  methods.add<Method::kProfileFetch>(&ProfileEndpoint::fetch);
 }
 
 }  // namespace steppe::profiles

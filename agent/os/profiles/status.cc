@@ -7,6 +7,7 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 #include "agent/os/rollout/spec.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::profiles {
@@ -16,8 +17,7 @@ void describe_machine(const Survey& survey, const Standing& standing, const std:
                       const schema::Rollout* open, schema::ProfileMachine& line) {
   schema::RolloutNode turn;
   if (open != nullptr)
-    (void)rollout::read_row(survey.snapshot(), rollout::kMemberItems, rollout::member_key(open->id(), line.node_id()),
-                            turn);
+    (void)tables::kRolloutNodes.read(survey.snapshot(), rollout::member_key(open->id(), line.node_id()), turn);
 
   if (!turn.order().empty() && std::ranges::contains(turn.profiles(), profile)) {
     line.set_state(turn.state() == "lost" ? "blocked" : "updating");

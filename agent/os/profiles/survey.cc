@@ -7,6 +7,7 @@
 #include "agent/os/images/fit.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/spec.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::profiles {
@@ -16,8 +17,7 @@ namespace {
 std::optional<rollout::KnownMachine> after_begun_turn(const state::Snapshot& snapshot, const schema::Rollout& open,
                                                       const rollout::KnownMachine& machine) {
   schema::RolloutNode turn;
-  if (!rollout::read_row(snapshot, rollout::kMemberItems, rollout::member_key(open.id(), machine.id), turn))
-    return std::nullopt;
+  if (!tables::kRolloutNodes.read(snapshot, rollout::member_key(open.id(), machine.id), turn)) return std::nullopt;
 
   constexpr std::string_view kBegun[] = {"staged", "rebooting", "trial", "soaking"};
   const bool begun = turn.order() == "stage" || std::ranges::contains(kBegun, turn.state());

@@ -8,9 +8,11 @@
 #include "agent/os/rollout/channel_state.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/spec.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 #include "init/machine/signed_document.h"
 
@@ -22,7 +24,6 @@ using endpoint::Outcome;
 
 constexpr Duration kIndexDownload = std::chrono::seconds(30);
 constexpr Duration kImageDownload = std::chrono::minutes(30);
-constexpr Duration kChannelLook = std::chrono::seconds(20);  // windows open, and machines join
 
 endpoint::Failure follows_none() {
   return endpoint::bad_request("this cluster follows no channel: see `steppe channel follow`");
@@ -54,7 +55,7 @@ bool has_ready_node(const state::Snapshot& snapshot, const Selection& selection)
 }  // namespace
 
 ChannelFollower::ChannelFollower(server::Core& core, ImageEndpoint& images, Conductor& conductor)
-    : core_(core), images_(images), conductor_(conductor), turn_(core.loop, 1), news_(core.loop) {}
+    : core_(core), images_(images), conductor_(conductor), turn_(core.loop, 1) {}
 
 void ChannelFollower::download_with(std::unique_ptr<client::ArtifactFetcher> fetcher, std::string scratch) {
   fetcher_ = std::move(fetcher);
@@ -65,11 +66,10 @@ void ChannelFollower::download_with(std::unique_ptr<client::ArtifactFetcher> fet
 
 io::Task<Outcome<>> ChannelFollower::store(const schema::ChannelRecord* record) {
   server::ItemBatch command;
-  if (record == nullptr) command.erase(kChannelItems, kChannelRow);
-  else command.put(kChannelItems, kChannelRow, record->SerializeAsString());
+  if (record == nullptr) command.erase(tables::kChannel, kChannelRow);
+  else command.put(tables::kChannel, kChannelRow, *record);
 
   STEPPE_CO_TRY_VOID(co_await command.commit(core_));
-  news_.set();
   co_return Outcome<>();
 }
 
@@ -166,7 +166,7 @@ io::Task<Outcome<>> ChannelFollower::fetch_images(const schema::ChannelReply& se
       if (extension.size() == 0) co_return endpoint::bad_request("the index lacks its extension " + extension.name());
     }
   }
-  news_.set();
+  core_.duties.wake(server::Duty::kChannel);
   co_return Outcome<>();
 }
 
@@ -228,24 +228,30 @@ io::Task<Outcome<>> ChannelFollower::advance(std::stop_token stop) {
 }
 
 io::Task<void> ChannelFollower::run(std::stop_token stop) {
-  while (!stop.stop_requested() && (co_await core_.leads.wait({.stop = stop})).ok()) {
-    news_.reset();
-    Duration pause = kChannelLook;
+  return core_.duties.run(server::Duty::kChannel, std::bind_front(&ChannelFollower::follow_channel, this),
+                          std::move(stop), [this] { clear_problem(); });
+}
 
-    // Both leave their errors in the row.
-    if (const std::optional<schema::ChannelRecord> record = stored_channel(core_.store.snapshot())) {
-      const int64_t interval = record->settings().interval();
-      if (std::abs(core_.loop.wall().unix_ns - record->checked()) >= interval) (void)co_await check_now("", stop);
-      (void)co_await advance(stop);
-      pause = std::min(pause, Duration(interval));
-    }
-
-    (void)co_await news_.wait(io::Deadline::in(core_.loop, pause, stop));
-    if (!logged_.empty() && (!core_.leader || !stored_channel(core_.store.snapshot()))) {
-      core_.metrics.set(telemetry::Metric::kChannelFailing, 0);
-      logged_.clear();
-    }
+io::Task<Outcome<>> ChannelFollower::follow_channel(server::DutyPass& pass) {
+  const std::optional<schema::ChannelRecord> record = stored_channel(core_.store.snapshot());
+  if (!record) {
+    clear_problem();
+    co_return Outcome<>();
   }
+
+  // Both leave their errors in the row.
+  const int64_t interval = record->settings().interval();
+  if (std::abs(core_.loop.wall().unix_ns - record->checked()) >= interval) (void)co_await check_now("", pass.stop);
+  (void)co_await advance(pass.stop);
+
+  pass.again_in(Duration(interval));
+  co_return Outcome<>();
+}
+
+void ChannelFollower::clear_problem() {
+  if (logged_.empty()) return;
+  core_.metrics.set(telemetry::Metric::kChannelFailing, 0);
+  logged_.clear();
 }
 
 // ---- Methods ----
@@ -256,7 +262,8 @@ io::Task<Outcome<>> ChannelFollower::status(const schema::EmptyRequest& request,
     reply = describe_channel(snapshot, core_.loop.wall());
     keys.clear();
     uint64_t index = 1;
-    for (const std::string_view kind : {kChannelItems, kImageItems, kRolloutItems, kMachineItems}) {
+    for (const std::string_view kind :
+         {tables::kChannel.name(), tables::kImages.name(), tables::kRollouts.name(), tables::kMachines.name()}) {
       keys.push_back(state::WatchKey::item(kind, ""));
       index = std::max(index, snapshot.item_index(kind));
     }
@@ -309,15 +316,11 @@ io::Task<Outcome<>> ChannelFollower::leave(const schema::ChannelRequest&, const 
 }
 
 void ChannelFollower::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return server::led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kChannelStatus>(&ChannelFollower::status);
-  add.operator()<Method::kChannelFollow>(&ChannelFollower::follow);
-  add.operator()<Method::kChannelCheck>(&ChannelFollower::check);
-  add.operator()<Method::kChannelLeave>(&ChannelFollower::leave);
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kChannelStatus>(&ChannelFollower::status);
+  methods.add<Method::kChannelFollow>(&ChannelFollower::follow);
+  methods.add<Method::kChannelCheck>(&ChannelFollower::check);
+  methods.add<Method::kChannelLeave>(&ChannelFollower::leave);
 }
 
 }  // namespace steppe::rollout

@@ -48,6 +48,8 @@ class ChannelFollower {
   Done fetch_images(const schema::ChannelReply& seen, std::stop_token stop);
   Done start_rollout(const schema::ChannelRecord& record, std::stop_token stop);
   Done advance(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> follow_channel(server::DutyPass& pass);
+  void clear_problem();
 
   server::Core& core_;
   ImageEndpoint& images_;
@@ -55,7 +57,6 @@ class ChannelFollower {
   std::unique_ptr<client::ArtifactFetcher> fetcher_;
   std::string scratch_;
   io::Permits turn_;  // of whoever changes the row
-  io::Event news_;
   bool try_again_ = true;  // there was a check since the last error
   std::string logged_;
 };

@@ -7,6 +7,7 @@
 #include "agent/os/rollout/profile_rows.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
+#include "agent/state/tables/tables.h"
 #include "init/upgrade/version.h"
 
 namespace steppe::rollout {
@@ -20,7 +21,7 @@ bool went_wrong(const schema::Rollout& rollout) {
 bool is_published(const state::Snapshot& snapshot, const schema::ChannelImage& image) {
   schema::Image stored;
   const auto lacks_file = [](const schema::ImageExtension& one) { return one.size() == 0; };
-  return read_row(snapshot, kImageItems, image.files(0).sha256(), stored) &&
+  return tables::kImages.read(snapshot, image.files(0).sha256(), stored) &&
          std::ranges::none_of(stored.extensions(), lacks_file);
 }
 
@@ -40,7 +41,7 @@ std::string_view state_of_update(const state::Snapshot& snapshot, const schema::
 
 std::optional<schema::ChannelRecord> stored_channel(const state::Snapshot& snapshot) {
   schema::ChannelRecord record;
-  if (!read_row(snapshot, kChannelItems, kChannelRow, record)) return std::nullopt;
+  if (!tables::kChannel.read(snapshot, kChannelRow, record)) return std::nullopt;
   return record;
 }
 

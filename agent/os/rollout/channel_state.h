@@ -5,14 +5,12 @@
 #include <string>
 
 #include "agent/schema/channel.pb.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 #include "init/base/clock.h"
 
 // Where a cluster stands with its channel. It follows from the state, so a new leader goes on where the last one was.
 namespace steppe::rollout {
 
-inline constexpr std::string_view kChannelItems = state::declared_kind("channel");  // ChannelRecord
 inline constexpr std::string_view kChannelRow = "followed";
 
 namespace channel_state {

@@ -13,6 +13,7 @@
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/services/alloc_health.h"
 #include "agent/state/edge/edge_nodes.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
 
@@ -75,7 +76,7 @@ Sight ClusterFleet::look(const Member& member) {
   if (!member.row.diskless() && replaced_.contains(snapshot_, *node)) return {};
 
   Sight sight{.exists = true, .ready = node->status() == state::NodeStatus::kReady, .draining = node->draining()};
-  if (read_row(snapshot_, kMachineItems, member.row.node_id(), report_)) sight.report = &report_;
+  if (tables::kMachines.read(snapshot_, member.row.node_id(), report_)) sight.report = &report_;
   look_at_seat(member.row.name(), sight);
   sight.edge = sight.seat == Sight::Seat::kNone && state::is_edge(*node);
   if (sight.edge)

@@ -10,9 +10,11 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/membership/raft_endpoint.h"
 #include "agent/server/nodes/node_holds.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::rollout {
 namespace {
@@ -21,8 +23,6 @@ using namespace std::chrono_literals;
 using endpoint::Outcome;
 
 constexpr Duration kLookAtRollout = 500ms;
-constexpr Duration kLookForRollout = 5s;  // a leader before this one may have left one open
-constexpr Duration kTidyEvery = 1min;
 constexpr size_t kShareKeyBytes = 32;
 
 NodeId node_of_member(const Member& member) { return NodeId::parse(member.row.node_id()).value_or(NodeId()); }
@@ -54,7 +54,7 @@ Sources sources_in(const state::Snapshot& snapshot, const Rules& rules, const St
   for (const size_t at : step.members) {
     const schema::RolloutNode& row = rules.members()[at].row;
     if (row.order() != "fetch") continue;
-    if (!read_row(snapshot, kLeaseItems, row.node_id(), lease) || lease.id() != row.lease()) beginning.insert(at);
+    if (!tables::kLeases.read(snapshot, row.node_id(), lease) || lease.id() != row.lease()) beginning.insert(at);
     else kept[at].assign(lease.sources().begin(), lease.sources().end());
   }
   kept.merge(choose_sources(rules.members(), beginning));
@@ -66,18 +66,18 @@ void store_diskless(const state::Snapshot& snapshot, const schema::Rollout& roll
                     server::ItemBatch& command) {
   const schema::RolloutNode& row = member.row;
   if (!row.former_node_id().empty()) {
-    command.erase(kMemberItems, member_key(rollout.id(), row.former_node_id()));
-    command.erase(kLeaseItems, row.former_node_id());
+    command.erase(tables::kRolloutNodes, member_key(rollout.id(), row.former_node_id()));
+    command.erase(tables::kLeases, row.former_node_id());
   }
 
   const bool reached = row.order() == "stage" || (member.phase >= Phase::kStaged && member.phase <= Phase::kDone);
   const std::string& digest = reached && !row.going_back() ? digest_for(rollout, row) : row.former_pin();
   for (const std::string& id : row.boot_ids()) {
-    if (digest.empty()) command.erase(kPinItems, id);
-    else command.put(kPinItems, id, digest);
+    if (digest.empty()) command.erase(tables::kNetbootPins, id);
+    else command.put(tables::kNetbootPins, id, digest);
   }
-  if (!row.boot_ids().empty() && !digest.empty() && !snapshot.item(kOfferedItems, digest))
-    command.put(kOfferedItems, digest, std::string(kOfferedByPin));
+  if (!row.boot_ids().empty() && !digest.empty() && !snapshot.item(tables::kOfferedImages, digest))
+    command.put(tables::kOfferedImages, digest, std::string(kOfferedByPin));
 }
 
 schema::ImageShare new_share(const schema::Rollout& rollout, Rng& rng) {
@@ -91,8 +91,7 @@ schema::ImageShare new_share(const schema::Rollout& rollout, Rng& rng) {
 
 }  // namespace
 
-Conductor::Conductor(server::Replica& replica)
-    : replica_(replica), core_(replica.core()), turn_(core_.loop, 1), news_(core_.loop) {}
+Conductor::Conductor(server::Replica& replica) : replica_(replica), core_(replica.core()), turn_(core_.loop, 1) {}
 
 std::vector<Seat> Conductor::seats() const {
   const raft::ConfState members = replica_.members();
@@ -114,7 +113,7 @@ std::vector<Seat> Conductor::seats() const {
 bool Conductor::load() {
   const state::Snapshot snapshot = core_.store.snapshot();
   if (rules_ && is_open(rules_->rollout())) {
-    const auto row = snapshot.item(kRolloutItems, rules_->rollout().id());
+    const auto row = snapshot.item(tables::kRollouts, rules_->rollout().id());
     if (row && row->modify_index() == stored_at_) return true;
   }
   rules_.reset();
@@ -233,19 +232,19 @@ io::Task<Outcome<>> Conductor::store(const Step& step) {
   auto next = step.members.begin();
   do {
     server::ItemBatch command;
-    command.put(kRolloutItems, rollout.id(), rollout.SerializeAsString()).if_index(stored_at_);
+    command.put(tables::kRollouts, rollout.id(), rollout).if_index(stored_at_);
     for (size_t bytes = 0; next != step.members.end() && bytes < server::kMaxCommand.count / 2; ++next) {
       const schema::RolloutNode& row = rules_->members()[*next].row;
       const int first = command.size();
       if (row.diskless()) store_diskless(core_.store.snapshot(), rollout, rules_->members()[*next], command);
-      command.put(kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString());
+      command.put(tables::kRolloutNodes, member_key(rollout.id(), row.node_id()), row);
       for (int i = first; i < command.size(); ++i) bytes += command.write(i).ByteSizeLong();
 
-      const auto stored = core_.store.snapshot().item(kLeaseItems, row.node_id());
-      const std::string lease = row.order().empty() ? "" : lease_of(rollout, row, sources[*next]).SerializeAsString();
-      if (lease.empty() && stored) command.erase(kLeaseItems, row.node_id());
-      if (!lease.empty() && (!stored || stored->value() != lease)) {
-        command.put(kLeaseItems, row.node_id(), lease);
+      const auto stored = core_.store.snapshot().item(tables::kLeases, row.node_id());
+      const schema::Lease lease = row.order().empty() ? schema::Lease() : lease_of(rollout, row, sources[*next]);
+      if (row.order().empty() && stored) command.erase(tables::kLeases, row.node_id());
+      if (!row.order().empty() && (!stored || stored->value() != lease.SerializeAsString())) {
+        command.put(tables::kLeases, row.node_id(), lease);
         bytes += command.write(command.size() - 1).ByteSizeLong();
         core_.log.info("a node has reached the next step of its rollout",
                        {{"node", row.name()}, {"state", row.state()}, {"order", row.order()}});
@@ -284,36 +283,30 @@ io::Task<Outcome<bool>> Conductor::turn() {
   co_return changed;
 }
 
-io::Task<Outcome<>> Conductor::tidy_up() {
+io::Task<Outcome<>> Conductor::tidy_up(server::DutyPass& pass) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held held, co_await turn_.take({.stop = pass.stop}));
   Leftovers left = find_leftovers(core_.store.snapshot(), core_.loop.wall());
   for (const NodeId& node : left.held) STEPPE_CO_TRY_VOID(co_await server::release_node(core_, node));
   if (!left.rows.empty()) STEPPE_CO_TRY_VOID(co_await left.rows.commit(core_));
   co_return Outcome<>();
 }
 
+io::Task<Outcome<>> Conductor::conduct(server::DutyPass& pass) {
+  STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held held, co_await turn_.take({.stop = pass.stop}));
+  if (!core_.leader) co_return endpoint::no_cluster_leader();
+  STEPPE_CO_TRY(const bool changed, co_await turn());
+
+  if (changed) pass.again_in(Duration::zero());
+  if (rules_) pass.again_in(kLookAtRollout);
+  co_return Outcome<>();
+}
+
 io::Task<void> Conductor::run(std::stop_token stop) {
-  MonoTime tidy_at = core_.loop.now() + kTidyEvery;
-  while (!stop.stop_requested()) {
-    if (!core_.leader) {
-      core_.leaving.reset();
-      (void)co_await core_.leads.wait({.stop = stop});
-      continue;
-    }
-    Outcome<bool> changed = false;
-    {
-      const auto held = co_await turn_.take({.stop = stop});
-      if (held.ok() && core_.leader) changed = co_await turn();
-      if (held.ok() && core_.leader && core_.loop.now() >= tidy_at) {
-        tidy_at = core_.loop.now() + kTidyEvery;
-        const Outcome<> tidied = co_await tidy_up();
-        if (!tidied.ok()) changed = tidied.error();
-      }
-    }
-    if (!changed.ok() && core_.leader) core_.log.warn("a rollout's step is tried again", {{"error", changed.error()}});
-    if (changed.ok() && *changed) continue;
-    (void)co_await news_.wait(
-        io::Deadline::in(core_.loop, rules_ || !changed.ok() ? kLookAtRollout : kLookForRollout, stop));
-  }
+  io::Scope duties(core_.loop);
+  duties.spawn(core_.duties.run(server::Duty::kRollout, std::bind_front(&Conductor::conduct, this), stop,
+                                [this] { core_.leaving.reset(); }));
+  duties.spawn(core_.duties.run(server::Duty::kRolloutLeftovers, std::bind_front(&Conductor::tidy_up, this), stop));
+  co_await duties.join();
 }
 
 // Its nodes first: those of a rollout that never came to be are leftovers.
@@ -337,15 +330,14 @@ io::Task<Outcome<std::string>> Conductor::start(Selection selection, io::Deadlin
   rollout.set_create_time(core_.loop.wall().unix_ns);
   server::ItemBatch command;
   for (const schema::RolloutNode& row : selection.nodes) {
-    command.put(kMemberItems, member_key(rollout.id(), row.node_id()), row.SerializeAsString());
+    command.put(tables::kRolloutNodes, member_key(rollout.id(), row.node_id()), row);
     if (command.size() >= kWritesOfAnEntry) STEPPE_CO_TRY_VOID(co_await command.commit(core_));
   }
-  command.put(kRolloutItems, rollout.id(), rollout.SerializeAsString());
-  if (!rollout.spec().servers_only())
-    command.put(kShareItems, kOpenShare, new_share(rollout, core_.rng).SerializeAsString());
+  command.put(tables::kRollouts, rollout.id(), rollout);
+  if (!rollout.spec().servers_only()) command.put(tables::kImageShares, kOpenShare, new_share(rollout, core_.rng));
   STEPPE_CO_TRY_VOID(co_await command.commit(core_));
   core_.log.info("rollout started", {{"rollout", rollout.id()}, {"version", rollout.version()}});
-  news_.pulse();
+  core_.duties.wake(server::Duty::kRollout);
   co_return rollout.id();
 }
 
@@ -355,7 +347,7 @@ io::Task<Outcome<>> Conductor::tell(std::string id, Words words, io::Deadline de
     co_return endpoint::bad_request(
         std::format("rollout {} is over: `steppe rollout start` begins another", id.substr(0, 8)));
   }
-  news_.pulse();
+  core_.duties.wake(server::Duty::kRollout);
   co_return co_await carry_out(words(*rules_, now()));
 }
 

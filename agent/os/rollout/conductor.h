@@ -43,12 +43,12 @@ class Conductor {
   Done end_check(size_t member);
   Done hand_over();
   void tell_schedulers();
-  Done tidy_up();
+  Done conduct(server::DutyPass& pass);
+  Done tidy_up(server::DutyPass& pass);
 
   server::Replica& replica_;
   server::Core& core_;
   io::Permits turn_;
-  io::Event news_;
   std::optional<Rules> rules_;
   uint64_t stored_at_ = 0;  // the modify index of its row
 };

@@ -11,6 +11,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::rollout {
 namespace {
@@ -28,7 +29,7 @@ constexpr Duration kStrayKept = 1h;  // an upload that broke off goes on within 
 // The signer's name if any machine of the cluster trusts it.
 Outcome<std::string> signer_for_anybody(const state::Snapshot& snapshot, const schema::Image& image) {
   Result<std::string> signer(Code::kNotFound, "");
-  snapshot.each_item(kCertificateItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+  snapshot.each_item(tables::kImageCertificates, {}, state::Order::kForward, [&](const state::ItemView& row) {
     signer = images::trusted_signer(image, {row.value()});
     return !signer.ok();
   });
@@ -54,15 +55,15 @@ std::vector<images::Store::File> files_of(const schema::Image& image) {
 // offers to everybody.
 bool may_fetch(const state::Snapshot& snapshot, const std::string& node_id, const std::string& digest) {
   schema::Lease lease;
-  (void)read_row(snapshot, kLeaseItems, node_id, lease);
+  (void)tables::kLeases.read(snapshot, node_id, lease);
   if (lease.digest() == digest) return true;
 
   schema::MachineReport machine;
-  (void)read_row(snapshot, kMachineItems, node_id, machine);
+  (void)tables::kMachines.read(snapshot, node_id, machine);
   return std::ranges::any_of(stored_images(snapshot), [&](const schema::Image& image) {
     return std::ranges::contains(image.extensions(), digest, &schema::ImageExtension::digest) &&
            (image.digest() == lease.digest() || std::ranges::contains(machine.images(), image.digest()) ||
-            snapshot.item(kOfferedItems, image.digest()));
+            snapshot.item(tables::kOfferedImages, image.digest()));
   });
 }
 
@@ -140,15 +141,14 @@ io::Task<bool> ImageEndpoint::note_extensions(schema::Image& image) {
 
 io::Task<Outcome<schema::Image>> ImageEndpoint::admit(std::string digest, std::string by) {
   schema::Image image;
-  const bool known = read_row(core_.store.snapshot(), kImageItems, digest, image);
+  const bool known = tables::kImages.read(core_.store.snapshot(), digest, image);
   if (!known) {
     STEPPE_CO_TRY(image, co_await judge(digest));
   }
   const bool more = co_await note_extensions(image);
   if (!known || more) {
     image.set_publish_time(core_.loop.wall().unix_ns);
-    STEPPE_CO_TRY_VOID(
-        co_await server::ItemBatch().put(kImageItems, image.digest(), image.SerializeAsString()).commit(core_));
+    STEPPE_CO_TRY_VOID(co_await server::ItemBatch().put(tables::kImages, image.digest(), image).commit(core_));
     core_.log.info("image published", {{"version", image.version()}, {"digest", image.digest()}, {"by", by}});
   }
   co_return image;
@@ -172,20 +172,20 @@ io::Task<Outcome<>> ImageEndpoint::remove(const schema::ImageChangeRequest& requ
   }
   if (const std::string profile = profile_needing(core_.store.snapshot(), image.digest()); !profile.empty())
     co_return endpoint::Failure(409, Code::kUnavailable, std::format("the profile {} needs this image", profile));
-  if (core_.store.snapshot().item(kOfferedItems, image.digest())) {
+  if (core_.store.snapshot().item(tables::kOfferedImages, image.digest())) {
     co_return endpoint::Failure(409, Code::kUnavailable,
                                 "network boot offers this image: `steppe netboot enable` another one, or `disable` it");
   }
-  co_return co_await server::ItemBatch().erase(kImageItems, image.digest()).commit(core_, *reply.mutable_meta());
+  co_return co_await server::ItemBatch().erase(tables::kImages, image.digest()).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> ImageEndpoint::list(const schema::EmptyRequest& request, const Call& call,
                                         schema::ImageListReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {state::WatchKey::item(kImageItems, "")};
+    keys = {state::WatchKey::item(tables::kImages, "")};
     reply.clear_images();
     for (schema::Image& image : stored_images(snapshot)) *reply.add_images() = std::move(image);
-    return snapshot.item_index(kImageItems);
+    return snapshot.item_index(tables::kImages);
   };
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -309,7 +309,7 @@ io::Task<void> ImageEndpoint::keep_copies(std::stop_token stop) {
   while (!stop.stop_requested()) {
     changed.reset();
     const auto watch =
-        core_.store.watches().wait({state::WatchKey::item(kImageItems, "")}, [&](uint64_t) { changed.set(); });
+        core_.store.watches().wait({state::WatchKey::item(tables::kImages, "")}, [&](uint64_t) { changed.set(); });
     const bool settled = co_await look_at_files(stop);
     (void)co_await changed.wait(
         io::Deadline::in(core_.loop, settled && watch.ok() ? kStrayKept : kLookAtFilesAgain, stop));
@@ -317,14 +317,10 @@ io::Task<void> ImageEndpoint::keep_copies(std::stop_token stop) {
 }
 
 void ImageEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return server::led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kImagePublish>(&ImageEndpoint::publish);
-  add.operator()<Method::kImageRemove>(&ImageEndpoint::remove);
-  add.operator()<Method::kImageList>(&ImageEndpoint::list);
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kImagePublish>(&ImageEndpoint::publish);
+  methods.add<Method::kImageRemove>(&ImageEndpoint::remove);
+  methods.add<Method::kImageList>(&ImageEndpoint::list);
   dispatcher.add<Method::kImageUpload>(
       core_.loop, [this](const auto& request, const Call& call, auto& reply) { return upload(request, call, reply); });
   dispatcher.add<Method::kImageFetch>(

@@ -8,6 +8,7 @@
 #include "agent/os/rollout/rules.h"
 #include "agent/scheduler/leaving.h"
 #include "agent/server/nodes/node_holds.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::rollout {
 namespace {
@@ -40,44 +41,41 @@ Leftovers find_leftovers(const state::Snapshot& snapshot, WallTime now) {
   }
   const auto has_order = [&](std::string_view node_id) {
     schema::RolloutNode row;
-    return read_row(snapshot, kMemberItems, member_key(open, node_id), row) && !row.order().empty();
+    return tables::kRolloutNodes.read(snapshot, member_key(open, node_id), row) && !row.order().empty();
   };
-  schema::MachineReport report;
-  erase_unless(snapshot, kMachineItems, left.rows, [&](const state::ItemView& row) {
-    if (!snapshot.node(node_of(row)) || !report.ParseFromString(row.value())) return false;
+  tables::kMachines.each(snapshot, "", [&](const state::ItemView& row, const schema::MachineReport& report) {
+    if (!snapshot.node(node_of(row))) return;
     images.insert(report.images().begin(), report.images().end());
     for (std::string& id : boot_ids_of(report)) cards.insert(std::move(id));
     keys.insert(report.keys().begin(), report.keys().end());
-    return true;
   });
-  erase_unless(snapshot, kCertificateItems, left.rows,
+  erase_unless(snapshot, tables::kImageCertificates, left.rows,
                [&](const state::ItemView& row) { return keys.contains(row.id()); });
-  erase_unless(snapshot, kPinItems, left.rows, [&](const state::ItemView& row) {
+  erase_unless(snapshot, tables::kNetbootPins, left.rows, [&](const state::ItemView& row) {
     pinned.insert(row.value());
     return !open.empty() || cards.contains(row.id());
   });
-  erase_unless(snapshot, kOfferedItems, left.rows, [&](const state::ItemView& row) {
+  erase_unless(snapshot, tables::kOfferedImages, left.rows, [&](const state::ItemView& row) {
     images.emplace(row.id());
     return row.value() != kOfferedByPin || !open.empty() || pinned.contains(row.id());
   });
-  erase_unless(snapshot, kImageItems, left.rows, [&](const state::ItemView& row) {
-    schema::Image image;
+  erase_unless(snapshot, tables::kImages, left.rows, [&](const state::ItemView& row) {
+    const std::optional<schema::Image> image = tables::kImages.decode(row);
     return images.contains(row.id()) || !profile_needing(snapshot, row.id()).empty() ||
-           (image.ParseFromString(row.value()) && now - WallTime{image.publish_time()} < kUnusedImageKept);
+           (image && now - WallTime{image->publish_time()} < kUnusedImageKept);
   });
-  erase_unless(snapshot, kLeaseItems, left.rows, [&](const state::ItemView& row) { return has_order(row.id()); });
-  erase_unless(snapshot, kShareItems, left.rows, [&](const state::ItemView&) { return !open.empty(); });
-  erase_unless(snapshot, server::kHoldItems, left.rows, [&](const state::ItemView& row) {
-    if (!snapshot.node(node_of(row))) return false;
-    if (!server::holding_rollout(snapshot, node_of(row)).empty() && !has_order(row.id()))
-      left.held.push_back(node_of(row));
-    return true;
+  erase_unless(snapshot, tables::kLeases, left.rows, [&](const state::ItemView& row) { return has_order(row.id()); });
+  erase_unless(snapshot, tables::kImageShares, left.rows, [&](const state::ItemView&) { return !open.empty(); });
+  tables::kNodeHolds.each(snapshot, "", [&](const state::ItemView& row, const schema::NodeHold&) {
+    const NodeId node = node_of(row);
+    if (snapshot.node(node) && !server::holding_rollout(snapshot, node).empty() && !has_order(row.id()))
+      left.held.push_back(node);
   });
-  erase_unless(snapshot, scheduler::kStayItems, left.rows,
+  erase_unless(snapshot, tables::kNodeStays, left.rows,
                [&](const state::ItemView& row) { return !server::holding_rollout(snapshot, node_of(row)).empty(); });
-  erase_unless(snapshot, kRolloutItems, left.rows,
+  erase_unless(snapshot, tables::kRollouts, left.rows,
                [&](const state::ItemView& row) { return rollouts.contains(row.id()); });
-  erase_unless(snapshot, kMemberItems, left.rows,
+  erase_unless(snapshot, tables::kRolloutNodes, left.rows,
                [&](const state::ItemView& row) { return rollouts.contains(row.id().substr(0, row.id().find('/'))); });
   return left;
 }

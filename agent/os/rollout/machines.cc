@@ -5,6 +5,7 @@
 #include "agent/os/rollout/replaced_nodes.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/selection.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {
@@ -16,7 +17,7 @@ constexpr size_t kMostBootCards = 8, kMacTextSize = 17;
 
 std::optional<KnownMachine> find_machine(const state::Snapshot& snapshot, const state::NodeView& node) {
   KnownMachine machine{node, node.id().text(), {}, {}};
-  if (!read_row(snapshot, kMachineItems, machine.id, machine.report)) return std::nullopt;
+  if (!tables::kMachines.read(snapshot, machine.id, machine.report)) return std::nullopt;
 
   machine.meta = state::meta_of(snapshot, node);
   return machine;
@@ -71,7 +72,7 @@ std::vector<KnownMachine> unreported_machines(const state::Snapshot& snapshot, c
 
   std::vector<KnownMachine> machines;
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
-    if (node.status() == state::NodeStatus::kDown || snapshot.item(kMachineItems, node.id().text())) return true;
+    if (node.status() == state::NodeStatus::kDown || snapshot.item(tables::kMachines, node.id().text())) return true;
 
     const schema::Node whole = node.decode();
     const auto system = whole.attributes().find("os.name");

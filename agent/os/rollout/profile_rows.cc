@@ -3,15 +3,13 @@
 #include <algorithm>
 
 #include "agent/state/items.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::rollout {
 
 std::vector<schema::Profile> stored_profiles(const state::Snapshot& snapshot) {
-  std::vector<schema::Profile> all;
-  snapshot.each_item(kProfileItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
-    if (!all.emplace_back().ParseFromString(row.value()) || all.back().versions().empty()) all.pop_back();
-    return true;
-  });
+  std::vector<schema::Profile> all = tables::kProfiles.list(snapshot);
+  std::erase_if(all, [](const schema::Profile& profile) { return profile.versions().empty(); });
   return all;
 }
 

@@ -6,13 +6,11 @@
 
 #include "agent/os/rollout/machines.h"
 #include "agent/schema/profile.pb.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 
 // Reads what rollouts and network boot need to know of profiles. agent/os/profiles writes the rows. Pure.
 namespace steppe::rollout {
 
-inline constexpr std::string_view kProfileItems = state::declared_kind("profile");  // Profile by name
 inline constexpr const char *kNewVersion = "new", *kStableVersion = "stable", *kFailedVersion = "failed";
 
 std::vector<schema::Profile> stored_profiles(const state::Snapshot& snapshot);  // by name

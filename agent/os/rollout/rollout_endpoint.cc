@@ -10,6 +10,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/tables/tables.h"
 #include "init/upgrade/sha256.h"
 #include "init/upgrade/verify/signature.h"
 
@@ -38,10 +39,10 @@ Outcome<uint64_t> show_rollout(const Snapshot& snapshot, std::string_view name, 
 bool read_share(const Snapshot& snapshot, std::string_view node_id, schema::ImageShare& share) {
   schema::RolloutNode member;
   schema::Rollout rollout;
-  const bool shares = read_row(snapshot, kShareItems, kOpenShare, share) &&
-                      read_row(snapshot, kMemberItems, member_key(share.rollout_id(), node_id), member) &&
+  const bool shares = tables::kImageShares.read(snapshot, kOpenShare, share) &&
+                      tables::kRolloutNodes.read(snapshot, member_key(share.rollout_id(), node_id), member) &&
                       !member.lease().empty() && !keeps_slots(member) &&
-                      read_row(snapshot, kRolloutItems, share.rollout_id(), rollout) && is_open(rollout);
+                      tables::kRollouts.read(snapshot, share.rollout_id(), rollout) && is_open(rollout);
   share.set_digest(digest_for(rollout, member));
   return shares;
 }
@@ -66,7 +67,7 @@ io::Task<Outcome<>> RolloutEndpoint::report(const schema::MachineReportRequest& 
     const Snapshot snapshot = core_.store.snapshot();
     STEPPE_CO_TRY(const state::NodeView node,
                   server::node_of_request(snapshot, request.node_id(), request.secret_id()));
-    std::string value = request.report().SerializeAsString();
+    const std::string value = request.report().SerializeAsString();
     const auto too_long = [](const std::string& der) { return der.size() > kLargestCertificate; };
     if (value.size() > kLargestReport || std::cmp_greater(request.certificates_size(), verify::kMaxTrusted) ||
         std::ranges::any_of(request.certificates(), too_long)) {
@@ -76,10 +77,11 @@ io::Task<Outcome<>> RolloutEndpoint::report(const schema::MachineReportRequest& 
     std::set<std::string> keys;
     for (const std::string& der : request.certificates()) {
       const std::string key = hex(upgrade::sha256(as_bytes(der)));
-      if (keys.insert(key).second && !snapshot.item(kCertificateItems, key)) command.put(kCertificateItems, key, der);
+      if (keys.insert(key).second && !snapshot.item(tables::kImageCertificates, key))
+        command.put(tables::kImageCertificates, key, der);
     }
-    const auto stored = snapshot.item(kMachineItems, node.id().text());
-    if (!stored || stored->value() != value) command.put(kMachineItems, node.id().text(), std::move(value));
+    const auto stored = snapshot.item(tables::kMachines, node.id().text());
+    if (!stored || stored->value() != value) command.put(tables::kMachines, node.id().text(), request.report());
   }
   if (command.empty()) co_return Outcome<>();
   co_return co_await command.commit(core_, *reply.mutable_meta());
@@ -90,14 +92,14 @@ io::Task<Outcome<>> RolloutEndpoint::lease(const schema::LeaseRequest& request, 
   auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
     STEPPE_TRY(const state::NodeView node, server::node_of_request(snapshot, request.node_id(), request.secret_id()));
     const std::string id = node.id().text();
-    keys = {WatchKey::item(kLeaseItems, id)};
-    if (!read_row(snapshot, kMachineItems, id, *reply.mutable_report())) reply.clear_report();
+    keys = {WatchKey::item(tables::kLeases, id)};
+    if (!tables::kMachines.read(snapshot, id, *reply.mutable_report())) reply.clear_report();
     if (!read_share(snapshot, id, *reply.mutable_share())) reply.clear_share();
-    if (read_row(snapshot, kLeaseItems, id, *reply.mutable_lease()))
-      return snapshot.item(kLeaseItems, id)->modify_index();
+    if (tables::kLeases.read(snapshot, id, *reply.mutable_lease()))
+      return snapshot.item(tables::kLeases, id)->modify_index();
     reply.clear_lease();
     reply.set_forget_previous(reply.report().profile().has_previous() && !open_rollout(snapshot));
-    return snapshot.item_index(kLeaseItems);
+    return snapshot.item_index(tables::kLeases);
   };
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -105,20 +107,19 @@ io::Task<Outcome<>> RolloutEndpoint::lease(const schema::LeaseRequest& request, 
 io::Task<Outcome<>> RolloutEndpoint::machines(const schema::EmptyRequest& request, const Call& call,
                                               schema::MachineListReply& reply) {
   auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
-    keys = {WatchKey::item(kMachineItems, ""), WatchKey::whole(state::Table::kNodes)};
+    keys = {WatchKey::item(tables::kMachines, ""), WatchKey::whole(state::Table::kNodes)};
     reply.clear_machines();
-    snapshot.each_item(kMachineItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
+    tables::kMachines.each(snapshot, "", [&](const state::ItemView& row, schema::MachineReport& report) {
       const auto node = snapshot.node(NodeId::parse(row.id()).value_or(NodeId()));
-      if (!node) return true;
+      if (!node) return;
       schema::MachineStub& machine = *reply.add_machines();
       machine.set_node_id(std::string(row.id()));
       machine.set_name(std::string(node->name()));
       machine.set_status(std::string(state::text(node->status())));
-      if (machine.mutable_report()->ParseFromString(row.value()))
-        machine.set_hardware(hardware_class(machine.report().hardware()));
-      return true;
+      machine.set_hardware(hardware_class(report.hardware()));
+      *machine.mutable_report() = std::move(report);
     });
-    return std::max(snapshot.item_index(kMachineItems), snapshot.table_index(state::Table::kNodes));
+    return std::max(snapshot.item_index(tables::kMachines), snapshot.table_index(state::Table::kNodes));
   };
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -159,7 +160,7 @@ io::Task<Outcome<>> RolloutEndpoint::change(const schema::RolloutChangeRequest& 
 io::Task<Outcome<>> RolloutEndpoint::get(const schema::RolloutRequest& request, const Call& call,
                                          schema::RolloutReply& reply) {
   auto look = [&](const Snapshot& snapshot, Keys& keys) {
-    keys = {WatchKey::item(kRolloutItems, "")};
+    keys = {WatchKey::item(tables::kRollouts, "")};
     return show_rollout(snapshot, request.rollout_id(), reply);
   };
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
@@ -168,30 +169,26 @@ io::Task<Outcome<>> RolloutEndpoint::get(const schema::RolloutRequest& request, 
 io::Task<Outcome<>> RolloutEndpoint::list(const schema::EmptyRequest& request, const Call& call,
                                           schema::RolloutListReply& reply) {
   auto look = [&](const Snapshot& snapshot, Keys& keys) -> Outcome<uint64_t> {
-    keys = {WatchKey::item(kRolloutItems, "")};
+    keys = {WatchKey::item(tables::kRollouts, "")};
     reply.clear_rollouts();
     for (schema::Rollout& rollout : stored_rollouts(snapshot)) *reply.add_rollouts() = std::move(rollout);
-    return snapshot.item_index(kRolloutItems);
+    return snapshot.item_index(tables::kRollouts);
   };
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
 
 void RolloutEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return server::led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kRolloutReport>(&RolloutEndpoint::report);
-  add.operator()<Method::kRolloutLease>(&RolloutEndpoint::lease);
-  add.operator()<Method::kRolloutMachines>(&RolloutEndpoint::machines);
-  add.operator()<Method::kRolloutPlan>(&RolloutEndpoint::plan);
-  add.operator()<Method::kRolloutStart>(&RolloutEndpoint::start);
-  add.operator()<Method::kRolloutPause>(&RolloutEndpoint::change);
-  add.operator()<Method::kRolloutResume>(&RolloutEndpoint::change);
-  add.operator()<Method::kRolloutAbort>(&RolloutEndpoint::change);
-  add.operator()<Method::kRolloutGet>(&RolloutEndpoint::get);
-  add.operator()<Method::kRolloutList>(&RolloutEndpoint::list);
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kRolloutReport>(&RolloutEndpoint::report);
+  methods.add<Method::kRolloutLease>(&RolloutEndpoint::lease);
+  methods.add<Method::kRolloutMachines>(&RolloutEndpoint::machines);
+  methods.add<Method::kRolloutPlan>(&RolloutEndpoint::plan);
+  methods.add<Method::kRolloutStart>(&RolloutEndpoint::start);
+  methods.add<Method::kRolloutPause>(&RolloutEndpoint::change);
+  methods.add<Method::kRolloutResume>(&RolloutEndpoint::change);
+  methods.add<Method::kRolloutAbort>(&RolloutEndpoint::change);
+  methods.add<Method::kRolloutGet>(&RolloutEndpoint::get);
+  methods.add<Method::kRolloutList>(&RolloutEndpoint::list);
 }
 
 }  // namespace steppe::rollout

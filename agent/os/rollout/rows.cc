@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/os/rollout/rules.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {
@@ -13,18 +14,8 @@ constexpr size_t kShortestDigest = 6;
 
 }  // namespace
 
-bool read_row(const state::Snapshot& snapshot, std::string_view kind, std::string_view id,
-              google::protobuf::MessageLite& into) {
-  const auto row = id.empty() ? std::nullopt : snapshot.item(kind, id);
-  return row && into.ParseFromString(row->value());
-}
-
 std::vector<schema::Image> stored_images(const state::Snapshot& snapshot) {
-  std::vector<schema::Image> all;
-  snapshot.each_item(kImageItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
-    if (!all.emplace_back().ParseFromString(row.value())) all.pop_back();
-    return true;
-  });
+  std::vector<schema::Image> all = tables::kImages.list(snapshot);
   std::ranges::stable_sort(all, std::greater(), &schema::Image::publish_time);
   return all;
 }
@@ -63,15 +54,7 @@ bool rolls_out(const schema::Rollout& rollout, const std::string& digest) {
 }
 
 std::vector<schema::Rollout> stored_rollouts(const state::Snapshot& snapshot) {
-  std::vector<schema::Rollout> all;
-  snapshot.each_item(kRolloutItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
-    schema::Rollout rollout;
-    if (!rollout.ParseFromString(row.value())) return true;
-    rollout.set_create_index(row.create_index());
-    rollout.set_modify_index(row.modify_index());
-    all.push_back(std::move(rollout));
-    return true;
-  });
+  std::vector<schema::Rollout> all = tables::kRollouts.list(snapshot);
   std::ranges::stable_sort(all, std::greater(), &schema::Rollout::create_index);
   return all;
 }
@@ -93,13 +76,7 @@ endpoint::Outcome<schema::Rollout> find_rollout(const state::Snapshot& snapshot,
 }
 
 std::vector<schema::RolloutNode> stored_members(const state::Snapshot& snapshot, std::string_view rollout_id) {
-  std::vector<schema::RolloutNode> all;
-  const std::string prefix = member_key(rollout_id, "");
-  snapshot.each_item(kMemberItems, prefix, state::Order::kForward, [&](const state::ItemView& row) {
-    if (!row.id().starts_with(prefix)) return false;
-    if (!all.emplace_back().ParseFromString(row.value())) all.pop_back();
-    return true;
-  });
+  std::vector<schema::RolloutNode> all = tables::kRolloutNodes.list(snapshot, member_key(rollout_id, ""));
   std::ranges::stable_sort(all, {}, &schema::RolloutNode::position);
   return all;
 }

@@ -15,6 +15,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/server/core/servers.h"
 #include "agent/state/node_meta.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::rollout {
@@ -134,7 +135,7 @@ bool TurnMaker::is_trusted(const schema::Image& image, const schema::MachineRepo
 
   std::vector<std::string> certificates;
   for (const std::string& key : machine.keys()) {
-    if (const auto row = snapshot_.item(kCertificateItems, key)) certificates.push_back(row->value());
+    if (const auto row = snapshot_.item(tables::kImageCertificates, key)) certificates.push_back(row->value());
   }
   return known->second = images::trusted_signer(image, std::move(certificates)).ok();
 }
@@ -154,10 +155,10 @@ std::string TurnMaker::admit_image(const KnownMachine& machine, const schema::Im
   }
 
   if (serving_.contains(machine.id)) return "it is a diskless server, which needs an approval after each start";
-  if (!snapshot_.item(state::declared_kind("netboot"), "settings")) return "it is diskless, and network boot is off";
+  if (!snapshot_.item(tables::kNetbootSettings, "settings")) return "it is diskless, and network boot is off";
   for (const std::string& id : boot_ids_of(report)) {
     row.add_boot_ids(id);
-    if (const auto pin = snapshot_.item(kPinItems, id)) row.set_former_pin(pin->value());
+    if (const auto pin = snapshot_.item(tables::kNetbootPins, id)) row.set_former_pin(pin->value());
   }
   return "";
 }

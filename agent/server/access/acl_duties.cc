@@ -6,7 +6,9 @@
 
 #include "agent/server/access/acl_endpoint.h"
 #include "agent/server/access/acl_methods.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -16,12 +18,10 @@ using endpoint::Outcome;
 namespace {
 
 // What a token links to comes before the token.
-constexpr std::string_view kSharedAclKinds[] = {kPolicyItems, kRoleItems, kAuthMethodItems, kBindingItems, kTokenItems};
+constexpr std::string_view kSharedAclKinds[] = {tables::kAclPolicies, tables::kAclRoles, tables::kAuthMethods,
+                                                tables::kBindingRules, tables::kAclTokens};
 constexpr size_t kAclRowsAtOnce = 1024;
 constexpr size_t kAclPageBytes = size_t{1} << 20;
-constexpr Duration kBetweenSweeps = std::chrono::minutes(5);
-constexpr Duration kBetweenCopies = std::chrono::milliseconds(200);
-constexpr Duration kAfterFailedCopy = std::chrono::seconds(2);
 constexpr Duration kWaitAtAuthority = std::chrono::seconds(30);
 
 bool follows_authority(const Core& core) {
@@ -31,7 +31,7 @@ bool follows_authority(const Core& core) {
 }
 
 bool is_shared_row(std::string_view kind, const state::ItemView& item) {
-  return kind != kTokenItems || acl_row<schema::ACLToken>(kind, item).global();
+  return kind != tables::kAclTokens || tables::kAclTokens.decode_or_blank(item).global();
 }
 
 io::Task<Outcome<>> sweep_tokens(Core& core, std::stop_token stop) {
@@ -41,16 +41,18 @@ io::Task<Outcome<>> sweep_tokens(Core& core, std::stop_token stop) {
     size_t seen = 0;
     const int64_t before = core.loop.wall().unix_ns - core.settings.acl.keep_expired.count();
     const std::string first = std::exchange(from, {});
-    core.store.snapshot().each_item(kTokenItems, first, state::Order::kForward, [&](const state::ItemView& item) {
-      if (seen++ == kAclRowsAtOnce) {
-        from = item.id();
-        return false;
-      }
-      const auto token = acl_row<schema::ACLToken>(kTokenItems, item);
-      const bool ours = !token.global() || !follows_authority(core);
-      if (ours && token.expiration_time() != 0 && token.expiration_time() < before) erase_token(batch, token);
-      return true;
-    });
+    core.store.snapshot().each_item(tables::kAclTokens, first, state::Order::kForward,
+                                    [&](const state::ItemView& item) {
+                                      if (seen++ == kAclRowsAtOnce) {
+                                        from = item.id();
+                                        return false;
+                                      }
+                                      const auto token = tables::kAclTokens.decode_or_blank(item);
+                                      const bool ours = !token.global() || !follows_authority(core);
+                                      if (ours && token.expiration_time() != 0 && token.expiration_time() < before)
+                                        erase_token(batch, token);
+                                      return true;
+                                    });
     if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
     co_await io::yield(core.loop);
   } while (!from.empty() && !stop.stop_requested());
@@ -72,15 +74,15 @@ Result<ItemBatch> writes_for_page(Core& core, std::string_view kind, const std::
       wanted.erase(copy);
     } else if (copy != wanted.end() || is_shared_row(kind, item)) {
       batch.erase(kind, item.id());
-      const auto found = kind == kTokenItems
-                             ? snapshot.item(kDigestItems, acl_row<schema::ACLToken>(kind, item).digest())
+      const auto found = kind == tables::kAclTokens
+                             ? snapshot.item(tables::kTokenDigests, tables::kAclTokens.decode_or_blank(item).digest())
                              : std::nullopt;
-      if (found && found->value() == item.id()) batch.erase(kDigestItems, found->id());
+      if (found && found->value() == item.id()) batch.erase(tables::kTokenDigests, found->id());
     }
     return true;
   });
   for (const auto& [id, copy] : wanted) {
-    if (kind == kTokenItems) {
+    if (kind == tables::kAclTokens) {
       schema::ACLToken token;
       if (!token.ParseFromString(copy->shown())) return Error(Code::kCorrupt, "a token does not decode");
       token.set_accessor_id(copy->id());
@@ -89,7 +91,7 @@ Result<ItemBatch> writes_for_page(Core& core, std::string_view kind, const std::
       STEPPE_TRY(schema::ItemWrite sealed_row, core.keyring->seal_item(kind, id, copy->shown(), copy->secret_part()));
       batch.add(std::move(sealed_row));
     } else {
-      batch.put(kind, id, copy->shown());
+      batch.add(state::encoded_put(kind, id, copy->shown()));
     }
   }
   return batch;
@@ -142,27 +144,13 @@ io::Task<Outcome<>> copy_changes(Core& core, std::map<std::string_view, uint64_t
   co_return Outcome<>();
 }
 
-io::Task<void> follow_authority(Core& core, std::stop_token stop) {
-  std::map<std::string_view, uint64_t> copied;  // by kind; "": of all
-  std::string told;
-  while (!stop.stop_requested()) {
-    const Outcome<> done = co_await copy_changes(core, copied, stop);
-    const std::string fault = done.ok() || stop.stop_requested() ? "" : done.error().message();
-    if (std::exchange(told, fault) != fault && !fault.empty()) {
-      core.log.warn(
-          "ACLs are not copied from the authoritative region; acl.replication_token must be a management token of it",
-          {{"region", core.settings.acl.authoritative_region}, {"error", fault}});
-    }
-    (void)co_await io::sleep_for(core.loop, done.ok() ? kBetweenCopies : kAfterFailedCopy, stop);
-  }
-}
-
 }  // namespace
 
 Outcome<uint64_t> AclMethods::look_for_region(const state::Snapshot& snapshot, const Read& request, Reply& reply) {
   const std::string& kind = request.name();
   if (kind.empty())
-    return std::max({acl_version(snapshot), snapshot.item_index(kAuthMethodItems), snapshot.item_index(kBindingItems)});
+    return std::max(
+        {acl_version(snapshot), snapshot.item_index(tables::kAuthMethods), snapshot.item_index(tables::kBindingRules)});
   if (!std::ranges::contains(kSharedAclKinds, kind)) return endpoint::bad_request("regions share no rows of that kind");
   reply.clear_copies();
   reply.mutable_meta()->clear_next_token();
@@ -189,26 +177,22 @@ Outcome<uint64_t> AclMethods::look_for_region(const state::Snapshot& snapshot, c
 
 bool awaits_bootstrap(Core& core) {
   return core.settings.acl.enabled && core.settings.acl.first_token.empty() && !follows_authority(core) &&
-         !core.store.snapshot().item(kBootstrapItems, kBootstrapRow);
+         !core.store.snapshot().item(tables::kAclBootstrap, kBootstrapRow);
 }
 
-io::Task<void> run_acl_duties(Core& core, std::stop_token stop) {
-  io::Scope beside(core.loop);
+void start_acl_duties(Core& core) {
+  core.duties.start(Duty::kAclTokens, [&core](DutyPass& pass) { return sweep_tokens(core, pass.stop); });
+
   if (follows_authority(core)) {
-    beside.spawn(follow_authority(core, stop));
+    // The map has the authority's index of each kind, and of all under "".
+    core.duties.start(Duty::kAclReplication,
+                      [&core, copied = std::map<std::string_view, uint64_t>()](DutyPass& pass) mutable {
+                        return copy_changes(core, copied, pass.stop);
+                      });
   } else if (awaits_bootstrap(core)) {
     core.log.warn(
         "ACLs are on and nobody has a token yet: `steppe acl bootstrap` gives the first, to whoever asks first");
   }
-  while (true) {
-    const Result<> slept = co_await io::sleep_for(core.loop, kBetweenSweeps, stop);
-    if (!slept.ok()) break;
-    Outcome<> swept = co_await sweep_tokens(core, stop);
-    if (swept.ok()) swept = co_await sweep_one_time(core);
-    if (!swept.ok() && !stop.stop_requested())
-      core.log.warn("expired tokens were not removed", {{"error", swept.error().message()}});
-  }
-  co_await beside.join();
 }
 
 std::string acl_authority_for(Core& core, Method method, const endpoint::Message& request) {
@@ -221,10 +205,10 @@ std::string acl_authority_for(Core& core, Method method, const endpoint::Message
     shared = static_cast<const schema::ACLTokenRequest&>(request).token().global();
   } else if (method == Method::kACLDeleteTokens) {
     // One that is not known here may be on its way.
-    const auto token = snapshot.item(kTokenItems, static_cast<const schema::ACLDeleteRequest&>(request).id());
-    shared = !token || is_shared_row(kTokenItems, *token);
+    const auto token = snapshot.item(tables::kAclTokens, static_cast<const schema::ACLDeleteRequest&>(request).id());
+    shared = !token || is_shared_row(tables::kAclTokens, *token);
   } else if (const auto* login = dynamic_cast<const schema::ACLLoginRequest*>(&request)) {
-    const auto by = acl_row<schema::ACLAuthMethod>(snapshot, kAuthMethodItems, login->auth_method());
+    const auto by = tables::kAuthMethods.find(snapshot, login->auth_method());
     shared = by && by->token_locality() == "global";
   }
   return shared ? core.settings.acl.authoritative_region : "";

@@ -11,6 +11,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/introduction.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -73,7 +74,9 @@ AclMethods::Done AclMethods::commit(ItemBatch batch, Reply& reply) {
 AclMethods::Done AclMethods::read(const Read& request, const Call& call, Reply& reply) {
   const auto once = [this, &request, &call, &reply](const state::Snapshot& snapshot,
                                                     std::vector<state::WatchKey>& keys) {
-    for (const std::string_view kind : {kTokenItems, kPolicyItems, kRoleItems, kAuthMethodItems, kBindingItems})
+    for (const std::string_view kind :
+         {tables::kAclTokens.name(), tables::kAclPolicies.name(), tables::kAclRoles.name(), tables::kAuthMethods.name(),
+          tables::kBindingRules.name()})
       keys.push_back(state::WatchKey::item(kind, {}));
     return look(snapshot, request, call, reply);
   };
@@ -88,25 +91,23 @@ AclMethods::Done AclMethods::remove(const schema::ACLDeleteRequest& request, con
   const state::Snapshot snapshot = core_.store.snapshot();
   const Method method = call.row().method;
   if (method == Method::kACLDeleteTokens) {
-    const auto token = acl_row<schema::ACLToken>(snapshot, kTokenItems, id);
+    const auto token = tables::kAclTokens.find(snapshot, id);
     if (!token) co_return bad_request("Cannot delete nonexistent tokens: " + id);
     erase_token(batch, *token);
   } else if (method == Method::kACLDeletePolicies) {
-    batch.erase(kPolicyItems, id);
+    batch.erase(tables::kAclPolicies, id);
   } else if (method == Method::kACLDeleteRolesByID) {
-    if (!snapshot.item(kRoleItems, id)) co_return endpoint::not_found("ACL role");
-    batch.erase(kRoleItems, id);
+    if (!snapshot.item(tables::kAclRoles, id)) co_return endpoint::not_found("ACL role");
+    batch.erase(tables::kAclRoles, id);
   } else if (method == Method::kACLDeleteBindingRules) {
-    if (!snapshot.item(kBindingItems, id)) co_return endpoint::not_found("ACL binding rule");
-    batch.erase(kBindingItems, id);
+    if (!snapshot.item(tables::kBindingRules, id)) co_return endpoint::not_found("ACL binding rule");
+    batch.erase(tables::kBindingRules, id);
   } else {
-    if (!snapshot.item(kAuthMethodItems, id)) co_return endpoint::not_found("ACL auth method");
-    batch.erase(kAuthMethodItems, id);
+    if (!snapshot.item(tables::kAuthMethods, id)) co_return endpoint::not_found("ACL auth method");
+    batch.erase(tables::kAuthMethods, id);
     // A later method of that name must not inherit them.
-    each_acl_item(snapshot, kBindingItems, [&](const state::ItemView& item) {
-      if (acl_row<schema::ACLBindingRule>(kBindingItems, item).auth_method() == id)
-        batch.erase(kBindingItems, item.id());
-      return true;
+    tables::kBindingRules.each(snapshot, "", [&](const state::ItemView& item, const schema::ACLBindingRule& rule) {
+      if (rule.auth_method() == id) batch.erase(tables::kBindingRules, item.id());
     });
   }
   co_return co_await commit(std::move(batch), reply);
@@ -130,7 +131,7 @@ AclMethods::Done AclMethods::put_policy(const schema::ACLPolicyRequest& request,
   policy.clear_create_index();
   policy.clear_modify_index();
   ItemBatch batch;
-  batch.put(kPolicyItems, policy.name(), policy.SerializeAsString());
+  batch.put(tables::kAclPolicies, policy.name(), policy);
   co_return co_await commit(std::move(batch), reply);
 }
 
@@ -147,19 +148,19 @@ AclMethods::Done AclMethods::put_role(const schema::ACLRoleRequest& request, con
   STEPPE_CO_TRY_VOID(refuse_faults("role", faults));
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await naming_.take(call.deadline()));
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto before = snapshot.item(kRoleItems, role.id());
+  const auto before = snapshot.item(tables::kAclRoles, role.id());
   if (!role.id().empty() && !before) co_return bad_request("cannot find role " + role.id());
   if (const auto named = role_by_name(snapshot, role.name()); named && named->id() != role.id())
     co_return bad_request(std::format("role with name {} already exists", role.name()));
   role.clear_policies();
   for (const schema::ACLLink& link : request.role().policies()) {
-    if (!snapshot.item(kPolicyItems, link.name())) co_return bad_request("cannot find policy " + link.name());
+    if (!snapshot.item(tables::kAclPolicies, link.name())) co_return bad_request("cannot find policy " + link.name());
     if (!std::ranges::contains(role.policies(), link.name(), &schema::ACLLink::name))
       role.add_policies()->set_name(link.name());
   }
   if (!before) role.set_id(Uuid::random(core_.rng).text());
   ItemBatch batch;
-  batch.put(kRoleItems, role.id(), role.SerializeAsString());
+  batch.put(tables::kAclRoles, role.id(), role);
   STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   role.set_modify_index(reply.meta().index());
   role.set_create_index(before ? before->create_index() : role.modify_index());

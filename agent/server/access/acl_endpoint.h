@@ -30,8 +30,8 @@ endpoint::Outcome<> authorise_volumes(const endpoint::Call& call, const schema::
 // ACLs are on, this region makes the first token, and nobody has asked for it.
 bool awaits_bootstrap(Core& core);
 
-// A leader's work until it is stopped: removes expired tokens, and copies the rows of the authoritative region.
-io::Task<void> run_acl_duties(Core& core, std::stop_token stop);
+// Starts the leader's duties to remove expired tokens, and to copy the rows of the authoritative region.
+void start_acl_duties(Core& core);
 
 // The authoritative region, where that is another one and the request writes what all regions share; else empty.
 std::string acl_authority_for(Core& core, endpoint::Method method, const endpoint::Message& request);

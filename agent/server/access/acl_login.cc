@@ -11,6 +11,7 @@
 #include "agent/schema/codec.h"
 #include "agent/server/access/acl_methods.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -59,7 +60,7 @@ Result<schema::Value> provider_json(const Result<std::string>& body) {
 }
 
 Outcome<schema::ACLAuthMethod> method_of_login(Core& core, const std::string& name, std::string_view type) {
-  auto method = acl_row<schema::ACLAuthMethod>(core.store.snapshot(), kAuthMethodItems, name);
+  auto method = tables::kAuthMethods.find(core.store.snapshot(), name);
   if (!method) return bad_request(std::format("auth-method \"{}\" not found", name));
   if (method->type() != type) return bad_request(std::format("auth-method \"{}\" is not of type {}", name, type));
   return *std::move(method);
@@ -86,7 +87,7 @@ std::string without_loopback_port(std::string_view uri) {
 std::string bound_name(const state::Snapshot& snapshot, const schema::ACLBindingRule& rule,
                        std::map<std::string, std::string> values) {
   std::string name = acl::fill_in(rule.bind_name(), values).value_or("");
-  if (rule.bind_type() == "policy" ? snapshot.item(kPolicyItems, name).has_value()
+  if (rule.bind_type() == "policy" ? snapshot.item(tables::kAclPolicies, name).has_value()
                                    : role_by_name(snapshot, name).has_value())
     return name;
   for (auto& [key, value] : values) value = lower(value);
@@ -130,29 +131,27 @@ AclMethods::Done AclMethods::put_method(const schema::ACLAuthMethodRequest& requ
     co_return bad_request("ACL auth-method name does not match request path");
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await naming_.take(call.deadline()));
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto before = snapshot.item(kAuthMethodItems, method.name());
+  const auto before = snapshot.item(tables::kAuthMethods, method.name());
   method.set_create_time(core_.loop.wall().unix_ns);
   method.set_modify_time(method.create_time());
-  if (before) merge_auth_method(method, acl_row<schema::ACLAuthMethod>(kAuthMethodItems, *before));
+  if (before) merge_auth_method(method, tables::kAuthMethods.decode_or_blank(*before));
   const acl::Settings& rule = core_.settings.acl;
   STEPPE_CO_TRY_VOID(
       refuse_faults("auth method", acl::check_auth_method(method, rule.shortest_life, rule.longest_life)));
   std::string other_default;
-  each_acl_item(snapshot, kAuthMethodItems, [&](const state::ItemView& item) {
-    if (item.id() != method.name() && acl_row<schema::ACLAuthMethod>(kAuthMethodItems, item).is_default())
-      other_default = item.id();
-    return true;
-  });
+  for (const schema::ACLAuthMethod& other : tables::kAuthMethods.list(snapshot)) {
+    if (other.name() != method.name() && other.is_default()) other_default = other.name();
+  }
   if (method.is_default() && !other_default.empty())
     co_return bad_request("default method already exists: " + other_default);
   Secret secret(method.config().client_secret());
   if (before && secret.reveal() == kRedactedSecret) {
-    STEPPE_CO_TRY(Keyring::Opened opened, core_.keyring->open_item(kAuthMethodItems, *before));
+    STEPPE_CO_TRY(Keyring::Opened opened, core_.keyring->open_item(tables::kAuthMethods, *before));
     secret = std::move(opened.secret);
   }
   if (!secret.empty()) method.mutable_config()->set_client_secret(std::string(kRedactedSecret));
-  STEPPE_CO_TRY(schema::ItemWrite sealed_row,
-                core_.keyring->seal_item(kAuthMethodItems, method.name(), method.SerializeAsString(), secret.reveal()));
+  STEPPE_CO_TRY(schema::ItemWrite sealed_row, core_.keyring->seal_item(tables::kAuthMethods, method.name(),
+                                                                       method.SerializeAsString(), secret.reveal()));
   ItemBatch batch;
   batch.add(std::move(sealed_row));
   STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
@@ -168,7 +167,7 @@ AclMethods::Done AclMethods::put_rule(const schema::ACLBindingRuleRequest& reque
     co_return bad_request("ACL binding rule ID does not match request path");
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await naming_.take(call.deadline()));
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto before = acl_row<schema::ACLBindingRule>(snapshot, kBindingItems, rule.id());
+  const auto before = tables::kBindingRules.find(snapshot, rule.id());
   if (!rule.id().empty() && !before) co_return bad_request("cannot find binding rule " + rule.id());
   if (before && rule.auth_method().empty()) rule.set_auth_method(before->auth_method());
   if (before && rule.auth_method() != before->auth_method())
@@ -177,13 +176,13 @@ AclMethods::Done AclMethods::put_rule(const schema::ACLBindingRuleRequest& reque
   if (rule.description().size() > kLongestAclText)
     faults.push_back(std::format("description longer than {}", kLongestAclText));
   STEPPE_CO_TRY_VOID(refuse_faults("binding rule", faults));
-  if (!snapshot.item(kAuthMethodItems, rule.auth_method()))
+  if (!snapshot.item(tables::kAuthMethods, rule.auth_method()))
     co_return bad_request(std::format("ACL auth method {} not found", rule.auth_method()));
   if (!before) rule.set_id(Uuid::random(core_.rng).text());
   rule.set_modify_time(core_.loop.wall().unix_ns);
   rule.set_create_time(before ? before->create_time() : rule.modify_time());
   ItemBatch batch;
-  batch.put(kBindingItems, rule.id(), rule.SerializeAsString());
+  batch.put(tables::kBindingRules, rule.id(), rule);
   STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   rule.set_modify_index(reply.meta().index());
   rule.set_create_index(before ? before->create_index() : rule.modify_index());
@@ -248,27 +247,26 @@ AclMethods::Done AclMethods::bind(const schema::ACLAuthMethod& method, const sch
   for (const auto& [name, value] : mapped->value()) values["value." + name] = value;
   const state::Snapshot snapshot = core_.store.snapshot();
   // The provider took its time.
-  if (const auto now = snapshot.item(kAuthMethodItems, method.name());
+  if (const auto now = snapshot.item(tables::kAuthMethods, method.name());
       !now || now->modify_index() != method.modify_index())
     co_return bad_request("the auth method was changed meanwhile: log in again");
   schema::ACLToken token;
   token.set_type("client");
-  each_acl_item(snapshot, kBindingItems, [&](const state::ItemView& item) {
-    const auto rule = acl_row<schema::ACLBindingRule>(kBindingItems, item);
-    if (rule.auth_method() != method.name() || !acl::selects(rule, *mapped)) return true;
+  for (const schema::ACLBindingRule& rule : tables::kBindingRules.list(snapshot)) {
+    if (rule.auth_method() != method.name() || !acl::selects(rule, *mapped)) continue;
     const std::string name = bound_name(snapshot, rule, values);
     if (rule.bind_type() == "management") {
       token.set_type("management");
     } else if (rule.bind_type() == "policy") {
-      if (snapshot.item(kPolicyItems, name) && !std::ranges::contains(token.policies(), name)) token.add_policies(name);
+      if (snapshot.item(tables::kAclPolicies, name) && !std::ranges::contains(token.policies(), name))
+        token.add_policies(name);
     } else if (const auto role = role_by_name(snapshot, name);
                role && !std::ranges::contains(token.roles(), name, &schema::ACLLink::name)) {
       schema::ACLLink& link = *token.add_roles();
       link.set_id(role->id());
       link.set_name(name);
     }
-    return true;
-  });
+  }
   if (token.type() == "management") {
     token.clear_policies();
     token.clear_roles();
@@ -340,10 +338,10 @@ io::Task<Result<schema::Value>> AclMethods::redeem(const schema::ACLAuthMethod& 
   acl::WebRequest exchange{.url = acl::member(provider, "token_endpoint").text(),
                            .authority = discovery_authority(config)};
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto item = snapshot.item(kAuthMethodItems, method.name());
+  const auto item = snapshot.item(tables::kAuthMethods, method.name());
   if (!item || item->modify_index() != method.modify_index())
     co_return Error(Code::kDenied, "the auth method was changed");
-  STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(kAuthMethodItems, *item));
+  STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(tables::kAuthMethods, *item));
   exchange.form = Secret(std::move(form));
   const Result<std::string> exchanged = co_await exchange_code(core_.settings.acl, provider, std::move(exchange),
                                                                form_text(config.client_id()), opened.secret);

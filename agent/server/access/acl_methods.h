@@ -21,9 +21,6 @@ endpoint::Outcome<> refuse_faults(std::string_view what, const std::vector<std::
 // With the names that its roles have now, and without those that are gone.
 void show_role_links(const state::Snapshot& snapshot, schema::ACLToken& token);
 
-// Removes the one-time tokens whose time is over.
-io::Task<endpoint::Outcome<>> sweep_one_time(Core& core);
-
 // What AclEndpoint registers. Loop thread only.
 class AclMethods {
  public:

@@ -1,6 +1,7 @@
 // A one-time token hands a token on through a place that is not secret for long, such as a link. A token has one at most.
 #include "agent/server/access/acl_methods.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -9,11 +10,10 @@ using endpoint::Outcome;
 namespace {
 
 constexpr Duration kOneTimeLasts = std::chrono::minutes(10);
-constexpr int kOneTimeWritesAtOnce = 2048;
 
 void erase_one_time(ItemBatch& batch, const state::ItemView& item, const std::string& accessor) {
-  batch.erase(kOneTimeItems, item.id()).if_index(item.modify_index());
-  batch.erase(kOneTimeOwnerItems, accessor);
+  batch.erase(tables::kOneTimeTokens, item.id()).if_index(item.modify_index());
+  batch.erase(tables::kOneTimeOwners, accessor);
 }
 
 }  // namespace
@@ -23,7 +23,7 @@ AclMethods::Done AclMethods::make_one_time(const schema::ACLOneTimeRequest& /*re
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await naming_.take(call.deadline()));
   const state::Snapshot snapshot = core_.store.snapshot();
   // Tasks and callers without a token have no row.
-  const auto token = acl_row<schema::ACLToken>(snapshot, kTokenItems, call.identity().accessor());
+  const auto token = tables::kAclTokens.find(snapshot, call.identity().accessor());
   if (!token) co_return endpoint::permission_denied();
   schema::ACLOneTimeToken made;
   made.set_accessor_id(token->accessor_id());
@@ -32,10 +32,10 @@ AclMethods::Done AclMethods::make_one_time(const schema::ACLOneTimeRequest& /*re
   const std::string secret = Uuid::random(core_.rng).text();
   const std::string digest = endpoint::token_digest(secret);
   ItemBatch batch;
-  if (const auto earlier = snapshot.item(kOneTimeOwnerItems, made.accessor_id()))
-    batch.erase(kOneTimeItems, earlier->value());
-  batch.put(kOneTimeItems, digest, made.SerializeAsString());
-  batch.put(kOneTimeOwnerItems, made.accessor_id(), digest);
+  if (const auto earlier = snapshot.item(tables::kOneTimeOwners, made.accessor_id()))
+    batch.erase(tables::kOneTimeTokens, earlier->value());
+  batch.put(tables::kOneTimeTokens, digest, made);
+  batch.put(tables::kOneTimeOwners, made.accessor_id(), digest);
   STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
   made.clear_token_digest();
   made.set_secret_id(secret);
@@ -51,20 +51,20 @@ AclMethods::Done AclMethods::exchange_one_time(const schema::ACLOneTimeRequest& 
   if (request.secret_id().empty()) co_return endpoint::bad_request("missing OneTimeSecretID");
   const std::string digest = endpoint::token_digest(request.secret_id());
   // Anybody may ask: a guess does not get in line with those who write.
-  if (!core_.store.snapshot().item(kOneTimeItems, digest)) co_return endpoint::permission_denied();
+  if (!core_.store.snapshot().item(tables::kOneTimeTokens, digest)) co_return endpoint::permission_denied();
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await naming_.take(call.deadline()));
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto item = snapshot.item(kOneTimeItems, digest);
+  const auto item = snapshot.item(tables::kOneTimeTokens, digest);
   // One that came back with a snapshot may have been used since that was taken.
   if (!item || item->modify_index() <= snapshot.restored_index()) co_return endpoint::permission_denied();
-  const auto once = acl_row<schema::ACLOneTimeToken>(kOneTimeItems, *item);
-  const auto row = snapshot.item(kTokenItems, once.accessor_id());
+  const auto once = tables::kOneTimeTokens.decode_or_blank(*item);
+  const auto row = snapshot.item(tables::kAclTokens, once.accessor_id());
   const int64_t now = core_.loop.wall().unix_ns;
   if (!row || now >= once.expires_at()) co_return endpoint::permission_denied();
-  auto token = acl_row<schema::ACLToken>(kTokenItems, *row);
+  auto token = tables::kAclTokens.decode_or_blank(*row);
   const bool expired = token.expiration_time() != 0 && now >= token.expiration_time();
   if (expired || token.digest() != once.token_digest()) co_return endpoint::permission_denied();
-  STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(kTokenItems, *row));
+  STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(tables::kAclTokens, *row));
   ItemBatch batch;
   erase_one_time(batch, *item, once.accessor_id());
   STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
@@ -73,20 +73,6 @@ AclMethods::Done AclMethods::exchange_one_time(const schema::ACLOneTimeRequest& 
   *reply.mutable_once()->mutable_token() = std::move(token);
   reply.mutable_once()->set_index(reply.meta().index());
   co_return Outcome<>();
-}
-
-io::Task<Outcome<>> sweep_one_time(Core& core) {
-  while (true) {
-    ItemBatch batch;
-    const int64_t now = core.loop.wall().unix_ns;
-    each_acl_item(core.store.snapshot(), kOneTimeItems, [&](const state::ItemView& item) {
-      const auto once = acl_row<schema::ACLOneTimeToken>(kOneTimeItems, item);
-      if (once.expires_at() <= now) erase_one_time(batch, item, once.accessor_id());
-      return batch.size() < kOneTimeWritesAtOnce;
-    });
-    if (batch.empty()) co_return Outcome<>();
-    STEPPE_CO_TRY_VOID(co_await batch.commit(core));
-  }
 }
 
 }  // namespace steppe::server

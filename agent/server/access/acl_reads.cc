@@ -4,6 +4,7 @@
 #include "agent/acl/policy.h"
 #include "agent/server/access/acl_methods.h"
 #include "agent/server/core/page.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -19,24 +20,24 @@ bool is_anonymous(const endpoint::Call& call) {
 }
 
 schema::ACLToken token_of_caller(const state::Snapshot& snapshot, const endpoint::Call& call) {
-  auto token =
-      acl_row<schema::ACLToken>(snapshot, kTokenItems, call.identity().accessor()).value_or(schema::ACLToken());
+  auto token = tables::kAclTokens.find(snapshot, call.identity().accessor()).value_or(schema::ACLToken());
   if (is_anonymous(call)) token.add_policies(std::string(kAnonymousPolicy));
   return token;
 }
 
 // A page of a kind's rows. `show` makes a row what lists have of it, before a filter sees it; false: it is left out.
-template <class Row>
-Outcome<> list_acl_rows(const state::Snapshot& snapshot, std::string_view kind, const schema::QueryOptions& query,
-                        schema::QueryMeta* meta, google::protobuf::RepeatedPtrField<Row>* out,
+template <class Row, state::Storage kStorage>
+Outcome<> list_acl_rows(const state::Snapshot& snapshot, const state::ItemTable<Row, kStorage>& table,
+                        const schema::QueryOptions& query, schema::QueryMeta* meta,
+                        google::protobuf::RepeatedPtrField<Row>* out,
                         const std::type_identity_t<std::function<bool(Row&)>>& show) {
   out->Clear();
   STEPPE_TRY(Page page, Page::open(query, *Row::descriptor()));
   const auto order = page.reverse() ? state::Order::kReverse : state::Order::kForward;
   const std::string& from = page.reverse() ? query.next_token() : std::max(query.prefix(), query.next_token());
-  snapshot.each_item(kind, from, order, [&](const state::ItemView& item) {
+  snapshot.each_item(table, from, order, [&](const state::ItemView& item) {
     if (!item.id().starts_with(query.prefix())) return page.reverse();
-    Row row = acl_row<Row>(kind, item);
+    Row row = table.decode_or_blank(item);
     if (show(row) && page.take(item.id(), [&]() -> const Row& { return row; })) *out->Add() = std::move(row);
     return !page.done();
   });
@@ -49,7 +50,7 @@ Outcome<> list_tokens_by_age(const state::Snapshot& snapshot, const schema::Quer
   reply.clear_tokens();
   STEPPE_TRY(Page page, Page::open(query, *schema::ACLToken::descriptor(), age_key_of_token));
   std::vector<state::ItemView> items;
-  each_acl_item(snapshot, kTokenItems, [&](const state::ItemView& item) {
+  state::each_item_below(snapshot, tables::kAclTokens, "", [&](const state::ItemView& item) {
     items.push_back(item);
     return true;
   });
@@ -58,7 +59,7 @@ Outcome<> list_tokens_by_age(const state::Snapshot& snapshot, const schema::Quer
   for (const state::ItemView& item : items) {
     const std::string token = std::format("{}.{}", item.create_index(), item.id());
     const auto decode = [&] {
-      auto row = acl_row<schema::ACLToken>(kTokenItems, item);
+      auto row = tables::kAclTokens.decode_or_blank(item);
       show(row);
       return row;
     };
@@ -75,10 +76,11 @@ Outcome<> look_at_roles(const state::Snapshot& snapshot, const schema::ACLReadRe
     return manages(call) || std::ranges::contains(own.roles(), role.id(), &schema::ACLLink::id);
   };
   if (call.row().method == Method::kACLListRoles)
-    return list_acl_rows(snapshot, kRoleItems, request.query(), reply.mutable_meta(), reply.mutable_roles(), readable);
+    return list_acl_rows(snapshot, tables::kAclRoles, request.query(), reply.mutable_meta(), reply.mutable_roles(),
+                         readable);
   reply.clear_role();
-  const auto role = request.id().empty() ? role_by_name(snapshot, request.name())
-                                         : acl_row<schema::ACLRole>(snapshot, kRoleItems, request.id());
+  const auto role =
+      request.id().empty() ? role_by_name(snapshot, request.name()) : tables::kAclRoles.find(snapshot, request.id());
   if (role ? !readable(*role) : !manages(call)) return endpoint::permission_denied();
   if (role) *reply.mutable_role() = *role;
   return {};
@@ -88,8 +90,7 @@ Outcome<> look_at_auth_methods(const state::Snapshot& snapshot, const schema::AC
                                schema::ACLReply& reply) {
   if (method == Method::kACLGetAuthMethod) {
     reply.clear_method();
-    if (auto row = acl_row<schema::ACLAuthMethod>(snapshot, kAuthMethodItems, request.id()))
-      *reply.mutable_method() = *row;
+    if (auto row = tables::kAuthMethods.find(snapshot, request.id())) *reply.mutable_method() = *row;
     return {};
   }
   // Anybody may list them, to log in.
@@ -103,18 +104,18 @@ Outcome<> look_at_auth_methods(const state::Snapshot& snapshot, const schema::AC
     whole = std::move(shown);
     return true;
   };
-  return list_acl_rows(snapshot, kAuthMethodItems, request.query(), reply.mutable_meta(), reply.mutable_methods(),
+  return list_acl_rows(snapshot, tables::kAuthMethods, request.query(), reply.mutable_meta(), reply.mutable_methods(),
                        stub);
 }
 
 Outcome<> look_at_binding_rules(const state::Snapshot& snapshot, const schema::ACLReadRequest& request, Method method,
                                 schema::ACLReply& reply) {
   if (method == Method::kACLListBindingRules) {
-    return list_acl_rows(snapshot, kBindingItems, request.query(), reply.mutable_meta(), reply.mutable_rules(),
+    return list_acl_rows(snapshot, tables::kBindingRules, request.query(), reply.mutable_meta(), reply.mutable_rules(),
                          [](schema::ACLBindingRule&) { return true; });
   }
   reply.clear_rule();
-  if (auto row = acl_row<schema::ACLBindingRule>(snapshot, kBindingItems, request.id())) *reply.mutable_rule() = *row;
+  if (auto row = tables::kBindingRules.find(snapshot, request.id())) *reply.mutable_rule() = *row;
   return {};
 }
 
@@ -124,7 +125,7 @@ void show_role_links(const state::Snapshot& snapshot, schema::ACLToken& token) {
   google::protobuf::RepeatedPtrField<schema::ACLLink> links;
   links.Swap(token.mutable_roles());
   for (schema::ACLLink& link : links) {
-    const auto role = acl_row<schema::ACLRole>(snapshot, kRoleItems, link.id());
+    const auto role = tables::kAclRoles.find(snapshot, link.id());
     if (!role) continue;
     link.set_name(role->name());
     *token.add_roles() = link;
@@ -142,17 +143,18 @@ Outcome<> AclMethods::look_at_tokens(const state::Snapshot& snapshot, const Read
     };
     if (request.query().prefix().empty() && !request.global())
       return list_tokens_by_age(snapshot, request.query(), reply, stub);
-    return list_acl_rows(snapshot, kTokenItems, request.query(), reply.mutable_meta(), reply.mutable_tokens(), stub);
+    return list_acl_rows(snapshot, tables::kAclTokens, request.query(), reply.mutable_meta(), reply.mutable_tokens(),
+                         stub);
   }
   reply.clear_token();
   const std::string_view own = call.identity().accessor();
   const std::string_view wanted = request.id().empty() ? own : request.id();
   if ((wanted != own || is_anonymous(call)) && !manages(call)) return endpoint::permission_denied();
-  const auto item = snapshot.item(kTokenItems, wanted);
+  const auto item = snapshot.item(tables::kAclTokens, wanted);
   if (!item) return {};
-  STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(kTokenItems, *item));
+  STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(tables::kAclTokens, *item));
   schema::ACLToken& token = *reply.mutable_token();
-  token = acl_row<schema::ACLToken>(kTokenItems, *item);
+  token = tables::kAclTokens.decode_or_blank(*item);
   token.set_secret_id(opened.secret.reveal());
   show_role_links(snapshot, token);
   return {};
@@ -170,11 +172,12 @@ Outcome<> AclMethods::look_at_policies(const state::Snapshot& snapshot, const Re
       policy.clear_rules();
       return all || own.contains(policy.name());
     };
-    return list_acl_rows(snapshot, kPolicyItems, request.query(), reply.mutable_meta(), reply.mutable_policies(), stub);
+    return list_acl_rows(snapshot, tables::kAclPolicies, request.query(), reply.mutable_meta(),
+                         reply.mutable_policies(), stub);
   }
   reply.clear_policy();
   if (!all && !own.contains(request.id())) return endpoint::permission_denied();
-  if (auto policy = acl_row<schema::ACLPolicy>(snapshot, kPolicyItems, request.id())) {
+  if (auto policy = tables::kAclPolicies.find(snapshot, request.id())) {
     policy->set_rules_json(acl::policy_json(policy->rules()).value_or(""));
     *reply.mutable_policy() = *policy;
   }
@@ -193,22 +196,22 @@ Outcome<uint64_t> AclMethods::look(const state::Snapshot& snapshot, const Read& 
     case Method::kACLListTokens:
     case Method::kACLGetToken:
       STEPPE_TRY_VOID(look_at_tokens(snapshot, request, call, reply));
-      return snapshot.item_index(kTokenItems);
+      return snapshot.item_index(tables::kAclTokens);
     case Method::kACLListRoles:
     case Method::kACLGetRole:
       STEPPE_TRY_VOID(look_at_roles(snapshot, request, call, reply));
-      return snapshot.item_index(kRoleItems);
+      return snapshot.item_index(tables::kAclRoles);
     case Method::kACLListAuthMethods:
     case Method::kACLGetAuthMethod:
       STEPPE_TRY_VOID(look_at_auth_methods(snapshot, request, method, reply));
-      return snapshot.item_index(kAuthMethodItems);
+      return snapshot.item_index(tables::kAuthMethods);
     case Method::kACLListBindingRules:
     case Method::kACLGetBindingRule:
       STEPPE_TRY_VOID(look_at_binding_rules(snapshot, request, method, reply));
-      return snapshot.item_index(kBindingItems);
+      return snapshot.item_index(tables::kBindingRules);
     default:
       STEPPE_TRY_VOID(look_at_policies(snapshot, request, call, reply));
-      return snapshot.item_index(kPolicyItems);
+      return snapshot.item_index(tables::kAclPolicies);
   }
 }
 

@@ -6,32 +6,24 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/keyring/workload_identity.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
 bool is_sealed_kind(std::string_view kind) {
-  return state::find_item_kind(kind).storage == state::ItemKind::Storage::kSealed;
+  const state::ItemKind* table = tables::find(kind);
+  return table != nullptr && table->storage == state::Storage::kSealed;
 }
 
 std::string shown_part(std::string_view kind, const state::ItemView& item) {
-  if (!is_sealed_kind(kind)) return item.value();
-  schema::SealedItem sealed;
-  (void)sealed.ParseFromString(item.value());
-  return std::move(*sealed.mutable_shown());
-}
-
-void each_acl_item(const state::Snapshot& snapshot, std::string_view kind,
-                   const std::function<bool(const state::ItemView&)>& visit) {
-  snapshot.each_item(kind, {}, state::Order::kForward, visit);
+  return is_sealed_kind(kind) ? state::clear_part(item).value_or("") : item.value();
 }
 
 std::optional<schema::ACLRole> role_by_name(const state::Snapshot& snapshot, std::string_view name) {
-  std::optional<schema::ACLRole> found;
-  each_acl_item(snapshot, kRoleItems, [&](const state::ItemView& item) {
-    if (auto role = acl_row<schema::ACLRole>(kRoleItems, item); role.name() == name) found = std::move(role);
-    return !found;
-  });
-  return found;
+  for (const schema::ACLRole& role : tables::kAclRoles.list(snapshot)) {
+    if (role.name() == name) return role;
+  }
+  return std::nullopt;
 }
 
 std::string derived_accessor(std::string_view digest) {
@@ -41,8 +33,8 @@ std::string derived_accessor(std::string_view digest) {
 }
 
 std::optional<schema::ACLToken> token_by_digest(const state::Snapshot& snapshot, std::string_view digest) {
-  const auto chosen = snapshot.item(kDigestItems, digest);
-  auto token = acl_row<schema::ACLToken>(snapshot, kTokenItems, chosen ? chosen->value() : derived_accessor(digest));
+  const auto chosen = snapshot.item(tables::kTokenDigests, digest);
+  auto token = tables::kAclTokens.find(snapshot, chosen ? chosen->value() : derived_accessor(digest));
   if (token && token->digest() != digest) token.reset();
   return token;
 }
@@ -50,7 +42,7 @@ std::optional<schema::ACLToken> token_by_digest(const state::Snapshot& snapshot,
 std::set<std::string> policies_of_token(const state::Snapshot& snapshot, const schema::ACLToken& token) {
   std::set<std::string> names(token.policies().begin(), token.policies().end());
   for (const schema::ACLLink& link : token.roles()) {
-    const auto role = acl_row<schema::ACLRole>(snapshot, kRoleItems, link.id());
+    const auto role = tables::kAclRoles.find(snapshot, link.id());
     if (!role) continue;
     for (const schema::ACLLink& policy : role->policies()) names.insert(policy.name());
   }
@@ -58,8 +50,8 @@ std::set<std::string> policies_of_token(const state::Snapshot& snapshot, const s
 }
 
 uint64_t acl_version(const state::Snapshot& snapshot) {
-  return std::max({snapshot.item_index(kTokenItems), snapshot.item_index(kPolicyItems), snapshot.item_index(kRoleItems),
-                   snapshot.restored_index()});
+  return std::max({snapshot.item_index(tables::kAclTokens), snapshot.item_index(tables::kAclPolicies),
+                   snapshot.item_index(tables::kAclRoles), snapshot.restored_index()});
 }
 
 Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, std::string_view secret) {
@@ -68,15 +60,15 @@ Result<> put_token(Keyring& keyring, ItemBatch& batch, schema::ACLToken token, s
   token.clear_secret_id();
   token.clear_create_index();
   token.clear_modify_index();
-  STEPPE_TRY(schema::ItemWrite row, keyring.seal_item(kTokenItems, accessor, token.SerializeAsString(), secret));
+  STEPPE_TRY(schema::ItemWrite row, keyring.seal_item(tables::kAclTokens, accessor, token.SerializeAsString(), secret));
   batch.add(std::move(row));
-  if (accessor != derived_accessor(token.digest())) batch.put(kDigestItems, token.digest(), accessor);
+  if (accessor != derived_accessor(token.digest())) batch.put(tables::kTokenDigests, token.digest(), accessor);
   return {};
 }
 
 void erase_token(ItemBatch& batch, const schema::ACLToken& token) {
-  batch.erase(kTokenItems, token.accessor_id());
-  batch.erase(kDigestItems, token.digest());
+  batch.erase(tables::kAclTokens, token.accessor_id());
+  batch.erase(tables::kTokenDigests, token.digest());
 }
 
 uint64_t AclRecords::version() {
@@ -87,14 +79,12 @@ uint64_t AclRecords::version() {
 
 std::set<std::string> AclRecords::policies_of_workload(const state::Snapshot& snapshot,
                                                        const endpoint::Workload& task) {
-  const uint64_t now = std::max(snapshot.item_index(kPolicyItems), snapshot.restored_index());
+  const uint64_t now = std::max(snapshot.item_index(tables::kAclPolicies), snapshot.restored_index());
   if (std::exchange(attached_at_, now) != now) {
     attached_.clear();
-    each_acl_item(snapshot, kPolicyItems, [&](const state::ItemView& item) {
-      auto policy = acl_row<schema::ACLPolicy>(kPolicyItems, item);
+    tables::kAclPolicies.each(snapshot, "", [&](const state::ItemView&, schema::ACLPolicy& policy) {
       policy.clear_rules();
       if (!policy.job().namespace_().empty()) attached_.push_back(policy);
-      return true;
     });
   }
   const auto covers = [](const std::string& named, const std::string& own) { return named.empty() || named == own; };
@@ -149,7 +139,7 @@ endpoint::Outcome<schema::ACLGrant> AclRecords::grant(const acl::Proof& proof) {
     policies = policies_of_token(snapshot, *token);
   }
   for (const std::string& name : policies) {
-    if (const auto policy = acl_row<schema::ACLPolicy>(snapshot, kPolicyItems, name)) grant.add_rules(policy->rules());
+    if (const auto policy = tables::kAclPolicies.find(snapshot, name)) grant.add_rules(policy->rules());
   }
   return grant;
 }

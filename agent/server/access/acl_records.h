@@ -12,48 +12,18 @@
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
-#include "agent/state/item_kinds.h"
 
 // The rows of ACLs. A token is found by the digest of its secret, so requests are judged without any key; the secret itself
 // is sealed, for those who may read it back.
 namespace steppe::server {
 
-inline constexpr std::string_view kPolicyItems = state::declared_kind("acl_policy");  // ACLPolicy by name
-inline constexpr std::string_view kRoleItems = state::declared_kind("acl_role");  // ACLRole by id
-// the accessor id by the digest, where it is not derived
-inline constexpr std::string_view kDigestItems = state::declared_kind("acl_hash");
-inline constexpr std::string_view kBindingItems = state::declared_kind("acl_binding");  // ACLBindingRule by id
-// one row, whose index is the reset index
-inline constexpr std::string_view kBootstrapItems = state::declared_kind("acl_bootstrap");
-// ACLOneTimeToken by the digest of its secret
-inline constexpr std::string_view kOneTimeItems = state::declared_kind("acl_once");
-// that digest by the token's accessor id
-inline constexpr std::string_view kOneTimeOwnerItems = state::declared_kind("acl_once_of");
 inline constexpr std::string_view kBootstrapRow = "done";
 inline constexpr std::string_view kAnonymousPolicy = "anonymous";  // of requests without a token
-// kTokenItems (ACLToken by accessor id) and kAuthMethodItems (ACLAuthMethod by name) are of keyring.h's sealed kinds.
 
 bool is_sealed_kind(std::string_view kind);
 // The row's message: of a sealed one, the part that stands in the clear.
 std::string shown_part(std::string_view kind, const state::ItemView& item);
 
-template <class Row>
-Row acl_row(std::string_view kind, const state::ItemView& item) {
-  Row row;
-  (void)row.ParseFromString(shown_part(kind, item));
-  if constexpr (std::is_same_v<Row, schema::ACLToken>) row.set_accessor_id(std::string(item.id()));
-  row.set_create_index(item.create_index());
-  row.set_modify_index(item.modify_index());
-  return row;
-}
-template <class Row>
-std::optional<Row> acl_row(const state::Snapshot& snapshot, std::string_view kind, std::string_view id) {
-  const std::optional<state::ItemView> item = snapshot.item(kind, id);
-  return item ? std::optional(acl_row<Row>(kind, *item)) : std::nullopt;
-}
-// By id, until `visit` says false.
-void each_acl_item(const state::Snapshot& snapshot, std::string_view kind,
-                   const std::function<bool(const state::ItemView&)>& visit);
 std::optional<schema::ACLRole> role_by_name(const state::Snapshot& snapshot, std::string_view name);
 
 // The accessor of a token whose secret the cluster drew follows from the digest, so such a token is one row. A secret that

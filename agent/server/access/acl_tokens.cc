@@ -4,6 +4,7 @@
 #include "agent/acl/auth_method.h"
 #include "agent/server/access/acl_methods.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
 
@@ -71,8 +72,7 @@ Outcome<> link_roles(const state::Snapshot& snapshot, schema::ACLToken& token) {
   asked.Swap(token.mutable_roles());
   for (const schema::ACLLink& link : asked) {
     const bool by_name = link.id().empty();
-    const auto role =
-        by_name ? role_by_name(snapshot, link.name()) : acl_row<schema::ACLRole>(snapshot, kRoleItems, link.id());
+    const auto role = by_name ? role_by_name(snapshot, link.name()) : tables::kAclRoles.find(snapshot, link.id());
     if (!role) return bad_request("cannot find role " + (by_name ? link.name() : link.id()));
     if (std::ranges::contains(token.roles(), role->id(), &schema::ACLLink::id)) continue;
     schema::ACLLink& kept = *token.add_roles();
@@ -127,7 +127,7 @@ AclMethods::Done AclMethods::bootstrap(const schema::ACLTokenRequest& request, c
   const uint64_t asked = co_await asked_reset_index();
   STEPPE_CO_TRY_VOID(co_await wait_for_keys(call.deadline()));
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto done = snapshot.item(kBootstrapItems, kBootstrapRow);
+  const auto done = snapshot.item(tables::kAclBootstrap, kBootstrapRow);
   const uint64_t done_at = done ? done->modify_index() : 0;
   // A restore brings back a row whose index may have been used, and may still stand in the file.
   const uint64_t reset_index = std::max(done_at, snapshot.restored_index());
@@ -148,7 +148,7 @@ AclMethods::Done AclMethods::bootstrap(const schema::ACLTokenRequest& request, c
   token.set_global(true);
   token.set_create_time(core_.loop.wall().unix_ns);
   ItemBatch batch;
-  batch.put(kBootstrapItems, kBootstrapRow, {}).if_index(done_at);
+  batch.put(tables::kAclBootstrap, kBootstrapRow, {}).if_index(done_at);
   co_return co_await store_token(std::move(token), std::move(batch), reply);
 }
 
@@ -159,9 +159,9 @@ AclMethods::Done AclMethods::upsert_token(const schema::ACLTokenRequest& request
   STEPPE_CO_TRY(const Duration life, acl::read_duration(token.expiration_ttl()).wrap("ExpirationTTL"));
   std::vector<std::string> faults = check_token_kind(token);
   const state::Snapshot snapshot = core_.store.snapshot();
-  if (const auto item = snapshot.item(kTokenItems, token.accessor_id())) {
-    keep_token_facts(token, life, acl_row<schema::ACLToken>(kTokenItems, *item), faults);
-    STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(kTokenItems, *item));
+  if (const auto item = snapshot.item(tables::kAclTokens, token.accessor_id())) {
+    keep_token_facts(token, life, tables::kAclTokens.decode_or_blank(*item), faults);
+    STEPPE_CO_TRY(const Keyring::Opened opened, core_.keyring->open_item(tables::kAclTokens, *item));
     token.set_secret_id(opened.secret.reveal());
     token.set_create_index(item->create_index());
     token.set_modify_index(item->modify_index());

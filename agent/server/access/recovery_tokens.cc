@@ -1,6 +1,7 @@
 #include "agent/server/access/recovery_tokens.h"
 
 #include "agent/endpoint/identity.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -31,7 +32,7 @@ schema::ACLToken admin_token_of(std::string name, const Secret& secret, WallTime
 Result<> put_admin_token(Keyring& keyring, const state::Snapshot& state, const schema::ACLToken& token,
                          ItemBatch& batch) {
   STEPPE_TRY_VOID(put_token(keyring, batch, token, token.secret_id()));
-  if (!state.item(kBootstrapItems, kBootstrapRow)) batch.put(kBootstrapItems, kBootstrapRow, {});
+  if (!state.item(tables::kAclBootstrap, kBootstrapRow)) batch.put(tables::kAclBootstrap, kBootstrapRow, {});
   return {};
 }
 
@@ -43,11 +44,11 @@ io::Task<endpoint::Outcome<schema::ACLToken>> create_admin_token(Core& core, std
 
 std::optional<schema::ACLToken> token_to_keep(Core& core, std::string_view accessor) {
   const state::Snapshot snapshot = core.store.snapshot();
-  const auto item = snapshot.item(kTokenItems, accessor);
+  const auto item = snapshot.item(tables::kAclTokens, accessor);
   if (accessor.empty() || !item) return std::nullopt;
 
-  auto token = acl_row<schema::ACLToken>(kTokenItems, *item);
-  const Result<Keyring::Opened> opened = core.keyring->open_item(kTokenItems, *item);
+  auto token = tables::kAclTokens.decode_or_blank(*item);
+  const Result<Keyring::Opened> opened = core.keyring->open_item(tables::kAclTokens, *item);
   if (!opened.ok() || token.type() != "management") return std::nullopt;
 
   token.set_secret_id(opened->secret.reveal());

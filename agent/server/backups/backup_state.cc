@@ -3,15 +3,15 @@
 #include <algorithm>
 
 #include "agent/schema/backups.pb.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
 WallTime BackupState::stale_at() const { return std::max(configured_at, last_success) + 2 * interval; }
 
 std::optional<BackupState> backup_state(const state::Snapshot& snapshot) {
-  const auto item = snapshot.item(kBackupStatusItems, kBackupRow);
   schema::SnapshotScheduleStatus status;
-  if (!item || !status.ParseFromString(item->value())) return std::nullopt;
+  if (!tables::kBackupStatus.read(snapshot, kBackupRow, status)) return std::nullopt;
 
   return BackupState{.target = status.target(),
                      .error = status.error(),

@@ -3,15 +3,12 @@
 #include <optional>
 #include <string>
 
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 #include "init/base/clock.h"
 
 namespace steppe::server {
 
-// Each has one row, kBackupRow: a SealedItem of a SnapshotSchedule, and a SnapshotScheduleStatus.
-inline constexpr std::string_view kBackupScheduleItems = state::declared_kind("backup_schedule");
-inline constexpr std::string_view kBackupStatusItems = state::declared_kind("backup_status");
+// The one row of the schedule, and of its status.
 inline constexpr std::string_view kBackupRow = "snapshots";
 
 // How scheduled snapshots are doing. A time that is 0 has not happened.

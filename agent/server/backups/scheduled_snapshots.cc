@@ -5,16 +5,18 @@
 #include "agent/server/backups/backup_state.h"
 #include "agent/server/backups/directory_store.h"
 #include "agent/server/backups/s3_store.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
 namespace {
 
 constexpr Duration kShortestInterval = std::chrono::seconds(5), kLongestInterval = std::chrono::days(366);
-constexpr Duration kSaveLimit = std::chrono::minutes(15), kSaveRetry = std::chrono::minutes(1);
+constexpr Duration kSaveLimit = std::chrono::minutes(15);
 constexpr int64_t kMostRetained = 900;  // with the next one, they fit into a page of S3's listing
 
 Result<> check_schedule(const schema::SnapshotSchedule& schedule) {
@@ -33,23 +35,19 @@ Result<> check_schedule(const schema::SnapshotSchedule& schedule) {
 
 // Returns the row's modify index; 0 without one.
 uint64_t read_backup_status(const state::Snapshot& snapshot, schema::SnapshotScheduleStatus& status) {
-  const auto item = snapshot.item(kBackupStatusItems, kBackupRow);
-  return item && status.ParseFromString(item->value()) ? item->modify_index() : 0;
+  if (!tables::kBackupStatus.read(snapshot, kBackupRow, status)) return 0;
+  return tables::kBackupStatus.row_index(snapshot, kBackupRow);
 }
 
 }  // namespace
 
 void ScheduledSnapshots::add_methods(endpoint::Dispatcher& dispatcher) {
   using enum endpoint::Method;
-  const auto add = [&]<endpoint::Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const endpoint::Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<kSnapshotScheduleGet>(&ScheduledSnapshots::get);
-  add.operator()<kSnapshotScheduleSet>(&ScheduledSnapshots::set);
-  add.operator()<kSnapshotScheduleDelete>(&ScheduledSnapshots::erase);
-  add.operator()<kSnapshotScheduleRun>(&ScheduledSnapshots::run_now);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<kSnapshotScheduleGet>(&ScheduledSnapshots::get);
+  methods.add<kSnapshotScheduleSet>(&ScheduledSnapshots::set);
+  methods.add<kSnapshotScheduleDelete>(&ScheduledSnapshots::erase);
+  methods.add<kSnapshotScheduleRun>(&ScheduledSnapshots::run_now);
 }
 
 ScheduledSnapshots::Done ScheduledSnapshots::get(const schema::SnapshotScheduleReadRequest&, const endpoint::Call&,
@@ -74,14 +72,14 @@ ScheduledSnapshots::Done ScheduledSnapshots::set(const Request& request, const e
     co_return endpoint::bad_request(
         std::format("the schedule is unchanged: save to {}: {}", schedule.target(), saved.error().message()));
 
-  std::vector writes{item_put(kBackupStatusItems, kBackupRow, status.SerializeAsString())};
+  std::vector writes{tables::kBackupStatus.put(kBackupRow, status)};
   STEPPE_CO_TRY(writes.emplace_back(),
-                core_.keyring->seal_item(kBackupScheduleItems, kBackupRow, "", schedule.SerializeAsString()));
+                core_.keyring->seal_item(tables::kBackupSchedule, kBackupRow, "", schedule.SerializeAsString()));
   co_return co_await commit(std::move(writes));
 }
 
 ScheduledSnapshots::Done ScheduledSnapshots::erase(const Request&, const endpoint::Call&, Reply&) {
-  return commit({item_erase(kBackupScheduleItems, kBackupRow), item_erase(kBackupStatusItems, kBackupRow)});
+  return commit({tables::kBackupSchedule.erase(kBackupRow), tables::kBackupStatus.erase(kBackupRow)});
 }
 
 ScheduledSnapshots::Done ScheduledSnapshots::run_now(const Request&, const endpoint::Call& call, Reply& reply) {
@@ -97,10 +95,10 @@ ScheduledSnapshots::Done ScheduledSnapshots::commit(std::vector<schema::ItemWrit
 
 Result<schema::SnapshotSchedule> ScheduledSnapshots::stored_schedule() {
   const state::Snapshot snapshot = core_.store.snapshot();
-  const auto item = snapshot.item(kBackupScheduleItems, kBackupRow);
+  const auto item = snapshot.item(tables::kBackupSchedule, kBackupRow);
   if (!item) return Error(Code::kNotFound, "no snapshots are scheduled");
 
-  STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(kBackupScheduleItems, *item));
+  STEPPE_TRY(const Keyring::Opened opened, core_.keyring->open_item(tables::kBackupSchedule, *item));
   schema::SnapshotSchedule schedule;
   if (!schedule.ParseFromString(opened.secret.reveal()))
     return Error(Code::kCorrupt, "the schedule is damaged: set it again");
@@ -149,32 +147,32 @@ ScheduledSnapshots::Done ScheduledSnapshots::save_as_scheduled(Status& status, s
   if (saved.ok()) status.clear_failing_since();
   else if (status.failing_since() == 0) status.set_failing_since(core_.loop.wall().unix_ns);
 
-  std::vector writes{item_put(kBackupStatusItems, kBackupRow, status.SerializeAsString())};
+  std::vector writes{tables::kBackupStatus.put(kBackupRow, status)};
   writes[0].set_expected_index(read_at);  // the schedule may have been replaced or deleted meanwhile
   STEPPE_CO_TRY_VOID(co_await commit(std::move(writes)));
   if (!saved.ok()) co_return endpoint::rpc_error(status.error());
   co_return endpoint::Outcome<>();
 }
 
-io::Task<void> ScheduledSnapshots::run(std::stop_token stop) {
-  for (Duration pause = kShortestInterval; (co_await io::sleep_for(core_.loop, pause, stop)).ok();) {
-    pause = kShortestInterval;
-    const std::optional<BackupState> state = core_.leader ? backup_state(core_.store.snapshot()) : std::nullopt;
-    if (!state) continue;
+ScheduledSnapshots::Done ScheduledSnapshots::save_if_due(DutyPass& pass) {
+  const std::optional<BackupState> state = backup_state(core_.store.snapshot());
+  if (!state) co_return endpoint::Outcome<>();
 
-    // A last snapshot far in the future means that a clock was wrong.
-    const Duration age = core_.loop.wall() - state->last_success;
-    if (std::chrono::abs(age) < state->interval) {
-      pause = std::min(pause, state->interval - age);
-      continue;
-    }
-
-    Status status;
-    const endpoint::Outcome<> saved = co_await save_as_scheduled(status, stop);
-    if (saved.ok() || stop.stop_requested()) continue;
-    core_.log.error("a scheduled snapshot failed", {{"target", state->target}, {"error", saved.error()}});
-    pause = std::min(state->interval, kSaveRetry);
+// A last snapshot far in the future means that a clock was wrong.
+  const Duration age = core_.loop.wall() - state->last_success;
+  if (std::chrono::abs(age) < state->interval) {
+    pass.again_in(state->interval - age);
+    co_return endpoint::Outcome<>();
   }
+
+  Status status;
+  const endpoint::Outcome<> saved = co_await save_as_scheduled(status, pass.stop);
+  pass.again_in(state->interval);
+  co_return saved;
+}
+
+io::Task<void> ScheduledSnapshots::run(std::stop_token stop) {
+  return core_.duties.run(Duty::kSnapshots, std::bind_front(&ScheduledSnapshots::save_if_due, this), std::move(stop));
 }
 
 }  // namespace steppe::server

@@ -34,6 +34,7 @@ class ScheduledSnapshots {
   io::Task<Result<>> save(schema::SnapshotSchedule schedule, Status& status, std::stop_token stop);
   Done save_as_scheduled(Status& status, std::stop_token stop);
   Done commit(std::vector<schema::ItemWrite> writes);
+  Done save_if_due(DutyPass& pass);
 
   Core& core_;
   io::Network& network_;

@@ -3,14 +3,10 @@
 #include <string>
 #include <vector>
 
-#include "agent/state/item_kinds.h"
 #include "agent/state/store.h"
 #include "init/base/clock.h"
 
 namespace steppe::server {
-
-// CertificateExpiry by node id, or by server id for an agent without a client.
-inline constexpr std::string_view kCertificateItems = state::declared_kind("certificate");
 
 struct ExpiringCertificate {
   std::string agent;  // its name

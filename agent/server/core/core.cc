@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/state/job_key.h"
 #include "agent/state/row_facts.h"
 
@@ -21,10 +22,9 @@ Core::Core(io::Loop& loop, Rng& rng, log::Logger log, telemetry::Registry& metri
       broker(settings.broker, rng),
       heartbeats(settings.heartbeats, rng),
       suspects(settings.suspects),
+      duties(loop, rng, this->log, duty_list(settings)),
       leads(loop),
-      evals_ready(loop),
-      failed_ready(loop),
-      beats_changed(loop) {
+      evals_ready(loop) {
   servers.push_back({.name = settings.name, .region = settings.region, .datacenter = settings.datacenter, .rpc_address = settings.rpc_address, .serf_port = settings.serf_port});
 }
 

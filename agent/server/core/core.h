@@ -15,6 +15,7 @@
 #include "agent/server/core/commands.h"
 #include "agent/server/core/eval_broker.h"
 #include "agent/server/core/heartbeat_table.h"
+#include "agent/server/core/leader_duty.h"
 #include "agent/server/core/servers.h"
 #include "agent/server/core/suspects.h"
 #include "agent/server/core/vault_identity.h"
@@ -125,6 +126,7 @@ struct Core {
   BlockedEvals blocked;
   HeartbeatTable heartbeats;
   Suspects suspects;
+  LeaderDuties duties;
   Keyring* keyring = nullptr;  // set by whoever owns this, before any method is called
   std::function<const catalog::Catalog&()> services;  // the catalogue as it is now
   // Resolves service names for outgoing requests, as a resolver::CatalogLookup. May be empty.
@@ -151,10 +153,7 @@ struct Core {
 
   io::Event leads;          // set while `leader`
   io::Event evals_ready;    // the broker has something for a worker, or its deadlines changed
-  io::Event failed_ready;   // something reached its delivery limit
-  io::Event beats_changed;  // heartbeat deadlines changed
   io::Event workers_changed{loop};
-  io::Event purged{loop};   // a job was purged, or an allocation of a purged job has ended
   io::Permits holds{loop, 1};  // whoever changes why a node is ineligible (node_holds.h)
   io::Permits member_changes{loop, 1};  // whoever changes a member or a join token (members.h)
   std::shared_ptr<MemberIndex> member_index;  // made at its first use

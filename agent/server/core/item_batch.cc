@@ -20,30 +20,12 @@ io::Task<endpoint::Outcome<>> report_index(io::Task<endpoint::Outcome<uint64_t>>
 
 }  // namespace
 
-schema::ItemWrite item_put(std::string_view kind, std::string_view id, std::string value) {
-  schema::ItemWrite write;
-  write.set_kind(std::string(kind));
-  write.set_id(std::string(id));
-  write.set_value(std::move(value));
-  return write;
-}
-
-schema::ItemWrite item_erase(std::string_view kind, std::string_view id) {
-  schema::ItemWrite write = item_put(kind, id, {});
-  write.set_erase(true);
-  return write;
-}
-
 ItemBatch& ItemBatch::add(schema::ItemWrite write) {
   *command_.add_writes() = std::move(write);
   return *this;
 }
 
-ItemBatch& ItemBatch::put(std::string_view kind, std::string_view id, std::string value) {
-  return add(item_put(kind, id, std::move(value)));
-}
-
-ItemBatch& ItemBatch::erase(std::string_view kind, std::string_view id) { return add(item_erase(kind, id)); }
+ItemBatch& ItemBatch::erase(std::string_view kind, std::string_view id) { return add(state::item_erase(kind, id)); }
 
 ItemBatch& ItemBatch::if_index(uint64_t index) {
   STEPPE_ASSERT(!empty());

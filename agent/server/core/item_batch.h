@@ -6,22 +6,27 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/commands.h"
+#include "agent/state/tables/item_table.h"
 
 namespace steppe::server {
 
 struct Core;
 
-// Returns a single write, for ItemBatch::add().
-schema::ItemWrite item_put(std::string_view kind, std::string_view id, std::string value);
-schema::ItemWrite item_erase(std::string_view kind, std::string_view id);
-
 // Collects writes of items. One log entry applies them in their order, all or none:
 //
-//   co_await ItemBatch().erase(kTargetItems, name).if_index(read_at).commit(core);
+//   co_await ItemBatch().erase(tables::kNotificationTargets, name).if_index(read_at).commit(core);
 class ItemBatch {
  public:
   ItemBatch& add(schema::ItemWrite write);
-  ItemBatch& put(std::string_view kind, std::string_view id, std::string value);
+  template <class Row>
+  ItemBatch& put(const state::ItemTable<Row>& table, std::string_view id, const std::type_identity_t<Row>& row) {
+    return add(table.put(id, row));
+  }
+  // Makes the batch fail with kExists if the row has changed since it was read.
+  template <class Row>
+  ItemBatch& update(const state::Stored<Row>& stored) {
+    return add(state::encoded_put(stored.table, stored.id, stored.row.SerializeAsString(), stored.index));
+  }
   ItemBatch& erase(std::string_view kind, std::string_view id);
   // Makes the batch fail with kExists unless the row of the last write has this modify index. 0 stands for no row.
   ItemBatch& if_index(uint64_t index);

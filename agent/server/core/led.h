@@ -32,4 +32,20 @@ io::Task<endpoint::Outcome<>> led(Core& core, Endpoint& endpoint, io::Task<endpo
   co_return done;
 }
 
+// Registers methods of an endpoint that run by led(). The endpoint outlives the dispatcher's calls.
+template <class Endpoint>
+struct LedMethods {
+  template <endpoint::Method M, class Member>
+  void add(Member member) const {
+    auto handler = [&core = core, &owner = owner, member](const auto& request, const auto& call, auto& reply) {
+      return led(core, owner, member, request, call, reply);
+    };
+    dispatcher.add<M>(core.loop, std::move(handler));
+  }
+
+  endpoint::Dispatcher& dispatcher;
+  Core& core;
+  Endpoint& owner;
+};
+
 }  // namespace steppe::server

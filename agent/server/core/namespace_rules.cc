@@ -7,6 +7,7 @@
 #include "agent/model/quoted.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/tenancy.pb.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -69,12 +70,12 @@ void check_container_keys(const schema::NamespaceView& space, const schema::Task
 }  // namespace
 
 std::optional<schema::NamespaceView> find_namespace(const state::Snapshot& snapshot, std::string_view name) {
-  const auto row = snapshot.item(kNamespaceItems, name);
+  const auto row = snapshot.item(tables::kNamespaces, name);
   const bool built_in = name == "default";
   if (!row && !built_in) return std::nullopt;
   schema::NamespaceView space;
   if (!row) space.set_description("Default shared namespace");
-  else if (!space.ParseFromString(row->value())) return std::nullopt;
+  else if (!tables::kNamespaces.read(snapshot, name, space)) return std::nullopt;
   space.set_name(std::string(name));
   space.set_create_index(built_in ? 1 : row->create_index());
   space.set_modify_index(row ? row->modify_index() : 1);
@@ -83,7 +84,7 @@ std::optional<schema::NamespaceView> find_namespace(const state::Snapshot& snaps
 
 std::vector<std::string> namespace_names(const state::Snapshot& snapshot) {
   std::vector<std::string> names{"default"};
-  snapshot.each_item(kNamespaceItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kNamespaces, {}, state::Order::kForward, [&](const state::ItemView& item) {
     if (item.id() != "default") names.emplace_back(item.id());
     return true;
   });

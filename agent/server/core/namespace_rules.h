@@ -5,7 +5,6 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 
 namespace steppe::schema {
@@ -14,8 +13,6 @@ class NamespaceView;
 
 // What the state says of namespaces. Any thread.
 namespace steppe::server {
-
-inline constexpr std::string_view kNamespaceItems = state::declared_kind("namespace");  // NamespaceView by name
 
 // "default" exists without a row, until somebody changes it.
 std::optional<schema::NamespaceView> find_namespace(const state::Snapshot& snapshot, std::string_view name);

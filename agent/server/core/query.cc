@@ -6,7 +6,7 @@
 #include "agent/endpoint/edge_watch.h"
 #include "agent/schema/rpc.pb.h"
 #include "agent/server/core/core.h"
-#include "agent/state/item_kinds.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/bytes.h"
 #include "init/base/text.h"
 
@@ -35,11 +35,10 @@ void set_meta(const Core& core, uint64_t index, schema::QueryMeta* meta) {
 }
 
 uint64_t watch_policies(const state::Snapshot& snapshot, const endpoint::Call& call, std::vector<state::WatchKey>& keys) {
-  constexpr std::string_view kPolicies = state::declared_kind("acl_policy");
   if (call.identity().workload() == nullptr) return 0;
 
-  keys.push_back(state::WatchKey::item(kPolicies, {}));
-  return snapshot.item_index(kPolicies);
+  keys.push_back(state::WatchKey::item(tables::kAclPolicies, {}));
+  return snapshot.item_index(tables::kAclPolicies);
 }
 
 io::Task<Outcome<>> answer(Core& core, const schema::QueryOptions& options, const endpoint::Call& call, schema::QueryMeta* meta, Look look) {

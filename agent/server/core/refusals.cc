@@ -4,6 +4,7 @@
 
 #include "agent/schema/enrollment.pb.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -14,11 +15,8 @@ constexpr Duration kRefusalRewritten = std::chrono::minutes(1);
 
 std::vector<RefusedAgent> refused_agents(const state::Snapshot& snapshot) {
   std::vector<RefusedAgent> agents;
-  snapshot.each_item(kRefusalItems, "", state::Order::kForward, [&](const state::ItemView& item) {
-    schema::AgentRefusal row;
-    if (row.ParseFromString(item.value()))
-      agents.push_back({std::string(item.id()), row.cause(), row.next_step(), {row.at()}});
-    return true;
+  tables::kAgentRefusals.each(snapshot, "", [&](const state::ItemView& item, const schema::AgentRefusal& row) {
+    agents.push_back({std::string(item.id()), row.cause(), row.next_step(), {row.at()}});
   });
   return agents;
 }
@@ -34,7 +32,7 @@ io::Task<void> note_refusal(Core& core, RefusedAgent agent) {
   row.set_cause(agent.cause);
   row.set_next_step(agent.next_step);
   row.set_at(now);
-  (void)co_await ItemBatch().put(kRefusalItems, agent.name, row.SerializeAsString()).commit(core);
+  (void)co_await ItemBatch().put(tables::kAgentRefusals, agent.name, row).commit(core);
 }
 
 io::Task<void> prolong_refusal(Core& core, std::string name) {

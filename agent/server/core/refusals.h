@@ -4,13 +4,10 @@
 #include <vector>
 
 #include "agent/server/core/core.h"
-#include "agent/state/item_kinds.h"
 
 // The agents that the leader has lately turned away, for `steppe health`.
 namespace steppe::server {
 
-inline constexpr std::string_view kRefusalItems = state::declared_kind("agent_refusal");  // AgentRefusal by name
-inline constexpr Duration kRefusalShown = std::chrono::minutes(15);  // a refused agent asks again sooner
 inline constexpr size_t kMostRefusals = 64;
 
 struct RefusedAgent {

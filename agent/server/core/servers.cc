@@ -5,6 +5,7 @@
 
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/core/record_file.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -47,13 +48,10 @@ void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
 
 std::vector<ServerInfo> stored_servers(const state::Snapshot& snapshot) {
   std::vector<ServerInfo> out;
-  snapshot.each_item(state::kServerItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
-    schema::ServerRecord record;
-    if (!record.ParseFromString(item.value())) return true;
+  tables::kServers.each(snapshot, "", [&](const state::ItemView& item, const schema::ServerRecord& record) {
     ServerInfo server = server_info(record);
     if (server.raft_id == 0) server.raft_id = kFirstAssignedRaftId + item.create_index();
     out.push_back(std::move(server));
-    return true;
   });
   return out;
 }

@@ -5,6 +5,7 @@
 
 #include "agent/schema/nodes.pb.h"
 #include "agent/server/nodes/node_identities.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -42,10 +43,8 @@ bool is_same_machine(const schema::ClusterMember& former, const schema::EnrollRe
 
 bool replacement_is_approved(Core& core, const std::string& name) {
   const state::Snapshot snapshot = core.store.snapshot();
-  const auto row = snapshot.item(kNodeReplacements, name);
-  schema::NodeReplacementRecord approval;
-  return row && approval.ParseFromString(row->value()) && approval.taken_by().empty() &&
-         approval.expires_at() > core.loop.wall().unix_ns;
+  const auto approval = tables::kNodeReplacements.find(snapshot, name);
+  return approval && approval->taken_by().empty() && approval->expires_at() > core.loop.wall().unix_ns;
 }
 
 void make_name_unique(Core& core, schema::ClusterMember& member) {

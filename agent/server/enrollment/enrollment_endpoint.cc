@@ -13,6 +13,7 @@
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/members.h"
 #include "agent/state/items.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -28,8 +29,8 @@ class EnrollmentEndpoint {
 
   Done authority(const schema::EmptyRequest& request, const Call& call, schema::ClusterAuthorityReply& reply) {
     auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-      keys = {state::WatchKey::item(kClusterAuthorityItems, ""), state::WatchKey::item(state::kServerItems, ""),
-              state::WatchKey::item(kMemberNotices, request.query().prefix())};
+      keys = {state::WatchKey::item(tables::kClusterAuthority, ""), state::WatchKey::item(tables::kServers, ""),
+              state::WatchKey::item(tables::kMemberNotices, request.query().prefix())};
       if (auto shown = cluster_authority(snapshot)) {
         *reply.mutable_authority() = *std::move(shown);
         *reply.mutable_servers() = server_addresses(core_);
@@ -39,12 +40,12 @@ class EnrollmentEndpoint {
       reply.set_one_port(true);
 
       reply.clear_outdated();
-      snapshot.each_item(kMemberNotices, "", state::Order::kForward, [&](const state::ItemView& item) {
+      snapshot.each_item(tables::kMemberNotices, "", state::Order::kForward, [&](const state::ItemView& item) {
         if (item.id().starts_with(request.query().prefix())) reply.add_outdated(std::string(item.id()));
         return true;
       });
-      return std::max<uint64_t>({snapshot.item_index(kClusterAuthorityItems), snapshot.item_index(state::kServerItems),
-                                 snapshot.item_index(kMemberNotices), 1});
+      return std::max<uint64_t>({snapshot.item_index(tables::kClusterAuthority), snapshot.item_index(tables::kServers),
+                                 snapshot.item_index(tables::kMemberNotices), 1});
     };
     co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
   }
@@ -105,10 +106,10 @@ class EnrollmentEndpoint {
 
   Done list_tokens(const schema::EmptyRequest& request, const Call& call, schema::JoinTokenListReply& reply) {
     auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-      keys = {state::WatchKey::item(kJoinTokenItems, "")};
+      keys = {state::WatchKey::item(tables::kJoinTokens, "")};
       reply.clear_tokens();
       for (schema::JoinTokenRecord& token : join_tokens(snapshot)) *reply.add_tokens() = std::move(token);
-      return std::max<uint64_t>(snapshot.item_index(kJoinTokenItems), 1);
+      return std::max<uint64_t>(snapshot.item_index(tables::kJoinTokens), 1);
     };
     co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
   }
@@ -121,10 +122,10 @@ class EnrollmentEndpoint {
 
   Done list_members(const schema::EmptyRequest& request, const Call& call, schema::ClusterMemberListReply& reply) {
     auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-      keys = {state::WatchKey::item(kMemberItems, "")};
+      keys = {state::WatchKey::item(tables::kMembers, "")};
       reply.clear_members();
       for (StoredMember& member : present_members(snapshot)) *reply.add_members() = std::move(member.row);
-      return std::max<uint64_t>(snapshot.item_index(kMemberItems), 1);
+      return std::max<uint64_t>(snapshot.item_index(tables::kMembers), 1);
     };
     co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
   }
@@ -147,12 +148,12 @@ class EnrollmentEndpoint {
     expiry.DiscardUnknownFields();
     const std::string value = expiry.expires() == 0 ? "" : expiry.SerializeAsString();
     const state::Snapshot snapshot = core_.store.snapshot();
-    const auto stored = snapshot.item(kCertificateItems, id);
+    const auto stored = snapshot.item(tables::kCertificateExpiries, id);
     if (value == (stored ? stored->value() : "")) co_return Outcome<>();
 
     ItemBatch batch;
-    if (value.empty()) batch.erase(kCertificateItems, id);
-    else batch.put(kCertificateItems, id, value);
+    if (value.empty()) batch.erase(tables::kCertificateExpiries, id);
+    else batch.put(tables::kCertificateExpiries, id, expiry);
     STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
     co_return Outcome<>();
   }

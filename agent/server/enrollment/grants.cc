@@ -8,6 +8,7 @@
 #include "agent/server/enrollment/join_tokens.h"
 #include "agent/server/enrollment/member_sweep.h"
 #include "agent/server/enrollment/stored_authority.h"
+#include "agent/state/tables/tables.h"
 #include "init/machine/join_token.h"
 
 namespace steppe::server {
@@ -134,8 +135,8 @@ io::Task<Outcome<schema::EnrollGrant>> store_grant(Core& core, const schema::Enr
   member.row.set_expires(grant.expires());
   member.row.set_generation(authority.shown.generation());
   change.put(member);
-  change.erase_if_stored(kMemberNotices, member.row.id());
-  if (member.row.role() != role_before) change.erase_if_stored(kRefusalItems, member.row.name());
+  change.erase_if_stored(tables::kMemberNotices, member.row.id());
+  if (member.row.role() != role_before) change.erase_if_stored(tables::kAgentRefusals, member.row.name());
   STEPPE_CO_TRY(const uint64_t index, co_await change.commit());
 
   if (!member.present())

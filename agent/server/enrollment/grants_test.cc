@@ -17,6 +17,7 @@
 #include "agent/server/enrollment/peer_check.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/test_cluster.h"
+#include "agent/state/tables/tables.h"
 #include "agent/tls/certificate.h"
 
 namespace steppe::server::grants_test {
@@ -270,7 +271,7 @@ TEST_F(Grants, AMemberOfAnOlderServerKeepsWhatItHas) {
 
 TEST_F(Grants, AVoucherBringsBackOnlyWhatWasGranted) {
   Agent agent = join({.name = "a", .node_pool = "edge"});
-  cluster_.run(succeeds(ItemBatch().erase(kMemberItems, member(agent).row.id()).commit(core_)));
+  cluster_.run(succeeds(ItemBatch().erase(tables::kMembers, member(agent).row.id()).commit(core_)));
 
   Agent altered = agent;
   altered.request.mutable_voucher()->resize(64);
@@ -334,7 +335,7 @@ TEST_F(Grants, OnlyAServerThatMissedARotationRenewsWithoutALeader) {
   schema::ServerRecord seat;
   seat.set_id("seat");
   seat.set_member_id(member(server).row.id());
-  cluster_.run(succeeds(ItemBatch().put(state::kServerItems, seat.id(), seat.SerializeAsString()).commit(core_)));
+  cluster_.run(succeeds(ItemBatch().put(tables::kServers, seat.id(), seat).commit(core_)));
   EXPECT_EQ(cluster_.failure<Method::kClusterRenewServer>(server.request).http_status(), 503);
 
   cluster_.call<Method::kClusterRotate>({});

@@ -9,6 +9,7 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/nodes/node_pool_endpoint.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 #include "init/machine/join_token.h"
 #include "init/machine/machine_config.h"
@@ -62,7 +63,7 @@ Outcome<JoinToken> new_join_token(Core& core, const schema::JoinTokenRequest& re
 io::Task<Outcome<uint64_t>> store_join_token(Core& core, schema::JoinTokenRecord record) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.member_changes.take());
   const state::Snapshot snapshot = core.store.snapshot();
-  const bool counted = core.join_tokens.index == snapshot.item_index(kJoinTokenItems);
+  const bool counted = core.join_tokens.index == snapshot.item_index(tables::kJoinTokens);
   size_t count = counted ? core.join_tokens.count : join_tokens(snapshot).size();
 
   ItemBatch batch;
@@ -72,7 +73,7 @@ io::Task<Outcome<uint64_t>> store_join_token(Core& core, schema::JoinTokenRecord
     count -= static_cast<size_t>(batch.size());
   }
 
-  batch.put(kJoinTokenItems, record.id(), record.SerializeAsString()).if_index(0);
+  batch.put(tables::kJoinTokens, record.id(), record).if_index(0);
   STEPPE_CO_TRY(const uint64_t index, co_await batch.commit(core));
   core.join_tokens = {.index = index, .count = count + 1};
   co_return index;
@@ -85,10 +86,9 @@ endpoint::Failure token_refused(std::string_view why) {
 Outcome<schema::JoinTokenRecord> find_join_token(Core& core, std::string_view text) {
   STEPPE_TRY(const JoinToken token, JoinToken::parse(text));
   const state::Snapshot snapshot = core.store.snapshot();
-  const auto item = snapshot.item(kJoinTokenItems, token.id);
 
   schema::JoinTokenRecord record;
-  if (!item || !record.ParseFromString(item->value()) ||
+  if (!tables::kJoinTokens.read(snapshot, token.id, record) ||
       !equal_in_constant_time(record.secret_digest() + record.limited_digest(),
                               endpoint::token_digest(token.secret.reveal())))
     return token_refused("was revoked, or this cluster does not know it");
@@ -114,12 +114,7 @@ Outcome<> check_member_pool(std::string_view pool) {
 }
 
 std::vector<schema::JoinTokenRecord> join_tokens(const state::Snapshot& snapshot) {
-  std::vector<schema::JoinTokenRecord> tokens;
-  snapshot.each_item(kJoinTokenItems, "", state::Order::kForward, [&](const state::ItemView& item) {
-    if (!tokens.emplace_back().ParseFromString(item.value())) tokens.pop_back();
-    return true;
-  });
-  return tokens;
+  return tables::kJoinTokens.list(snapshot);
 }
 
 io::Task<Outcome<schema::JoinTokenReply>> create_join_token(Core& core, schema::JoinTokenRequest request) {
@@ -151,9 +146,9 @@ io::Task<Outcome<schema::JoinTokenReply>> create_join_token(Core& core, schema::
 
 io::Task<Outcome<uint64_t>> revoke_join_token(Core& core, std::string id) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.member_changes.take());
-  if (id.empty() || !core.store.snapshot().item(kJoinTokenItems, id)) co_return endpoint::not_found("join token");
+  if (id.empty() || !core.store.snapshot().item(tables::kJoinTokens, id)) co_return endpoint::not_found("join token");
 
-  co_return co_await ItemBatch().erase(kJoinTokenItems, id).commit(core);
+  co_return co_await ItemBatch().erase(tables::kJoinTokens, id).commit(core);
 }
 
 Outcome<schema::JoinTokenRecord> check_join_token(Core& core, std::string_view text, std::string_view role) {
@@ -171,13 +166,13 @@ Outcome<> spend_join_token(schema::JoinTokenRecord token, ItemBatch& batch) {
   if (token.uses() >= token.max_uses()) return token_refused("is used up");
 
   token.set_uses(token.uses() + 1);
-  batch.put(kJoinTokenItems, token.id(), token.SerializeAsString());
+  batch.put(tables::kJoinTokens, token.id(), token);
   return {};
 }
 
 void erase_expired_tokens(const state::Snapshot& snapshot, WallTime before, ItemBatch& batch) {
   for (const schema::JoinTokenRecord& token : join_tokens(snapshot)) {
-    if (token.expires() != 0 && token.expires() < before.unix_ns) batch.erase(kJoinTokenItems, token.id());
+    if (token.expires() != 0 && token.expires() < before.unix_ns) batch.erase(tables::kJoinTokens, token.id());
   }
 }
 

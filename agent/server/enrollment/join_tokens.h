@@ -6,12 +6,9 @@
 #include "agent/schema/enrollment.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
-#include "agent/state/item_kinds.h"
 
 // Join tokens. The state has only the digest of each one's secret.
 namespace steppe::server {
-
-inline constexpr std::string_view kJoinTokenItems = state::declared_kind("join_token");  // JoinTokenRecord by id
 
 std::vector<schema::JoinTokenRecord> join_tokens(const state::Snapshot& snapshot);
 

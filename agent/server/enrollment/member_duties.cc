@@ -2,11 +2,13 @@
 
 #include <tuple>
 
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/led.h"
 #include "agent/server/enrollment/member_removal.h"
 #include "agent/server/enrollment/member_sweep.h"
 #include "agent/server/enrollment/member_update.h"
 #include "agent/server/nodes/member_nodes.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -14,7 +16,7 @@ namespace {
 using endpoint::Outcome;
 
 constexpr Duration kLookAtMembers = std::chrono::seconds(1);
-constexpr Duration kSweepInterval = std::chrono::minutes(1);
+constexpr Duration kMaxSweepInterval = std::chrono::minutes(1);
 
 endpoint::Failure member_not_found() {
   return {404, Code::kNotFound, "member not found: give its whole ID, from `steppe cluster member list`"};
@@ -24,19 +26,14 @@ endpoint::Failure member_not_found() {
 
 MemberDuties::MemberDuties(Replica& replica, connections::Pool& pool, endpoint::Dispatcher& dispatcher)
     : replica_(replica), core_(replica.core()), pool_(pool), scope_(core_.loop) {
-  dispatcher.add<endpoint::Method::kClusterUpdateMember>(
-      core_.loop, [this](const auto& request, const auto& call, auto& reply) {
-        return led(core_, *this, &MemberDuties::update, request, call, reply);
-      });
-  dispatcher.add<endpoint::Method::kClusterRemoveMember>(
-      core_.loop, [this](const auto& request, const auto& call, auto& reply) {
-        return led(core_, *this, &MemberDuties::remove, request, call, reply);
-      });
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<endpoint::Method::kClusterUpdateMember>(&MemberDuties::update);
+  methods.add<endpoint::Method::kClusterRemoveMember>(&MemberDuties::remove);
 }
 
 void MemberDuties::start() {
   scope_.spawn(guard_connections(scope_.token()));
-  scope_.spawn(keep_sweeping(scope_.token()));
+  scope_.spawn(core_.duties.run(Duty::kMembers, std::bind_front(&MemberDuties::sweep, this), scope_.token()));
 }
 
 io::Task<Outcome<>> MemberDuties::update(const schema::MemberUpdateRequest& request, const endpoint::Call& call,
@@ -65,7 +62,7 @@ io::Task<Outcome<>> MemberDuties::remove(const schema::ClusterChangeRequest& req
   if (find_member(core_.store.snapshot(), request.id()).index == 0) co_return member_not_found();
 
   STEPPE_CO_TRY_VOID(co_await remove_member(replica_, request.id()));
-  reply.mutable_meta()->set_index(core_.store.snapshot().item_index(kMemberItems));
+  reply.mutable_meta()->set_index(core_.store.snapshot().item_index(tables::kMembers));
   co_return Outcome<>();
 }
 
@@ -73,23 +70,19 @@ io::Task<void> MemberDuties::guard_connections(std::stop_token stop) {
   std::tuple<uint64_t, uint64_t, std::string> judged;
   while ((co_await io::sleep_for(core_.loop, kLookAtMembers, stop)).ok()) {
     const state::Snapshot snapshot = core_.store.snapshot();
-    const std::tuple now(snapshot.item_index(kMemberItems), snapshot.item_index(state::kServerItems),
+    const std::tuple now(snapshot.item_index(tables::kMembers), snapshot.item_index(tables::kServers),
                          core_.leader_address);
     if (std::exchange(judged, now) != now) pool_.drop_refused();
   }
 }
 
-io::Task<void> MemberDuties::keep_sweeping(std::stop_token stop) {
-  // The first sweeps come sooner, so that an early snapshot of a new cluster links its first server to its node.
-  Duration interval = std::chrono::seconds(1);
+io::Task<Outcome<>> MemberDuties::sweep(DutyPass& pass) {
+  STEPPE_CO_TRY_VOID(co_await sweep_members(core_));
 
-  // The replica's event pulses when this server begins to lead, and after a restore.
-  while (!stop.stop_requested() && (co_await core_.leads.wait({.stop = stop})).ok()) {
-    const Outcome<> swept = co_await sweep_members(core_);
-    if (!swept.ok()) core_.log.debug("the members were not swept", {{"error", swept.error()}});
-    (void)co_await replica_.changed().wait(io::Deadline::in(core_.loop, swept.ok() ? interval : kLookAtMembers, stop));
-    interval = std::min(2 * interval, kSweepInterval);
-  }
+// The first sweeps come sooner, so that an early snapshot of a new cluster links its first server to its node.
+  pass.again_in(sweep_interval_);
+  sweep_interval_ = std::min(2 * sweep_interval_, kMaxSweepInterval);
+  co_return Outcome<>();
 }
 
 }  // namespace steppe::server

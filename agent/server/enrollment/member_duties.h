@@ -22,12 +22,13 @@ class MemberDuties {
   Done update(const schema::MemberUpdateRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
   Done remove(const schema::ClusterChangeRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
   io::Task<void> guard_connections(std::stop_token stop);
-  io::Task<void> keep_sweeping(std::stop_token stop);
+  Done sweep(DutyPass& pass);
 
   Replica& replica_;
   Core& core_;
   connections::Pool& pool_;
   io::Scope scope_;
+  Duration sweep_interval_ = std::chrono::seconds(1);
 };
 
 }  // namespace steppe::server

@@ -9,6 +9,7 @@
 #include "agent/server/nodes/absent_nodes.h"
 #include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -16,9 +17,7 @@ namespace {
 
 using endpoint::Outcome;
 
-constexpr std::string_view kHorizonItems = state::declared_kind("member_horizon");
 constexpr std::string_view kHorizonRow = "vouchers";  // holds a decimal number
-constexpr Duration kKeepExpiredToken = std::chrono::days(1);  // so that a refusal can say why
 constexpr Duration kRemovalUnderWay =
     std::chrono::seconds(5);  // the call that removes a member purges its nodes itself
 constexpr size_t kMostRemovedMembers = 1000;
@@ -45,39 +44,19 @@ void erase_removed_members(Core& core, MemberChange& change) {
     horizon = std::max(horizon, member.row.issued() + 1);
     for (const std::string& node : member.row.node_ids()) {
       if (!members_by(core, MemberKey::kNode, node).empty()) continue;
-      change.erase_if_stored(kIntroducedNodes, node);
-      change.erase_if_stored(kAbsentNodeItems, node);
+      change.erase_if_stored(tables::kIntroducedNodes, node);
+      change.erase_if_stored(tables::kAbsentNodes, node);
     }
   }
-  if (horizon > voucher_horizon(snapshot)) change.items().put(kHorizonItems, kHorizonRow, std::to_string(horizon));
-}
-
-void erase_orphaned_rows(const state::Snapshot& snapshot, ItemBatch& batch) {
-  snapshot.each_item(kMemberNotices, "", state::Order::kForward, [&](const state::ItemView& item) {
-    if (!find_member(snapshot, item.id()).present()) batch.erase(kMemberNotices, item.id());
-    return batch.size() < kMostSweptRows;
-  });
-
-  snapshot.each_item(kCertificateItems, "", state::Order::kForward, [&](const state::ItemView& item) {
-    const bool of_node = snapshot.node(NodeId::parse(item.id()).value_or(NodeId())).has_value();
-    if (!of_node && !snapshot.item(state::kServerItems, item.id())) batch.erase(kCertificateItems, item.id());
-    return batch.size() < kMostSweptRows;
-  });
+  if (horizon > voucher_horizon(snapshot))
+    change.items().put(tables::kMemberHorizon, kHorizonRow, std::to_string(horizon));
 }
 
 io::Task<Outcome<>> erase_spent_rows(Core& core) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core.member_changes.take());
-  const state::Snapshot snapshot = core.store.snapshot();
-  const WallTime now = core.loop.wall();
 
   MemberChange change(core);
   erase_removed_members(core, change);
-  erase_orphaned_rows(snapshot, change.items());
-  erase_expired_tokens(snapshot, now + -kKeepExpiredToken, change.items());
-  for (const RefusedAgent& agent : refused_agents(snapshot)) {
-    if ((agent.at + kRefusalShown).unix_ns < now.unix_ns) change.items().erase(kRefusalItems, agent.name);
-  }
-
   STEPPE_CO_TRY_VOID(co_await change.commit());
   co_return Outcome<>();
 }
@@ -103,7 +82,7 @@ io::Task<Outcome<>> settle_member(Core& core, std::string id) {
 }  // namespace
 
 int64_t voucher_horizon(const state::Snapshot& snapshot) {
-  const auto row = snapshot.item(kHorizonItems, kHorizonRow);
+  const auto row = snapshot.item(tables::kMemberHorizon, kHorizonRow);
   return row ? parse_int(row->value()).value_or(INT64_MAX) : 0;
 }
 

@@ -6,6 +6,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/tables/tables.h"
 #include "init/io/host_address.h"
 
 namespace steppe::server {
@@ -14,18 +15,13 @@ namespace {
 constexpr std::string_view kRootRow = "root";
 
 uint64_t authority_index(const state::Snapshot& snapshot) {
-  const auto item = snapshot.item(kClusterAuthorityItems, kRootRow);
-  return item ? item->modify_index() : 0;
+  return tables::kClusterAuthority.row_index(snapshot, kRootRow);
 }
 
 }  // namespace
 
 std::optional<schema::ClusterAuthority> cluster_authority(const state::Snapshot& snapshot) {
-  const auto item = snapshot.item(kClusterAuthorityItems, kRootRow);
-  schema::SealedItem sealed;
-  schema::ClusterAuthority shown;
-  if (!item || !sealed.ParseFromString(item->value()) || !shown.ParseFromString(sealed.shown())) return std::nullopt;
-  return shown;
+  return tables::kClusterAuthority.find(snapshot, kRootRow);
 }
 
 endpoint::Outcome<enrollment::Authority> open_cluster_authority(Core& core) {
@@ -34,13 +30,13 @@ endpoint::Outcome<enrollment::Authority> open_cluster_authority(Core& core) {
   if (!shown) return endpoint::bad_request("this cluster issues no certificates: `steppe cluster adopt` turns that on");
 
   STEPPE_TRY(const Keyring::Opened opened,
-             core.keyring->open_item(kClusterAuthorityItems, *snapshot.item(kClusterAuthorityItems, kRootRow)));
+             core.keyring->open_item(tables::kClusterAuthority, *snapshot.item(tables::kClusterAuthority, kRootRow)));
   return enrollment::Authority{*shown, opened.secret};
 }
 
 io::Task<endpoint::Outcome<uint64_t>> store_cluster_authority(Core& core, enrollment::Authority authority) {
   STEPPE_CO_TRY(schema::ItemWrite sealed_row,
-                core.keyring->seal_item(kClusterAuthorityItems, kRootRow, authority.shown.SerializeAsString(),
+                core.keyring->seal_item(tables::kClusterAuthority, kRootRow, authority.shown.SerializeAsString(),
                                         authority.key.reveal()));
   ItemBatch batch;
   batch.add(std::move(sealed_row)).if_index(authority_index(core.store.snapshot()));

@@ -5,12 +5,9 @@
 #include "agent/cluster/enrollment/authority.h"
 #include "agent/endpoint/failure.h"
 #include "agent/server/core/core.h"
-#include "agent/state/item_kinds.h"
 
 // The cluster's authority as a sealed row.
 namespace steppe::server {
-
-inline constexpr std::string_view kClusterAuthorityItems = state::declared_kind("cluster_ca");
 
 // Needs no key of the keyring.
 std::optional<schema::ClusterAuthority> cluster_authority(const state::Snapshot& snapshot);

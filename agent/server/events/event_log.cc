@@ -18,6 +18,7 @@
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/services/catalog/catalog.h"
 #include "agent/state/row_facts.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 #include "init/base/or_default.h"
 
@@ -57,15 +58,15 @@ struct ItemTopic {
 };
 
 constexpr ItemTopic kItemTopics[] = {
-    {kTokenItems, "ACLToken", "ACLToken"},
-    {kPolicyItems, "ACLPolicy", "ACLPolicy"},
-    {kRoleItems, "ACLRole", "ACLRole"},
-    {kAuthMethodItems, "ACLAuthMethod", "AuthMethod"},
-    {kBindingItems, "ACLBindingRule", "ACLBindingRule"},
-    {kVariableItems, "Variable", "Metadata"},
-    {kServiceItems, "Service", "Service"},
-    {volumes::kHostVolumeItems, "HostVolume", "Volume"},
-    {volumes::kCsiVolumeItems, "CSIVolume", "Volume"},
+    {tables::kAclTokens, "ACLToken", "ACLToken"},
+    {tables::kAclPolicies, "ACLPolicy", "ACLPolicy"},
+    {tables::kAclRoles, "ACLRole", "ACLRole"},
+    {tables::kAuthMethods, "ACLAuthMethod", "AuthMethod"},
+    {tables::kBindingRules, "ACLBindingRule", "ACLBindingRule"},
+    {tables::kVariables, "Variable", "Metadata"},
+    {tables::kServices, "Service", "Service"},
+    {tables::kHostVolumes, "HostVolume", "Volume"},
+    {tables::kCsiVolumes, "CSIVolume", "Volume"},
 };
 
 // Null for the kinds of items that make no events.
@@ -164,28 +165,28 @@ std::optional<StateEvent> deployment_event(const state::Snapshot& snapshot, cons
 }
 
 void show_acl_item(std::string_view kind, const state::ItemView& item, StateEvent& event) {
-  if (kind == kTokenItems) {
-    auto token = acl_row<schema::ACLToken>(kind, item);
+  if (kind == tables::kAclTokens) {
+    auto token = tables::kAclTokens.decode_or_blank(item);
     token.clear_digest();
     event.payload = own(std::move(token));
-  } else if (kind == kRoleItems) {
-    auto role = acl_row<schema::ACLRole>(kind, item);
+  } else if (kind == tables::kAclRoles) {
+    auto role = tables::kAclRoles.decode_or_blank(item);
     event.filter_keys = {role.name()};
     event.payload = own(std::move(role));
-  } else if (kind == kBindingItems) {
-    auto rule = acl_row<schema::ACLBindingRule>(kind, item);
+  } else if (kind == tables::kBindingRules) {
+    auto rule = tables::kBindingRules.decode_or_blank(item);
     event.filter_keys = {rule.auth_method()};
     event.payload = own(std::move(rule));
-  } else if (kind == kAuthMethodItems) {
-    event.payload = own(acl_row<schema::ACLAuthMethod>(kind, item));
+  } else if (kind == tables::kAuthMethods) {
+    event.payload = own(tables::kAuthMethods.decode_or_blank(item));
   } else {
-    event.payload = own(acl_row<schema::ACLPolicy>(kind, item));
+    event.payload = own(tables::kAclPolicies.decode_or_blank(item));
   }
 }
 
 template <class Volume>
 StateEvent volume_event(const state::ItemView& item, StateEvent event, std::string_view verb) {
-  auto volume = volumes::row_of<Volume>(item);
+  auto volume = state::ItemTable<Volume>::decode_or_blank(item);
   event.type = std::string(event.topic).append(verb);
   event.key = volume.id();
   event.space = volume.namespace_();
@@ -200,11 +201,11 @@ std::optional<StateEvent> item_event(const state::Snapshot& snapshot, const Chan
   if (!item) return std::nullopt;
   const bool deleted = change.kind == Change::Kind::kDelete;
   StateEvent event{.topic = about.topic, .key = std::string(item->id()), .payload_name = about.payload_name};
-  if (about.kind == volumes::kHostVolumeItems)
+  if (about.kind == tables::kHostVolumes)
     return volume_event<schema::HostVolume>(*item, std::move(event), deleted ? "Deleted" : "Registered");
-  if (about.kind == volumes::kCsiVolumeItems)
+  if (about.kind == tables::kCsiVolumes)
     return volume_event<schema::CSIVolume>(*item, std::move(event), deleted ? "Deregistered" : "Registered");
-  if (about.kind != kVariableItems) {
+  if (about.kind != tables::kVariables) {
     event.type = std::string(about.topic) + (deleted ? "Deleted" : "Upserted");
     show_acl_item(about.kind, *item, event);
     return event;
@@ -220,7 +221,7 @@ std::optional<StateEvent> item_event(const state::Snapshot& snapshot, const Chan
 
 // One row holds all services of an allocation. As in Nomad, only those of the nomad provider make events.
 void add_service_events(const EventLog::Entry& entry, const Change& change, std::vector<StateEvent>& events) {
-  const std::string_view id = std::string_view(change.key).substr(kServiceItems.size() + 1);
+  const std::string_view id = std::string_view(change.key).substr(tables::kServices.name().size() + 1);
   const schema::ServiceSet before = or_default(stored_services(entry.before, id));
   const schema::ServiceSet after = or_default(stored_services(entry.after, id));
   for (const schema::ServiceSet* set : {&before, &after}) {
@@ -297,7 +298,7 @@ std::vector<StateEvent> events_of(const EventLog::Entry& entry, AllocEvents allo
   std::vector<StateEvent> events;
   for (const Change& change : entry.changes) {
     if (change.table == Table::kAllocs && allocs == AllocEvents::kLeftOut) continue;
-    if (change.table == Table::kItems && state::kind_of_item(change.key) == kServiceItems)
+    if (change.table == Table::kItems && state::kind_of_item(change.key) == tables::kServices)
       add_service_events(entry, change, events);
     else if (std::optional<StateEvent> event = event_of(entry, change)) events.push_back(*std::move(event));
   }

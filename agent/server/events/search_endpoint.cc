@@ -15,6 +15,7 @@
 #include "agent/server/events/read_rights.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/state/job_key.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
@@ -174,16 +175,15 @@ void find_storage(const Snapshot& snapshot, const endpoint::Call& call, std::str
   };
   std::set<std::string> ids;
   if (context == "host_volumes") {
-    for (const auto& one : volumes::rows_of<schema::HostVolume>(snapshot, volumes::kHostVolumeItems)) {
+    for (const auto& one : tables::kHostVolumes.list(snapshot)) {
       if (shown(one.namespace_(), kHostVolumeRead)) ids.insert(one.id());
     }
   } else if (context == "volumes") {
-    for (const auto& one : volumes::rows_of<schema::CSIVolume>(snapshot, volumes::kCsiVolumeItems)) {
+    for (const auto& one : tables::kCsiVolumes.list(snapshot)) {
       if (shown(one.namespace_(), kCsiListVolume) || shown(one.namespace_(), kCsiReadVolume)) ids.insert(one.id());
     }
   } else if (context == "plugins" && call.identity().allows(kPluginList, {})) {
-    for (const auto& one : volumes::rows_of<schema::CSIPluginInstance>(snapshot, volumes::kCsiPluginItems))
-      ids.insert(one.plugin_id());
+    for (const auto& one : tables::kCsiPlugins.list(snapshot)) ids.insert(one.plugin_id());
   }
   for (const std::string& id : ids) {
     if (!found.add(id)) break;
@@ -384,13 +384,9 @@ io::Task<Outcome<>> SearchEndpoint::by_part(const schema::FuzzySearchRequest& re
 }
 
 void SearchEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kSearchPrefixSearch>(&SearchEndpoint::by_prefix);
-  add.operator()<Method::kSearchFuzzySearch>(&SearchEndpoint::by_part);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kSearchPrefixSearch>(&SearchEndpoint::by_prefix);
+  methods.add<Method::kSearchFuzzySearch>(&SearchEndpoint::by_part);
 }
 
 }  // namespace steppe::server

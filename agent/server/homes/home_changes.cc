@@ -7,6 +7,7 @@
 #include "agent/model/node_names/node_names.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/members.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
@@ -128,8 +129,7 @@ Result<> check_no_namesake(const state::Snapshot& snapshot, const std::string& n
 
 schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView& node, const schema::Home& record) {
   const std::string node_id = node.id().text();
-  schema::Home home = volumes::find_row<schema::Home>(snapshot, volumes::kHomeItems, volumes::home_key(record))
-                          .value_or(record_for(record, "none"));
+  schema::Home home = tables::kHomes.find(snapshot, volumes::home_key(record)).value_or(record_for(record, "none"));
   HomeCopy reported = record.copies(0);
   reported.set_node_id(node_id);
   reported.set_node_name(std::string(node.name()));
@@ -231,11 +231,11 @@ std::vector<schema::ItemWrite> writes_for(const state::Snapshot& snapshot, const
   if (writes.empty()) return writes;
 
   const std::string prefix = volumes::key_of({home.namespace_(), home.job_id(), home.name(), ""});
-  for (const auto& claim : volumes::rows_of<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems, prefix)) {
-    const auto volume = volumes::find_row<schema::HostVolume>(snapshot, volumes::kHostVolumeItems, claim.volume_id());
+  for (const auto& claim : tables::kStickyClaims.list(snapshot, prefix)) {
+    const auto volume = tables::kHostVolumes.find(snapshot, claim.volume_id());
     const HomeCopy* copy = volume ? volumes::copy_on(home, volume->node_id()) : nullptr;
     if (copy == nullptr || copy == volumes::home_copy(snapshot, home)) continue;
-    writes.push_back(item_erase(volumes::kStickyClaimItems, volumes::sticky_key(claim)));
+    writes.push_back(tables::kStickyClaims.erase(volumes::sticky_key(claim)));
   }
   return writes;
 }

@@ -3,27 +3,28 @@
 #include <algorithm>
 
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/homes/home_changes.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
 namespace {
 
 constexpr Duration kReportsAfterRestore = std::chrono::seconds(5);
-constexpr Duration kForgetPause = std::chrono::seconds(1);
 constexpr size_t kHomeWritesInAnEntry = 512;
 
 // A new home frees no waiting evaluation, and neither does another start at the same home.
 bool frees_placements(const state::Snapshot& before, const state::Snapshot& after, std::string_view key) {
   const std::string_view kind = state::kind_of_item(key);
-  if (kind != volumes::kHomeItems) return kind == volumes::kHomeSettingsItems;
+  if (kind != tables::kHomes) return kind == tables::kHomeSettings;
 
   const std::string_view id = key.substr(kind.size() + 1);
-  const auto was = id.empty() ? std::nullopt : volumes::find_row<schema::Home>(before, kind, id);
+  const auto was = tables::kHomes.find(before, id);
   if (!was) return false;
-  const auto now = volumes::find_row<schema::Home>(after, kind, id);
+  const auto now = tables::kHomes.find(after, id);
   return !now || now->copies_size() != was->copies_size() || now->copies(0).released() ||
          now->copies(0).node_id() != was->copies(0).node_id();
 }
@@ -32,43 +33,32 @@ bool frees_placements(const state::Snapshot& before, const state::Snapshot& afte
 
 void Homes::add_methods(endpoint::Dispatcher& dispatcher) {
   using enum endpoint::Method;
-  const auto add = [&]<endpoint::Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<kHomeReport>(&Homes::report);
-  add.operator()<kHomeWatch>(&Homes::watch);
-  add.operator()<kAllocPredecessors>(&Homes::predecessors);
-  add.operator()<kHomeListOfJob>(&Homes::list_of_job);
-  add.operator()<kHomeListOfNode>(&Homes::list_of_node);
-  add.operator()<kHomeChange>(&Homes::change);
-  add.operator()<kHomeGetSettings>(&Homes::get_settings);
-  add.operator()<kHomeSetSettings>(&Homes::set_settings);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<kHomeReport>(&Homes::report);
+  methods.add<kHomeWatch>(&Homes::watch);
+  methods.add<kAllocPredecessors>(&Homes::predecessors);
+  methods.add<kHomeListOfJob>(&Homes::list_of_job);
+  methods.add<kHomeListOfNode>(&Homes::list_of_node);
+  methods.add<kHomeChange>(&Homes::change);
+  methods.add<kHomeGetSettings>(&Homes::get_settings);
+  methods.add<kHomeSetSettings>(&Homes::set_settings);
 }
 
 void Homes::lead() {
-  term_ = std::stop_source();
-  duties_.spawn(forget_removed_nodes(term_.get_token()));
+  core_.duties.start(Duty::kHomes, std::bind_front(&Homes::forget_removed_nodes, this));
 
   // An earlier leader may have gone between a change and what follows from it.
   const state::Snapshot snapshot = core_.store.snapshot();
-  if (snapshot.item_index(volumes::kHomeItems) == 0) return;
+  if (snapshot.item_index(tables::kHomes) == 0) return;
   enqueue_unblocked(core_, core_.blocked.unblock("", snapshot.index()));
-  nodes_removed_.set();
-}
-
-io::Task<void> Homes::stop() {
-  term_.request_stop();
-  co_await duties_.join();
 }
 
 void Homes::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
   if (before.restored_index() != after.restored_index()) claims_from_ = core_.loop.now() + kReportsAfterRestore;
-  if (!core_.leader || after.item_index(volumes::kHomeItems) == 0) return;
+  if (!core_.leader || after.item_index(tables::kHomes) == 0) return;
 
   const bool removed = after.node_count() < before.node_count();
-  if (removed) nodes_removed_.set();
+  if (removed) core_.duties.wake(Duty::kHomes);
 
   const auto frees = [&](const state::Change& change) {
     if (change.table == state::Table::kItems) return frees_placements(before, after, change.key);
@@ -117,16 +107,13 @@ Homes::Done Homes::send_home(AllocId id) {
   co_return endpoint::Outcome<>();
 }
 
-io::Task<void> Homes::forget_removed_nodes(std::stop_token stop) {
-  while ((co_await nodes_removed_.wait({.stop = stop})).ok()) {
-    if (!(co_await io::sleep_for(core_.loop, kForgetPause, stop)).ok()) co_return;
-    nodes_removed_.reset();
+Homes::Done Homes::forget_removed_nodes(DutyPass&) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  std::vector<schema::Home> homes = tables::kHomes.list(snapshot);
+  if (homes.empty()) co_return endpoint::Outcome<>();
 
-    const state::Snapshot snapshot = core_.store.snapshot();
-    std::vector<schema::Home> homes = volumes::rows_of<schema::Home>(snapshot, volumes::kHomeItems);
-    for (schema::Home& home : homes) drop_removed_nodes(snapshot, home);
-    if (!(co_await store(snapshot, homes)).ok()) nodes_removed_.set();
-  }
+  for (schema::Home& home : homes) drop_removed_nodes(snapshot, home);
+  co_return co_await store(snapshot, homes);
 }
 
 }  // namespace steppe::server

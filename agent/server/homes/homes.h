@@ -17,11 +17,10 @@ namespace steppe::server {
 // Homes in one server (agent/volumes/homes.h): their methods, and the leader's duties. Loop thread.
 class Homes {
  public:
-  explicit Homes(Core& core) : core_(core), duties_(core.loop), nodes_removed_(core.loop) {}
+  explicit Homes(Core& core) : core_(core) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   void lead();
-  io::Task<void> stop();
   void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
 
  private:
@@ -47,12 +46,9 @@ class Homes {
   Done store(const state::Snapshot& read_at, const std::vector<schema::Home>& homes);
   // Has the scheduler place the allocation anew, as `alloc stop` does.
   Done send_home(AllocId id);
-  io::Task<void> forget_removed_nodes(std::stop_token stop);
+  Done forget_removed_nodes(DutyPass& pass);
 
   Core& core_;
-  io::Scope duties_;
-  std::stop_source term_;
-  io::Event nodes_removed_;
   MonoTime claims_from_;  // after a restore, the nodes get time to report before any task starts on data
 };
 

@@ -7,6 +7,7 @@
 #include "agent/server/homes/drain_warnings.h"
 #include "agent/server/homes/home_changes.h"
 #include "agent/server/homes/predecessors.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -283,7 +284,7 @@ TEST_F(HomeRules, RowsEndWithTheFiles) {
   report_record(a_, gone);
 
   size_t rows = 0;
-  for (const std::string_view kind : {volumes::kHomeItems, volumes::kHomeIndexItems})
+  for (const std::string_view kind : {tables::kHomes.name(), tables::kHomeIndex.name()})
     snapshot().each_item(kind, {}, state::Order::kForward, [&](const state::ItemView&) { return ++rows > 0; });
   EXPECT_EQ(rows, 0U);
 }

@@ -11,6 +11,7 @@
 #include "agent/server/homes/predecessors.h"
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -138,10 +139,10 @@ Homes::Done Homes::watch(const schema::HomeWatchRequest& request, const Call& ca
     if (reply.differs()) return snapshot.index();
 
     for (const std::string& key : recorded) {
-      keys.push_back(state::WatchKey::item(volumes::kHomeItems, key));
+      keys.push_back(state::WatchKey::item(tables::kHomes, key));
 
       // Which copy is the home can depend on whose allocation ends first.
-      const auto home = volumes::find_row<schema::Home>(snapshot, volumes::kHomeItems, key);
+      const auto home = tables::kHomes.find(snapshot, key);
       if (!home || home->copies(0).node_id() == request.node_id()) continue;
       if (const auto later = volumes::find_alloc(snapshot, home->copies(0).alloc_id()))
         keys.push_back(state::WatchKey::row(state::Table::kAllocs, later->id()));

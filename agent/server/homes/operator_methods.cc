@@ -3,6 +3,7 @@
 #include "agent/server/homes/drain_warnings.h"
 #include "agent/server/homes/home_changes.h"
 #include "agent/server/homes/homes.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::server {
@@ -29,8 +30,8 @@ Homes::Done Homes::list_of_job(const schema::HomeListRequest& request, const Cal
     for (const schema::Home& home : volumes::homes_of_job(snapshot, call.space(), request.job_id()))
       show_home(snapshot, home, reply);
 
-    keys = {state::WatchKey::item(volumes::kHomeItems, "")};
-    return snapshot.item_index(volumes::kHomeItems);
+    keys = {state::WatchKey::item(tables::kHomes, "")};
+    return snapshot.item_index(tables::kHomes);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -54,8 +55,8 @@ Homes::Done Homes::list_of_node(const schema::HomeListRequest& request, const Ca
     }
     add_drain_warnings(snapshot, *node, may_read, reply);
 
-    keys = {state::WatchKey::item(volumes::kHomeItems, "")};
-    return snapshot.item_index(volumes::kHomeItems);
+    keys = {state::WatchKey::item(tables::kHomes, "")};
+    return snapshot.item_index(tables::kHomes);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -85,8 +86,8 @@ Homes::Done Homes::get_settings(const schema::EmptyRequest& request, const Call&
                                 schema::HomeSettingsReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     reply.mutable_settings()->set_wait_for_homes(volumes::waits_for_homes(snapshot).value_or(false));
-    keys = {state::WatchKey::item(volumes::kHomeSettingsItems, "")};
-    return snapshot.item_index(volumes::kHomeSettingsItems);
+    keys = {state::WatchKey::item(tables::kHomeSettings, "")};
+    return snapshot.item_index(tables::kHomeSettings);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }

@@ -13,22 +13,16 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/membership/state_image.h"
 #include "agent/state/table.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 #include "init/machine/join_token.h"
 
 namespace steppe::server {
 namespace {
 
-// With these, a drill would admit the living cluster's members, page its owner, prune its backups or boot its machines.
-constexpr std::string_view kErasedInDrill[] = {
-    kClusterAuthorityItems,
-    kMemberItems,
-    state::declared_kind("join_token"),
-    state::declared_kind("notify_target"),
-    state::declared_kind("backup_schedule"),
-    state::declared_kind("netboot"),
-    state::declared_kind("channel"),
-};
+bool is_erased_in_drill(const state::ItemKind& table) {
+  return table.restore == state::OnRestore::kNotInDrill || table.restore == state::OnRestore::kKeptInOwnCluster;
+}
 
 schema::ClusterMember member_of_restored(const std::string& name, const schema::Enrollment& own) {
   schema::ClusterMember member;
@@ -72,11 +66,11 @@ schema::Enrollment RestoredServer::old_cluster() {
 Result<enrollment::Authority> RestoredServer::authority_for(Purpose purpose, WallTime now) {
   const state::Snapshot state = snapshot();
   std::optional<schema::ClusterAuthority> shown = cluster_authority(state);
-  const auto row = state.item(kClusterAuthorityItems, "root");
+  const auto row = state.item(tables::kClusterAuthority, "root");
   if (!shown || !row) return enrollment::new_authority(enrollment::kDefaultTtl);
 
   // A drill opens it too, to show that a real restore could.
-  STEPPE_TRY(const Keyring::Opened opened, keyring_.open_item(kClusterAuthorityItems, *row));
+  STEPPE_TRY(const Keyring::Opened opened, keyring_.open_item(tables::kClusterAuthority, *row));
   if (purpose == Purpose::kDrill) return enrollment::new_authority(enrollment::kDefaultTtl);
 
   shown->set_generation(enrollment::generation_after_restore(shown->generation(), now));
@@ -99,7 +93,7 @@ Result<> RestoredServer::free_name(const std::string& name, WallTime now, ItemBa
     member.row.set_removed(true);
     member.row.set_replaced(true);
     member.row.set_removed_at(now.unix_ns);
-    batch.put(kMemberItems, member.row.id(), member.row.SerializeAsString());
+    batch.put(tables::kMembers, member.row.id(), member.row);
   }
   return {};
 }
@@ -111,21 +105,20 @@ void RestoredServer::found_cluster(const std::string& name, Purpose purpose, Ite
 
   schema::ServerRecord record;
   fill_record(own, record);
-  erase_all(state::kServerItems, batch);
-  batch.put(state::kServerItems, own.id, record.SerializeAsString());
+  erase_all(tables::kServers, batch);
+  batch.put(tables::kServers, own.id, record);
 
   const state::Snapshot state = snapshot();
-  schema::ClusterRecord cluster;
-  if (const auto saved = state.item(state::kClusterItems, "cluster")) (void)cluster.ParseFromString(saved->value());
+  schema::ClusterRecord cluster = tables::kClusterRecord.find_or_new(state, "cluster").row;
   if (!cluster.id().empty()) cluster.add_replaces(cluster.id());
   if (purpose == Purpose::kDrill) cluster.clear_replaces();
   cluster.set_id(identity_.cluster_id);
-  batch.put(state::kClusterItems, "cluster", cluster.SerializeAsString());
+  batch.put(tables::kClusterRecord, "cluster", cluster);
 
   // The new log begins at the state's index, so it has no offset.
   schema::LogOriginRecord origin;
   origin.set_restored_index(state.index() + 1);
-  batch.put(state::kClusterItems, "log", origin.SerializeAsString());
+  batch.put(tables::kLogOrigin, "log", origin);
 }
 
 Result<> RestoredServer::apply(uint32_t log_type, const google::protobuf::Message& command) {
@@ -149,13 +142,15 @@ Result<schema::Enrollment> RestoredServer::take_over(const enrollment::Applicant
 
   ItemBatch batch;
   if (purpose == Purpose::kDrill) {
-    for (const std::string_view kind : kErasedInDrill) erase_all(kind, batch);
+    for (const state::ItemKind& table : tables::all()) {
+      if (is_erased_in_drill(table)) erase_all(table.name, batch);
+    }
   } else {
     STEPPE_TRY_VOID(free_name(who.name, now, batch));
   }
 
   const schema::ClusterMember member = member_of_restored(who.name, own);
-  batch.put(kMemberItems, member.id(), member.SerializeAsString());
+  batch.put(tables::kMembers, member.id(), member);
   found_cluster(who.name, purpose, batch);
   STEPPE_TRY_VOID(apply(schema::LOG_ITEMS, batch.command()));
   return own;

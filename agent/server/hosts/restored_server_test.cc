@@ -6,6 +6,7 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/membership/snapshot_file.h"
 #include "agent/state/packed.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 #include "init/base/text.h"
 #include "init/io/path_file.h"
@@ -41,7 +42,7 @@ class Restoring : public testing::Test {
 
   int replaced_clusters() {
     const state::Snapshot snapshot = server_.snapshot();
-    const auto row = snapshot.item(state::kClusterItems, "cluster");
+    const auto row = snapshot.item(tables::kClusterRecord, "cluster");
     schema::ClusterRecord cluster;
     EXPECT_TRUE(row && cluster.ParseFromString(row->value()));
     return cluster.replaces_size();
@@ -65,7 +66,7 @@ TEST_F(Restoring, AReplacementKeepsAuthorityAndMembers) {
 
   EXPECT_EQ(replaced_clusters(), 1);
   EXPECT_EQ(present_members(server_.snapshot()).size(), 2U);
-  EXPECT_EQ(rows_of(state::kServerItems), 1);
+  EXPECT_EQ(rows_of(tables::kServers), 1);
   EXPECT_EQ(rows_of("backup_schedule"), 1);
   EXPECT_EQ(server_.snapshot().restored_index(), server_.snapshot().index());
 }
@@ -81,7 +82,7 @@ TEST_F(Restoring, ADrillSharesNothingWithTheLivingCluster) {
   EXPECT_NE(authority.certificate(), old_.certificate());
 
   EXPECT_EQ(replaced_clusters(), 0);
-  EXPECT_EQ(rows_of(kMemberItems), 1);
+  EXPECT_EQ(rows_of(tables::kMembers), 1);
   for (const char* kind : {"cluster_ca", "join_token", "backup_schedule", "channel"})
     EXPECT_EQ(rows_of(kind), 0) << kind;
 }

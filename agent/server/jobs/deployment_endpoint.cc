@@ -192,16 +192,14 @@ io::Task<Outcome<>> DeploymentEndpoint::set_health(const schema::DeploymentAlloc
 }
 
 void DeploymentEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) { return led(core_, *this, member, request, call, reply); });
-  };
-  add.operator()<Method::kDeploymentList>(&DeploymentEndpoint::list);
-  add.operator()<Method::kDeploymentGetDeployment>(&DeploymentEndpoint::get);
-  add.operator()<Method::kDeploymentAllocations>(&DeploymentEndpoint::allocations);
-  add.operator()<Method::kDeploymentPromote>(&DeploymentEndpoint::promote);
-  add.operator()<Method::kDeploymentPause>(&DeploymentEndpoint::pause);
-  add.operator()<Method::kDeploymentFail>(&DeploymentEndpoint::fail);
-  add.operator()<Method::kDeploymentSetAllocHealth>(&DeploymentEndpoint::set_health);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kDeploymentList>(&DeploymentEndpoint::list);
+  methods.add<Method::kDeploymentGetDeployment>(&DeploymentEndpoint::get);
+  methods.add<Method::kDeploymentAllocations>(&DeploymentEndpoint::allocations);
+  methods.add<Method::kDeploymentPromote>(&DeploymentEndpoint::promote);
+  methods.add<Method::kDeploymentPause>(&DeploymentEndpoint::pause);
+  methods.add<Method::kDeploymentFail>(&DeploymentEndpoint::fail);
+  methods.add<Method::kDeploymentSetAllocHealth>(&DeploymentEndpoint::set_health);
 }
 
 }  // namespace steppe::server

@@ -7,6 +7,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/jobs/deployment_waits.h"
 
 namespace steppe::server {
@@ -18,7 +19,6 @@ using Act = DeploymentVerdict::Act;
 namespace {
 
 // Changes within this share one look: a rolling update reports its allocs one by one.
-constexpr Duration kGather = std::chrono::milliseconds(250);
 
 // A version of a system job that fails on its late nodes is none to go back to.
 io::Task<Outcome<>> revoke_stability(Core& core, DeploymentId id) {
@@ -93,7 +93,7 @@ void DeploymentWatcher::follow(const Snapshot& snapshot, const DeploymentId& id)
 void DeploymentWatcher::note(const DeploymentId& id) {
   if (id.nil()) return;
   noted_.insert(id);
-  changed_.pulse();
+  core_.duties.wake(Duty::kDeployments);
 }
 
 void DeploymentWatcher::restore(const Snapshot& snapshot) {
@@ -117,24 +117,22 @@ std::optional<MonoTime> DeploymentWatcher::next_deadline() const {
   return first;
 }
 
-io::Task<void> DeploymentWatcher::run(std::stop_token stop) {
-  while (!stop.stop_requested()) {
-    if (noted_.empty()) {
-      io::Deadline deadline{.stop = stop};
-      if (const auto next = next_deadline()) deadline.at = *next;
-      static_cast<void>(co_await changed_.wait(deadline));
-    }
-    static_cast<void>(co_await io::sleep_for(core_.loop, kGather, stop));
-    const MonoTime now = core_.loop.now();
-    for (const auto& [id, watched] : watched_) {
-      if (watched.deadline && *watched.deadline <= now) noted_.insert(id);
-    }
-    while (!noted_.empty() && !stop.stop_requested()) {
-      const DeploymentId id = *noted_.begin();
-      noted_.erase(noted_.begin());
-      co_await look_at(id);
-    }
+io::Task<endpoint::Outcome<>> DeploymentWatcher::look_at_noted(DutyPass& pass) {
+  const MonoTime now = core_.loop.now();
+  for (const auto& [id, watched] : watched_) {
+    if (watched.deadline && *watched.deadline <= now) noted_.insert(id);
   }
+
+  while (!noted_.empty() && !pass.stop.stop_requested()) {
+    const DeploymentId id = *noted_.begin();
+    noted_.erase(noted_.begin());
+    co_await look_at(id);
+  }
+
+  // A report that is on its way when a deadline passes still counts.
+  constexpr Duration kGrace = std::chrono::milliseconds(250);
+  if (const auto next = next_deadline()) pass.again_at(std::max(*next, core_.loop.now()) + kGrace);
+  co_return endpoint::Outcome<>();
 }
 
 struct DeploymentWatcher::Picture {

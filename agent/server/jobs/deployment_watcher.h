@@ -13,14 +13,14 @@ namespace steppe::server {
 // is the leader's.
 class DeploymentWatcher {
  public:
-  explicit DeploymentWatcher(Core& core) : core_(core), changed_(core.loop) {}
+  explicit DeploymentWatcher(Core& core) : core_(core) {}
 
   // The deployment changed, whoever leads.
   void follow(const state::Snapshot& snapshot, const DeploymentId& id);
   // Something about the deployment, or an alloc of it, changed.
   void note(const DeploymentId& id);
   void restore(const state::Snapshot& snapshot);
-  io::Task<void> run(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> look_at_noted(DutyPass& pass);
 
  private:
   struct Watched {
@@ -36,7 +36,6 @@ class DeploymentWatcher {
   std::optional<MonoTime> next_deadline() const;
 
   Core& core_;
-  io::Event changed_;
   std::set<DeploymentId> noted_;
   std::map<DeploymentId, Watched> watched_;
 };

@@ -9,9 +9,9 @@
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/jobs/job_endpoint.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/items.h"
 #include "agent/state/job_key.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -21,39 +21,33 @@ using state::Snapshot;
 
 namespace {
 
-// On disk: never used for something else.
-constexpr std::string_view kScalingItems = state::declared_kind("job_scaling");
-constexpr std::string_view kTagItems = state::declared_kind("job_tags");
 constexpr int kMostEvents = 20;  // of a group
 constexpr int kMostTags = 100;   // of a job
 constexpr int kTries = 5;        // for an item that others change at the same time
 
 // The item of a job, if it is of this job and not of an earlier one of the name.
 template <class T>
-T read_job_item(const Snapshot& snapshot, std::string_view kind, const state::JobView& job) {
-  T item;
-  const auto row = snapshot.item(kind, state::job_key(job.ns(), job.id()));
-  const bool read = row && item.ParseFromString(row->value()) && item.job_create_index() == job.create_index();
-  if (!read) item.Clear();
+T read_job_item(const Snapshot& snapshot, const state::ItemTable<T>& table, const state::JobView& job) {
+  T item = table.find_or_new(snapshot, state::job_key(job.ns(), job.id())).row;
+  if (item.job_create_index() != job.create_index()) item.Clear();
   item.set_job_create_index(job.create_index());
   return item;
 }
 
 // Reads the job's item, lets `change` alter it, and stores it unless somebody else was faster; then once more.
 template <class T, class Change>
-io::Task<Outcome<uint64_t>> change_job_item(Core& core, std::string_view kind, std::string ns, std::string job_id,
-                                            Change change) {
+io::Task<Outcome<uint64_t>> change_job_item(Core& core, const state::ItemTable<T>& table, std::string ns,
+                                            std::string job_id, Change change) {
   for (int i = 0; i < kTries; ++i) {
     ItemBatch batch;
     {
       const Snapshot snapshot = core.store.snapshot();
       const auto job = snapshot.job(ns, job_id);
       if (!job) co_return endpoint::not_found("job");
-      T item = read_job_item<T>(snapshot, kind, *job);
+      T item = read_job_item(snapshot, table, *job);
       STEPPE_CO_TRY_VOID(change(snapshot, *job, item));
       const std::string id = state::job_key(ns, job_id);
-      const auto row = snapshot.item(kind, id);
-      batch.put(kind, id, item.SerializeAsString()).if_index(row ? row->modify_index() : 0);
+      batch.put(table, id, item).if_index(table.row_index(snapshot, id));
     }
     const Outcome<uint64_t> done = co_await batch.commit(core);
     if (done.ok()) co_return *done;
@@ -85,22 +79,21 @@ io::Task<Outcome<>> note_scaling(Core& core, std::string ns, std::string job_id,
     list = std::move(newer);
     return {};
   };
-  STEPPE_CO_TRY_VOID(
-      co_await change_job_item<schema::JobScalingEvents>(core, kScalingItems, std::move(ns), std::move(job_id), add));
+  STEPPE_CO_TRY_VOID(co_await change_job_item(core, tables::kJobScalingEvents, std::move(ns), std::move(job_id), add));
   co_return Outcome<>();
 }
 
 schema::JobScalingEvents scaling_events(const Snapshot& snapshot, const state::JobView& job) {
-  return read_job_item<schema::JobScalingEvents>(snapshot, kScalingItems, job);
+  return read_job_item(snapshot, tables::kJobScalingEvents, job);
 }
 
 bool has_tags(const Snapshot& snapshot, const state::JobView& job) {
-  return !read_job_item<schema::JobTags>(snapshot, kTagItems, job).versions().empty();
+  return !read_job_item(snapshot, tables::kJobTags, job).versions().empty();
 }
 
 std::optional<schema::Job> kept_version(const Snapshot& snapshot, const state::JobView& job, uint64_t version) {
   if (const auto view = snapshot.job_version(job.ns(), job.id(), version)) return view->decode();
-  const schema::JobTags tags = read_job_item<schema::JobTags>(snapshot, kTagItems, job);
+  const schema::JobTags tags = read_job_item(snapshot, tables::kJobTags, job);
   const schema::Job* tagged = find_version(tags, version);
   return tagged == nullptr ? std::nullopt : std::optional(*tagged);
 }
@@ -128,7 +121,7 @@ void show_tags(const Snapshot& snapshot, std::initializer_list<schema::Job*> job
   for (schema::Job* job : jobs) {
     const auto view = snapshot.job(job->namespace_(), job->id());
     if (!view) continue;
-    const schema::JobTags tags = read_job_item<schema::JobTags>(snapshot, kTagItems, *view);
+    const schema::JobTags tags = read_job_item(snapshot, tables::kJobTags, *view);
     if (const schema::Job* tagged = find_version(tags, job->version()))
       *job->mutable_version_tag() = tagged->version_tag();
   }
@@ -138,7 +131,7 @@ void add_tagged_versions(const Snapshot& snapshot, std::string_view ns, std::str
                          google::protobuf::RepeatedPtrField<schema::Job>* versions) {
   const auto view = snapshot.job(ns, job_id);
   if (!view) return;
-  const schema::JobTags tags = read_job_item<schema::JobTags>(snapshot, kTagItems, *view);
+  const schema::JobTags tags = read_job_item(snapshot, tables::kJobTags, *view);
   for (const schema::Job& tagged : tags.versions()) {
     const auto kept = std::ranges::find(*versions, tagged.version(), &schema::Job::version);
     if (kept == versions->end()) *versions->Add() = tagged;
@@ -178,7 +171,7 @@ io::Task<Outcome<>> JobEndpoint::tag(const schema::JobTagRequest& request, const
     return {};
   };
   STEPPE_CO_TRY(const uint64_t index,
-                co_await change_job_item<schema::JobTags>(core_, kTagItems, call.space(), request.job_id(), add));
+                co_await change_job_item(core_, tables::kJobTags, call.space(), request.job_id(), add));
   reply.set_name(tag.name());
   reply.set_description(tag.description());
   reply.set_tagged_time(tag.tagged_time());
@@ -195,7 +188,7 @@ io::Task<Outcome<>> JobEndpoint::untag(const schema::JobTagRequest& request, con
     return rpc_error(std::format("tag \"{}\" not found on job \"{}\"", request.name(), job.id()));
   };
   STEPPE_CO_TRY(const uint64_t index,
-                co_await change_job_item<schema::JobTags>(core_, kTagItems, call.space(), request.job_id(), remove));
+                co_await change_job_item(core_, tables::kJobTags, call.space(), request.job_id(), remove));
   reply.mutable_meta()->set_index(index);
   co_return Outcome<>();
 }

@@ -192,35 +192,33 @@ io::Task<Outcome<>> JobEndpoint::latest_deployment(const schema::JobSpecificRequ
 }
 
 void JobEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) { return led(core_, *this, member, request, call, reply); });
-  };
-  add.operator()<Method::kJobRegister>(&JobEndpoint::register_job);
-  add.operator()<Method::kJobDeregister>(&JobEndpoint::deregister);
-  add.operator()<Method::kJobEvaluate>(&JobEndpoint::evaluate);
-  add.operator()<Method::kJobRevert>(&JobEndpoint::revert);
-  add.operator()<Method::kJobStable>(&JobEndpoint::stable);
-  add.operator()<Method::kJobPlan>(&JobEndpoint::plan);
-  add.operator()<Method::kJobRights>(&JobEndpoint::missing_rights);
-  add.operator()<Method::kJobValidate>(&JobEndpoint::validate);
-  add.operator()<Method::kJobGetJob>(&JobEndpoint::get_job);
-  add.operator()<Method::kJobList>(&JobEndpoint::list);
-  add.operator()<Method::kJobGetJobVersions>(&JobEndpoint::versions);
-  add.operator()<Method::kJobGetJobSubmission>(&JobEndpoint::submission);
-  add.operator()<Method::kJobAllocations>(&JobEndpoint::allocations);
-  add.operator()<Method::kJobEvaluations>(&JobEndpoint::evaluations);
-  add.operator()<Method::kJobSummary>(&JobEndpoint::summary);
-  add.operator()<Method::kJobDeployments>(&JobEndpoint::deployments);
-  add.operator()<Method::kJobLatestDeployment>(&JobEndpoint::latest_deployment);
-  add.operator()<Method::kJobStatuses>(&JobEndpoint::statuses);
-  add.operator()<Method::kJobDispatch>(&JobEndpoint::dispatch);
-  add.operator()<Method::kJobGetActions>(&JobEndpoint::actions);
-  add.operator()<Method::kJobTagVersion>(&JobEndpoint::tag);
-  add.operator()<Method::kJobUntagVersion>(&JobEndpoint::untag);
-  add.operator()<Method::kJobScale>(&JobEndpoint::scale);
-  add.operator()<Method::kJobScaleStatus>(&JobEndpoint::scale_status);
-  add.operator()<Method::kScalingListPolicies>(&JobEndpoint::list_policies);
-  add.operator()<Method::kScalingGetPolicy>(&JobEndpoint::get_policy);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kJobRegister>(&JobEndpoint::register_job);
+  methods.add<Method::kJobDeregister>(&JobEndpoint::deregister);
+  methods.add<Method::kJobEvaluate>(&JobEndpoint::evaluate);
+  methods.add<Method::kJobRevert>(&JobEndpoint::revert);
+  methods.add<Method::kJobStable>(&JobEndpoint::stable);
+  methods.add<Method::kJobPlan>(&JobEndpoint::plan);
+  methods.add<Method::kJobRights>(&JobEndpoint::missing_rights);
+  methods.add<Method::kJobValidate>(&JobEndpoint::validate);
+  methods.add<Method::kJobGetJob>(&JobEndpoint::get_job);
+  methods.add<Method::kJobList>(&JobEndpoint::list);
+  methods.add<Method::kJobGetJobVersions>(&JobEndpoint::versions);
+  methods.add<Method::kJobGetJobSubmission>(&JobEndpoint::submission);
+  methods.add<Method::kJobAllocations>(&JobEndpoint::allocations);
+  methods.add<Method::kJobEvaluations>(&JobEndpoint::evaluations);
+  methods.add<Method::kJobSummary>(&JobEndpoint::summary);
+  methods.add<Method::kJobDeployments>(&JobEndpoint::deployments);
+  methods.add<Method::kJobLatestDeployment>(&JobEndpoint::latest_deployment);
+  methods.add<Method::kJobStatuses>(&JobEndpoint::statuses);
+  methods.add<Method::kJobDispatch>(&JobEndpoint::dispatch);
+  methods.add<Method::kJobGetActions>(&JobEndpoint::actions);
+  methods.add<Method::kJobTagVersion>(&JobEndpoint::tag);
+  methods.add<Method::kJobUntagVersion>(&JobEndpoint::untag);
+  methods.add<Method::kJobScale>(&JobEndpoint::scale);
+  methods.add<Method::kJobScaleStatus>(&JobEndpoint::scale_status);
+  methods.add<Method::kScalingListPolicies>(&JobEndpoint::list_policies);
+  methods.add<Method::kScalingGetPolicy>(&JobEndpoint::get_policy);
 }
 
 }  // namespace steppe::server

@@ -9,6 +9,7 @@
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/state/job_key.h"
 #include "init/base/text.h"
 
@@ -75,7 +76,7 @@ void PeriodicLauncher::note(const Snapshot& snapshot, const std::string& job_key
   // Due and about to be launched: a change of the job at this moment must not move it on.
   if (launches(*job) && due != due_.end() && due->second <= core_.loop.wall()) return;
   track(*job, core_.loop.wall());
-  changed_.pulse();
+  core_.duties.wake(Duty::kPeriodicJobs);
 }
 
 void PeriodicLauncher::restore(const Snapshot& snapshot) {
@@ -120,32 +121,28 @@ void PeriodicLauncher::reckon_anew() {
   }
 }
 
-io::Task<void> PeriodicLauncher::run(std::stop_token stop) {
-  while (!stop.stop_requested()) {
-    const WallTime now = core_.loop.wall();
-    if (now < looked_at_) reckon_anew();
-    looked_at_ = now;
-    std::optional<WallTime> first;
-    std::vector<std::pair<std::string, WallTime>> due;
-    for (const auto& [key, at] : due_) {
-      if (at <= now) due.emplace_back(key, at);
-      if (!first || at < *first) first = at;
-    }
-    for (const auto& [key, at] : due) {
-      const auto [ns, id] = split_key(key);
-      auto launched = co_await launch(ns, id, at);
-      if (!launched.ok()) core_.log.warn("periodic launch did not happen", {{"job", id}, {"error", launched.error()}});
-      const Snapshot snapshot = core_.store.snapshot();
-      due_.erase(key);
-      if (const auto job = snapshot.job(ns, id)) track(*job, std::max(at, core_.loop.wall()));
-    }
-    if (!due.empty()) continue;
-    io::Deadline deadline{.stop = stop};
-    // The wall clock may jump: looked at each minute at least.
-    deadline.at = core_.loop.now() + std::chrono::minutes(1);
-    if (first) deadline.at = std::min(deadline.at, core_.loop.now() + std::max(Duration::zero(), *first - now));
-    static_cast<void>(co_await changed_.wait(deadline));
+io::Task<endpoint::Outcome<>> PeriodicLauncher::launch_due(DutyPass& pass) {
+  const WallTime now = core_.loop.wall();
+  if (now < looked_at_) reckon_anew();
+  looked_at_ = now;
+
+  std::vector<std::pair<std::string, WallTime>> due;
+  for (const auto& [key, at] : due_) {
+    if (at <= now) due.emplace_back(key, at);
   }
+
+  for (const auto& [key, at] : due) {
+    const auto [ns, id] = split_key(key);
+    auto launched = co_await launch(ns, id, at);
+    if (!launched.ok()) core_.log.warn("periodic launch did not happen", {{"job", id}, {"error", launched.error()}});
+    const Snapshot snapshot = core_.store.snapshot();
+    due_.erase(key);
+    if (const auto job = snapshot.job(ns, id)) track(*job, std::max(at, core_.loop.wall()));
+  }
+
+  const auto first = std::ranges::min_element(due_, {}, [](const auto& entry) { return entry.second; });
+  if (first != due_.end()) pass.again_in(first->second - core_.loop.wall());
+  co_return endpoint::Outcome<>();
 }
 
 io::Task<Outcome<PeriodicLauncher::Launched>> PeriodicLauncher::launch(std::string ns, std::string job_id, WallTime at, bool forced) {

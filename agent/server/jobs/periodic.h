@@ -15,12 +15,12 @@ namespace steppe::server {
 // last child says when that was, so garbage collection leaves it.
 class PeriodicLauncher {
  public:
-  explicit PeriodicLauncher(Core& core) : core_(core), changed_(core.loop) {}
+  explicit PeriodicLauncher(Core& core) : core_(core) {}
 
   // The job was registered, changed, stopped or purged.
   void note(const state::Snapshot& snapshot, const std::string& job_key);
   void restore(const state::Snapshot& snapshot);
-  io::Task<void> run(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> launch_due(DutyPass& pass);
   // Launches one now, whatever the time; the overlap rule holds. 500 with Nomad's text when it may not be.
   struct Launched {
     uint64_t index = 0;
@@ -35,7 +35,6 @@ class PeriodicLauncher {
   void reckon_anew();
 
   Core& core_;
-  io::Event changed_;
   std::map<std::string, WallTime> due_;  // by job key
   WallTime looked_at_;
 };

@@ -1,11 +1,11 @@
 #include "agent/server/jobs/purged_jobs.h"
 
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/duty_list.h"
 
 namespace steppe::server {
 namespace {
 
-constexpr Duration kGather = std::chrono::seconds(1);
 constexpr int kMostIds = 20'000;  // of one log entry
 
 // False: the command is full, and the job has more.
@@ -30,24 +30,26 @@ bool add_finished(const state::Snapshot& snapshot, const std::string& space, con
 void PurgedJobs::note(const state::Snapshot& snapshot, std::string_view space, std::string_view job_id) {
   if (snapshot.job(space, job_id)) return;
   noted_.emplace(space, job_id);
-  core_.purged.pulse();
+  core_.duties.wake(Duty::kPurgedJobs);
 }
 
-io::Task<void> PurgedJobs::run(std::stop_token stop) {
-  while (!stop.stop_requested()) {
-    if (noted_.empty()) (void)co_await core_.purged.wait({.stop = stop});
-    if (!(co_await io::sleep_for(core_.loop, kGather, stop)).ok()) break;
-    schema::LogGcReap command;
-    decltype(noted_) taken;
-    while (!noted_.empty() &&
-           add_finished(core_.store.snapshot(), noted_.begin()->first, noted_.begin()->second, command))
-      taken.insert(noted_.extract(noted_.begin()));
-    if (command.alloc_ids().empty() && command.deployment_ids().empty()) continue;
-    command.set_unix_ns(core_.loop.wall().unix_ns);
-    const auto done = co_await core_.commands.propose(schema::LOG_GC_REAP, command);
-    if (!done.ok()) noted_.merge(taken);
+io::Task<endpoint::Outcome<>> PurgedJobs::remove_noted(DutyPass&) {
+  schema::LogGcReap command;
+  decltype(noted_) taken;
+  while (!noted_.empty() &&
+         add_finished(core_.store.snapshot(), noted_.begin()->first, noted_.begin()->second, command))
+    taken.insert(noted_.extract(noted_.begin()));
+  if (command.alloc_ids().empty() && command.deployment_ids().empty()) co_return endpoint::Outcome<>();
+
+  command.set_unix_ns(core_.loop.wall().unix_ns);
+  const auto done = co_await core_.commands.propose(schema::LOG_GC_REAP, command);
+  if (!done.ok()) {
+    noted_.merge(taken);
+    co_return done.error();
   }
-  noted_.clear();
+
+  if (!noted_.empty()) core_.duties.wake(Duty::kPurgedJobs);
+  co_return endpoint::Outcome<>();
 }
 
 }  // namespace steppe::server

@@ -18,7 +18,7 @@ class PurgedJobs {
 
   // A row of this job has changed. Does nothing if the job exists.
   void note(const state::Snapshot& snapshot, std::string_view space, std::string_view job_id);
-  io::Task<void> run(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> remove_noted(DutyPass& pass);
 
  private:
   Core& core_;

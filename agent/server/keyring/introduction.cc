@@ -12,6 +12,7 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/keyring/members.h"
 #include "agent/server/keyring/tokens.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/bytes.h"
 #include "init/base/ids.h"
 
@@ -44,10 +45,8 @@ std::string fault_of(Core& core, const schema::Node& node, const std::string& to
 }
 
 bool came_before(const state::Snapshot& snapshot, const schema::Node& node) {
-  const auto row = snapshot.item(kIntroducedNodes, node.id());
-  schema::IntroducedNodeRecord record;
-  return row && record.ParseFromString(row->value()) &&
-         record.secret_digest() == connections::node_key(node.secret_id()).reveal();
+  const auto record = tables::kIntroducedNodes.find(snapshot, node.id());
+  return record && record->secret_digest() == connections::node_key(node.secret_id()).reveal();
 }
 
 io::Task<Outcome<>> write_down(Core& core, const schema::Node& node) {
@@ -55,7 +54,7 @@ io::Task<Outcome<>> write_down(Core& core, const schema::Node& node) {
   record.set_secret_digest(connections::node_key(node.secret_id()).reveal());
   record.set_introduced_at(core.loop.wall().unix_ns);
   ItemBatch batch;
-  batch.put(kIntroducedNodes, node.id(), record.SerializeAsString());
+  batch.put(tables::kIntroducedNodes, node.id(), record);
 
   // A new cluster raises its version in its first moments, while its first server's own node registers.
   for (int tries = 0; tries < 20 && !core.commands.allowed(batch.command()).ok(); ++tries)
@@ -109,9 +108,8 @@ io::Task<Outcome<>> admit_node(Core& core, const schema::Node& node, const std::
 connections::NodeKeys keys_of_node(Core& core, const std::string& node_id, std::string_view introduction) {
   connections::NodeKeys out;
   const state::Snapshot snapshot = core.store.snapshot();
-  schema::IntroducedNodeRecord record;
-  if (const auto row = snapshot.item(kIntroducedNodes, node_id); row && record.ParseFromString(row->value())) {
-    out.own = Secret(record.secret_digest());
+  if (const auto record = tables::kIntroducedNodes.find(snapshot, node_id)) {
+    out.own = Secret(record->secret_digest());
   } else if (const auto id = NodeId::parse(node_id); id.ok()) {
     if (const auto node = snapshot.node(*id)) out.own = connections::node_key(node->secret());
   }
@@ -148,8 +146,8 @@ std::string keyed_digest(const Secret& key, std::string_view text) {
 }
 
 io::Task<Outcome<>> forget_introduction(Core& core, const std::string& node_id) {
-  if (!core.store.snapshot().item(kIntroducedNodes, node_id)) co_return Outcome<>();
-  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(kIntroducedNodes, node_id).commit(core));
+  if (!core.store.snapshot().item(tables::kIntroducedNodes, node_id)) co_return Outcome<>();
+  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(tables::kIntroducedNodes, node_id).commit(core));
   co_return Outcome<>();
 }
 

@@ -6,16 +6,12 @@
 #include "agent/endpoint/failure.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/core.h"
-#include "agent/state/item_kinds.h"
 #include "init/io/task.h"
 
 // Which machines may become nodes: `client_introduction` in the server block. A node that the state knows proves itself by
 // its secret. Any other one brings a token that `node intro create` made, or was brought in by one before: that is written
 // down and outlasts its row, until an operator purges the node.
 namespace steppe::server {
-
-// IntroducedNodeRecord by node id
-inline constexpr std::string_view kIntroducedNodes = state::declared_kind("introduced_node");
 
 // `token` as it came with the registration; empty: none. 403 when the node may not register.
 io::Task<endpoint::Outcome<>> admit_node(Core& core, const schema::Node& node, const std::string& token);

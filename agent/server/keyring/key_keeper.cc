@@ -8,6 +8,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/rsa_tokens.h"
+#include "agent/state/tables/tables.h"
 #include "init/frame/frame.h"
 
 namespace steppe::server {
@@ -141,13 +142,13 @@ io::Task<Outcome<>> KeyKeeper::found_keyring() {
   const auto key = co_await shared_key();
   if (!key.ok()) co_return Outcome<>();  // asked again soon
   const state::Snapshot snapshot = parts_.core.store.snapshot();
-  const auto row = snapshot.item(state::kClusterItems, "cluster");
   schema::ClusterRecord cluster;
-  if (!row || !cluster.ParseFromString(row->value()) || !cluster.recovery_key().empty()) co_return Outcome<>();
+  if (!tables::kClusterRecord.read(snapshot, "cluster", cluster) || !cluster.recovery_key().empty())
+    co_return Outcome<>();
   STEPPE_CO_TRY(const std::string id, cipher::fingerprint(*key));
   cluster.set_recovery_key(id);
-  schema::ItemWrite named = item_put(state::kClusterItems, "cluster", cluster.SerializeAsString());
-  named.set_expected_index(row->modify_index());
+  schema::ItemWrite named = tables::kClusterRecord.put("cluster", cluster);
+  named.set_expected_index(tables::kClusterRecord.row_index(snapshot, "cluster"));
   std::vector<schema::ItemWrite> writes{std::move(named)};
   if (!ring_.active()) {
     STEPPE_CO_TRY(schema::ItemWrite first, ring_.new_root_key(id, root_key::kActive, parts_.loop.wall()));
@@ -176,8 +177,7 @@ io::Task<Outcome<>> KeyKeeper::seal_anew(const RootKey& old) {
   for (const std::string_view kind : sealed_kinds()) {
     std::vector<std::string> ids;
     parts_.core.store.snapshot().each_item(kind, {}, state::Order::kForward, [&](const state::ItemView& item) {
-      schema::SealedItem sealed;
-      if (sealed.ParseFromString(item.value()) && sealed.sealed().starts_with(old.id)) ids.emplace_back(item.id());
+      if (is_sealed_by(item, old.id)) ids.emplace_back(item.id());
       return true;
     });
     for (const std::string& id : ids) {

@@ -7,10 +7,13 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/tokens.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/ids.h"
 
 namespace steppe::server {
 namespace {
+
+using Envelopes = state::ItemTable<schema::SealedItem>;  // reads the rows of any sealed table whole
 
 constexpr size_t kKeyIdBytes = 36;  // of a UUID as text, before what its key encrypted
 
@@ -18,23 +21,32 @@ std::string place_of(std::string_view kind, std::string_view id) { return state:
 
 std::string_view key_of(std::string_view sealed) { return sealed.substr(0, std::min(sealed.size(), kKeyIdBytes)); }
 
-std::string root_key_place(std::string_view id) { return place_of(kRootKeyItems, id); }
+std::string root_key_place(std::string_view id) { return place_of(tables::kRootKeys, id); }
 
 }  // namespace
 
 std::vector<std::string_view> sealed_kinds() {
   std::vector<std::string_view> names;
-  for (const state::ItemKind& kind : state::item_kinds::kAll) {
-    if (kind.storage == state::ItemKind::Storage::kSealed) names.push_back(kind.name);
+  for (const state::ItemKind& kind : tables::all()) {
+    if (kind.storage == state::Storage::kSealed) names.push_back(kind.name);
   }
   return names;
 }
 
+bool is_sealed_by(const state::ItemView& item, std::string_view key_id) {
+  const std::optional<schema::SealedItem> sealed = Envelopes::decode(item);
+  return sealed && key_of(sealed->sealed()) == key_id;
+}
+
+schema::ItemWrite with_clear_part(std::string_view kind, const state::ItemView& item, std::string shown) {
+  schema::SealedItem sealed = Envelopes::decode_or_blank(item);
+  sealed.set_shown(std::move(shown));
+  return state::encoded_put(kind, item.id(), sealed.SerializeAsString(), item.modify_index());
+}
+
 std::string Keyring::recovery_key() const {
   const state::Snapshot snapshot = store_.snapshot();
-  schema::ClusterRecord cluster;
-  if (const auto row = snapshot.item(state::kClusterItems, "cluster")) (void)cluster.ParseFromString(row->value());
-  return cluster.recovery_key();
+  return tables::kClusterRecord.find_or_new(snapshot, "cluster").row.recovery_key();
 }
 
 Result<std::string> Keyring::learn(const Secret& key) {
@@ -59,13 +71,11 @@ std::vector<std::string> Keyring::missing() const {
 std::vector<RootKey> Keyring::root_keys() const {
   std::vector<RootKey> out;
   const state::Snapshot snapshot = store_.snapshot();
-  snapshot.each_item(kRootKeyItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
-    RootKey key{.id = std::string(item.id()),
-                .record = {},
-                .create_index = item.create_index(),
-                .modify_index = item.modify_index()};
-    if (key.record.ParseFromString(item.value())) out.push_back(std::move(key));
-    return true;
+  tables::kRootKeys.each(snapshot, "", [&](const state::ItemView& item, schema::RootKeyRecord& record) {
+    out.push_back({.id = std::string(item.id()),
+                   .record = std::move(record),
+                   .create_index = item.create_index(),
+                   .modify_index = item.modify_index()});
   });
   std::ranges::sort(out, {}, &RootKey::create_index);
   return out;
@@ -82,9 +92,8 @@ std::optional<RootKey> Keyring::active() const {
 Result<schema::RootKeySecrets*> Keyring::secrets_of(const std::string& key_id) {
   if (const auto known = opened_.find(key_id); known != opened_.end()) return &known->second;
   const state::Snapshot snapshot = store_.snapshot();
-  const auto row = snapshot.item(kRootKeyItems, key_id);
   schema::RootKeyRecord record;
-  if (!row || !record.ParseFromString(row->value()))
+  if (!tables::kRootKeys.read(snapshot, key_id, record))
     return Error(Code::kNotFound, std::format("the cluster has no root key {}", key_id));
   const auto recovery = recovery_keys_.find(record.recovery_key());
   if (recovery == recovery_keys_.end()) {
@@ -120,16 +129,15 @@ Result<schema::ItemWrite> Keyring::seal_item(std::string_view kind, std::string_
   schema::SealedItem item;
   STEPPE_TRY(*item.mutable_sealed(), seal(secret, place_of(kind, id)));
   item.set_shown(std::move(shown));
-  return item_put(kind, id, item.SerializeAsString());
+  return state::encoded_put(kind, id, item.SerializeAsString());
 }
 
 Result<Keyring::Opened> Keyring::open_item(std::string_view kind, const state::ItemView& item) {
-  schema::SealedItem sealed;
-  if (!sealed.ParseFromString(item.value()))
-    return Error(Code::kCorrupt, std::format("{} {} does not decode", kind, item.id()));
+  std::optional<schema::SealedItem> sealed = Envelopes::decode(item);
+  if (!sealed) return Error(Code::kCorrupt, std::format("{} {} does not decode", kind, item.id()));
   STEPPE_TRY(Secret secret,
-             open(sealed.sealed(), place_of(kind, item.id())).wrap(std::format("{} {}", kind, item.id())));
-  return Opened{.shown = std::move(*sealed.mutable_shown()), .secret = std::move(secret)};
+             open(sealed->sealed(), place_of(kind, item.id())).wrap(std::format("{} {}", kind, item.id())));
+  return Opened{.shown = std::move(*sealed->mutable_shown()), .secret = std::move(secret)};
 }
 
 Result<Keyring::Signing> Keyring::signing_key(std::string_view key_id) {
@@ -162,8 +170,7 @@ bool Keyring::in_use(std::string_view key_id) const {
   bool used = false;
   for (const std::string_view kind : sealed_kinds()) {
     snapshot.each_item(kind, {}, state::Order::kForward, [&](const state::ItemView& item) {
-      schema::SealedItem sealed;
-      used = sealed.ParseFromString(item.value()) && key_of(sealed.sealed()) == key_id;
+      used = is_sealed_by(item, key_id);
       return !used;
     });
     if (used) break;
@@ -191,7 +198,7 @@ Result<schema::ItemWrite> Keyring::new_root_key(const std::string& recovery_key,
   schema::RootKeySecrets secrets;
   secrets.set_cipher(cipher::random_key(rng_).reveal());
   secrets.set_signing(cipher::random_key(rng_).reveal());
-  schema::ItemWrite write = item_put(kRootKeyItems, Uuid::random(rng_).text(), {});
+  schema::ItemWrite write = tables::kRootKeys.put(Uuid::random(rng_).text(), {});
   write.set_expected_index(0);
   schema::RootKeyRecord record;
   record.set_state(std::string(state));
@@ -211,7 +218,7 @@ schema::ItemWrite Keyring::with_state(const RootKey& key, std::string_view state
   schema::RootKeyRecord record = key.record;
   record.set_state(std::string(state));
   if (state == root_key::kActive) record.clear_publish_time();
-  schema::ItemWrite write = item_put(kRootKeyItems, key.id, record.SerializeAsString());
+  schema::ItemWrite write = tables::kRootKeys.put(key.id, record);
   write.set_expected_index(key.modify_index);
   return write;
 }

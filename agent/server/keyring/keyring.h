@@ -9,7 +9,6 @@
 
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/log.pb.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/items.h"
 #include "agent/state/snapshot.h"
 #include "agent/state/store.h"
@@ -22,23 +21,14 @@
 //   recovery key   on the servers' disks alone, the same on each (key_keeper.h): never in the log, the state or a snapshot.
 //                  One snapshot and this key give everything back
 //   root keys      rows of the state, encrypted by the recovery key; one is active, the others open what they sealed
-//   sealed rows    items whose secret part a root key encrypts: variables, and what else item_kinds.h marks as sealed
+//   sealed rows    items whose secret part a root key encrypts: variables, and what else tables.h marks as sealed
 namespace steppe::server {
-
-inline constexpr std::string_view kRootKeyItems = state::declared_kind("root_key");  // RootKeyRecord by key id
-inline constexpr std::string_view kVariableItems = state::declared_kind("variable");  // SealedItem
-inline constexpr std::string_view kTokenItems = state::declared_kind("acl_token");  // SealedItem (acl_records.h)
-inline constexpr std::string_view kAuthMethodItems = state::declared_kind("acl_method");  // likewise
-// likewise (agent/os/netboot/rows.h)
-inline constexpr std::string_view kNetbootSecretItems = state::declared_kind("netboot-secret");
-inline constexpr std::string_view kKvItems = state::declared_kind("kv");  // likewise (services/kv_endpoint.h)
-// likewise: CSISecrets, by the key of its volume
-inline constexpr std::string_view kCsiSecretItems = state::declared_kind("csi_secret");
-// likewise (services/connect_endpoint.h)
-inline constexpr std::string_view kConnectAuthorityItems = state::declared_kind("connect_ca");
 
 // All kinds whose rows are SealedItem.
 std::vector<std::string_view> sealed_kinds();
+bool is_sealed_by(const state::ItemView& item, std::string_view key_id);
+// Returns the write that replaces the clear part of a sealed row and keeps its secret, if the row has not changed.
+schema::ItemWrite with_clear_part(std::string_view kind, const state::ItemView& item, std::string shown);
 
 namespace root_key {
 inline constexpr std::string_view kActive = "active";

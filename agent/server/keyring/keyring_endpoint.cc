@@ -7,6 +7,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/keyring/workload_identity.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -31,10 +32,10 @@ void show(const RootKey& key, schema::RootKeyMeta& out) {
 io::Task<Outcome<>> KeyringEndpoint::list(const schema::EmptyRequest& request, const Call& call,
                                           schema::KeyringListReply& reply) {
   const auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    keys.push_back(state::WatchKey::item(kRootKeyItems, {}));
+    keys.push_back(state::WatchKey::item(tables::kRootKeys, {}));
     reply.clear_keys();
     for (const RootKey& key : core_.keyring->root_keys()) show(key, *reply.add_keys());
-    return snapshot.item_index(kRootKeyItems);
+    return snapshot.item_index(tables::kRootKeys);
   };
   return answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -84,7 +85,7 @@ io::Task<Outcome<>> KeyringEndpoint::remove(const schema::KeyringDeleteRequest& 
                       (has_signed && workloads_signed_before(core_.store.snapshot(), found->modify_index));
   if (!request.force() && in_use) co_return rpc_error("root key in use, cannot delete");
   ItemBatch batch;
-  batch.erase(kRootKeyItems, found->id).if_index(found->modify_index);
+  batch.erase(tables::kRootKeys, found->id).if_index(found->modify_index);
   co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
@@ -97,15 +98,11 @@ io::Task<Outcome<>> KeyringEndpoint::introduce(const schema::ClientIntroductionR
 }
 
 void KeyringEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kKeyringList>(&KeyringEndpoint::list);
-  add.operator()<Method::kKeyringRotate>(&KeyringEndpoint::rotate);
-  add.operator()<Method::kKeyringDelete>(&KeyringEndpoint::remove);
-  add.operator()<Method::kACLCreateClientIntroductionToken>(&KeyringEndpoint::introduce);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kKeyringList>(&KeyringEndpoint::list);
+  methods.add<Method::kKeyringRotate>(&KeyringEndpoint::rotate);
+  methods.add<Method::kKeyringDelete>(&KeyringEndpoint::remove);
+  methods.add<Method::kACLCreateClientIntroductionToken>(&KeyringEndpoint::introduce);
 }
 
 }  // namespace steppe::server

@@ -7,6 +7,7 @@
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/keyring/tokens.h"
 #include "agent/server/test_cluster.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -39,7 +40,7 @@ class KeyringOfCluster : public testing::Test {
   // A row as the variables' are.
   void put(const std::string& id, const std::string& secret) {
     schema::LogItems command;
-    *command.add_writes() = *ring().seal_item(kVariableItems, id, "shown", secret);
+    *command.add_writes() = *ring().seal_item(tables::kVariables, id, "shown", secret);
     c.run([](Server& server, schema::LogItems what) -> io::Task<void> {
       const auto done = co_await server.core().commands.request(schema::LOG_ITEMS, what);
       EXPECT_TRUE(done.ok());
@@ -47,7 +48,7 @@ class KeyringOfCluster : public testing::Test {
   }
   std::string secret(const std::string& id) {
     const state::Snapshot snapshot = c.snapshot();
-    const auto opened = ring().open_item(kVariableItems, *snapshot.item(kVariableItems, id));
+    const auto opened = ring().open_item(tables::kVariables, *snapshot.item(tables::kVariables, id));
     return opened.ok() ? opened->secret.reveal() : std::string(opened.error().message());
   }
 
@@ -58,7 +59,7 @@ TEST_F(KeyringOfCluster, ARowOpensInItsOwnPlaceAlone) {
   put("a", "marked value");
   EXPECT_EQ(secret("a"), "marked value");
   const state::Snapshot snapshot = c.snapshot();
-  const auto item = snapshot.item(kVariableItems, "a");
+  const auto item = snapshot.item(tables::kVariables, "a");
   EXPECT_EQ(item->value().find("marked"), std::string::npos);
   schema::SealedItem sealed;
   ASSERT_TRUE(sealed.ParseFromString(item->value()));
@@ -74,7 +75,7 @@ TEST_F(KeyringOfCluster, AServerWithoutTheRecoveryKeySaysSo) {
   ASSERT_TRUE(other.learn(ring().recovery_keys().begin()->second).ok());
   EXPECT_TRUE(other.missing().empty());
   const state::Snapshot snapshot = c.snapshot();
-  EXPECT_EQ(other.open_item(kVariableItems, *snapshot.item(kVariableItems, "a"))->secret.reveal(), "value");
+  EXPECT_EQ(other.open_item(tables::kVariables, *snapshot.item(tables::kVariables, "a"))->secret.reveal(), "value");
 }
 
 TEST_F(KeyringOfCluster, RotatesAndKeepsWhatIsNeeded) {

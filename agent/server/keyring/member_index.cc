@@ -1,5 +1,6 @@
 #include "agent/server/keyring/member_index.h"
 
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -30,14 +31,14 @@ MemberIndex& MemberIndex::of(Core& core) {
   MemberIndex& index = *core.member_index;
   const state::Snapshot snapshot = core.store.snapshot();
   const bool current =
-      index.table_index_ == snapshot.item_index(kMemberItems) && index.restored_index_ == snapshot.restored_index();
+      index.table_index_ == snapshot.item_index(tables::kMembers) && index.restored_index_ == snapshot.restored_index();
   if (current || index.writing_) return index;
 
   index.entries_.clear();
   for (const StoredMember& member : all_members(snapshot)) {
     for (Entry& entry : entries_of(member)) index.entries_.insert(std::move(entry));
   }
-  index.table_index_ = snapshot.item_index(kMemberItems);
+  index.table_index_ = snapshot.item_index(tables::kMembers);
   index.restored_index_ = snapshot.restored_index();
   return index;
 }

@@ -4,25 +4,22 @@
 #include <format>
 
 #include "agent/server/keyring/member_index.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
 StoredMember find_member(const state::Snapshot& snapshot, std::string_view id) {
-  StoredMember member;
-  if (const auto item = id.empty() ? std::nullopt : snapshot.item(kMemberItems, id)) {
-    member.index = item->modify_index();
-    if (!member.row.ParseFromString(item->value())) member.row.set_removed(true);
-  }
+  StoredMember member{.index = tables::kMembers.row_index(snapshot, id)};
+// A damaged row must not let anybody in.
+  if (member.index != 0 && !tables::kMembers.read(snapshot, id, member.row)) member.row.set_removed(true);
   member.row.set_id(std::string(id));
   return member;
 }
 
 std::vector<StoredMember> all_members(const state::Snapshot& snapshot) {
   std::vector<StoredMember> members;
-  snapshot.each_item(kMemberItems, "", state::Order::kForward, [&](const state::ItemView& item) {
-    StoredMember member{.index = item.modify_index()};
-    if (member.row.ParseFromString(item.value())) members.push_back(std::move(member));
-    return true;
+  tables::kMembers.each(snapshot, "", [&](const state::ItemView& item, schema::ClusterMember& row) {
+    members.push_back({.row = std::move(row), .index = item.modify_index()});
   });
   return members;
 }
@@ -45,7 +42,7 @@ std::vector<StoredMember> members_by(Core& core, MemberKey key, std::string_view
 }
 
 void MemberChange::put(const StoredMember& member) {
-  batch_.put(kMemberItems, member.row.id(), member.row.SerializeAsString()).if_index(member.index);
+  batch_.put(tables::kMembers, member.row.id(), member.row).if_index(member.index);
   changed_.push_back(member.row.id());
 
   // A name that this member gives up may go to one that has asked for it.
@@ -63,8 +60,8 @@ void MemberChange::remove(StoredMember member) {
   member.row.set_removed_at(core_.loop.wall().unix_ns);
   member.row.clear_names();
   put(member);
-  erase_if_stored(kMemberNotices, member.row.id());
-  for (const std::string& node : member.row.node_ids()) erase_if_stored(state::declared_kind("absent_node"), node);
+  erase_if_stored(tables::kMemberNotices, member.row.id());
+  for (const std::string& node : member.row.node_ids()) erase_if_stored(tables::kAbsentNodes, node);
 }
 
 void MemberChange::replace(StoredMember member) {
@@ -73,12 +70,12 @@ void MemberChange::replace(StoredMember member) {
 }
 
 void MemberChange::erase(const StoredMember& member) {
-  batch_.erase(kMemberItems, member.row.id()).if_index(member.index);
+  batch_.erase(tables::kMembers, member.row.id()).if_index(member.index);
   changed_.push_back(member.row.id());
 }
 
 void MemberChange::notify(const schema::ClusterMember& member) {
-  if (member.follows_grants()) batch_.put(kMemberNotices, member.id(), "");
+  if (member.follows_grants()) batch_.put(tables::kMemberNotices, member.id(), "");
 }
 
 void MemberChange::erase_if_stored(std::string_view kind, std::string_view id) {

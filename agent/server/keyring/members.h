@@ -9,7 +9,6 @@
 #include "agent/schema/enrollment.pb.h"
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
-#include "agent/state/item_kinds.h"
 
 // Members: the agents that get their certificates from the cluster. A member's row says what the agent is, and outlives
 // its node (decision 0250). A removed member keeps its row for a while, so that the servers can say why they refuse it.
@@ -17,9 +16,6 @@
 // Whoever changes a row takes Core::member_changes before reading it. That keeps names unique.
 namespace steppe::server {
 
-inline constexpr std::string_view kMemberItems = state::declared_kind("member");  // ClusterMember by member_id()
-// Has an empty row for each member whose agent is to fetch its grant again.
-inline constexpr std::string_view kMemberNotices = state::declared_kind("member_notice");
 inline constexpr std::string_view kByMember = "member:";  // with the secret, in the place of an introduction token
 
 using connections::member_id;

@@ -10,6 +10,7 @@
 #include "agent/acl/jwt.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/bytes.h"
 
 namespace steppe::server {
@@ -118,8 +119,7 @@ Result<> verify_rsa_token(const state::Snapshot& snapshot, std::string_view toke
   RootKey key{.id = header_of_token(token).kid(), .record = {}};
   if (!key.id.ends_with(kRsaIdEnd)) return foreign();
   key.id.resize(key.id.size() - kRsaIdEnd.size());
-  const auto row = snapshot.item(kRootKeyItems, key.id);
-  if (!row || !key.record.ParseFromString(row->value()) || key.record.rsa_modulus().empty()) return foreign();
+  if (!tables::kRootKeys.read(snapshot, key.id, key.record) || key.record.rsa_modulus().empty()) return foreign();
   schema::JsonWebKeySet set;
   *set.add_keys() = rsa_web_key(key);
   STEPPE_TRY(const std::vector<acl::PublicKey> keys, acl::keys_of_jwks(schema::write_json(set)));

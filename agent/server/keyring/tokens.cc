@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "agent/schema/codec.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/bytes.h"
 
 namespace steppe::server {
@@ -105,9 +106,9 @@ Result<> verify_token(const state::Snapshot& snapshot, std::string_view token, g
   std::string body;
   STEPPE_TRY(const std::string key_id, signer_of(signed_part, body));
   const Result<std::string> shown = unbase64_url(token.substr(last + 1));
-  const auto row = snapshot.item(kRootKeyItems, key_id);
   schema::RootKeyRecord record;
-  if (!shown.ok() || !row || !record.ParseFromString(row->value()) || record.public_key().empty()) return no_token();
+  if (!shown.ok() || !tables::kRootKeys.read(snapshot, key_id, record) || record.public_key().empty())
+    return no_token();
   const Key key(
       EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, nullptr, raw(record.public_key()), record.public_key().size()));
   const Digest digest(EVP_MD_CTX_new());

@@ -7,6 +7,7 @@
 #include "agent/server/keyring/rsa_tokens.h"
 #include "agent/server/keyring/tokens.h"
 #include "agent/server/keyring/workload_identity.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/bytes.h"
 
 namespace steppe::server {
@@ -68,7 +69,7 @@ io::Task<Outcome<>> WorkloadEndpoint::check(const schema::CheckIdentityRequest& 
 io::Task<Outcome<>> WorkloadEndpoint::public_keys(const schema::EmptyRequest& request, const Call& call,
                                                   schema::PublicKeysReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {state::WatchKey::item(kRootKeyItems, {})};
+    keys = {state::WatchKey::item(tables::kRootKeys, {})};
     schema::JsonWebKeySet& set = *reply.mutable_key_set();
     set.Clear();
     for (const RootKey& key : core_.keyring->root_keys()) {
@@ -82,7 +83,7 @@ io::Task<Outcome<>> WorkloadEndpoint::public_keys(const schema::EmptyRequest& re
       shown.set_alg("EdDSA");
       shown.set_x(url_base64(as_bytes(key.record.public_key())));
     }
-    return snapshot.item_index(kRootKeyItems);
+    return snapshot.item_index(tables::kRootKeys);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -102,14 +103,10 @@ io::Task<Outcome<>> WorkloadEndpoint::discovery(schema::OpenIdConfigurationReply
 }
 
 void WorkloadEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kAllocSignIdentities>(&WorkloadEndpoint::sign);
-  add.operator()<Method::kAllocCheckIdentity>(&WorkloadEndpoint::check);
-  add.operator()<Method::kKeyringListPublic>(&WorkloadEndpoint::public_keys);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kAllocSignIdentities>(&WorkloadEndpoint::sign);
+  methods.add<Method::kAllocCheckIdentity>(&WorkloadEndpoint::check);
+  methods.add<Method::kKeyringListPublic>(&WorkloadEndpoint::public_keys);
   dispatcher.add<Method::kKeyringGetConfig>(core_.loop,
                                             [this](const auto&, const Call&, auto& reply) { return discovery(reply); });
 }

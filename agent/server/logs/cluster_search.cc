@@ -8,6 +8,7 @@
 #include "agent/logs/search.h"
 #include "agent/schema/codec.h"
 #include "agent/server/core/namespace_rules.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -85,7 +86,7 @@ class ClusterSearch {
     if (call_.space() != "*") return request_.add_namespaces(call_.space());
 
     if (call_.allows("default")) request_.add_namespaces("default");
-    snapshot.each_item(kNamespaceItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+    snapshot.each_item(tables::kNamespaces, {}, state::Order::kForward, [&](const state::ItemView& item) {
       if (call_.allows(item.id())) request_.add_namespaces(std::string(item.id()));
       return true;
     });

@@ -5,16 +5,17 @@
 
 #include "agent/logs/source.h"
 #include "agent/schema/logs.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/logs/failure_output.h"
 #include "agent/server/nodes/node_endpoint.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
 
-constexpr Duration kExpiryPeriod = std::chrono::hours(1), kTrimPause = std::chrono::seconds(1);
 constexpr size_t kMostStoredPerTrim = 200, kLongestTaskName = 128;
 constexpr int kMostFailuresListed = 100;
 
@@ -22,17 +23,7 @@ std::string failure_key(const schema::TaskFailure& failure) { return failure.all
 
 // Newest first, without their output.
 std::vector<schema::TaskFailure> stored_failures(const state::Snapshot& snapshot, std::string_view alloc_prefix) {
-  std::vector<schema::TaskFailure> out;
-  snapshot.each_item(kTaskFailureItems, alloc_prefix, state::Order::kForward, [&](const state::ItemView& item) {
-    if (!item.id().starts_with(alloc_prefix)) return false;
-
-    schema::SealedItem sealed;
-    schema::TaskFailure failure;
-    if (sealed.ParseFromString(item.value()) && failure.ParseFromString(sealed.shown()))
-      out.push_back(std::move(failure));
-    return true;
-  });
-
+  std::vector<schema::TaskFailure> out = tables::kTaskFailures.list(snapshot, alloc_prefix);
   std::ranges::sort(out, std::greater(), &schema::TaskFailure::stored_at);
   return out;
 }
@@ -51,7 +42,7 @@ ItemBatch erase_surplus(const state::Snapshot& snapshot, WallTime now) {
       continue;
     }
 
-    batch.erase(kTaskFailureItems, failure_key(failure));
+    batch.erase(tables::kTaskFailures, failure_key(failure));
   }
   return batch;
 }
@@ -81,13 +72,9 @@ endpoint::Outcome<schema::TaskFailure> describe_failure(const state::Snapshot& s
 }  // namespace
 
 void FailureEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<endpoint::Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const endpoint::Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<endpoint::Method::kLogsReportFailure>(&FailureEndpoint::report);
-  add.operator()<endpoint::Method::kLogsFailures>(&FailureEndpoint::list);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<endpoint::Method::kLogsReportFailure>(&FailureEndpoint::report);
+  methods.add<endpoint::Method::kLogsFailures>(&FailureEndpoint::list);
 }
 
 FailureEndpoint::Done FailureEndpoint::report(const schema::TaskFailureReport& request, const endpoint::Call&,
@@ -96,7 +83,7 @@ FailureEndpoint::Done FailureEndpoint::report(const schema::TaskFailureReport& r
   const auto known = failure_output(core_, core_.store.snapshot(), failure.alloc_id(), failure.task());
   if (known && known->at.unix_ns == failure.time()) co_return endpoint::Outcome<>();
 
-  stored_.set();
+  core_.duties.wake(Duty::kTaskFailures);
   if (++stored_since_trim_ > kMostStoredPerTrim) co_return endpoint::too_many("too many tasks are failing at once");
 
   failure.set_stored_at(core_.loop.wall().unix_ns);
@@ -104,7 +91,7 @@ FailureEndpoint::Done FailureEndpoint::report(const schema::TaskFailureReport& r
   failure.set_standard_output(logs::failure_excerpt(request.failure().standard_output()));
   failure.set_standard_error(logs::failure_excerpt(request.failure().standard_error()));
 
-  STEPPE_CO_TRY(schema::ItemWrite sealed_row, core_.keyring->seal_item(kTaskFailureItems, failure_key(failure),
+  STEPPE_CO_TRY(schema::ItemWrite sealed_row, core_.keyring->seal_item(tables::kTaskFailures, failure_key(failure),
                                                                        std::move(shown), failure.SerializeAsString()));
   co_return co_await ItemBatch().add(std::move(sealed_row)).commit(core_, *reply.mutable_meta());
 }
@@ -112,7 +99,7 @@ FailureEndpoint::Done FailureEndpoint::report(const schema::TaskFailureReport& r
 FailureEndpoint::Done FailureEndpoint::list(const schema::TaskFailureListRequest& request, const endpoint::Call& call,
                                             schema::TaskFailureListReply& reply) {
   const state::Snapshot snapshot = core_.store.snapshot();
-  reply.mutable_meta()->set_index(std::max<uint64_t>(1, snapshot.item_index(kTaskFailureItems)));
+  reply.mutable_meta()->set_index(std::max<uint64_t>(1, snapshot.item_index(tables::kTaskFailures)));
 
   for (schema::TaskFailure& failure : stored_failures(snapshot, request.alloc_id())) {
     const std::string& job = request.job_id();
@@ -131,19 +118,15 @@ FailureEndpoint::Done FailureEndpoint::list(const schema::TaskFailureListRequest
   co_return endpoint::Outcome<>();
 }
 
+FailureEndpoint::Done FailureEndpoint::trim(DutyPass&) {
+  stored_since_trim_ = 0;
+  ItemBatch batch = erase_surplus(core_.store.snapshot(), core_.loop.wall());
+  if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
+  co_return endpoint::Outcome<>();
+}
+
 io::Task<void> FailureEndpoint::run(std::stop_token stop) {
-  while (true) {
-    (void)co_await stored_.wait(io::Deadline::in(core_.loop, kExpiryPeriod, stop));
-    (void)co_await io::sleep_for(core_.loop, kTrimPause, stop);
-    if (stop.stop_requested()) co_return;
-
-    stored_.reset();
-    stored_since_trim_ = 0;
-    if (!core_.leader) continue;
-
-    ItemBatch batch = erase_surplus(core_.store.snapshot(), core_.loop.wall());
-    if (!batch.empty()) (void)co_await batch.commit(core_);  // or next time
-  }
+  return core_.duties.run(Duty::kTaskFailures, std::bind_front(&FailureEndpoint::trim, this), std::move(stop));
 }
 
 }  // namespace steppe::server

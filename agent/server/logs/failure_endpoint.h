@@ -11,7 +11,7 @@ class FailureEndpoint {
   static constexpr size_t kMostOfJob = 20, kMostOfCluster = 1000;
   static constexpr Duration kLifetime = std::chrono::days(7);
 
-  explicit FailureEndpoint(Core& core) : core_(core), stored_(core.loop) {}
+  explicit FailureEndpoint(Core& core) : core_(core) {}
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   // While this server leads, erases the oldest rows beyond the limits.
@@ -23,9 +23,9 @@ class FailureEndpoint {
   Done report(const schema::TaskFailureReport& request, const endpoint::Call& call, schema::GenericReply& reply);
   Done list(const schema::TaskFailureListRequest& request, const endpoint::Call& call,
             schema::TaskFailureListReply& reply);
+  Done trim(DutyPass& pass);
 
   Core& core_;
-  io::Event stored_;
   size_t stored_since_trim_ = 0;
 };
 

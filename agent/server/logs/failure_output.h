@@ -5,12 +5,8 @@
 #include <string_view>
 
 #include "agent/server/core/core.h"
-#include "agent/state/item_kinds.h"
 
 namespace steppe::server {
-
-// SealedItem of a TaskFailure, by "ALLOC/TASK".
-inline constexpr std::string_view kTaskFailureItems = state::declared_kind("task_failure");
 
 // The last lines before a task's latest failure, as plain text.
 struct FailureOutput {

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/schema/cluster.pb.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -63,13 +64,9 @@ std::optional<AutopilotStep> remove_dead(const std::vector<MemberHealth>& member
 }  // namespace
 
 schema::AutopilotConfiguration autopilot_config(const state::Snapshot& snapshot, const AutopilotRules& configured) {
+  if (auto stored = tables::kAutopilot.find(snapshot, "autopilot")) return *std::move(stored);
+
   schema::AutopilotConfiguration out;
-  if (const auto stored = snapshot.item(state::kClusterItems, "autopilot");
-      stored && out.ParseFromString(stored->value())) {
-    out.set_create_index(stored->create_index());
-    out.set_modify_index(stored->modify_index());
-    return out;
-  }
   out.set_cleanup_dead_servers(configured.cleanup_dead_servers);
   out.set_last_contact_threshold(format_duration(configured.last_contact_threshold));
   out.set_max_trailing_logs(configured.max_trailing_logs);

@@ -10,6 +10,7 @@
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/membership/federation.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 #include "init/base/version.h"
 
@@ -54,7 +55,7 @@ io::Task<Outcome<>> RaftEndpoint::configuration(const schema::EmptyRequest&, con
       server.set_raft_protocol("3");
     }
   }
-  reply.set_index(replica_.snapshot().item_index(state::kServerItems));
+  reply.set_index(replica_.snapshot().item_index(tables::kServers));
   co_return Outcome<>();
 }
 
@@ -143,7 +144,7 @@ io::Task<Outcome<>> RaftEndpoint::set_autopilot(const schema::AutopilotSetReques
   config.clear_create_index();
   config.clear_modify_index();
   ItemBatch batch;
-  batch.put(state::kClusterItems, kAutopilot, config.SerializeAsString());
+  batch.put(tables::kAutopilot, kAutopilot, config);
   if (request.has_cas()) batch.if_index(request.cas());
   auto done = co_await batch.commit(replica_.core());
   // Only one that was compared can fail by it.

@@ -9,6 +9,7 @@
 #include "agent/server/core/commands.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/membership/state_image.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 
 namespace steppe::server {
@@ -80,14 +81,12 @@ Result<> StoppedServer::replay(const raft::Saved& saved) {
 Result<> StoppedServer::drop_other_servers() {
   ItemBatch batch;
   for (const ServerInfo& server : stored_servers(snapshot())) {
-    if (server.id != identity_.id) batch.erase(state::kServerItems, server.id);
+    if (server.id != identity_.id) batch.erase(tables::kServers, server.id);
   }
-  schema::ClusterRecord cluster;
-  const state::Snapshot state = snapshot();
-  if (const auto known = state.item(state::kClusterItems, "cluster")) (void)cluster.ParseFromString(known->value());
+  schema::ClusterRecord cluster = tables::kClusterRecord.find_or_new(snapshot(), "cluster").row;
   if (cluster.id() != identity_.cluster_id) cluster.add_replaces(cluster.id());
   cluster.set_id(identity_.cluster_id);
-  batch.put(state::kClusterItems, "cluster", cluster.SerializeAsString());
+  batch.put(tables::kClusterRecord, "cluster", cluster);
   return server_.apply(last_.index + 1, as_bytes(encode_entry(schema::LOG_ITEMS, 0, batch.command())));
 }
 
@@ -105,7 +104,7 @@ io::Task<Result<>> StoppedServer::write_state() {
 }
 
 io::Task<Result<>> StoppedServer::recover() {
-  if (!snapshot().item(state::kClusterItems, "cluster"))
+  if (!snapshot().item(tables::kClusterRecord, "cluster"))
     co_return Error(Code::kInvalid, "this server never had others beside it: start its agent");
   if (!identity_.recovering) {
     identity_.cluster_id = Uuid::random(rng_).text();

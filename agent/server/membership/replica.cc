@@ -6,6 +6,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/nodes.pb.h"
 #include "agent/server/core/core.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/key_keeper.h"
 #include "agent/server/membership/shared_keys.h"
@@ -14,6 +15,7 @@
 #include "agent/server/nodes/failure_detector.h"
 #include "agent/server/services/dead_hosts.h"
 #include "agent/state/persist.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 #include "init/base/assert.h"
 
@@ -157,9 +159,8 @@ void Replica::add_methods(endpoint::Dispatcher& dispatcher) {
   add.operator()<Method::kServerFound>(&Replica::answer_found);
   add.operator()<Method::kServerJoin>(&Replica::answer_join);
   add.operator()<Method::kServerBarrier>(&Replica::answer_barrier);
-  dispatcher.add<Method::kNodeHistory>(parts_.loop, [this](const auto& request, const Call& call, auto& reply) {
-    return led(core(), *this, &Replica::answer_history, request, call, reply);
-  });
+  const LedMethods methods{dispatcher, core(), *this};
+  methods.add<Method::kNodeHistory>(&Replica::answer_history);
 }
 
 // A log without the file is from a program that knew no other servers: it was member 1, alone.
@@ -329,7 +330,7 @@ io::Task<Result<>> Replica::keep(ServerIdentity identity) {
 io::Task<void> Replica::watch_servers() {
   io::Event stored(parts_.loop);
   while (!scope_.token().stop_requested()) {
-    auto watch = server_->store().watches().wait({state::WatchKey::item(state::kServerItems, {})},
+    auto watch = server_->store().watches().wait({state::WatchKey::item(tables::kServers, {})},
                                                  [&stored](uint64_t) { stored.pulse(); });
     learn_servers();
     ServerIdentity now = identity_;
@@ -464,7 +465,8 @@ io::Task<void> Replica::follow_leadership() {
         server_->establish();
         streaks_.clear();
         office_ = std::make_unique<std::stop_source>();
-        duties_.spawn(tend_members(office_->get_token()));
+        duties_.spawn(
+            core().duties.run(Duty::kServers, std::bind_front(&Replica::tend_members, this), office_->get_token()));
         duties_.spawn(failure_detector_->judge(office_->get_token()));
         duties_.spawn(withdraw_dead_hosts(core(), parts_.conn_pool.network(), office_->get_token()));
       } else {

@@ -198,7 +198,7 @@ class Replica {
   io::Task<void> rejoin(std::string why);
 
   // replica_members.cc
-  io::Task<void> tend_members(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> tend_members(DutyPass& pass);
   io::Task<endpoint::Outcome<>> write_founders();
   io::Task<endpoint::Outcome<>> raise_version();
   io::Task<bool> follow_rows();
@@ -246,6 +246,7 @@ class Replica {
   std::shared_ptr<Round> next_round_;  // in which the others are asked whether we lead; likewise
   bool confirming_ = false;
   std::unique_ptr<std::stop_source> office_;  // while we lead
+  MonoTime hurry_until_;  // Until then the leader looks often, because a change of servers is under way.
   io::Scope duties_;
   struct Met {
     ServerInfo server;

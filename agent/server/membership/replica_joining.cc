@@ -7,6 +7,7 @@
 #include "agent/server/core/core.h"
 #include "agent/server/membership/federation.h"
 #include "agent/server/membership/replica.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -424,7 +425,7 @@ io::Task<void> Replica::watch_membership() {
     signs = removed ? signs + 1 : 0;
     if (signs < 2 || leaving_) continue;
     // A member that was demoted needs a moment to fetch its new role, and then starts again as a client.
-    const bool may_be_demoted = !own_.member_id.empty() && !snapshot().item(state::kServerItems, own_.id);
+    const bool may_be_demoted = !own_.member_id.empty() && !snapshot().item(tables::kServers, own_.id);
     if (may_be_demoted && signs < 8) continue;
     if (std::exchange(yielding_, true)) co_return;
     // A server that has applied its own removal was running then: an operator wants it gone.

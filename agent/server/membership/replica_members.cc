@@ -11,6 +11,7 @@
 #include "agent/server/keyring/members.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/server_selection.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 
 namespace steppe::server {
@@ -20,7 +21,6 @@ using endpoint::Outcome;
 
 namespace {
 
-constexpr Duration kLook = std::chrono::milliseconds(500);
 constexpr Duration kLookSoon = std::chrono::milliseconds(20);
 constexpr Duration kHurry = std::chrono::seconds(1);  // after a change of the servers: the next step often follows
 constexpr Duration kWaitsForPlace = std::chrono::minutes(3);  // a machine that does asks each minute
@@ -30,7 +30,7 @@ void put_server(ItemBatch& batch, const ServerInfo& server) {
   schema::ServerRecord record;
   fill_record(server, record);
   if (server.raft_id >= kFirstAssignedRaftId) record.clear_raft_id();  // the row's index says it
-  batch.put(state::kServerItems, server.id, record.SerializeAsString());
+  batch.put(tables::kServers, server.id, record);
 }
 
 }  // namespace
@@ -65,12 +65,12 @@ io::Task<Outcome<>> Replica::finalize() {
 // The first rows: the cluster and those that founded it.
 io::Task<Outcome<>> Replica::write_founders() {
   Core& core = server_->core();
-  if (core.store.snapshot().item(state::kClusterItems, "cluster")) co_return Outcome<>();
+  if (core.store.snapshot().item(tables::kClusterRecord, "cluster")) co_return Outcome<>();
   STEPPE_CO_TRY_VOID(co_await raise_version());
   ItemBatch batch;
   schema::ClusterRecord cluster;
   cluster.set_id(identity_.cluster_id);
-  batch.put(state::kClusterItems, "cluster", cluster.SerializeAsString()).if_index(0);
+  batch.put(tables::kClusterRecord, "cluster", cluster).if_index(0);
   for (const ServerInfo& founder : identity_.servers) put_server(batch, founder);
   if (!identity_.older) {
     schema::HomeSettings homes;
@@ -81,23 +81,21 @@ io::Task<Outcome<>> Replica::write_founders() {
   co_return Outcome<>();
 }
 
-io::Task<void> Replica::tend_members(std::stop_token stop) {
-  co_await forget_slices();
-  MonoTime hurry_until = parts_.loop.now();
-  while (!stop.stop_requested()) {
-    const bool may_go_back = identity_.older && !snapshot().item(state::kClusterItems, "cluster");
-    Outcome<> written;
-    if (!may_go_back) written = co_await write_founders();
-    if (!written.ok()) {
-      parts_.logger.warn("the list of servers is not saved yet", {{"error", written.error()}});
-    } else if (!may_go_back && !stop.stop_requested()) {
-      const bool settled = co_await follow_rows();
-      if (settled) co_await steer();
-      else hurry_until = parts_.loop.now() + kHurry;
-      (void)co_await keys_->tend();
-    }
-    (void)co_await io::sleep_for(parts_.loop, parts_.loop.now() < hurry_until ? kLookSoon : kLook, stop);
-  }
+io::Task<Outcome<>> Replica::tend_members(DutyPass& pass) {
+  if (pass.is_first) co_await forget_slices();
+
+  const bool may_go_back = identity_.older && !snapshot().item(tables::kClusterRecord, "cluster");
+  if (may_go_back || pass.stop.stop_requested()) co_return Outcome<>();
+  STEPPE_CO_TRY_VOID(co_await write_founders());
+  if (pass.stop.stop_requested()) co_return Outcome<>();
+
+  const bool settled = co_await follow_rows();
+  if (settled) co_await steer();
+  else hurry_until_ = parts_.loop.now() + kHurry;
+  (void)co_await keys_->tend();
+
+  if (parts_.loop.now() < hurry_until_) pass.again_in(kLookSoon);
+  co_return Outcome<>();
 }
 
 io::Task<void> Replica::steer() {
@@ -264,7 +262,7 @@ io::Task<Outcome<>> Replica::strike_out(ServerInfo server) {
   if (server.id == identity_.id)
     co_return endpoint::rpc_error(
         "it is the leader: hand the leadership over first (operator raft transfer-leadership)");
-  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(state::kServerItems, server.id).commit(server_->core()));
+  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(tables::kServers, server.id).commit(server_->core()));
   parts_.logger.warn("a server is removed", {{"server", server.name}, {"id", server.id}});
   co_return Outcome<>();
 }

@@ -3,6 +3,7 @@
 #include "agent/server/core/core.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/membership/replica.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -40,9 +41,9 @@ io::Task<void> Replica::forget_slices() {
   const uint64_t now = snapshot().index();
   while (true) {
     ItemBatch batch;
-    snapshot().each_item(state::kRestoreItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+    snapshot().each_item(tables::kRestoreSlices, {}, state::Order::kForward, [&](const state::ItemView& item) {
       if (item.create_index() > now) return true;
-      batch.erase(state::kRestoreItems, item.id());
+      batch.erase(tables::kRestoreSlices, item.id());
       return batch.size() < kAtOnce;
     });
     if (batch.empty()) co_return;

@@ -9,6 +9,7 @@
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/snapshot_file.h"
 #include "agent/state/built_in_pools.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/version.h"
 
 namespace steppe::server {
@@ -23,10 +24,7 @@ constexpr Duration kShortAnswer = std::chrono::seconds(2);
 
 // Those whose place ours took.
 std::vector<std::string> Replica::replaced_clusters() {
-  schema::ClusterRecord cluster;
-  const state::Snapshot state = snapshot();
-  const auto stored = state.item(state::kClusterItems, "cluster");
-  if (!stored || !cluster.ParseFromString(stored->value())) return {};
+  const schema::ClusterRecord cluster = tables::kClusterRecord.find_or_new(snapshot(), "cluster").row;
   return {cluster.replaces().begin(), cluster.replaces().end()};
 }
 

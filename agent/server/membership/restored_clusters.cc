@@ -3,6 +3,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/state/items.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -15,7 +16,7 @@ io::Task<void> note_restored_cluster(Core& core, std::string cluster_id) {
   if (cluster_id.empty()) co_return;
 
   ItemBatch batch;
-  batch.put(state::kClusterItems, std::string(kRestoredFrom) + cluster_id, cluster_id);
+  batch.put(tables::kClusterFacts, std::string(kRestoredFrom) + cluster_id, cluster_id);
 
   const auto done = co_await batch.commit(core);
   if (done.ok()) co_return;
@@ -24,13 +25,7 @@ io::Task<void> note_restored_cluster(Core& core, std::string cluster_id) {
 }
 
 std::vector<std::string> restored_clusters(const state::Snapshot& snapshot) {
-  std::vector<std::string> ids;
-  snapshot.each_item(state::kClusterItems, kRestoredFrom, state::Order::kForward, [&](const state::ItemView& item) {
-    if (!item.id().starts_with(kRestoredFrom)) return false;
-    ids.emplace_back(item.value());
-    return true;
-  });
-  return ids;
+  return tables::kClusterFacts.list(snapshot, kRestoredFrom);
 }
 
 }  // namespace steppe::server

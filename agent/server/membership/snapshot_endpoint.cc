@@ -14,6 +14,7 @@
 #include "agent/server/membership/restored_clusters.h"
 #include "agent/server/membership/snapshot_file.h"
 #include "agent/state/packed.h"
+#include "agent/state/tables/tables.h"
 #include "agent/state/writer.h"
 #include "init/base/version.h"
 
@@ -39,8 +40,8 @@ endpoint::Failure not_restored(const Error& why) {
 bool keeps_members(Replica& replica, const std::string& saved_by) {
   const state::Snapshot snapshot = replica.snapshot();
   schema::ClusterRecord cluster;
-  const auto stored = snapshot.item(state::kClusterItems, "cluster");
-  if (snapshot.item_index(kMemberItems) == 0 || !stored || !cluster.ParseFromString(stored->value())) return false;
+  if (snapshot.item_index(tables::kMembers) == 0 || !tables::kClusterRecord.read(snapshot, "cluster", cluster))
+    return false;
 
   const bool own = saved_by == cluster.id() || std::ranges::contains(cluster.replaces(), saved_by) ||
                    std::ranges::contains(restored_clusters(snapshot), saved_by);
@@ -108,7 +109,7 @@ struct SnapshotEndpoint::Upload {
 
 io::Task<Outcome<>> SnapshotEndpoint::store_slice(const Upload& upload, uint32_t number, std::string packed) {
   ItemBatch batch;
-  batch.put(state::kRestoreItems, state::restore_slice_id(upload.attempt, number), std::move(packed));
+  batch.put(tables::kRestoreSlices, state::restore_slice_id(upload.attempt, number), packed);
   STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
   co_return Outcome<>();
 }

@@ -6,9 +6,6 @@
 // Remembers the nodes that were collected while they were down, so that their conditions go on. Pure.
 namespace steppe::server {
 
-// A row has a node's id, and its name as the value.
-inline constexpr std::string_view kAbsentNodeItems = state::declared_kind("absent_node");
-
 // Returns nothing for a node that the state still has, or has again.
 std::optional<std::string> absent_node_name(const state::Snapshot& snapshot, std::string_view id);
 

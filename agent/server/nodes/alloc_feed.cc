@@ -97,10 +97,8 @@ io::Task<endpoint::Outcome<>> AllocFeed::changes(const schema::AllocChangesReque
 }
 
 void AllocFeed::add_methods(endpoint::Dispatcher& dispatcher) {
-  dispatcher.add<endpoint::Method::kNodeAllocChanges>(
-      core_.loop, [this](const auto& request, const endpoint::Call& call, auto& reply) {
-        return led(core_, *this, &AllocFeed::changes, request, call, reply);
-      });
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<endpoint::Method::kNodeAllocChanges>(&AllocFeed::changes);
 }
 
 }  // namespace steppe::server

@@ -6,6 +6,7 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/state/job_key.h"
@@ -28,13 +29,24 @@ constexpr size_t kMaxMarks = 1000;  // in one log entry; the rest goes with the 
 void Drainer::note_node(const Snapshot& snapshot, const NodeId& id) {
   // Whether another node is heard decides which of its allocs count.
   if (!clock_.look(snapshot, id, core_.loop.now()) && clock_.drains().empty()) return;
-  pending_ = true;
-  changed_.pulse();
+  plan_step();
+}
+
+void Drainer::note_alloc() {
+  if (!clock_.drains().empty()) plan_step();
+}
+
+void Drainer::plan_step() {
+  if (step_at_) return;
+  step_at_ = core_.loop.now() + pause();
+  core_.duties.wake(Duty::kDrains);
 }
 
 void Drainer::restore(const Snapshot& snapshot) {
   clock_.look_at_all(snapshot, core_.loop.now());
-  pending_ = !clock_.drains().empty();
+  led_since_ = core_.loop.now();
+  step_at_.reset();
+  note_alloc();
 }
 
 // Changes are gathered, so that nodes drained together do not get each other's allocs. A replacement may be healthy at
@@ -44,22 +56,23 @@ Duration Drainer::pause() const {
   return std::clamp<Duration>(core_.loop.now() - *moved_at_, kDrainFollowUp, kDrainGather);
 }
 
-io::Task<void> Drainer::run(std::stop_token stop) {
-  led_since_ = core_.loop.now();
-  while (!stop.stop_requested()) {
-    if (!pending_) {
-      io::Deadline deadline{.stop = stop};
-      if (deadline_) deadline.at = *deadline_;
-      static_cast<void>(co_await changed_.wait(deadline));
+io::Task<Outcome<>> Drainer::advance(DutyPass& pass) {
+  if (step_at_ && *step_at_ <= core_.loop.now()) {
+    step_at_.reset();
+    const Outcome<> done = co_await step();
+    if (!done.ok()) {
+      step_at_ = core_.loop.now();
+      co_return done;
     }
-    static_cast<void>(co_await io::sleep_for(core_.loop, pause(), stop));
-    if (stop.stop_requested()) co_return;
-    pending_ = false;
-    Outcome<> done = co_await step();
-    if (done.ok()) continue;
-    core_.log.warn("drain step failed, tried again", {{"error", done.error()}});
-    deadline_ = core_.loop.now() + kDrainRetry;
+
+    // The pause after what changed meanwhile depends on whether this step has moved anything.
+    if (step_at_) step_at_ = core_.loop.now() + pause();
   }
+
+  if (deadline_ && *deadline_ <= core_.loop.now()) plan_step();
+  if (step_at_) pass.again_at(*step_at_);
+  else if (deadline_) pass.again_at(*deadline_);
+  co_return Outcome<>();
 }
 
 io::Task<Outcome<>> Drainer::step() {
@@ -83,7 +96,7 @@ io::Task<Outcome<>> Drainer::step() {
       deadline_ = std::min(deadline_.value_or(now + kDrainRetry), now + kDrainRetry);
     if (step.migrate.size() > kMaxMarks) {
       step.migrate.resize(kMaxMarks);
-      pending_ = true;
+      plan_step();
     }
     for (const AllocId& id : step.hand_over) {
       const state::JobSpecView job = snapshot.alloc(id)->job();

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/schema/gossip.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "init/base/text.h"
 
@@ -137,26 +138,29 @@ std::vector<Suspects::Ready> FailureDetector::ready_nodes(const state::Snapshot&
   return out;
 }
 
+io::Task<endpoint::Outcome<>> FailureDetector::judge_once(Term& term, DutyPass& pass) {
+  if (!gather(term.reports, pass.tasks) || core_.loop.now() < term.judges_from) co_return endpoint::Outcome<>();
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const std::vector<Suspects::Ready> ready = ready_nodes(snapshot, term.reports);
+  Suspects::News news = core_.suspects.judge(ready, core_.loop.now());
+  tell(news);
+
+// The leader before may have suspected any.
+  if (!std::exchange(term.has_judged, true))
+    std::ranges::transform(ready, std::back_inserter(news.cleared), &Suspects::Ready::id);
+  wake_blocked(news.cleared);
+  co_return endpoint::Outcome<>();
+}
+
 io::Task<void> FailureDetector::judge(std::stop_token stop) {
   if (after_ == Duration::zero()) co_return;
-  Reports reports;
-  io::Scope polls(core_.loop);
-  // After a start of all servers, nodes are still on their way back.
-  const MonoTime begins = core_.loop.now() + after_;
-  bool first = true;
-  while ((co_await io::sleep_for(core_.loop, kListenEvery, stop)).ok()) {
-    if (!gather(reports, polls) || core_.loop.now() < begins) continue;
-    const state::Snapshot snapshot = core_.store.snapshot();
-    const std::vector<Suspects::Ready> ready = ready_nodes(snapshot, reports);
-    Suspects::News news = core_.suspects.judge(ready, core_.loop.now());
-    tell(news);
-    // The leader before may have suspected any.
-    if (std::exchange(first, false))
-      std::ranges::transform(ready, std::back_inserter(news.cleared), &Suspects::Ready::id);
-    wake_blocked(news.cleared);
-  }
-  polls.request_stop();
-  co_await polls.join();
+
+// After a start of all servers, nodes are still on their way back.
+  Term term{.judges_from = core_.loop.now() + after_};
+  const LeaderDuties::Work work = [&](DutyPass& pass) { return judge_once(term, pass); };
+  co_await core_.duties.run(Duty::kSuspects, work, std::move(stop));
+
   core_.suspects.clear();
   tell({});
 }

@@ -38,7 +38,14 @@ class FailureDetector {
   };
   using Reports = std::map<std::string, std::shared_ptr<Report>>;  // by server
 
+  struct Term {
+    MonoTime judges_from;
+    Reports reports = {};
+    bool has_judged = false;
+  };
+
   void look();
+  io::Task<endpoint::Outcome<>> judge_once(Term& term, DutyPass& pass);
   // False: not all is known that judging needs.
   bool gather(Reports& reports, io::Scope& polls);
   io::Task<void> poll(connections::ConnectionPtr server, std::shared_ptr<Report> report, std::stop_token stop);

@@ -9,6 +9,7 @@
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_holds.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -26,7 +27,7 @@ std::optional<StoredMember> server_member_named(Core& core, std::string_view nam
 }
 
 bool closed_by_operator(const state::Snapshot& snapshot, const state::NodeView& node) {
-  if (node.eligible() || snapshot.item(kShutdownDrains, node.id().text())) return false;
+  if (node.eligible() || snapshot.item(tables::kShutdownDrains, node.id().text())) return false;
 
   const std::vector<std::string> holders = ineligible_for(snapshot, node);
   return holders.empty() || std::ranges::contains(holders, std::string("operator"));
@@ -45,7 +46,7 @@ Outcome<> add_node_to_member(Core& core, const std::string& node_id, StoredMembe
     if (core.store.snapshot().node(NodeId::parse(oldest).value_or(NodeId())))
       return endpoint::Failure(403, Code::kDenied,
                                "this agent has registered 16 nodes: `steppe system gc` removes those that are down");
-    change.erase_if_stored(kIntroducedNodes, oldest);
+    change.erase_if_stored(tables::kIntroducedNodes, oldest);
     member.row.mutable_node_ids()->DeleteSubrange(0, 1);
   }
   member.row.add_node_ids(node_id);

@@ -3,41 +3,24 @@
 #include "agent/model/meta_change.h"
 #include "agent/schema/api.pb.h"
 #include "agent/schema/node.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
-#include "agent/state/item_kinds.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 #include "init/io/backoff.h"
 
 namespace steppe::server {
 namespace {
 
-constexpr std::string_view kQueuedMetaItems =
-    state::declared_kind(state::declared_kind("queued_meta"));  // QueuedMeta by node id
 constexpr size_t kLargestQueuedMeta = 32 << 10;
 constexpr Duration kLookForReturns = std::chrono::seconds(1);
-constexpr Duration kLookForQueuedMeta = std::chrono::minutes(1);  // A restore may bring rows.
 constexpr Duration kMetaDeliveryLimit = std::chrono::seconds(30);
 constexpr io::Backoff::Steps kMetaRetry{std::chrono::seconds(1), std::chrono::minutes(5)};
 
-struct QueuedRow {
-  schema::QueuedMeta changes;
-  uint64_t index = 0;
-};
-
-QueuedRow queued_row(const state::Snapshot& snapshot, std::string_view node_id) {
-  QueuedRow row;
-  if (const auto item = snapshot.item(kQueuedMetaItems, node_id)) {
-    row.index = item->modify_index();
-    if (!row.changes.ParseFromString(item->value())) row.changes.Clear();
-  }
-  return row;
-}
-
-// The row of a node that is gone is due for removal.
 bool queued_meta_is_due(const state::Snapshot& snapshot, std::string_view node_id) {
   const auto node = volumes::find_node(snapshot, node_id);
-  return !node || node->status() == state::NodeStatus::kReady;
+  return node && node->status() == state::NodeStatus::kReady;
 }
 
 endpoint::Outcome<> show_queued_meta(const state::Snapshot& snapshot, std::string_view node_id,
@@ -46,7 +29,7 @@ endpoint::Outcome<> show_queued_meta(const state::Snapshot& snapshot, std::strin
   if (!node || node->id().text() != node_id) return endpoint::not_found("node");
 
   *reply.mutable_all() = node->decode().meta();
-  *reply.mutable_queued() = queued_row(snapshot, node_id).changes.meta();
+  *reply.mutable_queued() = tables::kQueuedMeta.find_or_new(snapshot, node_id).row.meta();
   return {};
 }
 
@@ -55,7 +38,8 @@ endpoint::Outcome<> show_queued_meta(const state::Snapshot& snapshot, std::strin
 MetaQueue::Done MetaQueue::read(const schema::NodeMetaRequest& request, const endpoint::Call&,
                                 schema::NodeMetaReply& reply) {
   // Without a queue, a read still fails for a node that does not answer.
-  if (!core_.store.snapshot().item(kQueuedMetaItems, request.node_id())) co_return endpoint::not_found("queued meta");
+  if (!core_.store.snapshot().item(tables::kQueuedMeta, request.node_id()))
+    co_return endpoint::not_found("queued meta");
   co_return show_queued_meta(core_.store.snapshot(), request.node_id(), reply);
 }
 
@@ -65,32 +49,28 @@ MetaQueue::Done MetaQueue::add(const schema::NodeMetaApplyRequest& request, cons
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await writing_.take(call.deadline()));
   STEPPE_CO_TRY_VOID(show_queued_meta(core_.store.snapshot(), request.node_id(), reply));
 
-  QueuedRow row = queued_row(core_.store.snapshot(), request.node_id());
+  state::Stored<schema::QueuedMeta> queued = tables::kQueuedMeta.find_or_new(core_.store.snapshot(), request.node_id());
   for (const auto& [key, value] : request.meta()) {
     if (const Result<> valid = model::check_meta_change(key, value); !valid.ok())
       co_return endpoint::bad_request(valid.error().message());
-    (*row.changes.mutable_meta())[key] = value;
-    (*row.changes.mutable_unix_ns())[key] = core_.loop.wall().unix_ns;
+    (*queued.row.mutable_meta())[key] = value;
+    (*queued.row.mutable_unix_ns())[key] = core_.loop.wall().unix_ns;
   }
-  if (row.changes.ByteSizeLong() > kLargestQueuedMeta)
+  if (queued.row.ByteSizeLong() > kLargestQueuedMeta)
     co_return endpoint::too_large("the node is offline, and at most 32 KiB of meta can wait for it");
 
-  ItemBatch batch;
-  batch.put(kQueuedMetaItems, request.node_id(), row.changes.SerializeAsString()).if_index(row.index);
-  STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
-
-  added_.pulse();
-  *reply.mutable_queued() = row.changes.meta();
+  STEPPE_CO_TRY_VOID(co_await ItemBatch().update(queued).commit(core_));
+  *reply.mutable_queued() = queued.row.meta();
   co_return endpoint::Outcome<>();
 }
 
 MetaQueue::Done MetaQueue::deliver_once(std::string node_id, std::stop_token stop) {
-  const QueuedRow row = queued_row(core_.store.snapshot(), node_id);
-  if (!row.changes.meta().empty() && volumes::find_node(core_.store.snapshot(), node_id)) {
+  const state::Stored<schema::QueuedMeta> queued = tables::kQueuedMeta.find_or_new(core_.store.snapshot(), node_id);
+  if (!queued.row.meta().empty() && volumes::find_node(core_.store.snapshot(), node_id)) {
     schema::NodeMetaApplyRequest request;
     request.set_node_id(node_id);
-    *request.mutable_meta() = row.changes.meta();
-    for (const auto& [key, unix_ns] : row.changes.unix_ns())
+    *request.mutable_meta() = queued.row.meta();
+    for (const auto& [key, unix_ns] : queued.row.unix_ns())
       (*request.mutable_age_ns())[key] = core_.loop.wall().unix_ns - unix_ns;
 
     const endpoint::CallContext context{.home = &core_.loop,
@@ -100,7 +80,7 @@ MetaQueue::Done MetaQueue::deliver_once(std::string node_id, std::stop_token sto
   }
 
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await writing_.take({.stop = stop}));
-  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(kQueuedMetaItems, node_id).if_index(row.index).commit(core_));
+  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(tables::kQueuedMeta, node_id).if_index(queued.index).commit(core_));
   co_return endpoint::Outcome<>();
 }
 
@@ -119,45 +99,23 @@ io::Task<void> MetaQueue::deliver(std::string node_id, std::stop_token stop) {
   delivering_.erase(node_id);
 }
 
-io::Task<void> MetaQueue::run(io::Scope& scope) {
-  while (!scope.token().stop_requested()) {
-    Duration pause = kLookForQueuedMeta;
-    {
-      const state::Snapshot snapshot = core_.store.snapshot();
-      snapshot.each_item(kQueuedMetaItems, {}, state::Order::kForward, [&](const state::ItemView& row) {
-        pause = kLookForReturns;
-        if (nodes_ != nullptr && queued_meta_is_due(snapshot, row.id()) && delivering_.emplace(row.id()).second)
-          scope.spawn(deliver(std::string(row.id()), scope.token()));
-        return true;
-      });
-    }
-    (void)co_await added_.wait(io::Deadline::in(core_.loop, pause, scope.token()));
-  }
+MetaQueue::Done MetaQueue::start_deliveries(DutyPass& pass) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  state::each_item_below(snapshot, tables::kQueuedMeta, "", [&](const state::ItemView& row) {
+    pass.again_in(kLookForReturns);
+    if (nodes_ != nullptr && queued_meta_is_due(snapshot, row.id()) && delivering_.emplace(row.id()).second)
+      pass.tasks.spawn(deliver(std::string(row.id()), pass.stop));
+    return true;
+  });
+  co_return endpoint::Outcome<>();
 }
 
-void MetaQueue::lead() {
-  if (scope_ != nullptr) return;
-
-  scope_ = std::make_unique<io::Scope>(core_.loop);
-  scope_->spawn(run(*scope_));
-}
-
-io::Task<void> MetaQueue::stop() {
-  const std::unique_ptr<io::Scope> scope = std::move(scope_);
-  if (scope == nullptr) co_return;
-
-  scope->request_stop();
-  co_await scope->join();
-}
+void MetaQueue::lead() { core_.duties.start(Duty::kQueuedMeta, std::bind_front(&MetaQueue::start_deliveries, this)); }
 
 void MetaQueue::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto as_leader = [this](auto method) {
-    return [this, method](const auto& request, const auto& call, auto& reply) {
-      return led(core_, *this, method, request, call, reply);
-    };
-  };
-  dispatcher.add<endpoint::Method::kNodeMetaQueue>(core_.loop, as_leader(&MetaQueue::add));
-  dispatcher.add<endpoint::Method::kNodeMetaQueued>(core_.loop, as_leader(&MetaQueue::read));
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<endpoint::Method::kNodeMetaQueue>(&MetaQueue::add);
+  methods.add<endpoint::Method::kNodeMetaQueued>(&MetaQueue::read);
 }
 
 }  // namespace steppe::server

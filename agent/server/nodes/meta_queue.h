@@ -17,7 +17,6 @@ class MetaQueue {
   void add_methods(endpoint::Dispatcher& dispatcher);
   void reach_nodes_by(endpoint::Caller& nodes) { nodes_ = &nodes; }
   void lead();
-  io::Task<void> stop();
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -26,13 +25,11 @@ class MetaQueue {
   Done read(const schema::NodeMetaRequest& request, const endpoint::Call& call, schema::NodeMetaReply& reply);
   Done deliver_once(std::string node_id, std::stop_token stop);
   io::Task<void> deliver(std::string node_id, std::stop_token stop);
-  io::Task<void> run(io::Scope& scope);
+  Done start_deliveries(DutyPass& pass);
 
   Core& core_;
   endpoint::Caller* nodes_ = nullptr;
-  std::unique_ptr<io::Scope> scope_;  // exists while this server leads
   io::Permits writing_{core_.loop, 1};
-  io::Event added_{core_.loop};
   std::set<std::string> delivering_;
 };
 

@@ -16,6 +16,7 @@
 #include "agent/server/nodes/drain_rules.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/state/row_facts.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -83,7 +84,7 @@ io::Task<Outcome<>> NodeDrains::begin(const schema::NodeDrainSelfRequest& reques
       co_return Outcome<>();
   }
   ItemBatch row;
-  row.put(kShutdownDrains, id.text(), {});
+  row.put(tables::kShutdownDrains, id.text(), {});
   if (eligible && core_.commands.allowed(row.command()).ok()) {
     STEPPE_CO_TRY_VOID(co_await row.commit(core_));
   }
@@ -114,12 +115,9 @@ io::Task<Outcome<>> NodeDrains::drain_self(const schema::NodeDrainSelfRequest& r
 }
 
 void NodeDrains::add_methods(endpoint::Dispatcher& dispatcher) {
-  dispatcher.add<Method::kNodeDrainStatus>(core_.loop, [this](const auto& request, const auto& call, auto& reply) {
-    return led(core_, *this, &NodeDrains::status, request, call, reply);
-  });
-  dispatcher.add<Method::kNodeDrainSelf>(core_.loop, [this](const auto& request, const auto& call, auto& reply) {
-    return led(core_, *this, &NodeDrains::drain_self, request, call, reply);
-  });
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kNodeDrainStatus>(&NodeDrains::status);
+  methods.add<Method::kNodeDrainSelf>(&NodeDrains::drain_self);
 }
 
 io::Task<Outcome<>> end_shutdown_drain(Core& core, NodeId node) {
@@ -127,7 +125,7 @@ io::Task<Outcome<>> end_shutdown_drain(Core& core, NodeId node) {
   {
     const state::Snapshot snapshot = core.store.snapshot();
     const auto view = snapshot.node(node);
-    if (!view || !snapshot.item(kShutdownDrains, node.text())) co_return Outcome<>();
+    if (!view || !snapshot.item(tables::kShutdownDrains, node.text())) co_return Outcome<>();
     const schema::DrainMetadata last = view->decode().last_drain();
     own = last.meta().contains("message") && last.meta().at("message") == kShutdownMessage;
   }
@@ -140,8 +138,8 @@ io::Task<Outcome<>> end_shutdown_drain(Core& core, NodeId node) {
 }
 
 io::Task<Outcome<>> forget_shutdown_drain(Core& core, NodeId node) {
-  if (!core.store.snapshot().item(kShutdownDrains, node.text())) co_return Outcome<>();
-  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(kShutdownDrains, node.text()).commit(core));
+  if (!core.store.snapshot().item(tables::kShutdownDrains, node.text())) co_return Outcome<>();
+  STEPPE_CO_TRY_VOID(co_await ItemBatch().erase(tables::kShutdownDrains, node.text()).commit(core));
   co_return Outcome<>();
 }
 

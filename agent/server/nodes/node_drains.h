@@ -5,7 +5,6 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
-#include "agent/state/item_kinds.h"
 
 // Drains as nodes and people see them: what one waits for, a node that drains itself as its agent ends, and the tokens by
 // which ephemeral disks follow their allocs.
@@ -14,9 +13,6 @@ class LogNodeDrain;
 }
 
 namespace steppe::server {
-
-// Empty rows by node id: the node was eligible when it drained itself, and is so again when its agent is back.
-inline constexpr std::string_view kShutdownDrains = state::declared_kind("shutdown_drain");
 
 // Node.DrainStatus and Node.DrainSelf.
 class NodeDrains {

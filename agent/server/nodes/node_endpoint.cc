@@ -9,6 +9,7 @@
 #include "agent/schema/nodes.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/keyring/members.h"
@@ -24,6 +25,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/update_batcher.h"
 #include "agent/state/edge/edge_nodes.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -149,7 +151,7 @@ io::Task<Outcome<>> NodeEndpoint::answer_update(NodeId node, bool matters, uint6
     const Duration edge_pings = state::edge_settings(*view).ping_interval;
     reply.set_heartbeat_ttl(core_.heartbeats.reset(node, core_.loop.now(), edge_pings).count());
     core_.suspects.spoke(node);
-    core_.beats_changed.pulse();
+    core_.duties.wake(Duty::kHeartbeats);
   }
   reply.mutable_meta()->set_index(index);
   co_return Outcome<>();
@@ -247,7 +249,8 @@ io::Task<Outcome<>> purge_nodes(Core& core, const schema::NodeDeregisterRequest&
   if (request.node_ids().empty()) co_return rpc_error("missing node IDs for client deregistration");
   if (request.node_ids_size() == 1 && absent_node_name(core.store.snapshot(), request.node_ids(0))) {
     STEPPE_CO_TRY_VOID(co_await remove_members_of(core, *NodeId::parse(request.node_ids(0)), NodeEnd::kPurged));
-    co_return co_await ItemBatch().erase(kAbsentNodeItems, request.node_ids(0)).commit(core, *reply.mutable_meta());
+    STEPPE_CO_TRY_VOID(co_await forget_introduction(core, request.node_ids(0)));
+    co_return co_await ItemBatch().erase(tables::kAbsentNodes, request.node_ids(0)).commit(core, *reply.mutable_meta());
   }
 
   schema::LogNodeDeregister command;
@@ -385,20 +388,18 @@ io::Task<Outcome<>> NodeEndpoint::eligibility(const schema::NodeUpdateEligibilit
 }
 
 void NodeEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) { return led(core_, *this, member, request, call, reply); });
-  };
-  add.operator()<Method::kNodeRegister>(&NodeEndpoint::register_node);
-  add.operator()<Method::kNodeUpdateStatus>(&NodeEndpoint::update_status);
-  add.operator()<Method::kNodeUpdateAlloc>(&NodeEndpoint::update_alloc);
-  add.operator()<Method::kNodeGetClientAllocs>(&NodeEndpoint::client_allocs);
-  add.operator()<Method::kNodeDeregister>(&NodeEndpoint::deregister);
-  add.operator()<Method::kNodeEvaluate>(&NodeEndpoint::evaluate);
-  add.operator()<Method::kNodeUpdateDrain>(&NodeEndpoint::drain);
-  add.operator()<Method::kNodeUpdateEligibility>(&NodeEndpoint::eligibility);
-  add.operator()<Method::kNodeGetNode>(&NodeEndpoint::get_node);
-  add.operator()<Method::kNodeList>(&NodeEndpoint::list);
-  add.operator()<Method::kNodeGetAllocs>(&NodeEndpoint::allocs);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kNodeRegister>(&NodeEndpoint::register_node);
+  methods.add<Method::kNodeUpdateStatus>(&NodeEndpoint::update_status);
+  methods.add<Method::kNodeUpdateAlloc>(&NodeEndpoint::update_alloc);
+  methods.add<Method::kNodeGetClientAllocs>(&NodeEndpoint::client_allocs);
+  methods.add<Method::kNodeDeregister>(&NodeEndpoint::deregister);
+  methods.add<Method::kNodeEvaluate>(&NodeEndpoint::evaluate);
+  methods.add<Method::kNodeUpdateDrain>(&NodeEndpoint::drain);
+  methods.add<Method::kNodeUpdateEligibility>(&NodeEndpoint::eligibility);
+  methods.add<Method::kNodeGetNode>(&NodeEndpoint::get_node);
+  methods.add<Method::kNodeList>(&NodeEndpoint::list);
+  methods.add<Method::kNodeGetAllocs>(&NodeEndpoint::allocs);
   drains_.add_methods(dispatcher);
   feed_.add_methods(dispatcher);
   serve_next_job(core_, dispatcher);

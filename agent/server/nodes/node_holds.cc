@@ -10,6 +10,7 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/nodes/node_drains.h"
 #include "agent/server/nodes/node_evals.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/node_data.h"
 
 namespace steppe::server {
@@ -18,10 +19,7 @@ namespace {
 using endpoint::Outcome;
 
 std::optional<schema::NodeHold> stored_hold(const state::Snapshot& snapshot, const NodeId& node) {
-  const auto row = snapshot.item(kHoldItems, node.text());
-  schema::NodeHold hold;
-  if (!row || !hold.ParseFromString(row->value())) return std::nullopt;
-  return hold;
+  return tables::kNodeHolds.find(snapshot, node.text());
 }
 
 // A drain that an operator has changed since is the operator's.
@@ -35,20 +33,20 @@ bool drains_for_a_rollout(const state::Snapshot& snapshot, const NodeId& node) {
 // nullopt erases it.
 io::Task<Outcome<>> store_hold(Core& core, NodeId node, std::optional<schema::NodeHold> hold) {
   ItemBatch batch;
-  if (hold) batch.put(kHoldItems, node.text(), hold->SerializeAsString());
-  else batch.erase(kHoldItems, node.text());
+  if (hold) batch.put(tables::kNodeHolds, node.text(), *hold);
+  else batch.erase(tables::kNodeHolds, node.text());
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }
 
 io::Task<Outcome<>> store_stay(Core& core, NodeId node, std::vector<AllocId> staying) {
-  if (staying.empty() && !core.store.snapshot().item(scheduler::kStayItems, node.text())) co_return Outcome<>();
+  if (staying.empty() && !core.store.snapshot().item(tables::kNodeStays, node.text())) co_return Outcome<>();
   schema::NodeStay stay;
   for (const AllocId& id : staying) stay.add_alloc_ids(id.text());
 
   ItemBatch batch;
-  if (staying.empty()) batch.erase(scheduler::kStayItems, node.text());
-  else batch.put(scheduler::kStayItems, node.text(), stay.SerializeAsString());
+  if (staying.empty()) batch.erase(tables::kNodeStays, node.text());
+  else batch.put(tables::kNodeStays, node.text(), stay);
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();
 }
@@ -101,7 +99,7 @@ io::Task<Outcome<bool>> note_operator(Core& core, NodeId node, OperatorWish wish
 
 // A leader that dies between the two entries leaves the evaluations to the next, which looks at all nodes that are down.
 io::Task<Outcome<>> end_stay(Core& core, NodeId node) {
-  if (!core.store.snapshot().item(scheduler::kStayItems, node.text())) co_return Outcome<>();
+  if (!core.store.snapshot().item(tables::kNodeStays, node.text())) co_return Outcome<>();
   STEPPE_CO_TRY_VOID(co_await store_stay(core, node, {}));
 
   const state::Snapshot snapshot = core.store.snapshot();

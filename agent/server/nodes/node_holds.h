@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "agent/server/core/core.h"
-#include "agent/state/item_kinds.h"
 
 // Why a node is ineligible. Nomad's model has one flag; beside it a row says who holds it down, for as long as that is
 // anybody but an operator. The flag is raised when the last of them lets go, so that none undoes what another did.
@@ -18,8 +17,6 @@
 // Row and flag are two entries of the log. Core::holds keeps others from coming between them, and their order is such
 // that a leader who dies in between leaves the node ineligible with a row that says why.
 namespace steppe::server {
-
-inline constexpr std::string_view kHoldItems = state::declared_kind("node-hold");  // NodeHold by node id
 
 // The id of the rollout that holds the node; empty: none.
 std::string holding_rollout(const state::Snapshot& snapshot, const NodeId& node);

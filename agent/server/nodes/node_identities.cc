@@ -15,6 +15,7 @@
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/nodes/member_nodes.h"
 #include "agent/server/nodes/node_drains.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -27,21 +28,6 @@ constexpr Duration kAskerForgotten = std::chrono::minutes(2);  // one that waits
 constexpr size_t kMostAskers = 4096;
 constexpr size_t kLongestHelloText = 128;
 constexpr int kMostDisplaced = 16;
-
-template <class Record>
-std::optional<Record> identity_row(const state::Snapshot& snapshot, std::string_view kind, std::string_view id) {
-  const auto row = snapshot.item(kind, id);
-  Record record;
-  if (!row || !record.ParseFromString(row->value())) return std::nullopt;
-  return record;
-}
-
-// Null erases the row.
-void add_identity_write(ItemBatch& batch, std::string_view kind, std::string_view id,
-                        const google::protobuf::Message* record) {
-  if (record == nullptr) batch.erase(kind, id);
-  else batch.put(kind, id, record->SerializeAsString());
-}
 
 io::Task<Outcome<>> write_identity_rows(Core& core, ItemBatch batch) {
   if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core));
@@ -90,7 +76,7 @@ NodeIdentities::Holder NodeIdentities::holder_of(const NodeId& id, const std::st
 Outcome<> NodeIdentities::beat(const state::Snapshot& snapshot, const NodeId& id, const std::string& hello_bytes) {
   schema::NodeHello hello;
   if (!hello_bytes.empty() && hello.ParseFromString(hello_bytes)) {
-    const auto holder = identity_row<schema::NodeHolderRecord>(snapshot, kNodeHolders, id.text());
+    const auto holder = tables::kNodeHolders.find(snapshot, id.text());
     if (holder && holder->run() != hello.run())
       return endpoint::Failure(409, Code::kExists, "another agent has registered as this node since");
   }
@@ -106,7 +92,7 @@ std::optional<NodeId> NodeIdentities::former_self(const schema::Node& node, cons
   const state::Snapshot snapshot = core_.store.snapshot();
   snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& other) {
     if (other.name() != node.name() || other.create_index() < newest) return true;
-    const auto holder = identity_row<schema::NodeHolderRecord>(snapshot, kNodeHolders, other.id().text());
+    const auto holder = tables::kNodeHolders.find(snapshot, other.id().text());
     if (holder && holder->hardware() == hello.hardware()) {
       found = other.id();
       newest = other.create_index();
@@ -145,7 +131,7 @@ io::Task<Outcome<>> NodeIdentities::succeed(const schema::Node& node, const sche
   NodeId id;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
-    auto approval = identity_row<schema::NodeReplacementRecord>(snapshot, kNodeReplacements, node.name());
+    auto approval = tables::kNodeReplacements.find(snapshot, node.name());
     if (!approval || approval->expires_at() <= core_.loop.wall().unix_ns) co_return Outcome<>();
     const Secret asker = connections::node_key(node.secret_id());
     if (!approval->taken_by().empty() && approval->taken_by() != asker.reveal()) co_return Outcome<>();
@@ -153,8 +139,8 @@ io::Task<Outcome<>> NodeIdentities::succeed(const schema::Node& node, const sche
     if (approval->taken_by().empty()) {
       if (holder_of(id, hello.run()) != Holder::kGone) co_return wait_for_holder(id);
       approval->set_taken_by(asker.reveal());
-      add_identity_write(batch, kNodeReplacements, node.name(), &*approval);
-      batch.if_index(snapshot.item(kNodeReplacements, node.name())->modify_index());
+      batch.put(tables::kNodeReplacements, node.name(), *approval);
+      batch.if_index(snapshot.item(tables::kNodeReplacements, node.name())->modify_index());
     }
   }
   const Outcome<> taken = co_await write_identity_rows(core_, std::move(batch));
@@ -168,8 +154,7 @@ io::Task<Outcome<>> NodeIdentities::succeed(const schema::Node& node, const sche
 io::Task<Outcome<>> NodeIdentities::hold(const schema::Node& node, const schema::NodeHello& hello) {
   STEPPE_CO_TRY(const NodeId id, NodeId::parse(node.id()));
   schema::NodeHolderRecord holder =
-      identity_row<schema::NodeHolderRecord>(core_.store.snapshot(), kNodeHolders, id.text())
-          .value_or(schema::NodeHolderRecord());
+      tables::kNodeHolders.find(core_.store.snapshot(), id.text()).value_or(schema::NodeHolderRecord());
   if (holder.run() == hello.run()) co_return Outcome<>();
   const bool elsewhere =
       !holder.hardware().empty() && !hello.hardware().empty() && holder.hardware() != hello.hardware();
@@ -193,7 +178,7 @@ io::Task<Outcome<>> NodeIdentities::hold(const schema::Node& node, const schema:
   holder.set_run(hello.run());
   if (!hello.hardware().empty()) holder.set_hardware(hello.hardware());
   ItemBatch batch;
-  add_identity_write(batch, kNodeHolders, id.text(), &holder);
+  batch.put(tables::kNodeHolders, id.text(), holder);
   STEPPE_CO_TRY_VOID(co_await write_identity_rows(core_, std::move(batch)));
   if (elsewhere) co_await tell_of_identity(core_, id, "Node runs on other hardware than before");
   co_return Outcome<>();
@@ -252,13 +237,12 @@ io::Task<Outcome<>> NodeIdentities::replace(const schema::NodeReplaceRequest& re
       });
     }
     if (request.cancel()) {
-      if (snapshot.item(kNodeReplacements, node->name()))
-        add_identity_write(batch, kNodeReplacements, node->name(), nullptr);
+      if (snapshot.item(tables::kNodeReplacements, node->name())) batch.erase(tables::kNodeReplacements, node->name());
     } else if (reply.successor_id().empty()) {
       schema::NodeReplacementRecord approval;
       approval.set_node_id(id.text());
       approval.set_expires_at(core_.loop.wall().unix_ns + kReplacementLasts.count());
-      add_identity_write(batch, kNodeReplacements, node->name(), &approval);
+      batch.put(tables::kNodeReplacements, node->name(), approval);
       reply.set_expires_at(approval.expires_at());
     }
   }
@@ -268,28 +252,26 @@ io::Task<Outcome<>> NodeIdentities::replace(const schema::NodeReplaceRequest& re
 }
 
 void NodeIdentities::add_methods(endpoint::Dispatcher& dispatcher) {
-  dispatcher.add<endpoint::Method::kNodeReplace>(
-      core_.loop, [this](const auto& request, const auto& call, auto& reply) {
-        return led(core_, *this, &NodeIdentities::replace, request, call, reply);
-      });
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<endpoint::Method::kNodeReplace>(&NodeIdentities::replace);
 }
 
 io::Task<Outcome<>> forget_nodes(Core& core, std::vector<std::string> ids) {
   ItemBatch batch;
   {
     const state::Snapshot snapshot = core.store.snapshot();
-    for (const std::string& id : ids) {
-      for (const std::string_view kind : {kNodeHolders, kShutdownDrains, kCertificateItems}) {
-        if (snapshot.item(kind, id)) add_identity_write(batch, kind, id, nullptr);
+// The sweeper would come too late for a node that registers again at once.
+    for (const state::ItemKind& table : tables::all()) {
+      if (table.end.cause != state::RowEnd::Cause::kNode && table.end.cause != state::RowEnd::Cause::kAgent) continue;
+      for (const std::string& id : ids) {
+        if (snapshot.item(table.name, id)) batch.erase(table.name, id);
       }
     }
-    snapshot.each_item(kNodeReplacements, "", state::Order::kForward, [&](const state::ItemView& row) {
-      schema::NodeReplacementRecord approval;
-      const bool good = approval.ParseFromString(row.value()) && approval.expires_at() > core.loop.wall().unix_ns;
-      if (!good || std::ranges::contains(ids, approval.node_id()))
-        add_identity_write(batch, kNodeReplacements, row.id(), nullptr);
-      return true;
-    });
+    tables::kNodeReplacements.each(snapshot, "",
+                                   [&](const state::ItemView& row, const schema::NodeReplacementRecord& approval) {
+                                     if (std::ranges::contains(ids, approval.node_id()))
+                                       batch.erase(tables::kNodeReplacements, row.id());
+                                   });
   }
   co_return co_await write_identity_rows(core, std::move(batch));
 }

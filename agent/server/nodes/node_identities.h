@@ -9,7 +9,6 @@
 
 #include "agent/endpoint/dispatcher.h"
 #include "agent/server/core/core.h"
-#include "agent/state/item_kinds.h"
 
 namespace steppe::schema {
 class Node;
@@ -30,10 +29,6 @@ class NodeWelcome;
 //
 // Gone: down or disconnected. Heard: a heartbeat of it came after this run first asked.
 namespace steppe::server {
-
-inline constexpr std::string_view kNodeHolders = state::declared_kind("node_holder");  // NodeHolderRecord by node id
-// NodeReplacementRecord by node name
-inline constexpr std::string_view kNodeReplacements = state::declared_kind("node_replacement");
 
 // The leader's. A wait is 503 (kUnavailable), a refusal 409 (kExists).
 class NodeIdentities {

@@ -6,6 +6,7 @@
 #include "agent/schema/nodes.pb.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/test_cluster.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server::identities_test {
 
@@ -195,8 +196,8 @@ TEST_F(Identities, ApprovalsEndAndRecordsGoWithTheirNode) {
   replace(next);
   cluster_.run_for(60s);
   cluster_.call<Method::kSystemGarbageCollect>({});
-  EXPECT_FALSE(cluster_.snapshot().item(kNodeHolders, old.id));
-  EXPECT_FALSE(cluster_.snapshot().item(kNodeReplacements, "a"));
+  EXPECT_FALSE(cluster_.snapshot().item(tables::kNodeHolders, old.id));
+  EXPECT_FALSE(cluster_.snapshot().item(tables::kNodeReplacements, "a"));
 }
 
 }  // namespace steppe::server::identities_test

@@ -213,17 +213,13 @@ io::Task<Outcome<>> NodePoolEndpoint::remove(const schema::NodePoolDeleteRequest
 }
 
 void NodePoolEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kNodePoolList>(&NodePoolEndpoint::list);
-  add.operator()<Method::kNodePoolGetNodePool>(&NodePoolEndpoint::get);
-  add.operator()<Method::kNodePoolListNodes>(&NodePoolEndpoint::nodes);
-  add.operator()<Method::kNodePoolListJobs>(&NodePoolEndpoint::jobs);
-  add.operator()<Method::kNodePoolUpsertNodePools>(&NodePoolEndpoint::upsert);
-  add.operator()<Method::kNodePoolDeleteNodePools>(&NodePoolEndpoint::remove);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kNodePoolList>(&NodePoolEndpoint::list);
+  methods.add<Method::kNodePoolGetNodePool>(&NodePoolEndpoint::get);
+  methods.add<Method::kNodePoolListNodes>(&NodePoolEndpoint::nodes);
+  methods.add<Method::kNodePoolListJobs>(&NodePoolEndpoint::jobs);
+  methods.add<Method::kNodePoolUpsertNodePools>(&NodePoolEndpoint::upsert);
+  methods.add<Method::kNodePoolDeleteNodePools>(&NodePoolEndpoint::remove);
 }
 
 }  // namespace steppe::server

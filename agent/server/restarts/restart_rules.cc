@@ -5,6 +5,7 @@
 
 #include "agent/schema/alloc.pb.h"
 #include "agent/server/services/alloc_health.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::restarts {
 namespace {
@@ -25,10 +26,10 @@ std::string restart_key(std::string_view space, std::string_view job_id) { retur
 
 std::optional<schema::RollingRestart> stored_restart(const state::Snapshot& snapshot, std::string_view space,
                                                      std::string_view job_id) {
-  const auto item = snapshot.item(kRestartItems, restart_key(space, job_id));
   const auto job = snapshot.job(space, job_id);
   schema::RollingRestart restart;
-  if (!item || !job || !restart.ParseFromString(item->value()) || restart.start_index() < job->create_index())
+  if (!job || !tables::kJobRestarts.read(snapshot, restart_key(space, job_id), restart) ||
+      restart.start_index() < job->create_index())
     return std::nullopt;
   return restart;
 }

@@ -17,7 +17,6 @@
 //   the job is changed or stopped, or a user cancels      cancelled                   it must not race a deployment
 namespace steppe::restarts {
 
-inline constexpr std::string_view kRestartItems = state::declared_kind("job_restart");
 inline constexpr const char* kRunning = "running";
 inline constexpr const char* kComplete = "complete";
 inline constexpr const char* kFailed = "failed";

@@ -5,9 +5,11 @@
 
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/log.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/query.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::restarts {
 namespace {
@@ -16,7 +18,6 @@ using endpoint::Method;
 using endpoint::Outcome;
 
 constexpr Duration kLookAtTurn = std::chrono::milliseconds(250);
-constexpr Duration kLookAtRows = std::chrono::seconds(5);
 constexpr Duration kAskAgain = std::chrono::seconds(3);
 constexpr Duration kNodeAnswersWithin = std::chrono::seconds(40);
 // A node reports task states and checks separately: "passing" may still be from before the restart.
@@ -30,24 +31,20 @@ bool job_has_changed(const state::Snapshot& snapshot, const schema::RollingResta
 }  // namespace
 
 void Restarter::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto led = [this](auto method) {
-    return [this, method](const auto& request, const auto& call, auto& reply) {
-      return server::led(core_, *this, method, request, call, reply);
-    };
-  };
-  dispatcher.add<Method::kRollingRestartGet>(core_.loop, led(&Restarter::get));
-  dispatcher.add<Method::kRollingRestartStart>(core_.loop, led(&Restarter::start));
-  dispatcher.add<Method::kRollingRestartCancel>(core_.loop, led(&Restarter::cancel));
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kRollingRestartGet>(&Restarter::get);
+  methods.add<Method::kRollingRestartStart>(&Restarter::start);
+  methods.add<Method::kRollingRestartCancel>(&Restarter::cancel);
 }
 
 Restarter::Done Restarter::get(const schema::JobSpecificRequest& request, const endpoint::Call& call,
                                schema::RollingRestartReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {state::WatchKey::item(kRestartItems, restart_key(call.space(), request.job_id()))};
+    keys = {state::WatchKey::item(tables::kJobRestarts, restart_key(call.space(), request.job_id()))};
     reply.clear_restart();
     if (auto restart = stored_restart(snapshot, call.space(), request.job_id()))
       *reply.mutable_restart() = *std::move(restart);
-    return std::max<uint64_t>(snapshot.item_index(kRestartItems), 1);
+    return std::max<uint64_t>(snapshot.item_index(tables::kJobRestarts), 1);
   };
   co_return co_await server::answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -61,7 +58,6 @@ Restarter::Done Restarter::start(const schema::RollingRestartRequest& request, c
   STEPPE_CO_TRY(const schema::RollingRestart restart, plan_restart(snapshot, *job));
   STEPPE_CO_TRY_VOID(co_await store(restart, row_index(restart)));
   reply.mutable_meta()->set_index(row_index(restart));
-  changed_.set();
   co_return Outcome<>();
 }
 
@@ -79,9 +75,7 @@ Restarter::Done Restarter::cancel(const schema::RollingRestartRequest& request, 
 }
 
 uint64_t Restarter::row_index(const schema::RollingRestart& restart) {
-  const state::Snapshot snapshot = core_.store.snapshot();
-  const auto item = snapshot.item(kRestartItems, restart_key(restart.namespace_(), restart.job_id()));
-  return item ? item->modify_index() : 0;
+  return tables::kJobRestarts.row_index(core_.store.snapshot(), restart_key(restart.namespace_(), restart.job_id()));
 }
 
 Restarter::Done Restarter::store(schema::RollingRestart restart, uint64_t index) {
@@ -89,9 +83,7 @@ Restarter::Done Restarter::store(schema::RollingRestart restart, uint64_t index)
   const std::string id = restart_key(restart.namespace_(), restart.job_id());
 
   server::ItemBatch batch;
-  if (core_.store.snapshot().job(restart.namespace_(), restart.job_id()))
-    batch.put(kRestartItems, id, restart.SerializeAsString());
-  else batch.erase(kRestartItems, id);
+  batch.put(tables::kJobRestarts, id, restart);
   STEPPE_CO_TRY_VOID(co_await batch.if_index(index).commit(core_));
   co_return Outcome<>();
 }
@@ -160,29 +152,21 @@ io::Task<void> Restarter::take_turn(schema::RollingRestart restart, uint64_t ind
   }
 
   busy_.erase(restart_key(restart.namespace_(), restart.job_id()));
-  changed_.set();
+  core_.duties.wake(server::Duty::kRollingRestarts);
+}
+
+Restarter::Done Restarter::begin_turns(server::DutyPass& pass) {
+  tables::kJobRestarts.each(core_.store.snapshot(), "",
+                            [&](const state::ItemView& item, schema::RollingRestart& restart) {
+                              if (restart.status() == kRunning && busy_.emplace(item.id()).second)
+                                pass.tasks.spawn(take_turn(std::move(restart), item.modify_index(), pass.stop));
+                            });
+  co_return Outcome<>();
 }
 
 io::Task<void> Restarter::run(std::stop_token stop) {
-  io::Scope turns(core_.loop);
-  const auto begin_turns = [&](const state::Snapshot& snapshot) {
-    snapshot.each_item(kRestartItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
-      schema::RollingRestart restart;
-      if (!restart.ParseFromString(item.value())) return true;
-
-      const bool has_work = restart.status() == kRunning || !snapshot.job(restart.namespace_(), restart.job_id());
-      if (has_work && busy_.emplace(item.id()).second)
-        turns.spawn(take_turn(std::move(restart), item.modify_index(), stop));
-      return true;
-    });
-  };
-
-  while (!stop.stop_requested() && (co_await core_.leads.wait({.stop = stop})).ok()) {
-    changed_.reset();
-    begin_turns(core_.store.snapshot());
-    (void)co_await changed_.wait(io::Deadline::in(core_.loop, kLookAtRows, stop));
-  }
-  co_await turns.join();
+  return core_.duties.run(server::Duty::kRollingRestarts, std::bind_front(&Restarter::begin_turns, this),
+                          std::move(stop));
 }
 
 }  // namespace steppe::restarts

@@ -25,17 +25,17 @@ class Restarter {
   Done cancel(const schema::RollingRestartRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
 
   uint64_t row_index(const schema::RollingRestart& restart);
-  // Fails if the row is no longer at `index`. Erases the row of a job that is gone.
+// Fails if the row is no longer at `index`.
   Done store(schema::RollingRestart restart, uint64_t index);
   Done ask_node(std::string alloc_id, std::stop_token stop);
   // kCancelled: the job has changed. kNotHere: the turn is no longer this server's business.
   io::Task<Result<>> restart_one(const schema::RollingRestart& restart, uint64_t index, std::stop_token stop);
   io::Task<void> take_turn(schema::RollingRestart restart, uint64_t index, std::stop_token stop);
+  Done begin_turns(server::DutyPass& pass);
 
   server::Core& core_;
   endpoint::Caller& nodes_;
   std::set<std::string> busy_;  // keys of the restarts with a turn under way
-  io::Event changed_{core_.loop};
 };
 
 }  // namespace steppe::restarts

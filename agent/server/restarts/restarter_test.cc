@@ -1,6 +1,7 @@
 #include "agent/server/restarts/restarter.h"
 
 #include "agent/monitoring/conditions/test_watched_cluster.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::restarts {
 namespace {
@@ -76,7 +77,7 @@ TEST_F(RollingRestart, ANewVersionCancelsItAndAPurgeErasesIt) {
   purge.set_purge(true);
   cluster.call<Method::kJobDeregister>(purge);
   pass(10s);
-  EXPECT_FALSE(cluster.snapshot().item(kRestartItems, "default/shop"));
+  EXPECT_FALSE(cluster.snapshot().item(tables::kJobRestarts, "default/shop"));
 }
 
 }  // namespace

@@ -2,15 +2,17 @@
 
 #include <map>
 
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/rights/denial_rows.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::rights {
 namespace {
 
 constexpr Duration kReportPeriod = std::chrono::seconds(1), kReportLimit = std::chrono::seconds(10);
-constexpr uint64_t kPeriodsToRepeat = 30, kPeriodsToErase = 600;
+constexpr uint64_t kPeriodsToRepeat = 30;
 constexpr int kMostInOneEntry = 64;
 
 }  // namespace
@@ -20,10 +22,8 @@ DenialReporter::DenialReporter(server::Core& core, endpoint::Caller& servers) : 
 }
 
 void DenialReporter::add_methods(endpoint::Dispatcher& dispatcher) {
-  dispatcher.add<endpoint::Method::kServerReportDenials>(
-      core_.loop, [this](const auto& report, const auto& call, auto& reply) {
-        return server::led(core_, *this, &DenialReporter::store, report, call, reply);
-      });
+  const server::LedMethods methods{dispatcher, core_, *this};
+  methods.add<endpoint::Method::kServerReportDenials>(&DenialReporter::store);
 }
 
 io::Task<endpoint::Outcome<>> DenialReporter::store(const schema::DenialReport& report, const endpoint::Call& call,
@@ -36,9 +36,10 @@ io::Task<endpoint::Outcome<>> DenialReporter::store(const schema::DenialReport& 
   server::ItemBatch batch;
   for (const auto& [id, fresh] : by_job) {
     const state::Snapshot snapshot = core_.store.snapshot();
-    const auto before = snapshot.item(kDenialItems, id);
-    std::string value = with_denials(snapshot, fresh, core_.loop.wall()).SerializeAsString();
-    if (!value.empty() && (!before || before->value() != value)) batch.put(kDenialItems, id, std::move(value));
+    const auto before = snapshot.item(tables::kJobDenials, id);
+    const schema::JobDenials all = with_denials(snapshot, fresh, core_.loop.wall());
+    if (!all.denials().empty() && (!before || before->value() != all.SerializeAsString()))
+      batch.put(tables::kJobDenials, id, all);
   }
 
   if (batch.empty()) co_return endpoint::Outcome<>();
@@ -58,28 +59,32 @@ io::Task<void> DenialReporter::send(std::stop_token stop) {
   if (!sent.ok()) core_.log.debug("denials were not reported", {{"error", sent.error().message()}});
 }
 
-io::Task<void> DenialReporter::erase_closed() {
+io::Task<endpoint::Outcome<>> DenialReporter::erase_closed(server::DutyPass&) {
   server::ItemBatch batch;
   const state::Snapshot snapshot = core_.store.snapshot();
-  snapshot.each_item(kDenialItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kJobDenials, {}, state::Order::kForward, [&](const state::ItemView& item) {
     const std::string id(item.id());
     const size_t slash = id.find('/');
     if (open_denials(snapshot, id.substr(0, slash), id.substr(slash + 1), core_.loop.wall()).denials().empty())
-      batch.erase(kDenialItems, id).if_index(item.modify_index());
+      batch.erase(tables::kJobDenials, id).if_index(item.modify_index());
     return batch.size() < kMostInOneEntry;
   });
 
-  if (!batch.empty()) (void)co_await batch.commit(core_);
+  if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
+  co_return endpoint::Outcome<>();
 }
 
 io::Task<void> DenialReporter::run(std::stop_token stop) {
   if (!core_.settings.acl.enabled) co_return;
 
+  io::Scope beside(core_.loop);
+  beside.spawn(core_.duties.run(server::Duty::kDenials, std::bind_front(&DenialReporter::erase_closed, this), stop));
+
   for (uint64_t period = 1; (co_await io::sleep_for(core_.loop, kReportPeriod, stop)).ok(); ++period) {
     co_await send(stop);
     if (period % kPeriodsToRepeat == 0) core_.denials->forget();
-    if (period % kPeriodsToErase == 0 && core_.leader) co_await erase_closed();
   }
+  co_await beside.join();
 }
 
 }  // namespace steppe::rights

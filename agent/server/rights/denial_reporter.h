@@ -18,7 +18,7 @@ class DenialReporter {
   io::Task<endpoint::Outcome<>> store(const schema::DenialReport& report, const endpoint::Call& call,
                                       schema::GenericReply& reply);
   io::Task<void> send(std::stop_token stop);
-  io::Task<void> erase_closed();
+  io::Task<endpoint::Outcome<>> erase_closed(server::DutyPass& pass);
 
   server::Core& core_;
   endpoint::Caller& servers_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "agent/server/rights/task_rules.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::rights {
 namespace {
@@ -58,8 +59,7 @@ acl::Denial from_row(const schema::TaskDenial& row) {
 schema::JobDenials open_denials(const state::Snapshot& snapshot, const std::string& space, const std::string& job_id,
                                 WallTime now) {
   schema::JobDenials stored, open;
-  const auto item = snapshot.item(kDenialItems, space + "/" + job_id);
-  if (!item || !stored.ParseFromString(item->value())) return open;
+  if (!tables::kJobDenials.read(snapshot, space + "/" + job_id, stored)) return open;
 
   const std::vector<schema::ACLPolicy> policies = policies_of_job(snapshot, space, job_id);
   for (const schema::TaskDenial& row : stored.denials()) {

@@ -4,13 +4,11 @@
 
 #include "agent/acl/denial_log.h"
 #include "agent/schema/rights.pb.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 #include "init/base/clock.h"
 
 namespace steppe::rights {
 
-inline constexpr std::string_view kDenialItems = state::declared_kind("job_denials");
 inline constexpr Duration kDenialLife = std::chrono::hours(24);  // counts from the last time that it happened
 
 schema::TaskDenial to_row(const acl::Denial& denial);

@@ -7,6 +7,7 @@
 #include "agent/server/rights/denial_reporter.h"
 #include "agent/server/rights/task_rules.h"
 #include "agent/server/test_cluster.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::rights {
 namespace {
@@ -37,9 +38,9 @@ TEST(DenialRows, AreBoundedWrittenOnceAndExpire) {
   EXPECT_EQ(report.denials_size(), int{acl::DenialLog::kMostOfJob});
 
   cluster.call<endpoint::Method::kServerReportDenials>(report);
-  const uint64_t written = cluster.snapshot().item_index(kDenialItems);
+  const uint64_t written = cluster.snapshot().item_index(tables::kJobDenials);
   cluster.call<endpoint::Method::kServerReportDenials>(report);
-  EXPECT_EQ(cluster.snapshot().item_index(kDenialItems), written);
+  EXPECT_EQ(cluster.snapshot().item_index(tables::kJobDenials), written);
 
   const WallTime now = cluster.loop.wall();
   EXPECT_EQ(open_denials(cluster.snapshot(), "default", "shop", now).denials_size(), 16);

@@ -6,6 +6,7 @@
 #include "agent/server/rights/task_reads.h"
 #include "agent/server/services/connect_names.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::rights {
@@ -73,11 +74,10 @@ Standing standing_of(const state::Snapshot& snapshot, const ServiceCall& call, A
   // This is the order of catalog::deciding_intention().
   const std::string exact = call.destination + "/" + call.source;
   for (const std::string& id : {exact, call.destination + "/*", "*/" + call.source, std::string("*/*")}) {
-    const auto item = snapshot.item(server::kIntentionItems, id);
+    const auto item = snapshot.item(tables::kIntentions, id);
     if (!item) continue;
 
-    schema::Intention intention;
-    if (intention.ParseFromString(item->value()) && intention.action() == "allow") return Standing::kHeld;
+    if (tables::kIntentions.decode_or_blank(*item).action() == "allow") return Standing::kHeld;
     return id == exact ? Standing::kDenied : Standing::kMissing;
   }
   return acls == Acls::kOn ? Standing::kMissing : Standing::kHeld;

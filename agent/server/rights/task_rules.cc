@@ -8,6 +8,7 @@
 
 #include "agent/acl/token_identity.h"
 #include "agent/server/access/acl_records.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/bytes.h"
 #include "init/base/or_default.h"
 #include "init/base/text.h"
@@ -95,12 +96,10 @@ std::string policy_name(const schema::ACLPolicy& policy) {
 std::vector<schema::ACLPolicy> policies_of_job(const state::Snapshot& snapshot, std::string_view space,
                                                std::string_view job_id) {
   std::vector<schema::ACLPolicy> policies;
-  server::each_acl_item(snapshot, server::kPolicyItems, [&](const state::ItemView& item) {
-    auto policy = server::acl_row<schema::ACLPolicy>(server::kPolicyItems, item);
+  tables::kAclPolicies.each(snapshot, "", [&](const state::ItemView&, schema::ACLPolicy& policy) {
     const schema::ACLJobLink& link = policy.job();
     if (link.namespace_() == space && (link.job_id().empty() || link.job_id() == job_id))
       policies.push_back(std::move(policy));
-    return true;
   });
   return policies;
 }

@@ -164,18 +164,16 @@ io::Task<Outcome<>> ObjectEndpoint::stop_alloc(const schema::AllocStopRequest& r
 }
 
 void ObjectEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) { return led(core_, *this, member, request, call, reply); });
-  };
-  add.operator()<Method::kAllocList>(&ObjectEndpoint::list_allocs);
-  add.operator()<Method::kAllocGetAlloc>(&ObjectEndpoint::get_alloc);
-  add.operator()<Method::kAllocGetAllocs>(&ObjectEndpoint::get_allocs);
-  add.operator()<Method::kAllocStop>(&ObjectEndpoint::stop_alloc);
-  add.operator()<Method::kEvalGetEval>(&ObjectEndpoint::get_eval);
-  add.operator()<Method::kEvalList>(&ObjectEndpoint::list_evals);
-  add.operator()<Method::kEvalDelete>(&ObjectEndpoint::delete_evals);
-  add.operator()<Method::kEvalCount>(&ObjectEndpoint::count_evals);
-  add.operator()<Method::kEvalAllocations>(&ObjectEndpoint::eval_allocs);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kAllocList>(&ObjectEndpoint::list_allocs);
+  methods.add<Method::kAllocGetAlloc>(&ObjectEndpoint::get_alloc);
+  methods.add<Method::kAllocGetAllocs>(&ObjectEndpoint::get_allocs);
+  methods.add<Method::kAllocStop>(&ObjectEndpoint::stop_alloc);
+  methods.add<Method::kEvalGetEval>(&ObjectEndpoint::get_eval);
+  methods.add<Method::kEvalList>(&ObjectEndpoint::list_evals);
+  methods.add<Method::kEvalDelete>(&ObjectEndpoint::delete_evals);
+  methods.add<Method::kEvalCount>(&ObjectEndpoint::count_evals);
+  methods.add<Method::kEvalAllocations>(&ObjectEndpoint::eval_allocs);
 }
 
 }  // namespace steppe::server

@@ -6,6 +6,7 @@
 
 #include "agent/schema/plan.pb.h"
 #include "agent/scheduler/scheduler.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/eval_writes.h"
 #include "agent/server/core/off_loop.h"
 #include "agent/server/scheduling/leaving_nodes.h"
@@ -63,7 +64,7 @@ io::Task<void> Worker::run(std::stop_token stop) {
       static_cast<void>(core_.broker.nack(delivery->id, delivery->token, core_.loop.now()));
     }
     core_.evals_ready.pulse();
-    core_.failed_ready.pulse();
+    core_.duties.wake(Duty::kFailedEvals);
   }
 }
 

@@ -16,6 +16,7 @@
 #include "agent/server/services/connect_authority.h"
 #include "agent/server/services/connect_names.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/tables/tables.h"
 #include "agent/tls/service_mesh.h"
 #include "init/base/text.h"
 
@@ -43,9 +44,11 @@ Outcome<std::string> intention_id(const schema::IntentionWriteRequest& request) 
 
 void add_stored_intentions(const state::Snapshot& snapshot,
                            google::protobuf::RepeatedPtrField<schema::Intention>& into) {
-  snapshot.each_item(kIntentionItems, "", state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kIntentions, "", state::Order::kForward, [&](const state::ItemView& item) {
     // A row that cannot be read must not let anybody in.
-    if (schema::Intention& one = *into.Add(); !one.ParseFromString(item.value())) one.set_action("deny");
+    const std::optional<schema::Intention> intention = tables::kIntentions.decode(item);
+    if (intention) *into.Add() = *intention;
+    else into.Add()->set_action("deny");
     return true;
   });
 }
@@ -63,11 +66,7 @@ std::optional<state::AllocView> alloc_offering(const state::Snapshot& snapshot, 
 
 // Needs no key of the keyring.
 std::optional<schema::ConnectAuthority> shown_authority(const state::Snapshot& snapshot) {
-  const auto item = snapshot.item(kConnectAuthorityItems, kAuthorityId);
-  schema::SealedItem sealed;
-  schema::ConnectAuthority shown;
-  if (!item || !sealed.ParseFromString(item->value()) || !shown.ParseFromString(sealed.shown())) return std::nullopt;
-  return shown;
+  return tables::kConnectAuthority.find(snapshot, kAuthorityId);
 }
 
 struct StoredAuthority {
@@ -77,10 +76,10 @@ struct StoredAuthority {
 
 Outcome<StoredAuthority> open_authority(Core& core) {
   const state::Snapshot snapshot = core.store.snapshot();
-  const auto item = snapshot.item(kConnectAuthorityItems, kAuthorityId);
+  const auto item = snapshot.item(tables::kConnectAuthority, kAuthorityId);
   if (!item) return endpoint::no_cluster_leader();
 
-  STEPPE_TRY(const Keyring::Opened opened, core.keyring->open_item(kConnectAuthorityItems, *item));
+  STEPPE_TRY(const Keyring::Opened opened, core.keyring->open_item(tables::kConnectAuthority, *item));
   StoredAuthority stored{{.key = opened.secret}, item->modify_index()};
   if (!stored.authority.shown.ParseFromString(opened.shown))
     return endpoint::rpc_error("Connect's authority cannot be read");
@@ -90,8 +89,8 @@ Outcome<StoredAuthority> open_authority(Core& core) {
 // Of two that replace the row of that index at once, the first wins.
 io::Task<Outcome<uint64_t>> store_authority(Core& core, const StoredAuthority& stored) {
   const auto& [shown, key] = stored.authority;
-  STEPPE_CO_TRY(schema::ItemWrite sealed_row,
-                core.keyring->seal_item(kConnectAuthorityItems, kAuthorityId, shown.SerializeAsString(), key.reveal()));
+  STEPPE_CO_TRY(schema::ItemWrite sealed_row, core.keyring->seal_item(tables::kConnectAuthority, kAuthorityId,
+                                                                      shown.SerializeAsString(), key.reveal()));
   co_return co_await ItemBatch().add(std::move(sealed_row)).if_index(stored.index).commit(core);
 }
 
@@ -107,7 +106,8 @@ bool may_name(const endpoint::Identity& who, const state::Snapshot& snapshot, co
 }  // namespace
 
 uint64_t intentions_index(const state::Snapshot& snapshot) {
-  return std::max<uint64_t>({snapshot.item_index(kIntentionItems), snapshot.item_index(kConnectAuthorityItems), 1});
+  return std::max<uint64_t>(
+      {snapshot.item_index(tables::kIntentions), snapshot.item_index(tables::kConnectAuthority), 1});
 }
 
 schema::IntentionSet ConnectEndpoint::intentions(const state::Snapshot& snapshot) const {
@@ -124,7 +124,7 @@ io::Task<Outcome<>> ConnectEndpoint::list(const schema::IntentionListRequest& re
                                           schema::IntentionListReply& reply) {
   reply.set_default_action(core_.settings.acl.enabled ? "deny" : "allow");
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {state::WatchKey::item(kIntentionItems, "")};
+    keys = {state::WatchKey::item(tables::kIntentions, "")};
     reply.clear_intentions();
     add_stored_intentions(snapshot, *reply.mutable_intentions());
     return intentions_index(snapshot);
@@ -139,7 +139,7 @@ io::Task<Outcome<>> ConnectEndpoint::apply(const schema::IntentionWriteRequest& 
     co_return endpoint::bad_request("an intention's Action is \"allow\" or \"deny\"");
   if (request.description().size() > kLongestDescription)
     co_return endpoint::bad_request("an intention's description has at most 256 bytes");
-  if (!core_.store.snapshot().item(kIntentionItems, id) &&
+  if (!core_.store.snapshot().item(tables::kIntentions, id) &&
       intentions(core_.store.snapshot()).intentions_size() >= kMostIntentions)
     co_return endpoint::too_large("there are 5,000 intentions, which is the limit");
   schema::Intention intention;
@@ -148,19 +148,19 @@ io::Task<Outcome<>> ConnectEndpoint::apply(const schema::IntentionWriteRequest& 
   intention.set_action(request.action());
   intention.set_description(request.description());
   ItemBatch batch;
-  batch.put(kIntentionItems, id, intention.SerializeAsString());
+  batch.put(tables::kIntentions, id, intention);
   co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> ConnectEndpoint::remove(const schema::IntentionWriteRequest& request, const Call&,
                                             schema::GenericReply& reply) {
   STEPPE_CO_TRY(const std::string id, intention_id(request));
-  if (!core_.store.snapshot().item(kIntentionItems, id)) co_return endpoint::not_found("intention");
-  co_return co_await ItemBatch().erase(kIntentionItems, id).commit(core_, *reply.mutable_meta());
+  if (!core_.store.snapshot().item(tables::kIntentions, id)) co_return endpoint::not_found("intention");
+  co_return co_await ItemBatch().erase(tables::kIntentions, id).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> ConnectEndpoint::found_authority(const Call& call) {
-  if (core_.store.snapshot().item(kConnectAuthorityItems, kAuthorityId)) co_return Outcome<>();
+  if (core_.store.snapshot().item(tables::kConnectAuthority, kAuthorityId)) co_return Outcome<>();
 
   // A new cluster makes its keys in its first moments.
   for (int tries = 0; tries < 50 && !core_.keyring->active(); ++tries) {
@@ -170,7 +170,7 @@ io::Task<Outcome<>> ConnectEndpoint::found_authority(const Call& call) {
   StoredAuthority first;
   STEPPE_CO_TRY(first.authority, first_authority(Uuid::random(core_.rng).text() + ".consul"));
   const Outcome<uint64_t> done = co_await store_authority(core_, first);
-  if (!done.ok() && !core_.store.snapshot().item(kConnectAuthorityItems, kAuthorityId)) co_return done.error();
+  if (!done.ok() && !core_.store.snapshot().item(tables::kConnectAuthority, kAuthorityId)) co_return done.error();
   co_return Outcome<>();
 }
 
@@ -248,7 +248,7 @@ io::Task<Outcome<>> ConnectEndpoint::sign_for_token(const schema::ConnectSignReq
 io::Task<Outcome<>> ConnectEndpoint::status(const schema::ConnectStatusRequest& request, const Call& call,
                                             schema::ConnectStatusReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {state::WatchKey::item(kConnectAuthorityItems, ""), state::WatchKey::item(kConnectNameItems, "")};
+    keys = {state::WatchKey::item(tables::kConnectAuthority, ""), state::WatchKey::item(tables::kConnectNames, "")};
     reply.clear_names();
     list_bindings(snapshot, reply);
 
@@ -256,7 +256,8 @@ io::Task<Outcome<>> ConnectEndpoint::status(const schema::ConnectStatusRequest& 
       drop_expired_roots(*authority, core_.loop.wall());
       *reply.mutable_authority() = *std::move(authority);
     }
-    return std::max<uint64_t>({snapshot.item_index(kConnectAuthorityItems), snapshot.item_index(kConnectNameItems), 1});
+    return std::max<uint64_t>(
+        {snapshot.item_index(tables::kConnectAuthority), snapshot.item_index(tables::kConnectNames), 1});
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -287,19 +288,15 @@ io::Task<Outcome<>> ConnectEndpoint::bind_name(const schema::ConnectBindRequest&
 }
 
 void ConnectEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kIntentionList>(&ConnectEndpoint::list);
-  add.operator()<Method::kIntentionApply>(&ConnectEndpoint::apply);
-  add.operator()<Method::kIntentionDelete>(&ConnectEndpoint::remove);
-  add.operator()<Method::kConnectStatus>(&ConnectEndpoint::status);
-  add.operator()<Method::kConnectChangeAuthority>(&ConnectEndpoint::change_authority);
-  add.operator()<Method::kConnectBind>(&ConnectEndpoint::bind_name);
-  add.operator()<Method::kConnectSignSidecar>(&ConnectEndpoint::sign_for_node);
-  add.operator()<Method::kConnectSign>(&ConnectEndpoint::sign_for_token);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kIntentionList>(&ConnectEndpoint::list);
+  methods.add<Method::kIntentionApply>(&ConnectEndpoint::apply);
+  methods.add<Method::kIntentionDelete>(&ConnectEndpoint::remove);
+  methods.add<Method::kConnectStatus>(&ConnectEndpoint::status);
+  methods.add<Method::kConnectChangeAuthority>(&ConnectEndpoint::change_authority);
+  methods.add<Method::kConnectBind>(&ConnectEndpoint::bind_name);
+  methods.add<Method::kConnectSignSidecar>(&ConnectEndpoint::sign_for_node);
+  methods.add<Method::kConnectSign>(&ConnectEndpoint::sign_for_token);
 }
 
 }  // namespace steppe::server

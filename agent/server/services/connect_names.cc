@@ -10,25 +10,26 @@
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/services/service_rows.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
 namespace {
 
 using endpoint::Outcome;
+using tables::kBindingSwitch;
 
-constexpr std::string_view kBindingSwitch = "*";
 constexpr size_t kLongestServiceName = 63;
 
 // An empty value erases the row.
 ItemBatch& add_binding(ItemBatch& batch, std::string_view name, std::string_view value) {
-  if (value.empty()) return batch.erase(kConnectNameItems, lower(name));
-  return batch.put(kConnectNameItems, lower(name), std::string(value));
+  if (value.empty()) return batch.erase(tables::kConnectNames, lower(name));
+  return batch.put(tables::kConnectNames, lower(name), std::string(value));
 }
 
 std::map<std::string, std::set<std::string>> namespaces_by_running_name(const state::Snapshot& snapshot) {
   std::map<std::string, std::set<std::string>> found;
-  snapshot.each_item(kServiceItems, "", state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kServices, "", state::Order::kForward, [&](const state::ItemView& item) {
     const std::optional<schema::ServiceSet> set = stored_services(snapshot, item.id());
     if (!set || !has_owner(snapshot, item.id())) return true;
 
@@ -64,17 +65,16 @@ bool is_connect_name(std::string_view name) {
 }
 
 bool binds_names(const state::Snapshot& snapshot) {
-  return snapshot.item(kConnectNameItems, kBindingSwitch).has_value();
+  return snapshot.item(tables::kConnectNames, kBindingSwitch).has_value();
 }
 
 std::optional<std::string> namespace_of_name(const state::Snapshot& snapshot, std::string_view service) {
-  const auto row = snapshot.item(kConnectNameItems, lower(service));
-  return row ? std::optional<std::string>(row->value()) : std::nullopt;
+  return tables::kConnectNames.find(snapshot, lower(service));
 }
 
 void list_bindings(const state::Snapshot& snapshot, schema::ConnectStatusReply& reply) {
   reply.set_binds_names(binds_names(snapshot));
-  snapshot.each_item(kConnectNameItems, "", state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kConnectNames, "", state::Order::kForward, [&](const state::ItemView& item) {
     if (is_connect_name(item.id())) (*reply.mutable_names())[std::string(item.id())] = item.value();
     return true;
   });

@@ -7,15 +7,12 @@
 #include "agent/schema/connect.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/server/core/item_batch.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 
 // Binds the names of Connect services to namespaces. While that is on, only a name's namespace gets its certificate, and
 // the first namespace that runs a free name gets the name. A row has the name in lower case as its id, and the namespace
 // as its value. The row "*" exists while binding is on. Pure.
 namespace steppe::server {
-
-inline constexpr std::string_view kConnectNameItems = state::declared_kind("connect_name");
 
 bool is_connect_name(std::string_view name);
 

@@ -2,16 +2,18 @@
 
 #include <cerrno>
 
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/services/derived_catalog.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/server/services/withdrawals.h"
 #include "agent/services/catalog/node_checks.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
 
-constexpr Duration kHostLook = std::chrono::milliseconds(250), kHostProbePause = std::chrono::seconds(2);
+constexpr Duration kHostProbePause = std::chrono::seconds(2);
 constexpr Duration kHostProbeLimit = std::chrono::milliseconds(1500);  // TCP repeats a SYN after a second.
 constexpr size_t kPortsProbed = 3, kHostsProbedAtOnce = 128;
 constexpr int kWithdrawalsPerEntry = 2000;
@@ -21,18 +23,8 @@ class DeadHosts {
   DeadHosts(Core& core, io::Network& network) : core_(core), network_(network), probes_(core.loop) {}
 
   io::Task<void> run(std::stop_token stop) {
-    const bool suspects_nobody = core_.settings.suspects.after == Duration::zero();
-    while ((co_await io::sleep_for(core_.loop, kHostLook, stop)).ok()) {
-      // Until then, what the last leader has found stands.
-      if (!core_.suspects.judged() && !suspects_nobody) continue;
-
-      follow_suspects();
-      ItemBatch batch = changes();
-      if (batch.empty()) continue;
-
-      const auto stored = co_await batch.commit(core_);
-      if (!stored.ok()) core_.log.debug("withdrawn services were not stored", {{"error", stored.error().message()}});
-    }
+    const LeaderDuties::Work work = std::bind_front(&DeadHosts::withdraw, this);
+    co_await core_.duties.run(Duty::kDeadHosts, work, std::move(stop));
 
     probes_.request_stop();
     co_await probes_.join();
@@ -48,6 +40,17 @@ class DeadHosts {
     State state = State::kUnknown;
     std::optional<MonoTime> probe_at;  // absent during a probe, and if there is nothing to withdraw
   };
+
+  io::Task<endpoint::Outcome<>> withdraw(DutyPass&) {
+// Until this leader has judged, what the last one has found stands.
+    const bool suspects_nobody = core_.settings.suspects.after == Duration::zero();
+    if (!core_.suspects.judged() && !suspects_nobody) co_return endpoint::Outcome<>();
+
+    follow_suspects();
+    ItemBatch batch = changes();
+    if (!batch.empty()) STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
+    co_return endpoint::Outcome<>();
+  }
 
   std::shared_ptr<Host> describe(const NodeId& id) const {
     const state::Snapshot snapshot = core_.store.snapshot();
@@ -122,7 +125,8 @@ class DeadHosts {
     for (const auto& [id, host] : hosts_) {
       if (host->state != Host::State::kAlive) doubtful.insert(id.text());
       for (const schema::ServiceSet& set : host->sets) {
-        if (host->state == Host::State::kDead || snapshot.item(kWithdrawnItems, set.id())) sets.push_back(set);
+        if (host->state == Host::State::kDead || snapshot.item(tables::kWithdrawnServices, set.id()))
+          sets.push_back(set);
       }
     }
 
@@ -130,14 +134,14 @@ class DeadHosts {
     if (!sets.empty()) wanted = choose_withdrawals(core_.services(), sets, doubtful);
 
     ItemBatch batch;
-    snapshot.each_item(kWithdrawnItems, "", state::Order::kForward, [&](const state::ItemView& row) {
+    snapshot.each_item(tables::kWithdrawnServices, "", state::Order::kForward, [&](const state::ItemView& row) {
       const auto found = wanted.find(std::string(row.id()));
-      if (found == wanted.end()) batch.erase(kWithdrawnItems, row.id());
+      if (found == wanted.end()) batch.erase(tables::kWithdrawnServices, row.id());
       else if (found->second == row.value()) wanted.erase(found);
       return batch.size() < kWithdrawalsPerEntry;
     });
     for (const auto& [id, value] : wanted) {
-      if (batch.size() < kWithdrawalsPerEntry) batch.put(kWithdrawnItems, id, value);
+      if (batch.size() < kWithdrawalsPerEntry) batch.put(tables::kWithdrawnServices, id, value);
     }
     return batch;
   }

@@ -13,6 +13,7 @@
 #include "agent/server/services/service_rows.h"
 #include "agent/server/services/withdrawals.h"
 #include "agent/services/catalog/node_checks.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -54,7 +55,7 @@ std::vector<std::string> set_ids_of_node(const state::Snapshot& snapshot, const 
   for (const state::AllocView& alloc : allocs) ids.push_back(alloc.id().text());
 
   const std::string own = catalog::node_set_id(node.text());
-  snapshot.each_item(kServiceItems, own, state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kServices, own, state::Order::kForward, [&](const state::ItemView& item) {
     if (item.id().starts_with(own)) ids.emplace_back(item.id());
     return item.id().starts_with(own);
   });
@@ -163,9 +164,9 @@ void DerivedCatalog::derive_report(const state::Snapshot& snapshot, const std::s
 
 DerivedCatalog::Sources DerivedCatalog::sources_of(const state::Snapshot& snapshot) {
   return {snapshot.table_index(state::Table::kNodes), snapshot.table_index(state::Table::kAllocs),
-          snapshot.item_index(kServiceItems),         snapshot.item_index(state::kServerItems),
-          snapshot.item_index(state::kClusterItems),  snapshot.restored_index(),
-          snapshot.item_index(kIntentionItems),       snapshot.item_index(kWithdrawnItems)};
+          snapshot.item_index(tables::kServices),     snapshot.item_index(tables::kServers),
+          snapshot.item_index(tables::kClusterFacts), snapshot.restored_index(),
+          snapshot.item_index(tables::kIntentions),   snapshot.item_index(tables::kWithdrawnServices)};
 }
 
 const catalog::Catalog& DerivedCatalog::at(const state::Snapshot& snapshot) {
@@ -184,7 +185,7 @@ const catalog::Catalog& DerivedCatalog::at(const state::Snapshot& snapshot) {
   touched_.clear();
   known_since_ = snapshot.index();
   sources_ = sources_of(snapshot);
-  const auto cluster = snapshot.item(state::kClusterItems, "cluster");
+  const auto cluster = snapshot.item(tables::kClusterRecord, "cluster");
   history_ = std::format("{:x}.{}", crc32c(as_bytes(cluster ? cluster->value() : "")), snapshot.restored_index());
   return catalog_;
 }
@@ -197,24 +198,24 @@ std::vector<std::string> DerivedCatalog::applied(const state::Snapshot& before, 
     return {};
   }
   sources_ = sources_of(after);
-  const bool any = after.item_index(kServiceItems) != 0;
+  const bool any = after.item_index(tables::kServices) != 0;
   for (const state::Change& change : outcome.changes) {
     if (change.table == state::Table::kNodes) derive_node(after, NodeId(change.id));
     if (change.table == state::Table::kAllocs && any) {
       const std::string id = change.id.text();
       const schema::ServiceSet* listed = catalog_.find(id);
-      const bool may_change = listed == nullptr ? after.item(kServiceItems, id).has_value()
+      const bool may_change = listed == nullptr ? after.item(tables::kServices, id).has_value()
                                                 : !has_owner(after, id) || disconnected_.contains(listed->node_id());
       if (may_change) derive_services(after, id);
     }
     if (change.table != state::Table::kItems) continue;
     const std::string_view kind = state::kind_of_item(change.key);
     const std::string id = change.key.substr(kind.size() + 1);
-    if ((kind == kServiceItems || kind == kWithdrawnItems) && !id.empty()) derive_report(after, id);
-    if (kind == state::kServerItems) read_servers(after);
-    if (kind == state::kClusterItems) sources_.reset();
-    if (kind == state::kServerItems || kind == state::kClusterItems || kind == kIntentionItems ||
-        kind == kConnectAuthorityItems) {
+    if ((kind == tables::kServices || kind == tables::kWithdrawnServices) && !id.empty()) derive_report(after, id);
+    if (kind == tables::kServers) read_servers(after);
+    if (kind == tables::kClusterFacts) sources_.reset();
+    if (kind == tables::kServers || kind == tables::kClusterFacts || kind == tables::kIntentions ||
+        kind == tables::kConnectAuthority) {
       catalog_.raise_index(after.index());
       touched_.emplace_back();
     }

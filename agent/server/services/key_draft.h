@@ -29,7 +29,10 @@ class KeyDraft {
   // Writing what a key has already changes nothing, not even its index.
   void put(schema::KvPair pair);
   void erase(const std::string& key);
-  void put_row(std::string_view kind, const std::string& id, std::string value);
+  template <class Row>
+  void put_row(const state::ItemTable<Row>& table, const std::string& id, const std::type_identity_t<Row>& row) {
+    batch_.put(table, id, row);
+  }
   void erase_row(std::string_view kind, const std::string& id);
   void discard();
   size_t changed_keys() const { return changed_.size(); }

@@ -8,21 +8,10 @@
 #include "agent/schema/sessions.pb.h"
 #include "agent/server/keyring/keyring.h"
 
-// The rows of the key-value store beside the keys themselves (kKvItems).
+// The rows of the key-value store beside the keys themselves (tables::kKeys).
 namespace steppe::server {
 
-inline constexpr std::string_view kSessionItems = state::declared_kind("session");  // KvSession
-// Empty, by "SESSION/KEY": finds the keys that a session holds.
-inline constexpr std::string_view kLockItems = state::declared_kind("session_lock");
-inline constexpr std::string_view kLockDelayItems = state::declared_kind("lock_delay");  // LockDelay
-// One empty row, which every change of keys or sessions writes (key_commits.h).
-inline constexpr std::string_view kKvFenceItems = state::declared_kind("kv_fence");
-
 inline constexpr size_t kLargestKvReply = 16 << 20;
-
-// Until `visit` returns false.
-void each_item_below(const state::Snapshot& snapshot, std::string_view kind, std::string_view prefix,
-                     const std::function<bool(const state::ItemView&)>& visit);
 
 // A key without its value, which needs no root key.
 schema::KvPair describe_key(const state::ItemView& item);

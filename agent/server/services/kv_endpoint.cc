@@ -9,6 +9,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/services/key_operations.h"
 #include "agent/services/catalog/key_names.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -32,27 +33,27 @@ Result<> show_pair(Keyring& keyring, const state::ItemView& item, bool keys_only
 }  // namespace
 
 void KvEndpoint::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
-  const uint64_t from = before.item_index(kKvItems), to = after.item_index(kKvItems);
+  const uint64_t from = before.item_index(tables::kKeys), to = after.item_index(tables::kKeys);
   if (from == to) return;
   if (outcome.log_type == schema::LOG_RESTORE) return erased_.catch_up(to);
 
   erased_.advance(from, to);
   for (const state::Change& change : outcome.changes) {
-    if (change.table != state::Table::kItems || state::kind_of_item(change.key) != kKvItems) continue;
-    std::string key = change.key.substr(kKvItems.size() + 1);
-    if (!key.empty() && !after.item(kKvItems, key)) erased_.note(std::move(key));
+    if (change.table != state::Table::kItems || state::kind_of_item(change.key) != tables::kKeys) continue;
+    std::string key = change.key.substr(tables::kKeys.name().size() + 1);
+    if (!key.empty() && !after.item(tables::kKeys, key)) erased_.note(std::move(key));
   }
 }
 
 uint64_t KvEndpoint::index_of(const state::Snapshot& snapshot, const schema::KvReadRequest& request) {
-  erased_.catch_up(snapshot.item_index(kKvItems));
+  erased_.catch_up(snapshot.item_index(tables::kKeys));
   if (!request.recurse()) {
-    const auto item = request.key().empty() ? std::nullopt : snapshot.item(kKvItems, request.key());
+    const auto item = request.key().empty() ? std::nullopt : snapshot.item(tables::kKeys, request.key());
     return item ? item->modify_index() : std::max<uint64_t>(erased_.last_of(request.key()), 1);
   }
 
   uint64_t index = std::max<uint64_t>(erased_.last_below(request.key()), 1);
-  each_item_below(snapshot, kKvItems, request.key(), [&](const state::ItemView& item) {
+  state::each_item_below(snapshot, tables::kKeys, request.key(), [&](const state::ItemView& item) {
     index = std::max(index, item.modify_index());
     return true;
   });
@@ -69,7 +70,7 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& asked, const e
 
   std::pair<uint64_t, uint64_t> shown_at;  // the index of the reply, and of the last restore
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {state::WatchKey::item(kKvItems, request.recurse() ? "" : request.key())};
+    keys = {state::WatchKey::item(tables::kKeys, request.recurse() ? "" : request.key())};
     const uint64_t index =
         std::max(index_of(snapshot, request), request.recurse() ? watch_policies(snapshot, call, keys) : 0);
     const std::pair now{index, snapshot.restored_index()};
@@ -77,13 +78,13 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& asked, const e
 
     reply.clear_pairs();
     if (!request.recurse()) {
-      const auto item = request.key().empty() ? std::nullopt : snapshot.item(kKvItems, request.key());
+      const auto item = request.key().empty() ? std::nullopt : snapshot.item(tables::kKeys, request.key());
       if (item) STEPPE_TRY_VOID(show_pair(*core_.keyring, *item, false, *reply.add_pairs()));
       return index;
     }
     Result<> shown;
     size_t bytes = 0;
-    each_item_below(snapshot, kKvItems, request.key(), [&](const state::ItemView& item) {
+    state::each_item_below(snapshot, tables::kKeys, request.key(), [&](const state::ItemView& item) {
       const VariableAccess access = request.keys_only() ? VariableAccess::kList : VariableAccess::kRead;
       if (!allows_key(call.identity(), access, item.id())) {
         note_hidden_key(call.identity(), access, request.key(), item.id());
@@ -103,7 +104,7 @@ io::Task<Outcome<>> KvEndpoint::read(const schema::KvReadRequest& asked, const e
 io::Task<Outcome<>> KvEndpoint::erase_tree(const schema::KvWriteRequest& request, const endpoint::Call& call,
                                            schema::KvWriteReply& reply) {
   std::vector<std::string> keys;
-  each_item_below(core_.store.snapshot(), kKvItems, request.key(), [&](const state::ItemView& item) {
+  state::each_item_below(core_.store.snapshot(), tables::kKeys, request.key(), [&](const state::ItemView& item) {
     keys.emplace_back(item.id());
     return true;
   });
@@ -179,14 +180,10 @@ io::Task<Outcome<>> KvEndpoint::write(const schema::KvWriteRequest& request, con
 }
 
 void KvEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const endpoint::Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kKvRead>(&KvEndpoint::read);
-  add.operator()<Method::kKvWrite>(&KvEndpoint::write);
-  add.operator()<Method::kKvTransact>(&KvEndpoint::transact);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kKvRead>(&KvEndpoint::read);
+  methods.add<Method::kKvWrite>(&KvEndpoint::write);
+  methods.add<Method::kKvTransact>(&KvEndpoint::transact);
 }
 
 }  // namespace steppe::server

@@ -1,16 +1,12 @@
 #include "agent/server/services/service_rows.h"
 
 #include "agent/services/catalog/catalog.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
 std::optional<schema::ServiceSet> stored_services(const state::Snapshot& snapshot, std::string_view id) {
-  const auto item = snapshot.item(kServiceItems, id);
-  schema::ServiceSet set;
-  if (!item || !set.ParseFromString(item->value())) return std::nullopt;
-  set.set_create_index(item->create_index());
-  set.set_modify_index(item->modify_index());
-  return set;
+  return tables::kServices.find(snapshot, id);
 }
 
 bool has_owner(const state::Snapshot& snapshot, std::string_view id) {

@@ -7,12 +7,14 @@
 #include "agent/schema/log.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/query.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/services/catalog/node_checks.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -21,13 +23,12 @@ using endpoint::Method;
 using endpoint::Outcome;
 
 constexpr int kMostErasedAtOnce = 1000;
-constexpr Duration kGarbagePause = std::chrono::milliseconds(50), kGarbageRetry = std::chrono::seconds(1);
 
 void add_services_write(ItemBatch& batch, schema::ServiceSet set) {
   set.clear_create_index();
   set.clear_modify_index();
-  if (set.services().empty()) batch.erase(kServiceItems, set.id());
-  else batch.put(kServiceItems, set.id(), set.SerializeAsString());
+  if (set.services().empty()) batch.erase(tables::kServices, set.id());
+  else batch.put(tables::kServices, set.id(), set);
 }
 
 // A node says which services there are. Whose they are, the state says.
@@ -110,12 +111,12 @@ io::Task<Outcome<>> Services::remove(const schema::ServiceDeleteRequest& request
 }
 
 void Services::find_garbage(const state::Snapshot& snapshot, std::string_view prefix) {
-  snapshot.each_item(kServiceItems, prefix, state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kServices, prefix, state::Order::kForward, [&](const state::ItemView& item) {
     if (!item.id().starts_with(prefix)) return false;
     if (!has_owner(snapshot, item.id())) garbage_.emplace(item.id());
     return true;
   });
-  if (!garbage_.empty()) garbage_found_.set();
+  if (!garbage_.empty()) core_.duties.wake(Duty::kServices);
 }
 
 void Services::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
@@ -125,66 +126,55 @@ void Services::applied(const state::Snapshot& before, const state::Snapshot& aft
   std::vector<state::WatchKey> keys;
   for (const std::string& name : catalog_.applied(before, after, outcome)) keys.push_back(catalog_watch(name));
   if (!keys.empty()) core_.store.watches().fire(outcome.index, keys);
-  if (!core_.leader || after.item_index(kServiceItems) == 0) return;
+  if (!core_.leader || after.item_index(tables::kServices) == 0) return;
   if (outcome.log_type == schema::LOG_RESTORE) find_garbage(after, "");
   for (const state::Change& change : outcome.changes) {
     if (change.table == state::Table::kAllocs) find_garbage(after, change.id.text());
     if (change.table == state::Table::kNodes) find_garbage(after, std::string(catalog::kNodePrefix) + change.id.text());
-    const bool own = change.table == state::Table::kItems && state::kind_of_item(change.key) == kServiceItems;
-    if (own && change.key.size() > kServiceItems.size() + 1)
-      find_garbage(after, change.key.substr(kServiceItems.size() + 1));
+    const bool own = change.table == state::Table::kItems && state::kind_of_item(change.key) == tables::kServices;
+    if (own && change.key.size() > tables::kServices.name().size() + 1)
+      find_garbage(after, change.key.substr(tables::kServices.name().size() + 1));
   }
 }
 
-io::Task<void> Services::erase_garbage(std::stop_token stop) {
-  while ((co_await garbage_found_.wait({.stop = stop})).ok() && !stop.stop_requested()) {
-    (void)co_await io::sleep_for(core_.loop, kGarbagePause, stop);
-    garbage_found_.reset();
-    ItemBatch batch;
-    while (!garbage_.empty() && batch.size() < kMostErasedAtOnce) {
-      schema::ServiceSet empty;
-      empty.set_id(garbage_.extract(garbage_.begin()).value());
-      const state::Snapshot snapshot = core_.store.snapshot();
-      if (snapshot.item(kServiceItems, empty.id()) && !has_owner(snapshot, empty.id()))
-        add_services_write(batch, empty);
-    }
-    if (!garbage_.empty()) garbage_found_.set();
-    if (batch.empty() || stop.stop_requested()) continue;
-    const auto done = co_await batch.commit(core_);
-    if (done.ok()) continue;
-    (void)co_await io::sleep_for(core_.loop, kGarbageRetry, stop);
-    find_garbage(core_.store.snapshot(), "");
+Services::Done Services::erase_garbage(DutyPass& pass) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  std::set<std::string> taken;
+  ItemBatch batch;
+  while (!garbage_.empty() && batch.size() < kMostErasedAtOnce) {
+    const std::string& id = *taken.insert(garbage_.extract(garbage_.begin())).position;
+    if (snapshot.item(tables::kServices, id) && !has_owner(snapshot, id)) batch.erase(tables::kServices, id);
   }
+  if (batch.empty()) co_return endpoint::Outcome<>();
+
+  const auto erased = co_await batch.commit(core_);
+  if (!erased.ok()) {
+    garbage_.merge(taken);
+    co_return erased.error();
+  }
+
+  if (!garbage_.empty()) pass.again_in(Duration::zero());
+  co_return endpoint::Outcome<>();
 }
 
 void Services::lead() {
   find_garbage(core_.store.snapshot(), "");
-  office_ = std::stop_source();
-  duties_.spawn(erase_garbage(office_.get_token()));
+  core_.duties.start(Duty::kServices, std::bind_front(&Services::erase_garbage, this));
 
   session_clocks_.start();
-  duties_.spawn(session_clocks_.run(office_.get_token()));
-}
-
-io::Task<void> Services::stop() {
-  office_.request_stop();
-  co_await duties_.join();
+  core_.duties.start(Duty::kSessions, std::bind_front(&SessionClocks::end_due, &session_clocks_));
 }
 
 void Services::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kServiceList>(&Services::list);
-  add.operator()<Method::kServiceGet>(&Services::get);
-  add.operator()<Method::kServiceDelete>(&Services::remove);
-  add.operator()<Method::kJobServices>(&Services::of_job);
-  add.operator()<Method::kAllocServices>(&Services::of_alloc);
-  add.operator()<Method::kCatalogReport>(&Services::report);
-  add.operator()<Method::kCatalogWatch>(&Services::watch);
-  add.operator()<Method::kCatalogProbe>(&Services::allow_probe);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kServiceList>(&Services::list);
+  methods.add<Method::kServiceGet>(&Services::get);
+  methods.add<Method::kServiceDelete>(&Services::remove);
+  methods.add<Method::kJobServices>(&Services::of_job);
+  methods.add<Method::kAllocServices>(&Services::of_alloc);
+  methods.add<Method::kCatalogReport>(&Services::report);
+  methods.add<Method::kCatalogWatch>(&Services::watch);
+  methods.add<Method::kCatalogProbe>(&Services::allow_probe);
   keys_.add_methods(dispatcher);
   sessions_.add_methods(dispatcher);
   connect_.add_methods(dispatcher);

@@ -15,14 +15,13 @@ namespace steppe::server {
 // The methods of the catalogue, and the leader's duty to erase the rows whose owners are gone.
 class Services {
  public:
-  explicit Services(Core& core) : core_(core), connect_(core), duties_(core.loop), garbage_found_(core.loop) {
+  explicit Services(Core& core) : core_(core), connect_(core) {
     core.services = [this]() -> const catalog::Catalog& { return catalog_.at(core_.store.snapshot()); };
   }
 
   void add_methods(endpoint::Dispatcher& dispatcher);
   void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
   void lead();
-  io::Task<void> stop();
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -43,7 +42,7 @@ class Services {
   Done report(const schema::CatalogReportRequest& request, const Call& call, schema::GenericReply& reply);
   Done remove(const schema::ServiceDeleteRequest& request, const Call& call, schema::GenericReply& reply);
   void find_garbage(const state::Snapshot& snapshot, std::string_view prefix);
-  io::Task<void> erase_garbage(std::stop_token stop);
+  Done erase_garbage(DutyPass& pass);
 
   Core& core_;
   DerivedCatalog catalog_;
@@ -52,10 +51,7 @@ class Services {
   SessionEndpoint sessions_{core_, catalog_, key_commits_, session_clocks_};
   KvEndpoint keys_{core_, key_commits_, session_clocks_};
   ConnectEndpoint connect_;
-  io::Scope duties_;
-  std::stop_source office_;
   std::set<std::string> garbage_;
-  io::Event garbage_found_;
 };
 
 // What blocking queries of the catalogue wait on: one name in lower case, or "" for all. No row has this kind.

@@ -1,15 +1,11 @@
 #include "agent/server/services/session_clocks.h"
 
+#include "agent/server/core/duty_list.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/server/services/session_rules.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
-namespace {
-
-// Each round looks at all sessions, so a busy cluster must not cause one for each entry.
-constexpr Duration kBetweenSessionRounds = std::chrono::milliseconds(100);
-
-}  // namespace
 
 MonoTime SessionClocks::end_of(const schema::KvSession& session) const {
   if (session.ended()) return core_.loop.now();
@@ -19,16 +15,14 @@ MonoTime SessionClocks::end_of(const schema::KvSession& session) const {
 }
 
 void SessionClocks::follow(const state::Snapshot& snapshot, std::string_view kind, const std::string& id) {
-  changed_.set();
-  if (kind == kSessionItems) {
+  if (kind == tables::kSessions) {
     if (const auto session = stored_session(snapshot, id)) sessions_[id] = {*session, end_of(*session)};
     else sessions_.erase(id);
     return;
   }
 
-  const auto item = snapshot.item(kLockDelayItems, id);
-  schema::LockDelay delay;
-  if (item && delay.ParseFromString(item->value())) lock_delays_[id] = core_.loop.now() + Duration(delay.delay_ns());
+  if (const auto delay = tables::kLockDelays.find(snapshot, id))
+    lock_delays_[id] = core_.loop.now() + Duration(delay->delay_ns());
   else lock_delays_.erase(id);
 }
 
@@ -37,12 +31,13 @@ void SessionClocks::start() {
   lock_delays_.clear();
 
   const state::Snapshot snapshot = core_.store.snapshot();
-  for (const std::string_view kind : {kSessionItems, kLockDelayItems}) {
-    each_item_below(snapshot, kind, "", [&](const state::ItemView& item) {
+  for (const std::string_view kind : {tables::kSessions.name(), tables::kLockDelays.name()}) {
+    state::each_item_below(snapshot, kind, "", [&](const state::ItemView& item) {
       follow(snapshot, kind, std::string(item.id()));
       return true;
     });
   }
+  core_.duties.wake(Duty::kSessions);
 }
 
 void SessionClocks::applied(const state::Snapshot& after, const state::Outcome& outcome) {
@@ -50,11 +45,12 @@ void SessionClocks::applied(const state::Snapshot& after, const state::Outcome& 
 
   for (const state::Change& change : outcome.changes) {
     const std::string_view kind = change.table == state::Table::kItems ? state::kind_of_item(change.key) : "";
-    if ((kind == kSessionItems || kind == kLockDelayItems) && change.key.size() > kind.size() + 1)
+    if ((kind == tables::kSessions || kind == tables::kLockDelays) && change.key.size() > kind.size() + 1)
       follow(after, kind, change.key.substr(kind.size() + 1));
 
     // The row of an allocation's services is erased when it ends.
-    if (!sessions_.empty() && (change.table == state::Table::kNodes || kind == kServiceItems)) changed_.set();
+    if (!sessions_.empty() && (change.table == state::Table::kNodes || kind == tables::kServices))
+      core_.duties.wake(Duty::kSessions);
   }
 }
 
@@ -87,14 +83,15 @@ void SessionClocks::find_unhealthy() {
   }
 }
 
-io::Task<void> SessionClocks::end_sessions(std::stop_token stop) {
+io::Task<endpoint::Outcome<>> SessionClocks::end_sessions(std::stop_token stop) {
   std::vector<std::string> due;
   for (const auto& [id, timed] : sessions_) {
     if (timed.end <= core_.loop.now()) due.push_back(id);
   }
 
+  endpoint::Outcome<> all;
   for (const std::string& id : due) {
-    if (stop.stop_requested()) co_return;
+    if (stop.stop_requested()) break;
     const auto end = [&](KeyDraft& draft) -> endpoint::Outcome<> {
       // A restored snapshot may have started its clock anew.
       const auto found = sessions_.find(id);
@@ -102,39 +99,34 @@ io::Task<void> SessionClocks::end_sessions(std::stop_token stop) {
       return {};
     };
     const auto done = co_await commits_.commit(end, {.stop = stop});
-    if (!done.ok()) core_.log.debug("a session is not ended yet", {{"session", id}, {"error", done.error()}});
+    if (!done.ok()) all = done.error();
     else if (!sessions_.contains(id)) core_.log.info("a session has expired", {{"session", id}});
   }
+  co_return all;
 }
 
-io::Task<void> SessionClocks::end_lock_delays(std::stop_token stop) {
+io::Task<endpoint::Outcome<>> SessionClocks::end_lock_delays(std::stop_token stop) {
   const auto erase = [this](KeyDraft& draft) -> endpoint::Outcome<> {
     size_t erased = 0;
     for (const auto& [key, end] : lock_delays_) {
-      if (end > core_.loop.now() || !draft.rows().item(kLockDelayItems, key)) continue;
-      draft.erase_row(kLockDelayItems, key);
+      if (end > core_.loop.now() || !draft.rows().item(tables::kLockDelays, key)) continue;
+      draft.erase_row(tables::kLockDelays, key);
       if (++erased == KeyDraft::kMostKeys) break;
     }
     return {};
   };
-  const auto done = co_await commits_.commit(erase, {.stop = std::move(stop)});
-  if (!done.ok()) core_.log.debug("lock delays are not erased yet", {{"error", done.error()}});
+  if (!lock_delays_.empty()) STEPPE_CO_TRY_VOID(co_await commits_.commit(erase, {.stop = std::move(stop)}));
+  co_return endpoint::Outcome<>();
 }
 
-io::Task<void> SessionClocks::run(std::stop_token stop) {
-  while (true) {
-    io::Deadline next{.stop = stop};
-    for (const auto& [id, timed] : sessions_) next.at = std::min(next.at, timed.end);
-    for (const auto& [key, end] : lock_delays_) next.at = std::min(next.at, end);
-    (void)co_await changed_.wait(next);
-    if (stop.stop_requested()) co_return;
+io::Task<endpoint::Outcome<>> SessionClocks::end_due(DutyPass& pass) {
+  find_unhealthy();
+  const endpoint::Outcome<> sessions_ended = co_await end_sessions(pass.stop);
+  STEPPE_CO_TRY_VOID(co_await end_lock_delays(pass.stop));
 
-    changed_.reset();
-    find_unhealthy();
-    co_await end_sessions(stop);
-    co_await end_lock_delays(stop);
-    (void)co_await io::sleep_for(core_.loop, kBetweenSessionRounds, stop);
-  }
+  for (const auto& [id, timed] : sessions_) pass.again_at(timed.end);
+  for (const auto& [key, end] : lock_delays_) pass.again_at(end);
+  co_return sessions_ended;
 }
 
 }  // namespace steppe::server

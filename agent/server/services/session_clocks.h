@@ -15,11 +15,11 @@ namespace steppe::server {
 class SessionClocks {
  public:
   SessionClocks(Core& core, DerivedCatalog& catalog, KeyCommits& commits)
-      : core_(core), catalog_(catalog), commits_(commits), changed_(core.loop) {}
+      : core_(core), catalog_(catalog), commits_(commits) {}
 
   // Starts all clocks. Call it on becoming the leader, before any request is served.
   void start();
-  io::Task<void> run(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> end_due(DutyPass& pass);
   // On the leader, after each entry.
   void applied(const state::Snapshot& after, const state::Outcome& outcome);
 
@@ -37,15 +37,14 @@ class SessionClocks {
   MonoTime end_of(const schema::KvSession& session) const;
   void follow(const state::Snapshot& snapshot, std::string_view kind, const std::string& id);
   void find_unhealthy();
-  io::Task<void> end_sessions(std::stop_token stop);
-  io::Task<void> end_lock_delays(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> end_sessions(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> end_lock_delays(std::stop_token stop);
 
   Core& core_;
   DerivedCatalog& catalog_;
   KeyCommits& commits_;
   std::map<std::string, Timed> sessions_;
   std::map<std::string, MonoTime> lock_delays_;  // their ends, by key
-  io::Event changed_;
 };
 
 }  // namespace steppe::server

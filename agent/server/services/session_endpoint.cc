@@ -6,6 +6,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/services/session_rules.h"
 #include "agent/services/catalog/node_checks.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -30,10 +31,10 @@ io::Task<Outcome<>> SessionEndpoint::read(const schema::SessionReadRequest& requ
   if (!request.id().empty()) STEPPE_CO_TRY_VOID(parse_id("session", request.id()));
 
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {state::WatchKey::item(kSessionItems, request.id())};
+    keys = {state::WatchKey::item(tables::kSessions, request.id())};
     reply.clear_sessions();
     size_t bytes = 0;
-    each_item_below(snapshot, kSessionItems, request.id(), [&](const state::ItemView& item) {
+    state::each_item_below(snapshot, tables::kSessions, request.id(), [&](const state::ItemView& item) {
       const auto session = live_session(snapshot, item.id());
       if (!session || !allows_session(call, VariableAccess::kRead, *session)) return true;
       if (!request.node().empty() && !equals_ignoring_case(request.node(), session->node())) return true;
@@ -43,7 +44,7 @@ io::Task<Outcome<>> SessionEndpoint::read(const schema::SessionReadRequest& requ
       return bytes <= kLargestKvReply;
     });
     if (bytes > kLargestKvReply) return endpoint::too_large("the sessions take more than 16 MiB: ask for one node's");
-    return snapshot.item_index(kSessionItems);
+    return snapshot.item_index(tables::kSessions);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -74,7 +75,7 @@ io::Task<Outcome<>> SessionEndpoint::create(schema::KvSession session, const end
   session.set_id(Uuid::random(core_.rng).text());
   const auto add = [&](KeyDraft& draft) -> Outcome<> {
     STEPPE_TRY_VOID(admit(session));
-    draft.put_row(kSessionItems, session.id(), session.SerializeAsString());
+    draft.put_row(tables::kSessions, session.id(), session);
     return {};
   };
   STEPPE_CO_TRY(const uint64_t index, co_await commits_.commit(add, call.deadline()));
@@ -114,12 +115,9 @@ io::Task<Outcome<>> SessionEndpoint::apply(const schema::SessionApplyRequest& re
 }
 
 void SessionEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  dispatcher.add<Method::kSessionRead>(core_.loop, [this](const auto& request, const auto& call, auto& reply) {
-    return led(core_, *this, &SessionEndpoint::read, request, call, reply);
-  });
-  dispatcher.add<Method::kSessionApply>(core_.loop, [this](const auto& request, const auto& call, auto& reply) {
-    return led(core_, *this, &SessionEndpoint::apply, request, call, reply);
-  });
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kSessionRead>(&SessionEndpoint::read);
+  methods.add<Method::kSessionApply>(&SessionEndpoint::apply);
 }
 
 }  // namespace steppe::server

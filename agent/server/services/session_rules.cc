@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/services/catalog/node_checks.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -49,14 +50,14 @@ std::string_view status_of_check(const std::string& id, const state::NodeView& n
 Result<size_t> give_up_key(const schema::KvSession& session, const std::string& key, KeyDraft& draft) {
   // A server of a version without sessions may have written the key since.
   if (const auto held = draft.describe(key); !held || held->session() != session.id()) {
-    draft.erase_row(kLockItems, session.id() + "/" + key);
+    draft.erase_row(tables::kSessionLocks, session.id() + "/" + key);
     return size_t{0};
   }
 
   if (session.lock_delay_ns() > 0) {
     schema::LockDelay delay;
     delay.set_delay_ns(std::min(session.lock_delay_ns(), kLongestLockDelay.count()));
-    draft.put_row(kLockDelayItems, key, delay.SerializeAsString());
+    draft.put_row(tables::kLockDelays, key, delay);
   }
   if (session.behavior() == "delete") {
     draft.erase(key);
@@ -112,7 +113,7 @@ Result<> end_session(const std::string& id, KeyDraft& draft) {
   if (!session) return {};
 
   std::vector<std::string> keys;
-  each_item_below(draft.rows(), kLockItems, id + "/", [&](const state::ItemView& item) {
+  state::each_item_below(draft.rows(), tables::kSessionLocks, id + "/", [&](const state::ItemView& item) {
     keys.emplace_back(item.id().substr(id.size() + 1));
     return keys.size() <= kLocksInOneEntry;
   });
@@ -126,8 +127,8 @@ Result<> end_session(const std::string& id, KeyDraft& draft) {
   session->set_ended(true);
   session->clear_create_index();
   session->clear_modify_index();
-  if (done == keys.size()) draft.erase_row(kSessionItems, id);
-  else draft.put_row(kSessionItems, id, session->SerializeAsString());
+  if (done == keys.size()) draft.erase_row(tables::kSessions, id);
+  else draft.put_row(tables::kSessions, id, *session);
   return {};
 }
 

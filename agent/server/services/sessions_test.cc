@@ -5,6 +5,7 @@
 #include "agent/server/services/key_rows.h"
 #include "agent/server/test_cluster.h"
 #include "agent/services/catalog/node_checks.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -155,7 +156,7 @@ TEST_F(Sessions, ALockDelayOutlastsTheLeader) {
 
   c.run_for(2s);
   EXPECT_TRUE(done({"lock", "k", b}));
-  EXPECT_FALSE(c.snapshot().item(kLockDelayItems, "k"));
+  EXPECT_FALSE(c.snapshot().item(tables::kLockDelays, "k"));
 }
 
 TEST_F(Sessions, EndWithTheirChecks) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -27,7 +28,7 @@ std::map<std::string, std::string> choose_withdrawals(const catalog::Catalog& ca
 }
 
 void drop_withdrawn(const state::Snapshot& snapshot, schema::ServiceSet& set) {
-  const auto row = snapshot.item(kWithdrawnItems, set.id());
+  const auto row = snapshot.item(tables::kWithdrawnServices, set.id());
   if (!row) return;
 
   const std::vector<std::string_view> ids = split(row->value(), '\0');

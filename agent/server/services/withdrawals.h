@@ -9,9 +9,6 @@
 // Chooses which instances of dead hosts leave the catalogue before their nodes are down. Pure.
 namespace steppe::server {
 
-// A row has the id of a set of services. Its value has the ids of the withdrawn ones, each followed by a NUL.
-inline constexpr std::string_view kWithdrawnItems = state::declared_kind("withdrawn_services");
-
 // Returns the rows for `sets`, which are those of the dead hosts. An instance stays unless its service has a passing
 // one on a node that is not among `doubtful_nodes`.
 std::map<std::string, std::string> choose_withdrawals(const catalog::Catalog& catalog,

@@ -11,9 +11,11 @@
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
+#include "agent/server/sweeper/sweeper.h"
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/state/job_key.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
 #include "init/upgrade/sha256.h"
@@ -73,7 +75,7 @@ std::vector<std::string> what_keeps_namespace(const Snapshot& snapshot, const st
 uint64_t watch_quota_usage(const Snapshot& snapshot, std::vector<WatchKey>& keys) {
   keys.push_back(WatchKey::whole(state::Table::kAllocs));
   uint64_t index = snapshot.table_index(state::Table::kAllocs);
-  for (const std::string_view kind : {kQuotaItems, kNamespaceItems, kVariableItems}) {
+  for (const std::string_view kind : {tables::kQuotas.name(), tables::kNamespaces.name(), tables::kVariables.name()}) {
     keys.push_back(WatchKey::item(kind, {}));
     index = std::max(index, snapshot.item_index(kind));
   }
@@ -85,7 +87,7 @@ uint64_t watch_quota_usage(const Snapshot& snapshot, std::vector<WatchKey>& keys
 io::Task<Outcome<>> NamespaceEndpoint::list(const schema::NamespaceRequest& request, const Call& call,
                                             schema::NamespaceListReply& reply) {
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {WatchKey::item(kNamespaceItems, {})};
+    keys = {WatchKey::item(tables::kNamespaces, {})};
     reply.clear_namespaces();
     STEPPE_TRY(Page page, Page::open(request.query(), *schema::NamespaceView::descriptor()));
     std::vector<schema::NamespaceView> spaces = all_namespaces(snapshot);
@@ -99,7 +101,7 @@ io::Task<Outcome<>> NamespaceEndpoint::list(const schema::NamespaceRequest& requ
       if (page.done()) break;
     }
     STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
-    return snapshot.item_index(kNamespaceItems);
+    return snapshot.item_index(tables::kNamespaces);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -108,23 +110,15 @@ io::Task<Outcome<>> NamespaceEndpoint::get(const schema::NamespaceRequest& reque
                                            schema::SingleNamespaceReply& reply) {
   if (!call.identity().sees_namespace(request.name())) co_return endpoint::permission_denied();
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {WatchKey::item(kNamespaceItems, request.name())};
+    keys = {WatchKey::item(tables::kNamespaces, request.name())};
     reply.clear_namespace_();
     auto space = find_namespace(snapshot, request.name());
-    if (!space) return snapshot.item_index(kNamespaceItems);
+    if (!space) return snapshot.item_index(tables::kNamespaces);
     hash_namespace(*space);
     *reply.mutable_namespace_() = *std::move(space);
     return reply.namespace_().modify_index();
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
-}
-
-io::Task<Outcome<>> NamespaceEndpoint::store(std::string_view kind, std::string name, std::optional<std::string> value,
-                                             schema::GenericReply& reply) {
-  ItemBatch batch;
-  if (value) batch.put(kind, name, *std::move(value));
-  else batch.erase(kind, name);
-  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NamespaceEndpoint::upsert(const schema::NamespaceUpsertRequest& request, const Call& call,
@@ -142,7 +136,7 @@ io::Task<Outcome<>> NamespaceEndpoint::upsert(const schema::NamespaceUpsertReque
   space.clear_hash();
   space.clear_create_index();
   space.clear_modify_index();
-  co_return co_await store(kNamespaceItems, space.name(), space.SerializeAsString(), reply);
+  co_return co_await ItemBatch().put(tables::kNamespaces, space.name(), space).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NamespaceEndpoint::remove(const schema::DeleteByNameRequest& request, const Call& call,
@@ -152,7 +146,12 @@ io::Task<Outcome<>> NamespaceEndpoint::remove(const schema::DeleteByNameRequest&
   if (!find_namespace(core_.store.snapshot(), request.name())) co_return rpc_error("namespace not found");
   const auto errors = what_keeps_namespace(core_.store.snapshot(), request.name(), core_.settings.region);
   if (!errors.empty()) co_return rpc_error(model::join_errors(errors));
-  co_return co_await store(kNamespaceItems, request.name(), std::nullopt, reply);
+
+  STEPPE_CO_TRY_VOID(
+      co_await ItemBatch().erase(tables::kNamespaces, request.name()).commit(core_, *reply.mutable_meta()));
+  const Outcome<> swept = co_await sweep_now(core_);
+  if (!swept.ok()) core_.log.warn("the rows of a deleted namespace are erased later", {{"error", swept.error()}});
+  co_return Outcome<>();
 }
 
 io::Task<Outcome<>> NamespaceEndpoint::list_quotas(const schema::QuotaRequest& request, const Call& call,
@@ -163,7 +162,7 @@ io::Task<Outcome<>> NamespaceEndpoint::list_quotas(const schema::QuotaRequest& r
     reply.clear_usages();
     STEPPE_TRY(Page page, Page::open(request.query(), *schema::QuotaSpec::descriptor()));
     const auto order = page.reverse() ? state::Order::kReverse : state::Order::kForward;
-    snapshot.each_item(kQuotaItems, {}, order, [&](const state::ItemView& item) {
+    snapshot.each_item(tables::kQuotas, {}, order, [&](const state::ItemView& item) {
       auto quota = item.id().starts_with(request.query().prefix()) ? find_quota(snapshot, item.id()) : std::nullopt;
       if (quota && page.take(item.id(), [&]() -> const schema::QuotaSpec& { return *quota; })) {
         if (usages) *reply.add_usages() = usage_of_quota(snapshot, *quota, core_.settings.region);
@@ -173,8 +172,8 @@ io::Task<Outcome<>> NamespaceEndpoint::list_quotas(const schema::QuotaRequest& r
     });
     STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
     if (usages) return watch_quota_usage(snapshot, keys);
-    keys = {WatchKey::item(kQuotaItems, {})};
-    return snapshot.item_index(kQuotaItems);
+    keys = {WatchKey::item(tables::kQuotas, {})};
+    return snapshot.item_index(tables::kQuotas);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -189,9 +188,9 @@ io::Task<Outcome<>> NamespaceEndpoint::get_quota(const schema::QuotaRequest& req
       if (quota) *reply.mutable_usage() = usage_of_quota(snapshot, *quota, core_.settings.region);
       return watch_quota_usage(snapshot, keys);
     }
-    keys = {WatchKey::item(kQuotaItems, request.name())};
+    keys = {WatchKey::item(tables::kQuotas, request.name())};
     if (quota) *reply.mutable_quota() = *quota;
-    return quota ? quota->modify_index() : snapshot.item_index(kQuotaItems);
+    return quota ? quota->modify_index() : snapshot.item_index(tables::kQuotas);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -214,7 +213,7 @@ io::Task<Outcome<>> NamespaceEndpoint::upsert_quota(const schema::QuotaUpsertReq
     limit.set_hash(hash_of_shown(limit));
   }
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take(call.deadline()));
-  co_return co_await store(kQuotaItems, quota.name(), quota.SerializeAsString(), reply);
+  co_return co_await ItemBatch().put(tables::kQuotas, quota.name(), quota).commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NamespaceEndpoint::remove_quota(const schema::DeleteByNameRequest& request, const Call& call,
@@ -226,25 +225,21 @@ io::Task<Outcome<>> NamespaceEndpoint::remove_quota(const schema::DeleteByNameRe
     co_return rpc_error(
         std::format("quota \"{}\" can't be removed: namespaces use it: [{}]", request.name(), join(users, " ")));
   }
-  co_return co_await store(kQuotaItems, request.name(), std::nullopt, reply);
+  co_return co_await ItemBatch().erase(tables::kQuotas, request.name()).commit(core_, *reply.mutable_meta());
 }
 
 void NamespaceEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kNamespaceListNamespaces>(&NamespaceEndpoint::list);
-  add.operator()<Method::kNamespaceGetNamespace>(&NamespaceEndpoint::get);
-  add.operator()<Method::kNamespaceUpsertNamespaces>(&NamespaceEndpoint::upsert);
-  add.operator()<Method::kNamespaceDeleteNamespaces>(&NamespaceEndpoint::remove);
-  add.operator()<Method::kQuotaListQuotaSpecs>(&NamespaceEndpoint::list_quotas);
-  add.operator()<Method::kQuotaListQuotaUsages>(&NamespaceEndpoint::list_quotas);
-  add.operator()<Method::kQuotaGetQuotaSpec>(&NamespaceEndpoint::get_quota);
-  add.operator()<Method::kQuotaGetQuotaUsage>(&NamespaceEndpoint::get_quota);
-  add.operator()<Method::kQuotaUpsertQuotaSpecs>(&NamespaceEndpoint::upsert_quota);
-  add.operator()<Method::kQuotaDeleteQuotaSpecs>(&NamespaceEndpoint::remove_quota);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kNamespaceListNamespaces>(&NamespaceEndpoint::list);
+  methods.add<Method::kNamespaceGetNamespace>(&NamespaceEndpoint::get);
+  methods.add<Method::kNamespaceUpsertNamespaces>(&NamespaceEndpoint::upsert);
+  methods.add<Method::kNamespaceDeleteNamespaces>(&NamespaceEndpoint::remove);
+  methods.add<Method::kQuotaListQuotaSpecs>(&NamespaceEndpoint::list_quotas);
+  methods.add<Method::kQuotaListQuotaUsages>(&NamespaceEndpoint::list_quotas);
+  methods.add<Method::kQuotaGetQuotaSpec>(&NamespaceEndpoint::get_quota);
+  methods.add<Method::kQuotaGetQuotaUsage>(&NamespaceEndpoint::get_quota);
+  methods.add<Method::kQuotaUpsertQuotaSpecs>(&NamespaceEndpoint::upsert_quota);
+  methods.add<Method::kQuotaDeleteQuotaSpecs>(&NamespaceEndpoint::remove_quota);
 }
 
 }  // namespace steppe::server

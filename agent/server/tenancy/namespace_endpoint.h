@@ -25,9 +25,6 @@ class NamespaceEndpoint {
   Done upsert_quota(const schema::QuotaUpsertRequest& request, const Call& call, schema::GenericReply& reply);
   Done remove_quota(const schema::DeleteByNameRequest& request, const Call& call, schema::GenericReply& reply);
 
-  // Without a value the row goes.
-  Done store(std::string_view kind, std::string name, std::optional<std::string> value, schema::GenericReply& reply);
-
   Core& core_;
   io::Permits writing_{core_.loop, 1};
 };

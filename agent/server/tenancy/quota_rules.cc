@@ -8,6 +8,7 @@
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/state/job_key.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/bytes.h"
 
 namespace steppe::server {
@@ -51,16 +52,11 @@ int64_t in_quota_mib(int64_t bytes) { return (bytes + kQuotaMib - 1) / kQuotaMib
 }  // namespace
 
 std::optional<schema::QuotaSpec> find_quota(const state::Snapshot& snapshot, std::string_view name) {
-  const auto row = snapshot.item(kQuotaItems, name);
-  schema::QuotaSpec quota;
-  if (!row || !quota.ParseFromString(row->value())) return std::nullopt;
-  quota.set_create_index(row->create_index());
-  quota.set_modify_index(row->modify_index());
-  return quota;
+  return tables::kQuotas.find(snapshot, name);
 }
 
 std::string quota_name_of(const state::Snapshot& snapshot, std::string_view space) {
-  if (snapshot.item_index(kQuotaItems) == 0) return {};
+  if (snapshot.item_index(tables::kQuotas) == 0) return {};
   const auto found = find_namespace(snapshot, space);
   return found ? found->quota() : std::string();
 }
@@ -111,7 +107,7 @@ schema::QuotaUsage usage_of_quota(const state::Snapshot& snapshot, const schema:
   usage.set_name(quota.name());
   usage.set_create_index(quota.create_index());
   usage.set_modify_index(std::max({quota.modify_index(), snapshot.table_index(state::Table::kAllocs),
-                                   snapshot.item_index(kNamespaceItems), snapshot.item_index(kVariableItems)}));
+                                   snapshot.item_index(tables::kNamespaces), snapshot.item_index(tables::kVariables)}));
   const schema::QuotaLimit* limit = limit_in_region(quota, region);
   if (limit == nullptr) return usage;
   schema::QuotaLimit& shown = (*usage.mutable_used())[base64(as_bytes(limit->hash()))];

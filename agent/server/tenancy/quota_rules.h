@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "agent/scheduler/quota.h"
-#include "agent/state/item_kinds.h"
 #include "agent/state/snapshot.h"
 #include "init/base/result.h"
 
@@ -18,8 +17,6 @@ class QuotaUsage;
 // What the state says of quotas. Usage is not stored: it is counted from allocs and variables when it is needed. Any
 // thread.
 namespace steppe::server {
-
-inline constexpr std::string_view kQuotaItems = state::declared_kind("quota");  // QuotaSpec by name
 
 std::optional<schema::QuotaSpec> find_quota(const state::Snapshot& snapshot, std::string_view name);
 std::string quota_name_of(const state::Snapshot& snapshot, std::string_view space);  // "": it has none

@@ -2,24 +2,23 @@
 
 #include <set>
 
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/keyring/workload_endpoint.h"
 #include "agent/server/tenancy/namespace_endpoint.h"
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/server/tenancy/variable_endpoint.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
 struct Tenancy::Parts {
-  explicit Parts(Core& core)
-      : namespaces(core), locks(core), variables(core, locks), workloads(core), duties(core.loop) {}
+  explicit Parts(Core& core) : namespaces(core), locks(core), variables(core, locks), workloads(core) {}
 
   NamespaceEndpoint namespaces;
   VariableLocks locks;
   VariableEndpoint variables;
   WorkloadEndpoint workloads;
-  io::Scope duties;
-  std::stop_source office;  // of this term
 };
 
 Tenancy::Tenancy(Core& core) : core_(core), parts_(std::make_unique<Parts>(core)) {}
@@ -36,18 +35,12 @@ void Tenancy::lead() {
   // An earlier leader may have seen room come free, and gone.
   enqueue_unblocked(core_, core_.blocked.unblock_quota("", snapshot.index()));
   parts_->locks.restore(snapshot);
-  parts_->office = std::stop_source();
-  parts_->duties.spawn(parts_->locks.run(parts_->office.get_token()));
-}
-
-io::Task<void> Tenancy::stop() {
-  parts_->office.request_stop();
-  co_await parts_->duties.join();
+  core_.duties.start(Duty::kVariableLocks, std::bind_front(&VariableLocks::release_due, &parts_->locks));
 }
 
 void Tenancy::applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome) {
   if (!core_.leader) return;
-  const bool quotas = after.item_index(kQuotaItems) != 0;
+  const bool quotas = after.item_index(tables::kQuotas) != 0;
   std::set<std::string_view> freed;  // namespaces
   for (const state::Change& change : outcome.changes) {
     if (change.table == state::Table::kAllocs && quotas) {
@@ -58,8 +51,8 @@ void Tenancy::applied(const state::Snapshot& before, const state::Snapshot& afte
     if (change.table != state::Table::kItems) continue;
     const std::string_view kind = state::kind_of_item(change.key);
     const std::string_view id = std::string_view(change.key).substr(kind.size() + 1);
-    if (kind == kVariableItems && !id.empty()) parts_->locks.note(after, id);
-    if (id.empty() && (kind == kQuotaItems || kind == kNamespaceItems))
+    if (kind == tables::kVariables && !id.empty()) parts_->locks.note(after, id);
+    if (id.empty() && (kind == tables::kQuotas || kind == tables::kNamespaces))
       enqueue_unblocked(core_, core_.blocked.unblock_quota("", outcome.index));
   }
   for (const std::string_view space : freed) {

@@ -15,9 +15,8 @@ class Tenancy {
   ~Tenancy();
 
   void add_methods(endpoint::Dispatcher& dispatcher);
-  // Once Leader::start() is done, and until stop(). May be started again.
+// Call it once Leader::start() is done.
   void lead();
-  io::Task<void> stop();
   // The effects of an applied entry: locks that were taken, room in quotas.
   void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
 

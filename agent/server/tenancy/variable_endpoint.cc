@@ -9,6 +9,7 @@
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
 #include "agent/server/tenancy/quota_rules.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -84,10 +85,10 @@ io::Task<Outcome<>> VariableEndpoint::read(const schema::VariableReadRequest& re
   if (!call.identity().demand_variable(VariableAccess::kRead, call.space(), path))
     co_return endpoint::permission_denied();
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {WatchKey::item(kVariableItems, variable_id(call.space(), path))};
+    keys = {WatchKey::item(tables::kVariables, variable_id(call.space(), path))};
     reply.clear_variable();
     const auto row = find_variable(snapshot, call.space(), path);
-    if (!row) return snapshot.item_index(kVariableItems);
+    if (!row) return snapshot.item_index(tables::kVariables);
     *reply.mutable_variable() = row->metadata(lock_shown_to(call));
     STEPPE_TRY_VOID(open_variable(*core_.keyring, *row, *reply.mutable_variable()));
     return row->item.modify_index();
@@ -98,7 +99,7 @@ io::Task<Outcome<>> VariableEndpoint::read(const schema::VariableReadRequest& re
 io::Task<Outcome<>> VariableEndpoint::list(const schema::VariableReadRequest& request, const Call& call,
                                            schema::VariableListReply& reply) {
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
-    keys = {WatchKey::item(kVariableItems, {})};
+    keys = {WatchKey::item(tables::kVariables, {})};
     reply.clear_variables();
     STEPPE_TRY(Page page, Page::open(request.query(), *schema::Variable::descriptor(), key_of_job_token));
     const auto order = page.reverse() ? state::Order::kReverse : state::Order::kForward;
@@ -111,7 +112,7 @@ io::Task<Outcome<>> VariableEndpoint::list(const schema::VariableReadRequest& re
       return !page.done();
     });
     STEPPE_TRY_VOID(page.finish(reply.mutable_meta()));
-    return std::max(snapshot.item_index(kVariableItems), watch_policies(snapshot, call, keys));
+    return std::max(snapshot.item_index(tables::kVariables), watch_policies(snapshot, call, keys));
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -128,7 +129,7 @@ io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& 
     uint64_t index = 0;
     for (const schema::VariableAsk& ask : request.asks()) {
       schema::VariablesFound& found = *reply.add_found();
-      keys.push_back(WatchKey::item(kVariableItems, ask.list() ? "" : variable_id(ask.namespace_(), ask.path())));
+      keys.push_back(WatchKey::item(tables::kVariables, ask.list() ? "" : variable_id(ask.namespace_(), ask.path())));
       std::optional<VariableRow> row;
       if (ask.list()) {
         const std::string prefix = ask.namespace_() == "*" ? "" : ask.path();  // so that all rows on the way count
@@ -146,7 +147,7 @@ io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& 
       } else {
         found.set_denied(true);
       }
-      index = std::max(index, row ? row->item.modify_index() : snapshot.item_index(kVariableItems));
+      index = std::max(index, row ? row->item.modify_index() : snapshot.item_index(tables::kVariables));
       if (!row) continue;
       schema::Variable& shown = *found.add_variables();
       shown = row->metadata(VariableRow::Lock::kHidden);
@@ -256,7 +257,7 @@ VariableEndpoint::Verdict VariableEndpoint::judge(const Order& order, const Call
   }
   reply.set_http_status(204);
   if (!row) return std::optional<schema::ItemWrite>();
-  schema::ItemWrite write = item_erase(kVariableItems, variable_id(space, path));
+  schema::ItemWrite write = tables::kVariables.erase(variable_id(space, path));
   write.set_expected_index(row->item.modify_index());
   return std::optional(std::move(write));
 }
@@ -290,16 +291,12 @@ VariableEndpoint::Verdict VariableEndpoint::judge_put(const Order& order, const 
   const std::string id = variable_id(sent.namespace_(), sent.path());
   schema::ItemWrite write;
   if (row && sent.items().empty()) {  // a lock alone leaves the items as they are
-    schema::SealedItem sealed;
-    write = without_lock(*row);
-    (void)sealed.ParseFromString(write.value());
-    sealed.set_shown(record.SerializeAsString());
-    write.set_value(sealed.SerializeAsString());
+    write = with_clear_part(tables::kVariables, row->item, record.SerializeAsString());
   } else {
     schema::VariableItems items;
     *items.mutable_values() = sent.items();
     const Secret clear(items.SerializeAsString());
-    STEPPE_TRY(write, core_.keyring->seal_item(kVariableItems, id, record.SerializeAsString(), clear.reveal()));
+    STEPPE_TRY(write, core_.keyring->seal_item(tables::kVariables, id, record.SerializeAsString(), clear.reveal()));
   }
   write.set_expected_index(row ? row->item.modify_index() : 0);
   const int64_t growth = std::ssize(write.value()) - (row ? std::ssize(row->item.value()) : 0);
@@ -315,16 +312,12 @@ VariableEndpoint::Verdict VariableEndpoint::judge_put(const Order& order, const 
 }
 
 void VariableEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
-  const auto add = [&]<Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<Method::kVariablesRead>(&VariableEndpoint::read);
-  add.operator()<Method::kVariablesList>(&VariableEndpoint::list);
-  add.operator()<Method::kVariablesWatch>(&VariableEndpoint::watch);
-  add.operator()<Method::kVariablesApply>(&VariableEndpoint::apply);
-  add.operator()<Method::kVariablesDelete>(&VariableEndpoint::remove);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<Method::kVariablesRead>(&VariableEndpoint::read);
+  methods.add<Method::kVariablesList>(&VariableEndpoint::list);
+  methods.add<Method::kVariablesWatch>(&VariableEndpoint::watch);
+  methods.add<Method::kVariablesApply>(&VariableEndpoint::apply);
+  methods.add<Method::kVariablesDelete>(&VariableEndpoint::remove);
 }
 
 }  // namespace steppe::server

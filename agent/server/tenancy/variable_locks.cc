@@ -3,26 +3,18 @@
 #include <algorithm>
 #include <vector>
 
+#include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
-namespace {
-
-constexpr Duration kReleaseAgain = std::chrono::seconds(1);
-
-}  // namespace
 
 schema::ItemWrite without_lock(const VariableRow& row) {
   schema::VariableRecord record = row.record();
   record.clear_lock_id();
   record.clear_lock_ttl_ns();
   record.clear_lock_delay_ns();
-  schema::SealedItem sealed;
-  (void)sealed.ParseFromString(row.item.value());
-  sealed.set_shown(record.SerializeAsString());
-  schema::ItemWrite write = item_put(kVariableItems, row.item.id(), sealed.SerializeAsString());
-  write.set_expected_index(row.item.modify_index());
-  return write;
+  return with_clear_part(tables::kVariables, row.item, record.SerializeAsString());
 }
 
 void VariableLocks::restore(const state::Snapshot& snapshot) {
@@ -34,7 +26,7 @@ void VariableLocks::restore(const state::Snapshot& snapshot) {
 }
 
 void VariableLocks::note(const state::Snapshot& snapshot, std::string_view id) {
-  const auto item = snapshot.item(kVariableItems, id);
+  const auto item = snapshot.item(tables::kVariables, id);
   const schema::VariableRecord record = item ? VariableRow{*item}.record() : schema::VariableRecord();
   if (record.lock_id().empty()) {
     held_.erase(std::string(id));
@@ -43,7 +35,7 @@ void VariableLocks::note(const state::Snapshot& snapshot, std::string_view id) {
   // A write of the holder's renews it: one that overtook the release has kept the lock.
   const Duration term(record.lock_ttl_ns() + record.lock_delay_ns());
   held_.insert_or_assign(std::string(id), Held{record.lock_id(), term, core_.loop.now() + term});
-  changed_.pulse();
+  core_.duties.wake(Duty::kVariableLocks);
 }
 
 bool VariableLocks::renew(std::string_view id) {
@@ -53,37 +45,39 @@ bool VariableLocks::renew(std::string_view id) {
   return true;
 }
 
-io::Task<void> VariableLocks::release(std::string id, std::string lock_id) {
-  ItemBatch batch;
-  {
-    const auto found = held_.find(id);
-    const bool due = found != held_.end() && found->second.until <= core_.loop.now();
-    if (!due || found->second.lock_id != lock_id) co_return;
-    found->second.lapsed = true;
-    found->second.until = core_.loop.now() + kReleaseAgain;
-    const state::Snapshot snapshot = core_.store.snapshot();
-    const auto item = snapshot.item(kVariableItems, id);
-    if (!item || VariableRow{*item}.record().lock_id() != lock_id) co_return note(snapshot, id);
-    batch.add(without_lock({*item}));
+io::Task<endpoint::Outcome<>> VariableLocks::release(std::string id, std::string lock_id) {
+  const auto found = held_.find(id);
+  const bool due = found != held_.end() && found->second.until <= core_.loop.now();
+  if (!due || found->second.lock_id != lock_id) co_return endpoint::Outcome<>();
+  found->second.lapsed = true;
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  const auto item = snapshot.item(tables::kVariables, id);
+  if (!item || VariableRow{*item}.record().lock_id() != lock_id) {
+    note(snapshot, id);
+    co_return endpoint::Outcome<>();
   }
-  const auto done = co_await batch.commit(core_, Proposer::Patience::kWait);
+
+  ItemBatch batch;
+  batch.add(without_lock({*item}));
+  STEPPE_CO_TRY_VOID(co_await batch.commit(core_, Proposer::Patience::kWait));
   std::ranges::replace(id, '\0', ' ');
-  if (done.ok()) core_.log.info("a lock was not renewed, and is free again", {{"variable", id}});
+  core_.log.info("a lock was not renewed, and is free again", {{"variable", id}});
+  co_return endpoint::Outcome<>();
 }
 
-io::Task<void> VariableLocks::run(std::stop_token stop) {
-  while (!stop.stop_requested()) {
-    io::Deadline next{.stop = stop};
-    std::vector<std::pair<std::string, std::string>> due;
-    for (const auto& [id, held] : held_) {
-      if (held.until <= core_.loop.now()) due.emplace_back(id, held.lock_id);
-      next.at = std::min(next.at, held.until);
-    }
-    if (due.empty()) (void)co_await changed_.wait(next);
-    for (auto& [id, lock_id] : due) {
-      if (!stop.stop_requested()) co_await release(std::move(id), std::move(lock_id));
-    }
+io::Task<endpoint::Outcome<>> VariableLocks::release_due(DutyPass& pass) {
+  std::vector<std::pair<std::string, std::string>> due;
+  for (const auto& [id, held] : held_) {
+    if (held.until <= core_.loop.now()) due.emplace_back(id, held.lock_id);
   }
+
+  for (auto& [id, lock_id] : due) {
+    if (!pass.stop.stop_requested()) STEPPE_CO_TRY_VOID(co_await release(std::move(id), std::move(lock_id)));
+  }
+
+  for (const auto& [id, held] : held_) pass.again_at(held.until);
+  co_return endpoint::Outcome<>();
 }
 
 }  // namespace steppe::server

@@ -16,12 +16,12 @@ schema::ItemWrite without_lock(const VariableRow& row);
 // state; the times are the leader's memory, and a new leader gives each lock its whole time again.
 class VariableLocks {
  public:
-  explicit VariableLocks(Core& core) : core_(core), changed_(core.loop) {}
+  explicit VariableLocks(Core& core) : core_(core) {}
 
   // Leader only.
   void restore(const state::Snapshot& snapshot);
   void note(const state::Snapshot& snapshot, std::string_view id);  // the row changed, or went
-  io::Task<void> run(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> release_due(DutyPass& pass);
   // False: it has lapsed, and is being released.
   bool renew(std::string_view id);
 
@@ -32,10 +32,9 @@ class VariableLocks {
     MonoTime until;
     bool lapsed = false;
   };
-  io::Task<void> release(std::string id, std::string lock_id);
+  io::Task<endpoint::Outcome<>> release(std::string id, std::string lock_id);
 
   Core& core_;
-  io::Event changed_;
   std::map<std::string, Held, std::less<>> held_;  // by the row's id
 };
 

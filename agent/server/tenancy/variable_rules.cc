@@ -5,6 +5,7 @@
 
 #include "agent/model/quoted.h"
 #include "agent/model/validate.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -28,12 +29,7 @@ Result<Duration> lock_term(const schema::Value& value) {
 
 }  // namespace
 
-schema::VariableRecord VariableRow::record() const {
-  schema::SealedItem sealed;
-  schema::VariableRecord out;
-  if (!sealed.ParseFromString(item.value()) || !out.ParseFromString(sealed.shown())) out.Clear();
-  return out;
-}
+schema::VariableRecord VariableRow::record() const { return tables::kVariables.decode_or_blank(item); }
 
 schema::VariableLock lock_of_record(const schema::VariableRecord& record) {
   schema::VariableLock lock;
@@ -62,7 +58,7 @@ std::string variable_id(std::string_view space, std::string_view path) {
 
 std::optional<VariableRow> find_variable(const state::Snapshot& snapshot, std::string_view space,
                                          std::string_view path) {
-  const auto item = snapshot.item(kVariableItems, variable_id(space, path));
+  const auto item = snapshot.item(tables::kVariables, variable_id(space, path));
   return item ? std::optional(VariableRow{*item}) : std::nullopt;
 }
 
@@ -72,7 +68,7 @@ void each_variable(const state::Snapshot& snapshot, const VariableRange& range,
   const std::string start = everywhere ? std::string() : variable_id(range.space, range.prefix);
   // Paths are ASCII: 0x7f stands behind all that begin so.
   const std::string from = range.order == state::Order::kReverse && !everywhere ? start + '\x7f' : start;
-  snapshot.each_item(kVariableItems, from, range.order, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kVariables, from, range.order, [&](const state::ItemView& item) {
     if (!item.id().starts_with(start)) return false;
     const VariableRow row{item};
     return !item.id().contains('\0') || !row.path().starts_with(range.prefix) || visit(row);
@@ -80,7 +76,7 @@ void each_variable(const state::Snapshot& snapshot, const VariableRange& range,
 }
 
 Result<> open_variable(Keyring& keyring, const VariableRow& row, schema::Variable& out) {
-  Result<Keyring::Opened> opened = keyring.open_item(kVariableItems, row.item);
+  Result<Keyring::Opened> opened = keyring.open_item(tables::kVariables, row.item);
   if (!opened.ok()) {
     std::string why = opened.error().message();
     std::ranges::replace(why, '\0', ' ');

@@ -9,7 +9,7 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/state/snapshot.h"
 
-// Variables as rows of kVariableItems, and what is allowed of them.
+// Variables as rows of tables::kVariables, and what is allowed of them.
 namespace steppe::server {
 
 // Valid as long as the snapshot that gave it.

@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "agent/schema/node.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/volumes/move_link.h"
 #include "agent/server/volumes/move_writes.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/node_data.h"
 
@@ -15,7 +17,7 @@ using volumes::CopyState;
 
 namespace {
 
-constexpr Duration kAdoptionPause = std::chrono::milliseconds(20), kAdoptionRetry = std::chrono::seconds(2);
+constexpr Duration kAdoptionPause = std::chrono::milliseconds(20);
 constexpr size_t kNodesBetweenPauses = 64;
 
 const char* adopted_state(const state::Snapshot& snapshot, const std::string& id, CopyState copy) {
@@ -25,8 +27,7 @@ const char* adopted_state(const state::Snapshot& snapshot, const std::string& id
     return move.status() == volumes::kMoveComplete ? move.source_id() == id : move.reverted() && move.target_id() == id;
   };
   const bool outdated =
-      copy == CopyState::kMoved ||
-      std::ranges::any_of(volumes::rows_of<schema::VolumeMove>(snapshot, volumes::kMoveItems), supersedes);
+      copy == CopyState::kMoved || std::ranges::any_of(tables::kVolumeMoves.list(snapshot), supersedes);
   return outdated ? volumes::kMoved : "unavailable";
 }
 
@@ -86,26 +87,22 @@ MoveWrites adopted_move_writes(const state::Snapshot& snapshot, const schema::Co
 
 void Adoption::note(const NodeId& id) {
   noted_.insert(id);
-  changed_.set();
+  core_.duties.wake(Duty::kVolumeAdoption);
 }
 
-io::Task<void> Adoption::run(std::stop_token stop) {
-  while (!stop.stop_requested()) {
-    (void)co_await changed_.wait(noted_.empty() ? io::Deadline{.stop = stop}
-                                                : io::Deadline::in(core_.loop, kAdoptionRetry, stop));
-    changed_.reset();
+io::Task<Outcome<>> Adoption::adopt_noted(DutyPass& pass) {
+  Outcome<> all;
+  size_t count = 0;
+  for (const NodeId& id : std::exchange(noted_, {})) {
+    if (count++ % kNodesBetweenPauses == 0) (void)co_await io::sleep_for(core_.loop, kAdoptionPause, pass.stop);
+    if (pass.stop.stop_requested()) break;
 
-    size_t count = 0;
-    for (const NodeId& id : std::exchange(noted_, {})) {
-      if (count++ % kNodesBetweenPauses == 0) (void)co_await io::sleep_for(core_.loop, kAdoptionPause, stop);
-      if (stop.stop_requested()) co_return;
-
-      const Outcome<> done = co_await look_at(id, stop);
-      if (done.ok()) continue;
-      core_.log.debug("a node's volumes are not adopted yet", {{"error", done.error().message()}});
-      noted_.insert(id);
-    }
+    const Outcome<> done = co_await look_at(id, pass.stop);
+    if (done.ok()) continue;
+    all = done;
+    noted_.insert(id);
   }
+  co_return all;
 }
 
 Adoption::Done Adoption::look_at(NodeId id, std::stop_token stop) {
@@ -115,8 +112,7 @@ Adoption::Done Adoption::look_at(NodeId id, std::stop_token stop) {
 
   std::set<std::string> unknown;
   for (const auto& [name, offered] : node->host_volumes()) {
-    if (!offered.id().empty() && !core_.store.snapshot().item(volumes::kHostVolumeItems, offered.id()))
-      unknown.insert(name);
+    if (!offered.id().empty() && !core_.store.snapshot().item(tables::kHostVolumes, offered.id())) unknown.insert(name);
   }
   for (const std::string& name : unknown) STEPPE_CO_TRY_VOID(co_await adopt_volume(*node, name, stop));
 
@@ -152,7 +148,7 @@ Adoption::Done Adoption::adopt_volume(const schema::Node& node, std::string name
 Adoption::Done Adoption::adopt_moves(std::string node_id, std::stop_token stop) {
   MoveLink link{context_, {}, std::move(stop)};
   link.move.set_target_node_id(node_id);
-  const uint64_t asked_at = core_.store.snapshot().item_index(volumes::kMoveItems);
+  const uint64_t asked_at = core_.store.snapshot().item_index(tables::kVolumeMoves);
   schema::MoveAnswer answer;
   STEPPE_CO_TRY_VOID(co_await link.order(MoveLink::End::kTarget, volumes::order::kList, answer));
 

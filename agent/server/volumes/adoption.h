@@ -14,7 +14,7 @@ class Adoption {
   explicit Adoption(VolumeContext& context) : context_(context), core_(context.core) {}
 
   void note(const NodeId& id);
-  io::Task<void> run(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> adopt_noted(DutyPass& pass);
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -26,7 +26,6 @@ class Adoption {
   VolumeContext& context_;
   Core& core_;
   std::set<NodeId> noted_;
-  io::Event changed_{core_.loop};
 };
 
 }  // namespace steppe::server

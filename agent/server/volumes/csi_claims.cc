@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/server/core/duty_list.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/csi_messages.h"
 
@@ -259,7 +261,7 @@ io::Task<Outcome<>> CsiClaims::release(Place place, Word word, io::Deadline dead
   co_return why;
 }
 
-io::Task<void> CsiClaims::try_release(Place place, std::stop_token stop, io::Event& finished) {
+io::Task<void> CsiClaims::try_release(Place place, std::stop_token stop) {
   const Outcome<> done = co_await release(place, Word::kNode, {.stop = stop});
   if (done.ok()) {
     retries_.erase(place);
@@ -270,26 +272,39 @@ io::Task<void> CsiClaims::try_release(Place place, std::stop_token stop, io::Eve
       core_.log.warn("a claim of a CSI volume is not released", {{"volume", place.volume}, {"why", done.error()}});
   }
   releasing_.erase(place);
-  finished.set();
+  note_change();
 }
 
-MonoTime CsiClaims::release_due(io::Scope& scope, const std::stop_token& stop, io::Event& finished) {
+void CsiClaims::note_change() {
+  look_at_ = core_.loop.now();
+  core_.duties.wake(Duty::kVolumes);
+}
+
+void CsiClaims::retry_now() {
+  if (retries_.empty()) return;
+  retries_.clear();
+  note_change();
+}
+
+void CsiClaims::release_due(DutyPass& pass) {
+  if (!pass.is_first && core_.loop.now() < look_at_) return pass.again_at(look_at_);
+
   const state::Snapshot snapshot = core_.store.snapshot();
   std::set<Place> due;
-  for (const auto& volume : volumes::rows_of<CSIVolume>(snapshot, volumes::kCsiVolumeItems)) {
+  for (const auto& volume : tables::kCsiVolumes.list(snapshot)) {
     for (const CSIClaim& claim : volume.claims()) {
       if (claim.state() == kDetaching || volumes::alloc_ended(snapshot, claim.alloc_id()))
         due.insert({volume.namespace_(), volume.id(), claim.node_id()});
     }
   }
   std::erase_if(retries_, [&](const auto& retry) { return !due.contains(retry.first); });
-  MonoTime next = io::Deadline().at;
+  look_at_ = io::Deadline().at;
   for (const Place& place : due) {
     const auto retry = retries_.find(place);
-    if (retry != retries_.end() && retry->second.at > core_.loop.now()) next = std::min(next, retry->second.at);
-    else if (releasing_.insert(place).second) scope.spawn(try_release(place, stop, finished));
+    if (retry != retries_.end() && retry->second.at > core_.loop.now()) look_at_ = std::min(look_at_, retry->second.at);
+    else if (releasing_.insert(place).second) pass.tasks.spawn(try_release(place, pass.stop));
   }
-  return next;
+  pass.again_at(look_at_);
 }
 
 }  // namespace steppe::server

@@ -46,10 +46,12 @@ class CsiClaims {
   // Releases the claims of allocations that have ended. An error says for what one of them waits.
   io::Task<endpoint::Outcome<>> release(Place place, Word word, io::Deadline deadline);
 
-  // For the leader: starts release() for what is due, and says when to look again.
-  MonoTime release_due(io::Scope& scope, const std::stop_token& stop, io::Event& finished);
+  // For the leader: starts release() for what is due. It reads the volumes only after note_change(), or for a retry.
+  void release_due(DutyPass& pass);
+  // A volume has changed, or an allocation with a claim has ended.
+  void note_change();
   // What failed may work now: a node or a plugin has changed.
-  void retry_now() { retries_.clear(); }
+  void retry_now();
 
  private:
   endpoint::Outcome<> admit(schema::CSIVolume& volume, const Place& place, const std::string& alloc_id,
@@ -57,7 +59,7 @@ class CsiClaims {
   io::Task<endpoint::Outcome<>> attach(Place place, schema::CSIClaimReply& reply, std::stop_token stop);
   io::Task<endpoint::Outcome<>> unmount(Place place, Word word, std::stop_token stop);
   io::Task<endpoint::Outcome<>> detach(Place place, Word word, std::stop_token stop);
-  io::Task<void> try_release(Place place, std::stop_token stop, io::Event& finished);
+  io::Task<void> try_release(Place place, std::stop_token stop);
 
   struct Retry {
     io::Backoff backoff;
@@ -67,6 +69,7 @@ class CsiClaims {
   Core& core_;
   std::set<Place> releasing_;
   std::map<Place, Retry> retries_;
+  MonoTime look_at_;  // when release_due() next reads the volumes
 };
 
 // For people: why a claim is not released though its allocation is over, and what to do. "" for a claim that is in use.

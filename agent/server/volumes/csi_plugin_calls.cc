@@ -7,6 +7,7 @@
 #include "agent/schema/csi.pb.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 
 namespace steppe::server {
@@ -70,17 +71,14 @@ io::Task<Outcome<>> VolumeEndpoint::report(const schema::CSIPluginReport& reques
       instance.set_node_id(node_id);
       if (!volumes::check_name("plugin id", instance.plugin_id()).ok() || !job_declares(snapshot, instance)) continue;
       const std::string key = volumes::key_of({instance.plugin_id(), volumes::role_of(instance), node_id});
-      const auto old = snapshot.item(volumes::kCsiPluginItems, key);
-      const auto same = [&] {
-        const auto stored = volumes::row_of<schema::CSIPluginInstance>(*old);
-        return stored.alloc_id() == instance.alloc_id() && stored.update_time() == instance.update_time();
-      };
-      if (reported.insert(key).second && !(old && same()))
-        writes.push_back(VolumeContext::put(volumes::kCsiPluginItems, key, instance, old ? old->modify_index() : 0));
+      const auto old = tables::kCsiPlugins.find_or_new(snapshot, key);
+      const bool same = old.index != 0 && old.row.alloc_id() == instance.alloc_id() &&
+                        old.row.update_time() == instance.update_time();
+      if (reported.insert(key).second && !same) writes.push_back(tables::kCsiPlugins.put(key, instance, old.index));
     }
-    snapshot.each_item(volumes::kCsiPluginItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
+    snapshot.each_item(tables::kCsiPlugins, {}, state::Order::kForward, [&](const state::ItemView& item) {
       if (item.id().ends_with(node_id) && !reported.contains(item.id()))
-        writes.push_back(VolumeContext::erase(volumes::kCsiPluginItems, std::string(item.id())));
+        writes.push_back(tables::kCsiPlugins.erase(std::string(item.id())));
       return true;
     });
   }

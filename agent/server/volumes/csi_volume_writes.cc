@@ -8,6 +8,7 @@
 #include "agent/server/keyring/keyring.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/csi_messages.h"
 
@@ -209,10 +210,10 @@ io::Task<Outcome<>> VolumeEndpoint::store_csi(CSIVolume& volume) {
       row.mutable_mount_options()->clear_mount_flags();
       row.mutable_mount_options()->add_mount_flags(kRedacted);
     }
-    std::vector writes{VolumeContext::put(volumes::kCsiVolumeItems, key, row, old ? old->modify_index() : 0),
-                       VolumeContext::erase(kCsiSecretItems, key)};
+    std::vector writes{tables::kCsiVolumes.put(key, row, old ? old->modify_index() : 0),
+                       tables::kCsiSecrets.erase(key)};
     if (secrets.ByteSizeLong() != 0) {
-      STEPPE_CO_TRY(writes.back(), core_.keyring->seal_item(kCsiSecretItems, key, "", secrets.SerializeAsString()));
+      STEPPE_CO_TRY(writes.back(), core_.keyring->seal_item(tables::kCsiSecrets, key, "", secrets.SerializeAsString()));
     }
     const Outcome<uint64_t> index = co_await context_.commit(std::move(writes));
     if (index.ok()) co_return Outcome<>();
@@ -244,7 +245,7 @@ io::Task<Outcome<>> VolumeEndpoint::put_one_csi(CSIVolume& volume, const Call& c
   const auto shared = [](const auto& one) {
     return one.access_mode().starts_with("multi-node-") && one.access_mode() != "multi-node-single-writer";
   };
-  for (const auto& other : volumes::rows_of<CSIVolume>(core_.store.snapshot(), volumes::kCsiVolumeItems)) {
+  for (const auto& other : tables::kCsiVolumes.list(core_.store.snapshot())) {
     const bool itself = other.namespace_() == volume.namespace_() && other.id() == volume.id();
     if (itself || other.plugin_id() != volume.plugin_id() || other.external_id() != volume.external_id()) continue;
     if (std::ranges::all_of(volume.requested_capabilities(), shared) &&
@@ -314,8 +315,7 @@ io::Task<Outcome<>> VolumeEndpoint::remove_csi(const Remove& request, const Call
   if (!request.force() || !std::ranges::all_of(volume->claims(), ended))
     STEPPE_CO_TRY_VOID(refuse_if_claimed(core_.store.snapshot(), *volume));
   const std::string key = volumes::key_of({call.space(), request.id()});
-  std::vector writes{VolumeContext::erase(volumes::kCsiVolumeItems, key, volume->modify_index()),
-                     VolumeContext::erase(kCsiSecretItems, key)};
+  std::vector writes{tables::kCsiVolumes.erase(key, volume->modify_index()), tables::kCsiSecrets.erase(key)};
   STEPPE_CO_TRY(const uint64_t index, co_await context_.commit(std::move(writes)));
   reply.mutable_meta()->set_index(index);
   co_return Outcome<>();

@@ -4,10 +4,12 @@
 #include <format>
 
 #include "agent/schema/node.pb.h"
+#include "agent/server/core/duty_list.h"
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_holds.h"
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -117,7 +119,7 @@ MoveWrites next_drain_writes(const state::Snapshot& snapshot, const schema::Node
 // A draining node starts nothing, so a job that was stopped for a move in vain stays down until the drain ends.
 bool drain_strands_job(const state::Snapshot& snapshot, const schema::Node& node) {
   bool stopped = false;
-  for (const auto& move : volumes::rows_of<schema::VolumeMove>(snapshot, volumes::kMoveItems)) {
+  for (const auto& move : tables::kVolumeMoves.list(snapshot)) {
     if (move.source_node_id() != node.id() || move.superseded()) continue;
     if (move.status() == volumes::kMoveRunning && move.stopping()) return false;
 
@@ -153,36 +155,35 @@ io::Task<endpoint::Outcome<>> cancel_data_drain(Core& core, NodeId id, std::stop
 
 void DrainMoves::note(const NodeId& id) {
   draining_.insert(id);
-  noted_.set();
+  core_.duties.wake(Duty::kDrainMoves);
 }
 
-io::Task<void> DrainMoves::look_at(NodeId id, std::stop_token stop) {
+io::Task<endpoint::Outcome<>> DrainMoves::look_at(NodeId id, std::stop_token stop) {
   const auto node = core_.store.snapshot().node(id).transform(&state::NodeView::decode);
   if (!node || !volumes::drains_with_data(*node)) {
     draining_.erase(id);
-    co_return;
+    co_return endpoint::Outcome<>();
   }
 
   if (drain_strands_job(core_.store.snapshot(), *node)) {
-    const auto done = co_await cancel_data_drain(core_, id, std::move(stop));
-    if (!done.ok())
-      core_.log.warn("a drain that keeps a job down is not cancelled yet", {{"error", done.error().message()}});
-    co_return;
+    STEPPE_CO_TRY_VOID(co_await cancel_data_drain(core_, id, std::move(stop)));
+    co_return endpoint::Outcome<>();
   }
 
-  const auto written =
-      co_await context_.commit(next_drain_writes(core_.store.snapshot(), *node, core_.rng, core_.loop.wall()));
-  if (!written.ok()) core_.log.debug("a drain's move has not begun yet", {{"error", written.error().message()}});
+  STEPPE_CO_TRY_VOID(
+      co_await context_.commit(next_drain_writes(core_.store.snapshot(), *node, core_.rng, core_.loop.wall())));
+  co_return endpoint::Outcome<>();
 }
 
-io::Task<void> DrainMoves::run(std::stop_token stop) {
-  while (!stop.stop_requested()) {
-    if (draining_.empty()) noted_.reset();
-    (void)co_await noted_.wait({.stop = stop});
-    if (!(co_await io::sleep_for(core_.loop, kDrainMovePeriod, stop)).ok()) co_return;
-
-    for (const NodeId& id : std::set(draining_)) co_await look_at(id, stop);
+io::Task<endpoint::Outcome<>> DrainMoves::advance(DutyPass& pass) {
+  endpoint::Outcome<> all;
+  for (const NodeId& id : std::set(draining_)) {
+    const endpoint::Outcome<> done = co_await look_at(id, pass.stop);
+    if (!done.ok()) all = done;
   }
+
+  if (!draining_.empty()) pass.again_in(kDrainMovePeriod);
+  co_return all;
 }
 
 }  // namespace steppe::server

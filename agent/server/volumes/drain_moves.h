@@ -14,15 +14,14 @@ class DrainMoves {
 
   // The node is draining.
   void note(const NodeId& id);
-  io::Task<void> run(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> advance(DutyPass& pass);
 
  private:
-  io::Task<void> look_at(NodeId id, std::stop_token stop);
+  io::Task<endpoint::Outcome<>> look_at(NodeId id, std::stop_token stop);
 
   VolumeContext& context_;
   Core& core_;
   std::set<NodeId> draining_;
-  io::Event noted_{core_.loop};
 };
 
 }  // namespace steppe::server

@@ -12,6 +12,8 @@
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/homes.h"
 #include "init/base/text.h"
@@ -21,7 +23,6 @@ namespace steppe::server {
 using endpoint::bad_request;
 using endpoint::Outcome;
 using state::Snapshot;
-using volumes::kHostVolumeItems;
 
 namespace {
 
@@ -71,7 +72,7 @@ schema::HostVolume wanted_host_volume(const schema::HostVolume& sent, bool regis
 
 // Takes over what an update cannot change.
 Outcome<> continue_host_volume(const Snapshot& snapshot, schema::HostVolume& volume) {
-  const auto old = volumes::find_row<schema::HostVolume>(snapshot, kHostVolumeItems, volume.id());
+  const auto old = tables::kHostVolumes.find(snapshot, volume.id());
   if (!old || old->namespace_() != volume.namespace_())
     return bad_request(std::format("cannot update volume \"{}\": it does not exist", volume.id()));
   if (volumes::is_fenced(old->state()))
@@ -118,7 +119,7 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
 Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, const schema::HostVolume& volume) {
   std::map<std::string, int64_t> held, refusals;
   std::set<std::string> namesakes;
-  for (const auto& other : volumes::rows_of<schema::HostVolume>(snapshot, kHostVolumeItems)) {
+  for (const auto& other : tables::kHostVolumes.list(snapshot)) {
     ++held[other.node_id()];
     if (other.name() == volume.name()) namesakes.insert(other.node_id());
   }
@@ -181,12 +182,12 @@ io::Task<Outcome<>> VolumeEndpoint::make_host(schema::HostVolume& volume, std::s
   volume.set_host_path(made.volume().host_path());
   volume.set_capacity_bytes(made.volume().capacity_bytes());
   while (true) {  // the volume's state changes beside this
-    const auto now = volumes::find_row<schema::HostVolume>(core_.store.snapshot(), kHostVolumeItems, volume.id());
+    const auto now = tables::kHostVolumes.find(core_.store.snapshot(), volume.id());
     if (!now) co_return Error(Code::kUncertain, "the volume was deleted while it was made");
     volume.set_state(now->state());
     volume.set_create_index(now->create_index());
     const Outcome<uint64_t> index =
-        co_await context_.commit(VolumeContext::put(kHostVolumeItems, volume.id(), volume, now->modify_index()));
+        co_await context_.commit(tables::kHostVolumes.put(volume.id(), volume, now->modify_index()));
     if (!index.ok() && index.error().code() == Code::kExists) continue;
     if (!index.ok()) co_return Error(Code::kUncertain, index.error().message());
     volume.set_modify_index(*index);
@@ -216,7 +217,7 @@ io::Task<Outcome<>> VolumeEndpoint::put_host(const schema::HostVolumeRequest& re
     volume.set_node_id(node_id);
     if (const auto node = volumes::find_node(core_.store.snapshot(), node_id))
       volume.set_node_pool(std::string(node->pool()));
-    STEPPE_CO_TRY_VOID(co_await context_.commit(VolumeContext::put(kHostVolumeItems, volume.id(), volume, 0)));
+    STEPPE_CO_TRY_VOID(co_await context_.commit(tables::kHostVolumes.put(volume.id(), volume, 0)));
     const Outcome<> made = co_await make_host(volume, call.deadline().stop);
     reply.mutable_meta()->set_index(volume.modify_index());
     if (made.ok()) co_return made;
@@ -228,14 +229,14 @@ io::Task<Outcome<>> VolumeEndpoint::put_host(const schema::HostVolumeRequest& re
                       "`volume delete -type host {}` removes it",
                       faults.back(), volume.name(), volume.id(), volume.id()));
     }
-    STEPPE_CO_TRY_VOID(co_await context_.commit(VolumeContext::erase(kHostVolumeItems, volume.id())));
+    STEPPE_CO_TRY_VOID(co_await context_.commit(tables::kHostVolumes.erase(volume.id())));
     if (made.error().code() == Code::kInvalid) co_return bad_request(faults.back());
   }
   co_return endpoint::rpc_error(join(faults, "; "));
 }
 
 io::Task<Outcome<>> VolumeEndpoint::delete_host(const Remove& request, const Call& call, schema::GenericReply& reply) {
-  const auto found = volumes::find_row<schema::HostVolume>(core_.store.snapshot(), kHostVolumeItems, request.id());
+  const auto found = tables::kHostVolumes.find(core_.store.snapshot(), request.id());
   if (!found || found->namespace_() != call.space()) co_return endpoint::not_found("volume");
   schema::HostVolumeRequest order;
   const schema::HostVolume& volume = *order.mutable_volume() = *found;
@@ -256,11 +257,9 @@ io::Task<Outcome<>> VolumeEndpoint::delete_host(const Remove& request, const Cal
                                               node_for_people(core_.store.snapshot(), volume.node_id()),
                                               deleted.error().message()));
   }
-  std::vector writes{VolumeContext::erase(kHostVolumeItems, volume.id())};
-  for (const auto& claim : volumes::rows_of<schema::StickyClaim>(core_.store.snapshot(), volumes::kStickyClaimItems)) {
-    if (claim.volume_id() == volume.id())
-      writes.push_back(VolumeContext::erase(volumes::kStickyClaimItems, volumes::sticky_key(claim)));
-  }
+  std::vector writes{tables::kHostVolumes.erase(volume.id())};
+  for (const auto& claim : tables::kStickyClaimsByVolume.list(core_.store.snapshot(), volume.id()))
+    writes.push_back(tables::kStickyClaims.erase(volumes::sticky_key(claim)));
   STEPPE_CO_TRY(const uint64_t index, co_await context_.commit(std::move(writes)));
   reply.mutable_meta()->set_index(index);
   co_return Outcome<>();
@@ -268,8 +267,7 @@ io::Task<Outcome<>> VolumeEndpoint::delete_host(const Remove& request, const Cal
 
 io::Task<Outcome<>> VolumeEndpoint::delete_sticky(const Remove& request, const Call& call,
                                                   schema::GenericReply& reply) {
-  const auto claims = volumes::rows_of<schema::StickyClaim>(core_.store.snapshot(), volumes::kStickyClaimItems,
-                                                            volumes::key_of({call.space(), ""}));
+  const auto claims = tables::kStickyClaims.list(core_.store.snapshot(), volumes::key_of({call.space(), ""}));
   const auto claim = std::ranges::find(claims, request.id(), &schema::StickyClaim::id);
   if (claim == claims.end()) co_return endpoint::not_found("claim");
 
@@ -277,12 +275,12 @@ io::Task<Outcome<>> VolumeEndpoint::delete_sticky(const Remove& request, const C
   const state::Snapshot snapshot = core_.store.snapshot();
   const std::string home_key = volumes::key_of({call.space(), claim->job_id(), claim->alloc_name()});
   std::vector<schema::ItemWrite> writes;
-  if (auto home = volumes::find_row<schema::Home>(snapshot, volumes::kHomeItems, home_key)) {
+  if (auto home = tables::kHomes.find(snapshot, home_key)) {
     home->mutable_copies(0)->set_released(true);
     writes = volumes::home_writes(snapshot, *home);
   }
 
-  writes.push_back(VolumeContext::erase(volumes::kStickyClaimItems, volumes::sticky_key(*claim)));
+  writes.push_back(tables::kStickyClaims.erase(volumes::sticky_key(*claim)));
   STEPPE_CO_TRY(const uint64_t index, co_await context_.commit(std::move(writes)));
   reply.mutable_meta()->set_index(index);
   co_return Outcome<>();

@@ -1,6 +1,7 @@
 #include "agent/server/volumes/move_link.h"
 
 #include "agent/endpoint/router.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -54,7 +55,7 @@ MoveLink::Done MoveLink::inspect(End end, schema::MoveAnswer& answer) const {
     const auto node = volumes::find_node(snapshot, node_id(end));
     const std::string& id = end == End::kSource ? move.source_id() : move.target_id();
     if (!node) state = kPurged;
-    else if (move.id().empty() && !snapshot.item(volumes::kHostVolumeItems, id)) state = kMissing;
+    else if (move.id().empty() && !snapshot.item(tables::kHostVolumes, id)) state = kMissing;
     else if (node->status() == state::NodeStatus::kDown || node->status() == state::NodeStatus::kDisconnected)
       state = kDown;
     else if (move.id().empty()) state = end == End::kSource ? kLive : kIncoming;

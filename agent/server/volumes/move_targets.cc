@@ -8,6 +8,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/feasibility.h"
 #include "agent/schema/node.pb.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/moves.h"
 #include "agent/volumes/rows.h"
@@ -34,7 +35,7 @@ void add_instance(const state::Snapshot& snapshot, const schema::Home& home, Mov
 // Returns the instances that other moves are taking to each node.
 std::map<std::string, MovingInstances> instances_on_their_way(const state::Snapshot& snapshot) {
   std::map<std::string, MovingInstances> by_node;
-  for (const auto& move : volumes::rows_of<schema::VolumeMove>(snapshot, volumes::kMoveItems)) {
+  for (const auto& move : tables::kVolumeMoves.list(snapshot)) {
     if (move.status() != volumes::kMoveRunning) continue;
     for (const schema::Home& home : volumes::homes_on(snapshot, move.source_node_id())) {
       const auto is_it = [&](const schema::HomeData& data) { return volumes::is_moved_data(move, home, data); };

@@ -5,6 +5,8 @@
 
 #include "agent/schema/node.pb.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
 
@@ -13,8 +15,6 @@ namespace steppe::server {
 using endpoint::bad_request;
 using endpoint::Outcome;
 using state::Snapshot;
-using volumes::kHostVolumeItems;
-using volumes::kMoveItems;
 
 namespace {
 
@@ -26,8 +26,8 @@ constexpr const char* kUsableAgain = "unavailable";
 Outcome<schema::HostVolume> move_target(const state::Snapshot& snapshot, const schema::HostVolume& source,
                                         const std::string& node_id) {
   const auto node = volumes::find_node(snapshot, node_id);
-  for (const auto& other : volumes::rows_of<schema::HostVolume>(snapshot, kHostVolumeItems)) {
-    if (other.node_id() == node_id && other.name() == source.name())
+  for (const auto& other : tables::kHostVolumesByNode.list(snapshot, node_id)) {
+    if (other.name() == source.name())
       return bad_request(std::format(
           "node {0} has a volume of this name: {1}, which is {2}. `steppe volume delete -type host {1}` deletes it",
           node->name(), other.id(), other.state()));
@@ -65,11 +65,11 @@ void bring_homes_back(const Snapshot& snapshot, const schema::VolumeMove& move, 
 }  // namespace
 
 std::optional<schema::HostVolume> host_volume_row(const Snapshot& snapshot, const std::string& id) {
-  return id.empty() ? std::nullopt : volumes::find_row<schema::HostVolume>(snapshot, kHostVolumeItems, id);
+  return id.empty() ? std::nullopt : tables::kHostVolumes.find(snapshot, id);
 }
 
 std::optional<schema::VolumeMove> move_row(const Snapshot& snapshot, const std::string& key) {
-  auto move = key.empty() ? std::nullopt : volumes::find_row<schema::VolumeMove>(snapshot, kMoveItems, key);
+  auto move = key.empty() ? std::nullopt : tables::kVolumeMoves.find(snapshot, key);
   if (!move || !move->source_node_id().empty()) return move;
 
   // Earlier releases did not store the source's node.
@@ -78,7 +78,7 @@ std::optional<schema::VolumeMove> move_row(const Snapshot& snapshot, const std::
 }
 
 bool is_in_running_move(const Snapshot& snapshot, const std::string& volume_id) {
-  return std::ranges::any_of(volumes::rows_of<schema::VolumeMove>(snapshot, kMoveItems), [&](const auto& move) {
+  return std::ranges::any_of(tables::kVolumeMoves.list(snapshot), [&](const auto& move) {
     return move.status() == volumes::kMoveRunning && (move.source_id() == volume_id || move.target_id() == volume_id);
   });
 }
@@ -93,12 +93,12 @@ bool node_has_attribute(const Snapshot& snapshot, const std::string& node_id, co
 }
 
 schema::ItemWrite put_move(const schema::VolumeMove& move) {
-  return VolumeContext::put(kMoveItems, volumes::move_key(move), move, move.modify_index());
+  return tables::kVolumeMoves.put(volumes::move_key(move), move, move.modify_index());
 }
 
 schema::ItemWrite put_in_state(schema::HostVolume volume, const char* state) {
   volume.set_state(state);
-  return VolumeContext::put(kHostVolumeItems, volume.id(), volume, volume.modify_index());
+  return tables::kHostVolumes.put(volume.id(), volume, volume.modify_index());
 }
 
 MoveWrites put_latest_move(const Snapshot& snapshot, schema::VolumeMove move) {
@@ -144,7 +144,7 @@ Outcome<MoveWrites> begin_writes(const Snapshot& snapshot, schema::VolumeMove& m
   move.set_target_id(target.id());
 
   MoveWrites writes = put_latest_move(snapshot, move);
-  writes.push_back(VolumeContext::put(kHostVolumeItems, target.id(), target, 0));
+  writes.push_back(tables::kHostVolumes.put(target.id(), target, 0));
   return writes;
 }
 
@@ -195,11 +195,9 @@ MoveWrites complete_writes(const Snapshot& snapshot, schema::VolumeMove move, Wa
   if (target && target->state() == volumes::kIncoming) writes.push_back(put_in_state(*target, kUsableAgain));
 
   // After a restore, a later move may have been found first.
-  for (auto& claim : volumes::rows_of<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems)) {
-    if (claim.volume_id() != move.source_id()) continue;
+  for (auto& claim : tables::kStickyClaimsByVolume.list(snapshot, move.source_id())) {
     claim.set_volume_id(chain_of_moves(snapshot, move).back().target_id());
-    writes.push_back(
-        VolumeContext::put(volumes::kStickyClaimItems, volumes::sticky_key(claim), claim, claim.modify_index()));
+    writes.push_back(tables::kStickyClaims.put(volumes::sticky_key(claim), claim, claim.modify_index()));
   }
   return writes;
 }
@@ -231,15 +229,14 @@ MoveWrites settle_writes(const Snapshot& snapshot, schema::VolumeMove move, cons
   const bool complete = move.status() == volumes::kMoveComplete;
   const auto spare = host_volume_row(snapshot, complete ? move.source_id() : move.target_id());
   if (!spare || !volumes::is_fenced(spare->state())) return writes;
-  if (copy_is_gone(complete ? facts.source : facts.target))
-    writes.push_back(VolumeContext::erase(kHostVolumeItems, spare->id()));
+  if (copy_is_gone(complete ? facts.source : facts.target)) writes.push_back(tables::kHostVolumes.erase(spare->id()));
   else if (spare->state() == volumes::kIncoming) writes.push_back(put_in_state(*spare, volumes::kMoved));
   return writes;
 }
 
 // A move stays while an older copy needs it to find the newest one.
 MoveWrites erase_old_moves(const Snapshot& snapshot, WallTime now) {
-  const auto moves = volumes::rows_of<schema::VolumeMove>(snapshot, kMoveItems);
+  const auto moves = tables::kVolumeMoves.list(snapshot);
   std::set<std::string> needed;
   for (const schema::VolumeMove& move : moves) {
     const bool has_source = move.named()
@@ -253,7 +250,7 @@ MoveWrites erase_old_moves(const Snapshot& snapshot, WallTime now) {
   for (const schema::VolumeMove& move : moves) {
     const bool old = !volumes::has_work_left(move) && now - WallTime{move.end_time()} > kMoveRowLifetime;
     if (old && !needed.contains(volumes::move_key(move)))
-      writes.push_back(VolumeContext::erase(kMoveItems, volumes::move_key(move), move.modify_index()));
+      writes.push_back(tables::kVolumeMoves.erase(volumes::move_key(move), move.modify_index()));
   }
   return writes;
 }

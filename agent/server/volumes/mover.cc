@@ -10,6 +10,7 @@
 #include "agent/server/volumes/move_targets.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
 #include "init/base/text.h"
@@ -28,7 +29,7 @@ constexpr uint64_t kSmallPass = Bytes::mib(64).count;
 
 std::vector<schema::VolumeMove> group_of_move(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
   if (move.group_id().empty()) return {};
-  auto moves = volumes::rows_of<schema::VolumeMove>(snapshot, volumes::kMoveItems);
+  auto moves = tables::kVolumeMoves.list(snapshot);
   std::erase_if(moves, [&](const auto& other) { return other.group_id() != move.group_id(); });
   return moves;
 }
@@ -59,7 +60,7 @@ auto grounds_of_step(const state::Snapshot& snapshot, const schema::VolumeMove& 
 }
 
 bool move_has_changed(const state::Snapshot& snapshot, const schema::VolumeMove& move) {
-  const auto row = snapshot.item(volumes::kMoveItems, volumes::move_key(move));
+  const auto row = snapshot.item(tables::kVolumeMoves, volumes::move_key(move));
   return !row || row->modify_index() != move.modify_index();
 }
 
@@ -95,7 +96,7 @@ std::set<std::string> users_of_source(const state::Snapshot& snapshot, const sch
 }  // namespace
 
 void Mover::resume(io::Scope& duties, const std::stop_token& stop) {
-  for (const auto& move : volumes::rows_of<schema::VolumeMove>(core_.store.snapshot(), volumes::kMoveItems)) {
+  for (const auto& move : tables::kVolumeMoves.list(core_.store.snapshot())) {
     const std::string& key = volumes::move_key(move);
     if (volumes::has_work_left(move) && progress_.try_emplace(key).second) duties.spawn(drive(key, stop));
   }
@@ -331,7 +332,7 @@ Mover::Done Mover::discard(const MoveLink& link, MoveLink::End end) {
 
   schema::HostVolumeReply unused;
   STEPPE_CO_TRY_VOID(co_await link.call(endpoint::Method::kClientHostVolumeDelete, order, unused));
-  STEPPE_CO_TRY_VOID(co_await context_.commit(VolumeContext::erase(volumes::kHostVolumeItems, volume->id())));
+  STEPPE_CO_TRY_VOID(co_await context_.commit(tables::kHostVolumes.erase(volume->id())));
   co_return Outcome<>();
 }
 

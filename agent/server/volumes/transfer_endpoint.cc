@@ -7,6 +7,7 @@
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/led.h"
 #include "agent/server/volumes/move_writes.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/node_data.h"
 #include "init/base/text.h"
 
@@ -15,8 +16,6 @@ namespace steppe::server {
 using endpoint::bad_request;
 using endpoint::Outcome;
 using endpoint::VolumeAccess;
-using volumes::kHostVolumeItems;
-using volumes::kMoveItems;
 
 namespace {
 
@@ -42,7 +41,7 @@ Outcome<> authorise_transfer(const state::Snapshot& snapshot, const endpoint::Ca
   if (access == VolumeAccess::kReadWrite && offered->second.read_only()) return bad_request("the volume is read-only");
   if (offered->second.id().empty()) return {};
 
-  const auto volume = volumes::find_row<schema::HostVolume>(snapshot, kHostVolumeItems, offered->second.id());
+  const auto volume = tables::kHostVolumes.find(snapshot, offered->second.id());
   if (!volume || volume->namespace_() != call.space()) return endpoint::not_found("volume");
   if (access == VolumeAccess::kReadWrite ? volumes::is_fenced(volume->state()) : is_being_filled(snapshot, *volume))
     return bad_request(std::format("the volume is part of a move: its state is {}", volume->state()));
@@ -80,16 +79,12 @@ Outcome<schema::VolumeMove> volume_to_move(const state::Snapshot& snapshot, cons
 
 void TransferEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   using enum endpoint::Method;
-  const auto add = [&]<endpoint::Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<kHostVolumeExport>(&TransferEndpoint::export_range);
-  add.operator()<kHostVolumeImport>(&TransferEndpoint::import_range);
-  add.operator()<kHostVolumeMove>(&TransferEndpoint::begin_move);
-  add.operator()<kHostVolumeCancelMove>(&TransferEndpoint::cancel_move);
-  add.operator()<kHostVolumeGetMove>(&TransferEndpoint::get_move);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<kHostVolumeExport>(&TransferEndpoint::export_range);
+  methods.add<kHostVolumeImport>(&TransferEndpoint::import_range);
+  methods.add<kHostVolumeMove>(&TransferEndpoint::begin_move);
+  methods.add<kHostVolumeCancelMove>(&TransferEndpoint::cancel_move);
+  methods.add<kHostVolumeGetMove>(&TransferEndpoint::get_move);
 }
 
 TransferEndpoint::Done TransferEndpoint::export_range(const schema::VolumeExportRequest& request, const Call& call,
@@ -195,7 +190,7 @@ Outcome<> TransferEndpoint::show_node_data(const std::string& node_id, const Cal
     if (call.allows(space)) reply.add_left_behind(what);
   }
 
-  for (auto& move : volumes::rows_of<schema::VolumeMove>(snapshot, kMoveItems)) {
+  for (auto& move : tables::kVolumeMoves.list(snapshot)) {
     const bool failed = move.status() == volumes::kMoveFailed;
     const int64_t since =
         failed && node.has_drain_strategy() ? node.last_drain().updated_at() : node.last_drain().started_at();

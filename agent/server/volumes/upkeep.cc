@@ -6,6 +6,8 @@
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/core/item_batch.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
 #include "agent/volumes/access.h"
 #include "init/base/text.h"
 
@@ -26,22 +28,24 @@ std::string state_of_host_volume(const state::Snapshot& snapshot, const schema::
 
 using DecodedJobs = std::map<const void*, schema::Job>;  // by identity; never iterated
 
-bool asks_for_sticky(const state::AllocView& alloc, const schema::HostVolume& volume, DecodedJobs& jobs) {
+const schema::TaskGroup* decoded_group(const state::AllocView& alloc, DecodedJobs& jobs) {
   const auto [job, added] = jobs.try_emplace(alloc.job().identity());
   if (added) job->second = alloc.job().decode();
-  const schema::TaskGroup* group = model::find_group(job->second, alloc.task_group());
+  return model::find_group(job->second, alloc.task_group());
+}
+
+bool asks_for_sticky(const state::AllocView& alloc, const schema::HostVolume& volume, DecodedJobs& jobs) {
+  const schema::TaskGroup* group = decoded_group(alloc, jobs);
   return group != nullptr &&
          std::ranges::any_of(volumes::requests_for(*group, alloc.name(), volumes::Type::kHost, volume.name()),
                              &schema::VolumeRequest::sticky);
 }
 
-// This item has the index up to which all allocations have got their claims. It is written with the claims.
-constexpr std::string_view kClaimMarkItems = state::declared_kind("host_volume_claim_mark");
 constexpr const char* kClaimMarkId = "examined";
 
 uint64_t claims_examined_up_to(const state::Snapshot& snapshot) {
-  const auto mark = snapshot.item(kClaimMarkItems, kClaimMarkId);
-  if (!mark) return snapshot.item_index(volumes::kStickyClaimItems);
+  const auto mark = snapshot.item(tables::kClaimMark, kClaimMarkId);
+  if (!mark) return snapshot.item_index(tables::kStickyClaims);
   return static_cast<uint64_t>(parse_int(mark->value()).value_or(0));
 }
 
@@ -87,47 +91,85 @@ void add_wanted_claims(const state::Snapshot& snapshot, const Touched& touched, 
   }
 }
 
+// Returns the nodes with a volume on which a new allocation asks for a sticky one.
+std::set<std::string> nodes_of_new_claims(const state::Snapshot& snapshot, const Touched& touched, DecodedJobs& jobs) {
+  const auto is_sticky = [](const auto& request) { return request.second.sticky(); };
+  std::map<NodeId, bool> has_volumes;
+  std::set<std::string> nodes;
+  for (const AllocId& id : touched.new_allocs) {
+    const auto alloc = snapshot.alloc(id);
+    if (!alloc) continue;
+
+    const auto [node, added] = has_volumes.try_emplace(alloc->node_id());
+    if (added) node->second = tables::kHostVolumesByNode.may_have(snapshot, alloc->node_id().text());
+    const schema::TaskGroup* group = node->second ? decoded_group(*alloc, jobs) : nullptr;
+    if (group != nullptr && std::any_of(group->volumes().begin(), group->volumes().end(), is_sticky))
+      nodes.insert(alloc->node_id().text());
+  }
+  return nodes;
+}
+
+template <class Row>
+std::vector<Row> touched_rows(const state::Snapshot& snapshot, const Touched& touched,
+                              const state::ItemIndex<Row>& index, const std::set<std::string>& keys) {
+  if (touched.everything) return index.table.list(snapshot);
+
+  std::vector<Row> rows;
+  for (const std::string& key : keys) std::ranges::move(index.list(snapshot, key), std::back_inserter(rows));
+  return rows;
+}
+
 }  // namespace
+
+void Touched::merge(Touched other) {
+  everything = everything || other.everything;
+  nodes.merge(other.nodes);
+  new_allocs.merge(other.new_allocs);
+  deleted_volumes.merge(other.deleted_volumes);
+  plugin_allocs.merge(other.plugin_allocs);
+}
 
 std::vector<schema::ItemWrite> host_volume_upkeep(const state::Snapshot& snapshot, const Touched& touched, Rng& rng) {
   std::vector<schema::ItemWrite> writes;
-  DecodedJobs jobs;
-  WantedClaims wanted;
-  for (auto& volume : volumes::rows_of<schema::HostVolume>(snapshot, volumes::kHostVolumeItems)) {
-    if (!touched.everything && !touched.nodes.contains(volume.node_id())) continue;
+  for (auto& volume : touched_rows(snapshot, touched, tables::kHostVolumesByNode, touched.nodes)) {
     if (std::string state = state_of_host_volume(snapshot, volume); state != volume.state()) {
       volume.set_state(std::move(state));
-      writes.push_back(VolumeContext::put(volumes::kHostVolumeItems, volume.id(), volume, volume.modify_index()));
+      writes.push_back(tables::kHostVolumes.put(volume.id(), volume, volume.modify_index()));
     }
-    if (touched.everything || !touched.new_allocs.empty()) add_wanted_claims(snapshot, touched, volume, jobs, wanted);
   }
+
+  DecodedJobs jobs;
+  WantedClaims wanted;
+  const std::set<std::string> claimed_nodes = nodes_of_new_claims(snapshot, touched, jobs);
+  for (const auto& volume : touched_rows(snapshot, touched, tables::kHostVolumesByNode, claimed_nodes))
+    add_wanted_claims(snapshot, touched, volume, jobs, wanted);
 
   const size_t before_claims = writes.size();
   for (auto& [key, newest] : wanted) {
     schema::StickyClaim& claim = newest.claim;
-    const auto old = volumes::find_row<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems, key);
+    const auto old = tables::kStickyClaims.find(snapshot, key);
     if (old && (old->volume_id() != claim.volume_id() || old->alloc_id() == claim.alloc_id())) continue;
     claim.set_id(old ? old->id() : Uuid::random(rng).text());
-    writes.push_back(VolumeContext::put(volumes::kStickyClaimItems, key, claim, old ? old->modify_index() : 0));
+    writes.push_back(tables::kStickyClaims.put(key, claim, tables::kStickyClaims.row_index(snapshot, key)));
   }
   if (writes.size() > before_claims)
-    writes.push_back(item_put(kClaimMarkItems, kClaimMarkId, std::to_string(snapshot.index())));
+    writes.push_back(tables::kClaimMark.put(kClaimMarkId, std::to_string(snapshot.index())));
 
-  for (const auto& claim : volumes::rows_of<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems)) {
-    if (!snapshot.job(claim.namespace_(), claim.job_id()) ||
-        !snapshot.item(volumes::kHostVolumeItems, claim.volume_id()))
-      writes.push_back(VolumeContext::erase(volumes::kStickyClaimItems, volumes::sticky_key(claim)));
+  for (const auto& claim : touched_rows(snapshot, touched, tables::kStickyClaimsByVolume, touched.deleted_volumes)) {
+    if (!snapshot.item(tables::kHostVolumes, claim.volume_id()))
+      writes.push_back(tables::kStickyClaims.erase(volumes::sticky_key(claim)));
   }
   return writes;
 }
 
-std::vector<schema::ItemWrite> plugin_upkeep(const state::Snapshot& snapshot) {
+std::vector<schema::ItemWrite> plugin_upkeep(const state::Snapshot& snapshot, const Touched& touched) {
   std::vector<schema::ItemWrite> writes;
-  snapshot.each_item(volumes::kCsiPluginItems, {}, state::Order::kForward, [&](const state::ItemView& item) {
-    if (volumes::alloc_ended(snapshot, volumes::row_of<schema::CSIPluginInstance>(item).alloc_id()))
-      writes.push_back(VolumeContext::erase(volumes::kCsiPluginItems, std::string(item.id()), item.modify_index()));
-    return true;
-  });
+  for (const auto& plugin : touched_rows(snapshot, touched, tables::kCsiPluginsByAlloc, touched.plugin_allocs)) {
+    if (!volumes::alloc_ended(snapshot, plugin.alloc_id())) continue;
+
+    const std::string key = volumes::key_of({plugin.plugin_id(), volumes::role_of(plugin), plugin.node_id()});
+    writes.push_back(tables::kCsiPlugins.erase(key, tables::kCsiPlugins.row_index(snapshot, key)));
+  }
   return writes;
 }
 

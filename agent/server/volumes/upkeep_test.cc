@@ -2,6 +2,7 @@
 #include "agent/server/core/item_batch.h"
 
 #include "agent/server/test_cluster.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
@@ -42,7 +43,7 @@ class StickyClaims : public testing::Test {
     schema::VolumeCapability& capability = *volume.add_requested_capabilities();
     capability.set_access_mode("single-node-writer");
     capability.set_attachment_mode("file-system");
-    cluster_.run(store(VolumeContext::put(volumes::kHostVolumeItems, "v1", volume, 0)));
+    cluster_.run(store(tables::kHostVolumes.put("v1", volume, 0)));
 
     schema::Job job = test_job("short", 1, "batch");
     schema::VolumeRequest& request = (*job.mutable_task_groups(0)->mutable_volumes())["v"];
@@ -63,9 +64,7 @@ class StickyClaims : public testing::Test {
     cluster_.settle();
   }
 
-  std::vector<schema::StickyClaim> claims() {
-    return volumes::rows_of<schema::StickyClaim>(cluster_.snapshot(), volumes::kStickyClaimItems);
-  }
+  std::vector<schema::StickyClaim> claims() { return tables::kStickyClaims.list(cluster_.snapshot()); }
 
   void expect_claim() {
     ASSERT_EQ(claims().size(), 1U);
@@ -90,12 +89,12 @@ TEST_F(StickyClaims, TheNextLeaderWritesOneThatWasMissed) {
 }
 
 TEST_F(StickyClaims, AChangeOfAnotherClaimHidesNoneFromTheNextLeader) {
-  cluster_.run(store(item_put("host_volume_claim_mark", "examined", std::to_string(cluster_.snapshot().index()))));
+  cluster_.run(store(tables::kClaimMark.put("examined", std::to_string(cluster_.snapshot().index()))));
   cluster_.settle();
   run_job_unseen("running");
 
-  cluster_.run(store(item_put(volumes::kStickyClaimItems, "other", "")));
-  cluster_.run(store(item_erase(volumes::kStickyClaimItems, "other")));
+  cluster_.run(store(tables::kStickyClaims.put("other", "")));
+  cluster_.run(store(tables::kStickyClaims.erase("other")));
   ASSERT_TRUE(claims().empty());
   change_leader();
   expect_claim();

@@ -4,6 +4,7 @@
 
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 
@@ -16,25 +17,6 @@ Error no_controller(std::string_view plugin) {
 }
 
 }  // namespace
-
-schema::ItemWrite VolumeContext::put(std::string_view kind, std::string key, const endpoint::Message& row,
-                                     uint64_t read_at) {
-  schema::ItemWrite write;
-  write.set_kind(std::string(kind));
-  write.set_id(std::move(key));
-  write.set_value(row.SerializeAsString());
-  write.set_expected_index(read_at);
-  return write;
-}
-
-schema::ItemWrite VolumeContext::erase(std::string_view kind, std::string key, std::optional<uint64_t> read_at) {
-  schema::ItemWrite write;
-  write.set_kind(std::string(kind));
-  write.set_id(std::move(key));
-  write.set_erase(true);
-  if (read_at) write.set_expected_index(*read_at);
-  return write;
-}
 
 io::Task<Outcome<uint64_t>> VolumeContext::commit(std::vector<schema::ItemWrite> writes) {
   if (writes.empty()) co_return core.commands.applied_index();
@@ -59,7 +41,7 @@ io::Task<Outcome<schema::CSIVolume>> VolumeContext::change(std::string space, st
     STEPPE_CO_TRY_VOID(edit(volume));
     if (volume.SerializeAsString() == before) co_return volume;
     const Outcome<uint64_t> index =
-        co_await commit(put(volumes::kCsiVolumeItems, volumes::key_of({space, id}), volume, volume.modify_index()));
+        co_await commit(tables::kCsiVolumes.put(volumes::key_of({space, id}), volume, volume.modify_index()));
     if (!index.ok() && index.error().code() == Code::kExists) continue;
     if (!index.ok()) co_return index.error();
     volume.set_modify_index(*index);
@@ -69,9 +51,9 @@ io::Task<Outcome<schema::CSIVolume>> VolumeContext::change(std::string space, st
 
 Result<> VolumeContext::unseal(schema::CSIVolume& volume) {
   const state::Snapshot snapshot = core.store.snapshot();
-  const auto item = snapshot.item(kCsiSecretItems, volumes::key_of({volume.namespace_(), volume.id()}));
+  const auto item = snapshot.item(tables::kCsiSecrets, volumes::key_of({volume.namespace_(), volume.id()}));
   if (!item) return {};
-  STEPPE_TRY(const Keyring::Opened opened, core.keyring->open_item(kCsiSecretItems, *item));
+  STEPPE_TRY(const Keyring::Opened opened, core.keyring->open_item(tables::kCsiSecrets, *item));
   schema::CSISecrets secrets;
   if (!secrets.ParseFromString(opened.secret.reveal())) return {Code::kCorrupt, "the volume's secrets do not decode"};
   *volume.mutable_secrets() = secrets.secrets();

@@ -24,9 +24,6 @@ class VolumeContext {
   endpoint::Caller* nodes = nullptr;  // null: this server reaches none
   volumes::Turns turns;
 
-  // `read_at` is the modify index that the row must still have; 0: there must be none.
-  static schema::ItemWrite put(std::string_view kind, std::string key, const endpoint::Message& row, uint64_t read_at);
-  static schema::ItemWrite erase(std::string_view kind, std::string key, std::optional<uint64_t> read_at = {});
   // All or nothing. Gives the index; kExists when a row has changed.
   io::Task<endpoint::Outcome<uint64_t>> commit(std::vector<schema::ItemWrite> writes);
   io::Task<endpoint::Outcome<uint64_t>> commit(schema::ItemWrite write);

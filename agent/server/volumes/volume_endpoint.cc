@@ -7,32 +7,28 @@ namespace steppe::server {
 
 void VolumeEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   using enum endpoint::Method;
-  const auto add = [&]<endpoint::Method M>(auto member) {
-    dispatcher.add<M>(core_.loop, [this, member](const auto& request, const Call& call, auto& reply) {
-      return led(core_, *this, member, request, call, reply);
-    });
-  };
-  add.operator()<kVolumeList>(&VolumeEndpoint::list);
-  add.operator()<kHostVolumeGet>(&VolumeEndpoint::get_host);
-  add.operator()<kHostVolumeCreate>(&VolumeEndpoint::put_host);
-  add.operator()<kHostVolumeRegister>(&VolumeEndpoint::put_host);
-  add.operator()<kHostVolumeDelete>(&VolumeEndpoint::delete_host);
-  add.operator()<kStickyClaimList>(&VolumeEndpoint::list_sticky);
-  add.operator()<kStickyClaimDelete>(&VolumeEndpoint::delete_sticky);
-  add.operator()<kCSIVolumeGet>(&VolumeEndpoint::get_csi);
-  add.operator()<kCSIVolumeCreate>(&VolumeEndpoint::put_csi);
-  add.operator()<kCSIVolumeRegister>(&VolumeEndpoint::put_csi);
-  add.operator()<kCSIVolumeDelete>(&VolumeEndpoint::remove_csi);
-  add.operator()<kCSIVolumeDeregister>(&VolumeEndpoint::remove_csi);
-  add.operator()<kCSIVolumeUnpublish>(&VolumeEndpoint::detach);
-  add.operator()<kCSIVolumeListExternal>(&VolumeEndpoint::list_external);
-  add.operator()<kCSIVolumeListSnapshots>(&VolumeEndpoint::list_snapshots);
-  add.operator()<kCSIVolumeCreateSnapshot>(&VolumeEndpoint::create_snapshots);
-  add.operator()<kCSIVolumeDeleteSnapshot>(&VolumeEndpoint::delete_snapshot);
-  add.operator()<kCSIVolumeClaim>(&VolumeEndpoint::claim);
-  add.operator()<kCSIPluginList>(&VolumeEndpoint::read_plugins);
-  add.operator()<kCSIPluginGet>(&VolumeEndpoint::read_plugins);
-  add.operator()<kCSIPluginReport>(&VolumeEndpoint::report);
+  const LedMethods methods{dispatcher, core_, *this};
+  methods.add<kVolumeList>(&VolumeEndpoint::list);
+  methods.add<kHostVolumeGet>(&VolumeEndpoint::get_host);
+  methods.add<kHostVolumeCreate>(&VolumeEndpoint::put_host);
+  methods.add<kHostVolumeRegister>(&VolumeEndpoint::put_host);
+  methods.add<kHostVolumeDelete>(&VolumeEndpoint::delete_host);
+  methods.add<kStickyClaimList>(&VolumeEndpoint::list_sticky);
+  methods.add<kStickyClaimDelete>(&VolumeEndpoint::delete_sticky);
+  methods.add<kCSIVolumeGet>(&VolumeEndpoint::get_csi);
+  methods.add<kCSIVolumeCreate>(&VolumeEndpoint::put_csi);
+  methods.add<kCSIVolumeRegister>(&VolumeEndpoint::put_csi);
+  methods.add<kCSIVolumeDelete>(&VolumeEndpoint::remove_csi);
+  methods.add<kCSIVolumeDeregister>(&VolumeEndpoint::remove_csi);
+  methods.add<kCSIVolumeUnpublish>(&VolumeEndpoint::detach);
+  methods.add<kCSIVolumeListExternal>(&VolumeEndpoint::list_external);
+  methods.add<kCSIVolumeListSnapshots>(&VolumeEndpoint::list_snapshots);
+  methods.add<kCSIVolumeCreateSnapshot>(&VolumeEndpoint::create_snapshots);
+  methods.add<kCSIVolumeDeleteSnapshot>(&VolumeEndpoint::delete_snapshot);
+  methods.add<kCSIVolumeClaim>(&VolumeEndpoint::claim);
+  methods.add<kCSIPluginList>(&VolumeEndpoint::read_plugins);
+  methods.add<kCSIPluginGet>(&VolumeEndpoint::read_plugins);
+  methods.add<kCSIPluginReport>(&VolumeEndpoint::report);
 }
 
 void add_header_secrets(std::string_view header, google::protobuf::Map<std::string, std::string>& secrets) {

@@ -8,6 +8,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/core/stubs.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
 namespace steppe::server {
@@ -80,13 +81,13 @@ schema::CSIPlugin plugin_of(const Snapshot& snapshot, const std::string& id) {
     controls ? plugin.set_controllers_healthy(healthy) : plugin.set_nodes_healthy(healthy);
     controls ? plugin.set_controllers_expected(expected) : plugin.set_nodes_expected(expected);
   }
-  plugin.set_modify_index(snapshot.item_index(volumes::kCsiPluginItems));
+  plugin.set_modify_index(snapshot.item_index(tables::kCsiPlugins));
   return plugin;
 }
 
 std::set<std::string> plugin_ids(const Snapshot& snapshot, std::string_view prefix) {
   std::set<std::string> ids;
-  snapshot.each_item(volumes::kCsiPluginItems, prefix, state::Order::kForward, [&](const state::ItemView& item) {
+  snapshot.each_item(tables::kCsiPlugins, prefix, state::Order::kForward, [&](const state::ItemView& item) {
     if (item.id().starts_with(prefix)) ids.emplace(item.id().substr(0, item.id().find('\0')));
     return item.id().starts_with(prefix);
   });
@@ -105,13 +106,13 @@ Outcome<std::vector<std::string>> volume_page(const Snapshot& snapshot, const sc
     return asks_for_space(call, space) && may_list_volumes(call, host, space);
   };
   if (host) {
-    for (const auto& one : volumes::rows_of<schema::HostVolume>(snapshot, volumes::kHostVolumeItems)) {
+    for (const auto& one : tables::kHostVolumes.list(snapshot)) {
       if (shown(one.namespace_()) && (one.id().starts_with(prefix) || one.name().starts_with(prefix)) &&
           fits_if_given(request.node_id(), one.node_id()) && fits_if_given(request.node_pool(), one.node_pool()))
         rows[volumes::key_of({one.namespace_(), one.id()})] = std::make_unique<schema::HostVolumeStub>(host_stub(one));
     }
   } else {
-    for (auto& one : volumes::rows_of<schema::CSIVolume>(snapshot, volumes::kCsiVolumeItems)) {
+    for (auto& one : tables::kCsiVolumes.list(snapshot)) {
       const bool on_node = request.node_id().empty() ||
                            std::ranges::contains(one.claims(), request.node_id(), &schema::CSIClaim::node_id);
       if (!shown(one.namespace_()) || !one.id().starts_with(prefix) || !on_node ||
@@ -170,8 +171,8 @@ io::Task<Outcome<>> VolumeEndpoint::list(const Read& request, const Call& call, 
       STEPPE_TRY(rows, volume_page(snapshot, request, call, reply.mutable_meta()));
     }
     reply.set_stubs("[" + join(rows, ",") + "]");
-    if (type == "host") return watch_kinds(snapshot, {volumes::kHostVolumeItems}, keys);
-    return watch_kinds(snapshot, {volumes::kCsiVolumeItems, volumes::kCsiPluginItems}, keys);
+    if (type == "host") return watch_kinds(snapshot, {tables::kHostVolumes}, keys);
+    return watch_kinds(snapshot, {tables::kCsiVolumes, tables::kCsiPlugins}, keys);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -179,10 +180,10 @@ io::Task<Outcome<>> VolumeEndpoint::list(const Read& request, const Call& call, 
 io::Task<Outcome<>> VolumeEndpoint::get_host(const Read& request, const Call& call, schema::HostVolumeReply& reply) {
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     reply.clear_volume();
-    keys = {WatchKey::item(volumes::kHostVolumeItems, request.id())};
-    const auto volume = volumes::find_row<schema::HostVolume>(snapshot, volumes::kHostVolumeItems, request.id());
+    keys = {WatchKey::item(tables::kHostVolumes, request.id())};
+    const auto volume = tables::kHostVolumes.find(snapshot, request.id());
     if (!volume || !asks_for_space(call, volume->namespace_()) || !call.allows(volume->namespace_()))
-      return snapshot.item_index(volumes::kHostVolumeItems);
+      return snapshot.item_index(tables::kHostVolumes);
     *reply.mutable_volume() = *volume;
     for (const state::AllocView& alloc : host_volume_users(snapshot, *volume)) {
       if (call.identity().allows(Capability::kReadJob, alloc.ns()))
@@ -197,7 +198,7 @@ io::Task<Outcome<>> VolumeEndpoint::list_sticky(const Read& request, const Call&
                                                 schema::StickyClaimListReply& reply) {
   auto look = [&](const Snapshot& snapshot, std::vector<WatchKey>& keys) -> Outcome<uint64_t> {
     reply.clear_claims();
-    for (const auto& claim : volumes::rows_of<schema::StickyClaim>(snapshot, volumes::kStickyClaimItems)) {
+    for (const auto& claim : tables::kStickyClaims.list(snapshot)) {
       if (asks_for_space(call, claim.namespace_()) && call.allows(claim.namespace_()) &&
           claim.id().starts_with(request.query().prefix()) && fits_if_given(request.id(), claim.id()) &&
           fits_if_given(request.job_id(), claim.job_id()) &&
@@ -205,7 +206,7 @@ io::Task<Outcome<>> VolumeEndpoint::list_sticky(const Read& request, const Call&
           fits_if_given(request.volume_name(), claim.volume_name()))
         *reply.add_claims() = claim;
     }
-    return watch_kinds(snapshot, {volumes::kStickyClaimItems}, keys);
+    return watch_kinds(snapshot, {tables::kStickyClaims}, keys);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -222,7 +223,7 @@ io::Task<Outcome<>> VolumeEndpoint::get_csi(const Read& request, const Call& cal
           alloc_stub(*alloc, {}, volume.add_allocations());
       }
     }
-    return watch_kinds(snapshot, {volumes::kCsiVolumeItems, volumes::kCsiPluginItems}, keys);
+    return watch_kinds(snapshot, {tables::kCsiVolumes, tables::kCsiPlugins}, keys);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }
@@ -246,7 +247,7 @@ io::Task<Outcome<>> VolumeEndpoint::read_plugins(const Read& request, const Call
           alloc_stub(*alloc, {}, plugin.add_allocations());
       }
     }
-    return watch_kinds(snapshot, {volumes::kCsiPluginItems}, keys);
+    return watch_kinds(snapshot, {tables::kCsiPlugins}, keys);
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
 }

@@ -1,28 +1,28 @@
 #include "agent/server/volumes/volumes.h"
 
+#include "agent/server/core/duty_list.h"
 #include "agent/server/volumes/adoption.h"
 #include "agent/server/volumes/drain_moves.h"
 #include "agent/server/volumes/transfer_endpoint.h"
 #include "agent/server/volumes/upkeep.h"
 #include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
 
 namespace steppe::server {
 namespace {
 
-constexpr Duration kUpkeepPause = std::chrono::milliseconds(20);  // a look reads all volumes: changes share one
-constexpr Duration kUpkeepRetry = std::chrono::seconds(1);
 constexpr size_t kMostUpkeepWrites = 512;  // in one log entry
 
 bool has_ever_had_volumes(const state::Snapshot& snapshot) {
-  return snapshot.item_index(volumes::kHostVolumeItems) != 0 || snapshot.item_index(volumes::kMoveItems) != 0 ||
-         snapshot.item_index(volumes::kCsiPluginItems) != 0;
+  return snapshot.item_index(tables::kHostVolumes) != 0 || snapshot.item_index(tables::kVolumeMoves) != 0 ||
+         snapshot.item_index(tables::kCsiPlugins) != 0;
 }
 
 }  // namespace
 
 struct Volumes::Parts {
-  explicit Parts(Core& core)
-      : context(core), claims(context), endpoint(context, claims), duties(core.loop), changed(core.loop) {}
+  explicit Parts(Core& core) : context(core), claims(context), endpoint(context, claims) {}
 
   VolumeContext context;
   CsiClaims claims;
@@ -31,10 +31,8 @@ struct Volumes::Parts {
   TransferEndpoint transfers{context, mover};
   Adoption adoption{context};
   DrainMoves drains{context};
-  io::Scope duties;
-  std::stop_source office;  // of this term
-  io::Event changed;
   Touched touched;
+  uint64_t moves_index = 0;  // of their table, when the mover last read it
 };
 
 Volumes::Volumes(Core& core) : core_(core), parts_(std::make_unique<Parts>(core)) {}
@@ -47,20 +45,16 @@ void Volumes::add_methods(endpoint::Dispatcher& dispatcher) {
 void Volumes::reach_nodes_by(endpoint::Caller& nodes) { parts_->context.nodes = &nodes; }
 
 void Volumes::lead() {
-  parts_->office = std::stop_source();
   parts_->touched = {.everything = true};
   parts_->claims.retry_now();
   const state::Snapshot snapshot = core_.store.snapshot();
-  if (has_ever_had_volumes(snapshot)) {
-    // An earlier leader may have seen a volume come, and gone.
-    enqueue_unblocked(core_, core_.blocked.unblock("", snapshot.index()));
-    parts_->changed.set();
-  }
-  parts_->duties.spawn(keep_up(parts_->office.get_token()));
-
+// An earlier leader may have seen a volume come, and gone.
+  if (has_ever_had_volumes(snapshot)) enqueue_unblocked(core_, core_.blocked.unblock("", snapshot.index()));
   note_all_nodes(snapshot);
-  parts_->duties.spawn(parts_->adoption.run(parts_->office.get_token()));
-  parts_->duties.spawn(parts_->drains.run(parts_->office.get_token()));
+
+  core_.duties.start(Duty::kVolumes, std::bind_front(&Volumes::keep_up, this));
+  core_.duties.start(Duty::kVolumeAdoption, std::bind_front(&Adoption::adopt_noted, &parts_->adoption));
+  core_.duties.start(Duty::kDrainMoves, std::bind_front(&DrainMoves::advance, &parts_->drains));
 }
 
 void Volumes::note_node(const state::NodeView& node) {
@@ -75,32 +69,43 @@ void Volumes::note_all_nodes(const state::Snapshot& snapshot) {
   });
 }
 
-io::Task<void> Volumes::stop() {
-  parts_->office.request_stop();
-  co_await parts_->duties.join();
+io::Task<endpoint::Outcome<>> Volumes::keep_up(DutyPass& pass) {
+  const state::Snapshot snapshot = core_.store.snapshot();
+  Touched touched = std::exchange(parts_->touched, {});
+
+  const uint64_t moves_index = snapshot.item_index(tables::kVolumeMoves);
+  if (touched.everything || moves_index != parts_->moves_index) parts_->mover.resume(pass.tasks, pass.stop);
+  parts_->moves_index = moves_index;
+  parts_->claims.release_due(pass);
+
+  std::vector<schema::ItemWrite> writes = host_volume_upkeep(snapshot, touched, core_.rng);
+  std::ranges::move(plugin_upkeep(snapshot, touched), std::back_inserter(writes));
+  const bool all = writes.size() <= kMostUpkeepWrites;
+  if (!all) writes.resize(kMostUpkeepWrites);
+
+  const endpoint::Outcome<uint64_t> written = co_await parts_->context.commit(std::move(writes));
+  if (!written.ok() || !all) parts_->touched.merge(std::move(touched));
+  if (!written.ok()) co_return written.error();
+
+  if (!all) pass.again_in(Duration::zero());
+  co_return endpoint::Outcome<>();
 }
 
-io::Task<void> Volumes::keep_up(std::stop_token stop) {
-  MonoTime next = io::Deadline().at;
-  while (true) {
-    (void)co_await parts_->changed.wait({next, stop});
-    if (stop.stop_requested()) co_return;
-    parts_->changed.reset();
-    parts_->mover.resume(parts_->duties, stop);
-    next = parts_->claims.release_due(parts_->duties, stop, parts_->changed);
-    Touched touched = std::exchange(parts_->touched, {});
-    std::vector<schema::ItemWrite> writes = host_volume_upkeep(core_.store.snapshot(), touched, core_.rng);
-    std::ranges::move(plugin_upkeep(core_.store.snapshot()), std::back_inserter(writes));
-    const bool all = writes.size() <= kMostUpkeepWrites;
-    if (!all) writes.resize(kMostUpkeepWrites);
-    const endpoint::Outcome<uint64_t> written = co_await parts_->context.commit(std::move(writes));
-    if (!written.ok() || !all) {
-      parts_->touched.everything = parts_->touched.everything || touched.everything;
-      parts_->touched.nodes.merge(touched.nodes);
-      parts_->touched.new_allocs.merge(touched.new_allocs);
-      next = std::min(next, core_.loop.now() + kUpkeepRetry);
-    }
-    (void)co_await io::sleep_for(core_.loop, kUpkeepPause, stop);
+void Volumes::note_alloc(const state::Snapshot& before, const state::Snapshot& after, const AllocId& id) {
+  const auto was = before.alloc(id), now = after.alloc(id);
+  if (!was && now) {
+    parts_->touched.new_allocs.insert(id);
+    core_.duties.wake(Duty::kVolumes);
+  }
+
+  const bool has_ended = was && !was->client_terminal() && (!now || now->client_terminal());
+  if (!has_ended) return;
+
+  const std::string key = id.text();
+  if (tables::kCsiVolumesByClaimingAlloc.may_have(after, key)) parts_->claims.note_change();
+  if (tables::kCsiPluginsByAlloc.may_have(after, key)) {
+    parts_->touched.plugin_allocs.insert(key);
+    core_.duties.wake(Duty::kVolumes);
   }
 }
 
@@ -110,25 +115,35 @@ void Volumes::note_item(const state::Snapshot& before, const state::Snapshot& af
   if (id.empty()) return;
   const auto now = after.item(kind, id);
   std::vector<std::string> nodes;  // for system jobs
-  if (kind == volumes::kHostVolumeItems && now) {
-    nodes.push_back(volumes::row_of<schema::HostVolume>(*now).node_id());
+  if (kind == tables::kHostVolumes && now) {
+    nodes.push_back(tables::kHostVolumes.decode_or_blank(*now).node_id());
     parts_->touched.nodes.insert(nodes.back());
-  } else if (kind == volumes::kCsiPluginItems && now) {
-    nodes.push_back(volumes::row_of<schema::CSIPluginInstance>(*now).node_id());
+  } else if (kind == tables::kHostVolumes) {
+    parts_->touched.deleted_volumes.emplace(id);
+    return core_.duties.wake(Duty::kVolumes);
+  } else if (kind == tables::kStickyClaims && now) {
+// Its volume may have been deleted while the claim was on its way to the log.
+    const std::string volume = tables::kStickyClaims.decode_or_blank(*now).volume_id();
+    if (after.item(tables::kHostVolumes, volume)) return;
+    parts_->touched.deleted_volumes.insert(volume);
+  } else if (kind == tables::kCsiPlugins && now) {
+    const schema::CSIPluginInstance plugin = tables::kCsiPlugins.decode_or_blank(*now);
+    nodes.push_back(plugin.node_id());
+    parts_->touched.plugin_allocs.insert(plugin.alloc_id());
     parts_->claims.retry_now();
-  } else if (kind == volumes::kCsiVolumeItems && now) {
-    const auto volume = volumes::row_of<schema::CSIVolume>(*now);
-    const auto old = volumes::find_row<schema::CSIVolume>(before, kind, id);
-    parts_->changed.set();
+  } else if (kind == tables::kCsiVolumes && now) {
+    const auto volume = tables::kCsiVolumes.decode_or_blank(*now);
+    const auto old = tables::kCsiVolumes.find(before, id);
+    parts_->claims.note_change();
     if (old && old->modify_time() == volume.modify_time() && old->claims_size() <= volume.claims_size()) return;
     for (const auto& instance : volumes::instances_of(after, volume.plugin_id(), volumes::kNodePlugin))
       nodes.push_back(instance.node_id());
-  } else if (kind == volumes::kMoveItems && now) {
-    nodes.push_back(volumes::row_of<schema::VolumeMove>(*now).source_node_id());
-  } else if (kind != volumes::kStickyClaimItems || now) {
+  } else if (kind == tables::kVolumeMoves && now) {
+    nodes.push_back(tables::kVolumeMoves.decode_or_blank(*now).source_node_id());
+  } else if (kind != tables::kStickyClaims) {
     return;
   }
-  parts_->changed.set();
+  core_.duties.wake(Duty::kVolumes);
   enqueue_unblocked(core_, core_.blocked.unblock("", after.index()));
   for (const std::string& node : nodes) {
     if (const auto parsed = NodeId::parse(node); parsed.ok())
@@ -147,23 +162,16 @@ void Volumes::applied(const state::Snapshot& before, const state::Snapshot& afte
   if (!has_ever_had_volumes(after)) return;
   if (outcome.log_type == schema::LOG_RESTORE) {
     parts_->touched.everything = true;
-    parts_->changed.set();
+    parts_->claims.note_change();
   }
   for (const state::Change& change : outcome.changes) {
     if (change.table == state::Table::kItems) note_item(before, after, change.key);
-    if (change.table == state::Table::kJobs && change.kind == state::Change::Kind::kDelete) parts_->changed.set();
     if (change.table == state::Table::kNodes) {
       parts_->touched.nodes.insert(change.id.text());
       parts_->claims.retry_now();
-      parts_->changed.set();
+      core_.duties.wake(Duty::kVolumes);
     }
-    if (change.table != state::Table::kAllocs) continue;
-    const auto was = before.alloc(AllocId(change.id)), now = after.alloc(AllocId(change.id));
-    if (!was && now) {
-      parts_->touched.new_allocs.insert(now->id());
-      parts_->touched.nodes.insert(now->node_id().text());
-    }
-    if (!was || (!was->client_terminal() && (!now || now->client_terminal()))) parts_->changed.set();
+    if (change.table == state::Table::kAllocs) note_alloc(before, after, AllocId(change.id));
   }
 }
 

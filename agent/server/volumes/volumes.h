@@ -18,11 +18,11 @@ class Volumes {
   void reach_nodes_by(endpoint::Caller& nodes);
 
   void lead();
-  io::Task<void> stop();
   void applied(const state::Snapshot& before, const state::Snapshot& after, const state::Outcome& outcome);
 
  private:
-  io::Task<void> keep_up(std::stop_token stop);
+  io::Task<endpoint::Outcome<>> keep_up(DutyPass& pass);
+  void note_alloc(const state::Snapshot& before, const state::Snapshot& after, const AllocId& id);
   void note_node(const state::NodeView& node);
   void note_all_nodes(const state::Snapshot& snapshot);
   void note_item(const state::Snapshot& before, const state::Snapshot& after, std::string_view key);

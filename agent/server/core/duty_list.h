@@ -1,0 +1,57 @@
+#pragma once
+
+#include <vector>
+
+#include "agent/server/core/leader_duty.h"
+
+namespace steppe::server {
+
+struct Settings;
+
+enum class Duty : uint8_t {
+  kHeartbeats,
+  kFailedEvals,
+  kCanceledEvals,
+  kBlockedEvals,
+  kDeployments,
+  kDrains,
+  kPeriodicJobs,
+  kPurgedJobs,
+  kGarbage,
+  kSweeper,
+  kRollingRestarts,
+
+  kServers,
+  kMembers,
+  kAuthority,
+  kSuspects,
+  kQueuedMeta,
+  kAclTokens,
+  kAclReplication,
+  kDenials,
+
+  kServices,
+  kDeadHosts,
+  kSessions,
+  kVariableLocks,
+  kVolumes,
+  kVolumeAdoption,
+  kDrainMoves,
+  kHomes,
+  kSnapshots,
+
+  kConditions,
+  kStoredConditions,
+  kNotifications,
+  kTaskFailures,
+
+  kRollout,
+  kRolloutLeftovers,
+  kChannel,
+  kProfiles,
+};
+
+// Returns all duties of a leader, in the order above.
+std::vector<LeaderDuty> duty_list(const Settings& settings);
+
+}  // namespace steppe::server

@@ -1,0 +1,84 @@
+#include "agent/state/tables/item_index.h"
+
+#include "agent/schema/volumes.pb.h"
+#include "agent/state/root.h"
+
+namespace steppe::tables {
+namespace {
+
+std::vector<std::string> claiming_nodes(const schema::CSIVolume& volume) {
+  std::vector<std::string> ids;
+  for (const schema::CSIClaim& claim : volume.claims()) ids.push_back(claim.node_id());
+  return ids;
+}
+
+std::vector<std::string> claiming_allocs(const schema::CSIVolume& volume) {
+  std::vector<std::string> ids;
+  for (const schema::CSIClaim& claim : volume.claims()) ids.push_back(claim.alloc_id());
+  return ids;
+}
+
+}  // namespace
+
+constexpr state::ItemIndex<schema::HostVolume> kHostVolumesByNode{
+    kHostVolumes, "node", [](const schema::HostVolume& volume) { return std::vector{volume.node_id()}; }};
+constexpr state::ItemIndex<schema::HostVolume> kHostVolumesByName{
+    kHostVolumes, "name", [](const schema::HostVolume& volume) { return std::vector{volume.name()}; }};
+constexpr state::ItemIndex<schema::StickyClaim> kStickyClaimsByVolume{
+    kStickyClaims, "volume", [](const schema::StickyClaim& claim) { return std::vector{claim.volume_id()}; }};
+constexpr state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingNode{kCsiVolumes, "node", claiming_nodes};
+constexpr state::ItemIndex<schema::CSIVolume> kCsiVolumesByClaimingAlloc{kCsiVolumes, "alloc", claiming_allocs};
+constexpr state::ItemIndex<schema::CSIPluginInstance> kCsiPluginsByAlloc{
+    kCsiPlugins, "alloc", [](const schema::CSIPluginInstance& plugin) { return std::vector{plugin.alloc_id()}; }};
+
+}  // namespace steppe::tables
+
+namespace steppe::state {
+namespace {
+
+uint64_t hash_of_key(std::string_view kind, std::string_view index, std::string_view key) {
+  return Digest(0).add(kind).add(index).add(key).value();
+}
+
+template <class Row>
+std::vector<uint64_t> hashes_in(const ItemView& item, std::initializer_list<ItemIndex<Row>> indexes) {
+  const std::optional<Row> row = ItemTable<Row>::decode(item);
+  if (!row) return {};
+
+  std::vector<uint64_t> hashes;
+  for (const ItemIndex<Row>& index : indexes) {
+    for (const std::string& key : index.keys(*row)) hashes.push_back(hash_of_key(index.table, index.name, key));
+  }
+
+  std::ranges::sort(hashes);
+  hashes.erase(std::unique(hashes.begin(), hashes.end()), hashes.end());
+  return hashes;
+}
+
+}  // namespace
+
+std::vector<uint64_t> index_hashes(std::string_view kind, const ItemView& item) {
+  using namespace tables;
+  if (item.id().empty()) return {};  // the row that holds the table's own index
+
+  if (kind == kHostVolumes) return hashes_in(item, {kHostVolumesByNode, kHostVolumesByName});
+  if (kind == kStickyClaims) return hashes_in(item, {kStickyClaimsByVolume});
+  if (kind == kCsiVolumes) return hashes_in(item, {kCsiVolumesByClaimingNode, kCsiVolumesByClaimingAlloc});
+  if (kind == kCsiPlugins) return hashes_in(item, {kCsiPluginsByAlloc});
+  return {};
+}
+
+std::vector<ItemView> indexed_items(const Snapshot& snapshot, std::string_view kind, std::string_view index,
+                                    std::string_view key) {
+  const Root& root = snapshot.root();
+  std::vector<ItemView> items;
+  const auto is_of_kind = [&](const ItemRow& row) { return kind_of_item(row.key) == kind; };
+  each_of_owner(root.items_by_key, root.items, hash_of_key(kind, index, key), is_of_kind,
+                [&](const ItemRow& row, uint32_t) { items.emplace_back(row); });
+
+  // Ordinals differ between servers.
+  std::ranges::sort(items, {}, &ItemView::id);
+  return items;
+}
+
+}  // namespace steppe::state

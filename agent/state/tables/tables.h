@@ -1,0 +1,255 @@
+#pragma once
+
+#include <span>
+
+#include "agent/state/tables/item_table.h"
+#include "agent/state/tables/row_ends.h"
+#include "agent/state/tables/row_types.h"
+
+// Every table of items: its type, its name on disk, its title, how its rows end, and what a restore does to them. A new
+// table is declared here and listed in tables.cc. It needs no log command or snapshot format of its own.
+namespace steppe::tables {
+
+namespace ends = state::ends;
+using state::ItemTable;
+using state::SealedTable;
+using enum state::Holds;
+using enum state::OnRestore;
+
+// A parent comes before the tables whose rows end with its rows.
+std::span<const state::ItemKind> all();
+// Returns null for a table that a later version has added.
+const state::ItemKind* find(std::string_view name);
+
+// clang-format off
+
+// ---- Servers and members ----
+
+// By server id.
+inline constexpr ItemTable<schema::ServerRecord> kServers{
+    "server", "ClusterMetadata", kBookkeeping, ends::by_duty("servers"), kKept};
+// The id decides a row's type. A restore keeps the row "cluster" and rewrites "log".
+inline constexpr ItemTable<std::string> kClusterFacts{
+    "cluster", "ClusterMetadata", kBookkeeping, ends::kWithCluster, kRestored};
+inline constexpr auto kClusterRecord = kClusterFacts.as<schema::ClusterRecord>();  // "cluster"
+inline constexpr auto kLogOrigin = kClusterFacts.as<schema::LogOriginRecord>();  // "log"
+inline constexpr auto kAutopilot = kClusterFacts.as<schema::AutopilotConfiguration>();  // "autopilot"
+// By restore_slice_id().
+inline constexpr ItemTable<std::string> kRestoreSlices{
+    "restore", "ClusterMetadata", kBookkeeping, ends::by_duty("servers"), kDropped};
+// By key id.
+inline constexpr ItemTable<schema::RootKeyRecord> kRootKeys{
+    "root_key", "RootKey", kBookkeeping, ends::kByOwner, kRestored};
+inline constexpr SealedTable<schema::ClusterAuthority> kClusterAuthority{
+    "cluster_ca", "ClusterAuthority", kBookkeeping, ends::kWithCluster, kNotInDrill};
+// By member id. A removed member keeps its row until its certificate has expired.
+inline constexpr ItemTable<schema::ClusterMember> kMembers{
+    "member", "ClusterMember", kBookkeeping, ends::by_duty("members"), kKeptInOwnCluster};
+// An empty row for each member whose agent is to fetch its grant again.
+inline constexpr ItemTable<std::string> kMemberNotices{
+    "member_notice", "MemberMetadata", kBookkeeping, ends::kWithMember, kKeptInOwnCluster};
+inline constexpr ItemTable<std::string> kMemberHorizon{
+    "member_horizon", "MemberMetadata", kBookkeeping, ends::kWithCluster, kKeptInOwnCluster};
+// By the agent's name.
+inline constexpr ItemTable<schema::AgentRefusal> kAgentRefusals{
+    "agent_refusal", "MemberMetadata", kBookkeeping, ends::at(refusal_expiry), kRestored};
+inline constexpr ItemTable<schema::JoinTokenRecord> kJoinTokens{
+    "join_token", "JoinToken", kUserData, ends::at(join_token_expiry), kKeptInOwnCluster};
+// By node id, or by server id for an agent without a client.
+inline constexpr ItemTable<schema::CertificateExpiry> kCertificateExpiries{
+    "certificate", "NodeMetadata", kBookkeeping, ends::kWithAgent, kRestored};
+
+// ---- Nodes, by node id ----
+
+// A collected node may come back, so the row stays until the node is purged or its member removed.
+inline constexpr ItemTable<schema::IntroducedNodeRecord> kIntroducedNodes{
+    "introduced_node", "NodeMetadata", kBookkeeping, ends::kByOwner, kRestored};
+inline constexpr ItemTable<schema::NodeHolderRecord> kNodeHolders{
+    "node_holder", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
+// By the node's name instead.
+inline constexpr ItemTable<schema::NodeReplacementRecord> kNodeReplacements{
+    "node_replacement", "NodeMetadata", kBookkeeping, ends::at(replacement_expiry), kRestored};
+// The name of a node that was collected while it was down. Its return also ends the row.
+inline constexpr ItemTable<std::string> kAbsentNodes{
+    "absent_node", "NodeMetadata", kBookkeeping, ends::kByOwner, kRestored};
+inline constexpr ItemTable<schema::NodeHold> kNodeHolds{
+    "node-hold", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
+inline constexpr ItemTable<schema::NodeStay> kNodeStays{
+    "node-stay", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
+// An empty row says that the node was eligible when it drained itself, and is so again when its agent is back.
+inline constexpr ItemTable<std::string> kShutdownDrains{
+    "shutdown_drain", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
+inline constexpr ItemTable<schema::QueuedMeta> kQueuedMeta{
+    "queued_meta", "NodeMetadata", kBookkeeping, ends::kWithNode, kRestored};
+
+// ---- Namespaces and jobs ----
+
+inline constexpr ItemTable<schema::NamespaceView> kNamespaces{
+    "namespace", "Namespace", kUserData, ends::kByOwner, kRestored};
+inline constexpr ItemTable<schema::QuotaSpec> kQuotas{
+    "quota", "QuotaSpec", kUserData, ends::kByOwner, kRestored};
+// By variable_id().
+inline constexpr SealedTable<schema::VariableRecord> kVariables{
+    "variable", "Variable", kUserData, ends::kByOwner, kRestored};
+inline constexpr ItemTable<schema::JobScalingEvents> kJobScalingEvents{
+    "job_scaling", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
+inline constexpr ItemTable<schema::JobTags> kJobTags{
+    "job_tags", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
+inline constexpr ItemTable<schema::RollingRestart> kJobRestarts{
+    "job_restart", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
+inline constexpr ItemTable<schema::JobDenials> kJobDenials{
+    "job_denials", "JobMetadata", kBookkeeping, ends::kWithJob, kRestored};
+// By "ALLOC/TASK". The rows outlast their jobs, and the duty "task-failures" limits their age and number.
+inline constexpr SealedTable<schema::TaskFailure> kTaskFailures{
+    "task_failure", "TaskFailure", kBookkeeping, ends::with_namespace(namespace_of_failure), kRestored};
+
+// ---- Health and backups ----
+
+inline constexpr ItemTable<schema::Condition> kConditions{
+    "condition", "Condition", kBookkeeping, ends::by_duty("stored-conditions"), kRestored};
+inline constexpr SealedTable<schema::NotificationTarget> kNotificationTargets{
+    "notify_target", "NotificationTarget", kUserData, ends::kByOwner, kNotInDrill};
+// By "TARGET/CONDITION".
+inline constexpr ItemTable<schema::Condition> kAnnouncedConditions{
+    "notify_state", "Condition", kBookkeeping, ends::with_row(kNotificationTargets, id_before_slash), kRestored};
+// A target's first error since its last success.
+inline constexpr ItemTable<std::string> kFailingTargets{
+    "notify_failure", "Condition", kBookkeeping, ends::with_row(kNotificationTargets, whole_id), kRestored};
+// One row, whose secret is a SnapshotSchedule.
+inline constexpr SealedTable<std::string> kBackupSchedule{
+    "backup_schedule", "SnapshotSchedule", kUserData, ends::kByOwner, kNotInDrill};
+inline constexpr ItemTable<schema::SnapshotScheduleStatus> kBackupStatus{
+    "backup_status", "SnapshotScheduleStatus", kBookkeeping, ends::with_row(kBackupSchedule, whole_id), kRestored};
+
+// ---- Access ----
+
+// By accessor id. The duty "acl-tokens" erases expired ones, by the settings of their region.
+inline constexpr SealedTable<schema::ACLToken> kAclTokens{
+    "acl_token", "ACLToken", kUserData, ends::kByOwner, kRestored};
+inline constexpr SealedTable<schema::ACLAuthMethod> kAuthMethods{
+    "acl_method", "ACLAuthMethod", kUserData, ends::kByOwner, kRestored};
+// By name. A policy may be written before its job or namespace exists, and outlasts both.
+inline constexpr ItemTable<schema::ACLPolicy> kAclPolicies{
+    "acl_policy", "ACLPolicy", kUserData, ends::kByOwner, kRestored};
+inline constexpr ItemTable<schema::ACLRole> kAclRoles{
+    "acl_role", "ACLRole", kUserData, ends::kByOwner, kRestored};
+inline constexpr ItemTable<schema::ACLBindingRule> kBindingRules{
+    "acl_binding", "ACLBindingRule", kUserData, ends::kByOwner, kRestored};
+// A token's accessor id by the digest of its secret, where it is not derived from that.
+inline constexpr ItemTable<std::string> kTokenDigests{
+    "acl_hash", "ACLMetadata", kBookkeeping, ends::with_row(kAclTokens, stored_value), kRestored};
+// One empty row, whose index is the reset index.
+inline constexpr ItemTable<std::string> kAclBootstrap{
+    "acl_bootstrap", "ACLMetadata", kBookkeeping, ends::kWithCluster, kRestored};
+// By the digest of the secret.
+inline constexpr ItemTable<schema::ACLOneTimeToken> kOneTimeTokens{
+    "acl_once", "ACLMetadata", kBookkeeping, ends::at(one_time_token_expiry), kRestored};
+// That digest by the accessor id of the token that it stands for.
+inline constexpr ItemTable<std::string> kOneTimeOwners{
+    "acl_once_of", "ACLMetadata", kBookkeeping, ends::with_row(kOneTimeTokens, stored_value), kRestored};
+
+// ---- Services and keys ----
+
+// By allocation id, or by catalog::node_set_id().
+inline constexpr ItemTable<schema::ServiceSet> kServices{
+    "services", "ServiceRegistration", kUserData, ends::by_duty("services"), kRestored};
+// By the id of a set of services: the ids of the withdrawn ones, each followed by a NUL.
+inline constexpr ItemTable<std::string> kWithdrawnServices{
+    "withdrawn_services", "ServiceRegistration", kBookkeeping, ends::by_duty("dead-hosts"), kRestored};
+// By "DESTINATION/SOURCE".
+inline constexpr ItemTable<schema::Intention> kIntentions{
+    "intention", "Intention", kUserData, ends::kByOwner, kRestored};
+inline constexpr SealedTable<schema::KvRecord> kKeys{
+    "kv", "Key", kUserData, ends::kByOwner, kRestored};
+// One empty row, which every change of keys or sessions writes.
+inline constexpr ItemTable<std::string> kKeyFence{
+    "kv_fence", "KeyMetadata", kBookkeeping, ends::kWithCluster, kRestored};
+inline constexpr ItemTable<schema::KvSession> kSessions{
+    "session", "Session", kUserData, ends::by_duty("sessions"), kRestored};
+// Empty rows by "SESSION/KEY", which find the keys that a session holds.
+inline constexpr ItemTable<std::string> kSessionLocks{
+    "session_lock", "KeyMetadata", kBookkeeping, ends::by_duty("sessions"), kRestored};
+inline constexpr ItemTable<schema::LockDelay> kLockDelays{
+    "lock_delay", "KeyMetadata", kBookkeeping, ends::by_duty("sessions"), kRestored};
+inline constexpr SealedTable<schema::ConnectAuthority> kConnectAuthority{
+    "connect_ca", "ConnectAuthority", kBookkeeping, ends::kWithCluster, kRestored};
+// The namespace that owns a service name. The row kBindingSwitch turns that rule on.
+inline constexpr ItemTable<std::string> kConnectNames{
+    "connect_name", "ConnectName", kUserData, ends::with_namespace(namespace_of_connect_name), kRestored};
+
+// ---- Volumes and homes. Ids of several parts are made by volumes::key_of() ----
+
+inline constexpr ItemTable<schema::HostVolume> kHostVolumes{
+    "host_volume", "HostVolume", kUserData, ends::kByOwner, kRestored};
+// By sticky_key().
+inline constexpr ItemTable<schema::StickyClaim> kStickyClaims{
+    "host_volume_claim", "HostVolumeClaim", kUserData, ends::kWithJob, kRestored};
+// The index up to which all allocations have got their claims. It is written with the claims.
+inline constexpr ItemTable<std::string> kClaimMark{
+    "host_volume_claim_mark", "HostVolumeClaim", kBookkeeping, ends::kWithCluster, kRestored};
+// By move_key(). Only the latest finished moves are kept.
+inline constexpr ItemTable<schema::VolumeMove> kVolumeMoves{
+    "volume_move", "HostVolumeMove", kBookkeeping, ends::with_namespace(namespace_of_move), kRestored};
+// By home_key(). Only a node can say that its data is gone, and only the owner can remove that node.
+inline constexpr ItemTable<schema::Home> kHomes{
+    "home", "Home", kBookkeeping, ends::by_duty("homes"), kRestored};
+// Finds homes by node and by data. The value is a home's key.
+inline constexpr ItemTable<std::string> kHomeIndex{
+    "home_index", "HomeMetadata", kBookkeeping, ends::with_row(kHomes, stored_value), kRestored};
+inline constexpr ItemTable<schema::HomeSettings> kHomeSettings{
+    "home_settings", "HomeMetadata", kBookkeeping, ends::kWithCluster, kRestored};
+// By {namespace, id}.
+inline constexpr ItemTable<schema::CSIVolume> kCsiVolumes{
+    "csi_volume", "CSIVolume", kUserData, ends::kByOwner, kRestored};
+// The secret is a volume's CSISecrets.
+inline constexpr SealedTable<std::string> kCsiSecrets{
+    "csi_secret", "CSISecret", kUserData, ends::with_row(kCsiVolumes, whole_id), kRestored};
+// By {plugin, role, node}.
+inline constexpr ItemTable<schema::CSIPluginInstance> kCsiPlugins{
+    "csi_plugin", "CSIPlugin", kBookkeeping, ends::by_duty("volumes"), kRestored};
+
+// ---- Machines ----
+
+// By digest.
+inline constexpr ItemTable<schema::Image> kImages{
+    "image", "Image", kUserData, ends::by_duty("rollout-leftovers"), kRestored};
+// A certificate in DER, by its SHA-256.
+inline constexpr ItemTable<std::string> kImageCertificates{
+    "image-key", "ImageMetadata", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
+inline constexpr ItemTable<schema::ImageShare> kImageShares{
+    "image-share", "ImageMetadata", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
+inline constexpr ItemTable<schema::MachineReport> kMachines{
+    "machine", "Machine", kBookkeeping, ends::kWithNode, kRestored};
+inline constexpr ItemTable<schema::ChannelRecord> kChannel{
+    "channel", "Channel", kUserData, ends::kByOwner, kNotInDrill};
+inline constexpr ItemTable<schema::Rollout> kRollouts{
+    "rollout", "Rollout", kUserData, ends::by_duty("rollout-leftovers"), kRestored};
+// By "ROLLOUT/NODE".
+inline constexpr ItemTable<schema::RolloutNode> kRolloutNodes{
+    "rollout-node", "RolloutNode", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
+// By node id.
+inline constexpr ItemTable<schema::Lease> kLeases{
+    "lease", "RolloutNode", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
+inline constexpr ItemTable<schema::Profile> kProfiles{
+    "profile", "MachineProfile", kUserData, ends::kByOwner, kRestored};
+// By "PROFILE/VERSION". The secret is that version's document.
+inline constexpr SealedTable<std::string> kProfileTexts{
+    "profile-text", "MachineProfileText", kUserData, ends::with_row(kProfiles, id_before_last_slash), kRestored};
+// Network boot is off without its one row.
+inline constexpr ItemTable<schema::NetbootSettings> kNetbootSettings{
+    "netboot", "Netboot", kUserData, ends::kByOwner, kNotInDrill};
+// By machine_id().
+inline constexpr ItemTable<schema::NetbootRule> kNetbootRules{
+    "netboot-machine", "NetbootMachine", kUserData, ends::kByOwner, kRestored};
+// By the digest of an image that network boot uses. The value is kOfferedByPin if only pins name it, and else empty.
+inline constexpr ItemTable<std::string> kOfferedImages{
+    "netboot-image", "NetbootImage", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
+// By a diskless machine's boot id: the digest of the image that a rollout has given it.
+inline constexpr ItemTable<std::string> kNetbootPins{
+    "netboot-pin", "NetbootImage", kBookkeeping, ends::by_duty("rollout-leftovers"), kRestored};
+inline constexpr SealedTable<std::string> kNetbootSecrets{
+    "netboot-secret", "NetbootSecret", kUserData, ends::kByOwner, kRestored};
+
+// clang-format on
+
+}  // namespace steppe::tables
