@@ -109,6 +109,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
 
 void Server::reach_nodes_by(endpoint::Caller& nodes) {
   parts_->volumes.reach_nodes_by(nodes);
+  parts_->tenancy.reach_nodes_by(nodes);
   parts_->meta.reach_nodes_by(nodes);
 }
 

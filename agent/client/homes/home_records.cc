@@ -6,6 +6,7 @@
 #include <set>
 
 #include "agent/client/homes/home_file.h"
+#include "agent/client/homes/mounted_paths.h"
 #include "agent/volumes/homes.h"
 #include "init/io/backoff.h"
 #include "init/io/posix_disk.h"
@@ -31,13 +32,21 @@ bool ends_with_its_files(const schema::HomeCopy& copy, const schema::HomeData& d
   return !data.path().empty() && (ours || !data.volume_id().empty() || copy.released());
 }
 
-// (blocks)
-std::set<std::string> deleted_of(std::set<std::string> paths) {
-  std::erase_if(paths, [](const std::filesystem::path& path) {
+// (blocks) Data without a mount point is judged by its parent directory.
+std::set<std::string> deleted_paths(const std::vector<schema::HomeData>& all) {
+  std::set<std::string> deleted, kept;
+  for (const schema::HomeData& data : all) {
+    const std::filesystem::path path = data.path();
     std::error_code failure;
-    return std::filesystem::exists(path, failure) || failure || !std::filesystem::exists(path.parent_path(), failure);
-  });
-  return paths;
+    const bool is_deleted = data.mount_point().empty() ? !std::filesystem::exists(path, failure) && !failure &&
+                                                             std::filesystem::exists(path.parent_path(), failure)
+                                                       : is_deleted_from(data.mount_point(), data.path());
+    (is_deleted ? deleted : kept).insert(data.path());
+  }
+
+// Two records may have found one path on different disks.
+  for (const std::string& path : kept) deleted.erase(path);
+  return deleted;
 }
 
 // (blocks)
@@ -205,35 +214,56 @@ io::Task<Result<std::string>> HomeRecords::claim(Use use, std::stop_token stop) 
 
 // ---- Reports ----
 
-io::Task<void> HomeRecords::drop_deleted(std::stop_token stop) {
-  // The driver makes a named volume only when the task starts.
-  const auto is_idle = [&](const schema::HomeCopy& copy) { return !node_.context.unfinished(copy.alloc_id()); };
-  std::set<std::string> paths;
+io::Task<std::set<std::string>> HomeRecords::drop_deleted(std::stop_token stop) {
+  const std::set<std::string> ended = std::exchange(ended_, {});
+  std::set<std::string> with_deleted;
+
+// The driver makes a named volume only when the task starts.
+  const auto may_end = [&](const schema::HomeCopy& copy, const schema::HomeData& data) {
+    return !node_.context.unfinished(copy.alloc_id()) &&
+           (ends_with_its_files(copy, data) || !data.mount_point().empty());
+  };
+  std::vector<schema::HomeData> idle;
   for (const auto& [key, record] : records_) {
     for (const schema::HomeData& data : record.copies(0).data()) {
-      if (is_idle(record.copies(0)) && ends_with_its_files(record.copies(0), data)) paths.insert(data.path());
+      if (!may_end(record.copies(0), data)) continue;
+      idle.push_back(data);
+      if (ends_with_its_files(record.copies(0), data)) idle.back().clear_mount_point();
     }
   }
-  if (paths.empty()) co_return;
+  if (idle.empty()) co_return with_deleted;
 
-  auto look = [paths]() -> Result<std::set<std::string>> { return deleted_of(paths); };
+  auto look = [idle]() -> Result<std::set<std::string>> { return deleted_paths(idle); };
   const auto deleted = co_await disks_.run(std::move(look), io::Deadline::in(loop_, kDiskLookLimit, stop));
-  if (!deleted.ok() || deleted->empty()) co_return;
+  if (!deleted.ok() || deleted->empty()) co_return with_deleted;
 
   const Result<io::Permits::Held> turn = co_await turn_.take({.stop = stop});
-  if (!turn.ok()) co_return;
-  const auto is_deleted = [&](const schema::HomeData& data) { return deleted->contains(data.path()); };
+  if (!turn.ok()) co_return with_deleted;
+
   for (auto& [key, record] : records_) {
-    auto& data = *record.mutable_copies(0)->mutable_data();
-    if (is_idle(record.copies(0))) data.erase(std::remove_if(data.begin(), data.end(), is_deleted), data.end());
+    schema::HomeCopy& copy = *record.mutable_copies(0);
+    const auto is_deleted = [&](const schema::HomeData& data) {
+      return may_end(copy, data) && deleted->contains(data.path());
+    };
+    const auto ends = [&](const schema::HomeData& data) {
+      return is_deleted(data) && (ends_with_its_files(copy, data) || ended.contains(key));
+    };
+
+    auto& data = *copy.mutable_data();
+    data.erase(std::remove_if(data.begin(), data.end(), ends), data.end());
+    if (std::ranges::any_of(data, is_deleted)) with_deleted.insert(key);
   }
+  co_return with_deleted;
 }
 
-// False when the servers have had no news for some minutes, or when a record has changed here.
-io::Task<Result<bool>> HomeRecords::differs(std::stop_token stop) {
+// False when the servers have had no news for some minutes, when a record has changed here, or when `ended_` has.
+io::Task<Result<bool>> HomeRecords::differs(std::set<std::string> with_deleted, std::stop_token stop) {
   schema::HomeWatchRequest request;
+  std::vector<std::string> keys;
   for (const auto& [key, record] : records_) {
     if (record.copies(0).data().empty()) co_return true;
+    if (with_deleted.contains(key)) request.add_deleted(static_cast<uint32_t>(keys.size()));
+    keys.push_back(key);
     *request.add_homes() = record;
   }
 
@@ -242,6 +272,10 @@ io::Task<Result<bool>> HomeRecords::differs(std::stop_token stop) {
   schema::HomeWatchReply reply;
   const Result<> asked = co_await node_.ask(std::move(request), reply, HomeNode::kWatchLimit, watching_.get_token());
   if (!asked.ok() && !watching_.stop_requested()) co_return asked.error();
+
+  for (const uint32_t position : reply.ended()) {
+    if (position < keys.size()) ended_.insert(keys[position]);
+  }
   co_return reply.differs();
 }
 
@@ -270,8 +304,8 @@ io::Task<void> HomeRecords::run(std::stop_token stop) {
       continue;
     }
 
-    co_await drop_deleted(stop);
-    const Result<bool> differ = co_await differs(stop);
+    std::set<std::string> with_deleted = co_await drop_deleted(stop);
+    const Result<bool> differ = co_await differs(std::move(with_deleted), stop);
     Result<> done = differ.ok() ? Result<>() : differ.error();
     if (differ.ok() && *differ) done = co_await report(stop);
 

@@ -2,6 +2,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -12,7 +13,8 @@
 namespace steppe::client {
 
 // The instances that have written data on this node (agent/volumes/homes.h). A record outlives allocation, job and the
-// servers' rows. It ends when its files are deleted. Loop thread only.
+// servers' rows. It ends when its files are deleted. For a directory of the host, the instance must be gone as well.
+// Loop thread only.
 class HomeRecords {
  public:
   struct Use {
@@ -48,13 +50,15 @@ class HomeRecords {
   io::Task<void> keep(const schema::Home& record);
   io::Task<void> save();
   io::Task<void> adopt_named_volumes();
-  io::Task<void> drop_deleted(std::stop_token stop);
-  io::Task<Result<bool>> differs(std::stop_token stop);
+  // Drops the data that ends with its files. Returns the keys of the records that have other deleted data.
+  io::Task<std::set<std::string>> drop_deleted(std::stop_token stop);
+  io::Task<Result<bool>> differs(std::set<std::string> with_deleted, std::stop_token stop);
   io::Task<Result<>> report(std::stop_token stop);
 
   const HomeNode& node_;
   io::Loop& loop_;
   std::map<std::string, schema::Home> records_;  // by home_key(); a copy without data has yet to be reported as gone
+  std::set<std::string> ended_;  // keys of records whose instance is gone, by the servers' last answer
   std::string saved_;  // the file's content
   io::Permits turn_;  // is held for each change of the records, with the call that leads to it
   io::Event changed_;

@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "agent/client/homes/home_file.h"
+#include "agent/client/homes/mounted_paths.h"
 #include "agent/client/homes/task_data.h"
 #include "init/sys/kernel/host_file.h"
 
@@ -17,6 +18,18 @@ TEST(TaskData, PathsOverlapByWholeNames) {
   EXPECT_TRUE(paths_overlap("/srv/data/pg", "/srv/data"));
   EXPECT_TRUE(paths_overlap("/", "/srv"));
   EXPECT_FALSE(paths_overlap("/srv/data", "/srv/database"));
+}
+
+TEST(MountedPaths, APathIsDeletedOnlyIfItsFileSystemIsThere) {
+  EXPECT_EQ(mount_point_of("/proc/sys/no/such"), mount_point_of("/proc/sys"));
+  EXPECT_EQ(mount_point_of("/proc/no/such"), "/proc");
+  EXPECT_EQ(mount_point_of("/proc/self/no-such"), "");  // behind a link
+
+  EXPECT_TRUE(is_deleted_from("/proc", "/proc/no/such"));
+  EXPECT_FALSE(is_deleted_from("/proc", "/proc/version"));
+  EXPECT_FALSE(is_deleted_from("/proc/no", "/proc/no/such"));
+  EXPECT_FALSE(is_deleted_from("/", "/proc/no/such"));  // Another file system hides it.
+  EXPECT_FALSE(is_deleted_from("", "/proc/self/no-such"));
 }
 
 TEST(TaskData, AProbeFollowsLinksAndDropsWhatIsNoFile) {

@@ -9,6 +9,7 @@
 #include <map>
 
 #include "agent/client/context/task_group.h"
+#include "agent/client/homes/mounted_paths.h"
 #include "agent/model/group_data.h"
 #include "agent/schema/node.pb.h"
 #include "agent/volumes/access.h"
@@ -113,6 +114,7 @@ std::vector<TaskData> probe_data(std::vector<TaskData> all) {
 
     if (is_on_shared_file_system(data.place.path())) data.lasting = false;
     if (data.lasting) data.has_files = kernel::holds_data(data.place.path());
+    if (data.lasting) data.place.set_mount_point(mount_point_of(data.place.path()));
     probed.push_back(std::move(data));
   }
   return probed;

@@ -3,6 +3,7 @@
 #include <format>
 #include <set>
 
+#include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/scheduler/home_rule.h"
 #include "agent/server/core/query.h"
@@ -44,6 +45,16 @@ bool report_would_change(const state::Snapshot& snapshot, const state::NodeView&
   const schema::HomeCopy* own = volumes::copy_on(merged, node.id().text());
   return !volumes::home_writes(snapshot, merged).empty() ||
          (own != nullptr && own->SerializeAsString() != record.copies(0).SerializeAsString());
+}
+
+// A stopped job still has its instances.
+bool instance_exists(const state::Snapshot& snapshot, const schema::Home& home) {
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  if (!view) return false;
+
+  const schema::Job job = view->decode();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  return group != nullptr && std::cmp_less(model::alloc_index(home.name()).value_or(0), group->count());
 }
 
 bool is_misplaced(const state::Snapshot& snapshot, const state::AllocView& alloc) {
@@ -137,6 +148,17 @@ Homes::Done Homes::watch(const schema::HomeWatchRequest& request, const Call& ca
     const auto changes = [&](const schema::Home& record) { return report_would_change(snapshot, node, record); };
     reply.set_differs(std::ranges::any_of(request.homes(), changes));
     if (reply.differs()) return snapshot.index();
+
+    for (const uint32_t position : request.deleted()) {
+      if (position >= recorded.size()) return endpoint::bad_request("a deleted record is not among the homes");
+      const schema::Home& record = request.homes(static_cast<int>(position));
+      if (!instance_exists(snapshot, record)) reply.add_ended(position);
+      keys.push_back(state::WatchKey::job(record.namespace_(), record.job_id()));
+    }
+    if (!reply.ended().empty()) {
+      keys.clear();
+      return snapshot.index();
+    }
 
     for (const std::string& key : recorded) {
       keys.push_back(state::WatchKey::item(tables::kHomes, key));

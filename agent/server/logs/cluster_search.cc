@@ -53,6 +53,17 @@ Result<schema::NodeOutputRequest> node_request(const schema::OutputSearchRequest
   return out;
 }
 
+// Nodes keep the logs of removed allocations, also after their namespace has been deleted. A line of an allocation that
+// still exists is not judged by its time, because its node's clock may be behind.
+bool is_of_deleted_namespace(const state::Snapshot& snapshot, const schema::OutputLine& line) {
+  const std::optional<std::string> start = tables::kNamespaceStarts.find(snapshot, line.space());
+  if (!start) return false;
+
+  if (const auto alloc = snapshot.alloc(AllocId::parse(line.alloc_id()).value_or(AllocId())))
+    return alloc->create_index() < tables::kNamespaceStarts.row_index(snapshot, line.space());
+  return line.time() < parse_int(*start).value_or(0);
+}
+
 class ClusterSearch {
  public:
   ClusterSearch(Core& core, endpoint::Caller& nodes, const endpoint::Call& call, schema::NodeOutputRequest request)
@@ -177,7 +188,10 @@ class ClusterSearch {
 
   void merge(const Target& node, schema::OutputFrame& found) {
     if (found.truncated()) frame_.set_truncated(true);
+    const state::Snapshot snapshot = core_.store.snapshot();
     for (schema::OutputLine& line : *found.mutable_lines()) {
+      if (is_of_deleted_namespace(snapshot, line)) continue;
+
       const int64_t time = line.time();
       line.set_node_name(node.name);
       bytes_ += line.text().size();

@@ -76,6 +76,7 @@ class Sweeping : public testing::Test {
 
   void add_rows_of_namespace(const std::string& space) {
     put(tables::kNamespaces, space);
+    put(tables::kNamespaceStarts, space, "1");
     put(tables::kConnectNames, "db", space);
 
     schema::TaskFailure failure;

@@ -11,12 +11,11 @@
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
-#include "agent/server/sweeper/sweeper.h"
+#include "agent/server/tenancy/namespace_removal.h"
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/server/tenancy/variable_rules.h"
 #include "agent/state/job_key.h"
 #include "agent/state/tables/tables.h"
-#include "agent/volumes/rows.h"
 #include "init/base/text.h"
 #include "init/upgrade/sha256.h"
 
@@ -42,33 +41,6 @@ void hash_namespace(schema::NamespaceView& space) {
   content.clear_create_index();
   content.clear_modify_index();
   space.set_hash(hash_of_shown(content));
-}
-
-std::vector<std::string> what_keeps_namespace(const Snapshot& snapshot, const std::string& name,
-                                              const std::string& region) {
-  bool jobs = false;
-  snapshot.each_job(state::job_key(name, ""), state::Order::kForward, [&](const state::JobView& job) {
-    jobs = job.ns() == name && job.status() != state::JobStatus::kDead;
-    return job.ns() == name && !jobs;
-  });
-  bool allocs = false;
-  snapshot.each_alloc({}, state::Order::kForward, [&](const state::AllocView& alloc) {
-    allocs = !alloc.client_terminal() && alloc.ns() == name;
-    return !allocs;
-  });
-  bool variables = false;
-  each_variable(snapshot, {.space = name}, [&](const VariableRow&) {
-    variables = true;
-    return false;
-  });
-  std::vector<std::string> errors;
-  for (const auto& [has, what] : {std::pair{jobs, "non-terminal jobs"},
-                                  {allocs, "non-terminal allocations"},
-                                  {variables, "variables associated with it"},
-                                  {volumes::has_volumes(snapshot, name), "volumes associated with it"}}) {
-    if (has) errors.push_back(std::format("namespace \"{}\" has {} in regions: [{}]", name, what, region));
-  }
-  return errors;
 }
 
 // What a quota's usage follows from.
@@ -136,21 +108,29 @@ io::Task<Outcome<>> NamespaceEndpoint::upsert(const schema::NamespaceUpsertReque
   space.clear_hash();
   space.clear_create_index();
   space.clear_modify_index();
-  co_return co_await ItemBatch().put(tables::kNamespaces, space.name(), space).commit(core_, *reply.mutable_meta());
+
+  ItemBatch batch;
+  batch.put(tables::kNamespaces, space.name(), space);
+  if (!find_namespace(core_.store.snapshot(), space.name()))
+    batch.put(tables::kNamespaceStarts, space.name(), std::to_string(core_.loop.wall().unix_ns));
+  co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> NamespaceEndpoint::remove(const schema::DeleteByNameRequest& request, const Call& call,
                                               schema::GenericReply& reply) {
   if (request.name() == "default") co_return rpc_error("can not delete default namespace");
-  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take(call.deadline()));
   if (!find_namespace(core_.store.snapshot(), request.name())) co_return rpc_error("namespace not found");
-  const auto errors = what_keeps_namespace(core_.store.snapshot(), request.name(), core_.settings.region);
+  const std::vector<std::string> on_nodes =
+      co_await what_nodes_keep(core_, nodes_, request.name(), call.deadline().stop);
+  if (call.deadline().stop.stop_requested()) co_return Error(Code::kCancelled, "not all nodes were asked");
+
+  STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take(call.deadline()));
+  auto errors = what_keeps_namespace(core_.store.snapshot(), request.name(), core_.settings.region);
+  errors.insert(errors.end(), on_nodes.begin(), on_nodes.end());
   if (!errors.empty()) co_return rpc_error(model::join_errors(errors));
 
-  STEPPE_CO_TRY_VOID(
-      co_await ItemBatch().erase(tables::kNamespaces, request.name()).commit(core_, *reply.mutable_meta()));
-  const Outcome<> swept = co_await sweep_now(core_);
-  if (!swept.ok()) core_.log.warn("the rows of a deleted namespace are erased later", {{"error", swept.error()}});
+  STEPPE_CO_TRY(const uint64_t index, co_await erase_namespace(core_, request.name()));
+  reply.mutable_meta()->set_index(index);
   co_return Outcome<>();
 }
 

@@ -10,6 +10,7 @@ class NamespaceEndpoint {
  public:
   explicit NamespaceEndpoint(Core& core) : core_(core) {}
   void add_methods(endpoint::Dispatcher& dispatcher);
+  void reach_nodes_by(endpoint::Caller& nodes) { nodes_ = &nodes; }
 
  private:
   using Done = io::Task<endpoint::Outcome<>>;
@@ -26,6 +27,7 @@ class NamespaceEndpoint {
   Done remove_quota(const schema::DeleteByNameRequest& request, const Call& call, schema::GenericReply& reply);
 
   Core& core_;
+  endpoint::Caller* nodes_ = nullptr;
   io::Permits writing_{core_.loop, 1};
 };
 

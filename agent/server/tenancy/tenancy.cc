@@ -30,6 +30,8 @@ void Tenancy::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->workloads.add_methods(dispatcher);
 }
 
+void Tenancy::reach_nodes_by(endpoint::Caller& nodes) { parts_->namespaces.reach_nodes_by(nodes); }
+
 void Tenancy::lead() {
   const state::Snapshot snapshot = core_.store.snapshot();
   // An earlier leader may have seen room come free, and gone.

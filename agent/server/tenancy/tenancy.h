@@ -15,6 +15,7 @@ class Tenancy {
   ~Tenancy();
 
   void add_methods(endpoint::Dispatcher& dispatcher);
+  void reach_nodes_by(endpoint::Caller& nodes);
 // Call it once Leader::start() is done.
   void lead();
   // The effects of an applied entry: locks that were taken, room in quotas.

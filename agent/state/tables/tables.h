@@ -86,6 +86,9 @@ inline constexpr ItemTable<schema::QueuedMeta> kQueuedMeta{
 
 inline constexpr ItemTable<schema::NamespaceView> kNamespaces{
     "namespace", "Namespace", kUserData, ends::kByOwner, kRestored};
+// When a namespace was created, in decimal Unix nanoseconds. Older logs on the nodes are an earlier namesake's.
+inline constexpr ItemTable<std::string> kNamespaceStarts{
+    "namespace_start", "NamespaceMetadata", kBookkeeping, ends::with_namespace(whole_id), kRestored};
 inline constexpr ItemTable<schema::QuotaSpec> kQuotas{
     "quota", "QuotaSpec", kUserData, ends::kByOwner, kRestored};
 // By variable_id().
