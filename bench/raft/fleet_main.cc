@@ -13,6 +13,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/schema/node.pb.h"
+#include "agent/schema/volumes.pb.h"
 #include "agent/server/membership/routes.h"
 #include "bench/raft/instant_tasks.h"
 #include "init/base/ids.h"
@@ -57,6 +58,7 @@ class Client {
     node_ = small_node(id_, secret_, number, work);
     resolver_ = endpoint::open_resolver();
     dispatcher_ = std::make_unique<endpoint::Dispatcher>(*resolver_, loop);
+    dispatcher_->add<endpoint::Method::kClientHostVolumeCreate>(loop, std::bind_front(&Client::create_volume, this));
     router_ = std::make_unique<endpoint::Router>(loop, *dispatcher_, routes_);
     connections::Pool::Settings settings{.credentials = credentials};
     settings.card = {.region = "global", .name = node_->name(), .node_id = id_};
@@ -96,6 +98,23 @@ class Client {
   io::Task<void> stop() { return conn_pool_->stop(); }
 
  private:
+  // The node offers the volume, and makes no directory.
+  io::Task<endpoint::Outcome<>> create_volume(const schema::HostVolumeRequest& request, const endpoint::Call& call,
+                                              schema::HostVolumeReply& reply) {
+    reply.mutable_volume()->set_host_path("/volumes/" + request.volume().id());
+
+    auto node = std::make_shared<schema::Node>(*node_);
+    auto& offered = (*node->mutable_host_volumes())[request.volume().name()];
+    offered.set_id(request.volume().id());
+    offered.set_name(request.volume().name());
+    offered.set_path(reply.volume().host_path());
+    node_ = std::move(node);
+
+    STEPPE_CO_TRY_VOID(co_await link_->register_node(node_, call.deadline()));
+    STEPPE_CO_TRY_VOID(co_await link_->update_status(id_, secret_, "ready", call.deadline()));
+    co_return endpoint::Outcome<>();
+  }
+
   io::Loop& loop_;
   const std::string id_, secret_;
   std::shared_ptr<const schema::Node> node_;
