@@ -67,6 +67,8 @@ FNR == 1 {
       report(FNR, "banned-file", "files belong to init/io or init/sys")
     if (text ~ /std::(this_thread::sleep|jthread)|(^|[^_a-zA-Z0-9.>:])(usleep|nanosleep|sleep)\(/) report(FNR, "banned-sleep", "waits are io::sleep_until with a stop token")
   }
+  if (!test && path ~ /^agent\// && path !~ /^agent\/state\/tables\// && text ~ /ParseFromString\([a-z_]+(\.|->)value\(\)\)/)
+    report(FNR, "hand-decoded", "rows are decoded by their table (agent/state/tables/tables.h)")
   # Privileged code resolves names under directory descriptors, never by path strings.
   if (!test && path ~ /^drivers\/(executor|isolate)\// && text ~ /(^|[^_a-zA-Z0-9.>:])(::)?(open|fopen|unlink|rename|chmod|chown|mkdir|rmdir|symlink)\(/ &&
       text !~ /[^_a-zA-Z]open\(\)/ && (text !~ /[a-zA-Z_>&\*] +[a-z]+\(/ || text ~ /return +[a-z:]+\(/))
