@@ -88,34 +88,6 @@ const std::vector<Spec>& common_flags() {
   return flags;
 }
 
-std::string help_of(const Command& command, std::string_view program) {
-  std::string out = std::format("Usage: {} {} [options] {}\n\n  {}\n", program, command.name, command.arguments, command.summary);
-  std::vector<Row> rows;
-  for (const Spec& spec : command.flags) rows.push_back({std::format("    -{}{}", spec.name, spec.kind == kSwitch ? "" : "=<value>"), std::string(spec.help)});
-  if (!rows.empty()) out += "\nOptions:\n" + table(rows) + "\n";
-  rows.clear();
-  for (const Spec& spec : common_flags()) rows.push_back({std::format("    -{}{}", spec.name, spec.kind == kSwitch ? "" : "=<value>"), std::string(spec.help)});
-  return out + "\nGeneral options:\n" + table(rows);
-}
-
-std::string help_of_all(std::string_view program) {
-  std::vector<Row> rows{{"    agent", "run an agent"}};
-  for (const Command& command : commands()) {
-    if (command.name.find(' ') == std::string_view::npos) rows.push_back({std::format("    {}", command.name), std::string(command.summary)});
-    if (!command.alias.empty() && command.alias.find('-') == std::string_view::npos) rows.push_back({std::format("    {}", command.alias), std::format("the same as {}", command.name)});
-  }
-  std::ranges::sort(rows);
-  return std::format("Usage: {} [-version] [-help] <command> [args]\n\nCommands:\n{}", program, table(rows));
-}
-
-std::string help_of_group(std::string_view group, std::string_view program) {
-  std::vector<Row> rows;
-  for (const Command& command : commands()) {
-    if (command.name.starts_with(std::string(group) + " ")) rows.push_back({std::format("    {}", command.name.substr(group.size() + 1)), std::string(command.summary)});
-  }
-  return std::format("Usage: {} {} <subcommand> [options] [args]\n\nSubcommands:\n{}", program, group, table(rows));
-}
-
 namespace {
 
 // Of Nomad's, so that nobody looks for a typing error.

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "agent/cli/core/command.h"
+#include "agent/cli/help.h"
 #include "agent/fetch/copy/copy_command.h"
 #include "agent/fetch/artifact_fetcher.h"
 #include "agent/fetch/document_child.h"
@@ -152,7 +153,8 @@ int main(int argc, char** argv) {
   if (environment.contains("COMP_LINE")) return run_command_line(std::move(program), {}, environment);
   if (!words.empty() && (words[0] == "-v" || words[0] == "-version" || words[0] == "--version")) words[0] = "version";
   if (!words.empty() && (words[0] == "-h" || words[0] == "-help" || words[0] == "--help")) {
-    std::printf("%s\n", steppe::cli::help_of_all(program).c_str());
+    const bool all = words.size() > 1 && (words[1] == "-all" || words[1] == "--all");
+    std::printf("%s\n", (all ? steppe::cli::command_index(program) : steppe::cli::help_of_all(program)).c_str());
     return 0;
   }
   if (!words.empty() && words[0] == "image" && steppe::agent::is_for_the_builder(words))

@@ -9,6 +9,7 @@ namespace steppe::cli {
 // Adds the commands of this folder, with their words and flags.
 void add_alloc_commands(std::vector<Command>& all);
 
+io::Task<int> alloc_list(Context& context, const Flags& flags);
 io::Task<int> alloc_status(Context& context, const Flags& flags);
 io::Task<int> alloc_logs(Context& context, const Flags& flags);
 io::Task<int> alloc_fs(Context& context, const Flags& flags);

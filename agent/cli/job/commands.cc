@@ -53,6 +53,7 @@ std::vector<Command> job_status_rows() {
         {"all", kSwitch, "also of earlier jobs of the name"},
         {"latest", kSwitch, "only the last"}},
        job_deployments},
+      {"job list", "", "list jobs", {kJson, kTemplate}, job_list},
       {"job status",
        "[job]",
        "list jobs, or show one",
@@ -219,7 +220,7 @@ std::vector<Command> job_scale_rows() {
        "change how many allocations a group has",
        {kDetach, kVerbose, {"check-index", kText, "only if the job was not changed since"}},
        job_scale},
-      {"job scaling-events", "<job>", "list what scaling did to a job", {kVerbose}, job_scaling_events},
+      {"job scaling-events", "<job>", "list what scaling did to a job", {kJson, kVerbose}, job_scaling_events},
       {"scaling", "", "scaling policies"},
       {"scaling policy", "", "scaling policies for autoscalers"},
       {"scaling policy info", "<policy>", "show a policy", {kVerbose, kJson, kTemplate}, scaling_policy_info},
@@ -235,7 +236,7 @@ std::vector<Command> job_home_rows() {
   const char* instance = "only this group, or GROUP[INDEX] (default: all with data on that node)";
   return {
       {"job home", "", "the nodes that hold a job's data"},
-      {"job home list", "<job>", "show which node has the data of each instance", {}, job_home_list},
+      {"job home list", "<job>", "show which node has the data of each instance", {kJson}, job_home_list},
       {"job home release",
        "<job> <node>",
        "let a job start elsewhere, without the data on that node",

@@ -12,6 +12,7 @@ void add_job_commands(std::vector<Command>& all);
 io::Task<int> job_run(Context& context, const Flags& flags);
 io::Task<int> job_validate(Context& context, const Flags& flags);
 io::Task<int> job_plan(Context& context, const Flags& flags);
+io::Task<int> job_list(Context& context, const Flags& flags);
 io::Task<int> job_status(Context& context, const Flags& flags);
 io::Task<int> job_stop(Context& context, const Flags& flags);
 io::Task<int> job_history(Context& context, const Flags& flags);

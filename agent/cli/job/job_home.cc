@@ -49,6 +49,7 @@ io::Task<int> job_home_list(Context& context, const Flags& flags) {
   schema::HomeListReply reply;
   const Result<> got = co_await context.get_into(homes_path(flags), {}, &reply);
   if (!got.ok()) co_return fail(context, "listing the job's homes", got.error());
+  if (flags.on("json")) co_return print_json(context, reply, "homes");
 
   if (reply.homes().empty()) context.ui().line(std::format("No node has data of job \"{}\"", flags.words()[0]));
   else print_homes(context, reply);

@@ -111,6 +111,7 @@ io::Task<int> job_scaling_events(Context& context, const Flags& flags) {
   if (!name.ok()) co_return usage(context, name.error().message());
   const Result<schema::JobScaleStatus> status = co_await read_scale_status(context, *name);
   if (!status.ok()) co_return fail(context, "listing scaling events", status.error());
+  if (flags.on("json")) co_return print_json(context, *status, "task_groups");
   const std::vector<Row> rows = scaling_event_rows(*status, flags.on("verbose"));
   context.ui().line(rows.size() == 1 ? "No events found" : table(rows));
   co_return 0;

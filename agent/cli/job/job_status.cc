@@ -211,6 +211,12 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
 
 }  // namespace
 
+io::Task<int> job_list(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  if (flags.on("json")) co_return co_await print_api(context, "querying jobs", "/v1/jobs", {}, "[*JobListStub");
+  co_return co_await list_jobs(context, flags);
+}
+
 io::Task<int> job_status(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes either no arguments or one: <job>");
   if (flags.words().empty()) co_return co_await list_jobs(context, flags);

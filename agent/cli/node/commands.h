@@ -9,6 +9,7 @@ namespace steppe::cli {
 // Adds the commands of this folder, with their words and flags.
 void add_node_commands(std::vector<Command>& all);
 
+io::Task<int> node_list(Context& context, const Flags& flags);
 io::Task<int> node_status(Context& context, const Flags& flags);
 io::Task<int> node_drain(Context& context, const Flags& flags);
 io::Task<int> node_replace(Context& context, const Flags& flags);

@@ -77,6 +77,11 @@ io::Task<Result<std::string>> own_node(Context& context) {
   co_return Error(Code::kNotFound, "the agent is not a client");
 }
 
+io::Task<int> node_list(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  co_return co_await list_nodes(context, flags);
+}
+
 io::Task<int> node_status(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes either one or no arguments");
   if (flags.words().empty() && !flags.on("self")) co_return co_await list_nodes(context, flags);

@@ -57,6 +57,7 @@ io::Task<int> node_rejoin(Context& context, const Flags& flags) {
 }
 
 io::Task<int> node_orphans(Context& context, const Flags& flags) {
+  if (flags.on("json") && flags.on("delete")) co_return misused(context, "-json cannot be used with -delete");
   if (flags.words().size() + (flags.on("self") ? 1 : 0) != 1)
     co_return misused(context, "This command takes one of: <node>, -self");
   const Result<std::vector<std::string>> ids = co_await nodes_meant(context, flags, false);
@@ -66,6 +67,7 @@ io::Task<int> node_orphans(Context& context, const Flags& flags) {
   schema::ClientHistoryReply reply;
   const Result<> got = co_await context.get_into(kHistoryPath, std::move(query), &reply);
   if (!got.ok()) co_return fail(context, "listing orphaned allocations", got.error());
+  if (flags.on("json")) co_return print_json(context, reply, "orphans");
   if (reply.orphans().empty()) {
     context.ui().line("No orphaned allocations");
     co_return 0;

@@ -29,6 +29,7 @@ io::Task<int> root_keyring_list(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
   const Result<gotemplate::Value> keys = co_await get_data(context, "/v1/operator/keyring/keys", {}, "");
   if (!keys.ok()) co_return keyring_error(context, keys.error());
+  if (flags.on("json")) co_return print_value(context, *keys);
   context.ui().line(key_table(keys->list() == nullptr ? gotemplate::List() : *keys->list(), flags.on("verbose")));
   co_return 0;
 }
@@ -86,9 +87,10 @@ io::Task<int> gossip_keyring_generate(Context& context, const Flags&) {
 
 io::Task<int> gossip_keyring_list(Context& context, const Flags& flags) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
-  context.ui().line("Gathering installed encryption keys...");
+  if (!flags.on("json")) context.ui().line("Gathering installed encryption keys...");
   const Result<gotemplate::Value> answer = co_await get_data(context, "/v1/agent/keyring/list", {}, "");
   if (!answer.ok()) co_return keyring_error(context, answer.error());
+  if (flags.on("json")) co_return print_value(context, *answer);
   std::vector<Row> rows{{"Key"}};
   for (const auto& [key, count] : map_in(*answer, "Keys")) rows.push_back({key});
   context.ui().line(table(rows));

@@ -57,6 +57,7 @@ io::Task<int> raft_list_peers(Context& context, const Flags& flags) {
     context.ui().error(std::format("Failed to retrieve raft configuration: {}", got.error().message()));
     co_return 1;
   }
+  if (flags.on("json")) co_return print_json(context, reply, "servers");
   std::vector<const schema::RaftServer*> servers;
   for (const schema::RaftServer& server : reply.servers()) servers.push_back(&server);
   std::ranges::sort(servers, {}, [](const schema::RaftServer* server) { return server->node(); });

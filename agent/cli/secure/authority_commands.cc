@@ -39,7 +39,8 @@ Step cluster_token_create(Context& context, const Flags& flags) {
     co_return Error(Code::kUnsupported, "the servers are too old to limit a token: upgrade them first");
   }
 
-  context.ui().line(reply.token());
+  if (flags.on("json")) print_json(context, reply);
+  else context.ui().line(reply.token());
   co_return Result<>();
 }
 

@@ -71,9 +71,23 @@ Step context_add(Context& context, const Flags& flags) {
   co_return Result<>();
 }
 
-Step context_list(Context& context, const Flags&) {
+Step context_list(Context& context, const Flags& flags) {
   STEPPE_CO_TRY(const schema::SavedContexts contexts, read_contexts(context.environment()));
   const std::string selected = selected_context(context.environment(), contexts);
+
+  if (flags.on("json")) {
+    gotemplate::List listed;
+    for (const schema::SavedContext& one : contexts.contexts()) {
+      gotemplate::Map shown;
+      shown.entries["Name"] = one.name();
+      shown.entries["Address"] = one.address();
+      shown.entries["HasToken"] = !one.token().empty();
+      shown.entries["Selected"] = one.name() == selected;
+      listed.emplace_back(std::move(shown));
+    }
+    context.ui().line(data_json(listed));
+    co_return Result<>();
+  }
 
   std::vector<Row> rows{{"Name", "Address", "Token", "Selected"}};
   for (const schema::SavedContext& one : contexts.contexts())

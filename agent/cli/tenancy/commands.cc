@@ -56,7 +56,7 @@ std::vector<Command> var_rows() {
       {"var list",
        "[prefix]",
        "list variables, without their values",
-       {kOutTemplate, {"out", kText, "go-template, json, table or terse"}, kFilter, kPerPage, kPageToken, kUi},
+       {kJson, kOutTemplate, {"out", kText, "go-template, json, table or terse"}, kFilter, kPerPage, kPageToken, kUi},
        var_list},
       {"var purge",
        "<path>",

@@ -151,7 +151,8 @@ io::Task<int> var_get(Context& context, const Flags& flags) {
 io::Task<int> var_list(Context& context, const Flags& flags) {
   if (flags.words().size() > 1)
     co_return misused(context, "This command takes flags and either no arguments or one: <prefix>");
-  const std::string form = form_of(flags, "table");
+  if (flags.on("json") && flags.given("out")) co_return misused(context, "-json cannot be used with -out");
+  const std::string form = flags.on("json") ? "json" : form_of(flags, "table");
   static constexpr std::string_view kForms[] = {"go-template", "json", "table", "terse"};
   if (!std::ranges::contains(kForms, form))
     co_return misused(context, "Invalid value for \"-out\"; valid values are [go-template, json, table, terse]");

@@ -57,7 +57,7 @@ std::vector<Command> change_rows() {
       {"volume snapshot list",
        "",
        "list a plugin's snapshots",
-       {kVerbose, kCsiSecret, kPerPage, kPageToken, {"plugin", kText, "the plugin's id"}},
+       {kJson, kVerbose, kCsiSecret, kPerPage, kPageToken, {"plugin", kText, "the plugin's id"}},
        volume_snapshot_list},
   };
 }
@@ -65,6 +65,7 @@ std::vector<Command> change_rows() {
 std::vector<Command> volume_rows() {
   return {
       {"plugin", "", "storage plugins"},
+      {"plugin list", "", "list plugins", {kJson, kTemplate}, plugin_list},
       {"plugin status",
        "[plugin]",
        "list plugins, or show one",
@@ -83,6 +84,16 @@ std::vector<Command> volume_rows() {
        "write an example",
        {kQuiet, {"type", kText, "csi (default) or host"}},
        volume_init},
+      {"volume list",
+       "",
+       "list volumes",
+       {kVerbose,
+        kJson,
+        kTemplate,
+        {"type", kText, "csi or host"},
+        {"node", kText, "only of this node"},
+        {"node-pool", kText, "only of this pool"}},
+       volume_list},
       {"volume status",
        "[volume]",
        "list volumes, or show one",

@@ -9,6 +9,7 @@ namespace steppe::cli {
 // Adds the commands of this folder, with their words and flags.
 void add_volume_commands(std::vector<Command>& all);
 
+io::Task<int> volume_list(Context& context, const Flags& flags);
 io::Task<int> volume_status(Context& context, const Flags& flags);
 io::Task<int> volume_init(Context& context, const Flags& flags);
 io::Task<int> volume_delete(Context& context, const Flags& flags);
@@ -21,6 +22,7 @@ io::Task<int> volume_claim_delete(Context& context, const Flags& flags);
 io::Task<int> volume_snapshot_create(Context& context, const Flags& flags);
 io::Task<int> volume_snapshot_list(Context& context, const Flags& flags);
 io::Task<int> volume_snapshot_delete(Context& context, const Flags& flags);
+io::Task<int> plugin_list(Context& context, const Flags& flags);
 io::Task<int> plugin_status(Context& context, const Flags& flags);
 
 // The one dynamic host volume with this name, or whose id begins so.

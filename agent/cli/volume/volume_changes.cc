@@ -220,6 +220,7 @@ io::Task<int> volume_snapshot_list(Context& context, const Flags& flags) {
   schema::CSISnapshotReply reply;
   const Result<> read = co_await context.get_into("/v1/volumes/snapshot", std::move(query), &reply);
   if (!read.ok()) co_return fail(context, "querying snapshots", read.error());
+  if (flags.on("json")) co_return print_json(context, reply);
   context.ui().line(reply.snapshots().empty() ? "No snapshots" : snapshot_table(reply, flags.on("verbose")));
   tell_next_page(context);
   co_return 0;

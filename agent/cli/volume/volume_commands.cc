@@ -211,6 +211,25 @@ io::Task<Result<std::vector<std::string>>> volumes_to_delete(Context& context, c
 
 }  // namespace
 
+io::Task<int> volume_list(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  if (!flags.on("json")) co_return co_await volume_status(context, flags);
+
+  const std::string wanted = flags.text("type");
+  if (!wanted.empty() && !std::ranges::contains(kKinds, wanted, &VolumeKind::name))
+    co_return usage(context, std::format("No such volume type \"{}\"", wanted));
+
+  // One array for both kinds, where `volume status` prints one for each kind that has volumes.
+  gotemplate::List all;
+  for (const VolumeKind& kind : kKinds) {
+    if (!wanted.empty() && wanted != kind.name) continue;
+    const Result<gotemplate::Value> found = co_await query_volumes(context, flags, kind, "");
+    if (!found.ok()) co_return fail(context, std::format("querying {}", kind.many), found.error());
+    for (const gotemplate::Value& one : by_id(*found)) all.push_back(one);
+  }
+  co_return print_value(context, all);
+}
+
 io::Task<int> volume_status(Context& context, const Flags& flags) {
   if (flags.words().size() > 1) co_return misused(context, "This command takes either no arguments or one: <id>");
   const std::string wanted = flags.text("type");
@@ -309,6 +328,15 @@ io::Task<int> volume_delete(Context& context, const Flags& flags) {
     context.ui().line(std::format("Successfully deleted volume \"{}\"!", id));
   }
   co_return 0;
+}
+
+io::Task<int> plugin_list(Context& context, const Flags& flags) {
+  if (!flags.words().empty()) co_return misused(context, kNoArguments);
+  if (!flags.on("json")) co_return co_await plugin_status(context, flags);
+
+  http::Query query;
+  query.add("type", "csi");
+  co_return co_await print_api(context, "querying CSI plugins", "/v1/plugins", std::move(query), "[*CSIPluginListStub");
 }
 
 io::Task<int> plugin_status(Context& context, const Flags& flags) {

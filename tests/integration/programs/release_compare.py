@@ -30,7 +30,7 @@ def commands(program: str) -> set[str]:
             continue
         found.add(name)
 
-        text = output(program, *name.split(), "-help")
+        text = output(program, *name.split(), "-help") if name else output(program, "-help", "-all")
         found.update(f"{name} {flag}" for flag in re.findall(r"^    (-[\w-]+=?)", text, re.M))
         if listing := re.search(r"^(?:Commands|Subcommands):\n((?:    .*\n)+)", text, re.M):
             waiting += [f"{name} {inner}".strip() for inner in re.findall(r"^    (\w.*?)  ", listing[1], re.M)]

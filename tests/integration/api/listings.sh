@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# What commands and routes list, on a cluster that stores objects of most kinds.
+. "$(dirname "$0")/../lib/site.sh"
+. /src/tests/integration/lib/keepers.sh
+. /src/tests/integration/lib/members.sh
+. /src/tests/integration/lib/stored_objects.sh
+form_cluster s1 c1
+
+# has_json FILTER COMMAND...: with -json the command prints one document, of which the filter is true.
+has_json() { "${@:2}" -json | tee /dev/stderr | jq -es "length == 1 and (.[0] | $1)"; }
+lists() { expect "${*:2} -json" has_json "$1" steppe "${@:2}"; }
+
+for kind in job alloc volume plugin var; do lists '. == []' $kind list; done
+store_objects team
+
+for kind in job node plugin; do
+  expect "$kind list prints what status does" diff <(steppe $kind list 2>&1) <(steppe $kind status 2>&1)
+done
+expect_text "list takes no name" 'takes no arguments' steppe job list team
+expect_text "alloc list" ' team +default +g +c1 +run +running ' steppe alloc list
+
+lists '.[0].ID == "team"' job list
+lists '.[0].JobID == "team"' alloc list
+lists 'map(.Name) | sort == ["c1", "s1"]' node list
+lists '.[0].Name == "team"' volume list
+lists '. == []' volume list -type csi
+lists '.[0].Path == "app/db"' var list -namespace team
+lists '.[0].JobID == "team"' job home list team
+lists '.g.Events[0].Message == "an event"' job scaling-events team
+lists '. == []' node orphans c1
+lists '.[0].Leader' operator raft list-peers
+lists '.[0].State == "active"' operator root keyring list
+lists '.NumNodes == 1' operator gossip keyring list
+lists '.Token | startswith("steppe1-client-")' cluster token create
+expect "context list -json has no token" has_json \
+  '.[0] | .HasToken and keys == ["Address", "HasToken", "Name", "Selected"]' steppe_on s1 context list
+end_test
