@@ -6,27 +6,11 @@ import { connection } from "./api/socket";
 import logo from "./logo.svg";
 import SignIn from "./pages/sign_in";
 import { Overlays } from "./parts/action";
+import { Menu } from "./parts/menu";
 import { usePath } from "./router";
 import { Route } from "./routes";
 import { Signal, useSignal } from "./signal";
 import { acls, base, label, stored } from "./site";
-
-const SECTIONS = {
-  "": "Overview",
-  health: "Health",
-  jobs: "Jobs",
-  clients: "Nodes",
-  profiles: "Profiles",
-  rollouts: "Rollouts",
-  services: "Services",
-  logs: "Logs",
-  storage: "Volumes",
-  variables: "Variables",
-  keys: "Keys",
-  servers: "Servers",
-  namespaces: "Namespaces",
-  administration: "Access",
-};
 
 const keptTheme = stored("localStorage", "theme");
 const theme = new Signal(keptTheme.read());
@@ -86,7 +70,7 @@ function ConnectionBanner() {
 
 export function App() {
   const path = usePath();
-  const section = path[0] === "allocations" ? "jobs" : (path[0] ?? "");
+  const section = path[0] === "allocations" || path[0] === "deploy" ? "jobs" : (path[0] ?? "");
   const { problem } = useSignal(session);
   const signedIn = !!useSignal(token);
   const rights = useRights();
@@ -114,13 +98,7 @@ export function App() {
             {label.text}
           </span>
         )}
-        <nav aria-label="Main">
-          {Object.entries(SECTIONS).map(([link, name]) => (
-            <a href={link || "./"} aria-current={link === section ? "page" : undefined}>
-              {name}
-            </a>
-          ))}
-        </nav>
+        <Menu section={section} />
         <Settings />
       </aside>
       <main ref={main} tabIndex={-1}>

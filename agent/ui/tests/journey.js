@@ -247,6 +247,7 @@ const steps = {
     await see("sesame");
   },
   async "a key is created, edited and deleted"() {
+    await menu("More");
     await menu("Keys");
     await confirm("Create", { Key: "shop/motto", Value: "old" });
     await follow("shop/motto");

@@ -16,7 +16,7 @@ await press("Make the node eligible");
 await page.locator(".condition").waitFor({ state: "detached" });
 await see("Deployment completed successfully");
 
-for (const selector of [".addresses a", "table a.id", "aside nav a:last-child"]) {
+for (const selector of [".addresses a", "table a.id", "aside nav button"]) {
   const { x, y, width, height } = await page.locator(selector).first().boundingBox();
   assert(x + width <= viewport.width && y + height <= viewport.height, `${selector} is at ${x}, ${y}`);
 }

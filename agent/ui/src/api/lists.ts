@@ -40,3 +40,9 @@ export function useNodes(query: "" | "?resources=true" = ""): Live<Node[]> {
 }
 
 export const useNamespaces = () => useLive<{ Name: string; Description: string; Quota: string }[]>("/v1/namespaces");
+
+/** With "default" first. */
+export function useNamespaceNames(): string[] {
+  const names = useNamespaces().data?.map((space) => space.Name) ?? [];
+  return names.sort((a, b) => Number(b === "default") - Number(a === "default"));
+}

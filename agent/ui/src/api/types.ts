@@ -243,3 +243,10 @@ export interface Image {
 export interface Admissions {
   Waiting: List<{ Code: string; IDs: List<string>; Hardware: string; Address: string; Since: string }>;
 }
+export interface Variable {
+  Namespace: string;
+  Path: string;
+  ModifyIndex: number;
+  ModifyTime?: number;
+  Items?: Table<string>;
+}

@@ -148,7 +148,12 @@ export default function Jobs() {
   return (
     <Page
       title="Jobs"
-      actions={<Action label="Run a job" kind="primary" allowed={allowed} run={async () => go("jobs/run")} />}
+      actions={
+        <>
+          <Action label="Deploy an image" allowed={allowed} run={async () => go("deploy")} />
+          <Action label="Run a job" kind="primary" allowed={allowed} run={async () => go("jobs/run")} />
+        </>
+      }
     >
       <JobList />
     </Page>

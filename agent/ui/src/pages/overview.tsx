@@ -45,7 +45,7 @@ function Attention({ jobs }: { jobs?: (JobStatus & JobHealth)[] }) {
   const calm =
     jobs?.length === 0 ? (
       <Empty title="No jobs yet">
-        <a href="jobs/run">Run your first job</a>.
+        <a href="jobs/run">Run your first job</a> from a file, or <a href="deploy">deploy an image</a>.
       </Empty>
     ) : (
       <p>

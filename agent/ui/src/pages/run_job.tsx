@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 import { api, messageOf, put } from "../api/http";
-import { useNamespaces } from "../api/lists";
+import { useNamespaceNames } from "../api/lists";
 import { useRights } from "../api/session";
 import { get } from "../api/socket";
 import type { Diff, Job, JobName, PlacementFailure, Submission, Table } from "../api/types";
@@ -19,6 +19,8 @@ const Editor = lazy<EditorProps>(() => import("../parts/editor"));
 
 const EXAMPLE = `job "example" {
   group "web" {
+    shutdown_delay = "1s"
+
     network {
       port "http" { to = 80 }
     }
@@ -143,9 +145,7 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
   const editing = tab === "edit";
   const { ID, Namespace } = useNamespacedName(named);
   const [form] = useParameter("form", "file");
-  const spaces = (useNamespaces().data ?? [])
-    .map((space) => space.Name)
-    .sort((a, b) => Number(b === "default") - Number(a === "default"));
+  const spaces = useNamespaceNames();
   const [chosen] = useParameter("namespace", spaces[0] ?? "default");
   const namespace = editing ? Namespace : chosen;
   const allowed = useRights(namespace).has("submit-job", "plan-job");

@@ -1,21 +1,13 @@
 import { useState } from "preact/hooks";
 import { api, ApiError, put, remove } from "../api/http";
-import { useNamespaces } from "../api/lists";
+import { useNamespaceNames } from "../api/lists";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
-import type { Table } from "../api/types";
+import type { Variable } from "../api/types";
 import { Action } from "../parts/action";
 import { Card, Choice, Facts, Loaded, Page, Pairs } from "../parts/basics";
 import { go, useNamespacedName, useParameter } from "../router";
 import type { PageProps } from "../routes";
-
-export interface Variable {
-  Namespace: string;
-  Path: string;
-  ModifyIndex: number;
-  ModifyTime?: number;
-  Items?: Table<string>;
-}
 
 const encodePath = (path: string) => path.split("/").map(encodeURIComponent).join("/");
 export const variableLink = ({ Path, Namespace }: Variable) => `variables/var/${encodePath(Path)}@${Namespace}`;
@@ -26,12 +18,6 @@ function conflict(error: unknown): never {
   if (error instanceof ApiError && error.status === 409)
     throw new Error("Somebody else has created, changed or locked this variable. Nothing was written.");
   throw error;
-}
-
-/** With "default" first. */
-function useNamespaceNames(): string[] {
-  const names = useNamespaces().data?.map((space) => space.Name) ?? [];
-  return names.sort((a, b) => Number(b === "default") - Number(a === "default"));
 }
 
 /** Saves only if the variable is still as it was when editing began. */

@@ -1,9 +1,10 @@
 import { useLive } from "../api/live";
+import type { Variable } from "../api/types";
 import { matches } from "../format";
 import { Ago, Card, Empty, Loaded, Page, Search } from "../parts/basics";
 import { Table } from "../parts/table";
 import { useParameter } from "../router";
-import { type Variable, variableLink } from "./variable";
+import { variableLink } from "./variable";
 
 export default function Variables() {
   const live = useLive<Variable[]>("/v1/vars?namespace=*");

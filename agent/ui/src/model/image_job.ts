@@ -1,0 +1,137 @@
+// The job that runs one container image: its checks, its file, and what must exist before it runs.
+import { api, ApiError, put } from "../api/http";
+import { find, get } from "../api/socket";
+import type { Job, JobName, Variable } from "../api/types";
+import { jobPath } from "./job_actions";
+
+/** The form's fields as they were typed. An empty one leaves its feature out. */
+export const BLANK_FORM = {
+  name: "",
+  image: "",
+  memory: "256",
+  port: "",
+  nodePort: "",
+  volumePath: "",
+  secretName: "",
+  secretValue: "",
+};
+export type ImageForm = typeof BLANK_FORM;
+
+const isWithin = (text: string, min: number, max: number) => /^\d+$/.test(text) && +text >= min && +text <= max;
+
+/** What is wrong with the form, a sentence each. */
+export function problemsOf(form: ImageForm): string[] {
+  const { name, image, memory, port, nodePort, volumePath, secretName, secretValue } = form;
+  const rules: [boolean, string][] = [
+    [
+      /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name),
+      "Name: use up to 63 lower-case letters, digits and inner hyphens.",
+    ],
+    [/^[\w[][\w.:/@[\]-]*$/.test(image), "Image: write a reference such as nginx:alpine."],
+    [isWithin(memory, 10, 2 ** 24), "Memory: write a whole number of MiB, at least 10."],
+    [(!port && !nodePort) || isWithin(port, 1, 65535), "Container port: write a number from 1 to 65535."],
+    [!nodePort || isWithin(nodePort, 1, 65535), "Node port: write a number from 1 to 65535."],
+    [!volumePath || /^\/[^/]/.test(volumePath), "Volume path: write a directory such as /data."],
+    // No escape keeps a node from expanding it.
+    [!volumePath.includes("${"), 'Volume path: it cannot contain "${".'],
+    [
+      (!secretName && !secretValue) || /^[A-Za-z_]\w*$/.test(secretName),
+      "Secret name: use letters, digits and underscores, and no digit first.",
+    ],
+    [!secretName || !!secretValue, "Secret value: it is empty."],
+  ];
+  return rules.filter(([holds]) => !holds).map(([, problem]) => problem);
+}
+
+/** An HCL string in which nothing is evaluated. */
+function quoted(text: string): string {
+  const escaped = text
+    .replace(/["\\]/g, "\\$&")
+    .replace(/\p{Cc}/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`)
+    .replace(/([$%])\{/g, "$1$1{");
+  return `"${escaped}"`;
+}
+
+const numeral = (text: string) => (/^\d+$/.test(text) ? String(Number(text)) : quoted(text));
+const secretPath = (name: string) => `nomad/jobs/${name}`;
+
+/** Empty attributes and parts are left out. */
+function block(head: string, attributes: Record<string, string>, ...parts: string[]): string {
+  const set = Object.entries(attributes).filter(([, value]) => value);
+  const width = Math.max(0, ...set.map(([key]) => key.length));
+  const lines = set.map(([key, value]) => `${key.padEnd(width)} = ${value}`).join("\n");
+  const body = [lines, ...parts].filter(Boolean).join("\n\n").split("\n");
+  return [`${head} {`, ...body.map((line) => line && `  ${line}`), "}"].join("\n");
+}
+
+/** The file never has the secret's value. */
+export function jobFileOf(form: ImageForm, namespace: string): string {
+  const { image, memory, port, nodePort, volumePath } = form;
+  const name = quoted(form.name);
+  const secret = /^\w+$/.test(form.secretName) ? form.secretName : "";
+
+  const task = block(
+    'task "app"',
+    { driver: '"docker"' },
+    block("config", { image: quoted(image), ports: port && '["main"]' }),
+    volumePath && block("volume_mount", { volume: '"data"', destination: quoted(volumePath) }),
+    secret && block('secret "app"', { provider: '"nomad"', path: quoted(secretPath(form.name)) }),
+    secret && block("env", { [secret]: `"\${secret.app.${secret}}"` }),
+    block("resources", { memory: numeral(memory) }),
+  );
+  const group = block(
+    'group "app"',
+    { shutdown_delay: port && '"1s"' },
+    port && block("network", {}, block('port "main"', { static: nodePort && numeral(nodePort), to: numeral(port) })),
+    port && block("service", { name, port: '"main"' }),
+    volumePath && block('volume "data"', { type: '"host"', source: name }),
+    task,
+  );
+  return block(`job ${name}`, { namespace: namespace === "default" ? "" : quoted(namespace) }, group) + "\n";
+}
+
+/** Keeps the variable's other items, and replaces no value: a volume's data may depend on it. */
+async function storeSecret({ ID, Namespace }: JobName, item: string, value: string) {
+  const Path = secretPath(ID);
+  const route = `/v1/var/${Path}` + api`?namespace=${Namespace}`;
+  const before = await find<Variable>(route);
+  const stored = new Map(Object.entries(before?.Items ?? {})).get(item);
+  if (stored === value) return;
+  if (stored !== undefined) throw new Error(`${Path} has another value for ${item}. Change it under Variables.`);
+
+  const Items = { ...before?.Items, [item]: value };
+  try {
+    await put(`${route}&cas=${before?.ModifyIndex ?? 0}`, { Namespace, Path, Items });
+  } catch (error) {
+    // A conflict's answer has the other version's secrets.
+    throw error instanceof ApiError && error.status === 409 ? new Error(`${Path} was changed or is locked.`) : error;
+  }
+}
+
+async function provideVolume({ ID, Namespace }: JobName) {
+  const volumes = await get<{ Name: string }[]>(api`/v1/volumes?type=host&namespace=${Namespace}`);
+  if (volumes.some((volume) => volume.Name === ID)) return;
+
+  // The job must run on the volume's node.
+  const Constraints = [{ LTarget: "${attr.driver.docker}", Operand: "is_set" }];
+  await put(api`/v1/volume/host/create?namespace=${Namespace}`, {
+    Volume: { Name: ID, Namespace, NodePool: "default", PluginID: "mkdir", Constraints },
+  });
+}
+
+/** Never replaces a job. It may be repeated after an error. */
+export async function deployImage(form: ImageForm, namespace: string) {
+  const problems = problemsOf(form);
+  if (problems.length > 0) throw new Error(problems.join("\n"));
+  const name = { ID: form.name, Namespace: namespace };
+  if (await find(jobPath(name))) throw new Error(`The job ${form.name} exists. Edit it, or choose another name.`);
+
+  const Source = jobFileOf(form, namespace);
+  const job = { ...(await put<Job>(api`/v1/jobs/parse?namespace=${namespace}`, { JobHCL: Source })), ...name };
+  // The plan refuses an invalid job before anything is stored.
+  await put(jobPath(name, "/plan"), { Job: job });
+
+  if (form.secretName) await storeSecret(name, form.secretName, form.secretValue);
+  if (form.volumePath) await provideVolume(name);
+  await put(jobPath(name), { Job: job, Submission: { Source, Format: "hcl2" }, EnforceIndex: true, JobModifyIndex: 0 });
+}

@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# The web UI's form runs an image with a port, a volume and a secret, and the menu hides what is not in use.
+images='busybox nginx'
+. "$(dirname "$0")/../lib/container.sh"
+configure
+start_node
+
+path='/my "data" %{if} \n <b>'
+# shellcheck disable=SC2016 # nothing may expand it
+secret='sesame "${node.unique.id}" {{ . }} \ $HOME'
+expect "the form deploys it" node /src/agent/ui/tests/deploy_image.js nginx:latest "$path" "$secret"
+until_text "it answers on the node's port" '^HTTP/1.1 200' get -I "http://$node_ip:8080"
+until_text "it has a service of its name" "$node_ip:8080" steppe service info site
+
+in_site() { task=app inside site "$@"; }
+# shellcheck disable=SC2016 # the container's shell expands them
+{
+  expect "the secret arrives as it was typed" in_site sh -c 'echo "$PASSWORD"; [ "$PASSWORD" = "$0" ]' "$secret"
+  expect "and so does the volume's path" in_site sh -c 'echo kept >"$0/note"' "$path"
+}
+expect_text "the file is in the volume" '^kept$' cat "$(steppe volume status -t '{{.HostPath}}' site)/note"
+end_test
