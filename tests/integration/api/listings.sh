@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What commands and routes list, on a cluster that stores objects of most kinds.
+# Listings and the OpenAPI description, on a cluster that stores objects of most kinds.
 . "$(dirname "$0")/../lib/site.sh"
 . /src/tests/integration/lib/keepers.sh
 . /src/tests/integration/lib/members.sh
@@ -34,4 +34,11 @@ lists '.NumNodes == 1' operator gossip keyring list
 lists '.Token | startswith("steppe1-client-")' cluster token create
 expect "context list -json has no token" has_json \
   '.[0] | .HasToken and keys == ["Address", "HasToken", "Name", "Selected"]' steppe_on s1 context list
+
+expect_text "the API's description needs no token" '^\{"openapi":"3.1' \
+  curl -sS --cacert "$NOMAD_CACERT" "$NOMAD_ADDR/v1/openapi.json"
+expect_text "and is only read" '^Invalid method$' api openapi.json -X PUT
+mapfile -t paths < <(printf '%s\n' "${!stored_paths[@]}" | grep -v ^consul:)
+expect "answers match it" python3 /src/tests/integration/programs/openapi_check.py team "${paths[@]}" 'volumes?type=host'
+grep ^checked "$work/out"
 end_test
