@@ -2,6 +2,7 @@
 #include <format>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "agent/cli/core/command.h"
 #include "agent/cli/core/conditions.h"
@@ -15,6 +16,14 @@
 namespace steppe::cli {
 
 namespace {
+
+std::string group_progress(const schema::DeploymentState& group) {
+  std::string out = std::format("{} of {} placed, {} healthy", group.placed_allocs(), group.desired_total(),
+                                group.healthy_allocs());
+  if (group.unhealthy_allocs() > 0) out += std::format(", {} unhealthy", group.unhealthy_allocs());
+  if (group.desired_canaries() > 0) out += group.promoted() ? ", canaries promoted" : ", canaries not promoted";
+  return out;
+}
 
 // What was told already, so that a look tells the news only.
 class Teller {
@@ -35,6 +44,24 @@ class Teller {
     for (const schema::AllocListStub& stub : allocs.allocations()) alloc(stub, eval.create_index());
     if (eval.status() != "pending" && status_ != eval.status()) tell(std::format("Evaluation status changed: \"{}\" -> \"{}\"", status_, eval.status()));
     status_ = eval.status();
+  }
+
+  // One line for each change of a deployment that has not ended.
+  void progress(const schema::Deployment& deployment, const schema::EvalAllocationsReply& allocs) {
+    if (description_ != deployment.status_description()) tell(printable(deployment.status_description()));
+    description_ = deployment.status_description();
+
+    for (const auto& [name, group] : sorted(deployment.task_groups())) {
+      const std::string text = group_progress(group);
+      if (groups_[name] != text) tell(std::format("Group \"{}\": {}", printable(name), text));
+      groups_[name] = text;
+    }
+
+    if (!verbose_) return;
+    for (const schema::AllocListStub& stub : allocs.allocations()) {
+      if (std::exchange(allocs_[stub.id()], stub.client_status()) == stub.client_status()) continue;
+      tell(std::format("Allocation \"{}\" on {}: {}", stub.id(), printable(stub.node_name()), stub.client_status()));
+    }
   }
 
   // Why a task does not run yet, once for each reason. "Driver" events report the progress of an image pull.
@@ -94,6 +121,8 @@ class Teller {
   std::string node_, job_, deployment_;
   std::string status_ = "pending";  // as each evaluation begins
   std::map<std::string, std::string> allocs_;
+  std::string description_;
+  std::map<std::string, std::string> groups_;
   std::set<std::string> troubles_;
 };
 
@@ -143,7 +172,6 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
   static constexpr const char* kWait = "2s";  // what happens to a task is no change of its deployment
   Teller teller(context, verbose);
   MonoTime begun = context.loop().now();
-  std::string told;
   uint64_t index = 0;
   while (true) {
     http::Query query;
@@ -168,10 +196,14 @@ io::Task<int> watch_deployment(Context& context, std::string id, bool verbose) {
       got = co_await context.get_into("/v1/deployment/allocations/" + id, {}, &allocs, "Allocations");
       if (!got.ok()) co_return fail(context, "fetching allocations", got.error());
     }
-    std::string news = show_deployment(deployment, verbose, true);
-    if (verbose) news += "\n\n" + context.ui().bold("Allocations") + "\n" + show_allocs(allocs.allocations(), context.now_ns(), true);
-    if (news != told) context.ui().line(std::format("    \n{}\n{}", date(context.now_ns()), news));
-    told = std::move(news);
+    if (over || stuck) {
+      Ui& ui = context.ui();
+      ui.line(std::format("    \n{}\n{}", date(context.now_ns()), show_deployment(deployment, verbose, true)));
+      if (verbose)
+        ui.line("\n" + ui.bold("Allocations") + "\n" + show_allocs(allocs.allocations(), context.now_ns(), true));
+    } else {
+      teller.progress(deployment, allocs);
+    }
     co_await teller.problems(job, status == "failed" || stuck ? Conditions::kAlsoPending : Conditions::kActive);
     if (over) {
       const std::string next = status == "failed" && reverts(deployment) ? co_await rollback_of(context, deployment) : "";

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/ui.h"
 #include "agent/model/cron.h"
 #include "agent/schema/alloc.pb.h"
@@ -78,8 +79,10 @@ std::string failed_group(std::string_view group, const schema::AllocMetric& metr
   return std::format("Task Group \"{}\" (failed to place {} allocation{}):", group, count, count == 1 ? "" : "s");
 }
 
-std::string show_allocs(const google::protobuf::RepeatedPtrField<schema::AllocListStub>& stubs, int64_t now_ns, bool verbose, bool whole_ids, const schema::Job* job) {
-  if (stubs.empty()) return "No allocations placed";
+namespace {
+
+std::vector<Row> alloc_rows(const google::protobuf::RepeatedPtrField<schema::AllocListStub>& stubs, int64_t now_ns,
+                            bool verbose, bool whole_ids, const schema::Job* job) {
   std::vector<Row> rows;
   if (verbose) rows.push_back({"ID", "Eval ID", "Node ID", "Node Name", "Task Group", "Version", "Desired", "Status", "Created", "Modified"});
   else rows.push_back({"ID", "Node ID", "Task Group", "Version", "Desired", "Status", "Created", "Modified"});
@@ -95,6 +98,30 @@ std::string show_allocs(const google::protobuf::RepeatedPtrField<schema::AllocLi
                            age(stub.create_time(), now_ns, verbose), age(stub.modify_time(), now_ns, verbose)});
     if (deadlines) row.push_back(deadline(stub));
     rows.push_back(std::move(row));
+  }
+  return rows;
+}
+
+}  // namespace
+
+std::string show_allocs(const google::protobuf::RepeatedPtrField<schema::AllocListStub>& stubs, int64_t now_ns,
+                        bool verbose, bool whole_ids, const schema::Job* job) {
+  return stubs.empty() ? "No allocations placed" : table(alloc_rows(stubs, now_ns, verbose, whole_ids, job));
+}
+
+std::string show_named_allocs(const Context& context,
+                              const google::protobuf::RepeatedPtrField<schema::AllocListStub>& stubs, bool verbose,
+                              const schema::Job* job) {
+  // The verbose table has the names already.
+  if (verbose || stubs.empty() || !shows_names(context))
+    return show_allocs(stubs, context.now_ns(), verbose, false, job);
+
+  std::vector<Row> rows = alloc_rows(stubs, context.now_ns(), false, false, job);
+  auto row = rows.begin();
+  row->emplace_back("Node Name");
+  for (const schema::AllocListStub& stub : stubs) {
+    ++row;
+    row->push_back(stub.node_name());
   }
   return table(rows);
 }

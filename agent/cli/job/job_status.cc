@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "agent/cli/core/conditions.h"
+#include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/stragglers.h"
 #include "agent/cli/job/commands.h"
 #include "agent/cli/core/show.h"
@@ -205,7 +206,8 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
   if (const auto behind = stragglers(status->allocs, job.version()); !behind.empty() && !job.stop())
     context.ui().line("\n" + context.ui().bold("Nodes Behind") + "\n" + show_stragglers(behind, job.version()));
   show_actions(context, job);
-  context.ui().line("\n" + context.ui().bold("Allocations") + "\n" + show_allocs(status->allocs.allocations(), context.now_ns(), verbose, false, &job));
+  context.ui().line("\n" + context.ui().bold("Allocations") + "\n" +
+                    show_named_allocs(context, status->allocs.allocations(), verbose, &job));
   co_return 0;
 }
 
@@ -237,7 +239,7 @@ io::Task<int> job_allocs(Context& context, const Flags& flags) {
   schema::JobAllocationsReply allocs;
   Result<> got = co_await context.get_into(path, std::move(query), &allocs, "Allocations");
   if (!got.ok()) co_return fail(context, "retrieving allocations", got.error());
-  context.ui().line(show_allocs(allocs.allocations(), context.now_ns(), flags.on("verbose")));
+  context.ui().line(show_named_allocs(context, allocs.allocations(), flags.on("verbose"), nullptr));
   co_return 0;
 }
 

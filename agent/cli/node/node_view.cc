@@ -5,6 +5,7 @@
 
 #include "agent/cli/core/command.h"
 #include "agent/cli/core/conditions.h"
+#include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/node/node_devices_view.h"
 #include "agent/model/edge.h"
@@ -293,6 +294,7 @@ class NodeView {
   void show_allocations() {
     std::vector<Row> rows{{"ID", "Node ID", "Task Group", "Version", "Desired", "Status", "Created", "Modified"}};
     if (verbose_) rows[0].insert(rows[0].begin() + 1, "Eval ID");
+    if (shows_names(context_)) rows[0].emplace_back("Job ID");
     for (const schema::Allocation& alloc : allocs_.allocs()) {
       Row row{short_id(alloc.id(), verbose_),
               short_id(alloc.node_id(), verbose_),
@@ -303,6 +305,7 @@ class NodeView {
               age(alloc.create_time(), context_.now_ns(), verbose_),
               age(alloc.modify_time(), context_.now_ns(), verbose_)};
       if (verbose_) row.insert(row.begin() + 1, alloc.eval_id());
+      if (shows_names(context_)) row.push_back(alloc.job_id());
       rows.push_back(std::move(row));
     }
     section("Allocations", rows.size() == 1 ? "No allocations placed" : table(rows));

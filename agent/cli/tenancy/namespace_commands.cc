@@ -3,6 +3,7 @@
 #include <format>
 #include <map>
 
+#include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/core/spec_file.h"
 #include "agent/cli/tenancy/commands.h"
@@ -275,6 +276,8 @@ io::Task<int> service_info(Context& context, const Flags& flags) {
                     short_id(text_in(one, "NodeID"), false), short_id(text_in(one, "AllocID"), false)});
     if (!health.empty()) rows.back().push_back(status);
   }
+  if (!flags.on("verbose") && context.next_token().empty() && shows_names_after_state(context))
+    co_await add_node_names(context, services, rows);
   if (!flags.on("verbose")) context.ui().line(table(rows));
   tell_next_page(context);
   co_return 0;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/node_lookup.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/volume/commands.h"
@@ -20,14 +21,14 @@ gotemplate::List by_id(const gotemplate::Value& answer) {
   return items;
 }
 
-std::string host_table(const gotemplate::List& volumes, bool verbose) {
+std::vector<Row> host_rows(const gotemplate::List& volumes, bool verbose) {
   std::vector<Row> rows{{"ID", "Name", "Namespace", "Plugin ID", "Node ID", "Node Pool", "State"}};
   for (const gotemplate::Value& one : volumes) {
     rows.push_back({short_id(text_in(one, "ID"), verbose), text_in(one, "Name"), text_in(one, "Namespace"),
                     text_in(one, "PluginID"), short_id(text_in(one, "NodeID"), verbose), text_in(one, "NodePool"),
                     text_in(one, "State")});
   }
-  return table(rows);
+  return rows;
 }
 
 std::string csi_table(const gotemplate::List& volumes) {
@@ -71,7 +72,15 @@ io::Task<int> list_volumes(Context& context, const Flags& flags, const VolumeKin
     co_return 0;
   }
   if (flags.on("json")) co_return print_value(context, volumes);
-  context.ui().line(kind.name == "host" ? host_table(volumes, flags.on("verbose")) : csi_table(volumes));
+  if (kind.name != "host") {
+    context.ui().line(csi_table(volumes));
+    co_return 0;
+  }
+
+  std::vector<Row> rows = host_rows(volumes, flags.on("verbose"));
+  if (context.command() == "volume list" || shows_names_after_state(context))
+    co_await add_node_names(context, volumes, rows);
+  context.ui().line(table(rows));
   co_return 0;
 }
 
@@ -87,15 +96,18 @@ io::Task<Result<gotemplate::List>> find_volumes(Context& context, const Flags& f
   co_return volumes;
 }
 
-std::string allocs_of(const gotemplate::Value& volume, int64_t now_ns, bool verbose) {
+std::string allocs_of(const gotemplate::Value& volume, const Context& context, bool verbose) {
+  const int64_t now_ns = context.now_ns();
   const gotemplate::List& allocs = list_in(volume, "Allocations");
   if (allocs.empty()) return "No allocations placed";
   std::vector<Row> rows{{"ID", "Node ID", "Task Group", "Version", "Desired", "Status", "Created", "Modified"}};
+  if (shows_names(context)) rows[0].insert(rows[0].end(), {"Job ID", "Node Name"});
   for (const gotemplate::Value& one : allocs) {
     rows.push_back(
         {short_id(text_in(one, "ID"), verbose), short_id(text_in(one, "NodeID"), verbose), text_in(one, "TaskGroup"),
          std::to_string(number_in(one, "JobVersion")), text_in(one, "DesiredStatus"), text_in(one, "ClientStatus"),
          age(number_in(one, "CreateTime"), now_ns, verbose), age(number_in(one, "ModifyTime"), now_ns, verbose)});
+    if (shows_names(context)) rows.back().insert(rows.back().end(), {text_in(one, "JobID"), text_in(one, "NodeName")});
   }
   return table(rows);
 }
@@ -181,7 +193,7 @@ io::Task<int> show_volume(Context& context, const Flags& flags, const VolumeKind
     for (const gotemplate::Value& one : list_in(*volume, "RequestedCapabilities"))
       rows.push_back({text_in(one, "AccessMode"), text_in(one, "AttachmentMode")});
     out += "\n\n" + context.ui().bold("Capabilities") + "\n" + table(rows) + "\n\n" + context.ui().bold("Allocations") +
-           "\n" + allocs_of(*volume, context.now_ns(), flags.on("verbose"));
+           "\n" + allocs_of(*volume, context, flags.on("verbose"));
   }
   if (kind.name == "csi") out += co_await waiting_claims(context, path, flags.on("verbose"));
   context.ui().line(out);
@@ -249,9 +261,9 @@ io::Task<int> volume_status(Context& context, const Flags& flags) {
     if (!found.ok()) co_return fail(context, std::format("listing {}", kind.many), found.error());
     if (found->size() == 1) co_return co_await show_volume(context, flags, kind, text_in(found->front(), "ID"));
     if (found->size() > 1) {
-      co_return usage(context,
-                      std::format("Prefix matched multiple {}\n\n{}", kind.many,
-                                  kind.name == "host" ? host_table(*found, flags.on("verbose")) : csi_table(*found)));
+      co_return usage(context, std::format("Prefix matched multiple {}\n\n{}", kind.many,
+                                           kind.name == "host" ? table(host_rows(*found, flags.on("verbose")))
+                                                               : csi_table(*found)));
     }
   }
   if (flags.words().empty()) co_return worst;
@@ -390,7 +402,7 @@ io::Task<int> plugin_status(Context& context, const Flags& flags) {
   }
   std::string out = key_values(rows);
   if (!flags.on("short")) {
-    out += "\n\n" + context.ui().bold("Allocations") + "\n" + allocs_of(*plugin, context.now_ns(), flags.on("verbose"));
+    out += "\n\n" + context.ui().bold("Allocations") + "\n" + allocs_of(*plugin, context, flags.on("verbose"));
   }
   context.ui().line(out);
   co_return 0;

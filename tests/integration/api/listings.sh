@@ -35,6 +35,41 @@ lists '.Token | startswith("steppe1-client-")' cluster token create
 expect "context list -json has no token" has_json \
   '.[0] | .HasToken and keys == ["Address", "HasToken", "Name", "Selected"]' steppe_on s1 context list
 
+on_terminal() { script -qec "$bin/steppe $*" /dev/null </dev/null | tr -d '\r'; }
+as_nomad() (exec -a nomad "$bin/steppe" "$@")
+expect_text "a job's allocations name their node" ' running .* ago +c1$' steppe job status team
+expect_text "a node's name their job" ' running .* ago +team$' steppe node status c1
+expect_text "but not as nomad" ' running .* ago$' as_nomad job allocs team
+expect_text "volume list names the node" ' ready +c1$' steppe volume list
+expect_text "volume status ends with the state in a pipe" ' ready$' steppe volume status
+expect_text "and with the node on a terminal" ' ready +c1$' on_terminal volume status
+expect_text "as does service info" '^team .* c1$' on_terminal service info team
+
+steppe job run - >progress <<'HCL' || bad "a job is deployed"
+job "pair" {
+  update { min_healthy_time = "5s" }
+  group "g" {
+    count = 2
+    volume "data" {
+      type   = "host"
+      source = "team"
+    }
+    task "t" {
+      driver = "docker"
+      resources { memory = 32 }
+      config {
+        image = "busybox:1"
+        args  = ["sleep", "600"]
+      }
+    }
+  }
+}
+HCL
+for line in 'Deployment is running' 'Group "g": 2 of 2 placed, 0 healthy' Deployed; do
+  expect_text "job run prints once: $line" '^1$' grep -c "$line" progress
+done
+expect_text "a volume names its users" ' ago +pair +c1$' steppe volume status team
+
 expect_text "the API's description needs no token" '^\{"openapi":"3.1' \
   curl -sS --cacert "$NOMAD_CACERT" "$NOMAD_ADDR/v1/openapi.json"
 expect_text "and is only read" '^Invalid method$' api openapi.json -X PUT
