@@ -30,7 +30,7 @@ class Cluster {
     apply(schema::LOG_CLUSTER_VERSION, newest);
     schema::ClusterRecord record;
     record.set_id(id);
-    put(tables::kClusterRecord, "cluster", record);
+    put(tables::kClusterRecord, "cluster", record.SerializeAsString());
     put(tables::kServers, "server of " + id, id);
   }
   template <class Command>

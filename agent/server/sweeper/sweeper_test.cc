@@ -8,6 +8,7 @@
 #include "agent/schema/keyring.pb.h"
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/nodes.pb.h"
+#include "agent/schema/tenancy.pb.h"
 #include "agent/schema/volumes.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/test_cluster.h"

@@ -93,7 +93,7 @@ TEST_F(StickyClaims, AChangeOfAnotherClaimHidesNoneFromTheNextLeader) {
   cluster_.settle();
   run_job_unseen("running");
 
-  cluster_.run(store(tables::kStickyClaims.put("other", "")));
+  cluster_.run(store(tables::kStickyClaims.put("other", {})));
   cluster_.run(store(tables::kStickyClaims.erase("other")));
   ASSERT_TRUE(claims().empty());
   change_leader();
