@@ -23,7 +23,7 @@ class AclOneTime : public testing::Test {
   std::string rows() {
     std::string all;
     for (const std::string_view kind : {tables::kOneTimeTokens.name(), tables::kOneTimeOwners.name()}) {
-      server::each_acl_item(cluster.servers[0].replica().snapshot(), kind, [&](const state::ItemView& item) {
+      state::each_item_below(cluster.servers[0].replica().snapshot(), kind, "", [&](const state::ItemView& item) {
         all.append(item.id()).append(item.value());
         return true;
       });

@@ -319,7 +319,7 @@ TEST(AclRegions, TheAuthorityKeepsWhatAllShare) {
   const auto global = cluster.token(kReadsDefault, R"(, "Global": true)"), local = cluster.token(kReadsDefault);
   // More than a page.
   server::ItemBatch many;
-  for (int i = 0; i < 1500; ++i) many.put(tables::kAclPolicies, std::format("many-{}", i), "");
+  for (int i = 0; i < 1500; ++i) many.put(tables::kAclPolicies, std::format("many-{}", i), {});
   ASSERT_TRUE(finish(servers.loop, many.commit(servers[0].replica().core())).ok());
   options.region = "west";
   options.acl.replication_token = Secret(cluster.root);

@@ -31,7 +31,10 @@ class ProfilePlan : public testing::Test {
   }
 
   void put(std::string_view kind, std::string_view id, std::string value) {
-    cluster.apply(schema::LOG_ITEMS, server::ItemBatch().put(kind, id, std::move(value)).command());
+    cluster.apply(schema::LOG_ITEMS, server::ItemBatch().add(state::encoded_put(kind, id, std::move(value))).command());
+  }
+  void put(std::string_view kind, std::string_view id, const google::protobuf::Message& row) {
+    put(kind, id, row.SerializeAsString());
   }
 
   std::string add_machine(const std::string& pool) {
