@@ -115,7 +115,7 @@ io::Task<void> Notifier::serve_target(std::string name, std::stop_token stop) {
   Courier& courier = *couriers_.at(name);
   co_await courier.run(std::move(stop));
 
-  if (core_.store.snapshot().restored_index() != restored) before_restore_[name] = courier.announced();
+  told_[name] = {courier.announced(), restored, core_.loop.now() + std::chrono::minutes(1)};
   couriers_.erase(name);
 }
 
@@ -125,11 +125,13 @@ Notifier::Done Notifier::start_couriers(server::DutyPass& pass) {
   for (const schema::NotificationTarget& target : stored_targets(core_.store.snapshot())) {
     if (couriers_.contains(target.name())) continue;
     couriers_[target.name()] = std::make_unique<Courier>(core_, monitor_, send_, target);
-    if (auto told = before_restore_.extract(target.name()))
-      couriers_[target.name()]->remember(std::move(told.mapped()));
+    auto told = told_.extract(target.name());
+    if (told && told.mapped().restored_index != core_.store.snapshot().restored_index() &&
+        core_.loop.now() < told.mapped().until)
+      couriers_[target.name()]->remember(std::move(told.mapped().conditions));
     pass.tasks.spawn(serve_target(target.name(), pass.stop));
   }
-  before_restore_.clear();
+  told_.clear();
   co_return Outcome<>();
 }
 

@@ -33,7 +33,14 @@ class Notifier {
   conditions::Monitor& monitor_;
   const Sender send_;
   std::map<std::string, std::unique_ptr<Courier>> couriers_;  // by the target's name
-  std::map<std::string, conditions::ConditionMap> before_restore_;  // what each was told, until its next courier
+
+  // What each target was told, until its next courier. A restore ends the couriers before it turns their rows back.
+  struct Told {
+    conditions::ConditionMap conditions;
+    uint64_t restored_index = 0;
+    MonoTime until;  // Later, another leader may have told it more.
+  };
+  std::map<std::string, Told> told_;
 };
 
 }  // namespace steppe::notifications
