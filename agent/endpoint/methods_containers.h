@@ -9,6 +9,7 @@
   X(ContainersPrune, "Containers.Prune", kWrite, kNode, ContainerPruneRequest, ContainerPruneReply, kNone, kClient, kSmall, kNodeWrite) \
   X(ClientVolumeUsage, "ClientVolume.Usage", kRead, kNode, ContainerListRequest, VolumeUsageReply, kNone, kClient, kSmall, kNodeRead) \
   X(ContainersVolumes, "Containers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kClient, kSmall, kNodeRead) \
+  X(ClientContainersVolumes, "ClientContainers.Volumes", kRead, kNode, ContainerListRequest, ContainerVolumesReply, kNone, kServer, kSmall, kManagement) \
   X(ContainersRemoveVolume, "Containers.RemoveVolume", kWrite, kNode, ContainerVolumeRemoveRequest, GenericReply, kNone, kClient, kSmall, kNodeWrite) \
   X(AllocationsImages, "Allocations.Images", kRead, kNode, AllocImagesRequest, AllocImagesReply, kObject, kClient, kSmall, kReadJob) \
   X(AllocationsPullTag, "Allocations.PullTag", kWrite, kNode, AllocPullTagRequest, ContainerImageReply, kObject, kClient, kSmall, kSubmitJob) \

@@ -195,6 +195,7 @@ void serve_volumes(endpoint::Dispatcher& dispatcher, ContainerTools& tools) {
   io::Loop& loop = tools.client.loop();
   dispatcher.add<endpoint::Method::kClientVolumeUsage>(loop, std::bind_front(volume_usage, std::ref(tools)));
   dispatcher.add<endpoint::Method::kContainersVolumes>(loop, std::bind_front(list_volumes, std::ref(tools)));
+  dispatcher.add<endpoint::Method::kClientContainersVolumes>(loop, std::bind_front(list_volumes, std::ref(tools)));
   dispatcher.add<endpoint::Method::kContainersRemoveVolume>(loop, std::bind_front(remove_volume, std::ref(tools)));
 }
 

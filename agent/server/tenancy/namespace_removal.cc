@@ -57,7 +57,8 @@ io::Task<endpoint::Outcome<>> add_listed_volumes(VolumeSearch& search, state::No
   request.set_node_id(node.id().text());
   const endpoint::CallContext context{
       .home = &search.core.loop, .peer = {.role = endpoint::CertificateRole::kServer}, .deadline = search.deadline};
-  STEPPE_CO_TRY(const auto reply, co_await search.nodes->call<endpoint::Method::kContainersVolumes>(request, context));
+  STEPPE_CO_TRY(const auto reply,
+                co_await search.nodes->call<endpoint::Method::kClientContainersVolumes>(request, context));
 
   for (const schema::ContainerVolume& volume : reply->volumes()) {
     if (volume.space() != search.space || volume.name().starts_with('.')) continue;

@@ -80,8 +80,9 @@ must steppe cluster member remove -yes c1
 
 # An administrator has made the first of these, and the cluster itself the second.
 owned='ACL.*|QuotaSpec|NodePool|JoinToken|Key|Session|Intention|Notification.*|SnapshotSchedule.*|Netboot.*|Channel|MachineProfile.*'
-own='Cluster.*|RootKey|SchedulerConfig|KeyMetadata|MemberMetadata|Condition|Index'
+own='Cluster.*|RootKey|SchedulerConfig|KeyMetadata|MemberMetadata|Condition|Index|Checksum|Total'
 rest() { steppe system gc && tables | grep -Ev "^($owned|$own) " | xargs; }
-# These are the switches of Connect names and of homes, and the server's own node with its holder and certificate.
-until_text "nothing of a job, a node or a namespace is left" '^ConnectName 1 HomeMetadata 1 Node 1 NodeMetadata 2$' rest
+# These are the switches of Connect names and of homes, and the server's own node with its introduction,
+# holder and certificate.
+until_text "nothing of a job, a node or a namespace is left" '^ConnectName 1 HomeMetadata 1 Node 1 NodeMetadata 3$' rest
 end_test

@@ -23,7 +23,7 @@ touch "$work/repos/app/uploads/.gitkeep" "$work/repos/app/old"
 git init && git add . && git commit -m one
 "$(command git --exec-path)/git-daemon" --export-all --base-path="$work/repos" --listen=127.0.0.1 &
 started+=($!)
-until_text "git is served" HEAD command git ls-remote git://127.0.0.1/app >/dev/null
+until_text "git is served" HEAD command git -C / ls-remote git://127.0.0.1/app >/dev/null
 register() { get -f -X PUT -d "{\"Name\":\"$1\",\"Address\":\"127.0.0.1\"}" 127.0.0.1:8500/v1/agent/service/register; }
 expect "the service is registered" register git
 
