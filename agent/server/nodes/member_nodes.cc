@@ -44,8 +44,7 @@ Outcome<> add_node_to_member(Core& core, const std::string& node_id, StoredMembe
   if (member.row.node_ids_size() >= kMostNodesOfMember) {
     const std::string oldest = member.row.node_ids(0);
     if (core.store.snapshot().node(NodeId::parse(oldest).value_or(NodeId())))
-      return endpoint::Failure(403, Code::kDenied,
-                               "this agent has registered 16 nodes: purge those that are down");
+      return endpoint::Failure(403, Code::kDenied, "this agent has registered 16 nodes: purge those that are down");
     change.erase_if_stored(tables::kIntroducedNodes, oldest);
     member.row.mutable_node_ids()->DeleteSubrange(0, 1);
   }
