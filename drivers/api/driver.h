@@ -115,6 +115,7 @@ struct TaskConfig {
   std::vector<RlimitSetting> rlimits;
   std::optional<kernel::Fd> network_namespace;  // an nsfs descriptor; absent: the host's
   std::optional<Container> container;           // for drivers that run images
+  std::optional<MonoTime> lease_end;            // the task is killed then, unless Task::extend_lease() comes first
 };
 
 // For Task::stop() of a container: the signal that its image asks for.
@@ -192,6 +193,14 @@ class Task {
   virtual Result<> kill() = 0;  // (blocks)
   // kNotFound once it has ended.
   virtual Result<> signal(int number) = 0;  // (blocks)
+
+  // Returns when no process of the task runs. They go on at resume(), and at `until` whatever becomes of the agent.
+  // kUnsupported: the task has no cgroup, or an executor of an earlier release. kTimeout: it was not paused by `until`.
+  virtual Result<> pause(MonoTime /*until*/) { return {Code::kUnsupported, "its driver cannot pause it"}; }  // (blocks)
+  // kTimeout: the pause had ended already.
+  virtual Result<> resume() { return {}; }  // (blocks)
+  // Moves TaskConfig::lease_end. kUnsupported: the task was started without a lease.
+  virtual Result<> extend_lease(MonoTime /*end*/) { return {Code::kUnsupported, "its driver keeps no lease"}; }  // (blocks)
 
   virtual Result<TaskStats> stats() = 0;                                     // (blocks)
   virtual Result<std::unique_ptr<ExecSession>> exec(ExecRequest request) = 0;  // (blocks)

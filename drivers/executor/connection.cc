@@ -42,10 +42,11 @@ Result<Reply> Connection::receive(Duration limit) {
   return reply;
 }
 
-Result<Reply> Connection::call(Verb verb, int signal, int64_t grace_ms) {
+Result<Reply> Connection::call(Verb verb, int signal, int64_t grace_ms, MonoTime until) {
   if (!open()) return hung_up();
   frame::Builder request(frame::kExecutorRequest, kProtocolVersion);
   request.integer(kVerb, static_cast<int64_t>(verb)).integer(kSignalNumber, signal).integer(kGraceMs, grace_ms);
+  if (until.ns != 0) request.integer(kUntilNs, until.ns);
   std::string bytes = request.finish();
   auto sent = kernel::send_packet(socket_, as_bytes(bytes), answer_limit_);
   if (!sent.ok()) {

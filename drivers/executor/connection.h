@@ -38,7 +38,7 @@ class Connection {
   Result<Reply> receive(Duration limit);
   // Sends and waits for the answer. After an error the connection is closed, as a late answer would be taken for the
   // next one's.
-  Result<Reply> call(Verb verb, int signal = 0, int64_t grace_ms = 0);
+  Result<Reply> call(Verb verb, int signal = 0, int64_t grace_ms = 0, MonoTime until = {});
 
  private:
   kernel::Fd socket_;

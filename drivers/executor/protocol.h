@@ -17,9 +17,12 @@ enum class Verb : int64_t {
   kLaunch = 5,  // to an executor on standby, once: descriptors are the plan and what it inherits (SCM_RIGHTS)
   kFork = 6,    // to the zygote: one more executor on standby, whose control connection comes with it. The reply: its pidfd
   kHeld = 7,    // the reply carries PlanHead::held_fd; ENOENT without one
+  kPause = 8,   // freeze the task's cgroup until kUntilNs; EOPNOTSUPP without a cgroup
+  kResume = 9,  // ETIMEDOUT if the pause has ended by itself
+  kLease = 10,  // move the end of the task's lease to kUntilNs; EOPNOTSUPP if it was started without one
 };
 
-enum RequestTag : uint16_t { kVerb = 1, kSignalNumber = 2, kGraceMs = 3 };
+enum RequestTag : uint16_t { kVerb = 1, kSignalNumber = 2, kGraceMs = 3, kUntilNs = 4 };  // CLOCK_BOOTTIME
 
 enum class State : int64_t { kFailed = 1, kRunning = 2, kEnding = 3 };
 

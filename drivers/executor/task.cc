@@ -69,6 +69,24 @@ Result<> remove_cgroup(const Host& host, const std::string& id) {
   return removed;
 }
 
+// A process that waits for its disk is frozen only when that call returns.
+Result<> wait_until_frozen(const Cgroup& cgroup, const Clock& clock, MonoTime until) {
+  const Fd events(::openat(cgroup.fd(), "cgroup.events", O_RDONLY | O_CLOEXEC));
+  if (!events) return Error::from_errno(errno, "open cgroup.events");
+
+  while (clock.now() < until) {
+    char text[128];
+    const ssize_t size = ::pread(events.get(), text, sizeof text, 0);
+    if (size < 0) return Error::from_errno(errno, "read cgroup.events");
+    if (std::string_view(text, static_cast<size_t>(size)).contains("frozen 1")) return {};
+
+    // The kernel delays its notifications by up to 10 ms.
+    pollfd changed = {events.get(), POLLPRI, 0};
+    ::poll(&changed, 1, 1);
+  }
+  return {Code::kTimeout, "its processes did not pause in time"};
+}
+
 class ExecutorTask : public Task {
  public:
   ExecutorTask(std::shared_ptr<const Host> host, TaskHandle handle, std::vector<std::string> warnings, Beneath directory)
@@ -123,6 +141,14 @@ class ExecutorTask : public Task {
     if (number < 1 || number > 64) return {Code::kInvalid, std::format("{} is not a signal", number)};
     return call(Verb::kSignal, number);
   }
+
+  Result<> pause(MonoTime until) override {
+    if (!cgroup_) return {Code::kUnsupported, "it has no cgroup v2, whose freezer would pause it"};
+    STEPPE_TRY_VOID(call_until(Verb::kPause, until));
+    return wait_until_frozen(*cgroup_, host_->clock(), until);
+  }
+  Result<> resume() override { return call_until(Verb::kResume, {}); }
+  Result<> extend_lease(MonoTime end) override { return call_until(Verb::kLease, end); }
 
   Result<drivers::TaskStats> stats() override {
     STEPPE_TRY(bool gone, is_gone());
@@ -199,8 +225,24 @@ class ExecutorTask : public Task {
     return {};
   }
 
+  Result<> call_until(Verb verb, MonoTime until) {
+    STEPPE_TRY(const bool gone, is_gone());
+    if (gone) return has_ended();
+
+    const std::lock_guard lock(calling_);
+    STEPPE_TRY(const Reply reply, ask(verb, 0, 0, until));
+    switch (reply.error) {
+      case 0: return {};
+      case ESRCH: return has_ended();
+      case ETIMEDOUT: return {Code::kTimeout, "the pause had ended already"};
+      case ENOSYS:
+      case EOPNOTSUPP: return {Code::kUnsupported, "it was started by an earlier release: restart it"};
+      default: return Error::from_errno(reply.error, std::format("ask the executor of task {}", handle_.id));
+    }
+  }
+
   // With calling_ held. kNotFound: the executor has ended, or is about to.
-  Result<Reply> ask(Verb verb, int signal, int64_t grace_ms) {
+  Result<Reply> ask(Verb verb, int signal, int64_t grace_ms, MonoTime until = {}) {
     (void)executor_.signal(SIGCONT);  // one that somebody has stopped could not answer
     for (;;) {
       const bool fresh = !connection_.open();
@@ -210,7 +252,7 @@ class ExecutorTask : public Task {
         if (!socket.ok()) return {Code::kTimeout, std::format("task {}: {}", handle_.id, socket.error().message())};
         connection_ = Connection(std::move(*socket), host_->options().answer_limit);
       }
-      auto reply = connection_.call(verb, signal, grace_ms);
+      auto reply = connection_.call(verb, signal, grace_ms, until);
       if (reply.ok() || fresh || reply.error().code() != Code::kNotFound) return reply;
     }
   }
@@ -337,6 +379,7 @@ Result<std::unique_ptr<Task>> start_in(const std::shared_ptr<const Host>& host, 
   head.null_fd = host->dev_null();
   head.listen_fd = listener.get();
   head.record_fd = record.get();
+  head.lease_end_ns = config.lease_end ? config.lease_end->ns : 0;
   head.sync_record = host->options().sync_records ? 1 : 0;
   for (int fd : {host->dev_null(), listener.get(), record.get()}) launch.plan.inherit(fd);
   if (config.container && config.container->held_socket) {

@@ -12,7 +12,7 @@
 namespace steppe::isolate {
 
 inline constexpr uint32_t kPlanMagic = 0x314c5053;  // "SPL1"
-inline constexpr uint32_t kPlanVersion = 8;
+inline constexpr uint32_t kPlanVersion = 9;
 inline constexpr uint32_t kMaxPlanSize = 4u << 20;  // argv and env are most of it; the kernel's own limit is 2 MiB
 inline constexpr uint32_t kMaxSteps = 512;
 inline constexpr uint32_t kMaxInherited = 128;
@@ -106,6 +106,7 @@ struct PlanHead {
   uint32_t shared = 0;   // with standby: so many of the prelude's steps are run once, before any fork; the others by each
   int32_t held_fd = -1;  // kept open for the agents, which ask for it; -1: none
   int32_t times_dir_fd = -1;  // gets the times of the captured lines; -1: none are recorded
+  int64_t lease_end_ns = 0;   // CLOCK_BOOTTIME at which the task is killed; 0: never
 };
 
 }  // namespace steppe::isolate

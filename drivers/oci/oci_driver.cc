@@ -81,6 +81,9 @@ class ContainerTask final : public Task {
   }
   Result<> kill() override { return inner_->kill(); }
   Result<> signal(int number) override { return inner_->signal(number); }
+  Result<> pause(MonoTime until) override { return inner_->pause(until); }
+  Result<> resume() override { return inner_->resume(); }
+  Result<> extend_lease(MonoTime end) override { return inner_->extend_lease(end); }
   Result<drivers::TaskStats> stats() override { return inner_->stats(); }
   Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest request) override {
     if (request.tool_layers) {

@@ -198,6 +198,9 @@ class Guest final : public Task {
   Result<drivers::ExitResult> reap() override { return emulator_->reap(); }
   Result<> kill() override { return emulator_->kill(); }
   Result<> signal(int number) override { return emulator_->signal(number); }
+  Result<> pause(MonoTime until) override { return emulator_->pause(until); }
+  Result<> resume() override { return emulator_->resume(); }
+  Result<> extend_lease(MonoTime end) override { return emulator_->extend_lease(end); }
   Result<drivers::TaskStats> stats() override { return emulator_->stats(); }
   Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest request) override {
     return emulator_->exec(std::move(request));

@@ -23,6 +23,9 @@ class ClosedTask final : public drivers::Task {
   Result<> stop(int signal, Duration grace) override { return task_->stop(signal, grace); }
   Result<> kill() override { return task_->kill(); }
   Result<> signal(int number) override { return task_->signal(number); }
+  Result<> pause(MonoTime until) override { return task_->pause(until); }
+  Result<> resume() override { return task_->resume(); }
+  Result<> extend_lease(MonoTime end) override { return task_->extend_lease(end); }
   Result<drivers::TaskStats> stats() override { return task_->stats(); }
   Result<> destroy() override { return task_->destroy(); }
   Result<std::unique_ptr<drivers::ExecSession>> exec(drivers::ExecRequest) override {

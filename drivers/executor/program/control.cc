@@ -87,6 +87,7 @@ bool decode_request(std::span<const std::byte> bytes, Request& out) {
       case kVerb: out.verb = static_cast<Verb>(field.integer()); verb = true; break;
       case kSignalNumber: out.signal = static_cast<int>(field.integer()); break;
       case kGraceMs: out.grace_ms = field.integer(); break;
+      case kUntilNs: out.until_ns = field.integer(); break;
       default: break;  // from a newer agent
     }
   }

@@ -22,6 +22,7 @@ struct Request {
   Verb verb = Verb::kStatus;
   int signal = 0;
   int64_t grace_ms = 0;
+  int64_t until_ns = 0;
 };
 
 // False when the packet is no request, or one whose numbers are out of range.

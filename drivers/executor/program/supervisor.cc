@@ -7,6 +7,7 @@
 #include <linux/wait.h>
 
 #include "drivers/executor/program/control.h"
+#include "drivers/executor/program/freezer.h"
 #include "drivers/executor/program/log_file.h"
 #include "drivers/executor/program/system.h"
 #include "drivers/executor/protocol.h"
@@ -43,6 +44,7 @@ struct Rusage {
 struct Supervisor {
   PlanHead plan;
   Control control;
+  Freezer freezer;
   LogFile logs[2];
   int pipes[2] = {-1, -1};
   int signals = -1;
@@ -336,6 +338,15 @@ long serve(const Request& request) {
       g.kill_asked = true;
       kill_everything();
       return 0;
+    case Verb::kPause:
+      if (request.until_ns <= 0) return -EINVAL;
+      return g.main_ended ? -ESRCH : g.freezer.pause(g.plan.cgroup_fd, request.until_ns);
+    case Verb::kResume: return g.freezer.resume();
+    case Verb::kLease:
+      if (g.main_ended || g.kill_asked) return -ESRCH;
+      if (g.plan.lease_end_ns == 0) return -EOPNOTSUPP;
+      if (request.until_ns > g.plan.lease_end_ns) g.plan.lease_end_ns = request.until_ns;
+      return 0;
     case Verb::kHeld: return -ENOENT;  // Control answers where there is one
     case Verb::kLaunch:
     case Verb::kFork: return -EEXIST;
@@ -343,8 +354,24 @@ long serve(const Request& request) {
   return -ENOSYS;
 }
 
+// 0 stands for no deadline.
+int64_t earlier(int64_t a, int64_t b) { return a == 0 || (b != 0 && b < a) ? b : a; }
+
+// ppoll's clock stands still while the machine is suspended, so a lease is looked at each second.
+int64_t next_look_at_lease(int64_t now) {
+  return g.plan.lease_end_ns == 0 || g.kill_asked ? 0 : earlier(g.plan.lease_end_ns, now + 1'000'000'000);
+}
+
+void keep_pause_and_lease(int64_t now) {
+  if (!g.main_ended && !g.kill_asked && g.plan.lease_end_ns != 0 && now >= g.plan.lease_end_ns) {
+    g.kill_asked = true;
+    kill_everything();
+  }
+  g.freezer.resume_when_due(now);
+}
+
 int poll_timeout_ms(int64_t now) {
-  int64_t at = g.main_ended ? g.give_up_at : g.kill_at;
+  int64_t at = g.main_ended ? g.give_up_at : earlier(earlier(g.kill_at, g.freezer.until_ns()), next_look_at_lease(now));
   if (at == 0) return -1;
   int64_t ms = at <= now ? 0 : (at - now) / 1'000'000 + 1;
   return static_cast<int>(ms > 1'000'000 ? 1'000'000 : ms);
@@ -374,6 +401,7 @@ void run_until_ended() {
     bool children = reap();
     int64_t now = clock_ns(kBoottime);
     flush_times_when_due(now);
+    keep_pause_and_lease(now);
     if (!g.main_ended && g.kill_at != 0 && now >= g.kill_at) {
       g.kill_at = 0;
       kill_everything();
