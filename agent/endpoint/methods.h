@@ -10,6 +10,7 @@
 #include "agent/endpoint/methods_nodes.h"
 #include "agent/endpoint/methods_rollout.h"
 #include "agent/endpoint/methods_services.h"
+#include "agent/endpoint/methods_standby.h"
 #include "agent/endpoint/methods_tenancy.h"
 #include "agent/endpoint/methods_volumes.h"
 
@@ -184,6 +185,7 @@
   STEPPE_CONTAINERS_METHODS(X) \
   STEPPE_VOLUME_METHODS(X) \
   STEPPE_HOME_METHODS(X) \
+  STEPPE_STANDBY_METHODS(X) \
   STEPPE_ROLLOUT_METHODS(X) \
   STEPPE_NETBOOT_METHODS(X) \
   STEPPE_CLUSTER_METHODS(X) \

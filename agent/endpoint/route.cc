@@ -186,6 +186,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_data.inc"
 #include "agent/endpoint/routes_volumes.inc"
 #include "agent/endpoint/routes_homes.inc"
+#include "agent/endpoint/routes_standby.inc"
 #include "agent/endpoint/routes_rollout.inc"
 #include "agent/endpoint/routes_netboot.inc"
 #include "agent/endpoint/routes_cluster.inc"

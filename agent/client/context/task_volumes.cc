@@ -29,4 +29,9 @@ io::Task<VolumeWait::Acquired> VolumeWait::until_acquired(std::function<io::Task
   }
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the coroutine that overrides it keeps both
+io::Task<Result<>> TaskVolumes::renew_lease(std::string, io::Deadline) {
+  co_return Error(Code::kUnsupported, "this node keeps no leases");
+}
+
 }  // namespace steppe::client

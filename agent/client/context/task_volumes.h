@@ -34,6 +34,8 @@ class TaskVolumes {
 
   // Before each start of a task. Waits, until `stop`, for a volume that is in use, missing or hung, with an event.
   virtual io::Task<Result<Opened>> open(Request request, std::stop_token stop) = 0;
+  // Asks the leader to put off the automatic failover of the allocation's instance. kDenied: it has begun.
+  virtual io::Task<Result<>> renew_lease(std::string alloc_id, io::Deadline deadline);
 };
 
 // One volume that a task waits for.

@@ -2,6 +2,8 @@
 
 namespace steppe::client {
 
+io::Task<Result<>> TaskActions::extend_lease(MonoTime) { co_return Error(Code::kUnsupported, "the task has no lease"); }
+
 io::Task<HookEnv> TaskHook::recover(const TaskInput&) { co_return HookEnv(); }
 
 // NOLINTNEXTLINE(performance-unnecessary-value-param): the hooks that override it keep the token

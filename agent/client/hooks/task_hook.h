@@ -34,6 +34,7 @@ struct HookOutput {
   std::vector<drivers::DeviceNode> devices = {};
   std::optional<kernel::Fd> network_namespace = {};
   std::optional<drivers::Container> container = {};  // replaces TaskInput::container
+  std::optional<MonoTime> lease_end = {};  // as in drivers::TaskConfig
 };
 
 // All that a hook can do to its task.
@@ -48,6 +49,7 @@ class TaskActions {
   virtual void fail(TaskEvent why, TaskMachine::KillMode mode) = 0;
   virtual io::Task<void> signal(std::string name, std::string reason) = 0;  // a failure is logged
   virtual io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request) = 0;
+  virtual io::Task<Result<>> extend_lease(MonoTime end);  // as drivers::Task has it
 
   // Replaces what `hook` has returned. The running process keeps its environment; templates and `alloc exec` see the new one.
   virtual void update_env(const TaskHook& hook, HookEnv env) = 0;

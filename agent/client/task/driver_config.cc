@@ -66,7 +66,8 @@ Result<drivers::TaskConfig> driver_config(const TaskInput& input, std::string id
                              .mounts = std::move(prepared.mounts),
                              .devices = std::move(prepared.devices),
                              .network_namespace = std::move(prepared.network_namespace),
-                             .container = std::move(prepared.container)};
+                             .container = std::move(prepared.container),
+                             .lease_end = prepared.lease_end};
 
   for (const auto& [key, value] : prepared.process_env) {
     const std::string prefix = key + "=";

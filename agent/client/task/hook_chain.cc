@@ -20,6 +20,7 @@ void add_output(HookOutput& into, HookOutput output) {
   std::ranges::move(output.devices, std::back_inserter(into.devices));
   if (output.network_namespace) into.network_namespace = std::move(output.network_namespace);
   if (output.container) into.container = std::move(output.container);
+  if (output.lease_end) into.lease_end = output.lease_end;
 }
 
 io::Task<void> watch_with(TaskHook& hook, std::shared_ptr<const TaskInput> input, std::stop_token stop) {

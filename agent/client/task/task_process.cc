@@ -86,6 +86,18 @@ io::Task<Result<>> TaskProcess::signal(int number) {
   return ask(signals_, [number](drivers::Task& task) { return task.signal(number); });
 }
 
+io::Task<Result<>> TaskProcess::pause(MonoTime until) {
+  return ask(signals_, [until](drivers::Task& task) { return task.pause(until); });
+}
+
+io::Task<Result<>> TaskProcess::resume() {
+  return ask(signals_, [](drivers::Task& task) { return task.resume(); });
+}
+
+io::Task<Result<>> TaskProcess::extend_lease(MonoTime end) {
+  return ask(signals_, [end](drivers::Task& task) { return task.extend_lease(end); });
+}
+
 io::Task<Result<drivers::TaskStats>> TaskProcess::stats() {
   return ask(readings_, [](drivers::Task& task) { return task.stats(); });
 }

@@ -38,6 +38,9 @@ class TaskProcess {
   io::Task<Result<>> stop(int signal, Duration grace);
   io::Task<Result<>> kill();
   io::Task<Result<>> signal(int number);
+  io::Task<Result<>> pause(MonoTime until);
+  io::Task<Result<>> resume();
+  io::Task<Result<>> extend_lease(MonoTime end);
   io::Task<Result<drivers::TaskStats>> stats();
   io::Task<Result<kernel::Fd>> held_socket();
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request);

@@ -72,6 +72,11 @@ class TaskRunner final : private TaskActions {
   io::Task<Result<>> signal(int number, std::string name, std::string reason = "User requested");
   io::Task<Result<drivers::TaskStats>> stats();
   io::Task<Result<kernel::Fd>> held_socket() { return process_.held_socket(); }
+  // Whether the driver has an attempt, whose processes may run. The next three are those of drivers::Task.
+  bool has_process() const { return process_.exists(); }
+  io::Task<Result<>> pause(MonoTime until) { return process_.pause(until); }
+  io::Task<Result<>> resume() { return process_.resume(); }
+  io::Task<Result<>> extend_lease(MonoTime end) override { return process_.extend_lease(end); }
   io::Task<Result<std::unique_ptr<drivers::ExecSession>>> exec(drivers::ExecRequest request) override;
 
   // Lets go of the driver's task without ending it: the agent leaves.

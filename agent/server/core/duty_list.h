@@ -38,6 +38,7 @@ enum class Duty : uint8_t {
   kVolumeAdoption,
   kDrainMoves,
   kHomes,
+  kStandby,
   kSnapshots,
 
   kConditions,

@@ -55,6 +55,8 @@ class RootKeyRecord;
 class ServerRecord;
 class ServiceSet;
 class SnapshotScheduleStatus;
+class Standby;
+class StandbySettings;
 class StickyClaim;
 class TaskFailure;
 class VariableRecord;

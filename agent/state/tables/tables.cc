@@ -45,7 +45,7 @@ constexpr auto kAll =
             kBackupStatus, kAclTokens, kAuthMethods, kAclPolicies, kAclRoles, kBindingRules, kTokenDigests,
             kAclBootstrap, kOneTimeTokens, kOneTimeOwners, kServices, kWithdrawnServices, kIntentions, kKeys, kKeyFence,
             kSessions, kSessionLocks, kLockDelays, kConnectAuthority, kConnectNames, kHostVolumes, kStickyClaims,
-            kClaimMark, kVolumeMoves, kHomes, kHomeIndex, kHomeSettings, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages,
+            kClaimMark, kVolumeMoves, kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages,
             kImageCertificates, kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles,
             kProfileTexts, kNetbootSettings, kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets);
 

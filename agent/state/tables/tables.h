@@ -201,6 +201,10 @@ inline constexpr ItemTable<std::string> kHomeIndex{
     "home_index", "HomeMetadata", kBookkeeping, ends::with_row(kHomes, stored_value), kRestored};
 inline constexpr ItemTable<schema::HomeSettings> kHomeSettings{
     "home_settings", "HomeMetadata", kBookkeeping, ends::kWithCluster, kRestored};
+inline constexpr auto kStandbySettings = kHomeSettings.as<schema::StandbySettings>();  // "standby"
+// By home_key(). A row ends when the nodes that it names have deleted their copies, or are removed.
+inline constexpr ItemTable<schema::Standby> kStandbys{
+    "standby", "Standby", kBookkeeping, ends::by_duty("standby"), kRestored};
 // By {namespace, id}.
 inline constexpr ItemTable<schema::CSIVolume> kCsiVolumes{
     "csi_volume", "CSIVolume", kUserData, ends::kByOwner, kRestored};

@@ -1,0 +1,68 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "agent/schema/standby.pb.h"
+#include "agent/state/snapshot.h"
+#include "init/base/bytes.h"
+
+// The words and rows that servers and nodes share for standby copies (decision 0330). Pure, and for any thread.
+//
+// A moment is a directory with the volumes of one instance as a power cut would have left them. A standby copy is a
+// moment on another node. The leader refreshes it by these orders:
+//
+//   node     order      effect
+//   home     kTake      pauses the writers, clones what has changed, and holds the moment
+//   standby  kReceive   makes a spare directory equal to the complete copy
+//   both     kPass      the mover's steps, which make the spare equal to the moment
+//   standby  kComplete  exchanges the spare and the complete copy
+//   home     kRelease   lets go of the moment
+//
+// A failover sends kInstall, which copies the complete copy into the standby node's own volumes.
+namespace steppe::volumes {
+
+namespace standby_order {
+inline constexpr const char *kTake = "take", *kRelease = "release";
+inline constexpr const char *kReceive = "receive", *kPass = "pass", *kComplete = "complete";
+inline constexpr const char *kInspect = "inspect", *kInstall = "install";
+inline constexpr const char *kList = "list", *kDiscard = "discard";
+}  // namespace standby_order
+
+// Why a copy was not made. These words are stored and sent.
+namespace standby_fault {
+inline constexpr const char* kTooLarge = "too-large";  // for a copy that the job has not asked for
+inline constexpr const char* kPauseTooLong = "pause-too-long";
+inline constexpr const char* kNoNode = "no-node";  // no other node could run the job
+inline constexpr const char* kNoRoom = "no-room";
+inline constexpr const char* kSourceUnfit = "source-unfit";  // the home is down, failing or emptied
+inline constexpr const char* kFailed = "failed";
+}  // namespace standby_fault
+
+inline constexpr const char *kFailoverRunning = "running", *kFailoverComplete = "complete", *kFailoverFailed = "failed";
+
+// A node has the first attribute if it takes these orders and enforces leases, and the second while it has a copy.
+inline constexpr const char* kTakesStandbyAttribute = "storage.standby";
+inline constexpr const char* kHasStandbyAttribute = "unique.storage.has_standby";
+
+inline constexpr std::string_view kStandbySettingsId = "standby";
+inline constexpr Bytes kLargestDefaultCopy = Bytes::gib(10);
+
+// The same as home_key() of its home.
+std::string instance_key(const schema::InstanceName& instance);
+schema::InstanceName instance_of(const schema::Home& home);
+
+// The cluster's setting. Absent in an existing cluster whose owner has not chosen, where it counts as off.
+std::optional<bool> makes_standby_copies(const state::Snapshot& snapshot);
+
+// Returns the row only if it has a complete copy on a node that is up.
+std::optional<schema::Standby> usable_standby(const state::Snapshot& snapshot, std::string_view key);
+// While this holds, no task of the instance may start.
+bool is_failing_over(const state::Snapshot& snapshot, std::string_view key);
+
+// What a node needs in order to take a moment of the home's volumes and host paths that its job uses. It has no volumes
+// if there are none, or if the job or the home's node is gone.
+schema::MomentRequest moment_request(const state::Snapshot& snapshot, const schema::Home& home);
+
+}  // namespace steppe::volumes
