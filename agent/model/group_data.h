@@ -47,6 +47,8 @@ std::vector<std::string> data_warnings(const schema::Job& job);
 // Details of task events: what a task waits for before it may start, and a VOLUME of its image below one of its mounts.
 inline constexpr const char* kHeldBackFor = "held_back_for";
 inline constexpr const char* kHiddenByImage = "hidden_by_image";
+// Beside kHeldBackFor: the task waits for data that its node no longer finds.
+inline constexpr const char* kDataMissing = "data_missing";
 // A task event has this detail when its allocation was stopped before it had taken over its sticky disk.
 inline constexpr const char* kDiskNotTaken = "disk_not_taken";
 // Whether the allocation has had its group's sticky disk, going by its task states.

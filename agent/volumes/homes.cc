@@ -1,8 +1,11 @@
 #include "agent/volumes/homes.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
+#include <utility>
 
+#include "agent/model/alloc_status.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/item_index.h"
@@ -89,6 +92,45 @@ bool mark_moved(schema::Home& home, std::span<const MovedVolume> moved, const st
   return any;
 }
 
+std::vector<schema::HomeData> named_data(const schema::HomeCopy& copy, const schema::Job& job,
+                                         const schema::TaskGroup& group) {
+  const std::vector<model::GroupData> asked = model::group_data(group);
+  std::vector<schema::HomeData> named;
+  for (const schema::HomeData& data : copy.data()) {
+    const auto uses = [&](const model::GroupData& one) {
+      return names_data(one, data) && model::is_lasting(job, group, one);
+    };
+    if (std::ranges::any_of(asked, uses)) named.push_back(data);
+  }
+  return named;
+}
+
+bool has_fault(const schema::HomeData& data) { return !data.fault().empty(); }
+
+bool is_same_place(const schema::HomeData& a, const schema::HomeData& b) {
+  return a.kind() == b.kind() && a.name() == b.name();
+}
+
+// The lost data that an import of another volume on this node leaves to be restored.
+std::vector<schema::HomeData> still_lost(const state::Snapshot& snapshot, const schema::Home& home,
+                                         const std::string& node_id) {
+  std::vector<schema::HomeData> lost = data_at_stake(snapshot, home);
+  std::erase_if(lost, is_unchanged);
+  if (home.copies(0).node_id() == node_id) {
+    std::erase_if(lost, std::not_fn(has_fault));
+    return lost;
+  }
+
+  for (schema::HomeData& data : lost) {
+    schema::HomeData expected;
+    expected.set_kind(data.kind());
+    expected.set_name(data.name());
+    expected.set_fault(kPathEmpty);
+    data = std::move(expected);
+  }
+  return lost;
+}
+
 }  // namespace
 
 std::string home_key(const schema::Home& home) { return key_of({home.namespace_(), home.job_id(), home.name()}); }
@@ -136,14 +178,8 @@ bool is_at_home(const state::Snapshot& snapshot, const state::AllocView& alloc) 
 
 std::vector<schema::HomeData> used_data(const state::Snapshot& snapshot, const schema::HomeCopy& copy,
                                         const schema::Job& job, const schema::TaskGroup& group) {
-  const std::vector<model::GroupData> asked = model::group_data(group);
-  std::vector<schema::HomeData> used;
-  for (const schema::HomeData& data : copy.data()) {
-    const auto uses = [&](const model::GroupData& one) {
-      return names_data(one, data) && model::is_lasting(job, group, one);
-    };
-    if (std::ranges::any_of(asked, uses) && !was_deleted(snapshot, copy, data)) used.push_back(data);
-  }
+  std::vector<schema::HomeData> used = named_data(copy, job, group);
+  std::erase_if(used, [&](const schema::HomeData& data) { return was_deleted(snapshot, copy, data); });
   return used;
 }
 
@@ -153,6 +189,54 @@ std::string describe_data(std::span<const schema::HomeData> data) {
   for (const schema::HomeData& one : data)
     parts.push_back(one.name().empty() ? one.kind() : one.kind() + " " + one.name());
   return join(parts, " and ");
+}
+
+bool is_unchanged(const schema::HomeData& data) { return !data.digest().empty() && !data.changed(); }
+
+bool has_same_content(const schema::HomeData& data, const schema::HomeCopy& other) {
+  return is_unchanged(data) && std::ranges::any_of(other.data(), [&](const schema::HomeData& there) {
+           return is_same_place(there, data) && there.digest() == data.digest();
+         });
+}
+
+std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, const schema::Home& home) {
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  if (!view || home.copies().empty()) return {};
+
+  const schema::Job job = view->decode();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  if (group == nullptr) return {};
+  if (std::cmp_greater_equal(model::alloc_index(home.name()).value_or(0), std::max<int64_t>(group->count(), 1)))
+    return {};
+
+  std::vector<schema::HomeData> data = named_data(home.copies(0), job, *group);
+  std::erase_if(data, [](const schema::HomeData& one) { return one.kind() == model::kStickyDisk; });
+  return data;
+}
+
+Loss loss_of(const state::Snapshot& snapshot, const schema::Home& home) {
+  if (home.copies().empty() || home.copies(0).accepted()) return Loss::kNone;
+  const schema::HomeCopy& newest = home.copies(0);
+  const auto node = find_node(snapshot, newest.node_id());
+  const bool absent =
+      !node || node->status() == state::NodeStatus::kDown || node->status() == state::NodeStatus::kDisconnected;
+  if (!absent && !newest.emptied() && std::ranges::none_of(newest.data(), has_fault)) return Loss::kNone;
+
+  const std::vector<schema::HomeData> data = data_at_stake(snapshot, home);
+  if (data.empty()) return Loss::kNone;
+  const bool missing = std::ranges::any_of(data, has_fault);
+  if (!missing && !newest.emptied() && (!absent || std::ranges::all_of(data, is_unchanged))) return Loss::kNone;
+
+  if (newest.released()) return Loss::kReleased;
+  if (!node) return Loss::kNodeRemoved;
+  if (missing) return Loss::kMissing;
+  if (newest.emptied()) return Loss::kStartedEmpty;
+  const auto is_deleted = [&](const schema::HomeData& one) { return was_deleted(snapshot, newest, one); };
+  return std::ranges::any_of(data, is_deleted) ? Loss::kVolumeDeleted : Loss::kNone;
+}
+
+bool has_lost_data(const state::Snapshot& snapshot, const schema::Home& home) {
+  return loss_of(snapshot, home) != Loss::kNone;
 }
 
 std::optional<bool> waits_for_homes(const state::Snapshot& snapshot) {
@@ -187,6 +271,7 @@ void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor)
   schema::HomeCopy& copy = *copy_on(home, node_id);
   copy.set_generation(floor);
   copy.clear_released();
+  copy.clear_accepted();
   copy.clear_moved_to();
   sort_copies(home);
 }
@@ -200,13 +285,79 @@ void follow_move(const state::Snapshot& snapshot, schema::Home& home, const sche
   target->set_node_id(source.moved_to());
   if (const auto node = find_node(snapshot, source.moved_to())) target->set_node_name(std::string(node->name()));
   target->set_generation(source.generation() + 1);
+  target->set_emptied(source.emptied());
   for (const schema::HomeData& data : source.data()) {
     if (data.moved_to() != source.moved_to()) continue;
     schema::HomeData& arrived = *target->add_data();
     arrived.set_kind(data.kind());
     arrived.set_name(data.name());
   }
+
+  // The target's record tells restored servers of the move, should the source never return.
+  for (const schema::HomeOrigin& origin : source.moved_from()) {
+    const bool is_this_move = origin.node_id() == source.node_id() || origin.node_id() == source.moved_to();
+    if (!is_this_move && find_node(snapshot, origin.node_id())) *target->add_moved_from() = origin;
+  }
+  schema::HomeOrigin& origin = *target->add_moved_from();
+  origin.set_node_id(source.node_id());
+  origin.set_generation(source.generation());
   sort_copies(home);
+}
+
+void put_restored_copy(const state::Snapshot& snapshot, schema::Home& home, const schema::HomeCopy& arrived) {
+  schema::HomeCopy restored;
+  restored.set_node_id(arrived.node_id());
+  restored.set_node_name(arrived.node_name());
+  restored.set_restored(true);
+
+  // What the node holds besides stays its data.
+  schema::HomeCopy* copy = copy_on(home, arrived.node_id());
+  if (copy == nullptr) copy = home.add_copies();
+  restored.set_generation(copy->generation());
+  for (const schema::HomeData& data : copy->data()) {
+    if (data.moved_to().empty() && !copy->released()) *restored.add_data() = data;
+  }
+
+  for (const schema::HomeData& data : arrived.data()) {
+    schema::HomeData filled;
+    filled.set_kind(data.kind());
+    filled.set_name(data.name());
+    filled.set_volume_id(data.volume_id());
+    filled.set_path(data.path());
+    put_data(restored, filled);
+  }
+
+  const std::string node_id = arrived.node_id();  // `arrived` may be part of `home`.
+  *copy = std::move(restored);
+  home.clear_differing_nodes();
+  make_newest(home, node_id, snapshot.index());
+}
+
+std::vector<schema::ItemWrite> writes_after_import(const state::Snapshot& snapshot, std::string_view space,
+                                                   const std::string& node_id, const schema::HomeData& volume) {
+  std::vector<schema::ItemWrite> writes;
+  const auto node = find_node(snapshot, node_id);
+  if (!node) return writes;
+
+  schema::HomeCopy arrived;
+  arrived.set_node_id(node_id);
+  arrived.set_node_name(std::string(node->name()));
+  *arrived.add_data() = volume;
+
+  for (schema::Home& home : homes_with(snapshot, space, {.kind = volume.kind(), .name = volume.name()})) {
+    // An instance whose home is up has lost its data there, and not on this node.
+    const Loss loss = loss_of(snapshot, home);
+    const bool lost_in_place = loss == Loss::kMissing || loss == Loss::kStartedEmpty;
+    if (loss == Loss::kNone || (lost_in_place && home.copies(0).node_id() != node_id)) continue;
+
+    const std::vector<schema::HomeData> lost = still_lost(snapshot, home, node_id);
+    put_restored_copy(snapshot, home, arrived);
+    for (const schema::HomeData& data : lost) {
+      if (!is_same_place(data, volume)) put_data(*home.mutable_copies(0), data);
+    }
+    std::ranges::move(home_writes(snapshot, home), std::back_inserter(writes));
+  }
+  return writes;
 }
 
 std::vector<schema::ItemWrite> home_writes(const state::Snapshot& snapshot, const schema::Home& home) {

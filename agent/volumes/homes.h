@@ -21,6 +21,11 @@ namespace steppe::volumes {
 
 inline constexpr std::string_view kHomeSettingsId = "scheduler";
 
+// The values of HomeData.fault.
+inline constexpr const char *kPathEmpty = "empty", *kOtherFileSystem = "other-file-system";
+// The values of Home.tie.
+inline constexpr const char *kTieWaits = "waits", *kTiePrefers = "prefers", *kTieSameContent = "same-content";
+
 std::string home_key(const schema::Home& home);
 std::optional<schema::Home> find_home(const state::Snapshot& snapshot, const state::AllocView& alloc);
 std::vector<schema::Home> homes_of_job(const state::Snapshot& snapshot, std::string_view space, std::string_view job);
@@ -43,6 +48,30 @@ std::vector<schema::HomeData> used_data(const state::Snapshot& snapshot, const s
 // "named volume pg and sticky disk"
 std::string describe_data(std::span<const schema::HomeData> data);
 
+// Whether this is a host path that still has the content which it had before the instance first started on it.
+bool is_unchanged(const schema::HomeData& data);
+// Whether `other` has, or began with, the content of this unchanged host path.
+bool has_same_content(const schema::HomeData& data, const schema::HomeCopy& other);
+
+// ---- Loss ----
+
+enum class Loss : uint8_t {
+  kNone,
+  kMissing,  // A path at its home is empty or on another file system.
+  kStartedEmpty,  // It has started without the data that it had.
+  kNodeRemoved,  // Its home was removed from the cluster.
+  kVolumeDeleted,  // Its dynamic volume was deleted while its home was down.
+  kReleased,  // The owner lets it start without a home that is down, removed or emptied.
+};
+// How the instance has lost its data. kNone once the owner has restored the data or accepted the loss, and for an
+// instance that no job has.
+Loss loss_of(const state::Snapshot& snapshot, const schema::Home& home);
+// Nothing may copy or back up the volumes of such a home.
+bool has_lost_data(const state::Snapshot& snapshot, const schema::Home& home);
+// The volumes and host paths of the newest copy that the instance's job names, also deleted ones. Empty if no job has
+// the instance. A job that is stopped or scaled to 0 has its first.
+std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, const schema::Home& home);
+
 // The scheduler setting. Absent in a cluster from before homes whose owner has not chosen, where it counts as off.
 std::optional<bool> waits_for_homes(const state::Snapshot& snapshot);
 schema::ItemWrite home_settings_write(const schema::HomeSettings& settings);
@@ -56,6 +85,15 @@ void sort_copies(schema::Home& home);
 void make_newest(schema::Home& home, const std::string& node_id, uint64_t floor = 0);
 // Adds the copy that the move of `source` has made, unless that node has a newer one. `source` is not part of `home`.
 void follow_move(const state::Snapshot& snapshot, schema::Home& home, const schema::HomeCopy& source);
+// Records that a failover or a restore has put the data on `arrived.node_id`. That becomes the newest copy, whatever the
+// node has recorded before, and the loss ends. Other copies stay, and are not released. Of `arrived`, the node's id and
+// name count, and of its data the kind, name, volume id and path. Store it with writes_for() of
+// agent/server/homes/home_changes.h, which also ends sticky claims on other nodes.
+void put_restored_copy(const state::Snapshot& snapshot, schema::Home& home, const schema::HomeCopy& arrived);
+// The writes for a finished import into `volume` on the node. It restores that volume for each instance that has lost
+// it. An instance with other lost volumes goes on waiting for those. Call it again on a new snapshot after kExists.
+std::vector<schema::ItemWrite> writes_after_import(const state::Snapshot& snapshot, std::string_view space,
+                                                   const std::string& node_id, const schema::HomeData& volume);
 // The writes that store `home`, or erase it if it has no copies. They fail with kExists if its row has changed since
 // the snapshot, and there are none if it is stored as it is.
 std::vector<schema::ItemWrite> home_writes(const state::Snapshot& snapshot, const schema::Home& home);

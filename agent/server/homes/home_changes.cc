@@ -50,6 +50,7 @@ void expect_newer_copy(const state::Snapshot& snapshot, schema::Home& home, Home
   older.set_moved_to(older.newer_on());
   for (schema::HomeData& data : *older.mutable_data()) data.set_moved_to(older.newer_on());
   volumes::follow_move(snapshot, home, older);
+  volumes::copy_on(home, older.newer_on())->clear_moved_from();  // A start has made that copy, and not a move.
 }
 
 Result<> check_not_moved(const state::Snapshot& snapshot, const HomeCopy& copy) {
