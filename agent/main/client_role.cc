@@ -255,6 +255,9 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   client::VolumeSettings volumes = volume_settings_of(settings, places.state_dir);
   config.disk_places = disk_places(*role->containers_, volumes, about);
   volumes.named_dir = role->containers_->data_root() + "/volumes";
+  volumes.allow_host_paths = settings.docker_plugin.allow_host_paths || settings.podman_plugin.allow_host_paths;
+  volumes.own_dirs = {real_path(settings.server_dir), config.state_dir, real_path(places.alloc_dir),
+                      real_path(role->containers_->data_root()), real_path(volumes.volumes_dir)};
   config.named_volume_dir = volumes.named_dir;
   config.host_path_root = volumes.host_path_root;
   volumes.catalog = role->services_->catalog_lookup();

@@ -99,6 +99,8 @@ class DiskLog final : public LogStore {
   // Moves records from the front of `batch` into pending_ while the segment has room.
   void take_fitting(LogBatch& batch);
   void put(Record record);
+  // Makes pending_ end with a page, or with the segment.
+  void fill_page();
   uint64_t room() const { return settings_.segment.count - end_ - pending_.size(); }
 
   io::Directory& directory_;
@@ -124,6 +126,8 @@ struct DiskLog::Opened {
   std::unique_ptr<DiskLog> log;
   Saved saved;
   bool torn = false;  // a write that a crash had cut was dropped
+  // Not empty: the dropped bytes were garbled, and may have been an acknowledged batch. This file keeps them.
+  std::string garbled_file = {};
 };
 
 // Puts together what the log says and where the newest snapshot stands: the entries after it, or none

@@ -144,6 +144,8 @@ class Node {
   const std::optional<Error>& starved() const { return starved_; }
   // A write to the log has not returned for some seconds. Writes still wait for it.
   bool stalled() const { return stalled_; }
+  // start() has dropped a garbled end of the log, which may have held the last acknowledged batch.
+  bool log_was_damaged() const { return log_was_damaged_; }
   // On a leader: how long the peer's answer to a heartbeat is overdue. nullopt: it has never answered.
   std::optional<Duration> overdue(PeerId peer) const;
   // On a follower: how long ago it heard of a committed entry that it has still not applied.
@@ -219,6 +221,8 @@ class Node {
   MonoTime awaited_since_;
   bool leader_gone_ = false;             // its connection closed, and it was not heard since
   bool diverged_ = false;
+  bool log_was_damaged_ = false;
+  std::optional<MonoTime> abstains_until_;  // after such damage it takes no part in elections, unless a leader is heard
   Index snapshot_index_ = 0;
   uint64_t bytes_since_snapshot_ = 0;
   uint64_t snapshot_size_ = 0;  // of the last one that this process has taken or restored

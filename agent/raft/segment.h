@@ -26,18 +26,22 @@ namespace steppe::raft {
 // one before it is durable, so a valid record proves that everything before its batch was durable once:
 // a hole before it is corruption, a hole within or after the last batch is a write that a crash cut.
 // The first record of a segment in use is its header.
+//
+// A disk that loses power can garble the whole page that it was writing. So kDurable records fill the last page of each
+// batch, and no page holds two batches. Logs without that filling are read by the same rules.
 enum class RecordKind : uint8_t {
   kHeader = 1,     // index, term: of the last entry before this segment; payload: SegmentHeader
   kEntry = 2,      // payload: data
   kHardState = 3,  // payload: term, vote, commit
   kTruncate = 4,   // entries from index on are gone
   kReset = 5,      // the log starts anew after index, term: a snapshot took its place
-  kDurable = 6,    // proves the batch before it; written when nothing else follows, and at an orderly end
+  kDurable = 6,    // proves the batch before it; written when nothing else follows, at an orderly end, and as filling
 };
 
 inline constexpr uint8_t kRecordVersion = 1;
 inline constexpr size_t kRecordHeaderSize = 32;
 inline constexpr size_t kMinSegmentSize = 4096;
+inline constexpr size_t kLogPageSize = 4096;
 
 struct Record {
   RecordKind kind = RecordKind::kEntry;
@@ -74,6 +78,7 @@ struct SegmentScan {
   std::vector<Record> records;  // views into the scanned bytes
   uint64_t end = 0;             // where the next record would stand
   bool torn = false;            // something that is not a record follows: a cut write, or an old life's bytes
+  bool garbled = false;         // what follows is neither of these for certain, so the last batch is in doubt
 };
 
 // Reads a segment. `end`: where it is known to end, from the header of the next one; then anything

@@ -39,10 +39,13 @@ inline constexpr const char *kFreeze = "freeze", *kThaw = "thaw", *kRetire = "re
 inline constexpr const char *kReceive = "receive", *kOpen = "open", *kDiscard = "discard";
 inline constexpr const char *kBeginPass = "begin-pass", *kDescribe = "describe", *kRead = "read";
 inline constexpr const char *kCompare = "compare", *kWrite = "write";
+inline constexpr const char* kDownload = "download";  // It concerns the order's allocations, and no volume.
 }  // namespace order
 
 // A node has this attribute if it takes orders.
 inline constexpr const char* kRecordsMovesAttribute = "storage.records_moves";
+// A node has this attribute if it transfers host paths, holes and all extended attributes, and takes order::kDownload.
+inline constexpr const char* kTransfersAllAttribute = "storage.transfers_all";
 // A node has one attribute with this prefix for each record of a copy. Its value is "STATE MOVE-ID".
 inline constexpr std::string_view kCopyAttributes = "unique.storage.copy.";
 std::string copy_attribute(const schema::VolumeMove& move);

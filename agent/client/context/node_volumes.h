@@ -24,6 +24,10 @@ class NodeVolumes : public TaskVolumes {
     std::function<void()> refresh_node;  // describe() would say something new
     std::function<void(io::Task<void>)> spawn;
     std::stop_token stop;
+    // Begins to download the images and artifacts of an allocation that runs on another node, and keeps them for `keep`
+    // from now. `alloc` has its job. Returns at once: true when all are here, false while they are on their way. An error
+    // ends the download, and the next call begins it again.
+    std::function<Result<bool>(const schema::Allocation& alloc, Duration keep)> download_ahead = {};
   };
   // Finds what an earlier agent left, and spawns the upkeep. Returns when all is mounted again, or after a few seconds.
   virtual io::Task<void> start(Owner owner) = 0;

@@ -25,6 +25,8 @@ struct VolumeSettings {
   std::string volumes_dir, plugin_dir, records_dir, csi_dir;
   std::string named_dir;  // It holds the named volumes of containers as NAMESPACE/NAME.
   std::string host_path_root;  // beneath which containers' host paths lie; "": the host's own
+  bool allow_host_paths = false;  // containers may bind them
+  std::vector<std::string> own_dirs = {};  // They hold the agent's state, and are nobody's host path.
   std::map<std::string, MountSettings> mounts;
   resolver::CatalogLookup catalog = {};  // for the names of file servers
 };

@@ -27,7 +27,8 @@ ServerInfo server_info(const schema::ServerRecord& record) {
           .as_needed = record.as_needed(),
           .zone = record.zone(),
           .http_address = record.http_address(),
-          .member_id = record.member_id()};
+          .member_id = record.member_id(),
+          .log_damaged_at = record.log_damaged_at()};
 }
 
 void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
@@ -44,6 +45,7 @@ void fill_record(const ServerInfo& server, schema::ServerRecord& record) {
   record.set_zone(server.zone);
   record.set_http_address(server.http_address);
   record.set_member_id(server.member_id);
+  record.set_log_damaged_at(server.log_damaged_at);
 }
 
 std::vector<ServerInfo> stored_servers(const state::Snapshot& snapshot) {

@@ -33,6 +33,7 @@ struct ServerInfo {
   std::string zone;  // servers of one may fail together; empty: not known
   std::string http_address;  // empty: not known
   std::string member_id;  // empty: it has no issued certificate, or an older program
+  int64_t log_damaged_at = 0;  // Unix nanoseconds of the start that dropped the damaged end of its log; 0: none did
   friend bool operator==(const ServerInfo&, const ServerInfo&) = default;
 };
 
