@@ -5,6 +5,7 @@
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/schema/api.pb.h"
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/conditions.pb.h"

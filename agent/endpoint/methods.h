@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/methods_acl.h"
+#include "agent/endpoint/methods_backups.h"
 #include "agent/endpoint/methods_cluster.h"
 #include "agent/endpoint/methods_conditions.h"
 #include "agent/endpoint/methods_containers.h"
@@ -180,6 +181,7 @@
   STEPPE_TENANCY_METHODS(X) \
   STEPPE_NODES_METHODS(X) \
   STEPPE_DATA_METHODS(X) \
+  STEPPE_BACKUP_METHODS(X) \
   STEPPE_CONDITION_METHODS(X) \
   STEPPE_CONTAINERS_METHODS(X) \
   STEPPE_VOLUME_METHODS(X) \

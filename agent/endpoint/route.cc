@@ -184,6 +184,7 @@ constexpr HttpRoute kRoutes[] = {
 #include "agent/endpoint/routes_conditions.inc"
 #include "agent/endpoint/routes_containers.inc"
 #include "agent/endpoint/routes_data.inc"
+#include "agent/endpoint/routes_backups.inc"
 #include "agent/endpoint/routes_volumes.inc"
 #include "agent/endpoint/routes_homes.inc"
 #include "agent/endpoint/routes_rollout.inc"

@@ -132,6 +132,12 @@ std::vector<LeaderDuty> data_duties() {
        .delay = 5s,
        .period = 5s,
        .retry = {1min, 1min}},
+      {.id = Duty::kBackups,
+       .name = "backups",
+       .failure = "the list of backups is not saved yet",
+       .watches = {tables::kBackupSettings, tables::kBackupWriter, tables::kBackupRepositories},
+       .period = 5s,
+       .retry = kEachSecond},
   };
 }
 

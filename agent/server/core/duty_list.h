@@ -39,6 +39,7 @@ enum class Duty : uint8_t {
   kDrainMoves,
   kHomes,
   kSnapshots,
+  kBackups,
 
   kConditions,
   kStoredConditions,

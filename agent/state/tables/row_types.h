@@ -11,6 +11,8 @@ class ACLRole;
 class ACLToken;
 class AgentRefusal;
 class AutopilotConfiguration;
+class BackupRepository;
+class BackupSettings;
 class CSIPluginInstance;
 class CSIVolume;
 class CertificateExpiry;

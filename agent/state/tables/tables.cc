@@ -5,6 +5,7 @@
 
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/api.pb.h"
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/schema/channel.pb.h"
 #include "agent/schema/cluster.pb.h"
@@ -42,7 +43,8 @@ constexpr auto kAll =
             kNodeReplacements, kAbsentNodes, kNodeHolds, kNodeStays, kShutdownDrains, kQueuedMeta, kNamespaces,
             kNamespaceStarts, kQuotas, kVariables, kJobScalingEvents, kJobTags, kJobRestarts, kJobDenials,
             kTaskFailures, kConditions, kNotificationTargets, kAnnouncedConditions, kFailingTargets, kBackupSchedule,
-            kBackupStatus, kAclTokens, kAuthMethods, kAclPolicies, kAclRoles, kBindingRules, kTokenDigests,
+            kBackupStatus, kBackupSettings, kBackupWriter, kBackupRepositories,
+            kAclTokens, kAuthMethods, kAclPolicies, kAclRoles, kBindingRules, kTokenDigests,
             kAclBootstrap, kOneTimeTokens, kOneTimeOwners, kServices, kWithdrawnServices, kIntentions, kKeys, kKeyFence,
             kSessions, kSessionLocks, kLockDelays, kConnectAuthority, kConnectNames, kHostVolumes, kStickyClaims,
             kClaimMark, kVolumeMoves, kHomes, kHomeIndex, kHomeSettings, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages,

@@ -123,6 +123,15 @@ inline constexpr SealedTable<std::string> kBackupSchedule{
     "backup_schedule", "SnapshotSchedule", kUserData, ends::kByOwner, kNotInDrill};
 inline constexpr ItemTable<schema::SnapshotScheduleStatus> kBackupStatus{
     "backup_status", "SnapshotScheduleStatus", kBookkeeping, ends::with_row(kBackupSchedule, whole_id), kRestored};
+// One row, whose secret is a BackupKeys. A drill has it too, and may read the target.
+inline constexpr SealedTable<schema::BackupSettings> kBackupSettings{
+    "backup_settings", "BackupSettings", kUserData, ends::kByOwner, kRestored};
+// One empty row. Without it the cluster neither writes to the target nor prunes it.
+inline constexpr ItemTable<std::string> kBackupWriter{
+    "backup_writer", "BackupSettings", kBookkeeping, ends::with_row(kBackupSettings, whole_id), kDropped};
+// By the repository's path.
+inline constexpr ItemTable<schema::BackupRepository> kBackupRepositories{
+    "backup_repository", "BackupRepository", kBookkeeping, ends::by_duty("backups"), kRestored};
 
 // ---- Access ----
 

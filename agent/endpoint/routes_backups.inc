@@ -1,0 +1,10 @@
+// Rows of route.cc: backups of the cluster's state and of its homes.
+{kGet, "/v1/operator/backup", kBackupStatus, kNone, kReply, "", "", "list"},
+{kWrites, "/v1/operator/backup", kBackupSetup, kJson},
+{kDelete, "/v1/operator/backup", kBackupDisable, kNone, kEmpty},
+{kWrites, "/v1/operator/backup/pause", kBackupPause, kJson},
+{kWrites, "/v1/operator/backup/run", kBackupRun},
+{kGet, "/v1/job/:job_id/backups", kBackupStatusOfJob, kNone, kReply, "", "", "list"},
+{kWrites, "/v1/job/:job_id/backups", kBackupRunOfJob},
+{kWrites, "/v1/job/:job_id/backups/restore", kBackupRestore, kJson},
+{kDelete, "/v1/job/:job_id/backups/restore", kBackupCancelRestore},
