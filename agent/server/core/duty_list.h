@@ -40,6 +40,7 @@ enum class Duty : uint8_t {
   kHomes,
   kStandby,
   kSnapshots,
+  kBackups,
 
   kConditions,
   kStoredConditions,
