@@ -14,7 +14,7 @@ steppe_room(agent/main
         agent/cli agent/cli/core agent/config agent/jobspec agent/telemetry drivers/api drivers/executor
         agent/ui agent/monitoring/metrics agent/client/containers agent/fetch/registry drivers/oci
         agent/client/devices drivers/devices drivers/raw_exec drivers/exec drivers/mock
-        drivers/java drivers/launcher drivers/qemu agent/client/volumes
+        drivers/java drivers/launcher drivers/qemu agent/client/standby agent/client/volumes
         agent/client/container_tools agent/client/docker_socket agent/fetch/copy
         agent/client/node_logs agent/logs/forward agent/logs/settings agent/server/backups agent/server/logs
   SYSTEM systemd crypto

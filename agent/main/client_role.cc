@@ -23,6 +23,7 @@
 #include "agent/client/devices/cluster_profiles.h"
 #include "agent/client/history_endpoint.h"
 #include "agent/client/node_home.h"
+#include "agent/client/standby/standby_orders.h"
 #include "agent/client/volumes/volume_host.h"
 #include "agent/main/volume_settings.h"
 #include "agent/services/proxy/sidecar_command.h"
@@ -263,6 +264,7 @@ Result<std::unique_ptr<ClientRole>> ClientRole::create(const Settings& settings,
   volumes.catalog = role->services_->catalog_lookup();
   role->volumes_ = client::VolumeHost::make(*role->loop_, role->logger_, servers, std::move(volumes), settings.region);
   config.volumes = role->volumes_.get();
+  role->standby_ = std::make_unique<client::StandbyOrders>(*role->volumes_);
   config.refresh_network = network_refresher(about, *role->containers_, role->table_);
   client::ArtifactSettings artifact = settings.artifact;
   artifact.alloc_dir = places.alloc_dir;
@@ -297,6 +299,7 @@ void ClientRole::add_methods(endpoint::Dispatcher& dispatcher) {
   client::serve_history(dispatcher, *client_);
   disks_->serve(dispatcher);
   volumes_->serve(dispatcher);
+  standby_->serve(dispatcher);
   logs_->serve(*client_, dispatcher);
   sampler_->serve(dispatcher);
 }

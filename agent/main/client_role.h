@@ -22,6 +22,7 @@ namespace steppe::client {
 struct ContainerTools;
 class NodeLogs;
 class NodeSampler;
+class StandbyOrders;
 class VolumeHost;
 }
 namespace steppe::logs {
@@ -117,6 +118,7 @@ class ClientRole {
   std::unique_ptr<client::EndpointLink> link_;
   std::unique_ptr<TaskApi> task_api_;
   std::unique_ptr<client::VolumeHost> volumes_;
+  std::unique_ptr<client::StandbyOrders> standby_;
   std::unique_ptr<client::docker::NodeContainers> docker_sockets_;
   std::unique_ptr<client::NodeLogs> logs_;
   std::unique_ptr<client::Client> client_;

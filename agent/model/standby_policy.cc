@@ -38,8 +38,8 @@ Result<Duration> duration_of_key(const DurationKey& key, const std::string& text
 Result<> check_group_standby(const schema::Job& job, const schema::TaskGroup& group) {
   STEPPE_TRY(const StandbyPolicy policy, parse_standby_policy(job, group));
   if (job.type() != "service" && policy.wanted.value_or(false))
-    return {Code::kInvalid, std::format("only a service has standby copies: remove meta {} and {}", kStandbyKey,
-                                        kFailoverKey)};
+    return {Code::kInvalid,
+            std::format("only a service has standby copies: remove meta {} and {}", kStandbyKey, kFailoverKey)};
 
   for (const schema::Task& task : group.tasks()) {
     for (const char* key : {kStandbyKey, kStandbyPauseKey, kFailoverKey}) {
@@ -67,7 +67,8 @@ Result<StandbyPolicy> parse_standby_policy(const schema::Job& job, const schema:
   const std::string failover = group_meta_word(job, group, kFailoverKey).value_or("manual");
   if (failover == "manual") return policy;
   if (!policy.wanted.value_or(true))
-    return Error(Code::kInvalid, std::format("meta {} needs a standby copy, which {} turns off", kFailoverKey, kStandbyKey));
+    return Error(Code::kInvalid,
+                 std::format("meta {} needs a standby copy, which {} turns off", kFailoverKey, kStandbyKey));
 
   policy.wanted = true;
   policy.lease = kDefaultFailoverLease;

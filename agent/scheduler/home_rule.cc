@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/model/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/item_index.h"
@@ -25,6 +26,7 @@ bool is_absent(const state::Snapshot& snapshot, std::string_view node_id) {
 
 // A `disconnect` block says what happens while a node is absent. It says nothing of drains and updates.
 bool waits_by_default(const HomeSeeker& seeker, std::string_view node_id) {
+  if (model::standby_policy(seeker.job, seeker.group).lease) return true;
   if (seeker.group.count() != 1 || !volumes::waits_for_homes(seeker.snapshot).value_or(false)) return false;
   return !seeker.group.has_disconnect() || !is_absent(seeker.snapshot, node_id);
 }

@@ -16,6 +16,7 @@
 #include "agent/server/scheduling/plan_applier.h"
 #include "agent/server/events/search_endpoint.h"
 #include "agent/server/services/services.h"
+#include "agent/server/standby/standbys.h"
 #include "agent/server/sweeper/sweeper.h"
 #include "agent/server/tenancy/tenancy.h"
 #include "agent/server/nodes/update_batcher.h"
@@ -81,6 +82,7 @@ struct Server::Parts {
   WorkerEndpoint workers;
   KeyringEndpoint keys;
   MetaQueue meta{core};
+  Standbys standbys{core};
   Sweeper sweeper{core};
 };
 
@@ -102,6 +104,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
   parts_->search.add_methods(dispatcher);
   parts_->volumes.add_methods(dispatcher);
   parts_->homes.add_methods(dispatcher);
+  parts_->standbys.add_methods(dispatcher);
   parts_->workers.add_methods(dispatcher);
   parts_->keys.add_methods(dispatcher);
   parts_->meta.add_methods(dispatcher);
@@ -109,6 +112,7 @@ void Server::add_methods(endpoint::Dispatcher& dispatcher) {
 
 void Server::reach_nodes_by(endpoint::Caller& nodes) {
   parts_->volumes.reach_nodes_by(nodes);
+  parts_->standbys.reach_nodes_by(nodes);
   parts_->tenancy.reach_nodes_by(nodes);
   parts_->meta.reach_nodes_by(nodes);
 }
@@ -124,6 +128,7 @@ void Server::establish() {
   parts_->leader.start();
   parts_->volumes.lead();
   parts_->homes.lead();
+  parts_->standbys.lead();
   parts_->tenancy.lead();
   parts_->services.lead();
   parts_->meta.lead();

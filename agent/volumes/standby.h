@@ -37,6 +37,8 @@ inline constexpr const char* kPauseTooLong = "pause-too-long";
 inline constexpr const char* kNoNode = "no-node";  // no other node could run the job
 inline constexpr const char* kNoRoom = "no-room";
 inline constexpr const char* kSourceUnfit = "source-unfit";  // the home is down, failing or emptied
+inline constexpr const char* kUnsupported = "unsupported";  // a task cannot be paused, or a file cannot be copied
+inline constexpr const char* kInterrupted = "interrupted";  // by a restart or a lost link; it is tried again soon
 inline constexpr const char* kFailed = "failed";
 }  // namespace standby_fault
 

@@ -1,5 +1,7 @@
 #include "agent/cli/job/commands.h"
 
+#include "agent/cli/job/job_standby.h"
+
 #include "agent/cli/core/shared_flags.h"
 #include "agent/cli/job/job_file.h"
 #include "agent/cli/job/job_grant.h"
@@ -247,6 +249,18 @@ std::vector<Command> job_home_rows() {
        "of several copies of a job's data, use the one on that node",
        {{"instance", kText, instance}},
        job_home_keep},
+      {"job home copy",
+       "<job>",
+       "refresh the standby copy of a job's data now",
+       {{"instance", kText, "only this group, or GROUP[INDEX] (default: all)"}},
+       job_home_copy},
+      {"job home failover",
+       "<job>",
+       "start a job on the standby copy of its data",
+       {{"instance", kText, "only this group, or GROUP[INDEX] (default: those whose home has failed)"},
+        {"replace", kSwitch, "delete the files that the copy's node has in volumes of the same names"},
+        {"yes", kSwitch, "do not ask"}},
+       job_home_failover},
   };
 }
 

@@ -2,6 +2,7 @@
 
 #include "agent/cli/core/show.h"
 #include "agent/cli/job/commands.h"
+#include "agent/cli/job/job_standby.h"
 #include "agent/schema/homes.pb.h"
 #include "init/base/text.h"
 
@@ -53,6 +54,7 @@ io::Task<int> job_home_list(Context& context, const Flags& flags) {
 
   if (reply.homes().empty()) context.ui().line(std::format("No node has data of job \"{}\"", flags.words()[0]));
   else print_homes(context, reply);
+  print_standbys(context, co_await standbys_of_job(context, flags));
   co_return 0;
 }
 

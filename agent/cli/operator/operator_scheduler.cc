@@ -6,6 +6,7 @@
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/plan.pb.h"
 #include "agent/schema/rpc.pb.h"
+#include "agent/schema/standby.pb.h"
 
 namespace steppe::cli {
 
@@ -14,6 +15,7 @@ namespace {
 constexpr const char* kSchedulerPath = "/v1/operator/scheduler/configuration";
 // It has its own route, so that a tool which writes Nomad's whole configuration does not turn it off.
 constexpr const char* kHomeSettingsPath = "/v1/operator/scheduler/homes";
+constexpr const char* kStandbySettingsPath = "/v1/operator/scheduler/standby";
 
 // Switches that were given, with or without =false.
 void merge(const Flags& flags, const char* name, const std::function<void(bool)>& set) {
@@ -42,6 +44,8 @@ io::Task<int> scheduler_get_config(Context& context, const Flags& flags) {
   if (flags.on("json")) co_return print_value(context, *answer);
   schema::HomeSettings homes;  // Older servers lack the route, and do not wait.
   (void)co_await context.get_into(kHomeSettingsPath, {}, &homes);
+  schema::StandbySettings standby;
+  (void)co_await context.get_into(kStandbySettingsPath, {}, &standby);
 
   const gotemplate::Value& config = field(*answer, "SchedulerConfig");
   const gotemplate::Value& preemption = field(config, "PreemptionConfig");
@@ -57,6 +61,7 @@ io::Task<int> scheduler_get_config(Context& context, const Flags& flags) {
                                 {"Preemption SysBatch Scheduler", flag(preemption, "SysBatchSchedulerEnabled")},
                                 {"Node Limit For Feasibility Checks", number("NodeLimitForFeasibilityChecks")},
                                 {"Wait For Homes", show_flag(homes.wait_for_homes())},
+                                {"Standby Copies", show_flag(standby.standby_copies())},
                                 {"Modify Index", number("ModifyIndex")}}));
   co_return 0;
 }
@@ -88,6 +93,14 @@ io::Task<int> scheduler_set_config(Context& context, const Flags& flags) {
     schema::HomeSettings stored;
     put = co_await context.put_into(kHomeSettingsPath, {}, homes, &stored);
     if (!put.ok()) co_return fail(context, "setting -wait-for-homes", put.error());
+  }
+
+  if (done.updated() && flags.given("standby-copies")) {
+    schema::StandbySettingsRequest standby;
+    standby.set_standby_copies(flags.on("standby-copies"));
+    schema::StandbySettings stored;
+    put = co_await context.put_into(kStandbySettingsPath, {}, standby, &stored);
+    if (!put.ok()) co_return fail(context, "setting -standby-copies", put.error());
   }
 
   context.ui().line(done.updated() ? "Scheduler configuration updated!"

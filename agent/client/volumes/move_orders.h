@@ -15,6 +15,16 @@ namespace steppe::client {
 // thread of the client.
 class MoveOrders {
  public:
+  // One node's side of a pass of the mirror.
+  struct Pass {
+    std::string id;
+    std::optional<volumes::MirrorSource> source = {};
+    std::optional<volumes::MirrorTarget> target = {};
+
+    // (blocks)
+    Result<schema::MoveAnswer> step(const schema::MoveOrder& order, const std::string& path, volumes::CopyState state);
+  };
+
   MoveOrders(NodeLink& node, PathUses& uses, CopyRecords& records, HostVolumes& host_volumes,
              const VolumeTransfers& transfers)
       : node_(node), uses_(uses), records_(records), host_volumes_(host_volumes), transfers_(transfers) {}
@@ -24,14 +34,6 @@ class MoveOrders {
   io::Task<void> run(std::stop_token stop);
 
  private:
-  struct Pass {
-    std::string id;
-    std::optional<volumes::MirrorSource> source = {};
-    std::optional<volumes::MirrorTarget> target = {};
-
-    // (blocks)
-    Result<schema::MoveAnswer> step(const schema::MoveOrder& order, const std::string& path, volumes::CopyState state);
-  };
   struct Work {
     io::HangGuard disk;  // A write that was given up ends before the next step begins.
     std::shared_ptr<Pass> pass = {};

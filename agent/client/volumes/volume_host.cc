@@ -13,6 +13,7 @@
 #include "agent/client/volumes/move_orders.h"
 #include "agent/client/volumes/node_mounts.h"
 #include "agent/client/volumes/transfers.h"
+#include "agent/schema/standby.pb.h"
 #include "agent/volumes/access.h"
 #include "agent/volumes/rows.h"
 #include "init/sys/kernel/host_file.h"
@@ -51,6 +52,7 @@ class WholeVolumeHost final : public VolumeHost {
     node_.client = std::make_unique<Owner>(std::move(owner));
     co_await copies_.load();
     co_await transfers_.recover();
+    if (extension_ != nullptr) co_await extension_->start();
     spawn(moves_.run(stop));
     spawn(full_.run(stop));
     spawn(transfers_.run(stop));
@@ -71,6 +73,7 @@ class WholeVolumeHost final : public VolumeHost {
     plugins_.describe(node);
     copies_.describe(node);
     full_.describe(node);
+    if (extension_ != nullptr) extension_->describe(node);
   }
 
   io::Task<Result<Opened>> open(Request request, std::stop_token stop) override {
@@ -111,6 +114,16 @@ class WholeVolumeHost final : public VolumeHost {
   }
 
   TaskPlugins& plugins() override { return plugins_; }
+  NodeLink& link() override { return node_; }
+  PathUses& uses() override { return uses_; }
+  void extend(Extension& extension) override { extension_ = &extension; }
+
+  io::Task<Result<>> renew_lease(std::string alloc_id, io::Deadline deadline) override {
+    schema::FailoverLeaseRequest request;
+    request.set_alloc_id(std::move(alloc_id));
+    const auto renewed = co_await node_.call<endpoint::Method::kStandbyLease>(request, deadline);
+    co_return renewed.ok() ? Result<>() : Error(renewed.error());
+  }
 
  private:
   std::vector<VolumeHold> holds() const {
@@ -268,6 +281,7 @@ class WholeVolumeHost final : public VolumeHost {
   CsiMounts csi_mounts_{node_, plugins_};
   io::Event mounted_{node_.loop}, restored_{node_.loop};
   std::stop_token stop_;
+  Extension* extension_ = nullptr;
 };
 
 }  // namespace

@@ -5,18 +5,39 @@
 #include "agent/client/context/node_volumes.h"
 #include "agent/client/volumes/volume_settings.h"
 #include "agent/endpoint/dispatcher.h"
+#include "agent/schema/homes.pb.h"
 #include "init/base/log.h"
 
 namespace steppe::client {
 
+struct NodeLink;
+class PathUses;
+
 // The parts of this room as one.
 class VolumeHost : public NodeVolumes {
  public:
+  // What a room above this one keeps of volumes. Loop thread.
+  class Extension {
+   public:
+    virtual ~Extension() = default;
+    // link() has its client by then, and no task has started.
+    virtual io::Task<void> start() = 0;
+    virtual void describe(schema::Node& node) const = 0;
+    // May put an earlier state of a volume into `path`, which a move is about to fill.
+    virtual io::Task<Result<>> seed(std::string space, schema::HomeData data, std::string path,
+                                    std::stop_token stop) = 0;
+  };
+
   // Loop and servers outlive it.
   static std::unique_ptr<VolumeHost> make(io::Loop& loop, const log::Logger& logger, endpoint::Caller& servers,
                                           VolumeSettings settings, std::string region);
   // Answers the leader's calls while the client runs.
   virtual void serve(endpoint::Dispatcher& dispatcher) = 0;
+
+  // Before start(). The extension lives for as long as the client runs.
+  virtual void extend(Extension& extension) = 0;
+  virtual NodeLink& link() = 0;
+  virtual PathUses& uses() = 0;
 };
 
 }  // namespace steppe::client

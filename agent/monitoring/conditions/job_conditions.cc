@@ -9,6 +9,7 @@
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/placement_diagnosis.h"
 #include "agent/monitoring/conditions/right_conditions.h"
+#include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/monitoring/conditions/task_diagnosis.h"
 #include "agent/schema/alloc.pb.h"
@@ -72,6 +73,7 @@ class JobExamination {
     examine_ports();
     if (job_.status() != state::JobStatus::kDead) examine_upstreams(snapshot_, spec_, history_.acls, out_);
     examine_copies(snapshot_, spec_, out_);
+    examine_standbys(snapshot_, spec_, out_);
     return std::move(suspects_);
   }
 

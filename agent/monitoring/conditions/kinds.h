@@ -39,6 +39,9 @@ inline constexpr Kind kDataSplit{"data-split", kWarning};
 inline constexpr Kind kDataLost{"data-lost", kCritical};
 inline constexpr Kind kDataNotKept{"data-not-kept", kWarning};
 inline constexpr Kind kHomesNotAwaited{"homes-not-awaited", kInfo};
+inline constexpr Kind kStandbyStale{"standby-stale", kWarning};
+inline constexpr Kind kStandbyOff{"standby-off", kInfo};
+inline constexpr Kind kFailoverFailed{"failover-failed", kCritical};
 inline constexpr Kind kRunsSkipped{"runs-skipped", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kDeploymentFailed{"deployment-failed", kCritical};
 inline constexpr Kind kRunFailed{"run-failed", kCritical};
@@ -64,19 +67,14 @@ inline constexpr Kind kLogsFailing{"logs-failing", kWarning, std::chrono::second
 inline constexpr Kind kNotificationFailing{"notification-failing", kWarning, std::chrono::minutes(1)};
 inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 
-inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,     kServiceStarting,
-                                  kPortUnpublished,  kItemMissing,      kTaskFailing,
-                                  kTaskWaiting,      kAccessDenied,     kCallDenied,
-                                  kUnplaced,         kTaskHeldBack,     kWaitsForHome,
-                                  kDataSplit,        kDataLost,         kDataNotKept,
-                                  kHomesNotAwaited,  kRunsSkipped,      kDeploymentFailed,
-                                  kRunFailed,        kRestartFailed,    kNodeDown,
-                                  kNodeDisconnected, kNodeFull,         kVolumeFull,
-                                  kVolumeMoving,     kVolumeMoveFailed, kDiskFailing,
-                                  kDeviceUnhealthy,  kMachineCrashed,   kServerDown,
-                                  kQuorumAtRisk,     kTwoServers,       kAgentRefused,
-                                  kProfileFailed,    kRolloutPaused,    kCertificateExpiring,
-                                  kChannelFailing,   kLogsFailing,      kNotificationFailing,
-                                  kBackupStale};
+inline constexpr Kind kKinds[] = {
+    kServiceDown,      kCheckFailing,   kServiceStarting,     kPortUnpublished, kItemMissing,      kTaskFailing,
+    kTaskWaiting,      kAccessDenied,   kCallDenied,          kUnplaced,        kTaskHeldBack,     kWaitsForHome,
+    kDataSplit,        kDataLost,       kDataNotKept,         kHomesNotAwaited, kStandbyStale,     kStandbyOff,
+    kFailoverFailed,   kRunsSkipped,    kDeploymentFailed,    kRunFailed,       kRestartFailed,    kNodeDown,
+    kNodeDisconnected, kNodeFull,       kVolumeFull,          kVolumeMoving,    kVolumeMoveFailed, kDiskFailing,
+    kDeviceUnhealthy,  kMachineCrashed, kServerDown,          kQuorumAtRisk,    kTwoServers,       kAgentRefused,
+    kProfileFailed,    kRolloutPaused,  kCertificateExpiring, kChannelFailing,  kLogsFailing,      kNotificationFailing,
+    kBackupStale};
 
 }  // namespace steppe::conditions

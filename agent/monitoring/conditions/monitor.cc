@@ -94,7 +94,7 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
         if (const Result<AllocId> id = AllocId::parse(tail); id.ok()) mark_owner(snapshot.alloc(*id));
       } else if ((head == tables::kAbsentNodes || head == tables::kMachines) && !tail.empty()) {
         marked_.insert(Subject::node(std::string(tail)));
-      } else if (head == tables::kHomes) {
+      } else if (head == tables::kHomes || head == tables::kStandbys) {
         const std::vector<std::string_view> parts = split(tail, '\0');
         if (parts.size() == 3 && !parts[1].empty()) mark_job(snapshot, parts[0], parts[1]);
       } else if (head == tables::kAclPolicies) {
@@ -208,6 +208,7 @@ void Monitor::update_cluster() {
 
   Findings findings = examine_cluster(snapshot, members_(), certificates_, wall);
   examine_home_settings(snapshot, findings);
+  examine_standby_settings(snapshot, findings);
   if (!channel_problem_.empty())
     findings.add(kChannelFailing, "",
                  {"machines get no updates: " + channel_problem_, "see " + steps::channel_status()});

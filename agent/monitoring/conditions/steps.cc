@@ -3,6 +3,8 @@
 #include <format>
 
 #include "agent/http/message.h"
+#include "agent/schema/codec.h"
+#include "agent/schema/standby.pb.h"
 #include "agent/server/rights/task_rules.h"
 
 namespace steppe::conditions::steps {
@@ -151,6 +153,26 @@ Advice keep_copy(const Copy& copy) { return change_home("job home keep", copy); 
 Advice release_copy(const Copy& copy) { return change_home("job home release", copy); }
 
 Advice wait_for_homes() { return CommandLine("operator scheduler set-config -wait-for-homes"); }
+
+Advice make_standby_copies() { return CommandLine("operator scheduler set-config -standby-copies"); }
+
+Advice refresh_standby(const Copy& copy) {
+  return CommandLine("job home copy").in(copy.job.space).option("-instance", copy.instance).operand(copy.job.id);
+}
+
+Advice fail_over(const Copy& copy, const std::string& question) {
+  CommandLine command("job home failover");
+  command.in(copy.job.space).option("-instance", copy.instance).operand(copy.job.id);
+  if (question.empty()) return command;
+
+  schema::StandbyChangeRequest request;
+  request.set_job_id(std::string(copy.job.id));
+  request.set_instance(copy.instance);
+  schema::AdviceCall call =
+      button("Fail over", {"PUT", job_path(copy.job, "failover"), schema::write_json(request)}, "submit-job");
+  call.set_question(question);
+  return command.call(std::move(call));
+}
 
 Advice end_drain(std::string_view node_id) { return CommandLine("node drain -disable").operand(short_form(node_id)); }
 

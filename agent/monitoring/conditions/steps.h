@@ -67,6 +67,8 @@ Advice allow_call(std::string_view source, std::string_view destination);
 Advice keep_copy(const Copy& copy);
 Advice release_copy(const Copy& copy);
 Advice wait_for_homes();
+Advice make_standby_copies();
+Advice refresh_standby(const Copy& copy);
 Advice end_drain(std::string_view node_id);
 Advice drain_with_data(std::string_view node_id);
 Advice cancel_move(Named volume, std::string_view node_id);
@@ -86,5 +88,8 @@ Advice test_target(std::string_view target);
 // These have a button that first shows what the node holds.
 Advice remove_member(const Member& member, std::string_view node_id);
 Advice purge_node(std::string_view node_id);
+
+// This has a button that first asks `question`, unless that is empty.
+Advice fail_over(const Copy& copy, const std::string& question);
 
 }  // namespace steppe::conditions::steps

@@ -14,6 +14,7 @@
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/rows.h"
+#include "agent/volumes/standby.h"
 
 namespace steppe::server {
 namespace {
@@ -126,6 +127,10 @@ Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeR
 
   if (core_.loop.now() < claims_from_) {
     reply.set_waiting_for("the nodes to report their data after a restore");
+    co_return Outcome<>();
+  }
+  if (volumes::is_failing_over(snapshot, volumes::home_key(request.homes(0)))) {
+    reply.set_waiting_for("the end of a failover");
     co_return Outcome<>();
   }
   if (is_misplaced(snapshot, *alloc) || has_lost_its_disk(snapshot, *alloc, request.homes(0).copies(0))) {

@@ -13,6 +13,7 @@
 #include "agent/server/membership/server_selection.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/homes.h"
+#include "agent/volumes/standby.h"
 
 namespace steppe::server {
 
@@ -76,6 +77,9 @@ io::Task<Outcome<>> Replica::write_founders() {
     schema::HomeSettings homes;
     homes.set_wait_for_homes(true);
     batch.add(volumes::home_settings_write(homes));
+    schema::StandbySettings standby;
+    standby.set_standby_copies(true);
+    batch.put(tables::kStandbySettings, volumes::kStandbySettingsId, standby);
   }
   STEPPE_CO_TRY_VOID(co_await batch.commit(core));
   co_return Outcome<>();

@@ -34,6 +34,8 @@ MoveLink::Done MoveLink::call(endpoint::Method method, const endpoint::Message& 
 MoveLink::Done MoveLink::order(End end, const char* verb, schema::MoveAnswer& answer, schema::MoveOrder details) const {
   details.set_verb(verb);
   *details.mutable_move() = move;
+  if (deliver) co_return co_await deliver(node_id(end), std::move(details), answer);
+
   const bool brief = details.verb() == volumes::order::kInspect || details.verb() == volumes::order::kList;
 
   schema::VolumeImportRequest request;

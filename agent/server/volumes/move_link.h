@@ -19,6 +19,8 @@ struct MoveLink {
   schema::VolumeMove move;
   std::stop_token stop;
   std::function<void(const char* step, uint64_t done_bytes, uint64_t total_bytes)> report = {};
+  // Takes an order to a node, if the orders belong to a standby copy and not to a move.
+  std::function<Done(std::string node_id, schema::MoveOrder order, schema::MoveAnswer& answer)> deliver = {};
 
   const std::string& node_id(End end) const {
     return end == End::kSource ? move.source_node_id() : move.target_node_id();

@@ -37,19 +37,18 @@ constexpr state::ItemKind listed(const Table& table) {
 
 constexpr auto list_of(const auto&... table) { return std::array{listed(table)...}; }
 
-constexpr auto kAll =
-    list_of(kServers, kClusterFacts, kRestoreSlices, kRootKeys, kClusterAuthority, kMembers, kMemberNotices,
-            kMemberHorizon, kAgentRefusals, kJoinTokens, kCertificateExpiries, kIntroducedNodes, kNodeHolders,
-            kNodeReplacements, kAbsentNodes, kNodeHolds, kNodeStays, kShutdownDrains, kQueuedMeta, kNamespaces,
-            kNamespaceStarts, kQuotas, kVariables, kJobScalingEvents, kJobTags, kJobRestarts, kJobDenials,
-            kTaskFailures, kConditions, kNotificationTargets, kAnnouncedConditions, kFailingTargets, kBackupSchedule,
-            kBackupStatus, kBackupSettings, kBackupWriter, kBackupRepositories,
-            kAclTokens, kAuthMethods, kAclPolicies, kAclRoles, kBindingRules, kTokenDigests,
-            kAclBootstrap, kOneTimeTokens, kOneTimeOwners, kServices, kWithdrawnServices, kIntentions, kKeys, kKeyFence,
-            kSessions, kSessionLocks, kLockDelays, kConnectAuthority, kConnectNames, kHostVolumes, kStickyClaims,
-            kClaimMark, kVolumeMoves, kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages,
-            kImageCertificates, kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles,
-            kProfileTexts, kNetbootSettings, kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets);
+constexpr auto kAll = list_of(
+    kServers, kClusterFacts, kRestoreSlices, kRootKeys, kClusterAuthority, kMembers, kMemberNotices, kMemberHorizon,
+    kAgentRefusals, kJoinTokens, kCertificateExpiries, kIntroducedNodes, kNodeHolders, kNodeReplacements, kAbsentNodes,
+    kNodeHolds, kNodeStays, kShutdownDrains, kQueuedMeta, kNamespaces, kNamespaceStarts, kQuotas, kVariables,
+    kJobScalingEvents, kJobTags, kJobRestarts, kJobDenials, kTaskFailures, kConditions, kNotificationTargets,
+    kAnnouncedConditions, kFailingTargets, kBackupSchedule, kBackupStatus, kBackupSettings, kBackupWriter,
+    kBackupRepositories, kAclTokens, kAuthMethods, kAclPolicies, kAclRoles, kBindingRules, kTokenDigests, kAclBootstrap,
+    kOneTimeTokens, kOneTimeOwners, kServices, kWithdrawnServices, kIntentions, kKeys, kKeyFence, kSessions,
+    kSessionLocks, kLockDelays, kConnectAuthority, kConnectNames, kHostVolumes, kStickyClaims, kClaimMark, kVolumeMoves,
+    kHomes, kHomeIndex, kHomeSettings, kStandbys, kCsiVolumes, kCsiSecrets, kCsiPlugins, kImages, kImageCertificates,
+    kImageShares, kMachines, kChannel, kRollouts, kRolloutNodes, kLeases, kProfiles, kProfileTexts, kNetbootSettings,
+    kNetbootRules, kOfferedImages, kNetbootPins, kNetbootSecrets);
 
 // Returns whether each name is used once, and each parent is listed before its children.
 constexpr bool is_well_ordered() {

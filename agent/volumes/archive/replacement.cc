@@ -147,11 +147,15 @@ Result<bool> has_volume_data(const Beneath& volume) {
 }
 
 Result<> stage_replacement(const Beneath& volume, client::ByteSource& archive) {
+  return stage_replacement(volume, [&](const Beneath& into) { return unpack_whole(into, archive); });
+}
+
+Result<> stage_replacement(const Beneath& volume, const std::function<Result<>(const Beneath&)>& fill) {
   STEPPE_TRY_VOID(volume.make_directories(staged("unpacking"), 0700));
   STEPPE_TRY(const Beneath unpacking, volume.sub(staged("unpacking")));
   STEPPE_TRY(const Attributes top, read_attributes(volume, "."));  // for an archive without an entry for its top
   STEPPE_TRY_VOID(write_attributes(unpacking, ".", top));
-  STEPPE_TRY_VOID(unpack_whole(unpacking, archive));
+  STEPPE_TRY_VOID(fill(unpacking));
   STEPPE_TRY_VOID(sync_volume(volume));
 
   STEPPE_TRY_VOID(volume.make_directories(staged("old"), 0700));

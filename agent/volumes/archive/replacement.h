@@ -1,5 +1,7 @@
 #pragma once
 
+#include <functional>
+
 #include "agent/fetch/byte_source.h"
 #include "init/sys/kernel/beneath.h"
 
@@ -18,6 +20,8 @@ Result<bool> has_volume_data(const kernel::Beneath& volume);
 // Steps 1 to 3, in a volume without kStaging.
 // The tar archive is not trusted: nothing is written outside the volume or through a link.
 Result<> stage_replacement(const kernel::Beneath& volume, client::ByteSource& archive);
+// The same with the files that `fill` puts into an empty directory.
+Result<> stage_replacement(const kernel::Beneath& volume, const std::function<Result<>(const kernel::Beneath&)>& fill);
 
 // Step 4 if step 3 was reached; otherwise puts the old files back. Also after a crash, and may be repeated.
 Result<> settle_replacement(const kernel::Beneath& volume);

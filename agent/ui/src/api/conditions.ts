@@ -12,6 +12,7 @@ export interface AdviceCall {
   Body: string;
   Capabilities: string[];
   RemovesNode: string;
+  Question?: string;
 }
 
 export interface Condition {

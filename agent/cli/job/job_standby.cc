@@ -1,0 +1,172 @@
+// `job home copy` and `job home failover`.
+#include "agent/cli/job/job_standby.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/cli/job/commands.h"
+#include "init/base/text.h"
+
+namespace steppe::cli {
+namespace {
+
+constexpr Duration kStandbyPollPeriod = std::chrono::milliseconds(100);
+constexpr Duration kStandbyOutageLimit = std::chrono::minutes(1);
+
+std::string standby_route(const Flags& flags, std::string_view verb) {
+  return std::format("/v1/job/{}/{}", http::percent_encode(flags.words()[0]), verb);
+}
+
+schema::StandbyChangeRequest standby_request(const Flags& flags) {
+  schema::StandbyChangeRequest request;
+  request.set_job_id(flags.words()[0]);
+  request.set_instance(flags.text("instance"));
+  return request;
+}
+
+std::string age_of_copy(const Context& context, int64_t copied_at) {
+  const Duration age(std::max<int64_t>(0, context.now_ns() - copied_at));
+  return format_duration(std::chrono::duration_cast<std::chrono::seconds>(age));
+}
+
+// Returns the instance's row once `is_over` says so, or nothing if it has none any more. Elections do not end the wait.
+io::Task<Result<std::optional<schema::Standby>>> follow_standby(Context& context, const Flags& flags, std::string name,
+                                                                std::function<bool(const schema::Standby&)> is_over) {
+  for (MonoTime answered = context.loop().now();;) {
+    schema::StandbyReply reply;
+    const Result<> got = co_await context.get_into(standby_route(flags, "standby"), {}, &reply);
+    if (!got.ok() && context.loop().now() - answered > kStandbyOutageLimit) co_return got.error();
+
+    if (got.ok()) {
+      answered = context.loop().now();
+      const auto is_it = [&](const schema::Standby& one) { return one.instance().name() == name; };
+      const auto row = std::ranges::find_if(reply.standbys(), is_it);
+      if (row == reply.standbys().end()) co_return std::optional<schema::Standby>();
+      if (is_over(*row)) co_return std::optional(*row);
+    }
+    STEPPE_CO_TRY_VOID(co_await io::sleep_for(context.loop(), kStandbyPollPeriod, {}));
+  }
+}
+
+io::Task<Result<>> await_copy(Context& context, const Flags& flags, schema::Standby requested) {
+  const std::string& name = requested.instance().name();
+  const auto is_served = [&](const schema::Standby& row) {
+    return row.served_requests() >= requested.requests() || row.requests() < requested.requests();
+  };
+  STEPPE_CO_TRY(const auto row, co_await follow_standby(context, flags, name, is_served));
+  if (!row || row->requests() < requested.requests())
+    co_return Error(Code::kCancelled, name + ": the request has ended");
+  if (!row->fault().empty()) co_return Error(Code::kIo, name + ": " + row->error());
+
+  const auto paused = std::chrono::ceil<std::chrono::milliseconds>(Duration(row->paused()));
+  context.ui().line(
+      printable(std::format("Copied {} to node {}: sent {} of {}, paused for {} ms", name, row->node_name(),
+                            size_text(row->sent_bytes()), size_text(row->moment().disk_bytes()), paused.count())));
+  co_return Result<>();
+}
+
+io::Task<Result<>> await_failover(Context& context, const Flags& flags, schema::Standby begun) {
+  const std::string& name = begun.instance().name();
+  std::string shown;
+  const auto is_over = [&](const schema::Standby& row) {
+    const schema::Failover& failover = row.failover();
+    if (failover.id() != begun.failover().id() || failover.status() != "running") return true;
+    if (!failover.error().empty() && std::exchange(shown, failover.error()) != failover.error())
+      context.ui().line(printable(std::format("==> {}: {}", name, shown)));
+    return false;
+  };
+  STEPPE_CO_TRY(const auto row, co_await follow_standby(context, flags, name, is_over));
+  if (!row || row->failover().id() != begun.failover().id())
+    co_return Error(Code::kUncertain, name + ": the failover's record has ended. `job home list` shows the home");
+  if (row->failover().status() != "complete")
+    co_return Error(Code::kIo, std::format("{}: {}. Its home is unchanged", name, row->failover().error()));
+
+  context.ui().line(printable(std::format("The home of {} is now node {}", name, row->failover().node_name())));
+  co_return Result<>();
+}
+
+// False: the owner has said no.
+io::Task<Result<bool>> show_and_confirm(Context& context, const Flags& flags, schema::StandbyChangeRequest request) {
+  request.set_dry_run(true);
+  schema::StandbyReply planned;
+  STEPPE_CO_TRY_VOID(co_await context.put_into(standby_route(flags, "failover"), {}, request, &planned));
+
+  for (const schema::Standby& standby : planned.standbys()) {
+    context.ui().line(
+        printable(std::format("The copy of {} on node {} is {} old ({}). What was written since then stays on node {}",
+                              standby.instance().name(), standby.node_name(), age_of_copy(context, standby.copied_at()),
+                              date(standby.copied_at()), standby.moment().node_name())));
+  }
+  if (flags.on("yes")) co_return true;
+
+  const Result<bool> sure = co_await confirm(context, "Start on that copy?");
+  co_return sure.ok() ? sure : sure.error().wrap("give -yes");
+}
+
+}  // namespace
+
+io::Task<schema::StandbyReply> standbys_of_job(Context& context, const Flags& flags) {
+  schema::StandbyReply reply;
+  (void)co_await context.get_into(standby_route(flags, "standby"), {}, &reply);  // Older servers lack the route.
+  co_return reply;
+}
+
+void print_standbys(Context& context, const schema::StandbyReply& reply) {
+  if (reply.standbys().empty()) return;
+
+  std::vector<std::vector<std::string>> rows{{"Instance", "Node Name", "Age", "Size", "Problem"}};
+  for (const schema::Standby& standby : reply.standbys()) {
+    std::string problem = standby.error();
+    if (standby.failover().status() == "running") problem = "failing over to node " + standby.failover().node_name();
+    if (standby.failover().status() == "failed") problem = "failover failed: " + standby.failover().error();
+
+    const bool exists = standby.has_moment();
+    rows.push_back({standby.instance().name(), standby.node_name(),
+                    exists ? age_of_copy(context, standby.copied_at()) : "",
+                    exists ? size_text(standby.moment().disk_bytes()) : "", problem});
+  }
+  context.ui().line("\n" + context.ui().bold("Standby Copies"));
+  context.ui().line(table(rows));
+}
+
+io::Task<int> job_home_copy(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <job>");
+
+  const schema::StandbyChangeRequest request = standby_request(flags);
+  schema::StandbyReply reply;
+  const Result<> asked = co_await context.put_into(standby_route(flags, "standby"), {}, request, &reply);
+  if (!asked.ok()) co_return fail(context, "copying the job's data", asked.error());
+
+  int status = 0;
+  for (const schema::Standby& standby : reply.standbys()) {
+    const Result<> copied = co_await await_copy(context, flags, standby);
+    if (!copied.ok()) status = fail(context, "copying the job's data", copied.error());
+  }
+  co_return status;
+}
+
+io::Task<int> job_home_failover(Context& context, const Flags& flags) {
+  if (flags.words().size() != 1) co_return misused(context, "This command takes one argument: <job>");
+
+  schema::StandbyChangeRequest request = standby_request(flags);
+  request.set_replace(flags.on("replace"));
+  const Result<bool> sure = co_await show_and_confirm(context, flags, request);
+  if (!sure.ok()) co_return fail(context, "failing over", sure.error());
+  if (!*sure) {
+    context.ui().line("Nothing was changed");
+    co_return 1;
+  }
+
+  schema::StandbyReply reply;
+  const Result<> asked = co_await context.put_into(standby_route(flags, "failover"), {}, request, &reply);
+  if (!asked.ok()) co_return fail(context, "failing over", asked.error());
+
+  int status = 0;
+  for (const schema::Standby& standby : reply.standbys()) {
+    const Result<> done = co_await await_failover(context, flags, standby);
+    if (!done.ok()) status = fail(context, "failing over", done.error());
+  }
+  co_return status;
+}
+
+}  // namespace steppe::cli

@@ -1,0 +1,13 @@
+#pragma once
+
+#include "agent/client/context/task_volumes.h"
+#include "agent/client/hooks/task_hook.h"
+
+namespace steppe::client {
+
+// Lets a task of a group that fails over by itself run only while the leader renews its lease. The executor kills the
+// task at the lease's end, also if the agent hangs. A lease counts from before its request was sent, and the leader
+// counts from when it answers, so it ends here first. Null for other groups. `volumes` outlives the hook.
+std::unique_ptr<TaskHook> make_lease_hook(const TaskHookContext& context, const TaskInput& input, TaskVolumes& volumes);
+
+}  // namespace steppe::client

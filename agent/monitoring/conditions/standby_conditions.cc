@@ -1,0 +1,99 @@
+#include "agent/monitoring/conditions/standby_conditions.h"
+
+#include <format>
+
+#include "agent/model/standby_policy.h"
+#include "agent/model/update_kind.h"
+#include "agent/monitoring/conditions/steps.h"
+#include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
+#include "agent/volumes/rows.h"
+#include "agent/volumes/standby.h"
+#include "init/base/text.h"
+
+namespace steppe::conditions {
+namespace {
+
+std::string time_of_copy(const schema::Standby& standby) {
+  return format_rfc3339({standby.copied_at() / std::nano::den * std::nano::den});
+}
+
+steps::Copy standby_as_copy(const schema::Standby& standby) {
+  const schema::InstanceName& instance = standby.instance();
+  return {{instance.namespace_(), instance.job_id()}, instance.name(), ""};
+}
+
+// A cluster's default asks for copies only where they can be made. A home that is unfit has a condition of its own.
+bool is_worth_a_warning(const state::Snapshot& snapshot, const schema::Standby& standby, bool asked_for) {
+  namespace faults = volumes::standby_fault;
+  const std::string& fault = standby.fault();
+  if (fault.empty()) return false;
+  if (fault == faults::kSourceUnfit) {
+    const auto home = tables::kHomes.find(snapshot, volumes::instance_key(standby.instance()));
+    const schema::HomeCopy* copy = home ? volumes::home_copy(snapshot, *home) : nullptr;
+    return copy != nullptr && !volumes::has_lost_data(snapshot, *home) &&
+           volumes::find_node(snapshot, copy->node_id())->placeable() && (asked_for || standby.has_moment());
+  }
+
+  const bool is_a_limit = fault == faults::kNoNode || fault == faults::kNoRoom || fault == faults::kTooLarge ||
+                          fault == faults::kUnsupported;
+  return asked_for || standby.has_moment() || !is_a_limit;
+}
+
+Advice cure_for(const schema::Standby& standby) {
+  namespace faults = volumes::standby_fault;
+  std::string cure = "remove the cause";
+  if (standby.fault() == faults::kNoNode) cure = "add a node that suits the job to its pool";
+  if (standby.fault() == faults::kNoRoom) cure = "make room on that disk";
+  if (standby.fault() == faults::kTooLarge) cure = std::format("set the job's meta {} to \"on\"", model::kStandbyKey);
+
+  return cure + ", and run " + steps::refresh_standby(standby_as_copy(standby)) +
+         std::format(". To do without a copy, set the job's meta {} to \"off\"", model::kStandbyKey);
+}
+
+}  // namespace
+
+void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, Findings& out) {
+  if (snapshot.item_index(tables::kStandbys) == 0) return;
+
+  for (const auto& standby : tables::kStandbys.list(snapshot, volumes::key_of({job.namespace_(), job.id(), ""}))) {
+    const schema::TaskGroup* group = model::find_group(job, standby.instance().task_group());
+    if (group == nullptr) continue;
+    const std::string& name = standby.instance().name();
+
+    if (standby.failover().status() == volumes::kFailoverFailed) {
+      out.add(kFailoverFailed, name,
+              {std::format("instance {} has not failed over to node {}: {}", name, standby.failover().node_name(),
+                           standby.failover().error()),
+               "remove the cause, and run " + steps::fail_over(standby_as_copy(standby), "")});
+    }
+
+    const std::optional<bool> wanted = model::standby_policy(job, *group).wanted;
+    if (!wanted.value_or(true) || !is_worth_a_warning(snapshot, standby, wanted.has_value())) continue;
+    const std::string has = standby.has_moment() ? "has no newer standby copy than that of " + time_of_copy(standby)
+                                                 : std::string("has no standby copy");
+    Finding& found = out.add(kStandbyStale, name,
+                             {std::format("instance {} {}: {}", name, has, standby.error()), cure_for(standby)});
+    if (standby.fault() == volumes::standby_fault::kInterrupted) found.hold = std::chrono::minutes(5);
+  }
+}
+
+void examine_standby_settings(const state::Snapshot& snapshot, Findings& out) {
+  if (snapshot.item_index(tables::kHomes) == 0 || volumes::makes_standby_copies(snapshot).has_value()) return;
+  out.add(kStandbyOff, "",
+          {"jobs' volumes have no standby copies, so a node that dies takes its data along",
+           "keep a copy of each on another node with " + steps::make_standby_copies() +
+               ", or keep it so with `-standby-copies=false`"});
+}
+
+std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::string_view key) {
+  const std::optional<schema::Standby> standby = volumes::usable_standby(snapshot, key);
+  if (!standby) return std::nullopt;
+
+  const std::string copy = std::format("its copy of {} on node {}", time_of_copy(*standby), standby->node_name());
+  const std::string question =
+      std::format("Start {} on {}? What it has written since stays on its old node.", standby->instance().name(), copy);
+  return "start it on " + as_prose(copy) + " with " + steps::fail_over(standby_as_copy(*standby), question);
+}
+
+}  // namespace steppe::conditions

@@ -1,0 +1,18 @@
+#pragma once
+
+#include "agent/monitoring/conditions/findings.h"
+#include "agent/state/snapshot.h"
+
+// What is wrong with standby copies, and what they offer when a home fails (agent/volumes/standby.h).
+namespace steppe::conditions {
+
+// Adds each instance whose copy cannot be made, or whose failover has failed.
+void examine_standbys(const state::Snapshot& snapshot, const schema::Job& job, Findings& out);
+
+// Tells the owner of a cluster from before standby copies of the setting, until it is set either way.
+void examine_standby_settings(const state::Snapshot& snapshot, Findings& out);
+
+// "start it on its copy of TIME on node NAME with COMMAND", if the instance has one that can be used.
+std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::string_view key);
+
+}  // namespace steppe::conditions

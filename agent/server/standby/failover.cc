@@ -1,0 +1,247 @@
+#include "agent/server/standby/failover.h"
+
+#include <algorithm>
+#include <format>
+
+#include "agent/schema/node.pb.h"
+#include "agent/schema/plan.pb.h"
+#include "agent/server/homes/home_changes.h"
+#include "agent/server/standby/standby_rules.h"
+#include "agent/server/volumes/move_link.h"
+#include "agent/server/volumes/move_targets.h"
+#include "agent/server/volumes/volume_endpoint.h"
+#include "agent/state/tables/item_index.h"
+#include "agent/state/tables/tables.h"
+#include "init/base/text.h"
+
+namespace steppe::server {
+namespace {
+
+using endpoint::Outcome;
+
+Error waits_for(const std::string& what) { return {Code::kUnavailable, "it waits for " + what}; }
+
+// The scheduler replaces them, as after `alloc stop`.
+StandbyLink::Done replace_allocs(const StandbyLink& link, uint64_t placed_up_to) {
+  Core& core = link.context.core;
+  schema::LogAllocDesiredTransition command;
+  command.set_unix_ns(core.loop.wall().unix_ns);
+
+  const state::Snapshot snapshot = core.store.snapshot();
+  for (const state::AllocView& alloc : allocs_of(snapshot, link.instance)) {
+    if (alloc.terminal() || alloc.migrate() || alloc.create_index() > placed_up_to) continue;
+    (*command.mutable_transitions())[alloc.id().text()].set_migrate(true);
+    *command.add_evals() = new_eval(core, alloc.ns(), alloc.job_id(), "service", alloc.job().priority(), "alloc-stop");
+  }
+
+  if (!command.evals().empty())
+    STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_ALLOC_DESIRED_TRANSITION, command));
+  co_return Outcome<>();
+}
+
+// An allocation without a lease on a node that is down counts as ended, since the owner has said so.
+Result<> check_ended(const state::Snapshot& snapshot, const schema::Standby& standby, Duration since_renewal) {
+  bool may_run = false;
+  for (const state::AllocView& alloc : allocs_of(snapshot, standby.instance())) {
+    if (alloc.create_index() > standby.failover().start_index()) continue;
+    if (alloc.client_terminal() && alloc.client_status() != state::ClientStatus::kLost) continue;
+
+    may_run = true;
+    if (!alloc.client_terminal() && alloc.node_id().text() == standby.failover().node_id())
+      return waits_for(std::format("allocation {} to stop", alloc.id().short_text()));
+  }
+
+  const Duration lease = open_leases(snapshot, standby.instance()).longest;
+  if (may_run && lease > Duration() && since_renewal < lease_with_margin(lease))
+    return waits_for("the old allocation to stop, or its lease to end");
+  return {};
+}
+
+// The row is stored first, so that a volume on the node always has one. The upkeep makes it "ready".
+StandbyLink::Done make_dynamic_volume(const StandbyLink& link, const std::string& node_id, schema::HostVolume volume) {
+  Core& core = link.context.core;
+  const auto present = tables::kHostVolumesByNode.list(core.store.snapshot(), node_id);
+  const auto namesake = std::ranges::find(present, volume.name(), &schema::HostVolume::name);
+
+  if (namesake == present.end()) {
+    volume.set_id(Uuid::random(core.rng).text());
+    volume.set_namespace_(link.instance.namespace_());
+    volume.set_node_id(node_id);
+    volume.set_node_pool(std::string(volumes::find_node(core.store.snapshot(), node_id)->pool()));
+    volume.set_state("pending");
+    volume.set_modify_time(core.loop.wall().unix_ns);
+    volume.clear_host_path();
+    volume.clear_capacity_bytes();
+    volume.clear_create_index();
+    if (volume.plugin_id().empty()) {
+      volume.set_plugin_id("mkdir");
+      volume.clear_parameters();
+    }
+    STEPPE_CO_TRY_VOID(check_node_takes(core.store.snapshot(), volume));
+    STEPPE_CO_TRY_VOID(co_await link.context.commit(tables::kHostVolumes.put(volume.id(), volume, 0)));
+  } else if (namesake->namespace_() != link.instance.namespace_() || volumes::is_fenced(namesake->state())) {
+    co_return Error(Code::kDenied, std::format("the node has another volume {}: `steppe volume delete -type host {}` "
+                                               "deletes it",
+                                               volume.name(), namesake->id()));
+  } else {
+    volume = *namesake;
+  }
+  if (!volume.host_path().empty()) co_return Outcome<>();
+
+  schema::HostVolumeRequest order;
+  order.set_node_id(node_id);
+  *order.mutable_volume() = volume;
+  schema::HostVolumeReply made;
+  STEPPE_CO_TRY_VOID(
+      co_await link.context.call_node(endpoint::Method::kClientHostVolumeCreate, order, made, link.stop));
+
+  while (auto row = tables::kHostVolumes.find(core.store.snapshot(), volume.id())) {
+    row->set_host_path(made.volume().host_path());
+    row->set_capacity_bytes(made.volume().capacity_bytes());
+    const auto written = co_await link.context.commit(tables::kHostVolumes.put(row->id(), *row, row->modify_index()));
+    if (written.ok()) break;
+    if (written.error().code() != Code::kExists) co_return written.error();
+  }
+  co_return Outcome<>();
+}
+
+// A host volume that was not dynamic must not lead into another namespace's.
+Result<> check_own_volume(const state::Snapshot& snapshot, const schema::Standby& standby, const std::string& name) {
+  for (const schema::HostVolume& volume : tables::kHostVolumesByNode.list(snapshot, standby.failover().node_id())) {
+    if (volume.name() == name && volume.namespace_() != standby.instance().namespace_())
+      return {Code::kDenied, std::format("the node's volume {} belongs to another namespace", name)};
+  }
+  return {};
+}
+
+StandbyLink::Done make_home(const StandbyLink& link, const schema::Failover& failover,
+                            const schema::StandbyAnswer& installed, int64_t taken_at) {
+  const state::Snapshot snapshot = link.context.core.store.snapshot();
+  const std::string key = volumes::instance_key(link.instance);
+  auto standby = tables::kStandbys.find_or_new(snapshot, key);
+  if (link.stop.stop_requested() || standby.row.failover().id() != failover.id())
+    co_return Error(Code::kCancelled, "the failover has changed");
+
+  schema::Home home = tables::kHomes.find_or_new(snapshot, key).row;
+  home.set_namespace_(link.instance.namespace_());
+  home.set_job_id(link.instance.job_id());
+  home.set_task_group(link.instance.task_group());
+  home.set_name(link.instance.name());
+
+  schema::HomeCopy arrived;
+  arrived.set_node_id(failover.node_id());
+  arrived.set_node_name(failover.node_name());
+  *arrived.mutable_data() = installed.installed();
+  volumes::put_restored_copy(snapshot, home, arrived);
+
+  schema::Failover& progress = *standby.row.mutable_failover();
+  progress.set_installed(true);
+  progress.clear_error();
+  if (progress.copied_at() == 0) progress.set_copied_at(taken_at);
+  if (standby.row.node_id() == failover.node_id()) forget_complete_copy(standby.row);
+  standby.row.clear_fault();
+  standby.row.clear_error();
+
+  std::vector<schema::ItemWrite> writes = writes_for(snapshot, home);
+  writes.push_back(tables::kStandbys.put(key, standby.row, standby.index));
+  const auto written = co_await link.context.commit(std::move(writes));
+  co_return written.ok() ? Outcome<>() : Error(Code::kUnavailable, written.error().message());
+}
+
+StandbyLink::Done install_copy(const StandbyLink& link, const schema::Standby& standby, Duration since_renewal) {
+  const schema::Failover& failover = standby.failover();
+  const auto snapshot = [&] { return link.context.core.store.snapshot(); };
+  if (failover.start_index() < snapshot().restored_index())
+    co_return Error(Code::kDenied, "a restore of the cluster's state has interrupted it");
+  if (!node_is_up(snapshot(), failover.node_id()))
+    co_return Error(Code::kDenied, std::format("node {} is down", failover.node_name()));
+
+  schema::StandbyAnswer inspected, installed;
+  STEPPE_CO_TRY_VOID(co_await link.order(failover.node_id(), volumes::standby_order::kInspect, inspected));
+  if (inspected.moments_size() != 1) co_return Error(Code::kCorrupt, "the node has answered without a moment");
+  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, failover.start_index()));
+  STEPPE_CO_TRY_VOID(check_ended(snapshot(), standby, since_renewal));
+
+  for (const schema::MomentVolume& volume : inspected.moments(0).volumes()) {
+    if (volume.data().kind() != model::kHostVolume) continue;
+    STEPPE_CO_TRY_VOID(check_own_volume(snapshot(), standby, volume.data().name()));
+
+    schema::HostVolume dynamic;
+    if (volume.host_volume().empty() || !dynamic.ParseFromString(volume.host_volume())) continue;
+    dynamic.set_name(volume.data().name());
+    STEPPE_CO_TRY_VOID(co_await make_dynamic_volume(link, failover.node_id(), std::move(dynamic)));
+  }
+
+  schema::StandbyOrder details;
+  details.set_replace(failover.replace());
+  STEPPE_CO_TRY_VOID(
+      co_await link.order(failover.node_id(), volumes::standby_order::kInstall, installed, std::move(details)));
+  co_return co_await make_home(link, failover, installed, inspected.moments(0).taken_at());
+}
+
+StandbyLink::Done record_progress(const StandbyLink& link, const char* status, std::string error) {
+  return link.change_row([id = link.id, status, error = to_utf8(error)](schema::Standby& row) {
+    if (row.failover().id() != id) return;
+    row.mutable_failover()->set_status(status);
+    row.mutable_failover()->set_error(error);
+  });
+}
+
+// The allocations that were placed meanwhile wait at the old home, or have looked at the volumes before they were filled.
+StandbyLink::Done finish_failover(const StandbyLink& link, const schema::Failover& failover) {
+  STEPPE_CO_TRY_VOID(co_await replace_allocs(link, UINT64_MAX));
+  STEPPE_CO_TRY_VOID(co_await record_progress(link, volumes::kFailoverComplete, ""));
+  link.context.core.log.info("an instance has failed over to its copy",
+                             {{"instance", link.instance.name()}, {"node_id", failover.node_id()}});
+
+  schema::StandbyAnswer answer;
+  (void)co_await link.order(failover.node_id(), volumes::standby_order::kDiscard, answer);  // The row still names it.
+  co_await link.release(failover.node_id());
+  co_return Outcome<>();
+}
+
+}  // namespace
+
+Outcome<schema::ItemWrite> begin_failover(const state::Snapshot& snapshot, const schema::InstanceName& instance,
+                                          schema::Failover failover, Rng& rng) {
+  const auto node = volumes::find_node(snapshot, failover.node_id());
+  if (!node) return endpoint::not_found("node");
+
+  auto standby = tables::kStandbys.find_or_new(snapshot, volumes::instance_key(instance));
+  if (standby.row.failover().status() == volumes::kFailoverRunning) {
+    return endpoint::bad_request(std::format("instance {} is failing over to node {} already", instance.name(),
+                                             standby.row.failover().node_name()));
+  }
+
+  failover.set_id(Uuid::random(rng).text());
+  failover.set_status(volumes::kFailoverRunning);
+  failover.set_node_name(std::string(node->name()));
+  failover.set_start_index(snapshot.index());
+  if (failover.copied_at() == 0 && standby.row.node_id() == failover.node_id())
+    failover.set_copied_at(standby.row.copied_at());
+
+  *standby.row.mutable_instance() = instance;
+  add_holder(standby.row, failover.node_id());
+  *standby.row.mutable_failover() = std::move(failover);
+  return tables::kStandbys.put(standby.id, standby.row, standby.index);
+}
+
+io::Task<Outcome<>> advance_failover(VolumeContext& context, schema::Standby standby, Duration since_renewal,
+                                     std::stop_token stop) {
+  const schema::Failover& failover = standby.failover();
+  const StandbyLink link{context, standby.instance(), failover.id(), std::move(stop)};
+  Outcome<> installed;
+  if (!failover.installed()) installed = co_await install_copy(link, standby, since_renewal);
+  if (installed.ok()) co_return co_await finish_failover(link, failover);
+
+  const bool fails = !is_passing(installed.error());
+  STEPPE_CO_TRY_VOID(co_await record_progress(link, fails ? volumes::kFailoverFailed : volumes::kFailoverRunning,
+                                              installed.error().message()));
+  if (fails) {
+    context.core.log.warn("a failover has failed", {{"instance", link.instance.name()}, {"error", installed.error()}});
+    co_await link.release(failover.node_id());
+  }
+  co_return installed;
+}
+
+}  // namespace steppe::server

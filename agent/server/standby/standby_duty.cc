@@ -1,0 +1,220 @@
+#include "agent/server/standby/standby_duty.h"
+
+#include <algorithm>
+#include <set>
+
+#include "agent/schema/node.pb.h"
+#include "agent/server/core/duty_list.h"
+#include "agent/server/standby/failover.h"
+#include "agent/server/standby/refresh.h"
+#include "agent/server/volumes/move_targets.h"
+#include "agent/state/tables/tables.h"
+
+namespace steppe::server {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr size_t kMaxRefreshes = 4;  // at a time, since all bytes go through the leader
+constexpr Duration kLookPeriod = 10s, kLeasedLookPeriod = 500ms;
+constexpr Duration kFirstCopyDelay = 1min;  // also after a refresh that was interrupted
+constexpr Duration kFailoverPoll = 200ms, kFailedWorkRetry = 30s;
+constexpr Duration kAdoptionPeriod = 2s;
+
+std::set<std::string> watched_keys(const state::Snapshot& snapshot) {
+  std::set<std::string> keys;
+  for (const std::string_view table : {tables::kHomes.name(), tables::kStandbys.name()}) {
+    state::each_item_below(snapshot, table, "", [&](const state::ItemView& item) {
+      keys.emplace(item.id());
+      return true;
+    });
+  }
+  return keys;
+}
+
+}  // namespace
+
+Result<> StandbyDuty::renew_lease(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+  const std::string key = volumes::key_of({alloc.ns(), alloc.job_id(), alloc.name()});
+  const auto watch = watches_.find(key);
+  if (watch != watches_.end() && watch->second.work == Work::kBeginFailover)
+    return {Code::kDenied, "the instance is failing over"};
+
+  STEPPE_TRY_VOID(check_lease(snapshot, alloc));
+  renewals_[key] = core_.loop.now();
+  return {};
+}
+
+Duration StandbyDuty::since_renewal(const std::string& key) const {
+  const auto renewal = renewals_.find(key);
+  return core_.loop.now() - (renewal == renewals_.end() ? term_began_ : std::max(term_began_, renewal->second));
+}
+
+// ---- Work ----
+
+StandbyLink::Done StandbyDuty::refresh(StandbyPlan plan, std::stop_token stop) {
+  const StandbyLink link{context_, plan.request.instance(), Uuid::random(core_.rng).text(), std::move(stop)};
+  const endpoint::Outcome<> done = co_await refresh_standby(link, plan);
+
+  const std::string key = volumes::instance_key(link.instance);
+  const std::string fault = tables::kStandbys.find_or_new(core_.store.snapshot(), key).row.fault();
+  Watch& watch = watches_.at(key);
+  watch.refreshed_at = core_.loop.now();
+  watch.retries_soon = fault == volumes::standby_fault::kInterrupted || fault == volumes::standby_fault::kNoNode;
+  if (!done.ok())
+    core_.log.debug("no standby copy was made", {{"instance", link.instance.name()}, {"error", done.error()}});
+  co_return endpoint::Outcome<>();
+}
+
+StandbyLink::Done StandbyDuty::refuse_requests(schema::InstanceName instance, std::string why, std::stop_token stop) {
+  const StandbyLink link{context_, std::move(instance), "", std::move(stop)};
+  co_return co_await link.change_row([&](schema::Standby& row) {
+    row.set_served_requests(row.requests());
+    row.set_fault(volumes::standby_fault::kSourceUnfit);
+    row.set_error(why);
+  });
+}
+
+StandbyLink::Done StandbyDuty::remove(schema::InstanceName instance, std::stop_token stop) {
+  const StandbyLink link{context_, std::move(instance), "", std::move(stop)};
+  co_return co_await delete_standby(link);
+}
+
+StandbyLink::Done StandbyDuty::commit(schema::ItemWrite write) {
+  STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(write)));
+  co_return endpoint::Outcome<>();
+}
+
+io::Task<void> StandbyDuty::run(std::string key, std::function<StandbyLink::Done(std::stop_token)> make_task,
+                                std::stop_token term) {
+  Watch& watch = watches_.at(key);
+  const std::stop_callback with_term(term, [&watch] { watch.cancel.request_stop(); });
+  const endpoint::Outcome<> done = co_await make_task(watch.cancel.get_token());
+
+  const bool goes_on = volumes::is_failing_over(core_.store.snapshot(), key);
+  if (!done.ok()) watch.retry_at = core_.loop.now() + (goes_on ? kFailoverPoll : kFailedWorkRetry);
+  if (watch.work == Work::kFailover && done.ok()) watch.refreshed_at.reset();
+  watch.work = Work::kNone;
+  watch.look_at = {};
+  if (!term.stop_requested()) core_.duties.wake(Duty::kStandby);
+}
+
+void StandbyDuty::start(DutyPass& pass, const std::string& key, Work work,
+                        std::function<StandbyLink::Done(std::stop_token)> make_task) {
+  Watch& watch = watches_.at(key);
+  STEPPE_ASSERT(watch.work == Work::kNone);
+  watch.work = work;
+  watch.cancel = std::stop_source();
+  pass.tasks.spawn(run(key, std::move(make_task), pass.stop));
+}
+
+// ---- Decisions ----
+
+// A new leader goes on from the age of the copy, so that elections put off no refresh for long.
+bool StandbyDuty::refresh_is_due(const StandbyPlan& plan, const schema::Standby& standby, Watch& watch) const {
+  const MonoTime now = core_.loop.now();
+  if (!watch.refreshed_at) {
+    const Duration age =
+        std::clamp(core_.loop.wall() - WallTime{standby.copied_at()}, Duration(), plan.policy.interval);
+    watch.retries_soon = !standby.has_moment();
+    watch.refreshed_at = standby.has_moment() ? now + -age : now;
+  }
+
+  const Duration wait = watch.retries_soon ? std::min(plan.policy.interval, kFirstCopyDelay) : plan.policy.interval;
+  if (standby.requests() > standby.served_requests() || now >= *watch.refreshed_at + wait) return true;
+  watch.look_at = std::min(watch.look_at, *watch.refreshed_at + wait);
+  return false;
+}
+
+void StandbyDuty::look(DutyPass& pass, const state::Snapshot& snapshot, const std::string& key, Watch& watch) {
+  const MonoTime now = core_.loop.now();
+  const std::optional<schema::Standby> row = tables::kStandbys.find(snapshot, key);
+  const schema::Standby standby = row.value_or(schema::Standby());
+  if (standby.failover().status() == volumes::kFailoverRunning) {
+    watch.retry_at = std::min(watch.retry_at, now + kFailoverPoll);
+    watch.look_at = watch.retry_at;
+    if (now < watch.retry_at) return;
+    return start(pass, key, Work::kFailover, [this, standby, key](std::stop_token stop) {
+      return advance_failover(context_, standby, since_renewal(key), std::move(stop));
+    });
+  }
+
+  const StandbyPlan plan = plan_standby(snapshot, key, standby);
+  watch.look_at = now + (plan.policy.lease ? kLeasedLookPeriod : kLookPeriod);
+  if (const std::optional<schema::Failover> failover = automatic_failover(snapshot, plan, key)) {
+    const Duration lease = std::max(*plan.policy.lease, open_leases(snapshot, standby.instance()).longest);
+    const auto write = begin_failover(snapshot, standby.instance(), *failover, core_.rng);
+    if (write.ok() && since_renewal(key) >= lease_with_margin(lease) && now >= watch.retry_at)
+      return start(pass, key, Work::kBeginFailover,
+                   [this, begun = *write](const std::stop_token&) { return commit(begun); });
+  }
+
+  const auto is_refresh = [](const auto& entry) { return entry.second.work == Work::kRefresh; };
+  if (plan.need == StandbyPlan::Need::kRefresh) {
+    // A refresh that ends wakes the duty.
+    if (!refresh_is_due(plan, standby, watch)) return;
+    if (std::cmp_greater_equal(std::ranges::count_if(watches_, is_refresh), kMaxRefreshes)) watch.look_at = now + 1s;
+    else start(pass, key, Work::kRefresh, std::bind_front(&StandbyDuty::refresh, this, plan));
+  } else if (standby.requests() > standby.served_requests() ||
+             (row && !plan.unfit.empty() && standby.error() != plan.unfit)) {
+    const std::string why = plan.unfit.empty() ? "the instance is to have no copy" : plan.unfit;
+    start(pass, key, Work::kRefresh, std::bind_front(&StandbyDuty::refuse_requests, this, standby.instance(), why));
+  } else if (plan.need == StandbyPlan::Need::kDelete && row && now >= watch.retry_at) {
+    start(pass, key, Work::kDelete, std::bind_front(&StandbyDuty::remove, this, standby.instance()));
+  }
+}
+
+io::Task<void> StandbyDuty::adopt(std::string node_id, std::stop_token stop) {
+  const endpoint::Outcome<> adopted = co_await adopt_standbys(context_, node_id, std::move(stop));
+  if (!adopted.ok()) adopted_.erase(node_id);
+}
+
+void StandbyDuty::adopt_after_restore(DutyPass& pass, const state::Snapshot& snapshot) {
+  if (snapshot.restored_index() == 0) return;
+  if (core_.loop.now() >= next_adoption_) {
+    next_adoption_ = core_.loop.now() + kAdoptionPeriod;
+    std::vector<std::string> holders;
+    snapshot.each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+      uint64_t& seen = adopted_[node.id().text()];
+      if (seen >= node.modify_index() || node.status() != state::NodeStatus::kReady) return true;
+
+      const bool has_copies = node.decode().attributes().contains(volumes::kHasStandbyAttribute);
+      seen = has_copies ? UINT64_MAX : node.modify_index();
+      if (has_copies) holders.push_back(node.id().text());
+      return true;
+    });
+    for (std::string& node_id : holders) pass.tasks.spawn(adopt(std::move(node_id), pass.stop));
+  }
+  pass.again_at(next_adoption_);
+}
+
+io::Task<endpoint::Outcome<>> StandbyDuty::pass(DutyPass& pass) {
+  if (pass.is_first) {
+    watches_.clear();
+    adopted_.clear();
+    term_began_ = core_.loop.now();
+  }
+  const state::Snapshot snapshot = core_.store.snapshot();
+  adopt_after_restore(pass, snapshot);
+
+  const std::set<std::string> keys = watched_keys(snapshot);
+  std::erase_if(watches_, [&](const auto& one) { return one.second.work == Work::kNone && !keys.contains(one.first); });
+  std::erase_if(renewals_, [&](const auto& one) { return core_.loop.now() - one.second > 2h; });
+
+  for (const std::string& key : keys) {
+    Watch& watch = watches_[key];
+    const std::array indexes{tables::kHomes.row_index(snapshot, key), tables::kStandbys.row_index(snapshot, key),
+                             snapshot.item_index(tables::kHomeSettings)};
+    const bool changed = std::exchange(watch.indexes, indexes) != indexes;
+
+    if (watch.work == Work::kNone && (changed || core_.loop.now() >= watch.look_at)) look(pass, snapshot, key, watch);
+    if (watch.work == Work::kNone) pass.again_at(watch.look_at);
+
+    // A refresh whose home has gone down would hold up the failover until its call times out.
+    if (watch.work != Work::kRefresh && watch.work != Work::kDelete) continue;
+    if (changed && volumes::is_failing_over(snapshot, key)) watch.cancel.request_stop();
+  }
+  co_return endpoint::Outcome<>();
+}
+
+}  // namespace steppe::server

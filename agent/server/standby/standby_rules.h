@@ -1,0 +1,55 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/model/standby_policy.h"
+#include "agent/volumes/standby.h"
+
+// What the leader has to do about one instance's standby copy. Pure.
+//
+//   a copy is wanted   the home is fit   the copy
+//   yes                yes               is refreshed
+//   yes                no                stays as it is: it may be all that is left of the data
+//   no                 yes               is deleted
+//   no                 no                stays, unless the job and the home's node are both gone
+namespace steppe::server {
+
+struct StandbyPlan {
+  enum class Need : uint8_t { kRefresh, kKeep, kDelete };
+
+  Need need = Need::kKeep;
+  bool wanted = false;
+  model::StandbyPolicy policy = {};
+  std::optional<schema::Home> home = {};
+  schema::MomentRequest request = {};
+  std::string unfit = {};  // why the home must not be copied now
+};
+
+// `standby` is blank if the instance has no row.
+StandbyPlan plan_standby(const state::Snapshot& snapshot, std::string_view key, const schema::Standby& standby);
+
+// The nodes that could run the instance on a copy, best first. Requires Need::kRefresh.
+std::vector<std::string> standby_candidates(const state::Snapshot& snapshot, const StandbyPlan& plan,
+                                            const schema::Standby& standby);
+
+struct Leases {
+  Duration longest = {};  // zero: none of them has one
+  bool all_leased = true;
+};
+// Of the instance's allocations whose node has not said that they ended.
+Leases open_leases(const state::Snapshot& snapshot, const schema::InstanceName& instance);
+// How long after the last renewal a lease has surely ended, with room for clocks that differ and for the kill.
+Duration lease_with_margin(Duration lease);
+
+// The automatic failover that the instance is to get once its leases have run out, if any.
+std::optional<schema::Failover> automatic_failover(const state::Snapshot& snapshot, const StandbyPlan& plan,
+                                                   std::string_view key);
+
+// kDenied unless the allocation may run on.
+Result<> check_lease(const state::Snapshot& snapshot, const state::AllocView& alloc);
+
+std::vector<state::AllocView> allocs_of(const state::Snapshot& snapshot, const schema::InstanceName& instance);
+
+}  // namespace steppe::server

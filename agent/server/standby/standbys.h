@@ -1,0 +1,35 @@
+#pragma once
+
+#include "agent/endpoint/dispatcher.h"
+#include "agent/server/standby/standby_duty.h"
+
+namespace steppe::server {
+
+// Standby copies in one server (agent/volumes/standby.h): their methods, and the leader's duty. Loop thread.
+class Standbys {
+ public:
+  explicit Standbys(Core& core) : core_(core), context_(core) {}
+
+  void add_methods(endpoint::Dispatcher& dispatcher);
+  // By what the leader calls nodes. It outlives this.
+  void reach_nodes_by(endpoint::Caller& nodes) { context_.nodes = &nodes; }
+  void lead();
+
+ private:
+  using Done = io::Task<endpoint::Outcome<>>;
+  using Call = endpoint::Call;
+
+  Done list(const schema::StandbyListRequest& request, const Call& call, schema::StandbyReply& reply);
+  Done refresh(const schema::StandbyChangeRequest& request, const Call& call, schema::StandbyReply& reply);
+  Done fail_over(const schema::StandbyChangeRequest& request, const Call& call, schema::StandbyReply& reply);
+  Done renew_lease(const schema::FailoverLeaseRequest& request, const Call& call, schema::GenericReply& reply);
+  Done get_settings(const schema::EmptyRequest& request, const Call& call, schema::StandbySettingsReply& reply);
+  Done set_settings(const schema::StandbySettingsRequest& request, const Call& call,
+                    schema::StandbySettingsReply& reply);
+
+  Core& core_;
+  VolumeContext context_;
+  StandbyDuty duty_{context_};
+};
+
+}  // namespace steppe::server
