@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "agent/model/standby_policy.h"
+#include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/item_index.h"

@@ -1,6 +1,6 @@
 #include "agent/volumes/standby.h"
 
-#include "agent/model/standby_policy.h"
+#include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/state/tables/item_index.h"
 #include "agent/state/tables/tables.h"

@@ -5,7 +5,7 @@
 #include "agent/client/context/task_group.h"
 #include "agent/client/hooks/start_retry.h"
 #include "agent/model/group_data.h"
-#include "agent/model/standby_policy.h"
+#include "agent/model/standby/standby_policy.h"
 #include "agent/schema/alloc.pb.h"
 #include "init/base/text.h"
 

@@ -4,6 +4,7 @@
 
 #include "agent/monitoring/conditions/cluster_conditions.h"
 #include "agent/monitoring/conditions/home_conditions.h"
+#include "agent/monitoring/conditions/standby_conditions.h"
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/os/rollout/channel_state.h"
 #include "agent/os/rollout/rows.h"

@@ -2,7 +2,7 @@
 
 #include <format>
 
-#include "agent/model/standby_policy.h"
+#include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/state/tables/tables.h"

@@ -6,7 +6,7 @@
 #include "agent/model/canonicalize.h"
 #include "agent/model/connect.h"
 #include "agent/model/group_data.h"
-#include "agent/model/standby_policy.h"
+#include "agent/model/standby/standby_policy.h"
 #include "agent/model/group_index.h"
 #include "agent/model/implied_constraints.h"
 #include "agent/model/pinned_image.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/model/standby_policy.h"
+#include "agent/model/standby/standby_policy.h"
 #include "agent/volumes/standby.h"
 
 // What the leader has to do about one instance's standby copy. Pure.

@@ -1,4 +1,4 @@
-#include "agent/model/standby_policy.h"
+#include "agent/model/standby/standby_policy.h"
 
 #include <format>
 
