@@ -22,6 +22,7 @@
 #include "agent/schema/rollout.pb.h"
 #include "agent/schema/services.pb.h"
 #include "agent/schema/sessions.pb.h"
+#include "agent/schema/standby.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "agent/schema/volumes.pb.h"
 
