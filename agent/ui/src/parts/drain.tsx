@@ -3,6 +3,7 @@ import { useRights } from "../api/session";
 import type { Node } from "../api/types";
 import { plural } from "../format";
 import { Action, forEach, type Values } from "./action";
+import { DrainWarnings } from "./node_holdings";
 
 /** The controls that move work off nodes and back. Each acts on those of the nodes that it applies to. */
 export function DrainActions({ nodes }: { nodes: Node[] }) {
@@ -18,8 +19,12 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
       (node) => node.Name,
       (node) => put(api`/v1/node/${node.ID}/${verb}`, body),
     );
-  const drain = ({ minutes, system }: Values) =>
-    change(still, "drain", { DrainSpec: { Deadline: Number(minutes) * 60e9 || -1, IgnoreSystemJobs: !!system } });
+  // A deadline would stop the jobs whose volumes have yet to move.
+  const drain = ({ minutes, system, data }: Values) =>
+    change(still, "drain", {
+      DrainSpec: { Deadline: data ? 0 : Number(minutes) * 60e9 || -1, IgnoreSystemJobs: !!system },
+      Meta: data ? { move_data: "true" } : undefined,
+    });
   return (
     <>
       {ineligible.length > 0 && (
@@ -64,8 +69,21 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
           ask={`Drain ${named(still)}?`}
           run={drain}
           done="The drain has begun."
-          text="Allocations move to other nodes, and no new ones are placed until the node is made eligible."
+          text={
+            <>
+              Allocations stop here and start on other nodes where they can. No new ones are placed until the node is
+              made eligible.
+              {still.map((node) => (
+                <DrainWarnings key={node.ID} id={node.ID} name={node.Name} />
+              ))}
+            </>
+          }
           fields={[
+            {
+              name: "data",
+              label: "Move volumes to other nodes first, as Replace does",
+              type: "checkbox",
+            },
             {
               name: "minutes",
               label: "Deadline in minutes",
@@ -73,6 +91,7 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
               value: 60,
               required: true,
               hint: "What is left then is stopped. 0 stops everything at once.",
+              when: ({ data }) => !data,
             },
             { name: "system", label: "Keep system jobs running", type: "checkbox" },
           ]}

@@ -11,7 +11,16 @@ const send = ({ Method, Path, Body }: AdviceCall) => put(Path, Body ? JSON.parse
 function StepButton({ call, condition }: { call: AdviceCall; condition: Condition }) {
   const allowed = useRights(condition.Namespace || undefined).has(...call.Capabilities);
   if (call.Question)
-    return <Action label={call.Label} kind="danger" allowed={allowed} ask={call.Question} run={() => send(call)} done="Begun." />;
+    return (
+      <Action
+        label={call.Label}
+        kind="danger"
+        allowed={allowed}
+        ask={call.Question}
+        run={() => send(call)}
+        done="Begun."
+      />
+    );
   if (!call.RemovesNode) return <Action label={call.Label} allowed={allowed} run={() => send(call)} done="Done." />;
 
   return (

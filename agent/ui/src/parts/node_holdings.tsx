@@ -1,4 +1,4 @@
-// What the cluster gives up when a node is removed.
+// What the cluster gives up when a node is drained or removed.
 import { api } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
@@ -29,10 +29,23 @@ export function NodeHoldings({ id }: { id: string }) {
     ? [
         "It holds this data:",
         ...held.map((one) => `• ${one}`),
-        "The data stays on its disk. A job that needs it starts elsewhere without it, or waits if no other node has its host volume.",
+        "The data stays on its disk. A job that waits for its data stays down until you restore it or accept the loss. Any other starts elsewhere without it.",
       ]
     : ["No job has its data on this node."];
   if (volumes.length > 0) lines.push(`Its host volumes: ${volumes.join(", ")}.`);
   if (!seesAll) lines.push("Jobs that your token may not read are left out.");
   return <span class="lines">{lines.join("\n")}</span>;
+}
+
+/** The warnings of `steppe node drain`. */
+export function DrainWarnings({ id, name }: { id: string; name: string }) {
+  const homes = useLive<{ DataWarnings?: string[]; DowntimeWarnings?: string[] }>(api`/v1/node/${id}/homes`, {
+    poll: 5000,
+  });
+  const warnings = [...(homes.data?.DataWarnings ?? []), ...(homes.data?.DowntimeWarnings ?? [])];
+  let lines = warnings.length ? [`On ${name}:`, ...warnings.map((one) => `• ${one}`)] : [];
+  if (homes.error && homes.error.status !== 404)
+    lines = [`The data on ${name} cannot be listed: ${homes.error.message}`];
+  else if (!homes.data && !homes.error) lines = [`Looking for the data on ${name}…`];
+  return lines.length ? <span class="lines">{`\n\n${lines.join("\n")}`}</span> : null;
 }
