@@ -569,8 +569,11 @@ io::Task<Result<>> Client::drop_gone(std::set<std::string> listed, bool news) {
   compared_ = true;
   allow_confirmed(listed);
   std::erase_if(seen_, [&](const auto& entry) { return !listed.contains(entry.first); });
+  const std::set<std::string> kept = co_await gate_->choose_kept_disks(gone, scope_.token());
   for (const std::string& id : gone) {
-    if (collecting_.insert(id).second) scope_.spawn(destroy(id));
+    AllocRunner* alloc = find(id);
+    if (alloc != nullptr && kept.contains(id)) alloc->request_stop(TaskMachine::KillMode::kOrderly);
+    else if (collecting_.insert(id).second) scope_.spawn(destroy(id));
   }
   co_return Result<>();
 }
@@ -666,6 +669,7 @@ std::vector<std::string> Client::finished_oldest_first() const {
   for (const auto& [id, alloc] : allocs_) {
     if (!waiting_.empty() || history_.orphans.contains(id) || reserves.contains(id)) continue;
     if (alloc->disk().over() == 0 && gate_->records().holds_sticky_disk(alloc->alloc())) continue;
+    if (gate_->keeps_disk(id)) continue;
     if (alloc->finished() && !alloc->disk().wanted() && reported(id) && !collecting_.contains(id)) found.emplace_back(alloc->finished_at().unix_ns, id);
   }
   std::ranges::sort(found);

@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <format>
+#include <functional>
+#include <set>
 
 #include "agent/client/homes/start_gate.h"
 #include "agent/model/group_data.h"
+#include "agent/volumes/homes.h"
 
 namespace steppe::client {
 namespace {
@@ -15,6 +18,16 @@ TaskEvent waiting_event(const std::string& waiting_for) {
   TaskEvent event = setup_message("Waiting for " + waiting_for);
   event.details[model::kHeldBackFor] = waiting_for;
   return event;
+}
+
+std::string describe_fault(const schema::HomeData& data) {
+  return std::format("its data: {} {}", data.path(),
+                     data.fault() == volumes::kPathEmpty ? "is empty" : "is on another file system than before");
+}
+
+// Only services have homes. A system job's instance cannot leave its node anyway.
+bool has_home(const TaskInput& input) {
+  return input.alloc->job().type() == "service" && input.task->lifecycle().hook() != "poststop";
 }
 
 TaskEvent hidden_data_event(const std::string& path) {
@@ -41,10 +54,9 @@ class GateHook final : public TaskHook {
   ~GateHook() override { gate_.forget_written(alloc_id_); }
 
   io::Task<Result<HookOutput>> prepare(const TaskInput& input, std::stop_token stop) override {
-    const StartGate::Report report = [this](const std::string& what) { context_.task.emit_event(waiting_event(what)); };
+    const StartGate::Report report = std::bind_front(&GateHook::show_wait, this);
     const std::vector<TaskData> data = co_await probe(task_data(input, gate_.node().roots), stop);
     const std::vector<std::string> paths = writable_paths(data);
-    HomeRecords::Use use = use_of(input, data);
 
     const bool asks = asks_servers(input);
     if (asks && (!paths.empty() || !input.alloc->previous_allocation().empty())) {
@@ -55,9 +67,10 @@ class GateHook final : public TaskHook {
       if (!ended.ok() && ended.error().code() != Code::kUnsupported) co_return ended.error();
     }
 
-    if (!use.data.empty()) {
-      if (asks) STEPPE_CO_TRY_VOID(co_await gate_.await_home(std::move(use), report, stop));
-      else context_.scope.spawn(gate_.records().note(std::move(use), context_.scope.token()));
+    if (has_home(input)) {
+      emptied_.clear();
+      const StartGate::Look look = [&] { return enter_home(input, stop); };
+      STEPPE_CO_TRY_VOID(co_await gate_.until_free(alloc_id_, look, report, stop));
     }
 
     STEPPE_CO_TRY_VOID(co_await gate_.await_stopping(alloc_id_, paths, report, stop));
@@ -95,17 +108,48 @@ class GateHook final : public TaskHook {
     co_return probed.ok() ? *std::move(probed) : data;
   }
 
-  // Only services have homes. A system job's instance cannot leave its node anyway.
-  HomeRecords::Use use_of(const TaskInput& input, const std::vector<TaskData>& all) const {
-    HomeRecords::Use use{input.alloc};
-    if (input.alloc->job().type() != "service" || input.task->lifecycle().hook() == "poststop") return use;
+  void show_wait(const std::string& waiting_for) {
+    TaskEvent event = waiting_event(waiting_for);
+    if (data_missing_) event.details[model::kDataMissing] = "true";
+    context_.task.emit_event(std::move(event));
+  }
 
-    for (const TaskData& data : all) {
-      if (data.lasting) use.data.push_back(data.place);
+  // Returns what the task has to wait for. The paths are probed anew each time, since a predecessor may have written
+  // to them, or a disk may have been mounted.
+  io::Task<Result<std::string>> enter_home(const TaskInput& input, std::stop_token stop) {
+    HomeRecords& records = gate_.records();
+    std::vector<TaskData> data = co_await probe(task_data(input, gate_.node().roots), stop);
+
+    // A probe that hangs does not show that the data is back.
+    const auto is_unprobed = [](const TaskData& one) { return one.lasting && !one.probed; };
+    if (data_missing_ && std::ranges::any_of(data, is_unprobed))
+      co_return std::string("its data: a disk does not answer");
+
+    HomeRecords::Use faulty{input.alloc, records.faults(*input.alloc, data, emptied_)};
+    data_missing_ = !faulty.data.empty();
+    if (data_missing_) {
+      for (const schema::HomeData& one : faulty.data) {
+        if (one.fault() == volumes::kPathEmpty) emptied_.insert(one.path());
+      }
+      const std::string waiting_for = describe_fault(faulty.data.front());
+      co_await records.note_faults(std::move(faulty), stop);
+      co_return waiting_for;
     }
-    const auto has_files = [](const TaskData& data) { return data.lasting && data.has_files; };
-    use.blank = !use.data.empty() && std::ranges::none_of(all, has_files);
 
+    records.ask_for_digests(*input.alloc, data);
+    if (std::ranges::any_of(data, &TaskData::digested)) data = co_await probe(std::move(data), stop);
+
+    HomeRecords::Use use = use_of(input, data);
+    if (!use.shares.empty()) context_.scope.spawn(records.note_shares(use, context_.scope.token()));
+    if (use.data.empty()) co_return std::string();
+    if (asks_servers(input)) co_return co_await records.claim(std::move(use), stop);
+
+    context_.scope.spawn(records.note(std::move(use), context_.scope.token()));
+    co_return std::string();
+  }
+
+  HomeRecords::Use use_of(const TaskInput& input, const std::vector<TaskData>& all) const {
+    HomeRecords::Use use = gate_.records().use_of(input.alloc, all);
     if (model::has_sticky_disk(*group_of(*input.alloc))) {
       use.data.emplace_back().set_kind(model::kStickyDisk);
       use.data.back().set_path(input.directory->path());
@@ -120,7 +164,10 @@ class GateHook final : public TaskHook {
     if (stop.stop_requested()) co_return;
 
     gate_.add_written(alloc_id_, writable_paths(probed));
+    if (!has_home(input)) co_return;
     HomeRecords::Use use = use_of(input, probed);
+    gate_.records().keep_findings(use);
+    if (!use.shares.empty()) co_await gate_.records().note_shares(use, stop);
     if (!use.data.empty()) co_await gate_.records().note(std::move(use), stop);
   }
 
@@ -129,6 +176,8 @@ class GateHook final : public TaskHook {
   StartGate& gate_;
   const drivers::Driver* driver_;
   io::HangGuard disks_;
+  bool data_missing_ = false;
+  std::set<std::string> emptied_;  // the paths that this start has found empty
 };
 
 class GroupPortsHook final : public AllocHook {

@@ -23,7 +23,8 @@ Result<schema::HomeFile> decode_home_file(std::string_view bytes) {
 
   schema::HomeFile file;
   const auto has_one_copy = [](const schema::Home& record) { return record.copies_size() == 1; };
-  if (!file.ParseFromString(std::string(message.text(kHomesTag))) || !std::ranges::all_of(file.homes(), has_one_copy))
+  if (!file.ParseFromString(std::string(message.text(kHomesTag))) || !std::ranges::all_of(file.homes(), has_one_copy) ||
+      !std::ranges::all_of(file.shares(), has_one_copy))
     return Error(Code::kCorrupt, "its records do not decode");
   return file;
 }

@@ -5,6 +5,7 @@
 #include <format>
 #include <set>
 
+#include "agent/client/homes/data_check.h"
 #include "agent/client/homes/home_file.h"
 #include "agent/client/homes/mounted_paths.h"
 #include "agent/volumes/homes.h"
@@ -15,6 +16,7 @@ namespace steppe::client {
 namespace {
 
 constexpr Duration kDiskLookLimit = std::chrono::seconds(3);
+constexpr size_t kMaxRememberedShares = 1000;
 
 schema::Home blank_record(const schema::Allocation& alloc) {
   schema::Home record;
@@ -26,8 +28,26 @@ schema::Home blank_record(const schema::Allocation& alloc) {
   return record;
 }
 
+bool is_place(const schema::HomeData& data, const schema::HomeData& place) {
+  return data.kind() == place.kind() && data.name() == place.name();
+}
+
+const schema::HomeData* find_place(const schema::HomeCopy& copy, const schema::HomeData& place) {
+  const auto found = std::ranges::find_if(copy.data(), [&](const auto& data) { return is_place(data, place); });
+  return found == copy.data().end() ? nullptr : &*found;
+}
+
+void erase_places(schema::HomeCopy& copy, const std::vector<schema::HomeData>& places) {
+  const auto is_among = [&](const schema::HomeData& data) {
+    return std::ranges::any_of(places, [&](const schema::HomeData& place) { return is_place(data, place); });
+  };
+  auto& data = *copy.mutable_data();
+  data.erase(std::remove_if(data.begin(), data.end(), is_among), data.end());
+}
+
 // A missing host path or configured volume may be on a disk that is not mounted.
 bool ends_with_its_files(const schema::HomeCopy& copy, const schema::HomeData& data) {
+  if (!data.fault().empty() && !copy.released()) return false;
   const bool ours = data.kind() == model::kNamedVolume || data.kind() == model::kStickyDisk;
   return !data.path().empty() && (ours || !data.volume_id().empty() || copy.released());
 }
@@ -78,7 +98,13 @@ Result<std::vector<schema::Home>> unowned_records(const std::string& root, const
 }  // namespace
 
 HomeRecords::HomeRecords(const HomeNode& node)
-    : node_(node), loop_(node.context.loop), turn_(loop_, 1), changed_(loop_), disks_(loop_) {}
+    : node_(node),
+      loop_(node.context.loop),
+      turn_(loop_, 1),
+      changed_(loop_),
+      started_(loop_),
+      disks_(loop_),
+      looks_(loop_) {}
 
 // ---- The file ----
 
@@ -96,6 +122,7 @@ io::Task<void> HomeRecords::load() {
   }
 
   saved_ = *bytes;
+  shares_.assign(file->shares().begin(), file->shares().end());
   for (const schema::Home& record : file->homes()) records_[volumes::home_key(record)] = record;
 }
 
@@ -111,6 +138,7 @@ io::Task<void> HomeRecords::adopt_named_volumes() {
 io::Task<void> HomeRecords::save() {
   schema::HomeFile file;
   for (const auto& [key, record] : records_) *file.add_homes() = record;
+  file.mutable_shares()->Assign(shares_.begin(), shares_.end());
   std::string bytes = encode_home_file(file);
   if (bytes == saved_) co_return;
 
@@ -150,6 +178,126 @@ bool HomeRecords::holds_sticky_disk(const schema::Allocation& alloc) const {
   return copy.alloc_id() == alloc.id() || std::ranges::none_of(node_.allocs, took_it_later);
 }
 
+const schema::HomeData* HomeRecords::known_data(const schema::Allocation& alloc, const schema::HomeData& place) const {
+  const schema::HomeCopy& copy = copy_of(alloc);
+  return copy.released() ? nullptr : find_place(copy, place);
+}
+
+const schema::HomeData* HomeRecords::known_share(const schema::Allocation& alloc, const schema::HomeData& place) const {
+  const auto found = std::ranges::find(shares_, volumes::home_key(blank_record(alloc)), volumes::home_key);
+  return found == shares_.end() ? nullptr : find_place(found->copies(0), place);
+}
+
+void HomeRecords::ask_for_digests(const schema::Allocation& alloc, std::vector<TaskData>& all) const {
+  for (TaskData& data : all) {
+    const schema::HomeData* known = known_data(alloc, data.place);
+    data.digested =
+        data.lasting && data.place.kind() == model::kHostPath && (known == nullptr || volumes::is_unchanged(*known));
+  }
+}
+
+std::vector<schema::HomeData> HomeRecords::faults(const schema::Allocation& alloc, const std::vector<TaskData>& all,
+                                                  const std::set<std::string>& emptied) const {
+  const DataStart start = copy_of(alloc).alloc_id() == alloc.id() ? DataStart::kRestart : DataStart::kFirst;
+  std::vector<schema::HomeData> found;
+  for (const TaskData& now : all) {
+    const schema::HomeData* known = known_data(alloc, now.place);
+    if (known == nullptr && now.lasting) known = known_share(alloc, now.place);
+    if (known == nullptr || (!now.lasting && !now.shared)) continue;
+
+    const bool stays = known->fault() == volumes::kPathEmpty && emptied.contains(now.place.path());
+    const std::string fault = stays ? known->fault() : fault_of(*known, now, start);
+    if (fault.empty()) continue;
+
+    schema::HomeData& data = found.emplace_back(*known);
+    data.set_fault(fault);
+    if (data.path().empty()) data.set_path(now.place.path());
+  }
+  return found;
+}
+
+HomeRecords::Use HomeRecords::use_of(std::shared_ptr<const schema::Allocation> alloc,
+                                     const std::vector<TaskData>& all) const {
+  // What has changed since the last allocation's end was changed by somebody else.
+  const schema::HomeCopy& copy = copy_of(*alloc);
+  const bool was_idle = copy.alloc_id() != alloc->id() && !needs_look(volumes::home_key(blank_record(*alloc)), copy);
+
+  Use use{std::move(alloc)};
+  bool has_files = false;
+  for (const TaskData& now : all) {
+    if (now.shared) use.shares.push_back(now.place);
+    if (!now.lasting || (!now.probed && known_share(*use.alloc, now.place) != nullptr)) continue;
+
+    const schema::HomeData* known = known_data(*use.alloc, now.place);
+    const bool anew = known == nullptr || (was_idle && now.probed && volumes::is_unchanged(*known));
+    use.data.push_back(anew ? now.place : continued_data(*known, now));
+    has_files = has_files || now.has_files;
+  }
+  use.blank = !use.data.empty() && !has_files;
+  return use;
+}
+
+void HomeRecords::keep_findings(Use& use) const {
+  for (schema::HomeData& data : use.data) {
+    const schema::HomeData* known = known_data(*use.alloc, data);
+    if (known != nullptr && known->held_files() && known->path() == data.path()) data = *known;
+  }
+}
+
+// A path is either in the instance's record or among its shares.
+void HomeRecords::remember_shares(const Use& use) {
+  schema::Home shares = blank_record(*use.alloc);
+  const auto known = std::ranges::find(shares_, volumes::home_key(shares), volumes::home_key);
+  if (known != shares_.end()) {
+    shares = std::move(*known);
+    shares_.erase(known);
+  }
+
+  schema::HomeCopy& copy = *shares.mutable_copies(0);
+  erase_places(copy, use.data);
+  for (const schema::HomeData& share : use.shares) volumes::put_data(copy, share);
+  if (!copy.data().empty()) shares_.push_back(std::move(shares));
+  if (shares_.size() > kMaxRememberedShares) shares_.erase(shares_.begin());
+}
+
+io::Task<void> HomeRecords::note_shares(Use use, std::stop_token stop) {
+  const Result<io::Permits::Held> turn = co_await turn_.take({.stop = std::move(stop)});
+  if (!turn.ok()) co_return;
+
+  remember_shares(use);
+  const auto found = records_.find(volumes::home_key(blank_record(*use.alloc)));
+  if (found == records_.end()) co_return co_await save();
+
+  schema::Home record = found->second;
+  erase_places(*record.mutable_copies(0), use.shares);
+  co_await keep(record);
+}
+
+io::Task<void> HomeRecords::note_faults(Use use, std::stop_token stop) {
+  const schema::HomeCopy& copy = copy_of(*use.alloc);
+  const auto is_recorded = [&](const schema::HomeData& data) {
+    const schema::HomeData* known = find_place(copy, data);
+    return known != nullptr && known->fault() == data.fault();
+  };
+  if (std::ranges::all_of(use.data, is_recorded)) co_return;
+
+  // The record may be replaced by one in which the owner has accepted the loss.
+  const uint64_t judged = copy.generation();
+  const Result<io::Permits::Held> turn = co_await turn_.take({.stop = std::move(stop)});
+  if (!turn.ok() || copy_of(*use.alloc).generation() != judged) co_return;
+
+  for (const schema::HomeData& data : use.data) {
+    node_.context.logger.error("a path that held a task's data is empty or on another file system",
+                               {{"name", use.alloc->name()}, {"path", data.path()}, {"fault", data.fault()}});
+  }
+
+  // An instance whose only data is on a share has had no record.
+  remember_shares(use);
+  if (judged == 0 || copy_of(*use.alloc).released()) co_return co_await note_with_turn(use);
+  const schema::Home record = record_with(use);
+  co_await keep(record);
+}
+
 schema::Home HomeRecords::record_with(const Use& use) const {
   schema::Home record = blank_record(*use.alloc);
   schema::HomeCopy& copy = *record.mutable_copies(0);
@@ -162,6 +310,7 @@ schema::Home HomeRecords::record_with(const Use& use) const {
 
 io::Task<void> HomeRecords::keep(const schema::Home& record) {
   records_[volumes::home_key(record)] = record;
+  settled_.erase(volumes::home_key(record));
   for (auto& [key, other] : records_) {
     if (!other.job_id().empty() || other.namespace_() != record.namespace_() || other.copies(0).data().empty())
       continue;
@@ -184,6 +333,7 @@ io::Task<void> HomeRecords::note_with_turn(const Use& use) {
     copy.set_alloc_id(use.alloc->id());
     copy.set_generation(use.alloc->create_index());
     copy.clear_released();
+    copy.clear_accepted();
     copy.clear_moved_to();
     copy.clear_newer_on();
   }
@@ -193,6 +343,7 @@ io::Task<void> HomeRecords::note_with_turn(const Use& use) {
 io::Task<void> HomeRecords::note(Use use, std::stop_token stop) {
   const Result<io::Permits::Held> turn = co_await turn_.take({.stop = std::move(stop)});
   if (turn.ok()) co_await note_with_turn(use);
+  started_.set();
 }
 
 io::Task<Result<std::string>> HomeRecords::claim(Use use, std::stop_token stop) {
@@ -202,6 +353,7 @@ io::Task<Result<std::string>> HomeRecords::claim(Use use, std::stop_token stop) 
   request.set_claimant(use.alloc->id());
   request.set_blank(use.blank);
   request.set_disk_arrived(use.disk_arrived);
+  request.set_checks_data(true);
 
   schema::HomeReportReply reply;
   const Result<> asked = co_await node_.ask(std::move(request), reply, HomeNode::kCallLimit, stop);
@@ -209,6 +361,7 @@ io::Task<Result<std::string>> HomeRecords::claim(Use use, std::stop_token stop) 
 
   if (!asked.ok()) co_await note_with_turn(use);
   else if (reply.homes_size() == 1 && reply.homes(0).copies_size() == 1) co_await keep(reply.homes(0));
+  started_.set();
   co_return reply.waiting_for();
 }
 
@@ -228,7 +381,10 @@ io::Task<std::set<std::string>> HomeRecords::drop_deleted(std::stop_token stop) 
     for (const schema::HomeData& data : record.copies(0).data()) {
       if (!may_end(record.copies(0), data)) continue;
       idle.push_back(data);
-      if (ends_with_its_files(record.copies(0), data)) idle.back().clear_mount_point();
+
+      // The directory of all named volumes may be on a disk that is not mounted.
+      const bool needs_mount = data.kind() == model::kNamedVolume && !record.copies(0).released();
+      if (!needs_mount && ends_with_its_files(record.copies(0), data)) idle.back().clear_mount_point();
     }
   }
   if (idle.empty()) co_return with_deleted;
@@ -295,6 +451,13 @@ io::Task<Result<>> HomeRecords::report(std::stop_token stop) {
 }
 
 io::Task<void> HomeRecords::run(std::stop_token stop) {
+  io::Scope looking(loop_);
+  looking.spawn(keep_looking(stop));
+  co_await keep_in_step(stop);
+  co_await looking.join();
+}
+
+io::Task<void> HomeRecords::keep_in_step(std::stop_token stop) {
   // The pauses stay below the time that the servers give the nodes after a restore.
   io::Backoff backoff(loop_, node_.context.rng, {std::chrono::milliseconds(200), std::chrono::seconds(3)});
   while (!stop.stop_requested()) {

@@ -20,6 +20,7 @@ class HomeRecords {
   struct Use {
     std::shared_ptr<const schema::Allocation> alloc;
     std::vector<schema::HomeData> data = {};
+    std::vector<schema::HomeData> shares = {};  // These would be among `data`, but are on shared file systems.
     bool blank = false, disk_arrived = false;  // as in HomeReportRequest
   };
 
@@ -27,7 +28,8 @@ class HomeRecords {
 
   // Reads the file, before any task is recovered. Without one, it records the named volumes that are there already.
   io::Task<void> load();
-  // Keeps records and rows equal until `stop`. A node without records makes no calls.
+  // Keeps records and rows equal until `stop`, and notes when a path gets its first files or changes. A node without
+  // records makes no calls.
   io::Task<void> run(std::stop_token stop);
 
   // Asks the servers whether a new allocation may start on this data, and records it if so. Returns what it has to wait
@@ -35,6 +37,21 @@ class HomeRecords {
   io::Task<Result<std::string>> claim(Use use, std::stop_token stop);
   // Records an allocation that has started already, without the servers.
   io::Task<void> note(Use use, std::stop_token stop);
+
+  // Marks the host paths whose content is worth a digest before this allocation's task starts.
+  void ask_for_digests(const schema::Allocation& alloc, std::vector<TaskData>& all) const;
+  // Returns the recorded data, with its fault, that a task of the allocation must not start on. `emptied` has the paths
+  // that the caller has found empty before. Files that appear there may be half a restore, so that fault stays.
+  std::vector<schema::HomeData> faults(const schema::Allocation& alloc, const std::vector<TaskData>& all,
+                                       const std::set<std::string>& emptied) const;
+  // Records faults. They last until a task starts on the data, or the servers send a newer record.
+  io::Task<void> note_faults(Use use, std::stop_token stop);
+  // Returns the lasting data and the shares, as they are to be recorded when a task starts on them.
+  Use use_of(std::shared_ptr<const schema::Allocation> alloc, const std::vector<TaskData>& all) const;
+  // For a task that runs already: what the node has recorded of a path stays, whatever the path holds now.
+  void keep_findings(Use& use) const;
+  // Remembers the use's shares, and takes them out of its instance's record.
+  io::Task<void> note_shares(Use use, std::stop_token stop);
 
   // Whether the owner has given up this node's copy of the allocation's instance.
   bool is_released(const schema::Allocation& alloc) const;
@@ -45,6 +62,9 @@ class HomeRecords {
 
  private:
   const schema::HomeCopy& copy_of(const schema::Allocation& alloc) const;
+  const schema::HomeData* known_data(const schema::Allocation& alloc, const schema::HomeData& place) const;
+  const schema::HomeData* known_share(const schema::Allocation& alloc, const schema::HomeData& place) const;
+  void remember_shares(const Use& use);
   schema::Home record_with(const Use& use) const;
   io::Task<void> note_with_turn(const Use& use);
   io::Task<void> keep(const schema::Home& record);
@@ -54,16 +74,26 @@ class HomeRecords {
   io::Task<std::set<std::string>> drop_deleted(std::stop_token stop);
   io::Task<Result<bool>> differs(std::set<std::string> with_deleted, std::stop_token stop);
   io::Task<Result<>> report(std::stop_token stop);
+  io::Task<void> keep_in_step(std::stop_token stop);
+
+  // home_looks.cc
+  // Whether the record's allocation may have written something that no look has seen.
+  bool needs_look(const std::string& key, const schema::HomeCopy& copy) const;
+  io::Task<void> look_at(std::string key, std::stop_token stop);
+  io::Task<void> keep_looking(std::stop_token stop);
 
   const HomeNode& node_;
   io::Loop& loop_;
   std::map<std::string, schema::Home> records_;  // by home_key(); a copy without data has yet to be reported as gone
+  std::vector<schema::Home> shares_;  // as in HomeFile
+  std::set<std::string> settled_;  // keys of records that were looked at after their allocation had ended
+  std::map<std::string, uint64_t> stamps_;  // by record and path: content_stamp() when the digest last matched
   std::set<std::string> ended_;  // keys of records whose instance is gone, by the servers' last answer
   std::string saved_;  // the file's content
   io::Permits turn_;  // is held for each change of the records, with the call that leads to it
-  io::Event changed_;
+  io::Event changed_, started_;
   std::stop_source watching_;
-  io::HangGuard disks_;
+  io::HangGuard disks_, looks_;
 };
 
 }  // namespace steppe::client

@@ -5,9 +5,12 @@
 #include <filesystem>
 #include <fstream>
 
+#include "agent/client/homes/data_check.h"
 #include "agent/client/homes/home_file.h"
 #include "agent/client/homes/mounted_paths.h"
+#include "agent/client/homes/path_content.h"
 #include "agent/client/homes/task_data.h"
+#include "agent/volumes/homes.h"
 #include "init/sys/kernel/host_file.h"
 
 namespace steppe::client {
@@ -53,6 +56,153 @@ TEST(TaskData, AProbeFollowsLinksAndDropsWhatIsNoFile) {
   EXPECT_EQ(probed[1].place.path(), base + "/real/new");
   EXPECT_TRUE(probed[1].lasting);
   EXPECT_FALSE(probed[1].has_files);
+}
+
+class PathContent : public testing::Test {
+ protected:
+  PathContent() { STEPPE_ASSERT(mkdtemp(base_.data()) != nullptr); }
+  ~PathContent() override { std::filesystem::remove_all(base_); }
+
+  void put(const std::string& name, const std::string& text) const {
+    std::filesystem::create_directories(std::filesystem::path(base_ + name).parent_path());
+    std::ofstream(base_ + name) << text;
+  }
+
+  std::string base_ = std::filesystem::canonical(std::filesystem::temp_directory_path()) / "homes-XXXXXX";
+};
+
+TEST_F(PathContent, WhatAProgramRemovesAtItsEndIsNoData) {
+  EXPECT_FALSE(holds_files(base_ + "/none"));
+  put("/run/db.pid", "1");
+  put("/run/.s.5432.lock", "1");
+  ASSERT_EQ(mkfifo((base_ + "/run/pipe").c_str(), 0600), 0);
+  EXPECT_FALSE(holds_files(base_));
+
+  put("/deep/er/rows", "");
+  EXPECT_TRUE(holds_files(base_));
+  EXPECT_TRUE(holds_files(base_ + "/deep/er/rows"));
+}
+
+TEST_F(PathContent, TheDigestCoversNamesLinksAndBytes) {
+  for (const std::string tree : {"/a", "/b"}) {
+    put(tree + "/sites/shop", "listen 80");
+    std::filesystem::create_symlink("sites/shop", base_ + tree + "/default");
+  }
+  const std::string digest = content_digest(base_ + "/a");
+  EXPECT_EQ(digest.size(), 64U);
+  EXPECT_EQ(content_digest(base_ + "/b"), digest);
+  EXPECT_EQ(content_digest(base_ + "/a/sites/shop"), content_digest(base_ + "/b/sites/shop"));
+
+  put("/b/sites/shop", "listen 81");
+  EXPECT_NE(content_digest(base_ + "/b"), digest);
+
+  const uint64_t stamp = content_stamp(base_ + "/a");
+  EXPECT_EQ(content_stamp(base_ + "/a"), stamp);
+  std::filesystem::rename(base_ + "/a/default", base_ + "/a/other");
+  EXPECT_NE(content_digest(base_ + "/a"), digest);
+  EXPECT_NE(content_stamp(base_ + "/a"), stamp);
+}
+
+TEST_F(PathContent, ALargeOrSpecialTreeHasNoDigest) {
+  put("/large/file", "");
+  std::filesystem::resize_file(base_ + "/large/file", kMaxDigestedBytes.count + 1);
+  EXPECT_EQ(content_digest(base_ + "/large"), "");
+
+  put("/special/file", "");
+  ASSERT_EQ(mkfifo((base_ + "/special/pipe").c_str(), 0600), 0);
+  EXPECT_EQ(content_digest(base_ + "/special"), "");
+  EXPECT_EQ(content_digest(base_ + "/none"), "");
+}
+
+schema::HomeData recorded_path() {
+  schema::HomeData data;
+  data.set_kind(model::kHostPath);
+  data.set_path("/srv/data/db");
+  data.set_mount_point("/srv/data");
+  data.set_file_system("aa");
+  data.set_inode(12);
+  data.set_held_files(true);
+  return data;
+}
+
+TEST(DataCheck, Faults) {
+  using Change = void (*)(schema::HomeData& known, TaskData& now);
+  const auto unmount = [](schema::HomeData&, TaskData& now) {
+    now.place.set_mount_point("/");
+    now.place.clear_inode();
+    now.has_files = false;
+  };
+  const auto remove = [](schema::HomeData& known, TaskData& now) {
+    known.set_kind(model::kNamedVolume);
+    now.place.clear_inode();
+    now.has_files = false;
+  };
+  const Change empty = [](schema::HomeData&, TaskData& now) { now.has_files = false; };
+  const Change unseen = [](schema::HomeData& known, TaskData&) { known.clear_held_files(); };
+  const Change other_disk = [](schema::HomeData&, TaskData& now) { now.place.set_file_system("bb"); };
+  const Change remounted = [](schema::HomeData&, TaskData& now) { now.place.set_mount_point("/srv"); };
+  const Change share = [](schema::HomeData&, TaskData& now) { now.shared = true; };
+  const Change hangs = [](schema::HomeData&, TaskData& now) { now.probed = false; };
+  const Change new_volume = [](schema::HomeData& known, TaskData&) { known.set_volume_id("old"); };
+  const Change no_parent = [](schema::HomeData&, TaskData& now) { now.has_parent = false; };
+
+  const std::vector<std::pair<std::vector<Change>, std::string>> cases{
+      {{}, ""},
+      {{empty}, volumes::kPathEmpty},
+      {{empty, unseen}, ""},
+      {{unmount}, volumes::kOtherFileSystem},
+      {{unmount, unseen}, volumes::kOtherFileSystem},
+      {{other_disk}, volumes::kOtherFileSystem},
+      {{remounted}, ""},
+      {{other_disk, share}, ""},
+      {{unmount, share}, volumes::kOtherFileSystem},
+      {{unmount, share, unseen}, ""},
+      {{empty, hangs}, ""},
+      {{empty, new_volume}, ""},
+      {{remove}, ""},
+      {{remove, no_parent}, volumes::kPathEmpty},
+      {{remove, unmount}, volumes::kOtherFileSystem},
+  };
+  for (size_t i = 0; i < cases.size(); ++i) {
+    schema::HomeData known = recorded_path();
+    TaskData now{.place = known, .probed = true};
+    for (const Change change : cases[i].first) change(known, now);
+    EXPECT_EQ(fault_of(known, now, DataStart::kFirst), cases[i].second) << "case " << i;
+  }
+
+  schema::HomeData known = recorded_path();
+  TaskData now{.place = known, .probed = true};
+  remove(known, now);
+  EXPECT_EQ(fault_of(known, now, DataStart::kRestart), volumes::kPathEmpty);
+}
+
+TEST(DataCheck, ALookForgetsNeitherFilesNorAChange) {
+  schema::HomeData known = recorded_path();
+  known.set_digest("one");
+  TaskData now{.place = known, .probed = true};
+  EXPECT_TRUE(is_worth_a_look(observed_data(known, now)));
+
+  now.place.set_digest("two");
+  known = observed_data(known, now);
+  EXPECT_FALSE(is_worth_a_look(known));
+  now.place.set_digest("one");
+  EXPECT_TRUE(continued_data(known, now).changed());
+
+  now.has_files = false;
+  now.place.clear_held_files();
+  EXPECT_TRUE(observed_data(known, now).held_files());
+}
+
+TEST(HomeFile, WhatPathsHeldAndSharesOpen) {
+  const Result<std::string> bytes = kernel::read_host_file("tests/data/homes-1/homes-with-content");
+  ASSERT_TRUE(bytes.ok());
+  const Result<schema::HomeFile> file = decode_home_file(*bytes);
+  ASSERT_TRUE(file.ok());
+  const schema::HomeData& data = file->homes(0).copies(0).data(0);
+  EXPECT_TRUE(data.held_files());
+  EXPECT_EQ(data.fault(), volumes::kOtherFileSystem);
+  EXPECT_EQ(file->shares(0).copies(0).data(0).mount_point(), "/srv/share");
+  EXPECT_EQ(encode_home_file(*file), *bytes);
 }
 
 TEST(HomeFile, VersionOneOpensAndNoDamagedCopyDoes) {

@@ -130,11 +130,6 @@ io::Task<Result<schema::PredecessorReply>> StartGate::await_predecessors(schema:
   co_return reply;
 }
 
-io::Task<Result<>> StartGate::await_home(HomeRecords::Use use, Report report, std::stop_token stop) {
-  const Look look = [&] { return records_.claim(use, stop); };
-  co_return co_await until_free(use.alloc->id(), look, std::move(report), stop);
-}
-
 std::string StartGate::shared_with(const AllocRunner& other, const schema::Allocation& alloc,
                                    const std::vector<std::string>& paths) const {
   const std::set<int64_t> theirs = exclusive_ports(other.alloc());
@@ -186,6 +181,64 @@ void StartGate::describe(schema::Allocation& status) const {
   if (wait != disk_waits_.end()) status.set_client_description(to_utf8("Its ephemeral disk waits for " + wait->second));
 }
 
+// The instances of system jobs have no records. One that was told to stop has been replaced, or has left this node.
+bool StartGate::holds_last_disk(const AllocRunner& runner) const {
+  const schema::Allocation& alloc = runner.alloc();
+  const schema::TaskGroup* group = group_of(alloc);
+  if (group == nullptr || !model::has_sticky_disk(*group)) return false;
+  if (alloc.job().type() != "system") return records_.holds_sticky_disk(alloc);
+
+  const auto took_it_later = [&](const auto& entry) {
+    return is_earlier_namesake(alloc, entry.second->alloc()) && entry.second->has_directory() &&
+           model::has_held_disk(*entry.second->status());
+  };
+  return runner.desired_to_run() && std::ranges::none_of(node_.allocs, took_it_later);
+}
+
+io::Task<std::set<std::string>> StartGate::choose_kept_disks(std::set<std::string> collected, std::stop_token stop) {
+  schema::HomeReportRequest request;
+  std::set<std::string> kept;
+  for (const std::string& id : collected) {
+    const auto runner = node_.allocs.find(id);
+    if (runner == node_.allocs.end() || !holds_last_disk(*runner->second)) continue;
+
+    const schema::Allocation& alloc = runner->second->alloc();
+    schema::CollectedDisk& disk = *request.add_collected();
+    disk.set_alloc_id(id);
+    disk.set_namespace_(alloc.namespace_());
+    disk.set_job_id(alloc.job_id());
+    disk.set_task_group(alloc.task_group());
+    disk.set_name(alloc.name());
+    disk.set_job_create_index(alloc.job().create_index());
+    kept.insert(id);
+  }
+
+  // Without an answer, all are kept until the next call.
+  if (!kept.empty()) {
+    schema::HomeReportReply reply;
+    const Result<> asked = co_await node_.ask(std::move(request), reply, HomeNode::kCallLimit, std::move(stop));
+    if (asked.ok() || asked.error().code() == Code::kUnsupported)
+      std::erase_if(kept, [&](const std::string& id) { return !std::ranges::contains(reply.wanted_disks(), id); });
+  }
+  kept_disks_ = kept;
+  co_return kept;
+}
+
+// The servers collect the allocations of a node that is away for long. A job that was purged has given its disk up.
+std::string StartGate::unlisted_disk_holder(const schema::Allocation& alloc) const {
+  const std::string& type = alloc.job().type();
+  if (alloc.deployment_status().canary() || (type != "service" && type != "system")) return "";
+
+  const schema::Allocation* newest = nullptr;
+  for (const auto& [id, other] : node_.allocs) {
+    const schema::Allocation& theirs = other->alloc();
+    if (!unlisted_.contains(id) || !is_earlier_namesake(theirs, alloc) || !holds_last_disk(*other)) continue;
+    if (theirs.job().create_index() != alloc.job().create_index()) continue;
+    if (newest == nullptr || theirs.create_index() > newest->create_index()) newest = &theirs;
+  }
+  return newest == nullptr ? "" : newest->id();
+}
+
 io::Task<Result<DiskSource>> StartGate::find_disk(std::function<void(const std::string&)> changed, std::string alloc_id,
                                                   std::stop_token stop) {
   schema::PredecessorRequest request;
@@ -201,10 +254,10 @@ io::Task<Result<DiskSource>> StartGate::find_disk(std::function<void(const std::
   STEPPE_CO_TRY(const schema::PredecessorReply reply, std::move(ended));
 
   DiskSource source{reply.disk_holder(), reply.disk_token()};
-  if (source.alloc_id.empty()) co_return source;
+  const schema::Allocation& alloc = node_.allocs.at(alloc_id)->alloc();
+  if (source.alloc_id.empty()) co_return DiskSource{unlisted_disk_holder(alloc)};
 
   // The servers may not know of a later holder: it was lost before it had reported, or a restore has dropped it.
-  const schema::Allocation& alloc = node_.allocs.at(alloc_id)->alloc();
   uint64_t newest = reply.disk_holder_index();
 
   // An instance that returns without its newest disk takes the one that it left here, which would be lost otherwise.

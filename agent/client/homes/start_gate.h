@@ -14,6 +14,7 @@ namespace steppe::client {
 //
 //   wait                  who knows     when
 //   for predecessors      the servers   before a task's first start
+//   for its data          this node     before every start of a service's task, if a path no longer has what it held
 //   for the home          the servers   before the first start of a service's task with lasting data
 //   for stopping ones     this node     before every start. It also covers what the servers have given up as lost
 //
@@ -21,6 +22,9 @@ namespace steppe::client {
 class StartGate {
  public:
   using Report = std::function<void(const std::string& waiting_for)>;
+
+  // Gives what is waited for, or "". An error is a reason to wait, too.
+  using Look = std::function<io::Task<Result<std::string>>()>;
 
   explicit StartGate(HomeNode node) : node_(std::move(node)), records_(node_) {}
 
@@ -30,7 +34,8 @@ class StartGate {
   // With servers that are too old to say, it waits only for a predecessor on this node, and then gives kUnsupported.
   io::Task<Result<schema::PredecessorReply>> await_predecessors(schema::PredecessorRequest request, Report report,
                                                                 std::stop_token stop);
-  io::Task<Result<>> await_home(HomeRecords::Use use, Report report, std::stop_token stop);
+  // Repeats `look` until there is nothing to wait for.
+  io::Task<Result<>> until_free(std::string alloc_id, Look look, Report report, std::stop_token stop) const;
   io::Task<Result<>> await_stopping(std::string alloc_id, std::vector<std::string> paths, Report report,
                                     std::stop_token stop);
 
@@ -47,11 +52,14 @@ class StartGate {
   // After a restore the servers hand out old allocations before the node has stopped those that they no longer list.
   void note_listed(const std::map<std::string, uint64_t>& listed);
 
- private:
-  // Gives what is waited for, or "". An error is a reason to wait, too.
-  using Look = std::function<io::Task<Result<std::string>>()>;
+  // Of the allocations that the servers have collected, returns those whose sticky disk a successor will want. The
+  // caller stops them, and keeps their directories.
+  io::Task<std::set<std::string>> choose_kept_disks(std::set<std::string> collected, std::stop_token stop);
+  bool keeps_disk(const std::string& alloc_id) const { return kept_disks_.contains(alloc_id); }
 
-  io::Task<Result<>> until_free(std::string alloc_id, Look look, Report report, std::stop_token stop) const;
+ private:
+  bool holds_last_disk(const AllocRunner& runner) const;
+  std::string unlisted_disk_holder(const schema::Allocation& alloc) const;
   io::Task<Result<std::string>> ask_for_predecessors(schema::PredecessorRequest& request,
                                                      Result<schema::PredecessorReply>& reply,
                                                      std::stop_token stop) const;
@@ -64,7 +72,7 @@ class StartGate {
   HomeRecords records_;
   std::map<std::string, std::set<std::string>> written_;  // by allocation
   std::map<std::string, std::string> disk_waits_;  // by allocation
-  std::set<std::string> unlisted_;
+  std::set<std::string> unlisted_, kept_disks_;
 };
 
 // The ports of the host that the allocation has to itself.

@@ -1,6 +1,7 @@
 #include "agent/client/homes/task_data.h"
 
 #include <linux/magic.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 
 #include <algorithm>
@@ -10,6 +11,7 @@
 
 #include "agent/client/context/task_group.h"
 #include "agent/client/homes/mounted_paths.h"
+#include "agent/client/homes/path_content.h"
 #include "agent/model/group_data.h"
 #include "agent/schema/node.pb.h"
 #include "agent/volumes/access.h"
@@ -93,6 +95,23 @@ bool is_on_shared_file_system(std::filesystem::path path) {
   return std::ranges::contains(kSharedFileSystems, static_cast<uint32_t>(found.f_type));
 }
 
+void probe_lasting(TaskData& data) {
+  const std::string& path = data.place.path();
+  std::error_code failure;
+  data.probed = true;
+  data.shared = is_on_shared_file_system(path);
+  data.lasting = !data.shared;
+  data.has_files = holds_files(path);
+  data.has_parent = std::filesystem::exists(std::filesystem::path(path).parent_path(), failure);
+
+  struct stat found{};
+  data.place.set_inode(::stat(path.c_str(), &found) == 0 ? found.st_ino : 0);
+  data.place.set_held_files(data.has_files);
+  data.place.set_mount_point(mount_point_of(path));
+  data.place.set_file_system(data.shared ? "" : file_system_of(path));
+  if (data.digested) data.place.set_digest(data.has_files && !data.shared ? content_digest(path) : "");
+}
+
 }  // namespace
 
 std::vector<TaskData> task_data(const TaskInput& input, const DataRoots& roots) {
@@ -112,9 +131,7 @@ std::vector<TaskData> probe_data(std::vector<TaskData> all) {
     if (!failure) data.place.set_path(real.string());
     if (std::filesystem::is_other(data.place.path(), failure)) continue;
 
-    if (is_on_shared_file_system(data.place.path())) data.lasting = false;
-    if (data.lasting) data.has_files = kernel::holds_data(data.place.path());
-    if (data.lasting) data.place.set_mount_point(mount_point_of(data.place.path()));
+    if (data.lasting) probe_lasting(data);
     probed.push_back(std::move(data));
   }
   return probed;

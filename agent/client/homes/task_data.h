@@ -19,6 +19,10 @@ struct TaskData {
   bool writable = true;
   bool lasting = true;  // it makes this node the instance's home
   bool has_files = true;
+  bool shared = false;  // It would be lasting, but is on a network or FUSE file system.
+  bool probed = false;  // probe_data() has filled in what the path holds, and where it is.
+  bool has_parent = true;
+  bool digested = false;  // It asks probe_data() for the digest of the path's content.
 };
 
 // Goes by the names alone. Sockets, devices and the like below /dev, /proc and /sys are left out.

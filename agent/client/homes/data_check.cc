@@ -1,0 +1,65 @@
+#include "agent/client/homes/data_check.h"
+
+#include "agent/volumes/homes.h"
+
+namespace steppe::client {
+namespace {
+
+// A change of the agent's own mounts can show the same directory under another mount point.
+bool is_on_other_file_system(const schema::HomeData& known, const schema::HomeData& now) {
+  if (known.mount_point().empty()) return false;
+  if (!known.file_system().empty() && !now.file_system().empty() && known.file_system() != now.file_system())
+    return true;
+  return known.mount_point() != now.mount_point() && (known.inode() == 0 || known.inode() != now.inode());
+}
+
+bool is_other_volume(const schema::HomeData& known, const schema::HomeData& now) {
+  return !known.moved_to().empty() || (!known.volume_id().empty() && known.volume_id() != now.volume_id());
+}
+
+}  // namespace
+
+std::string fault_of(const schema::HomeData& known, const TaskData& now, DataStart start) {
+  if (!now.probed || is_other_volume(known, now.place)) return "";
+  const bool elsewhere = is_on_other_file_system(known, now.place);
+
+  if (now.has_files) {
+    // The owner has pointed the job's name for the data at another path.
+    const bool relocated = known.path() != now.place.path();
+    return known.held_files() && elsewhere && !now.shared && !relocated ? volumes::kOtherFileSystem : "";
+  }
+
+  if (elsewhere) return known.held_files() || !now.shared ? volumes::kOtherFileSystem : "";
+  if (now.shared) return "";
+  if (!known.fault().empty() && known.mount_point().empty()) return known.fault();
+
+  const bool removed = known.kind() == model::kNamedVolume && start == DataStart::kFirst && now.place.inode() == 0 &&
+                       now.has_parent && known.fault().empty();
+  return known.held_files() && !removed ? volumes::kPathEmpty : "";
+}
+
+schema::HomeData continued_data(const schema::HomeData& known, const TaskData& now) {
+  if (is_other_volume(known, now.place) || (!now.probed && known.path().empty())) return now.place;
+
+  schema::HomeData data = now.probed ? now.place : known;
+  data.clear_fault();
+  data.set_digest(known.digest());
+  data.set_changed(known.changed() || (now.probed && !known.digest().empty() && known.digest() != now.place.digest()));
+  return data;
+}
+
+schema::HomeData observed_data(const schema::HomeData& known, const TaskData& now) {
+  if (!now.probed || !now.has_files || is_on_other_file_system(known, now.place)) return known;
+
+  schema::HomeData data = continued_data(known, now);
+  data.set_path(known.path());
+  return data;
+}
+
+bool is_worth_a_look(const schema::HomeData& known) {
+  if (known.kind() == model::kStickyDisk || known.path().empty()) return false;
+  if (!known.fault().empty() || !known.moved_to().empty()) return false;
+  return !known.held_files() || volumes::is_unchanged(known);
+}
+
+}  // namespace steppe::client

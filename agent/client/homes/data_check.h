@@ -1,0 +1,32 @@
+#pragma once
+
+#include <string>
+
+#include "agent/client/homes/task_data.h"
+
+// Compares a path with the node's record of it. Pure.
+//
+//   the record       the path now                          result
+//   any              empty, on another file system         other-file-system: its disk is probably not mounted
+//   held files       has files, on another file system     other-file-system, unless it has become a share
+//   held files       empty                                 empty
+//   held files       a named volume that was removed       none: the owner has asked for that
+//   another volume   any                                   none
+namespace steppe::client {
+
+// Whether an allocation has started on this copy before. Nobody can remove a named volume in the meantime.
+enum class DataStart : uint8_t { kFirst, kRestart };
+
+// Returns a value for HomeData.fault, or "" if a task may start on the path.
+std::string fault_of(const schema::HomeData& known, const TaskData& now, DataStart start);
+
+// Returns what to record when a task starts on the path. A change of its content counts as the instance's.
+schema::HomeData continued_data(const schema::HomeData& known, const TaskData& now);
+
+// Returns the record with what a later look has found. It never forgets that there were files.
+schema::HomeData observed_data(const schema::HomeData& known, const TaskData& now);
+
+// Whether a look could still change the record.
+bool is_worth_a_look(const schema::HomeData& known);
+
+}  // namespace steppe::client
