@@ -10,6 +10,7 @@
 #include "agent/scheduler/update_turn.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/scheduler/eval_run.h"
+#include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 
 namespace steppe::scheduler {
@@ -116,6 +117,7 @@ class GenericRun {
       for (const auto& group : run_.job->task_groups()) queued_.try_emplace(group.name(), 0);
     }
     for (const DestructiveAsk& ask : result.destructive) place_destructive(ask);
+    put_homes_first(result.place);
     for (const PlacementAsk& ask : result.place) place(ask);
     for (const auto& [group, count] : queued_) (*run_.out.eval.mutable_queued_allocations())[group] = count;
     if (result.new_deployment) *run_.out.plan.mutable_deployment() = std::move(result.deployment);
@@ -124,6 +126,16 @@ class GenericRun {
     run_.out.eval.set_deployment_id(told_deployment_);
     run_.annotate(result.desired);
     run_.finish();
+  }
+
+  // The job's other groups would take the room at a home otherwise.
+  void put_homes_first(std::vector<PlacementAsk>& asks) const {
+    if (asks.size() < 2 || run_.job == nullptr || run_.job->task_groups_size() < 2) return;
+
+    std::set<std::string> with_home;
+    for (const schema::Home& home : volumes::homes_of_job(run_.snapshot, run_.job->namespace_(), run_.job->id()))
+      with_home.insert(home.task_group());
+    std::ranges::stable_partition(asks, [&](const PlacementAsk& ask) { return with_home.contains(ask.group); });
   }
 
   void update_in_place(const JobAlloc& item) {
@@ -191,6 +203,7 @@ class GenericRun {
     if (home.binding || !home.outdated.empty()) request.home = &home;
 
     auto chosen = table.select(request, run_.rng);
+    if (!chosen && home.binding && job.type() == "service") chosen = make_room_at_home(run_, table, request);
     run_.out.scored += table.candidates().size();
     const auto over_quota = chosen ? run_.over_quota(*chosen) : std::nullopt;
     if (!chosen || over_quota) {

@@ -30,7 +30,9 @@ std::optional<Chosen> GroupTable::preempt_on(uint32_t position, const Request& r
   std::vector<Preemptible> candidates;
   for (size_t i = 0; i < live.size(); ++i) {
     const int64_t priority = live[i].job().priority();
-    if (priority > *request.preempt_below || state::terminal(live[i].desired_status(), live[i].client_status())) continue;
+    const bool outranked = request.preempt_below && priority <= *request.preempt_below;
+    if (!outranked && (request.movable == nullptr || !request.movable->contains(live[i].id()))) continue;
+    if (state::terminal(live[i].desired_status(), live[i].client_status())) continue;
     const auto& usage = live[i].usage();
     candidates.push_back({.index = i,
                           .priority = priority,

@@ -499,7 +499,7 @@ std::optional<Chosen> GroupTable::select_on(uint32_t ordinal, const Request& req
     ledger_refusals_[position] = refusal;
     table_.set_refused(position, true);
   }
-  if (!request.preempt_below) return std::nullopt;
+  if (!request.preempt_below && request.movable == nullptr) return std::nullopt;
   double score = 0;
   return preempt_on(position, request, rng, score);
 }

@@ -69,6 +69,7 @@ class GroupTable {
     std::optional<uint32_t> preferred;     // tried first (home, sticky disk)
     const HomeRule* home = nullptr;        // excludes nodes; null: none
     std::optional<int64_t> preempt_below;  // evict allocs of jobs with at most this priority, if nothing else helps
+    const std::set<AllocId>* movable = nullptr;  // select_on() may evict these, whatever their priority
   };
   // The best node, not yet held. nullopt: none; failure() says why.
   std::optional<Chosen> select(const Request& request, Rng& rng);

@@ -1,7 +1,9 @@
 #include "agent/scheduler/home_rule.h"
 
 #include <algorithm>
+#include <format>
 
+#include "agent/model/alloc_status.h"
 #include "agent/model/standby/standby_policy.h"
 #include "agent/model/update_kind.h"
 #include "agent/schema/node.pb.h"
@@ -12,6 +14,9 @@
 
 namespace steppe::scheduler {
 namespace {
+
+// Each try on a node with other content costs an allocation.
+constexpr int kMaxDifferingNodes = 8;
 
 struct HomeSeeker {
   const state::Snapshot& snapshot;
@@ -51,18 +56,43 @@ std::string node_after_forgotten_moves(const HomeSeeker& seeker, const std::stri
   return node_id;
 }
 
+bool waits_for_data(const HomeSeeker& seeker, std::string_view node_id) {
+  return model::has_sticky_volume(seeker.group) || waits_by_default(seeker, node_id);
+}
+
+bool may_use_same_content(const HomeSeeker& seeker, const schema::Home& home,
+                          const std::vector<schema::HomeData>& used) {
+  const auto is_anywhere = [](const schema::HomeData& data) {
+    return data.kind() == model::kStickyDisk || volumes::is_unchanged(data);
+  };
+  const schema::HomeCopy& newest = home.copies(0);
+  if (newest.released() || newest.emptied() || !std::ranges::all_of(used, is_anywhere)) return false;
+  return home.differing_nodes_size() < kMaxDifferingNodes || volumes::home_copy(seeker.snapshot, home) == nullptr;
+}
+
 HomeRule own_rule(const HomeSeeker& seeker, const schema::Home& home, const std::vector<schema::HomeData>& used) {
   const auto is_disk = [](const schema::HomeData& data) { return data.kind() == model::kStickyDisk; };
-  const bool waits = !std::ranges::all_of(used, is_disk) &&
-                     (model::has_sticky_volume(seeker.group) || waits_by_default(seeker, home.copies(0).node_id()));
+  const bool waits = !std::ranges::all_of(used, is_disk) && waits_for_data(seeker, home.copies(0).node_id());
 
   HomeRule rule{.data = volumes::describe_data(used)};
+  rule.same_content = waits && may_use_same_content(seeker, home, used);
   if (const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home)) {
     rule.node_id = copy->node_id();
     for (const schema::HomeData& data : used) rule.node_id = node_after_forgotten_moves(seeker, rule.node_id, data);
-    rule.binding = waits;
-  } else if (waits) {
-    for (int i = 1; i < home.copies_size(); ++i) rule.outdated.push_back(home.copies(i).node_id());
+    rule.binding = waits && !rule.same_content;
+  } else if (waits && !rule.same_content) {
+    for (int i = 1; i < home.copies_size(); ++i) {
+      const schema::HomeCopy& older = home.copies(i);
+      if (!std::ranges::all_of(older.data(), volumes::is_unchanged)) rule.outdated.push_back(older.node_id());
+    }
+  }
+
+  if (rule.same_content) {
+    rule.outdated.assign(home.differing_nodes().begin(), home.differing_nodes().end());
+    for (const schema::HomeCopy& copy : home.copies()) {
+      const bool changed = std::ranges::any_of(copy.data(), &schema::HomeData::changed);
+      if (changed && !copy.released() && copy.node_id() != rule.node_id) rule.outdated.push_back(copy.node_id());
+    }
   }
 
   // A node starts no task on a named volume that was moved away.
@@ -108,17 +138,62 @@ HomeRule heir_rule(const HomeSeeker& seeker, const model::GroupData& data, std::
   return rule;
 }
 
-// A backup or a restore follows the service that writes the data. Another service that writes is not drawn to it, but
-// it is to a named volume from before homes. Of several copies, one on a node that takes work is chosen.
+// A batch job that can write to the volume may be its restore, unless it runs on a schedule.
+bool is_backup(const schema::Job& job, const model::GroupData& data) {
+  return job.type() == "batch" && (!data.writable || (!job.parent_id().empty() && !job.dispatched()));
+}
+
+// A second writer goes to a named volume as a reader does. Equal host paths may be meant to differ, so it only prefers
+// those.
+HomeRule sharer_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker, const model::GroupData& data,
+                     std::string_view alloc_name) {
+  for (const schema::Home& home : other_writers(seeker.snapshot, seeker.job, alloc_name, data)) {
+    const std::string& node_id = home.copies(0).node_id();
+    const bool kept_apart = home.job_id() == seeker.job.id() && GroupAsk(seeker.job, seeker.group).distinct_hosts.job;
+    if (kept_apart || !suits(seeker, checker, node_id)) continue;
+
+    return {.node_id = node_id,
+            .binding = data.kind == model::kNamedVolume && waits_by_default(seeker, node_id),
+            .data = data.kind + " " + data.name,
+            .writer = home.job_id(),
+            .shares = true};
+  }
+  return {};
+}
+
+// Two writers that have given up one volume must meet again on the next.
+HomeRule own_or_sharer_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker, const schema::Home& home,
+                            const std::vector<schema::HomeData>& used) {
+  HomeRule own = own_rule(seeker, home, used);
+  if (!own.node_id.empty() || !own.outdated.empty() || seeker.group.count() != 1) return own;
+
+  for (const schema::HomeData& data : used) {
+    if (data.kind() != model::kNamedVolume) continue;
+    HomeRule shared = sharer_rule(seeker, checker, {data.kind(), data.name()}, home.name());
+    if (!shared.node_id.empty()) return shared;
+  }
+  return own;
+}
+
+// A backup or a restore follows the service that writes the data. A service that writes is drawn here only to a named
+// volume from before homes. Of several copies, one on a node that takes work is chosen. A backup waits while the only
+// data of that name is lost, since it would save an empty volume.
 HomeRule visitor_rule(const HomeSeeker& seeker, model::ConstraintChecker& checker, const model::GroupData& data) {
   const bool visits = !data.writable || seeker.job.type() == "batch";
+  const bool backs_up = is_backup(seeker.job, data);
+  HomeRule for_loss;
   HomeRule rule;
   bool found_in_use = false;
   for (const schema::Home& home : volumes::homes_with(seeker.snapshot, seeker.job.namespace_(), data)) {
     const schema::HomeCopy* copy = volumes::home_copy(seeker.snapshot, home);
     const bool owned = !home.job_id().empty();
+    const volumes::Loss loss = volumes::loss_of(seeker.snapshot, home);
+    if (backs_up && loss != volumes::Loss::kNone) {
+      for_loss = {.binding = true, .data = data.kind + " " + data.name, .writer = home.job_id(), .lost = true};
+      continue;
+    }
     if (copy == nullptr || (owned && !visits) || (!owned && !rule.node_id.empty())) continue;
-    if (!suits(seeker, checker, copy->node_id())) continue;
+    if (loss == volumes::Loss::kVolumeDeleted || !suits(seeker, checker, copy->node_id())) continue;
 
     const bool in_use = owned && has_owner(seeker, home);
     if (found_in_use && !in_use) continue;
@@ -130,7 +205,23 @@ HomeRule visitor_rule(const HomeSeeker& seeker, model::ConstraintChecker& checke
             .writer = home.job_id()};
     if (in_use && volumes::find_node(seeker.snapshot, copy->node_id())->placeable()) break;
   }
-  return rule;
+  return for_loss.lost && !found_in_use ? for_loss : rule;
+}
+
+// The node of a home that is up holds the task back itself, and a release is the owner's word to start without it.
+bool waits_for_restore(const HomeSeeker& seeker, const schema::Home& home) {
+  const volumes::Loss loss = volumes::loss_of(seeker.snapshot, home);
+  return (loss == volumes::Loss::kNodeRemoved || loss == volumes::Loss::kVolumeDeleted) &&
+         waits_for_data(seeker, home.copies(0).node_id());
+}
+
+bool mounts_data(const schema::Job& job, const schema::HomeData& data) {
+  const auto is_it = [&](const model::GroupData& asked) {
+    return asked.kind == data.kind() && (asked.per_alloc || asked.name.contains("${") || asked.name == data.name());
+  };
+  return std::ranges::any_of(job.task_groups(), [&](const schema::TaskGroup& group) {
+    return std::ranges::any_of(model::group_data(group), is_it);
+  });
 }
 
 }  // namespace
@@ -147,20 +238,94 @@ HomeRule home_rule(const state::Snapshot& snapshot, model::ConstraintChecker& ch
   const HomeSeeker seeker{snapshot, job, group};
   const std::string key = volumes::key_of({job.namespace_(), job.id(), alloc_name});
   if (const auto home = tables::kHomes.find(snapshot, key)) {
+    if (waits_for_restore(seeker, *home))
+      return {.binding = true, .data = volumes::describe_data(volumes::data_at_stake(snapshot, *home)), .lost = true};
+
     const std::vector<schema::HomeData> used = volumes::used_data(snapshot, home->copies(0), job, group);
-    if (!used.empty()) return own_rule(seeker, *home, used);
+    if (!used.empty()) return own_or_sharer_rule(seeker, checker, *home, used);
   }
 
   if (group.count() != 1) return {};
+  HomeRule chosen;
   for (const model::GroupData& data : asked) {
     if (!model::is_lasting(job, group, data)) continue;
 
     const bool may_inherit = job.type() == "service" && data.writable && data.kind != model::kStickyDisk;
     HomeRule rule = may_inherit ? heir_rule(seeker, data, alloc_name) : HomeRule();
+    if (rule.node_id.empty() && may_inherit) rule = sharer_rule(seeker, checker, data, alloc_name);
     if (rule.node_id.empty()) rule = visitor_rule(seeker, checker, data);
-    if (!rule.node_id.empty()) return rule;
+    if (rule.lost) return rule;
+    if (chosen.node_id.empty()) chosen = std::move(rule);
   }
-  return {};
+  return chosen;
+}
+
+std::vector<schema::Home> other_writers(const state::Snapshot& snapshot, const schema::Job& job,
+                                        std::string_view alloc_name, const model::GroupData& data) {
+  if (data.kind != model::kNamedVolume && data.kind != model::kHostPath) return {};
+
+  std::vector<schema::Home> homes = volumes::homes_with(snapshot, job.namespace_(), data);
+  std::erase_if(homes, [&](const schema::Home& home) {
+    if ((home.job_id() == job.id() && home.name() == alloc_name) || volumes::home_copy(snapshot, home) == nullptr)
+      return true;
+    const auto view = snapshot.job(home.namespace_(), home.job_id());
+    if (!view || view->stop()) return true;
+
+    const schema::Job other = view->decode();
+    const schema::TaskGroup* group = model::find_group(other, home.task_group());
+    if (group == nullptr || group->count() != 1) return true;
+    const auto is_written = [&](const schema::HomeData& one) {
+      return one.kind() == data.kind && one.name() == data.name && !volumes::is_unchanged(one);
+    };
+    return std::ranges::none_of(volumes::used_data(snapshot, home.copies(0), other, *group), is_written);
+  });
+  return homes;
+}
+
+const schema::HomeCopy* held_back_copy(const state::Snapshot& snapshot, const schema::Home& home) {
+  for (const schema::HomeCopy& copy : home.copies()) {
+    const auto has_fault = [](const schema::HomeData& data) { return !data.fault().empty(); };
+    if (copy.released() || std::ranges::none_of(copy.data(), has_fault)) continue;
+
+    const auto is_placed_there = [&](const state::AllocView& alloc) {
+      return !alloc.terminal() && alloc.name() == home.name() && alloc.node_id().text() == copy.node_id();
+    };
+    const auto allocs = snapshot.allocs_by_job(home.namespace_(), home.job_id(), state::Incarnation::kCurrent);
+    if (&copy == &home.copies(0) ? volumes::loss_of(snapshot, home) == volumes::Loss::kMissing
+                                 : std::ranges::any_of(allocs, is_placed_there))
+      return &copy;
+  }
+  return nullptr;
+}
+
+std::vector<std::string> stranding_warnings(const state::Snapshot& snapshot, const schema::Job& job) {
+  std::vector<std::string> warnings;
+  model::ConstraintChecker checker;
+  for (const schema::Home& home : volumes::homes_of_job(snapshot, job.namespace_(), job.id())) {
+    const schema::HomeCopy* copy = volumes::home_copy(snapshot, home);
+    if (copy == nullptr) continue;
+
+    std::vector<schema::HomeData> left = volumes::data_at_stake(snapshot, home);
+    std::erase_if(left, [&](const auto& data) { return volumes::is_unchanged(data) || mounts_data(job, data); });
+    if (!left.empty()) {
+      warnings.push_back(std::format("{} no longer mounts its {}, which stays on node {}", home.name(),
+                                     volumes::describe_data(left), copy->node_name()));
+    }
+
+    const schema::TaskGroup* group = model::find_group(job, home.task_group());
+    if (group == nullptr || std::cmp_greater_equal(model::alloc_index(home.name()).value_or(0), group->count()))
+      continue;
+    const HomeRule rule = home_rule(snapshot, checker, job, *group, home.name());
+    if (rule.node_id != copy->node_id() || rule.same_content || suits({snapshot, job, *group}, checker, rule.node_id))
+      continue;
+    if (rule.data == model::kStickyDisk && group->ephemeral_disk().migrate()) continue;
+
+    warnings.push_back(std::format(
+        "{} has its {} on node {}, which does not meet this version's pool, datacenters or constraints. {}",
+        home.name(), rule.data, copy->node_name(),
+        rule.binding ? "This version will not start until the data is moved" : "It will start elsewhere without it"));
+  }
+  return warnings;
 }
 
 }  // namespace steppe::scheduler

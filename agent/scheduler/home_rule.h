@@ -6,6 +6,15 @@
 
 #include "agent/scheduler/feasibility.h"
 
+namespace steppe::model {
+struct GroupData;
+}
+
+namespace steppe::schema {
+class Home;
+class HomeCopy;
+}  // namespace steppe::schema
+
 namespace steppe::scheduler {
 
 // The keys under which a failed placement counts the nodes that a rule has excluded.
@@ -18,7 +27,10 @@ struct HomeRule {
   bool binding = false;  // the instance waits for that node
   std::vector<std::string> outdated;  // the nodes that it must not use, if it has no home to wait for
   std::string data;  // what is on that node, for people
-  std::string writer;  // the job whose home that is, if the instance only reads or restores its data
+  std::string writer;  // the job whose home that is, if the instance follows another's data
+  bool shares = false;  // it is a service that writes to that data too
+  bool lost = false;  // the data is lost, so no node will do until the owner has restored it or accepted that
+  bool same_content = false;  // it would wait, but any node with the content of its host paths will do
 
   bool allows(std::string_view node) const;
 };
@@ -26,5 +38,16 @@ struct HomeRule {
 // Pure, and cheap for a group without local data.
 HomeRule home_rule(const state::Snapshot& snapshot, model::ConstraintChecker& checker, const schema::Job& job,
                    const schema::TaskGroup& group, std::string_view alloc_name);
+
+// The other services' single instances that write to a named volume or host path of this name.
+std::vector<schema::Home> other_writers(const state::Snapshot& snapshot, const schema::Job& job,
+                                        std::string_view alloc_name, const model::GroupData& data);
+
+// The copy on which a node holds the instance back for missing data, or null. It points into `home`. It is an older
+// copy if the instance does not wait for its home, and was placed there.
+const schema::HomeCopy* held_back_copy(const state::Snapshot& snapshot, const schema::Home& home);
+
+// Warns of the instances that this version of a job would keep from their data, or that would leave it behind.
+std::vector<std::string> stranding_warnings(const state::Snapshot& snapshot, const schema::Job& job);
 
 }  // namespace steppe::scheduler

@@ -215,8 +215,10 @@ std::vector<schema::HomeData> data_at_stake(const state::Snapshot& snapshot, con
 }
 
 Loss loss_of(const state::Snapshot& snapshot, const schema::Home& home) {
-  if (home.copies().empty() || home.copies(0).accepted()) return Loss::kNone;
+  if (home.copies().empty()) return Loss::kNone;
   const schema::HomeCopy& newest = home.copies(0);
+  if (newest.released() && (newest.accepted() || !newest.moved_to().empty())) return Loss::kNone;
+
   const auto node = find_node(snapshot, newest.node_id());
   const bool absent =
       !node || node->status() == state::NodeStatus::kDown || node->status() == state::NodeStatus::kDisconnected;
@@ -327,10 +329,9 @@ void put_restored_copy(const state::Snapshot& snapshot, schema::Home& home, cons
     put_data(restored, filled);
   }
 
-  const std::string node_id = arrived.node_id();  // `arrived` may be part of `home`.
   *copy = std::move(restored);
   home.clear_differing_nodes();
-  make_newest(home, node_id, snapshot.index());
+  make_newest(home, copy->node_id(), snapshot.index());
 }
 
 std::vector<schema::ItemWrite> writes_after_import(const state::Snapshot& snapshot, std::string_view space,

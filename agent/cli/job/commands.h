@@ -41,6 +41,7 @@ io::Task<int> job_tag_apply(Context& context, const Flags& flags);
 io::Task<int> job_tag_unset(Context& context, const Flags& flags);
 io::Task<int> job_home_list(Context& context, const Flags& flags);
 io::Task<int> job_home_release(Context& context, const Flags& flags);
+io::Task<int> job_home_accept(Context& context, const Flags& flags);
 io::Task<int> job_home_keep(Context& context, const Flags& flags);
 
 }  // namespace steppe::cli

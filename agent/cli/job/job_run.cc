@@ -8,6 +8,7 @@
 #include "agent/cli/job/job_file.h"
 #include "agent/cli/core/show.h"
 #include "agent/cli/job/job_grant.h"
+#include "agent/cli/job/job_ties.h"
 #include "agent/jobspec/parse.h"
 #include "agent/lib/shell/shell_words.h"
 #include "agent/model/canonicalize.h"
@@ -123,11 +124,11 @@ io::Task<int> job_run(Context& context, const Flags& flags) {
     if (const std::string next = known ? show_next_launch(job, context.now_ns()) : ""; !next.empty()) context.ui().line("Approximate next launch time: " + next);
     co_return 0;
   }
-  if (flags.on("detach")) {
-    context.ui().line("Job registration successful\nEvaluation ID: " + reply.eval_id());
-    co_return 0;
-  }
-  co_return co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
+  int status = 0;
+  if (flags.on("detach")) context.ui().line("Job registration successful\nEvaluation ID: " + reply.eval_id());
+  else status = co_await monitor_eval(context, reply.eval_id(), flags.on("verbose"));
+  co_await note_homes(context, request.job());
+  co_return status;
 }
 
 io::Task<int> job_validate(Context& context, const Flags& flags) {

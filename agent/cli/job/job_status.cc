@@ -6,6 +6,7 @@
 #include "agent/cli/core/name_columns.h"
 #include "agent/cli/core/stragglers.h"
 #include "agent/cli/job/commands.h"
+#include "agent/cli/job/job_ties.h"
 #include "agent/cli/core/show.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/job.pb.h"
@@ -206,6 +207,7 @@ io::Task<int> show_job(Context& context, const Flags& flags, JobName name) {
   if (const auto behind = stragglers(status->allocs, job.version()); !behind.empty() && !job.stop())
     context.ui().line("\n" + context.ui().bold("Nodes Behind") + "\n" + show_stragglers(behind, job.version()));
   show_actions(context, job);
+  co_await show_homes(context, job);
   context.ui().line("\n" + context.ui().bold("Allocations") + "\n" +
                     show_named_allocs(context, status->allocs.allocations(), verbose, &job));
   co_return 0;

@@ -91,6 +91,7 @@ std::vector<Command> member_rows() {
        "change a member's name, its pool, or the public names that it may have",
        {{"name", kText, "its new name"},
         {"node-pool", kText, "its new pool"},
+        {"yes", kSwitch, "do not ask before a new pool keeps a job from its data"},
         {"allow-name", kList, "a public DNS name or address that its certificate may have; may be repeated"},
         {"deny-name", kList, "takes back an -allow-name; may be repeated"}},
        as_command<cluster_member_update, 1>},
@@ -107,7 +108,7 @@ std::vector<Command> member_rows() {
       {"cluster member remove",
        "<name or id>",
        "lock a member out, and purge its node",
-       {{"yes", kSwitch, "do not ask before giving up a job's data"}},
+       {{"yes", kSwitch, "do not ask before removing a node that has a job's data"}},
        as_command<cluster_member_remove, 1>},
   };
 }

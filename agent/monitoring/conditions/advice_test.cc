@@ -50,7 +50,8 @@ std::vector<Advice> every_step(const std::string& name) {
           steps::evaluate_job(named),       steps::reschedule_job(named),
           steps::dismiss_restart(named),    steps::make_eligible(id),
           steps::prune_images(id),          steps::test_target(name),
-          steps::remove_member(member, id), steps::purge_node(id)};
+          steps::remove_member(member, id), steps::purge_node(id),
+          steps::accept_loss(named, name)};
 }
 
 // The usage has "<job>" for an operand that is required, and "[node]" or "[<node>]" for one that is not.

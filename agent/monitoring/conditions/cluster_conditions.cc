@@ -89,7 +89,7 @@ Advice advise_on_silent_node(const char* check, const std::string& node_id, cons
   }
 
   const Advice removal = owner ? steps::remove_member(owner->member, node_id) : steps::purge_node(node_id);
-  return Advice(check) + "; if it is gone for good, " + removal + " removes it, and jobs no longer wait for its data";
+  return Advice(check) + "; if it is gone for good, " + removal + " removes it, and its jobs' data then counts as lost";
 }
 
 Findings examine_absent_node(const state::Snapshot& snapshot, const Subject& subject,

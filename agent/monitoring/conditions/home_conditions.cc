@@ -1,6 +1,7 @@
 #include "agent/monitoring/conditions/home_conditions.h"
 
 #include <format>
+#include <ranges>
 #include <set>
 
 #include "agent/model/alloc_status.h"
@@ -17,6 +18,8 @@
 
 namespace steppe::conditions {
 namespace {
+
+constexpr Duration kOtherWritersLook = std::chrono::seconds(30);  // another job's changes do not mark this one
 
 // Returns the node's name, or its id where the name could mean another node.
 std::string word_for_node(const state::Snapshot& snapshot, const std::string& node_id) {
@@ -37,6 +40,24 @@ steps::Copy copy_of(const state::Snapshot& snapshot, const schema::Job& job, con
   return {{job.namespace_(), job.id()}, alone ? "" : alloc_name, word_for_node(snapshot, node_id)};
 }
 
+Advice accept_step(const schema::Job& job, const std::string& alloc_name) {
+  const bool alone = job.task_groups_size() == 1 && job.task_groups(0).count() == 1;
+  return steps::accept_loss({job.namespace_(), job.id()}, alone ? "" : alloc_name);
+}
+
+// A bind of a configuration file often lacks ":ro".
+Advice how_to_avoid_tie(const schema::Job& job, const std::string& alloc_name) {
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    if (!alloc_name.starts_with(std::format("{}.{}[", job.id(), group.name()))) continue;
+    for (const model::GroupData& data : model::group_data(group)) {
+      if (data.kind != model::kHostPath || !data.writable || !model::is_lasting(job, group, data)) continue;
+      return ". A host path ties no job to a node if it is mounted with `:ro`, or listed in the meta key "
+             "`steppe_cache`";
+    }
+  }
+  return "";
+}
+
 bool has_left(const state::NodeView& view) {
   if (view.eligible() || view.draining()) return false;
 
@@ -48,8 +69,9 @@ HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, 
                        const scheduler::HomeRule& rule, const state::NodeView& node) {
   const std::string state = why_takes_no_work(node);
   const std::string whose = rule.writer.empty() ? "its" : std::format("job {}'s", rule.writer);
-  const std::string cause = std::format("instance {} waits for node {}, which has {} {}{}", name, node.name(), whose,
-                                        rule.data, state.empty() ? "" : " and " + state);
+  std::string cause = std::format("instance {} waits for node {}, which has {} {}{}", name, node.name(), whose,
+                                  rule.data, state.empty() ? "" : " and " + state);
+  if (rule.same_content) cause += ". No other node with room has the same files there";
 
   Advice step = state.empty() ? "make it fit on that node" : how_to_reopen(node);
   const bool left = has_left(node);
@@ -58,8 +80,13 @@ HomeWait wait_for_node(const state::Snapshot& snapshot, const schema::Job& job, 
     if (node.status() == state::NodeStatus::kReady && !left)
       step += ", take the data along with " + steps::drain_with_data(rule.node_id);
     else step += ", restore its backup if the node is lost for good (see Lost volumes in the manual)";
-    step +=
-        ", or start it elsewhere without that data: " + steps::release_copy(copy_of(snapshot, job, name, rule.node_id));
+    if (!state.empty()) {
+      step += ", or start it elsewhere without that data: " +
+              steps::release_copy(copy_of(snapshot, job, name, rule.node_id));
+    }
+    step += how_to_avoid_tie(job, name);
+  } else if (rule.shares) {
+    step += ", or give the volume another name if the jobs are not meant to share it";
   }
   return {{.cause = cause, .next_step = step, .excused_until = absence_excused_until(node)}, state.empty()};
 }
@@ -80,6 +107,110 @@ Advice how_to_undo_move(const state::Snapshot& snapshot, const schema::Job& job,
   return "";
 }
 
+HomeWait wait_for_restore(const schema::Job& job, const std::string& name, const scheduler::HomeRule& rule) {
+  if (rule.writer.empty()) return {.diagnosis = {}, .has_own_condition = true};
+
+  return {{std::format("instance {} waits because job {} has lost the data of its {}, and a backup would be empty",
+                       name, rule.writer, rule.data),
+           "restore that data or accept its loss: see " + steps::job_status({job.namespace_(), rule.writer})}};
+}
+
+// The instance's home was removed, and each node that it has tried has other files.
+HomeWait wait_for_content(const state::Snapshot& snapshot, const schema::Job& job, const std::string& name,
+                          const scheduler::HomeRule& rule) {
+  const auto home = tables::kHomes.find(snapshot, volumes::key_of({job.namespace_(), job.id(), name}));
+  const std::string node_id = home ? home->copies(0).node_id() : "";
+  return {{std::format("instance {} has found no node with room and the same files at its {}", name, rule.data),
+           "let it start on other files with " + steps::release_copy(copy_of(snapshot, job, name, node_id)) +
+               how_to_avoid_tie(job, name)}};
+}
+
+void examine_faults(const state::Snapshot& snapshot, const schema::Job& job, const schema::Home& home, Findings& out) {
+  const schema::HomeCopy* copy = scheduler::held_back_copy(snapshot, home);
+  if (copy == nullptr) return;
+  const schema::HomeData& data =
+      *std::ranges::find_if(copy->data(), [](const schema::HomeData& one) { return !one.fault().empty(); });
+
+  const bool unmounted = data.fault() == volumes::kOtherFileSystem;
+  const std::string path = data.path().empty() || data.path() == data.name() ? "" : " at " + data.path();
+  const std::string state = unmounted ? "is not on the file system that was mounted at " + data.mount_point()
+                                      : "is empty, although it had files";
+  const Advice first = unmounted ? "mount that file system, and the task starts by itself"
+                                 : "stop the job, restore the files and start it again";
+  out.add(kDataMissing, home.name(),
+          {std::format("instance {} does not start: its {} {}{} on node {} {}", home.name(), data.kind(), data.name(),
+                       path, copy->node_name(), state),
+           first + ". To start it on what the path holds now, run " + accept_step(job, home.name())});
+}
+
+// Returns whether the instance has another copy that the owner can choose.
+bool examine_split(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
+                   const schema::Home& home, Findings& out) {
+  const schema::HomeCopy& newest = home.copies(0);
+  bool any = false;
+  for (int i = 1; i < home.copies_size(); ++i) {
+    const schema::HomeCopy& older = home.copies(i);
+    if (older.released() || !volumes::find_node(snapshot, older.node_id())) continue;
+    std::vector<schema::HomeData> left = volumes::used_data(snapshot, older, job, group);
+    std::erase_if(left, [&](const schema::HomeData& data) {
+      return data.moved_to() == newest.node_id() || volumes::is_unchanged(data);
+    });
+    if (left.empty()) continue;
+
+    const std::string data = volumes::describe_data(left);
+    const std::string cause =
+        newest.restored()
+            ? std::format("instance {} uses a copy on node {}, and its {} on node {} may have newer data", home.name(),
+                          newest.node_name(), data, older.node_name())
+            : std::format("instance {} has started on node {} without the data that it wrote to its {} on node {}",
+                          home.name(), newest.node_name(), data, older.node_name());
+    out.add(kDataSplit, home.name(),
+            {cause, "choose one copy: " + steps::keep_copy(copy_of(snapshot, job, home.name(), older.node_id())) +
+                        " goes back, and " + steps::keep_copy(copy_of(snapshot, job, home.name(), newest.node_id())) +
+                        " stays. Neither deletes files"});
+    any = true;
+  }
+  return any;
+}
+
+void examine_loss(const state::Snapshot& snapshot, const schema::Job& job, const schema::Home& home, Findings& out) {
+  using enum volumes::Loss;
+  const volumes::Loss loss = volumes::loss_of(snapshot, home);
+  if (loss == kNone || loss == kMissing) return;
+
+  const std::string data = volumes::describe_data(volumes::data_at_stake(snapshot, home));
+  const std::string& node = home.copies(0).node_name();
+  std::string cause = std::format("has lost its {}: the copy on node {} was released", data, node);
+  if (loss == kStartedEmpty) cause = std::format("has started on node {} without the files of its {}", node, data);
+  if (loss == kNodeRemoved) cause = std::format("has lost its {}: node {} was removed", data, node);
+  if (loss == kVolumeDeleted) cause = std::format("has lost its {}: it was deleted while node {} was down", data, node);
+
+  out.add(kDataLost, home.name(),
+          {std::format("instance {} {}. Nothing is copied or backed up meanwhile", home.name(), cause),
+           "restore the data (see Lost volumes in the manual), or go on with what its volumes hold now: " +
+               accept_step(job, home.name())});
+}
+
+void examine_other_writers(const state::Snapshot& snapshot, const schema::Job& job, const schema::TaskGroup& group,
+                           const schema::Home& home, WallTime now, Findings& out) {
+  const schema::HomeCopy* copy = volumes::home_copy(snapshot, home);
+  if (copy == nullptr || group.count() != 1) return;
+
+  for (const schema::HomeData& data : volumes::used_data(snapshot, *copy, job, group)) {
+    if (volumes::is_unchanged(data)) continue;
+    for (const schema::Home& other : scheduler::other_writers(snapshot, job, home.name(), {data.kind(), data.name()})) {
+      out.before(now, now + kOtherWritersLook);
+      const schema::HomeCopy& theirs = other.copies(0);
+      if (theirs.node_id() == copy->node_id()) continue;
+
+      out.add(kDataNotShared, home.name(),
+              {std::format("instance {} writes to {} {} on node {}, and {} to another of that name on node {}",
+                           home.name(), data.kind(), data.name(), copy->node_name(), other.name(), theirs.node_name()),
+               "if they are meant to share it, run both on one node; otherwise give one of them another name"});
+    }
+  }
+}
+
 }  // namespace
 
 std::string why_takes_no_work(const state::NodeView& node) {
@@ -93,35 +224,24 @@ Advice how_to_reopen(const state::NodeView& node) {
   return "run " + (node.draining() ? steps::end_drain(node.id().text()) : steps::make_eligible(node.id().text()));
 }
 
-void examine_copies(const state::Snapshot& snapshot, const schema::Job& job, Findings& out) {
+void examine_copies(const state::Snapshot& snapshot, const schema::Job& job, WallTime now, Findings& out) {
   for (const schema::Home& home : volumes::homes_of_job(snapshot, job.namespace_(), job.id())) {
     const schema::TaskGroup* group = model::find_group(job, home.task_group());
     if (group == nullptr) continue;
 
-    const schema::HomeCopy& newest = home.copies(0);
-    if (newest.emptied() && !newest.released()) {
-      out.add(
-          kDataLost, home.name(),
-          {std::format("instance {} has started empty on node {}, which no longer has the files of its {}", home.name(),
-                       newest.node_name(), volumes::describe_data(volumes::used_data(snapshot, newest, job, *group))),
-           "restore a backup if you need them, and then run " +
-               steps::keep_copy(copy_of(snapshot, job, home.name(), newest.node_id()))});
-    }
+    examine_faults(snapshot, job, home, out);
+    examine_other_writers(snapshot, job, *group, home, now, out);
 
-    for (int i = 1; i < home.copies_size(); ++i) {
-      const schema::HomeCopy& older = home.copies(i);
-      if (older.released() || !volumes::find_node(snapshot, older.node_id())) continue;
-      std::vector<schema::HomeData> left = volumes::used_data(snapshot, older, job, *group);
-      std::erase_if(left, [&](const schema::HomeData& data) { return data.moved_to() == newest.node_id(); });
-      if (left.empty()) continue;
+    // The data of an empty start is not lost while the owner can go back to it.
+    const bool is_split = examine_split(snapshot, job, *group, home, out);
+    if (!is_split || volumes::loss_of(snapshot, home) != volumes::Loss::kStartedEmpty)
+      examine_loss(snapshot, job, home, out);
+  }
+}
 
-      out.add(kDataSplit, home.name(),
-              {std::format("instance {} has started on node {} without the data that it wrote to its {} on node {}",
-                           home.name(), newest.node_name(), volumes::describe_data(left), older.node_name()),
-               "choose one copy: " + steps::keep_copy(copy_of(snapshot, job, home.name(), older.node_id())) +
-                   " goes back, and " + steps::keep_copy(copy_of(snapshot, job, home.name(), newest.node_id())) +
-                   " stays. Neither deletes files"});
-    }
+void examine_losses(const state::Snapshot& snapshot, const state::JobView& job, Findings& out) {
+  for (const schema::Home& home : volumes::homes_of_job(snapshot, job.ns(), job.id())) {
+    if (volumes::has_lost_data(snapshot, home)) examine_loss(snapshot, job.decode(), home, out);
   }
 }
 
@@ -129,8 +249,9 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
                                            const schema::TaskGroup& group) {
   if (model::group_data(group).empty() || job.type() == "system" || job.type() == "sysbatch") return std::nullopt;
 
-  std::set<std::string> placed;
+  std::set<std::string> placed, alive;
   for (const auto& alloc : snapshot.allocs_by_job(job.namespace_(), job.id(), state::Incarnation::kCurrent)) {
+    if (!alloc.terminal()) alive.insert(alloc.name());
     if (!alloc.terminal() && alloc.job().version() == job.version()) placed.insert(alloc.name());
   }
 
@@ -147,10 +268,18 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
     if (placed.contains(name)) continue;
 
     const scheduler::HomeRule rule = scheduler::home_rule(snapshot, checker, job, group, name);
-    if (rule.binding) {
+    if (rule.lost) return wait_for_restore(job, name, rule);
+    if (rule.same_content && rule.node_id.empty()) {
+      if (rule.outdated.empty()) continue;
+      return wait_for_content(snapshot, job, name, rule);
+    }
+
+    if (rule.binding || rule.same_content) {
       HomeWait wait = wait_for_node(snapshot, job, name, rule, *volumes::find_node(snapshot, rule.node_id));
+      wait.is_down = job.type() == "service" && !alive.contains(name);
       if (!wait.has_no_room) return wait;
       if (!found) found = std::move(wait);
+      continue;
     }
 
     for (const std::string& id : rule.outdated) {
@@ -164,6 +293,13 @@ std::optional<HomeWait> why_waits_for_home(const state::Snapshot& snapshot, cons
     }
   }
   return found;
+}
+
+bool waits_for_missing_data(const schema::TaskState& state) {
+  // A deployment's verdict does not end the wait.
+  const auto events = state.events() | std::views::reverse;
+  const auto last = std::ranges::find_if(events, [](const auto& event) { return event.type() != "Alloc Unhealthy"; });
+  return state.state() == "pending" && last != events.end() && last->details().contains(model::kDataMissing);
 }
 
 bool examine_task_data(const schema::Allocation& alloc, const std::string& task, Findings& out) {

@@ -72,7 +72,7 @@ class JobExamination {
     examine_restart();
     examine_ports();
     if (job_.status() != state::JobStatus::kDead) examine_upstreams(snapshot_, spec_, history_.acls, out_);
-    examine_copies(snapshot_, spec_, out_);
+    examine_copies(snapshot_, spec_, now_, out_);
     examine_standbys(snapshot_, spec_, out_);
     return std::move(suspects_);
   }
@@ -134,6 +134,11 @@ class JobExamination {
     bool any = false;
     for (const auto& [task, state] : alloc.task_states()) {
       const std::string part = std::format("{}/{}", alloc.task_group(), task);
+      if (waits_for_missing_data(state)) {
+        any = true;
+        continue;
+      }
+
       if (examine_task_data(alloc, task, out_)) any = true;
       if (examine_refused_calls(snapshot_, state, history_.acls, now_, out_)) any = true;
       if (examine_prestart(alloc, task, state)) any = true;
@@ -266,12 +271,15 @@ class JobExamination {
     const std::optional<HomeWait> wait = why_waits_for_home(snapshot_, spec_, group);
     if (wait || metric.nodes_exhausted() == 0) out_.before(now_, later_by(now_.unix_ns, kUnplacedLook));
 
+    if (wait && wait->has_own_condition) return;
+
     const bool awaits_home = wait && !wait->has_no_room;
     const std::optional<Diagnosis> home = wait ? std::optional(wait->diagnosis) : std::nullopt;
     const Diagnosis why = awaits_home ? wait->diagnosis : why_unplaced(snapshot_, spec_, group, metric, home);
     if (why.excused_until && out_.before(now_, *why.excused_until)) return;
 
-    add(awaits_home ? kWaitsForHome : kUnplaced, group.name(), why).condition.set_count(count);
+    add(awaits_home || (wait && wait->is_down) ? kWaitsForHome : kUnplaced, group.name(), why)
+        .condition.set_count(count);
   }
 
   void examine_placement() {
@@ -461,6 +469,7 @@ Findings examine_job(const state::Snapshot& snapshot, const Subject& subject, Wa
   if (job && !job->stop()) examine_denials(snapshot, *job, now, out);
 
   if (!job || job->stop()) {
+    if (job) examine_losses(snapshot, *job, out);
     history = {};
   } else if (job->periodic() || job->parameterized()) {
     examine_runs(snapshot, *job, now, history, out);

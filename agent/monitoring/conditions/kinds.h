@@ -37,6 +37,8 @@ inline constexpr Kind kTaskHeldBack{"task-held-back", kWarning, std::chrono::min
 inline constexpr Kind kWaitsForHome{"waits-for-home", kCritical, std::chrono::seconds(3)};
 inline constexpr Kind kDataSplit{"data-split", kWarning};
 inline constexpr Kind kDataLost{"data-lost", kCritical};
+inline constexpr Kind kDataMissing{"data-missing", kCritical};
+inline constexpr Kind kDataNotShared{"data-not-shared", kInfo};
 inline constexpr Kind kDataNotKept{"data-not-kept", kWarning};
 inline constexpr Kind kHomesNotAwaited{"homes-not-awaited", kInfo};
 inline constexpr Kind kStandbyStale{"standby-stale", kWarning};
@@ -75,6 +77,6 @@ inline constexpr Kind kKinds[] = {
     kNodeDisconnected, kNodeFull,       kVolumeFull,          kVolumeMoving,    kVolumeMoveFailed, kDiskFailing,
     kDeviceUnhealthy,  kMachineCrashed, kServerDown,          kQuorumAtRisk,    kTwoServers,       kAgentRefused,
     kProfileFailed,    kRolloutPaused,  kCertificateExpiring, kChannelFailing,  kLogsFailing,      kNotificationFailing,
-    kBackupStale};
+    kBackupStale,      kDataMissing,    kDataNotShared};
 
 }  // namespace steppe::conditions

@@ -85,7 +85,12 @@ void Monitor::mark(const state::Snapshot& snapshot, const state::Change& change)
   const std::string_view head = key.substr(0, key.find('\0')), tail = key.substr(key.find('\0') + 1);
 
   switch (change.table) {
-    case state::Table::kNodes: marked_.insert(Subject::node(change.id.text())); break;
+    case state::Table::kNodes:
+      marked_.insert(Subject::node(change.id.text()));
+      for (const schema::Home& home : volumes::homes_on(snapshot, change.id.text())) {
+        if (!home.job_id().empty()) mark_job(snapshot, home.namespace_(), home.job_id());
+      }
+      break;
     case state::Table::kJobs: mark_job(snapshot, head, tail); break;
     case state::Table::kAllocs: mark_owner(snapshot.alloc(AllocId(change.id))); break;
     case state::Table::kEvals: mark_owner(snapshot.eval(EvalId(change.id))); break;

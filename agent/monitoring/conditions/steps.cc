@@ -152,6 +152,13 @@ Advice keep_copy(const Copy& copy) { return change_home("job home keep", copy); 
 
 Advice release_copy(const Copy& copy) { return change_home("job home release", copy); }
 
+Advice accept_loss(Named job, std::string_view instance) {
+  CommandLine command("job home accept");
+  command.in(job.space);
+  if (!instance.empty()) command.option("-instance", instance);
+  return command.operand(job.id);
+}
+
 Advice wait_for_homes() { return CommandLine("operator scheduler set-config -wait-for-homes"); }
 
 Advice make_standby_copies() { return CommandLine("operator scheduler set-config -standby-copies"); }

@@ -66,6 +66,7 @@ Advice apply_policy(const schema::ACLPolicy& policy);
 Advice allow_call(std::string_view source, std::string_view destination);
 Advice keep_copy(const Copy& copy);
 Advice release_copy(const Copy& copy);
+Advice accept_loss(Named job, std::string_view instance);  // without an instance: the job has only one
 Advice wait_for_homes();
 Advice make_standby_copies();
 Advice refresh_standby(const Copy& copy);

@@ -4,7 +4,10 @@
 #include <format>
 #include <set>
 
+#include "agent/model/alloc_status.h"
 #include "agent/model/node_names/node_names.h"
+#include "agent/model/update_kind.h"
+#include "agent/scheduler/home_rule.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/keyring/members.h"
 #include "agent/state/tables/tables.h"
@@ -51,6 +54,25 @@ void expect_newer_copy(const state::Snapshot& snapshot, schema::Home& home, Home
   for (schema::HomeData& data : *older.mutable_data()) data.set_moved_to(older.newer_on());
   volumes::follow_move(snapshot, home, older);
   volumes::copy_on(home, older.newer_on())->clear_moved_from();  // A start has made that copy, and not a move.
+}
+
+// After a restore, the row may not know that the volumes of a copy have moved, and that copy's node may be lost.
+void note_forgotten_moves(schema::Home& home, const HomeCopy& target) {
+  for (const schema::HomeOrigin& origin : target.moved_from()) {
+    HomeCopy* source = volumes::copy_on(home, origin.node_id());
+    if (source == nullptr || source->generation() >= origin.generation() || !source->moved_to().empty()) continue;
+
+    bool all_moved = true;
+    for (schema::HomeData& data : *source->mutable_data()) {
+      const auto is_there = [&](const auto& one) { return one.kind() == data.kind() && one.name() == data.name(); };
+      const bool is_volume = data.kind() == model::kNamedVolume || !data.volume_id().empty() || data.path().empty();
+      if (is_volume && std::ranges::any_of(target.data(), is_there)) data.set_moved_to(target.node_id());
+      else all_moved = all_moved && data.kind() == model::kStickyDisk;
+    }
+    source->set_moved_to(target.node_id());
+    source->set_released(all_moved);
+    source->set_generation(origin.generation());  // The node's record from before the move must not undo this.
+  }
 }
 
 Result<> check_not_moved(const state::Snapshot& snapshot, const HomeCopy& copy) {
@@ -126,6 +148,98 @@ Result<> check_no_namesake(const state::Snapshot& snapshot, const std::string& n
                                       word, meant.front(), state::text(chosen->status()), node_id)};
 }
 
+bool is_faulty(const schema::HomeData& data) { return !data.fault().empty(); }
+
+const schema::HomeData* reported_data(const schema::HomeReportRequest& request, const schema::HomeData& data) {
+  const auto& reported = request.homes(0).copies(0).data();
+  const auto found = std::ranges::find_if(
+      reported, [&](const auto& one) { return one.kind() == data.kind() && one.name() == data.name(); });
+  return found == reported.end() ? nullptr : &*found;
+}
+
+// Whether the claimant starts on another node than the newest copy's, and lacks data of that copy.
+bool starts_without_data(const state::Snapshot& snapshot, const schema::Home& home,
+                         const schema::HomeReportRequest& request) {
+  if (home.copies().empty() || home.copies(0).node_id() == request.node_id()) return false;
+  const HomeCopy& newest = home.copies(0);
+  if (newest.released() && (newest.accepted() || !newest.moved_to().empty())) return false;
+
+  const auto is_left = [&](const schema::HomeData& data) {
+    return data.moved_to() != request.node_id() && !volumes::is_unchanged(data);
+  };
+  if (std::ranges::none_of(volumes::data_at_stake(snapshot, home), is_left)) return false;
+
+  // Files on the new node count as a restore if the owner has released the old copy.
+  const auto lacks_files = [](const auto& data) { return data.kind() != model::kStickyDisk && !data.held_files(); };
+  if (request.checks_data() ? std::ranges::any_of(request.homes(0).copies(0).data(), lacks_files) : request.blank())
+    return true;
+  const HomeCopy* own = volumes::copy_on(home, request.node_id());
+  return !newest.released() && (own != nullptr || !volumes::find_node(snapshot, newest.node_id()));
+}
+
+// The node takes the path as it finds it at the next start.
+void forget_faults(HomeCopy& copy) {
+  for (schema::HomeData& data : *copy.mutable_data()) {
+    if (!is_faulty(data)) continue;
+    data.clear_fault();
+    data.clear_held_files();
+    data.clear_mount_point();
+    data.clear_file_system();
+    data.clear_inode();
+    data.clear_digest();
+    data.clear_changed();
+  }
+}
+
+// A new generation makes the choice outlast the node's own record.
+void take_as_it_is(const state::Snapshot& snapshot, schema::Home& home, const std::string& node_id) {
+  volumes::make_newest(home, node_id, snapshot.index());
+  home.mutable_copies(0)->clear_emptied();
+  home.clear_differing_nodes();
+}
+
+// Returns whether there was a loss.
+bool accept_loss(const state::Snapshot& snapshot, schema::Home& home) {
+  const volumes::Loss loss = volumes::loss_of(snapshot, home);
+  const HomeCopy* held_back = scheduler::held_back_copy(snapshot, home);
+  if (held_back != nullptr || loss == volumes::Loss::kStartedEmpty) {
+    const std::string node_id = (held_back != nullptr ? *held_back : home.copies(0)).node_id();
+    take_as_it_is(snapshot, home, node_id);
+    forget_faults(*home.mutable_copies(0));
+    return true;
+  }
+
+  if (loss == volumes::Loss::kNone) return false;
+  home.mutable_copies(0)->set_released(true);
+  home.mutable_copies(0)->set_accepted(true);
+  return true;
+}
+
+Result<std::vector<schema::Home>> accept_losses(const state::Snapshot& snapshot, std::vector<schema::Home> homes,
+                                                const schema::HomeChangeRequest& request) {
+  if (!request.node().empty()) return Error(Code::kInvalid, R"("accept" takes no Node: it applies to what is lost)");
+
+  std::vector<schema::Home> accepted;
+  for (schema::Home& home : homes) {
+    if (accept_loss(snapshot, home)) accepted.push_back(std::move(home));
+  }
+  if (!accepted.empty()) return accepted;
+  return Error(Code::kInvalid, std::format("job {} has lost no data. To start it without a node that is down, run "
+                                           "`steppe job home release` first",
+                                           request.job_id()));
+}
+
+// Whoever gives up the last other copy has chosen the newest.
+void release_copy(const state::Snapshot& snapshot, schema::Home& home, const std::string& node_id) {
+  HomeCopy& copy = *volumes::copy_on(home, node_id);
+  const bool was_released = copy.released();
+  copy.set_released(true);
+
+  const HomeCopy& newest = home.copies(0);
+  const bool is_chosen = !newest.released() && std::ranges::count(home.copies(), false, &HomeCopy::released) == 1;
+  if (!was_released && is_chosen && newest.emptied()) take_as_it_is(snapshot, home, std::string(newest.node_id()));
+}
+
 }  // namespace
 
 schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView& node, const schema::Home& record) {
@@ -152,12 +266,14 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
   if (reported.generation() == own->generation()) {
     if (knew_of_newer) reported.set_newer_on(own->newer_on());
     reported.set_released(reported.released() || own->released());
+    reported.set_accepted(reported.accepted() || own->accepted());
     *own = reported;
   } else if (reported.generation() > own->generation()) {
     *own = reported;
     if (!reported.moved_to().empty()) volumes::follow_move(snapshot, home, reported);
   }
 
+  note_forgotten_moves(home, reported);
   volumes::sort_copies(home);
   if (!knew_of_newer && home.copies(0).node_id() == node_id) expect_newer_copy(snapshot, home, home.copies(0));
   if (outlasts_newest(snapshot, home, *volumes::copy_on(home, node_id))) volumes::make_newest(home, node_id);
@@ -166,12 +282,42 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
 
 schema::Home record_for(const schema::Home& home, const std::string& node_id) {
   schema::Home record = home;
+  record.clear_differing_nodes();
   erase_copies(record, [&](const HomeCopy& copy) { return copy.node_id() != node_id; });
   return record;
 }
 
-void grant_claim(schema::Home& home, const state::AllocView& claimant, const schema::HomeReportRequest& request) {
+bool content_differs(const schema::Home& home, const schema::HomeReportRequest& request) {
+  if (home.copies().empty() || home.copies(0).node_id() == request.node_id()) return false;
+
+  return std::ranges::any_of(home.copies(0).data(), [&](const schema::HomeData& data) {
+    const schema::HomeData* found = reported_data(request, data);
+    return found != nullptr && volumes::is_unchanged(data) && !volumes::has_same_content(*found, home.copies(0));
+  });
+}
+
+bool mark_missing_data(schema::Home& home, const schema::HomeReportRequest& request) {
+  HomeCopy* own = volumes::copy_on(home, request.node_id());
+  const uint64_t recorded = request.homes(0).copies(0).generation();
+  if (!request.checks_data() || own == nullptr || own->released() || recorded >= own->generation()) return false;
+
+  bool any = false;
+  for (schema::HomeData& data : *own->mutable_data()) {
+    const schema::HomeData* found = reported_data(request, data);
+    if (found == nullptr || found->held_files() || found->mount_point().empty()) continue;
+
+    const bool same_volume = data.volume_id().empty() || data.volume_id() == found->volume_id();
+    if (!is_faulty(data) && (recorded != 0 || !data.held_files() || !same_volume)) continue;
+    if (!is_faulty(data)) data.set_fault(volumes::kPathEmpty);
+    any = true;
+  }
+  return any;
+}
+
+void grant_claim(const state::Snapshot& snapshot, schema::Home& home, const state::AllocView& claimant,
+                 const schema::HomeReportRequest& request) {
   const HomeCopy& reported = request.homes(0).copies(0);
+  const bool without_data = starts_without_data(snapshot, home, request);
   if (request.disk_arrived() && !home.copies().empty() && home.copies(0).node_id() != request.node_id() &&
       has_only_disk(home.copies(0))) {
     home.mutable_copies(0)->set_released(true);
@@ -181,19 +327,39 @@ void grant_claim(schema::Home& home, const state::AllocView& claimant, const sch
   if (own == nullptr) own = home.add_copies();
   const bool first_start = own->alloc_id() != request.claimant();
   const bool had_files = !own->alloc_id().empty() && !own->released() && !has_only_disk(*own);
+  if (first_start && (own != &home.copies(0) || own->released())) {
+    own->set_emptied(without_data);
+    own->clear_restored();
+  }
   if (first_start && had_files && request.blank() && reported.generation() == 0) own->set_emptied(true);
+  home.clear_differing_nodes();
 
   own->set_node_id(request.node_id());
   own->set_node_name(reported.node_name());
   own->set_alloc_id(request.claimant());
-  for (const schema::HomeData& data : reported.data()) volumes::put_data(*own, data);
+  for (schema::HomeData data : reported.data()) {
+    // A node that has lost its record takes what the instance has written for the original content.
+    if (had_files && reported.generation() == 0) data.clear_digest();
+    volumes::put_data(*own, data);
+  }
   if (first_start) volumes::make_newest(home, request.node_id(), claimant.create_index());
+}
+
+bool wants_disk(const state::Snapshot& snapshot, const schema::CollectedDisk& disk) {
+  const auto view = snapshot.job(disk.namespace_(), disk.job_id());
+  if (!view || view->stop() || view->create_index() != disk.job_create_index()) return false;
+
+  const schema::Job job = view->decode();
+  const schema::TaskGroup* group = model::find_group(job, disk.task_group());
+  return group != nullptr && model::has_sticky_disk(*group) &&
+         std::cmp_less(model::alloc_index(disk.name()).value_or(0), std::max<int64_t>(group->count(), 1));
 }
 
 Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot, std::string_view space,
                                                 const schema::HomeChangeRequest& request) {
-  const bool keeps = request.action() == "keep";
-  if (!keeps && request.action() != "release") return Error(Code::kInvalid, R"(Action must be "release" or "keep")");
+  const bool keeps = request.action() == "keep", accepts = request.action() == "accept";
+  if (!keeps && !accepts && request.action() != "release")
+    return Error(Code::kInvalid, R"(Action must be "release", "keep" or "accept")");
 
   std::vector<schema::Home> homes = volumes::homes_of_job(snapshot, space, request.job_id());
   std::erase_if(homes, [&](const schema::Home& home) { return !names_instance(home, request.instance()); });
@@ -201,6 +367,8 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
     return Error(Code::kNotFound, std::format("no node has data of job {}{}{}", request.job_id(),
                                               request.instance().empty() ? "" : ", instance ", request.instance()));
   }
+
+  if (accepts) return accept_losses(snapshot, std::move(homes), request);
 
   STEPPE_TRY(const std::string node_id, named_node(snapshot, homes, request));
   std::erase_if(homes, [&](const schema::Home& home) { return volumes::copy_on(home, node_id) == nullptr; });
@@ -210,20 +378,20 @@ Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot,
 
   for (schema::Home& home : homes) {
     if (!keeps) {
-      volumes::copy_on(home, node_id)->set_released(true);
+      release_copy(snapshot, home, node_id);
       continue;
     }
     STEPPE_TRY_VOID(check_not_moved(snapshot, *volumes::copy_on(home, node_id)));
     for (HomeCopy& copy : *home.mutable_copies()) copy.set_released(true);
-    volumes::make_newest(home, node_id, snapshot.index());
-    home.mutable_copies(0)->clear_emptied();
+    take_as_it_is(snapshot, home, node_id);
   }
   return homes;
 }
 
 void drop_removed_nodes(const state::Snapshot& snapshot, schema::Home& home) {
   const auto is_removed = [&](const HomeCopy& copy) { return !volumes::find_node(snapshot, copy.node_id()); };
-  const std::string kept = std::ranges::all_of(home.copies(), is_removed) ? "" : home.copies(0).node_id();
+  const bool ends = std::ranges::all_of(home.copies(), is_removed) && !snapshot.job(home.namespace_(), home.job_id());
+  const std::string kept = ends ? "" : home.copies(0).node_id();
   erase_copies(home, [&](const HomeCopy& copy) { return is_removed(copy) && copy.node_id() != kept; });
 }
 

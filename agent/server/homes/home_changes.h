@@ -15,14 +15,23 @@ schema::Home merge_record(const state::Snapshot& snapshot, const state::NodeView
 // The home as the node records it: with its own copy, or with none.
 schema::Home record_for(const schema::Home& home, const std::string& node_id);
 
+// Whether the claimant's node has other content at a host path that the instance has not changed at its home.
+bool content_differs(const schema::Home& home, const schema::HomeReportRequest& request);
+// Marks the data that the row expects on the claimant's node, which has no record of it and finds no files. Returns
+// whether there is any. The node then holds the task back.
+bool mark_missing_data(schema::Home& home, const schema::HomeReportRequest& request);
 // Makes the claimant's node the home. `home` has the request's record merged in.
-void grant_claim(schema::Home& home, const state::AllocView& claimant, const schema::HomeReportRequest& request);
+void grant_claim(const state::Snapshot& snapshot, schema::Home& home, const state::AllocView& claimant,
+                 const schema::HomeReportRequest& request);
+
+// Whether an instance that is to run will want the sticky disk of this collected allocation.
+bool wants_disk(const state::Snapshot& snapshot, const schema::CollectedDisk& disk);
 
 // The homes of the job that the request changes, as they are afterwards. kInvalid or kNotFound says what to name.
 Result<std::vector<schema::Home>> owners_choice(const state::Snapshot& snapshot, std::string_view space,
                                                 const schema::HomeChangeRequest& request);
 
-// Drops the copies on removed nodes. The newest stays for as long as it shows that others are outdated.
+// Drops the copies on removed nodes. The newest stays while its job exists, or while it shows that others are outdated.
 void drop_removed_nodes(const state::Snapshot& snapshot, schema::Home& home);
 
 // Stores the home, and ends the instance's sticky claims on volumes of nodes that are its home no longer.

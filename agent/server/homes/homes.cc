@@ -26,7 +26,8 @@ bool frees_placements(const state::Snapshot& before, const state::Snapshot& afte
   if (!was) return false;
   const auto now = tables::kHomes.find(after, id);
   return !now || now->copies_size() != was->copies_size() || now->copies(0).released() ||
-         now->copies(0).node_id() != was->copies(0).node_id();
+         now->copies(0).node_id() != was->copies(0).node_id() ||
+         volumes::has_lost_data(before, *was) != volumes::has_lost_data(after, *now);
 }
 
 }  // namespace
@@ -58,7 +59,14 @@ void Homes::applied(const state::Snapshot& before, const state::Snapshot& after,
   if (!core_.leader || after.item_index(tables::kHomes) == 0) return;
 
   const bool removed = after.node_count() < before.node_count();
-  if (removed) core_.duties.wake(Duty::kHomes);
+  const auto ends_job_with_homes = [&](const state::Change& change) {
+    if (change.table != state::Table::kJobs || change.kind != state::Change::Kind::kDelete) return false;
+    const std::string_view key = change.key;
+    const size_t cut = key.find('\0');
+    return !volumes::homes_of_job(after, key.substr(0, cut), key.substr(cut + 1)).empty();
+  };
+  const bool ended = removed || std::ranges::any_of(outcome.changes, ends_job_with_homes);
+  if (ended) core_.duties.wake(Duty::kHomes);
 
   const auto frees = [&](const state::Change& change) {
     if (change.table == state::Table::kItems) return frees_placements(before, after, change.key);
@@ -69,7 +77,7 @@ void Homes::applied(const state::Snapshot& before, const state::Snapshot& after,
     return was && now && was->status() != now->status() && !volumes::homes_on(after, change.id.text()).empty();
   };
   // The class "" is one that no evaluation has judged, so all are tried.
-  if (removed || std::ranges::any_of(outcome.changes, frees))
+  if (ended || std::ranges::any_of(outcome.changes, frees))
     enqueue_unblocked(core_, core_.blocked.unblock("", after.index()));
 }
 

@@ -62,6 +62,7 @@ class HomeRules : public testing::Test, public scheduler::TestCluster {
       request.set_node_id(alloc.node_id());
       request.set_claimant(alloc.id());
       request.set_blank(blank_);
+      request.set_checks_data(true);
 
       schema::Home& record = *request.add_homes();
       record.set_namespace_("default");
@@ -73,10 +74,11 @@ class HomeRules : public testing::Test, public scheduler::TestCluster {
       data.set_kind(model::kHostVolume);
       data.set_name("pg");
       data.set_path("/srv/pg");
+      data.set_held_files(!blank_);
 
       const state::Snapshot at = snapshot();
       schema::Home claimed = merge_record(at, *volumes::find_node(at, alloc.node_id()), record);
-      grant_claim(claimed, *volumes::find_alloc(at, alloc.id()), request);
+      grant_claim(at, claimed, *volumes::find_alloc(at, alloc.id()), request);
       write(writes_for(at, claimed));
       report(alloc.id(), "running");
     }
@@ -124,6 +126,16 @@ class HomeRules : public testing::Test, public scheduler::TestCluster {
     set_status(a_, "ready");
   }
 
+  void remove_node(const std::string& node) {
+    schema::LogNodeDeregister removal;
+    removal.add_node_ids(node);
+    apply(schema::LOG_NODE_DEREGISTER, removal);
+    schema::Home left = home();
+    drop_removed_nodes(snapshot(), left);
+    write(writes_for(snapshot(), left));
+  }
+
+  volumes::Loss loss() { return volumes::loss_of(snapshot(), home()); }
   schema::Home home() { return volumes::homes_of_job(snapshot(), "default", "db").at(0); }
   schema::TaskGroup& group() { return *db_.mutable_task_groups(0); }
 
@@ -236,12 +248,7 @@ TEST_F(HomeRules, ABackupFollowsTheWriterAndWaitsForIt) {
 
 TEST_F(HomeRules, AnOutdatedCopyIsUsedOnlyWhenTheOwnerKeepsIt) {
   start_away_from_home();
-  schema::LogNodeDeregister removal;
-  removal.add_node_ids(b_);
-  apply(schema::LOG_NODE_DEREGISTER, removal);
-  schema::Home left = home();
-  drop_removed_nodes(snapshot(), left);
-  write(writes_for(snapshot(), left));
+  remove_node(b_);
   EXPECT_EQ(evaluate(), "");
 
   EXPECT_THAT(choose("keep", "b").error().message(), HasSubstr("was removed"));
@@ -304,6 +311,163 @@ TEST_F(HomeRules, ABlankDiskAtHomeIsNoted) {
 
   ASSERT_TRUE(choose("keep", "a").ok());
   EXPECT_FALSE(home().copies(0).emptied());
+}
+
+TEST_F(HomeRules, TheJobOfARemovedNodeWaitsUntilTheLossIsAccepted) {
+  EXPECT_THAT(choose("accept", "").error().message(), HasSubstr("has lost no data"));
+  remove_node(a_);
+  EXPECT_EQ(loss(), volumes::Loss::kNodeRemoved);
+  EXPECT_EQ(evaluate(), "");
+
+  EXPECT_THAT(choose("accept", "a").error().message(), HasSubstr("takes no Node"));
+  ASSERT_TRUE(choose("accept", "").ok());
+  EXPECT_EQ(evaluate(), "b");
+  blank_ = true;
+  start_all();
+  EXPECT_EQ(loss(), volumes::Loss::kNone);
+}
+
+TEST_F(HomeRules, AGroupThatDoesNotWaitStartsEmptyAndHasLostItsData) {
+  set_waiting(false);
+  remove_node(a_);
+  EXPECT_EQ(evaluate(), "b");
+  start_all();
+  EXPECT_EQ(loss(), volumes::Loss::kStartedEmpty);
+
+  // The node's own record must not bring the loss back.
+  const schema::Home record = record_for(home(), b_);
+  ASSERT_TRUE(choose("accept", "").ok());
+  report_record(b_, record);
+  EXPECT_EQ(loss(), volumes::Loss::kNone);
+}
+
+TEST_F(HomeRules, ABackupWaitsForLostDataAndARestoreJobDoesNot) {
+  set_status(a_, "down");
+  ASSERT_TRUE(choose("release", "a").ok());
+  schema::Job backup = job_on_volume("backup", "batch");
+  backup.mutable_task_groups(0)->mutable_volumes()->at("v").set_read_only(true);
+  run(submit(backup));
+  run(submit(job_on_volume("restore", "batch")));
+  EXPECT_EQ(nodes_of("backup"), "");
+  EXPECT_EQ(nodes_of("restore"), "b");
+
+  write(volumes::writes_after_import(snapshot(), "default", b_, home().copies(0).data(0)));
+  EXPECT_EQ(loss(), volumes::Loss::kNone);
+  run(evaluation("backup", "batch", "node-update"));
+  EXPECT_EQ(nodes_of("backup"), "b");
+}
+
+TEST_F(HomeRules, AnImportOfOneVolumeLeavesTheOtherLost) {
+  schema::VolumeRequest& block = (*group().mutable_volumes())["w"];
+  block.set_type("host");
+  block.set_source("wal");
+  group().mutable_tasks(0)->add_volume_mounts()->set_volume("w");
+  submit(db_);
+  schema::Home both = home();
+  const schema::HomeData pg = both.copies(0).data(0);
+  schema::HomeData wal = pg;
+  wal.set_name("wal");
+  volumes::put_data(*both.mutable_copies(0), wal);
+  write(writes_for(snapshot(), both));
+  remove_node(a_);
+
+  write(volumes::writes_after_import(snapshot(), "default", b_, pg));
+  EXPECT_EQ(loss(), volumes::Loss::kMissing);
+  write(volumes::writes_after_import(snapshot(), "default", b_, wal));
+  EXPECT_EQ(loss(), volumes::Loss::kNone);
+}
+
+TEST_F(HomeRules, ARestoredCopyIsTheHomeWhateverTheNodesHaveRecorded) {
+  start_away_from_home();
+  ASSERT_TRUE(choose("keep", "a").ok());
+  const schema::Home before = home();
+
+  schema::Home restored = before;
+  volumes::put_restored_copy(snapshot(), restored, *volumes::copy_on(before, b_));
+  write(writes_for(snapshot(), restored));
+  for (const std::string& node : {a_, b_}) report_record(node, record_for(before, node));
+  EXPECT_EQ(home().copies(0).node_id(), b_);
+  EXPECT_FALSE(home().copies(0).released());
+  EXPECT_FALSE(home().copies(1).released());
+}
+
+TEST_F(HomeRules, ANodeWithoutItsRecordIsToldWhatItHeld) {
+  schema::HomeReportRequest request;
+  request.set_node_id(a_);
+  *request.add_homes() = home();
+  schema::HomeCopy& reported = *request.mutable_homes(0)->mutable_copies(0);
+  reported.clear_generation();
+  reported.mutable_data(0)->clear_held_files();
+  reported.mutable_data(0)->set_mount_point("/");
+
+  schema::Home marked = home();
+  EXPECT_FALSE(mark_missing_data(marked, request));  // A node of the previous release would not wait.
+  request.set_checks_data(true);
+  ASSERT_TRUE(mark_missing_data(marked, request));
+  write(writes_for(snapshot(), marked));
+  EXPECT_EQ(loss(), volumes::Loss::kMissing);
+
+  ASSERT_TRUE(choose("accept", "").ok());
+  marked = home();
+  EXPECT_FALSE(mark_missing_data(marked, request));
+}
+
+TEST_F(HomeRules, TheTargetOfAMoveTellsRestoredServersOfIt) {
+  schema::Home saved = home();
+  saved.mutable_copies(0)->mutable_data(0)->set_volume_id(uuid());
+  write(volumes::home_writes(snapshot(), saved));
+  const std::vector<volumes::MovedVolume> moved{{"default", model::kHostVolume, "pg"}};
+  write(volumes::rehome(snapshot(), moved, a_, b_));
+  const schema::Home latest = home();
+
+  write(volumes::home_writes(snapshot(), saved));
+  report_record(b_, record_for(latest, b_));
+  EXPECT_EQ(home().copies(0).node_id(), b_);
+  EXPECT_TRUE(home().copies(1).released());
+
+  report_record(a_, record_for(latest, a_));
+  EXPECT_EQ(home().DebugString(), latest.DebugString());
+}
+
+TEST_F(HomeRules, OnlyWorkThatFitsElsewhereMakesRoom) {
+  const auto fill = [&](std::string_view id, int64_t memory_mb, int64_t priority) {
+    schema::Job other = job(id, 1);
+    other.set_priority(priority);
+    other.mutable_task_groups(0)->mutable_tasks(0)->mutable_resources()->set_memory_mb(memory_mb);
+    run(submit(other));
+    ASSERT_EQ(nodes_of(id), "a");
+  };
+  set_eligible(b_, false);
+  fill("large", 5000, 50);
+  fill("important", 800, 60);
+  fill("one", 800, 50);
+  fill("two", 800, 50);
+  set_eligible(b_, true);
+
+  // Node b has room for either of the last two, and not for both.
+  const std::string old = live("db").at(0).id();
+  group().mutable_tasks(0)->mutable_resources()->set_memory_mb(2000);
+  update();
+  EXPECT_EQ(live("db").at(0).id(), old);
+  EXPECT_EQ(nodes_of("one") + nodes_of("two"), "aa");
+
+  group().mutable_tasks(0)->mutable_resources()->set_memory_mb(1200);
+  update();
+  EXPECT_NE(live("db").at(0).id(), old);
+  EXPECT_EQ(nodes_of("one") + nodes_of("two"), "a");
+  EXPECT_EQ(nodes_of("large") + nodes_of("important"), "aa");
+}
+
+TEST_F(HomeRules, AVersionThatLeavesItsDataIsWarnedOf) {
+  EXPECT_THAT(scheduler::stranding_warnings(snapshot(), db_), testing::IsEmpty());
+
+  schema::Job elsewhere = db_;
+  elsewhere.set_node_pool("gpu");
+  EXPECT_THAT(scheduler::stranding_warnings(snapshot(), elsewhere), testing::ElementsAre(HasSubstr("will not start")));
+
+  group().mutable_volumes()->at("v").set_source("pg2");
+  EXPECT_THAT(scheduler::stranding_warnings(snapshot(), db_),
+              testing::ElementsAre(HasSubstr("no longer mounts its host volume pg, which stays on node a")));
 }
 
 TEST_F(HomeRules, ASuccessorWaitsForAllBeforeItUnlessTheirNodeIsDown) {

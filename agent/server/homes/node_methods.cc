@@ -58,14 +58,18 @@ bool instance_exists(const state::Snapshot& snapshot, const schema::Home& home) 
   return group != nullptr && std::cmp_less(model::alloc_index(home.name()).value_or(0), group->count());
 }
 
-bool is_misplaced(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+scheduler::HomeRule rule_of(const state::Snapshot& snapshot, const state::AllocView& alloc) {
   const schema::Job job = alloc.job().decode();
   const schema::TaskGroup* group = model::find_group(job, alloc.task_group());
-  if (group == nullptr) return false;
+  if (group == nullptr) return {};
 
   model::ConstraintChecker checker;
-  const scheduler::HomeRule rule = scheduler::home_rule(snapshot, checker, job, *group, alloc.name());
-  return rule.writer.empty() && !rule.allows(alloc.node_id().text());
+  return scheduler::home_rule(snapshot, checker, job, *group, alloc.name());
+}
+
+// Of two writers of a new named volume that were placed at the same time, the first to claim it decides where it is.
+bool is_misplaced(const scheduler::HomeRule& rule, const state::AllocView& alloc) {
+  return (rule.writer.empty() || rule.shares) && !rule.allows(alloc.node_id().text());
 }
 
 // A restore can bring back an allocation whose sticky disk a successor has taken. Only a new one inherits that disk.
@@ -109,6 +113,9 @@ Homes::Done Homes::report(const schema::HomeReportRequest& request, const Call&,
   if (!request.claimant().empty()) co_return co_await claim(request, reply);
 
   for (const schema::Home& home : merged) *reply.add_homes() = record_for(home, request.node_id());
+  for (const schema::CollectedDisk& disk : request.collected()) {
+    if (wants_disk(snapshot, disk)) reply.add_wanted_disks(disk.alloc_id());
+  }
   co_return Outcome<>();
 }
 
@@ -133,13 +140,23 @@ Homes::Done Homes::claim(const schema::HomeReportRequest& request, schema::HomeR
     reply.set_waiting_for("the end of a failover");
     co_return Outcome<>();
   }
-  if (is_misplaced(snapshot, *alloc) || has_lost_its_disk(snapshot, *alloc, request.homes(0).copies(0))) {
+
+  const scheduler::HomeRule rule = rule_of(snapshot, *alloc);
+  if (is_misplaced(rule, *alloc) || has_lost_its_disk(snapshot, *alloc, request.homes(0).copies(0))) {
     reply.set_waiting_for("another placement, since newer data of this instance is elsewhere");
     co_return co_await send_home(alloc->id());
   }
 
   std::vector<schema::Home> homes{volumes::find_home(snapshot, *alloc).value_or(record_for(request.homes(0), "none"))};
-  grant_claim(homes[0], *alloc, request);
+  if (rule.same_content && content_differs(homes[0], request)) {
+    homes[0].add_differing_nodes(request.node_id());
+    STEPPE_CO_TRY_VOID(co_await store(snapshot, homes));
+    reply.set_waiting_for("another placement, since this node has other files at the instance's host paths");
+    co_return co_await send_home(alloc->id());
+  }
+
+  if (mark_missing_data(homes[0], request)) reply.set_waiting_for("its data, which this node no longer has");
+  else grant_claim(snapshot, homes[0], *alloc, request);
   STEPPE_CO_TRY_VOID(co_await store(snapshot, homes));
   *reply.add_homes() = record_for(homes[0], request.node_id());
   co_return Outcome<>();

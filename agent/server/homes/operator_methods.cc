@@ -1,4 +1,7 @@
 // The methods of Homes that the HTTP API has.
+#include "agent/model/alloc_status.h"
+#include "agent/model/update_kind.h"
+#include "agent/scheduler/home_rule.h"
 #include "agent/server/core/query.h"
 #include "agent/server/homes/drain_warnings.h"
 #include "agent/server/homes/home_changes.h"
@@ -11,10 +14,30 @@ namespace {
 
 using endpoint::Outcome;
 
+std::string tie_of(const state::Snapshot& snapshot, const schema::Home& home) {
+  const auto view = snapshot.job(home.namespace_(), home.job_id());
+  const schema::Job job = view ? view->decode() : schema::Job();
+  const schema::TaskGroup* group = model::find_group(job, home.task_group());
+  if (group == nullptr || volumes::home_copy(snapshot, home) == nullptr) return "";
+  if (std::cmp_greater_equal(model::alloc_index(home.name()).value_or(0), std::max<int64_t>(group->count(), 1)))
+    return "";
+
+  model::ConstraintChecker checker;
+  const scheduler::HomeRule rule = scheduler::home_rule(snapshot, checker, job, *group, home.name());
+  if (rule.node_id.empty() || !rule.writer.empty()) return "";
+  if (rule.same_content) return volumes::kTieSameContent;
+  return rule.binding ? volumes::kTieWaits : volumes::kTiePrefers;
+}
+
 void show_home(const state::Snapshot& snapshot, const schema::Home& home, schema::HomeListReply& reply) {
   schema::Home& shown = *reply.add_homes();
   shown = home;
+  shown.set_tie(tie_of(snapshot, home));
+  shown.set_lost(volumes::has_lost_data(snapshot, home));
   for (schema::HomeCopy& copy : *shown.mutable_copies()) {
+    // A digest would let a reader guess a short secret in the file.
+    for (schema::HomeData& data : *copy.mutable_data()) data.clear_digest();
+
     if (!volumes::find_node(snapshot, copy.node_id())) copy.set_status("removed");
     else if (copy.released() && !copy.moved_to().empty()) copy.set_status("moved");
     else if (copy.released()) copy.set_status("released");
@@ -53,7 +76,8 @@ Homes::Done Homes::list_of_node(const schema::HomeListRequest& request, const Ca
     for (const schema::Home& home : volumes::homes_on(snapshot, id.text())) {
       if (may_read(home.namespace_())) show_home(snapshot, home, reply);
     }
-    add_drain_warnings(snapshot, *node, may_read, reply);
+    if (request.node_pool().empty()) add_drain_warnings(snapshot, *node, may_read, reply);
+    else add_pool_warnings(snapshot, *node, request.node_pool(), may_read, reply);
 
     keys = {state::WatchKey::item(tables::kHomes, "")};
     return snapshot.item_index(tables::kHomes);

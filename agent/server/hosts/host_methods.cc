@@ -122,7 +122,7 @@ class HostMethods {
     }
   }
 
-  // A purge of the node would release its homes, and their jobs would start elsewhere without their data.
+  // A purge of the node would make the data of its homes count as lost, although the host may return.
   Done keep_node_of(std::string id) {
     STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await core_.member_changes.take());
     StoredMember member = find_member(core_.store.snapshot(), id);

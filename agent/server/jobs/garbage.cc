@@ -104,7 +104,9 @@ class Collector {
     return std::ranges::any_of(volumes::homes_on(snapshot_, id), [&](const schema::Home& home) {
       const schema::HomeCopy& copy = *volumes::copy_on(home, id);
       return !home.job_id().empty() && !copy.released() &&
-             std::ranges::any_of(copy.data(), [](const auto& data) { return data.kind() != model::kStickyDisk; });
+             std::ranges::any_of(copy.data(), [](const auto& data) {
+               return data.kind() != model::kStickyDisk && !volumes::is_unchanged(data);
+             });
     });
   }
 

@@ -12,6 +12,7 @@
 #include "agent/model/pinned_image.h"
 #include "agent/model/update_kind.h"
 #include "agent/model/validate.h"
+#include "agent/scheduler/home_rule.h"
 #include "agent/schema/job.pb.h"
 #include "agent/schema/log.pb.h"
 #include "agent/schema/plan.pb.h"
@@ -163,6 +164,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
     if (!may.ok()) return rpc_error(may.error().message());
   }
   warn_of_waiting(*job, &verdict);
+  for (std::string& warning : scheduler::stranding_warnings(snapshot, *job)) verdict.warnings.push_back(std::move(warning));
   const rights::Acls acls = core.settings.acl.enabled ? rights::Acls::kOn : rights::Acls::kOff;
   for (std::string& warning : rights::warnings_of(rights::missing_rights(snapshot, *job, acls))) verdict.warnings.push_back(std::move(warning));
   model::canonicalize_as_stored(job);

@@ -15,6 +15,8 @@ bool was_handed_over(const schema::VolumeMove& move, const MoveFacts& facts) {
   using enum CopyState;
   if (move.reverted()) return false;
   if (facts.source == kMoved) return true;
+  // A target opens only after the source has retired. After a restore, the source may never answer again.
+  if (facts.target == kArrived && copy_is_away(facts.source)) return true;
 
   const bool used_since = facts.target == kLive || facts.target == kBusy || facts.target == kOutdated;
   return copy_is_gone(facts.source) && (facts.target == kArrived || (used_since && !move.named()));

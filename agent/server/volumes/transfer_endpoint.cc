@@ -8,6 +8,7 @@
 #include "agent/server/core/led.h"
 #include "agent/server/volumes/move_writes.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
 #include "agent/volumes/node_data.h"
 #include "init/base/text.h"
 
@@ -107,8 +108,19 @@ TransferEndpoint::Done TransferEndpoint::import_range(const schema::VolumeImport
   order.clear_write();
   order.clear_moving();
   order.clear_order();
-  co_return with_final_status(
-      co_await context_.call_node(endpoint::Method::kClientHostVolumeImport, order, reply, call.deadline().stop));
+  STEPPE_CO_TRY_VOID(with_final_status(
+      co_await context_.call_node(endpoint::Method::kClientHostVolumeImport, order, reply, call.deadline().stop)));
+  if (!reply.done()) co_return Outcome<>();
+
+  // An import restores the volume for the instances that have lost it.
+  schema::HomeData volume;
+  volume.set_kind(model::kHostVolume);
+  volume.set_name(request.name());
+  const state::Snapshot snapshot = core_.store.snapshot();
+  std::vector<schema::ItemWrite> writes =
+      volumes::writes_after_import(snapshot, call.space(), request.node_id(), volume);
+  if (!writes.empty()) STEPPE_CO_TRY_VOID(co_await context_.commit(std::move(writes)));
+  co_return Outcome<>();
 }
 
 TransferEndpoint::Done TransferEndpoint::begin_move(const schema::VolumeMoveRequest& request, const Call& call,

@@ -1,17 +1,19 @@
 # Jobs that keep data, for the scripts of lib/site.sh.
 
-# keeper JOB CONFIG [GROUP]: a container that notes its start and end in /data/rows, and takes $stop_time seconds to
-# stop. $version changes its task.
+# keeper JOB CONFIG [GROUP] [TASK]: a container that notes its start and end in /data/rows, and takes $stop_time seconds to
+# stop. $version changes its task, and $memory and $job_type are as in a job.
 keeper() {
   must steppe job run -detach - <<HCL
 job "$1" {
+  type = "${job_type:-service}"
   group "g" {
     ${3:-}
     task "t" {
       driver       = "docker"
       kill_timeout = "30s"
       env { VERSION = "${version:-1}" }
-      resources { memory = 64 }
+      resources { memory = ${memory:-64} }
+      ${4:-}
       config {
         image = "busybox:1"
         args  = ["sh", "-c", "mkdir -p /data; note() { echo \$1 >>/data/rows; sync -f /data; }; trap 'sleep ${stop_time:-0}; note end; exit' TERM; note start; sleep 9999 & wait"]

@@ -59,6 +59,8 @@ expect_text "and in machine, at another address" 'not an appliance' steppe machi
 expect_text "and in job home keep" 'earlier node of that name' steppe job home keep db c1
 
 ends_when pasted waits-for-home 'job db' "job home release db ${earlier:0:8}"
+until_text "the job starts elsewhere" . live db NodeName
+ends_when pasted data-lost 'job db' 'job home accept'
 ends_when pasted node-down 'node c1' 'operator api'
 expect_text "the advice for the earlier node spares the new member" '^c1,s1$' members
 
