@@ -90,6 +90,7 @@ struct TarEntry {
   std::map<std::string, std::string> attributes;  // extended ones
   uint32_t device_major = 0, device_minor = 0;
   uint32_t modified_fraction_ns = 0;
+  std::map<std::string, std::string> acls = {};  // as text, by what follows "SCHILY.acl." in their pax records
 };
 class TarSink {
  public:

@@ -4,11 +4,13 @@
 #include <array>
 #include <format>
 
+#include "agent/model/group_data.h"
+
 namespace steppe::volumes {
 namespace {
 
-constexpr std::array kCopyStateNames{"live",  "empty", "missing",  "incoming", "arrived", "frozen",
-                                     "moved", "busy",  "outdated", "silent",   "down",    "purged"};
+constexpr std::array kCopyStateNames{"live", "empty",    "missing", "incoming", "arrived", "frozen", "moved",
+                                     "busy", "outdated", "base",    "silent",   "down",    "purged"};
 static_assert(kCopyStateNames.size() == static_cast<size_t>(CopyState::kPurged) + 1);
 
 }  // namespace
@@ -26,6 +28,16 @@ std::string copy_attribute(const schema::VolumeMove& move) {
 
 std::string named_volume_id(std::string_view node_id, std::string_view space, std::string_view name) {
   return std::format("{}:{}:{}", node_id, space, name);
+}
+
+std::string rowless_id(std::string_view node_id, const schema::VolumeMove& move) {
+  const std::string_view prefix = move.kind() == model::kHostVolume ? kConfiguredVolumePrefix : "";
+  return named_volume_id(node_id, move.space(), std::string(prefix) + move.name());
+}
+
+std::string moved_kind(const schema::VolumeMove& move) {
+  if (!move.kind().empty()) return move.kind();
+  return move.named() ? model::kNamedVolume : model::kHostVolume;
 }
 
 const std::string& move_key(const schema::VolumeMove& move) { return move.superseded() ? move.id() : move.source_id(); }

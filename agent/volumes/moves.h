@@ -22,6 +22,7 @@ enum class CopyState : uint8_t {
   kMoved,     // The target has its data.
   kBusy,      // It is incoming or frozen for another move.
   kOutdated,  // Another move has taken its data away.
+  kBase,      // It is outdated, and the move may start from its files.
 
   // The leader uses these for a node that gives no answer.
   kSilent,
@@ -58,6 +59,12 @@ inline constexpr const char* kForgotten = "forgotten";
 
 // A named volume has no row, so its id says where it is.
 std::string named_volume_id(std::string_view node_id, std::string_view space, std::string_view name);
+// Returns the id of the move's data on a node, if that data has no row.
+std::string rowless_id(std::string_view node_id, const schema::VolumeMove& move);
+// In ids, this comes before the name of a host volume of a node's configuration. No named volume has a slash.
+inline constexpr std::string_view kConfiguredVolumePrefix = "host-volume/";
+// Returns the kind of the move's data, as a home names it.
+std::string moved_kind(const schema::VolumeMove& move);
 // A volume's latest move is stored under the volume's id.
 const std::string& move_key(const schema::VolumeMove& move);
 bool has_work_left(const schema::VolumeMove& move);

@@ -14,10 +14,6 @@
 namespace steppe::volumes {
 namespace {
 
-const char* moved_kind(const schema::VolumeMove& move) {
-  return move.named() ? model::kNamedVolume : model::kHostVolume;
-}
-
 // A system job has a volume of that name on every node.
 bool system_job_writes(const state::Snapshot& snapshot, const schema::VolumeMove& volume) {
   return std::ranges::any_of(snapshot.allocs_by_node(*NodeId::parse(volume.source_node_id())), [&](const auto& alloc) {

@@ -33,6 +33,10 @@ class AllocDir {
                                 const std::vector<TaskSpec>& tasks);
   // What build() made earlier; kNotFound when it is gone.
   static Result<AllocDir> open(const kernel::Beneath& allocs, std::string allocs_path, std::string alloc_id);
+  // Names the directories of an alloc that is not on this node. Only their paths may be asked for.
+  static AllocDir unbuilt(const kernel::Beneath& allocs, const std::string& allocs_path, const std::string& alloc_id) {
+    return {allocs, alloc_id, allocs_path + "/" + alloc_id};
+  }
   // Moves what a sticky ephemeral_disk keeps, alloc/data and each task's local, from the directory of the alloc before.
   // May be repeated; what is not there is not moved, nor is anything when `from` is no alloc of this node.
   static Result<> take_over(const kernel::Beneath& allocs, std::string_view from, std::string_view to, const std::vector<TaskSpec>& tasks);

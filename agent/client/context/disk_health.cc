@@ -27,8 +27,11 @@ Result<> touch_disk(const std::string& path, std::set<dev_t>& touched) {
 
 }  // namespace
 
-io::Task<std::string> DiskHealth::look(std::stop_token stop) {
-  if (state_.stalled_for() >= settings_.limit) co_return "the node's disk does not answer: its state cannot be written";
+io::Task<std::optional<model::FailingDisk>> DiskHealth::look(std::stop_token stop) {
+  if (state_.stalled_for() >= settings_.limit) {
+    co_return model::FailingDisk{model::DiskFault::kHung,
+                                 "the node's disk does not answer: its state cannot be written"};
+  }
 
   auto touch_all = [paths = settings_.directories, at = touching_]() -> Result<> {
     std::set<dev_t> touched;
@@ -39,17 +42,18 @@ io::Task<std::string> DiskHealth::look(std::stop_token stop) {
     return {};
   };
   const Result<> answer = co_await guard_.run(std::move(touch_all), io::Deadline::in(loop_, settings_.limit, stop));
-  if (answer.ok() || answer.error().code() != Code::kTimeout || settings_.directories.empty()) co_return "";
-  co_return std::format("the node's disk does not answer at {}", settings_.directories[*touching_]);
+  if (answer.ok() || answer.error().code() != Code::kTimeout || settings_.directories.empty()) co_return std::nullopt;
+  co_return model::FailingDisk{model::DiskFault::kHung,
+                               std::format("the node's disk does not answer at {}", settings_.directories[*touching_])};
 }
 
 io::Task<void> DiskHealth::run(std::function<void()> changed, std::stop_token stop) {
-  const auto next_look = [this] { return next_tick(loop_.now(), settings_.period / (trouble_.empty() ? 1 : 10)); };
+  const auto next_look = [this] { return next_tick(loop_.now(), settings_.period / (failing_ ? 10 : 1)); };
   while ((co_await io::sleep_until(loop_, next_look(), stop)).ok()) {
-    std::string now = co_await look(stop);
-    if (stop.stop_requested() || now.empty() == trouble_.empty()) continue;
+    std::optional<model::FailingDisk> now = co_await look(stop);
+    if (stop.stop_requested() || now == failing_) continue;
 
-    trouble_ = std::move(now);
+    failing_ = std::move(now);
     changed();
   }
 }
