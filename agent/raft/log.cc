@@ -11,6 +11,8 @@ namespace {
 constexpr size_t kMaxSpares = 2;
 // The page cache keeps a file in folios as large as its first writes, and each sync walks all blocks of a dirty folio.
 constexpr size_t kZeroChunk = 64 << 10;
+constexpr const char* kGarbledFile = "garbled-end";
+constexpr size_t kMostGarbledKept = 1 << 20;
 
 std::string segment_name(uint64_t number) { return std::format("log-{:016x}.seg", number); }
 std::string spare_name(uint64_t number) { return std::format("spare-{:016x}.seg", number); }
@@ -49,6 +51,7 @@ struct DiskLog::Replay {
   std::vector<Entry> entries;
   bool any = false;
   bool torn = false;
+  std::string garbled;  // the dropped bytes, if they may have been a whole batch
   uint64_t unused = 0;  // the newest segment when it has no header
 
   Index last_index() const { return entries.empty() ? base.index : entries.back().index; }
@@ -144,6 +147,7 @@ io::Task<Result<>> DiskLog::read_segments(DiskLog& log, Replay& replay) {
     STEPPE_CO_TRY(scans[i].second, scan_segment(number, *bytes, end, log.settings_.seal));
     SegmentScan& scan = scans[i].second;
     if (bytes->size() < kMinSegmentSize) co_return broken(number, "it has been cut short");
+    if (scan.garbled) replay.garbled = bytes->substr(scan.end, kMostGarbledKept);
     // Only what is in use is kept while the others are read: each start leaves a segment that is mostly empty.
     scans[i].first = bytes->substr(0, scan.end);
     for (Record& record : scan.records) {
@@ -223,13 +227,29 @@ io::Task<Result<DiskLog::Opened>> DiskLog::open(io::Directory& directory, Settin
   saved.snapshot_exists = snapshot_exists;
   log->adopt(saved);
   if (replay.unused != 0) remnants.push_back(replay.unused);
+  const bool garbled = !replay.garbled.empty();
+  // A full disk must not keep the server from starting.
+  if (garbled) (void)co_await io::replace_file(directory, kGarbledFile, std::move(replay.garbled));
   STEPPE_CO_TRY_VOID(co_await log->clean_up(remnants));
-  co_return Opened{std::move(log), std::move(saved), replay.torn};
+  co_return Opened{std::move(log), std::move(saved), replay.torn, garbled ? kGarbledFile : ""};
 }
 
 void DiskLog::put(Record record) {
   record.batch = static_cast<uint32_t>(durable_end_);
   append_record(pending_, segments_.back().number, end_ + pending_.size(), record, settings_.seal);
+}
+
+// The page ends with a record of its own, by which a reader knows it in a recycled file. A segment's last page is not
+// filled, so that a mark has room. No batch follows one that ends there.
+void DiskLog::fill_page() {
+  uint64_t gap = kLogPageSize - (end_ + pending_.size()) % kLogPageSize;
+  if (gap == kLogPageSize) return;
+  if (gap != kRecordHeaderSize && gap < 2 * kRecordHeaderSize) gap += kLogPageSize;
+  if (gap + kRecordHeaderSize > room()) return;
+
+  static constexpr char kZeros[kLogPageSize] = {};
+  if (gap > kRecordHeaderSize) put({.kind = RecordKind::kDurable, .payload = {kZeros, gap - 2 * kRecordHeaderSize}});
+  put({.kind = RecordKind::kDurable});
 }
 
 io::Task<Result<>> DiskLog::make_file(std::string name) {
@@ -332,7 +352,7 @@ io::Task<Result<>> DiskLog::write(LogBatch& batch) {
   while (!batch.empty()) {
     const size_t first = batch.entries.empty() ? 0 : record_size(batch.entries.front().data.size());
     constexpr size_t kBeside = 8 * kRecordHeaderSize;  // two resets, a hard state, a truncation
-    if (!file_ || first + kBeside > room()) {
+    if (!file_ || first + kBeside > room() || durable_end_ % kLogPageSize != 0) {
       const Result<> rolled = co_await roll();
       if (!rolled.ok()) {
         failed_ = rolled.error().code() != Code::kExhausted;
@@ -341,6 +361,7 @@ io::Task<Result<>> DiskLog::write(LogBatch& batch) {
     }
     failed_ = true;  // until these are durable; a failed write is never repeated
     take_fitting(batch);
+    fill_page();
     STEPPE_CO_TRY_VOID((co_await file_->write_and_sync(end_, as_bytes(pending_), batch.meanwhile)).wrap("write the raft log"));
     failed_ = false;
     durable_end_ = end_ += pending_.size();

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
+#include <format>
 #include <fstream>
 #include <optional>
 
@@ -350,6 +351,87 @@ TEST(DiskLog, AMarkProvesTheLastBatchWithoutASync) {
   }
 }
 
+void garble_page(Bench& bench, sim::SimInode& inode, uint64_t offset) {
+  const uint64_t page = offset / kLogPageSize * kLogPageSize;
+  for (uint64_t at = page; at < page + kLogPageSize; ++at) inode.content[at] = static_cast<char>(bench.rng.next());
+  inode.durable = inode.content;
+}
+
+// Writes one entry a batch, through several segments and recycled files. Returns the snapshot that it has compacted to.
+SnapshotPoint write_singly(Bench& bench, LogStore& log, Index last, bool marks) {
+  SnapshotPoint point;
+  for (Index i = 1; i <= last; ++i) {
+    const std::string data = std::format("<{}>", i) + std::string(bench.rng.below(3000), 'x');
+    EXPECT_TRUE(bench.write(log, batch_of({entry(i, 1, data)}, HardState{1, 1, i - 1})).ok());
+    if (marks) EXPECT_TRUE(bench.run(log.mark()).ok());
+    if (i % 10 != 0 || i + 10 > last) continue;
+
+    point = {i, 1, kBoot};
+    EXPECT_TRUE(bench.run(log.compact(i)).ok());
+  }
+  return point;
+}
+
+sim::SimInode& newest_segment(Bench& bench) { return *std::prev(bench.disk.files().lower_bound("spare"))->second; }
+
+TEST(DiskLog, AGarbledPageCostsAtMostTheLastBatchAndIsReported) {
+  int lost = 0;
+  for (uint64_t seed = 1; seed <= 200; ++seed) {
+    Bench bench(seed);
+    auto opened = bench.open();
+    const Index last = 30 + seed % 17;
+    const SnapshotPoint point = write_singly(bench, *opened->log, last, seed % 2 == 0);
+    bench.disk.crash();
+
+    sim::SimInode& segment = newest_segment(bench);
+    garble_page(bench, segment, segment.content.find(std::format("<{}>", last)));
+    auto again = bench.open(point);
+    if (!again.ok()) {
+      EXPECT_EQ(again.error().code(), Code::kCorrupt) << "seed " << seed;  // A mark has proved the batch.
+      continue;
+    }
+
+    ++lost;
+    ASSERT_EQ(again->saved.entries.back().index, last - 1) << "seed " << seed;
+    EXPECT_TRUE(bench.disk.files().contains(again->garbled_file)) << "seed " << seed;
+  }
+  EXPECT_GE(lost, 100);
+}
+
+TEST(DiskLog, ACrashBetweenWritesRaisesNoDoubt) {
+  for (uint64_t seed = 1; seed <= 200; ++seed) {
+    Bench bench(seed);
+    auto opened = bench.open();
+    const Index last = 30 + seed % 17;
+    const SnapshotPoint point = write_singly(bench, *opened->log, last, seed % 2 == 0);
+    bench.disk.crash();
+
+    auto again = bench.open(point);
+    ASSERT_TRUE(again.ok()) << "seed " << seed << ": " << again.error().message();
+    EXPECT_EQ(again->saved.entries.back().index, last) << "seed " << seed;
+    EXPECT_EQ(again->garbled_file, "") << "seed " << seed;
+  }
+}
+
+// Earlier releases know the record kinds up to kDurable, in version 1, and ignore the payload of that one.
+TEST(DiskLog, FilledPagesHoldOnlyRecordsThatEarlierReleasesRead) {
+  Bench bench(25);
+  auto opened = bench.open();
+  for (Index i = 1; i <= 2; ++i)
+    ASSERT_TRUE(bench.write(*opened->log, batch_of({entry(i, 1, "filled")}, HardState{1, 1, 0})).ok());
+  const std::string& written = newest_segment(bench).content;
+
+  const char* fixture = "tests/data/raft/log-v1-filled.seg";
+  if (std::getenv("STEPPE_WRITE_FIXTURES") != nullptr) std::ofstream(fixture, std::ios::binary) << written;
+  std::ifstream file(fixture, std::ios::binary);
+  EXPECT_TRUE(written == std::string(std::istreambuf_iterator<char>(file), {}));
+
+  static_assert(kRecordVersion == 1);
+  const SegmentScan scan = scan_segment(1, written, std::nullopt, &position_seal).value();
+  EXPECT_EQ(scan.end, 2 * kLogPageSize);
+  for (const Record& record : scan.records) EXPECT_LE(record.kind, RecordKind::kDurable);
+}
+
 TEST(DiskLog, WritesGoOnAfterAMark) {
   Bench bench(24);
   auto opened = bench.open();
@@ -414,29 +496,11 @@ TEST(DiskLog, EveryCutLengthIsHarmlessOrRefused) {
   }
 }
 
-// What version 1 wrote, as committed with it: later versions must read it. STEPPE_WRITE_FIXTURES makes it anew.
+// What version 1 wrote, as committed with it: later versions must read it. Its batches share pages.
 constexpr const char* kFixtures[][2] = {{"tests/data/raft/log-v1.seg", "log-0000000000000001.seg"},
                                         {"tests/data/raft/snapshot-v1", "snap-0000000000000003-0000000000000002"}};
 
-void write_fixtures() {
-  Bench bench(21);
-  bench.boot = kBoot;
-  bench.segment = kMinSegmentSize;
-  auto opened = bench.open();
-  ASSERT_TRUE(bench.write(*opened->log, batch_of({entry(2, 2, ""), entry(3, 2, "first")}, HardState{2, 1, 1})).ok());
-  ASSERT_TRUE(bench.write(*opened->log, batch_of({entry(4, 2, "lost"), entry(5, 2, "too")}, HardState{2, 1, 3})).ok());
-  Entry change = entry(4, 3, std::string("\x12\x04\x08\x02\x10\x04", 6));  // ConfChangeV2 {add learner 4}
-  change.type = EntryType::kConfChangeV2;
-  ASSERT_TRUE(bench.write(*opened->log, batch_of({change}, HardState{3, 2, 3})).ok());
-  ASSERT_TRUE(bench.run(opened->log->close()).ok());
-  auto writer = bench.run(SnapshotWriter::create(*bench.directory, "snapshot.part", {3, 2, kBoot}));
-  ASSERT_TRUE(bench.run((*writer)->write("state up to entry 3")).ok());
-  ASSERT_TRUE(bench.run((*writer)->finish()).ok());
-  for (const auto& [path, name] : kFixtures) std::ofstream(path, std::ios::binary) << bench.disk.files().at(name)->content;
-}
-
 TEST(DiskLog, ReadsWhatVersionOneWrote) {
-  if (std::getenv("STEPPE_WRITE_FIXTURES") != nullptr) write_fixtures();
   Bench bench(22);
   for (const auto& [path, name] : kFixtures) {
     std::ifstream file(path, std::ios::binary);
@@ -528,7 +592,7 @@ bool holds(const std::vector<Entry>& found, const Acked& acked) {
 
 TEST(DiskLog, CrashesLoseNothingAcknowledged) {
   int torn = 0;
-  for (uint64_t seed = 1; seed <= 150; ++seed) {
+  for (uint64_t seed = 1; seed <= 200; ++seed) {
     Bench bench(seed);
     Acked acked;
     bool alive = true;

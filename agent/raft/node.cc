@@ -34,6 +34,8 @@ constexpr Duration kFirstCampaign = std::chrono::milliseconds(10), kNextCampaign
 constexpr Bytes kSmallLog = Bytes::kib(512), kSmallState = Bytes::mib(4);
 constexpr uint64_t kLogToState = 2, kStateToLog = 3;
 constexpr Duration kBetweenEarlySnapshots = std::chrono::seconds(10);
+// A server that may have lost an entry lets the others elect a leader, which has it. They may need its vote, though.
+constexpr uint64_t kAbstainedElections = 10;
 constexpr const char* kSnapshotPart = "snapshot.part";
 
 // Counts no further than just past `limit`.
@@ -70,7 +72,14 @@ io::Task<Result<>> Node::start() {
   boot.voters = settings_.boot;
   auto opened = co_await DiskLog::open(parts_.directory, log_settings, point, std::move(boot));
   if (!opened.ok()) co_return std::move(opened).error().wrap("open the raft log");
-  if (opened->torn) parts_.logger.info("dropped an unacknowledged write that a crash had cut", {{"last_index", opened->saved.entries.empty() ? point.index : opened->saved.entries.back().index}});
+  const Index last_index = opened->saved.entries.empty() ? point.index : opened->saved.entries.back().index;
+  log_was_damaged_ = !opened->garbled_file.empty();
+  if (log_was_damaged_) {
+    parts_.logger.warn("dropped the garbled end of the raft log: it may have held the last acknowledged write",
+                       {{"last_index", last_index}, {"kept_in", opened->garbled_file}});
+  } else if (opened->torn) {
+    parts_.logger.info("dropped an unacknowledged write that a crash had cut", {{"last_index", last_index}});
+  }
   STEPPE_CO_TRY_VOID(co_await remove_unfinished_snapshots(parts_.directory));
   STEPPE_CO_TRY_VOID(co_await remove_old_snapshots(parts_.directory, point.index));
   if (point.index != 0) STEPPE_CO_TRY_VOID(co_await restore_newest(point));
@@ -90,6 +99,8 @@ io::Task<Result<>> Node::start() {
   note_state();
   const ConfState members = engine_->conf_state();
   if (members.voters == std::vector<PeerId>{settings_.id} && members.voters_outgoing.empty()) (void)engine_->campaign();
+  else if (log_was_damaged_)
+    abstains_until_ = parts_.loop.now() + settings_.tick * static_cast<int64_t>(kAbstainedElections * settings_.election_ticks);
   incoming_ = std::make_unique<Incoming>(parts_.loop);
   scope_.spawn(run());
   scope_.spawn(tick_loop());
@@ -151,7 +162,8 @@ io::Task<void> Node::tick_loop() {
   while (!scope_.token().stop_requested() && !failed_) {
     (void)co_await io::sleep_for(parts_.loop, settings_.tick, scope_.token());
     if (scope_.token().stop_requested() || failed_) break;
-    if (!diverged_) engine_->tick();
+    if (abstains_until_ && parts_.loop.now() >= *abstains_until_) abstains_until_.reset();
+    if (!diverged_ && !abstains_until_) engine_->tick();
     if (on_disk_since_ && parts_.loop.now() - *on_disk_since_ > kStalledAfter && !std::exchange(stalled_, true))
       parts_.logger.error("the disk of the raft log does not answer: writes wait for it, or for another leader");
     if (starved_ || stalled_) note_state();  // run() waits for the disk, while the others may have elected another leader

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "agent/raft/message.h"
+#include "agent/raft/node_transfer.h"
 #include "init/io/scope.h"
 #include "tests/sim/raft_cluster.h"
 
@@ -161,6 +163,7 @@ TEST(Node, RestartsDoNotPileUpSegments) {
 TEST(Node, ASnapshotWithoutSpaceLeavesNothingBehind) {
   Solo solo;
   solo.settings.snapshot_entries = 100;
+  solo.settings.segment = Bytes::mib(1);  // Each write takes a page.
   ASSERT_TRUE(solo.start().ok());
   ASSERT_TRUE(solo.loop.run_until([&] { return solo.node->leadership().established; }, std::chrono::seconds(5)));
   for (uint64_t id = 1; id <= 90; ++id) ASSERT_TRUE(solo.run(solo.node->propose(Solo::write_of(id))).ok());
@@ -295,6 +298,32 @@ TEST(Node, DamageIsRefusedWithAdvice) {
   ASSERT_FALSE(started.ok());
   EXPECT_EQ(started.error().code(), Code::kCorrupt);
   EXPECT_NE(started.error().message().find("Nothing was altered"), std::string::npos);
+}
+
+TEST(Node, AfterAGarbledEndItLeavesElectionsToTheOthersForAWhile) {
+  Solo solo;
+  solo.settings.boot = {1, 2, 3};
+  const auto ask_for_vote = [&](Term term) {
+    const Message request{.type = MessageType::kRequestVote, .to = 1, .from = 2, .term = term, .log_term = 9, .index = 9};
+    solo.node->receive(2, static_cast<char>(FrameKind::kMessage) + encode_message(request));
+    solo.loop.run_for(std::chrono::milliseconds(50));
+  };
+  ASSERT_TRUE(solo.start().ok());
+  ask_for_vote(10);
+  ask_for_vote(11);
+  solo.stop();
+  solo.disk.files().at("log-0000000000000001.seg")->content.replace(kLogPageSize, 2 * kLogPageSize, 2 * kLogPageSize, 'g');
+
+  ASSERT_TRUE(solo.start().ok());
+  EXPECT_TRUE(solo.node->log_was_damaged());
+  solo.network.sent = 0;
+  ask_for_vote(12);
+  solo.loop.run_for(std::chrono::seconds(5));
+  EXPECT_EQ(solo.network.sent, 0);
+
+  solo.loop.run_for(std::chrono::seconds(10));
+  EXPECT_GT(solo.network.sent, 0);
+  solo.stop();
 }
 
 TEST(Node, BytesFromPeersMayBeAnything) {

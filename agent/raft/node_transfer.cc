@@ -201,6 +201,7 @@ void Node::note_message(const Message& message) {
   if (answer && !message.reject) answered_[message.from] = parts_.loop.now();
   if (message.type != MessageType::kAppend && message.type != MessageType::kHeartbeat) return;
   leader_gone_ = false;
+  if (abstains_until_ && engine_->status().last_index >= message.commit) abstains_until_.reset();
   note_commit(message.commit);
 }
 
@@ -209,6 +210,9 @@ void Node::receive_message(std::string_view bytes) {
   if (message.ok() && parts_.on_diverged && contradicts_applied(*message)) {
     return diverge(Error(Code::kCorrupt, std::format("the leader's log lacks entries that this server has applied (up to index {}): another server has lost acknowledged writes, for example by starting from an old copy of its directory", applied_)));
   }
+  const bool asks_for_vote =
+      message.ok() && (message->type == MessageType::kRequestVote || message->type == MessageType::kRequestPreVote);
+  if (asks_for_vote && abstains_until_) return;
   if (message.ok() && message->type == MessageType::kSnapshot) {
     // Its content comes first; a message without it is late, the leader will send another.
     const auto& whole = incoming_->whole;

@@ -57,6 +57,38 @@ Error damaged(uint64_t segment, uint64_t offset) {
 
 bool all_zero(std::string_view bytes) { return bytes.find_first_not_of('\0') == bytes.npos; }
 
+constexpr uint64_t kSectorSize = 512;
+constexpr uint64_t kFormerLivesTried = 1024;
+
+// A recycled file's page still ends with the record that closed a batch in an earlier segment.
+bool is_page_of_former_life(uint64_t segment, std::string_view bytes, uint64_t page, SealFn seal) {
+  const std::string_view to_page_end = bytes.substr(0, page + kLogPageSize);
+  for (uint64_t back = 1; back < std::min(segment, kFormerLivesTried); ++back) {
+    if (parse(segment - back, to_page_end, page + kLogPageSize - kRecordHeaderSize, seal)) return true;
+  }
+  return false;
+}
+
+// A write that was cut leaves each sector new or as it was. Anything else at the hole may have been a whole batch.
+bool is_garbled(uint64_t segment, std::string_view bytes, uint64_t hole, SealFn seal) {
+  if (hole + kRecordHeaderSize > bytes.size()) return false;
+  const Raw raw = load_le<Raw>(bytes.data() + hole);
+  const bool has_header = raw.kind >= 1 && raw.kind <= 6 && raw.version == kRecordVersion && raw.zero == 0 &&
+                          raw.batch <= hole && raw.length <= bytes.size() - hole - kRecordHeaderSize;
+
+  // Within a page, what follows the last record is whatever the file held before.
+  if (!has_header && hole % kLogPageSize != 0) return false;
+  for (uint64_t back = 1; has_header && back < std::min(segment, kFormerLivesTried); ++back) {
+    if (raw.length <= kLogPageSize && parse(segment - back, bytes, hole, seal)) return false;
+  }
+
+  const uint64_t end = hole + (has_header ? record_size(raw.length) : kRecordHeaderSize);
+  for (uint64_t at = hole; at < end; at = (at / kSectorSize + 1) * kSectorSize) {
+    if (all_zero(bytes.substr(at, kSectorSize - at % kSectorSize))) return false;
+  }
+  return !is_page_of_former_life(segment, bytes, hole / kLogPageSize * kLogPageSize, seal);
+}
+
 }  // namespace
 
 uint32_t position_seal(uint64_t segment, uint64_t offset, std::string_view record) {
@@ -118,6 +150,7 @@ Result<SegmentScan> scan_segment(uint64_t segment, std::string_view bytes, std::
     if (!parsed) {
       if (end || durable_once(segment, bytes, scan.end, seal)) return damaged(segment, scan.end);
       scan.torn = !all_zero(bytes.substr(std::min<size_t>(scan.end, bytes.size())));
+      scan.garbled = scan.torn && is_garbled(segment, bytes, scan.end, seal);
       return scan;
     }
     if (parsed->version > kRecordVersion) {

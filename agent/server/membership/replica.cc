@@ -250,6 +250,7 @@ io::Task<Result<>> Replica::begin() {
                                                          .on_diverged = diverged},
                                        std::move(settings));
   if (const Result<> started = co_await node_->start(); !started.ok()) co_return with_way_back(started.error());
+  if (node_->log_was_damaged()) own_.log_damaged_at = parts_.loop.wall().unix_ns;
   // Of a log that was there already; a founder's has entries from the start that no disk holds yet.
   if (!identity_.began && !files.empty()) {
     STEPPE_CO_TRY_VOID(co_await parts_.raft_directory.sync());
