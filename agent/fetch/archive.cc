@@ -70,7 +70,8 @@ bool header_sum_ok(std::string_view block) {
 struct Extension {
   std::string path, link;
   std::optional<uint64_t> size, uid, gid;
-  std::map<std::string, std::string> attributes;
+  std::map<std::string, std::string> attributes, acls;
+  size_t attribute_bytes = 0;
   std::optional<SparseMap> sparse;
   uint32_t modified_fraction_ns = 0;
 };
@@ -99,7 +100,10 @@ Result<> read_pax(std::string_view text, Extension& out) {
     }
     if (key == "uid") out.uid = parse_uint(value).value_or(UINT64_MAX);
     if (key == "gid") out.gid = parse_uint(value).value_or(UINT64_MAX);
-    if (key.starts_with("SCHILY.xattr.") && out.attributes.size() < 64) out.attributes.emplace(key.substr(13), value);
+    if (key.starts_with("SCHILY.xattr.")) out.attributes.emplace(key.substr(13), value);
+    if (key.starts_with("SCHILY.acl.")) out.acls.emplace(key.substr(11), value);
+    if (key.starts_with("SCHILY.")) out.attribute_bytes += record.size();
+    if (out.attribute_bytes > kMaxExtension) return Error(Code::kExhausted, "a file of the archive has more than 1 MiB of attributes");
     if (key == "size") {
       auto size = parse_uint(value);
       if (!size.ok()) return corrupt("a pax size");
@@ -251,6 +255,7 @@ class TarReader {
     if (lenient_) STEPPE_TRY_VOID(read_owner(header, extension, entry));
     entry.modified_s = static_cast<int64_t>(number_field(header, 136, 12).value_or(0));
     entry.attributes = std::move(extension.attributes);
+    entry.acls = std::move(extension.acls);
     entry.offset = position_;
     entry.modified_fraction_ns = extension.modified_fraction_ns;
     entry.device_major = static_cast<uint32_t>(number_field(header, 329, 8).value_or(0));

@@ -47,16 +47,27 @@ std::string tar_block(const client::TarEntry& header) {
   return out;
 }
 
-}  // namespace
-
-std::string tar_header(const client::TarEntry& entry) {
-  std::string records = pax_record("mtime", std::format("{}.{:09}", entry.modified_s, entry.modified_fraction_ns));
+std::string header_with(std::string records, const client::TarEntry& entry) {
+  records += pax_record("mtime", std::format("{}.{:09}", entry.modified_s, entry.modified_fraction_ns));
   if (entry.name.size() >= kTarNameField) records += pax_record("path", entry.name);
   if (entry.link.size() >= kTarNameField) records += pax_record("linkpath", entry.link);
   for (const auto& [name, value] : entry.attributes) records += pax_record("SCHILY.xattr." + name, value);
 
   return tar_block({.type = 'x', .name = "PaxHeader", .size = records.size()}) + records + tar_padding(records.size()) +
          tar_block(entry);
+}
+
+}  // namespace
+
+std::string tar_header(const client::TarEntry& entry) { return header_with("", entry); }
+
+// A reader that does not know the format unpacks the stored bytes under another name.
+std::string sparse_tar_header(client::TarEntry entry, uint64_t size_with_holes) {
+  std::string records = pax_record("GNU.sparse.major", "1") + pax_record("GNU.sparse.minor", "0") +
+                        pax_record("GNU.sparse.name", entry.name) +
+                        pax_record("GNU.sparse.realsize", std::to_string(size_with_holes));
+  entry.name = ("GNUSparseFile.0/" + entry.name.substr(entry.name.rfind('/') + 1)).substr(0, kTarNameField - 1);
+  return header_with(std::move(records), entry);
 }
 
 std::string tar_padding(uint64_t size) { return std::string((kTarBlock - size % kTarBlock) % kTarBlock, '\0'); }

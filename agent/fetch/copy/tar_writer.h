@@ -10,6 +10,8 @@ namespace steppe::copy {
 
 // Names and links may have any length. Device numbers are not written.
 std::string tar_header(const client::TarEntry& entry);
+// The header of a sparse file in GNU's pax format 1.0. `entry` has the size of the map and the stored ranges together.
+std::string sparse_tar_header(client::TarEntry entry, uint64_t size_with_holes);
 // Returns the zeros that follow content of this size.
 std::string tar_padding(uint64_t size);
 std::string tar_end();

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/fetch/copy/tar_writer.h"
+#include "agent/volumes/archive/acls.h"
 #include "agent/volumes/archive/replacement.h"
 #include "agent/volumes/archive/tree_archive.h"
 #include "agent/volumes/archive/upload.h"
@@ -65,6 +66,55 @@ TEST(VolumeArchive, ACopyHasOwnersLinksAttributesAndHoles) {
   EXPECT_TRUE(fs::equivalent(target / deep, target / "second"));
   EXPECT_EQ(fs::read_symlink(target / "link"), "/nowhere");
   EXPECT_EQ(::getxattr((target / "file").c_str(), "user.note", nullptr, 0), has_attribute ? 3 : -1);
+}
+
+TEST(VolumeArchive, AnExportLeavesHolesOut) {
+  const ScratchDirectory source, target;
+  for (const char* name : {"ends-with-a-hole", "ends-with-data"}) {
+    source.append(name, "");
+    fs::resize_file(source / name, 8 << 20);
+    std::fstream(source / name).seekp(3 << 20) << "middle";
+  }
+  source.append("ends-with-data", "end");
+
+  const TreeArchive archive = TreeArchive::scan(source.path(), Holes::kSkipped).value();
+  ASSERT_LT(archive.size(), 1U << 20);
+  std::string whole;
+  for (uint64_t at = 0; at < archive.size(); at += 777) whole += archive.read(at, 777).value();
+
+  const Result<> replaced = replace_with(target, whole);
+  ASSERT_TRUE(replaced.ok()) << replaced.error().message();
+  EXPECT_TRUE(archive_of(target) == archive_of(source));
+}
+
+TEST(Acls, TheTextsOfGnuTarAndBsdtarGiveTheKernelsForm) {
+  const std::string wanted = unhex(
+                                 "02000000"
+                                 "01000600ffffffff02000400e803000004000400ffffffff10000500ffffffff20000000ffffffff")
+                                 .value();
+  EXPECT_EQ(posix_acl_from_text("user::rw-\nuser:1000:r--\ngroup::r--\nmask::r-x\nother::---\n").value(), wanted);
+  EXPECT_EQ(posix_acl_from_text("user::rw-,group::r--,other::---,user:ann:r--:1000,mask::r-x").value(), wanted);
+
+  EXPECT_EQ(posix_acl_from_text("user:ann:r--").error().code(), Code::kUnsupported);
+  for (const char* damaged : {"user", "user::rwz", "nobody::r--", "mask:1:r--", "user:1:r--:1:1"})
+    EXPECT_EQ(posix_acl_from_text(damaged).error().code(), Code::kCorrupt) << damaged;
+}
+
+TEST(Acls, AnNfs4AclCountsOnlyIfItAddsToTheMode) {
+  const auto acl = [](const std::string& flags, const std::string& who) {
+    return unhex(
+               "00000001"
+               "00000000" +
+               flags +
+               "00000001"
+               "00000006")
+               .value() +
+           who + std::string(2, '\0');
+  };
+  EXPECT_TRUE(nfs4_acl_says_only_mode(acl("00000000", "OWNER@")));
+  EXPECT_FALSE(nfs4_acl_says_only_mode(acl("00000001", "OWNER@")));
+  EXPECT_FALSE(nfs4_acl_says_only_mode(acl("00000000", "ann@ex")));
+  EXPECT_FALSE(nfs4_acl_says_only_mode("\xff\xff\xff\xff"));
 }
 
 TEST(VolumeArchive, AnyRangeIsAPartOfTheWholeUntilAFileChanges) {

@@ -6,16 +6,28 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <format>
 
+#include "agent/volumes/archive/acls.h"
 #include "init/base/text.h"
 
 namespace steppe::volumes {
 namespace {
 
+constexpr std::string_view kNfs4Acl = "system.nfs4_acl";
+// These are the labels of security modules, and XFS's own view of POSIX ACLs.
+constexpr std::array<std::string_view, 7> kAttributesOfTheNode{
+    "security.selinux", "security.SMACK64", "security.apparmor", "security.ima",
+    "security.evm",     "security.sehash",  "trusted.SGI_ACL_"};
+
 bool travels(std::string_view name) {
-  return name.starts_with("user.") || name.starts_with("system.posix_acl_") || name == "security.capability";
+  const auto begins_it = [&](std::string_view prefix) { return name.starts_with(prefix); };
+  if (std::ranges::any_of(kAttributesOfTheNode, begins_it)) return false;
+  return begins_it("user.") || begins_it("trusted.") || begins_it("security.") || begins_it("system.posix_acl_") ||
+         name == kNfs4Acl;
 }
 
 Result<std::map<std::string, std::string>> read_extended(const kernel::Fd& file, const std::string& path) {
@@ -30,7 +42,9 @@ Result<std::map<std::string, std::string>> read_extended(const kernel::Fd& file,
     const std::string name(part);
     const ssize_t size = ::fgetxattr(file.get(), name.c_str(), value, sizeof value);
     if (size < 0) return Error::from_errno(errno, std::format("read the attribute {} of {}", name, path));
-    out[name].assign(value, static_cast<size_t>(size));
+
+    const std::string_view read(value, static_cast<size_t>(size));
+    if (name != kNfs4Acl || !nfs4_acl_says_only_mode(read)) out[name] = read;
   }
   return out;
 }
@@ -39,7 +53,7 @@ Result<> write_mode_and_extended(const kernel::Beneath& tree, const std::string&
   STEPPE_TRY(const kernel::Fd file, tree.open(path, O_RDONLY | O_NONBLOCK));
   STEPPE_TRY(const auto present, read_extended(file, path));  // such as an inherited ACL
   for (const auto& [name, value] : present) {
-    if (::fremovexattr(file.get(), name.c_str()) != 0)
+    if (name != kNfs4Acl && ::fremovexattr(file.get(), name.c_str()) != 0)
       return Error::from_errno(errno, std::format("remove the attribute {} of {}", name, path));
   }
 

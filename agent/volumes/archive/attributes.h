@@ -14,8 +14,8 @@ inline constexpr size_t kMostFiles = 2'000'000;
 // Whether a name in the top directory is the volume's data.
 inline bool is_volume_data(std::string_view name) { return name != kStaging && name != "lost+found"; }
 
-// What travels with a file beside its content. Of extended attributes these are user.*, ACLs and file capabilities.
-// Others, such as SELinux labels, belong to the node.
+// What travels with a file beside its content. That includes all extended attributes but those that belong to the node
+// or its file system, such as SELinux labels.
 struct Attributes {
   kernel::FileInfo info;  // its type, mode, owner and modification time count
   std::map<std::string, std::string> extended = {};

@@ -5,11 +5,12 @@
 #include <vector>
 
 #include "agent/schema/backups.pb.h"
+#include "agent/volumes/archive/holes.h"
 #include "agent/volumes/archive/listing.h"
 
 // One pass makes a directory equal to one on another node. It repeats these steps until a batch is the last:
 //
-//   source  describe()   names the next files, with a digest for each block
+//   source  describe()   names the next files, with a digest for each block and one entry for each hole
 //   target  compare()    makes and removes files, reads its own blocks, and returns the ranges that differ
 //   source  read()       adds the data to some of those ranges
 //   target  write()      stores them
@@ -32,7 +33,7 @@ std::vector<schema::MirrorBatch> split_into_pieces(const schema::MirrorBatch& wa
 
 class MirrorSource {
  public:
-  static Result<MirrorSource> begin(const std::string& directory, Writers writers);
+  static Result<MirrorSource> begin(const std::string& directory, Writers writers, Holes holes = Holes::kSkipped);
 
   const Listing& listing() const { return listing_; }
   Result<schema::MirrorBatch> describe();
@@ -40,11 +41,13 @@ class MirrorSource {
 
  private:
   Result<> describe_content(const kernel::Beneath& tree, schema::MirroredFile& out);
+  Result<> describe_range(const kernel::Beneath& tree, schema::MirroredFile& out) const;
   Result<> describe_attributes(const kernel::Beneath& tree, schema::MirroredFile& out);
   bool tolerates(const Error& error) const { return writers_ == Writers::kRunning && was_replaced(error); }
 
   std::string directory_;  // No descriptor is kept, because it would keep the volume from being unmounted.
   Writers writers_ = Writers::kStopped;
+  Holes holes_ = Holes::kSkipped;
   Listing listing_;
   size_t next_content_ = 0, next_attributes_ = 0;
   uint64_t offset_ = 0, batches_ = 0;

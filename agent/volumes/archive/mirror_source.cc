@@ -45,14 +45,37 @@ std::vector<schema::MirrorBatch> split_into_pieces(const schema::MirrorBatch& wa
   return pieces;
 }
 
-Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers writers) {
+Result<MirrorSource> MirrorSource::begin(const std::string& directory, Writers writers, Holes holes) {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory));
   MirrorSource source;
   source.directory_ = directory;
   source.writers_ = writers;
+  source.holes_ = holes;
   STEPPE_TRY(source.listing_, list_volume(tree, writers));
   source.next_content_ = 1;  // The top directory exists on both sides.
   return source;
+}
+
+// Describes the hole or the piece of data at the entry's offset. Both end with a block, or with the file.
+Result<> MirrorSource::describe_range(const kernel::Beneath& tree, schema::MirroredFile& out) const {
+  STEPPE_TRY(const kernel::Fd opened, tree.open_file(out.path()));
+  DataRange data{out.offset(), out.size()};
+  if (holes_ == Holes::kSkipped && out.size() > kMirrorBlock) {
+    STEPPE_TRY(data, next_data(opened, out.offset(), out.size()));
+  }
+
+  const uint64_t hole_end = data.begin == out.size() ? out.size() : data.begin / kMirrorBlock * kMirrorBlock;
+  if (hole_end > out.offset()) {
+    out.set_hole(true);
+    out.set_length(hole_end - out.offset());
+    return {};
+  }
+
+  const uint64_t data_end = std::min(out.size(), (data.end + kMirrorBlock - 1) / kMirrorBlock * kMirrorBlock);
+  const uint64_t length = std::min(kMirrorPiece, data_end - out.offset());
+  STEPPE_TRY(*out.mutable_digests(), block_digests(opened, out.offset(), length));
+  out.set_length(length);
+  return {};
 }
 
 // A file that has gone since the listing is described without content, so that its hard links can still be made.
@@ -65,18 +88,13 @@ Result<> MirrorSource::describe_content(const kernel::Beneath& tree, schema::Mir
   out.set_size(file.content_size);
   out.set_offset(offset_);
 
-  const uint64_t length = std::min(kMirrorPiece, file.content_size - offset_);
-  offset_ += length;
-  if (offset_ == file.content_size) {
+  Result<> described = file.content_size == 0 ? Result<>() : describe_range(tree, out);
+  offset_ += out.length();
+  if (offset_ == file.content_size || !described.ok()) {
     ++next_content_;
     offset_ = 0;
   }
-  if (length == 0) return {};
-
-  STEPPE_TRY(const kernel::Fd opened, tree.open_file(file.path));
-  STEPPE_TRY(*out.mutable_digests(), block_digests(opened, out.offset(), length));
-  out.set_length(length);
-  return {};
+  return described;
 }
 
 Result<> MirrorSource::describe_attributes(const kernel::Beneath& tree, schema::MirroredFile& out) {
@@ -112,7 +130,7 @@ Result<schema::MirrorBatch> MirrorSource::describe() {
     const Result<> described = batch.attributes() ? describe_attributes(tree, file) : describe_content(tree, file);
     if (!described.ok() && !tolerates(described.error())) return described.error();
 
-    content += file.length();
+    content += file.hole() ? 0 : file.length();
     description += file.ByteSizeLong();
     if (!file.path().empty()) *batch.add_files() = std::move(file);
   }

@@ -32,10 +32,12 @@ Result<> check_mirror_room(const kernel::Beneath& tree, const Listing& present, 
 }
 
 Result<> check_mirrored(const schema::MirroredFile& file) {
-  const uint64_t blocks = (file.length() + kMirrorBlock - 1) / kMirrorBlock;
+  const uint64_t blocks = file.hole() ? 0 : (file.length() + kMirrorBlock - 1) / kMirrorBlock;
+  const bool fits =
+      file.hole() ? file.data().empty() && file.offset() <= file.size() && file.length() <= file.size() - file.offset()
+                  : file.length() <= kMirrorPiece && file.data().size() <= file.length();
   const bool sound = kernel::is_plain_path(file.path()) && (!file.hard_link() || kernel::is_plain_path(file.link())) &&
-                     file.length() <= kMirrorPiece && file.data().size() <= file.length() &&
-                     file.digests().size() == blocks * kBlockDigestSize;
+                     fits && file.digests().size() == blocks * kBlockDigestSize;
   if (!sound) return {Code::kCorrupt, "the source has sent a damaged entry for " + file.path().substr(0, 256)};
   return {};
 }
@@ -51,6 +53,7 @@ Result<> add_differing_ranges(const kernel::Beneath& tree, const schema::Mirrore
   STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(opened, file.path()));
   if (info.size.count != file.size() && ::ftruncate(opened.get(), static_cast<off_t>(file.size())) != 0)
     return Error::from_errno(errno, "set the size of " + file.path());
+  if (file.hole()) return make_hole(opened, file.path(), {file.offset(), file.offset() + file.length()});
   STEPPE_TRY(const std::string own, block_digests(opened, file.offset(), file.length()));
 
   schema::MirroredFile* range = nullptr;
@@ -192,6 +195,7 @@ Result<> MirrorTarget::write(const schema::MirrorBatch& piece) {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory_));
   for (const schema::MirroredFile& range : piece.files()) {
     STEPPE_TRY_VOID(check_mirrored(range));
+    if (range.hole()) return {Code::kCorrupt, "the source has sent a hole as data"};
     STEPPE_TRY(const kernel::Fd file, open_to_change(tree, range.path()));
     STEPPE_TRY_VOID(kernel::write_range(file, range.path(), range.offset(), range.data()));
 

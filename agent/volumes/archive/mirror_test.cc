@@ -17,12 +17,14 @@ class Mirror : public testing::Test {
  protected:
   // Returns how many bytes were sent.
   Result<uint64_t> pass(Writers writers, const std::function<void()>& between_steps = [] {}) {
-    STEPPE_TRY(MirrorSource source, MirrorSource::begin(from_.path(), writers));
+    STEPPE_TRY(MirrorSource source, MirrorSource::begin(from_.path(), writers, holes_));
+    described_bytes_ = 0;
     STEPPE_TRY(MirrorTarget target, MirrorTarget::begin(to_.path(), writers, {}, 0));
     for (uint64_t sent = 0;;) {
       between_steps();
       STEPPE_TRY(const auto described, source.describe());
       STEPPE_TRY(const auto wanted, target.compare(described));
+      described_bytes_ += described.ByteSizeLong();
       if (described.last()) return sent;
 
       between_steps();
@@ -60,7 +62,50 @@ class Mirror : public testing::Test {
   }
 
   const ScratchDirectory from_, to_;
+  Holes holes_ = Holes::kSkipped;
+  uint64_t described_bytes_ = 0;
 };
+
+TEST_F(Mirror, AHoleIsOneEntryHoweverLong) {
+  constexpr uint64_t kSize = Bytes::gib(512).count;
+  from_.append("disk", "head");
+  fs::resize_file(from_ / "disk", kSize);
+  std::fstream(from_ / "disk").seekp(kSize / 2 + 5) << "middle";
+
+  EXPECT_EQ(pass(Writers::kStopped).value(), 2 * kMirrorBlock);
+  EXPECT_LT(described_bytes_, 1000U);
+  EXPECT_EQ(fs::file_size(to_ / "disk"), kSize);
+  std::string word;
+  std::ifstream copy(to_ / "disk");
+  std::getline(copy.seekg(kSize / 2 + 5), word, '\0');
+  EXPECT_EQ(word, "middle");
+}
+
+TEST_F(Mirror, ANewHoleReplacesTheTargetsData) {
+  for (const Holes holes : {Holes::kSkipped, Holes::kAsZeros}) {
+    holes_ = holes;
+    std::ofstream(from_ / "rows") << std::string(kMirrorPiece + 7, 'x');
+    ASSERT_TRUE(pass(Writers::kStopped).ok());
+
+    fs::resize_file(from_ / "rows", 100);
+    fs::resize_file(from_ / "rows", kMirrorPiece + 7);
+    EXPECT_EQ(pass(Writers::kStopped).value(), holes == Holes::kSkipped ? kMirrorBlock : kMirrorPiece + 7);
+    EXPECT_TRUE(equal());
+  }
+}
+
+TEST_F(Mirror, AllAttributesArriveButTheLabelsOfTheNode) {
+  from_.append("rows", "1");
+  const auto set = [&](const char* name) { return ::setxattr((from_ / "rows").c_str(), name, "y", 1, 0) == 0; };
+  const auto has = [&](const char* name) { return ::getxattr((to_ / "rows").c_str(), name, nullptr, 0) == 1; };
+  if (!set("trusted.overlay.opaque") || !set("security.NTACL")) GTEST_SKIP() << "these attributes need root";
+  const bool labelled = set("security.SMACK64EXEC");
+
+  ASSERT_TRUE(pass(Writers::kStopped).ok());
+  EXPECT_TRUE(has("trusted.overlay.opaque"));
+  EXPECT_TRUE(has("security.NTACL"));
+  EXPECT_FALSE(labelled && has("security.SMACK64EXEC"));
+}
 
 TEST_F(Mirror, SendsOnlyTheBlockThatChangedWithoutANewSizeOrTime) {
   from_.append("rows", std::string(3 * kMirrorPiece, 'x'));

@@ -9,7 +9,9 @@
 #include <ranges>
 
 #include "agent/fetch/archive.h"
+#include "agent/volumes/archive/acls.h"
 #include "agent/volumes/archive/attributes.h"
+#include "init/base/text.h"
 #include "init/sys/kernel/tree_edit.h"
 
 namespace steppe::volumes {
@@ -36,14 +38,24 @@ class UncutSource final : public client::ByteSource {
   client::ByteSource& from_;
 };
 
-Attributes attributes_of(const TarEntry& entry) {
+Result<Attributes> attributes_of(const TarEntry& entry) {
   const int64_t seconds = std::clamp<int64_t>(entry.modified_s, 0, INT64_MAX / std::nano::den - 1);
-  return {{.type = entry.type == '2' ? kernel::FileType::kSymlink : kernel::FileType::kFile,
-           .mode = entry.mode,
-           .uid = entry.uid,
-           .gid = entry.gid,
-           .modified_ns = seconds * std::nano::den + entry.modified_fraction_ns},
-          entry.attributes};
+  Attributes attributes{{.type = entry.type == '2' ? kernel::FileType::kSymlink : kernel::FileType::kFile,
+                         .mode = entry.mode,
+                         .uid = entry.uid,
+                         .gid = entry.gid,
+                         .modified_ns = seconds * std::nano::den + entry.modified_fraction_ns},
+                        entry.attributes};
+
+  // An archive may have an ACL both as text and as its attribute, which needs no names.
+  for (const auto& [type, text] : entry.acls) {
+    const std::string name = "system.posix_acl_" + type;
+    if (trim(text).empty() || attributes.extended.contains(name)) continue;
+    if (type != "access" && type != "default")
+      return Error(Code::kUnsupported, "archive entry " + entry.name + " has an ACL that is not a POSIX one");
+    STEPPE_TRY(attributes.extended[name], posix_acl_from_text(text).wrap("archive entry " + entry.name));
+  }
+  return attributes;
 }
 
 class VolumeSink final : public client::TarSink {
@@ -52,7 +64,7 @@ class VolumeSink final : public client::TarSink {
 
   Result<> begin(const TarEntry& entry) override {
     if (entry.type == '5') {
-      directories_[entry.name.empty() ? "." : entry.name] = attributes_of(entry);
+      STEPPE_TRY(directories_[entry.name.empty() ? "." : entry.name], attributes_of(entry));
       return entry.name.empty() ? Result<>() : tree_.make_directories(entry.name, 0755);
     }
     if (entry.name.empty()) return {Code::kCorrupt, "the archive has a file without a name"};
@@ -68,6 +80,9 @@ class VolumeSink final : public client::TarSink {
     }
     if (entry.type == '2') return tree_.symlink(entry.link, entry.name);
     if (entry.type == '6') return make_fifo(tree_, entry.name);
+    if (entry.type == 'S')
+      return {Code::kUnsupported,
+              entry.name + " is a sparse file in an old format: make the archive with `tar --posix`"};
     if (entry.type != '0' && entry.type != '\0')
       return {Code::kUnsupported, "archive entry " + entry.name + " is not a file, directory, link or FIFO"};
 
@@ -91,7 +106,8 @@ class VolumeSink final : public client::TarSink {
   Result<> end(const TarEntry& entry) override {
     if (file_) STEPPE_TRY_VOID(file_.close());
     if (entry.type == '5' || entry.type == '1') return {};
-    return write_attributes(tree_, entry.name, attributes_of(entry));
+    STEPPE_TRY(const Attributes attributes, attributes_of(entry));
+    return write_attributes(tree_, entry.name, attributes);
   }
 
   // Last, because making a file changes its directory's time.
